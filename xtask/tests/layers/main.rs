@@ -7,11 +7,12 @@ use sources::{Source, crates, dependencies, sources};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A crate and the crates of ours that it may import.
-const IMPORTS: [(&str, &str); 11] = [
+const IMPORTS: &[(&str, &str)] = &[
     ("host", ""),
     ("wire", ""),
     ("messages", "wire"),
     ("client", "host wire messages"),
+    ("registry", "host wire messages client"),
     ("streams", "host wire messages client"),
     ("log", "host wire messages"),
     ("metadata", "host wire messages"),
