@@ -17,6 +17,10 @@ PYTHON_CLIENTS = {
 }
 
 
+# Java programs that live for seconds need much less CPU with these options. Lanes that measure run without them.
+QUICK_START = ["-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"]
+
+
 def folder():
     """Where fetched and built things stay between runs."""
     path = pathlib.Path(os.environ.get("OTTLA_CACHE") or pathlib.Path.home() / ".cache" / "ottla")
@@ -48,7 +52,7 @@ def jars(kind):
 def java(kind, *arguments, heap="512m", options=()):
     """Command line that runs a class of Apache Kafka's `broker` or `tools` quietly."""
     log4j = INTEROP / "kafka" / "log4j2.properties"
-    return ["java", f"-Xmx{heap}", "-Xms32m", *options, f"-Dlog4j2.configurationFile={log4j}",
+    return ["java", f"-Xmx{heap}", "-Xms32m", *QUICK_START, *options, f"-Dlog4j2.configurationFile={log4j}",
             "-cp", jars(kind), *arguments]
 
 
@@ -64,7 +68,7 @@ def classes(directory, kind):
 def java_program(directory, main, kind="broker", options=()):
     """Command line that runs one of our own Java programs on Apache Kafka's jars."""
     log4j = INTEROP / "kafka" / "log4j2.properties"
-    return ["java", "-Xmx512m", "-XX:TieredStopAtLevel=1", *options, f"-Dlog4j2.configurationFile={log4j}",
+    return ["java", "-Xmx512m", *QUICK_START, *options, f"-Dlog4j2.configurationFile={log4j}",
             "-cp", classes(directory, kind), main]
 
 

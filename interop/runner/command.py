@@ -4,12 +4,13 @@ import concurrent.futures
 import contextlib
 import io
 import multiprocessing
+import os
 import pathlib
 import shutil
 import tempfile
 
 from . import (answers, cache, client, clients, cluster, compaction, connect, corpus, dependency, exchange, figures, groups,
-               members, security, streams, streams_judge, streams_random, tools, transactions, typed)
+               members, promises, security, streams, streams_judge, streams_random, tools, transactions, typed)
 from .bench import bench
 from .servers import Node
 from .tally import Tally
@@ -23,10 +24,15 @@ def main(arguments):
     if options.classpath:
         print(cache.classes(options.sources, options.classpath) if options.sources else cache.jars(options.classpath))
         return 0
-    lanes = options.lane or [name for name in LANES if name not in SEARCHES]
+    if options.promise:
+        promises.extend()
+        return 0
+    lanes = GATE if options.gate else options.lane or [name for name in LANES if name not in SEARCHES]
     unknown = [name for name in lanes if name not in LANES]
     if unknown:
         raise SystemExit(f"no lane {', '.join(unknown)}; there are {', '.join(LANES)}")
+    if any(name.endswith("figures") for name in lanes):
+        cache.QUICK_START.clear()
     folder = pathlib.Path(tempfile.mkdtemp(prefix="ottla-interop-"))
     total = Tally()
     for tally in _side_by_side(lanes, options, folder) if options.at_once > 1 else (_run(name, options, folder) for name in lanes):
@@ -44,8 +50,11 @@ def main(arguments):
 def _run(name, options, folder):
     tally = Tally()
     print(f"{name} against {options.server}", flush=True)
+    before = os.times()
     if not LANES[name](options, folder / name, tally) and not tally.failed:
         tally.fail(name, "the lane ended early")
+    *cpu, elapsed = (now - then for now, then in zip(os.times(), before))
+    print(f"     {name} took {elapsed:.0f} s, and {sum(cpu):.0f} s of CPU", flush=True)
     return tally
 
 
@@ -124,6 +133,7 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "connect": lambda options, folder, tally: _with_node(
         options, folder, lambda node: connect.run(node, tally), {"group.initial.rebalance.delay.ms": "0"}),
     "golden": _golden_lane,
+    "promises": lambda _options, _folder, tally: promises.run(tally),
     "streams-judge": lambda _options, folder, tally: (
         streams_judge.run(folder / "scenarios", tally) and streams_random.run_round(0, folder / "random", tally)),
     "streams-random": lambda options, folder, tally: streams_random.run(options.rounds, folder, tally),
@@ -140,10 +150,15 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
 # Lanes that look for new differences or measure. They run only if they are named, so that the gate has the same result for the same tree.
 SEARCHES = {"streams-random", "figures"}
 
+# The lanes of `.ci/run`, the longest first. docs/testing.md has the reasons.
+GATE = ["oracle", "answers", "connect", "java", "librdkafka", "kill9", "promises"]
+
 
 def _parse(arguments):
     parser = argparse.ArgumentParser(prog="interop/run", description=__doc__)
     parser.add_argument("lane", nargs="*", help=f"any of {', '.join(LANES)}; all but {', '.join(SEARCHES)} without one")
+    parser.add_argument("--gate", action="store_true", help=f"run the lanes of .ci/run: {', '.join(GATE)}")
+    parser.add_argument("--promise", action="store_true", help="only add today's names to the lists in interop/promises")
     parser.add_argument("--server", choices=SERVERS, default="ottla",
                         help="the server under test; `kafka` proves the lanes themselves")
     parser.add_argument("--rounds", type=int, default=5, help="kills of the lane kill9, and rounds of streams-random (default 5)")

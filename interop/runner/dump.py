@@ -40,8 +40,7 @@ def _has_entries(index):
 
 
 def _dump(files, *flags):
-    said = cache.output(cache.java("tools", TOOL, *flags, "--files", ",".join(map(str, files)),
-                                   options=["-XX:TieredStopAtLevel=1"]), within_s=300)
+    said = cache.output(cache.java("tools", TOOL, *flags, "--files", ",".join(map(str, files))), within_s=300)
     complaints = [line for line in said.splitlines() if any(each in line for each in COMPLAINTS)]
     if complaints:
         raise AssertionError(f"kafka-dump-log complains: {complaints[:5]}")

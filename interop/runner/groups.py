@@ -191,7 +191,7 @@ class Pairs:
         return self._kafka(PAIRS[tool], *arguments)
 
     def _kafka(self, tool, *arguments):
-        return cache.java("tools", tool, "--bootstrap-server", self.address, *arguments, options=["-XX:TieredStopAtLevel=1"])
+        return cache.java("tools", tool, "--bootstrap-server", self.address, *arguments)
 
     def _ottla(self, tool, *arguments):
         return [ottla_binary(), tool, "--bootstrap-server", self.address, *arguments]

@@ -25,7 +25,7 @@ WHOLE_WITHIN_S = 90
 class Peer(Node):
     """One node of a cluster, always run by the same server. `kind` is the server, or `server:role` for a single role."""
 
-    JAVA = {"heap": "300m", "options": ["-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"]}
+    JAVA = {"heap": "300m"}
 
     def __init__(self, directory, number, kind, network):
         if network is not None:

@@ -14,7 +14,7 @@ from . import cache
 REPOSITORY = cache.INTEROP.parent
 # The first start of Apache Kafka on a loaded machine takes minutes.
 READY_WITHIN_S = {"kafka": 240, "ottla": 60}
-STOPPED_WITHIN_S = 30
+STOPPED_WITHIN_S = 120
 
 
 class Node:

@@ -182,8 +182,7 @@ class Tools:
         return {(row[1], int(row[2])): int(row[3]) for row in rows if row[3] != "-"}
 
     def _configs(self, *arguments):
-        return cache.output(cache.java("tools", "kafka.admin.ConfigCommand", "--bootstrap-server", self.address, *arguments,
-                                       options=["-XX:TieredStopAtLevel=1"]))
+        return cache.output(cache.java("tools", "kafka.admin.ConfigCommand", "--bootstrap-server", self.address, *arguments))
 
     def _configs_refuse(self, text, *arguments):
         try:
@@ -204,8 +203,7 @@ class Tools:
         return cache.output(self._command(tool, *arguments), input_text)
 
     def _command(self, tool, *arguments):
-        return cache.java("tools", f"{TOOLS}.{tool}", "--bootstrap-server", self.address, *arguments,
-                          options=["-XX:TieredStopAtLevel=1"])
+        return cache.java("tools", f"{TOOLS}.{tool}", "--bootstrap-server", self.address, *arguments)
 
 
 class Events:

@@ -19,7 +19,7 @@ def _tool(address, name, source, target):
     """Kafka's own copier, which ends by itself."""
     return cache.java("tools", TOOL, "--broker-list", address, "--transactional-id", name, "--consumer-group", name,
                       "--input-topic", source, "--output-topic", target, "--input-partition", "0", "--transaction-size", "50",
-                      "--enable-random-aborts", "--group-mode", options=["-XX:TieredStopAtLevel=1"])
+                      "--enable-random-aborts", "--group-mode")
 
 
 COPIERS = {

@@ -1,0 +1,102 @@
+"""The lane `promises`: the names that programs rely on may be added to, but none in `interop/promises` may be lost."""
+import functools
+import pathlib
+import re
+import subprocess
+from collections.abc import Callable, Iterator
+
+from . import cache, rust_items
+from .servers import REPOSITORY, ottla_binary
+from .tally import Tally
+
+PROMISED = cache.INTEROP / "promises"
+CRATES = REPOSITORY / "crates"
+
+
+def run(tally: Tally) -> bool:
+    """Compares each list with the product; true when nothing is lost."""
+    return all([tally.check(f"nothing of promises/{name}.txt is lost", functools.partial(_check, name)) for name in LISTS])
+
+
+def extend() -> None:
+    """Adds the names of today's product to the lists."""
+    for name, present in LISTS.items():
+        _path(name).write_text("".join(f"{line}\n" for line in sorted(_promised(name) | present())))
+
+
+def _check(name: str) -> None:
+    lost = sorted(_promised(name) - LISTS[name]())
+    if lost:
+        raise AssertionError("programs rely on these; keep each, if only as an alias:\n  " + "\n  ".join(lost))
+
+
+def _path(name: str) -> pathlib.Path:
+    return PROMISED / f"{name}.txt"
+
+
+def _promised(name: str) -> set[str]:
+    return set(_path(name).read_text().splitlines())
+
+
+def _flags() -> set[str]:
+    shown = set(_shown_flags([]))
+    # An alias is missing in the help, but the parser takes it.
+    return shown | {line for line in _promised("flags") - shown if _is_taken(line.split()[1:])}
+
+
+def _is_taken(words: list[str]) -> bool:
+    done = subprocess.run([ottla_binary(), *words, "--help"], capture_output=True, text=True, stdin=subprocess.DEVNULL)
+    return done.returncode == 0 or "a value is required" in done.stderr
+
+
+def _shown_flags(command: list[str]) -> Iterator[str]:
+    text = cache.output([ottla_binary(), *command, "--help"])
+    for flags in re.findall(r"^ {2,6}((?:-\w, )?--?[\w.-]+)", text, re.M):
+        yield from (" ".join(["ottla", *command, flag]) for flag in flags.split(", "))
+    commands = text.partition("Commands:\n")[2].partition("\n\n")[0]
+    for name in re.findall(r"^  (?!help )(\S+)", commands, re.M):
+        yield from _shown_flags([*command, name])
+
+
+def _generated(page: str, part: str) -> str:
+    """Returns a table of the docs that a test of the broker keeps equal to the declarations."""
+    return (REPOSITORY / "docs" / page).read_text().split(f"cargo xtask docs: {part} -->")[1].split("<!-- end")[0]
+
+
+def _literals(crate: str, pattern: str, beside: str = "") -> set[str]:
+    """Returns the matches of a pattern in those sources of a crate that contain the word `beside`."""
+    sources = (code for code in rust_items.sources(CRATES / crate / "src") if beside in code)
+    return {f"{crate} {name}" for code in sources for name in re.findall(pattern, code)}
+
+
+def _settings() -> set[str]:
+    lines = {f"{kind} {name}" for kind in ("broker", "topic", "group")
+             for name in re.findall(r"^\| `(.*?)`", _generated("configuration.md", f"{kind} settings"), re.M)}
+    idle = re.findall(r"`([\w.]+)`", _generated("configuration.md", "settings without effect"))
+    lines |= {f"accepted {line.split()[-1]}" for line in [*lines, *idle]}
+    lines |= {f"dynamic {name}" for name in re.findall("`(.*?)`", _generated("configuration.md", "dynamic settings"))}
+    return lines.union(*(_literals(crate, r'"([a-z]+(?:\.[a-z0-9]+)+)"') for crate in ("client", "streams")))
+
+
+def _metrics() -> set[str]:
+    names = re.findall(r"^\| `(\w+)", _generated("metrics.md", "metrics"), re.M)
+    return {f"broker {name}" for name in names} | _literals("streams", r'"((?:kafka|ottla)_\w+)"')
+
+
+def _routes() -> set[str]:
+    return {route for crate in ("broker", "streams") for route in _literals(crate, r'"(/[a-z][a-z.]*/?)"', "StatusCode")}
+
+
+def _api_versions() -> set[str]:
+    rows = re.findall(r"^\| \d+ \| (\w+) \| (\d+)-(\d+)", _generated("compatibility.md", "APIs"), re.M)
+    return {f"{name} {version}" for name, first, last in rows for version in range(int(first), int(last) + 1)}
+
+
+LISTS: dict[str, Callable[[], set[str]]] = {
+    **{f"ottla-{name}": functools.partial(rust_items.public_items, CRATES / name) for name in ("client", "streams", "testing")},
+    "flags": _flags,
+    "settings": _settings,
+    "metrics": _metrics,
+    "routes": _routes,
+    "api-versions": _api_versions,
+}
