@@ -26,8 +26,16 @@ const IMPORTS: &[(&str, &str)] = &[
 const TOP: [&str; 3] = ["cli", "sim", "testing"];
 
 /// Crates, or modules of crates, that neither wait nor look at a clock, a disk, a socket or chance.
-const PURE: [&str; 7] =
-    ["wire", "messages", "metadata", "raft/state", "replica/state", "coordinator/group", "coordinator/transaction"];
+const PURE: &[&str] = &[
+    "wire",
+    "registry/schema",
+    "messages",
+    "metadata",
+    "raft/state",
+    "replica/state",
+    "coordinator/group",
+    "coordinator/transaction",
+];
 
 /// What a pure module may not say.
 const IMPURE: [&str; 8] =

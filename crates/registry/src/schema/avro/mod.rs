@@ -1,0 +1,13 @@
+//! Avro schemas, read and written as Avro's Java library does.
+
+mod compare;
+mod model;
+mod parse;
+mod print;
+mod validate;
+
+pub use model::{AvroSchema, Field, Kind, Name, Type, TypeId};
+
+pub(super) use compare::compare;
+pub(super) use print::{Layout, print};
+pub(super) use validate::validate;
