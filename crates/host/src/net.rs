@@ -4,7 +4,7 @@ use crate::disk::File;
 use crate::tasks::BoxFuture;
 use bytes::BytesMut;
 use std::io::{self, IoSlice};
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::task::{Context, Poll};
 
 /// The network of a node.
@@ -55,4 +55,35 @@ pub trait Stream: Send {
 
     /// Closes our direction.
     fn poll_close(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>>;
+}
+
+/// Listens on an address as Kafka reads it: a host name stands for its first IPv4 address, or its first address if it has
+/// only IPv6 ones; an empty host stands for every address of both families.
+///
+/// # Errors
+/// The name is unknown or that of another machine, or the port is taken.
+pub async fn listen_at(net: &dyn Net, host: &str, port: u16, backlog: u32) -> io::Result<Box<dyn Listener>> {
+    if host.is_empty() {
+        return match net.listen(SocketAddr::new(Ipv6Addr::UNSPECIFIED.into(), port), backlog) {
+            Err(error) if error.kind() != io::ErrorKind::AddrInUse => {
+                // The machine has no IPv6.
+                net.listen(SocketAddr::new(Ipv4Addr::UNSPECIFIED.into(), port), backlog)
+            }
+            both => both,
+        };
+    }
+    let found = net.resolve(host, port).await.map_err(|error| unresolved(host, &error))?;
+    let address = found.iter().find(|one| one.is_ipv4()).or(found.first());
+    let address = *address.ok_or_else(|| unresolved(host, &"the resolver knows no address"))?;
+    net.listen(address, backlog).map_err(|error| match error.kind() {
+        kind @ io::ErrorKind::AddrNotAvailable => {
+            io::Error::new(kind, format!("this machine has no interface with the address {}", address.ip()))
+        }
+        _ => error,
+    })
+}
+
+/// Returns an error of the resolver with the host name in its text.
+pub fn unresolved(host: &str, error: &dyn std::fmt::Display) -> io::Error {
+    io::Error::new(io::ErrorKind::NotFound, format!("the host name {host} cannot be resolved: {error}"))
 }

@@ -4,12 +4,13 @@ use crate::api::session::ListenerKind;
 use crate::authentication::Demand;
 use crate::net::limits::Share;
 use ottla_host::Host;
+use ottla_host::net::{listen_at, unresolved};
 use ottla_metadata::BrokerConfig;
 use ottla_metadata::image::NodeEndpoint;
 use ottla_metadata::settings::{Endpoint, Listener};
 use std::collections::BTreeMap;
 use std::io;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 /// A listener's address cannot be bound.
@@ -49,41 +50,19 @@ pub(crate) async fn bind_all(
     Ok(sockets)
 }
 
-/// Listens on an address as Kafka reads it: a host name stands for its first IPv4 address, or its first address if it has
-/// only IPv6 ones; an empty host stands for every address of both families.
+/// Listens on an address of the settings.
 pub(crate) async fn bind(host: &Host, at: &Endpoint, backlog: u32) -> io::Result<Box<dyn ottla_host::net::Listener>> {
-    if at.host.is_empty() {
-        let both = host.net.listen(SocketAddr::new(Ipv6Addr::UNSPECIFIED.into(), at.port), backlog);
-        return match both {
-            Err(error) if error.kind() != io::ErrorKind::AddrInUse => {
-                // The machine has no IPv6.
-                host.net.listen(SocketAddr::new(Ipv4Addr::UNSPECIFIED.into(), at.port), backlog)
-            }
-            both => both,
-        };
-    }
-    let found = host.net.resolve(&at.host, at.port).await.map_err(|error| unresolved(&at.host, &error))?;
-    let address = found.iter().find(|one| one.is_ipv4()).or(found.first());
-    let address = *address.ok_or_else(|| unresolved(&at.host, &"the resolver knows no address"))?;
-    host.net.listen(address, backlog).map_err(|error| match error.kind() {
-        io::ErrorKind::AddrNotAvailable => foreign(at, address),
+    listen_at(&*host.net, &at.host, at.port, backlog).await.map_err(|error| match error.kind() {
+        io::ErrorKind::AddrNotAvailable => foreign(at, &error),
         _ => error,
     })
 }
 
-fn unresolved(host: &str, error: &dyn std::fmt::Display) -> io::Error {
-    io::Error::new(io::ErrorKind::NotFound, format!("the host name {host} cannot be resolved: {error}"))
-}
-
 /// The name is that of another machine or of a proxy, as in many container setups.
-fn foreign(at: &Endpoint, address: SocketAddr) -> io::Error {
-    let (ip, port) = (address.ip(), at.port);
-    let text = format!(
-        "this machine has no interface with the address {ip}. Leave the host of the listener empty (://:{port}) and \
-         name {} in advertised.listeners",
-        at.host
-    );
-    io::Error::new(io::ErrorKind::AddrNotAvailable, text)
+fn foreign(at: &Endpoint, error: &io::Error) -> io::Error {
+    let (host, port) = (&at.host, at.port);
+    let remedy = format!("Leave the host of the listener empty (://:{port}) and name {host} in advertised.listeners");
+    io::Error::new(error.kind(), format!("{error}. {remedy}"))
 }
 
 /// What each listener is told to others as: the address that the settings name, else where it listens.

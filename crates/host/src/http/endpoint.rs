@@ -1,15 +1,13 @@
 //! Requests to an endpoint that settings name by its URL, such as that of an identity provider.
 
-use super::HttpStream;
+use super::{HttpStream, Request, Response, basic, request};
 use crate::Host;
 use crate::tls::{ClientTls, Lookup, Renewed, TlsError, TlsSettings};
-use base64::Engine;
-use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full, LengthLimitError, Limited};
 use hyper::client::conn::http1;
 use hyper::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HOST, HeaderValue};
-use hyper::{Method, Request, StatusCode, Uri};
+use hyper::{HeaderMap, Method, StatusCode, Uri};
 use std::io;
 use std::pin::pin;
 use std::time::Duration;
@@ -18,6 +16,11 @@ use std::time::Duration;
 const EXCHANGE_MAX: Duration = Duration::from_secs(10);
 /// Longer answers are refused.
 const ANSWER_BYTES_MAX: usize = 1 << 20;
+/// The same for [`HttpEndpoint::call`], whose responses may list everything that a server has.
+const RESPONSE_BYTES_MAX: usize = 64 << 20;
+/// Headers that describe one connection and are not passed on.
+const HOP_BY_HOP: [&str; 7] =
+    ["connection", "content-length", "expect", "keep-alive", "te", "transfer-encoding", "upgrade"];
 /// Characters of a refusal that its error repeats.
 const EXCERPT_CHARS: usize = 200;
 
@@ -63,10 +66,10 @@ pub enum HttpError {
         text: String,
     },
     /// The answer has no end in sight.
-    #[error("its answer is longer than {ANSWER_BYTES_MAX} bytes")]
+    #[error("its answer is too long")]
     TooLong,
     /// The time was over.
-    #[error("it has not answered within {} seconds", EXCHANGE_MAX.as_secs())]
+    #[error("it has not answered in time")]
     TimedOut,
 }
 
@@ -99,7 +102,7 @@ impl HttpEndpoint {
     /// # Errors
     /// There is none, or one with another status than 200.
     pub async fn get(&self, host: &Host) -> Result<Bytes, HttpError> {
-        self.exchange(host, self.request(Method::GET, String::new())).await
+        checked(self.exchange(host, self.request(Method::GET, String::new()), EXCHANGE_MAX, ANSWER_BYTES_MAX).await?)
     }
 
     /// Returns the body of the answer to a form (`application/x-www-form-urlencoded`) from a client with a name and a
@@ -109,32 +112,52 @@ impl HttpEndpoint {
     /// As [`HttpEndpoint::get`].
     pub async fn post(&self, host: &Host, (name, password): (&str, &str), form: String) -> Result<Bytes, HttpError> {
         let mut request = self.request(Method::POST, form);
-        let basic = format!("Basic {}", BASE64_STANDARD.encode(format!("{name}:{password}")));
-        let basic = HeaderValue::try_from(basic).expect("base64 has only letters that a header may have");
         let headers = request.headers_mut();
-        headers.insert(AUTHORIZATION, basic);
+        headers.insert(AUTHORIZATION, basic(name, password));
         headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/x-www-form-urlencoded"));
-        self.exchange(host, request).await
+        checked(self.exchange(host, request, EXCHANGE_MAX, ANSWER_BYTES_MAX).await?)
     }
 
-    fn request(&self, method: Method, body: String) -> Request<Full<Bytes>> {
+    /// Sends a request whose path and query are appended to the URL's path, and returns the response of any status. A
+    /// server may forward a request that it has received, and return the response unchanged.
+    ///
+    /// # Errors
+    /// There is no whole response in time. After [`HttpError::Connect`], nothing was sent.
+    pub async fn call(&self, host: &Host, mut request: Request, timeout: Duration) -> Result<Response, HttpError> {
+        let target = request.uri().path_and_query().map_or("/", |target| target.as_str());
+        let target = format!("{}{target}", self.uri.path().trim_end_matches('/'));
+        *request.uri_mut() = target.parse().map_err(|error| HttpError::Connect(io::Error::other(error)))?;
+        remove_hop_by_hop(request.headers_mut());
+        let mut response = self.exchange(host, request, timeout, RESPONSE_BYTES_MAX).await?;
+        remove_hop_by_hop(response.headers_mut());
+        Ok(response)
+    }
+
+    fn request(&self, method: Method, body: String) -> Request {
         let target = self.uri.path_and_query().map_or("/", |target| target.as_str());
-        let authority = self.uri.authority().map_or("", |authority| authority.as_str());
-        let request = Request::builder().method(method).uri(target).header(HOST, authority);
-        let request = request.header(ACCEPT, "application/json").body(Full::from(body));
-        request.expect("the parts of a URL are those of a request")
+        let mut request = request(method, target, body).expect("the parts of a URL are those of a request");
+        request.headers_mut().insert(ACCEPT, HeaderValue::from_static("application/json"));
+        request
     }
 
-    async fn exchange(&self, host: &Host, request: Request<Full<Bytes>>) -> Result<Bytes, HttpError> {
-        let late = host.tasks.sleep_until(host.clock.monotonic() + EXCHANGE_MAX);
+    async fn exchange(
+        &self,
+        host: &Host,
+        mut request: Request,
+        timeout: Duration,
+        bytes_max: usize,
+    ) -> Result<Response, HttpError> {
+        let authority = self.uri.authority().map_or("", |authority| authority.as_str());
+        request.headers_mut().insert(HOST, authority.try_into().expect("the authority of a URL is a valid header"));
+        let late = host.tasks.sleep_until(host.clock.monotonic() + timeout);
         tokio::select! {
             biased;
-            answered = self.try_exchange(host, request) => answered,
+            answered = Box::pin(self.try_exchange(host, request, bytes_max)) => answered,
             () = late => Err(HttpError::TimedOut),
         }
     }
 
-    async fn try_exchange(&self, host: &Host, request: Request<Full<Bytes>>) -> Result<Bytes, HttpError> {
+    async fn try_exchange(&self, host: &Host, request: Request, bytes_max: usize) -> Result<Response, HttpError> {
         let mut stream = host.net.connect(&self.host, self.port).await.map_err(HttpError::Connect)?;
         if let Some(tls) = &self.tls {
             let tls = tls.get(host).map_err(|error| HttpError::Connect(io::Error::other(error)))?;
@@ -142,9 +165,8 @@ impl HttpEndpoint {
         }
         let (mut sender, connection) = http1::handshake(HttpStream::new(stream)).await?;
         let mut answer = pin!(async move {
-            let response = sender.send_request(request).await?;
-            let status = response.status();
-            let body = Limited::new(response.into_body(), ANSWER_BYTES_MAX).collect().await;
+            let (head, body) = sender.send_request(request.map(Full::new)).await?.into_parts();
+            let body = Limited::new(body, bytes_max).collect().await;
             let body = body.map_err(|error| match error.downcast::<hyper::Error>() {
                 Ok(broken) => HttpError::Broken(*broken),
                 Err(other) => {
@@ -152,7 +174,7 @@ impl HttpEndpoint {
                     HttpError::TooLong
                 }
             })?;
-            checked(status, body.to_bytes())
+            Ok(Response::from_parts(head, body.to_bytes()))
         });
         tokio::select! {
             biased;
@@ -163,13 +185,17 @@ impl HttpEndpoint {
     }
 }
 
-fn checked(status: StatusCode, body: Bytes) -> Result<Bytes, HttpError> {
+fn remove_hop_by_hop(headers: &mut HeaderMap) {
+    for name in HOP_BY_HOP {
+        headers.remove(name);
+    }
+}
+
+fn checked(response: Response) -> Result<Bytes, HttpError> {
+    let (status, body) = (response.status(), response.into_body());
     if status == StatusCode::OK {
         return Ok(body);
     }
     let text = String::from_utf8_lossy(&body).chars().filter(|char| !char.is_control()).take(EXCERPT_CHARS).collect();
     Err(HttpError::Refused { status: status.as_u16(), text })
 }
-
-#[cfg(test)]
-mod tests;

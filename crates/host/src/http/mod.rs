@@ -1,7 +1,21 @@
 //! HTTP/1.1 over the sockets of this crate, for servers and for requests to endpoints that settings name.
 
 mod endpoint;
+mod message;
+mod origin;
+mod passwords;
+mod server;
 mod stream;
+mod target;
 
 pub use endpoint::{EndpointError, HttpEndpoint, HttpError};
+pub use hyper::{HeaderMap, Method, StatusCode, header};
+pub use message::{Head, Request, Response, basic, request, response};
+pub use origin::Origin;
+pub use passwords::{PasswordError, Passwords, User, login_section};
+pub use server::{Handler, Server};
 pub use stream::HttpStream;
+pub use target::{Query, escape, segments, unescape};
+
+#[cfg(test)]
+mod tests;

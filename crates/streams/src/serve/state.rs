@@ -1,10 +1,8 @@
 //! Pages with the rows of stores.
 
-use super::{Age, Found, Port, page};
-use bytes::Bytes;
-use http_body_util::Full;
-use hyper::header::{HeaderValue, LOCATION, RETRY_AFTER};
-use hyper::{Response, StatusCode};
+use super::{Age, Found, Port};
+use ottla_host::http::header::{HeaderValue, LOCATION, RETRY_AFTER};
+use ottla_host::http::{Response, StatusCode, response, unescape};
 use parking_lot::Mutex;
 use std::sync::Arc;
 
@@ -24,39 +22,25 @@ impl Wanted {
     pub(super) fn read(path: &str, query: Option<&str>) -> Option<Wanted> {
         let rest = path.strip_prefix("/stores/")?;
         let (store, key) = rest.split_once('/').map_or((rest, None), |(store, key)| (store, Some(key)));
-        let key = key.map(plain).map_or(Some(None), |key| key.map(Some))?;
+        let key = key.map(unescape).map_or(Some(None), |key| key.map(Some))?;
         let (mut after, mut age) = (None, Age::Newest);
         for part in query.into_iter().flat_map(|query| query.split('&')) {
             match part.split_once('=')? {
-                ("after", key) => after = Some(plain(key)?),
+                ("after", key) => after = Some(unescape(key)?),
                 ("stale", "true") => age = Age::Stale,
                 ("stale", "false") => age = Age::Newest,
                 _ => return None,
             }
         }
-        let store = String::from_utf8(plain(store)?).ok()?;
+        let store = String::from_utf8(unescape(store)?).ok()?;
         let address = query.map_or(path.to_owned(), |query| format!("{path}?{query}"));
         Some(Wanted { address, store, key, after, age })
     }
 }
 
-/// Returns the bytes of a part of an address, in which `%2F` stands for a slash.
-fn plain(part: &str) -> Option<Vec<u8>> {
-    let (mut bytes, mut rest) = (Vec::new(), part.bytes());
-    while let Some(byte) = rest.next() {
-        if byte == b'%' {
-            let mut digit = || char::from(rest.next()?).to_digit(16);
-            bytes.push(u8::try_from(digit()? * 16 + digit()?).ok()?);
-        } else {
-            bytes.push(byte);
-        }
-    }
-    Some(bytes)
-}
-
 impl Port {
     /// Looks for rows on a thread of its own, because a worker may be busy.
-    pub(super) async fn find(&self, wanted: Wanted) -> Response<Full<Bytes>> {
+    pub(super) async fn find(&self, wanted: Wanted) -> Response {
         let (shown, slot, address) = (self.shown.clone(), Arc::new(Mutex::new(None)), wanted.address.clone());
         let found = slot.clone();
         let look = move || {
@@ -70,32 +54,32 @@ impl Port {
         self.host.tasks.offload("http queries", Box::new(look)).await;
         let answer = slot.lock().take();
         match answer {
-            Some(Found::Page(rows)) => page(StatusCode::OK, "application/json", rows),
+            Some(Found::Page(rows)) => response(StatusCode::OK, "application/json", rows),
             Some(Found::Elsewhere(server)) => match HeaderValue::from_str(&format!("http://{server}{address}")) {
                 Ok(location) => {
                     let mut moved =
-                        page(StatusCode::TEMPORARY_REDIRECT, "text/plain", "another instance has the key\n");
+                        response(StatusCode::TEMPORARY_REDIRECT, "text/plain", "another instance has the key\n");
                     moved.headers_mut().insert(LOCATION, location);
                     moved
                 }
-                Err(_) => page(
+                Err(_) => response(
                     StatusCode::BAD_GATEWAY,
                     "text/plain",
                     "application.server of another instance is no address\n",
                 ),
             },
-            Some(Found::Unnamed) => page(
+            Some(Found::Unnamed) => response(
                 StatusCode::NOT_FOUND,
                 "text/plain",
                 "another instance has the key: start each with an application.server of its own, and requests are led there\n",
             ),
-            Some(Found::Missing) => page(StatusCode::NOT_FOUND, "text/plain", "there is no such store or key\n"),
+            Some(Found::Missing) => response(StatusCode::NOT_FOUND, "text/plain", "there is no such store or key\n"),
             Some(Found::Later(reason)) => {
-                let mut later = page(StatusCode::SERVICE_UNAVAILABLE, "text/plain", format!("{reason}\n"));
+                let mut later = response(StatusCode::SERVICE_UNAVAILABLE, "text/plain", format!("{reason}\n"));
                 later.headers_mut().insert(RETRY_AFTER, HeaderValue::from_static("1"));
                 later
             }
-            None => page(StatusCode::SERVICE_UNAVAILABLE, "text/plain", "the application stops\n"),
+            None => response(StatusCode::SERVICE_UNAVAILABLE, "text/plain", "the application stops\n"),
         }
     }
 }

@@ -1,0 +1,123 @@
+use super::header::AUTHORIZATION;
+use super::{EndpointError, Handler, Head, HttpEndpoint, HttpError, Method, Request, Response, Server, StatusCode};
+use super::{request, response};
+use crate::Runtime;
+use crate::tls::{Authority, TlsSettings};
+use std::io::{Read, Write};
+use std::net::{SocketAddr, TcpStream};
+use std::sync::Arc;
+use std::time::Duration;
+
+const PATIENCE: Duration = Duration::from_secs(60);
+
+/// Responds with the request, or as the path selects.
+struct Echo;
+
+impl Handler for Echo {
+    async fn respond(&self, request: Request) -> Response {
+        let (head, body) = request.into_parts();
+        let secret = head.headers.get(AUTHORIZATION).map_or("", |value| value.to_str().expect("it is text"));
+        let text = format!("{} {} {secret} {}", head.method, head.uri, String::from_utf8_lossy(&body));
+        match head.uri.path() {
+            "/long" => response(StatusCode::OK, "text/plain", "x".repeat(2 << 20)),
+            "/none" => response(StatusCode::NOT_FOUND, "text/plain", text),
+            _ => response(StatusCode::OK, "text/plain", text),
+        }
+    }
+
+    fn refusal(&self, head: &Head) -> Option<Response> {
+        head.uri.path().ends_with("/closed").then(|| response(StatusCode::UNAUTHORIZED, "text/plain", ""))
+    }
+}
+
+/// A server of this test on a free port of this machine.
+fn start(runtime: &Runtime, tls: Option<TlsSettings>) -> SocketAddr {
+    let host = runtime.host();
+    let socket = host.net.listen("127.0.0.1:0".parse().unwrap(), 16).unwrap();
+    let address = socket.local_addr().unwrap();
+    let server = tls.into_iter().try_fold(Server::new(&host), Server::tls).unwrap();
+    host.tasks.spawn("server", Box::pin(server.serve(socket, Arc::new(Echo))));
+    address
+}
+
+#[test]
+fn call_returns_any_status_even_if_its_body_is_refused() {
+    let runtime = Runtime::start(2).unwrap();
+    let (host, address) = (runtime.host(), start(&runtime, None));
+    let endpoint = HttpEndpoint::new(&format!("http://{address}/base/"), &|_| None).unwrap();
+    let put = |target, size| {
+        let request = request(Method::PUT, target, "x".repeat(size)).unwrap();
+        runtime.block_on(endpoint.call(&host, request, PATIENCE)).unwrap()
+    };
+    assert_eq!(put("/a%2Fb?c", 2).body(), "PUT /base/a%2Fb?c  xx");
+    assert_eq!([64 << 10, (64 << 10) + 1, 8 << 20].map(|size| put("/", size).status()), [200, 413, 413]);
+    assert_eq!(put("/closed", 8 << 20).status(), 401);
+    runtime.stop(PATIENCE);
+}
+
+#[test]
+fn connections_are_limited_and_end_with_their_server() {
+    let runtime = Runtime::start(2).unwrap();
+    let host = runtime.host();
+    let socket = host.net.listen("127.0.0.1:0".parse().unwrap(), 16).unwrap();
+    let [mut first, mut second] = [(); 2].map(|()| TcpStream::connect(socket.local_addr().unwrap()).unwrap());
+    let server = Server::new(&host).connections_max(1).serve(socket, Arc::new(Echo));
+    let task = host.tasks.spawn("server", Box::pin(server));
+    assert_eq!(second.read(&mut [0]).unwrap(), 0);
+    first.set_read_timeout(Some(PATIENCE)).unwrap();
+    first.write_all(b"GET / HTTP/1.1\r\n\r\n").unwrap();
+    assert_eq!(first.read(&mut [0]).unwrap(), 1);
+    task.abort();
+    first.read_to_end(&mut Vec::new()).unwrap();
+    runtime.stop(PATIENCE);
+}
+
+#[test]
+fn answers_are_whole_or_an_error_says_why_not() {
+    let runtime = Runtime::start(2).unwrap();
+    let (host, address) = (runtime.host(), start(&runtime, None));
+    let endpoint = |path: &str| HttpEndpoint::new(&format!("http://{address}{path}"), &|_| None).unwrap();
+    runtime.block_on(async {
+        assert_eq!(endpoint("/keys?a=b").get(&host).await.unwrap(), "GET /keys?a=b  ");
+        assert_eq!(endpoint("").get(&host).await.unwrap(), "GET /  ");
+        let posted = endpoint("/token").post(&host, ("me", "secret"), "a=b".to_owned()).await.unwrap();
+        assert_eq!(posted, "POST /token Basic bWU6c2VjcmV0 a=b");
+        assert!(matches!(endpoint("/long").get(&host).await, Err(HttpError::TooLong)));
+        let refused = endpoint("/none").get(&host).await.unwrap_err().to_string();
+        assert_eq!(refused, "it answers with status 404: GET /none  ");
+    });
+    runtime.stop(Duration::from_secs(5));
+}
+
+#[test]
+fn encrypted_endpoint_has_to_be_trusted() {
+    let runtime = Runtime::start(2).unwrap();
+    let host = runtime.host();
+    let now = host.clock.wall();
+    let authority = Authority::new("ca", now).unwrap();
+    let own = authority.sign("id", &["127.0.0.1".to_owned()], now, 1).unwrap();
+    let find = |name: &str| match name {
+        "ssl.keystore.certificate.chain" => Some(own.certificate.clone()),
+        "ssl.keystore.key" => Some(own.key.clone()),
+        _ => None,
+    };
+    let tls = TlsSettings::read(&find).unwrap();
+    let url = format!("https://{}/keys", start(&runtime, Some(tls)));
+    let trusted = |name: &str| (name == "ssl.truststore.certificates").then(|| authority.certificate.clone());
+    runtime.block_on(async {
+        assert_eq!(HttpEndpoint::new(&url, &trusted).unwrap().get(&host).await.unwrap(), "GET /keys  ");
+        let unknown = HttpEndpoint::new(&url, &|_| None).unwrap().get(&host).await;
+        assert!(matches!(unknown, Err(HttpError::Connect(_))));
+    });
+    runtime.stop(Duration::from_secs(5));
+}
+
+#[test]
+fn only_urls_of_http_with_a_host_and_without_secrets_are_taken() {
+    let refusal = |url: &str| HttpEndpoint::new(url, &|_| None).err();
+    for url in ["ftp://a/b", "a/b", "http://", "https:///a", "file:///a", ""] {
+        assert_eq!(refusal(url), Some(EndpointError::Url(url.to_owned())), "{url}");
+    }
+    assert_eq!(refusal("https://me:secret@a/b"), Some(EndpointError::Secret));
+    assert_eq!(refusal("http://[::1]:8080/b"), None);
+}
