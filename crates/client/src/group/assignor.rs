@@ -30,6 +30,17 @@ pub trait Assignor: Send + Sync {
         topics: &'a Topics,
     ) -> BoxFuture<'a, Result<BTreeMap<String, Share>, String>>;
 
+    /// Returns the protocol type of the group. The coordinator refuses members of another type.
+    fn protocol_type(&self) -> &str {
+        bytes::CONSUMERS
+    }
+
+    /// Whether user data are the whole member metadata and the whole assignment, in a format of the group's own. Each member
+    /// then owns partition 0 of the group's name, which stands for its assignment and is revoked before a rebalance.
+    fn is_raw(&self) -> bool {
+        false
+    }
+
     /// Learns what this member has got, before its owner does.
     fn assigned(&self, share: &Share, generation: i32) {
         let _ = (share, generation);

@@ -124,6 +124,15 @@ pub fn subscriber(member: &JoinGroupResponseMember<'_>) -> Result<Subscriber, De
     })
 }
 
+/// Returns a member whose metadata has a format of its assignor's own.
+pub(super) fn raw_subscriber(member: &JoinGroupResponseMember<'_>) -> Result<Subscriber, DecodeError> {
+    Ok(Subscriber {
+        member: member.member_id.to_string(),
+        user_data: member.metadata.to_vec(),
+        ..Subscriber::default()
+    })
+}
+
 /// Returns what Kafka's assignors tell their leader of a member's last assignment.
 pub(super) fn user_data(assignor: Strategy, last: &(Partitions, i32)) -> Option<Vec<u8>> {
     match assignor {

@@ -6,7 +6,9 @@
 
 use super::desk::Desk;
 use super::requests::{Asker, Told, named};
-use super::{Answer, Assignor, Classic, Closing, Consumer, Effect, Identity, Request, Subscriber, Topics, assignments};
+use super::{
+    Answer, Assignor, CONSUMERS, Classic, Closing, Consumer, Effect, Identity, Request, Subscriber, Topics, assignments,
+};
 use crate::cluster::{Cluster, Metadata, RequestError, Route, within};
 use crate::connection::{CallError, Connection};
 use ottla_host::Monotonic;
@@ -34,6 +36,16 @@ pub(crate) struct MemberSettings {
     pub(crate) heartbeat_interval: Duration,
     pub(crate) poll_interval: Duration,
     pub(crate) assignors: Vec<Arc<dyn Assignor>>,
+}
+
+impl MemberSettings {
+    pub(super) fn protocol_type(&self) -> &str {
+        self.assignors.first().map_or(CONSUMERS, |assignor| assignor.protocol_type())
+    }
+
+    pub(super) fn is_raw(&self) -> bool {
+        self.assignors.iter().any(|assignor| assignor.is_raw())
+    }
 }
 
 /// `group.protocol`.
@@ -91,6 +103,8 @@ pub(crate) struct Member {
     /// Whether a group or broker that does not know KIP-848 makes this a classic member.
     may_fall_back: bool,
     begun: Monotonic,
+    /// When the coordinator last responded.
+    contact: Monotonic,
     cluster: Arc<Cluster>,
     connection: Option<Connection>,
     failures: u32,
@@ -120,6 +134,7 @@ impl Member {
             machine,
             may_fall_back,
             begun,
+            contact: begun,
             cluster,
             connection,
             failures,
@@ -181,13 +196,16 @@ impl Member {
             Request::Assign { protocol, members, .. } => Some(self.share_out(protocol, members).await?),
             request => self.ask(request).await?,
         };
-        let Some(answer) = answer else { return Ok(()) };
+        let Some(mut answer) = answer else { return Ok(()) };
         if let Answer::Refused { error, .. } = &answer
             && error.retriable()
         {
             self.pause().await;
+            if self.lease_end() <= self.cluster.now() {
+                answer = Answer::Refused { error: ErrorCode::ILLEGAL_GENERATION, member: String::new() };
+            }
         } else {
-            self.failures = 0;
+            (self.failures, self.contact) = (0, self.cluster.now());
         }
         let has_joined = matches!(answer, Answer::Joined { .. } | Answer::Heartbeat { .. });
         let now = self.cluster.now().since(self.begun);
@@ -205,12 +223,19 @@ impl Member {
         Ok(())
     }
 
+    /// Returns when a member without contact to its coordinator must stop its work, because other members get it. Consumers
+    /// read on, as in Kafka: the coordinator refuses their commits.
+    fn lease_end(&self) -> Monotonic {
+        let has_lease = self.settings.protocol_type() != CONSUMERS && self.identity().generation >= 0;
+        if has_lease { self.contact + self.settings.session_timeout } else { Monotonic(u64::MAX) }
+    }
+
     /// Asks the coordinator. A connection that breaks is an answer like "look elsewhere". None if the owner ends it.
     async fn ask(&mut self, request: &Request) -> Result<Option<Answer>, MemberError> {
         let elsewhere = Answer::Refused { error: ErrorCode::COORDINATOR_NOT_AVAILABLE, member: String::new() };
         let patience = match request {
             Request::Join { .. } | Request::Sync { .. } => self.settings.poll_interval + JOINED_WITHIN,
-            _ => self.cluster.answer_until(Monotonic(u64::MAX)).since(self.cluster.now()),
+            _ => self.cluster.answer_until(self.lease_end()).since(self.cluster.now()),
         };
         let asker = Asker {
             settings: &self.settings,
@@ -291,6 +316,9 @@ impl Member {
         let names = members.iter().flat_map(|member| &member.topics).map(String::as_str);
         let metadata = look_up(&self.cluster, names, self.cluster.now() + TOPICS_WITHIN).await;
         let shares = assignor.assign(members, &partitions(&metadata, members)).await.map_err(unassigned)?;
+        if assignor.is_raw() {
+            return Ok(Answer::Shared(shares.into_iter().map(|(member, share)| (member, share.user_data)).collect()));
+        }
         assignments(&shares).map(Answer::Shared).map_err(|error| unassigned(error.to_string()))
     }
 
@@ -342,7 +370,7 @@ impl Member {
         self.cluster.moved(&Route::Group(self.settings.group.clone()));
         self.failures += 1;
         let until = self.cluster.now() + self.cluster.pause_after(self.failures);
-        within(self.cluster.host(), until, closed(&self.desk)).await;
+        within(self.cluster.host(), until.min(self.lease_end()), closed(&self.desk)).await;
     }
 
     fn subscribe(&mut self, topics: Vec<String>) {

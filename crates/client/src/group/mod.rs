@@ -10,6 +10,7 @@ mod classic;
 mod consumer;
 mod desk;
 mod member;
+mod membership;
 mod offsets;
 mod requests;
 
@@ -21,6 +22,7 @@ pub use consumer::Consumer;
 pub(crate) use desk::Desk;
 pub use member::MemberError;
 pub(crate) use member::{Member, MemberSettings, Protocol};
+pub use membership::{Change, Membership, Timeouts};
 pub use offsets::Committed;
 pub(crate) use offsets::{Reading, commit, committed, is_deleted, topic_id};
 

@@ -1,8 +1,6 @@
 //! The requests of a member, written, and their answers read.
 
-use super::{
-    Answer, Assignor, CONSUMERS, MemberError, MemberSettings, Partitions, Request, Standing, Subscriber, bytes,
-};
+use super::{Answer, Assignor, MemberError, MemberSettings, Partitions, Request, Standing, Subscriber, bytes};
 use crate::cluster::{Metadata, RequestError};
 use crate::connection::{Connection, Reply};
 use crate::partition::{TopicPartition, by_topic};
@@ -54,7 +52,7 @@ impl Asker<'_> {
                 let standing = Standing { topics: self.topics, owned, generation: *generation, last };
                 let request = self.join(member, &standing)?;
                 let reply = connection.call(&request, None, deadline).await.map_err(RequestError::from)?;
-                joined(&read(connection, &reply)?)?
+                joined(&read(connection, &reply)?, self.settings)?
             }
             Request::Sync { member, generation, protocol, assignments } => {
                 let assignments = assignments.iter().map(|(member, assignment)| SyncGroupRequestAssignment {
@@ -66,7 +64,7 @@ impl Asker<'_> {
                     generation_id: *generation,
                     member_id: member.as_str().into(),
                     group_instance_id: self.instance(),
-                    protocol_type: Some(CONSUMERS.into()),
+                    protocol_type: Some(self.settings.protocol_type().into()),
                     protocol_name: Some(protocol.as_str().into()),
                     assignments: assignments.collect(),
                 };
@@ -74,7 +72,7 @@ impl Asker<'_> {
                 let response = read(connection, &reply)?;
                 match ErrorCode::from_code(response.error_code) {
                     ErrorCode::NONE => {
-                        let share = bytes::read_assignment(&response.assignment).map_err(foreign)?;
+                        let share = self.share(&response.assignment)?;
                         self.learn(protocol, &share, *generation);
                         Answer::Synced(share.partitions)
                     }
@@ -116,6 +114,14 @@ impl Asker<'_> {
         }
     }
 
+    fn share(&self, assignment: &[u8]) -> Result<super::Share, MemberError> {
+        if !self.settings.is_raw() {
+            return bytes::read_assignment(assignment).map_err(foreign);
+        }
+        let partitions = Partitions::from([TopicPartition::new(self.settings.group.as_str(), 0)]);
+        Ok(super::Share { partitions, user_data: assignment.to_vec() })
+    }
+
     fn instance(&self) -> Option<std::borrow::Cow<'_, str>> {
         self.settings.instance.as_deref().map(Into::into)
     }
@@ -123,7 +129,11 @@ impl Asker<'_> {
     fn join<'r>(&'r self, member: &'r str, standing: &Standing<'_>) -> Result<JoinGroupRequest<'r>, MemberError> {
         let rack = self.settings.rack.as_deref();
         let protocol = |assignor: &'r Arc<dyn Assignor>| -> Result<JoinGroupRequestProtocol<'r>, EncodeError> {
-            let metadata = bytes::subscription(&**assignor, standing, rack)?.into();
+            let metadata = if assignor.is_raw() {
+                assignor.user_data(standing).unwrap_or_default().into()
+            } else {
+                bytes::subscription(&**assignor, standing, rack)?.into()
+            };
             Ok(JoinGroupRequestProtocol { name: assignor.name().into(), metadata })
         };
         let protocols: Result<_, EncodeError> = self.settings.assignors.iter().map(protocol).collect();
@@ -133,7 +143,7 @@ impl Asker<'_> {
             rebalance_timeout_ms: millis(self.settings.poll_interval),
             member_id: member.into(),
             group_instance_id: self.instance(),
-            protocol_type: CONSUMERS.into(),
+            protocol_type: self.settings.protocol_type().into(),
             protocols: protocols.map_err(|error| RequestError::from(crate::connection::CallError::Encode(error)))?,
             reason: self.reason.map(Into::into),
         })
@@ -202,12 +212,13 @@ impl Asker<'_> {
     }
 }
 
-fn joined(response: &JoinGroupResponse<'_>) -> Result<Answer, MemberError> {
+fn joined(response: &JoinGroupResponse<'_>, settings: &MemberSettings) -> Result<Answer, MemberError> {
     let error = ErrorCode::from_code(response.error_code);
     if error.is_error() {
         return Ok(Answer::Refused { error, member: response.member_id.to_string() });
     }
-    let members = || response.members.iter().map(bytes::subscriber).collect::<Result<Vec<Subscriber>, _>>();
+    let subscriber = if settings.is_raw() { bytes::raw_subscriber } else { bytes::subscriber };
+    let members = || response.members.iter().map(subscriber).collect::<Result<Vec<Subscriber>, _>>();
     // A static leader that comes back keeps the assignment that the coordinator has.
     let leads = response.leader == response.member_id && !response.skip_assignment;
     Ok(Answer::Joined {

@@ -1,7 +1,9 @@
 //! What users write first, against the cluster that `KAFKA_URL` names, or else a broker of the test's own.
 #![expect(clippy::unwrap_used, reason = "a test fails by unwrap")]
 
+mod following;
 mod groups;
+mod membership;
 mod records;
 mod world;
 
