@@ -12,6 +12,7 @@ pub mod config;
 pub mod connection;
 pub mod consume;
 pub mod data;
+mod follow;
 pub mod group;
 mod partition;
 mod produce;
@@ -33,10 +34,11 @@ pub use consume::{
     Record, RecordStream, Revocation, Start, StartError,
 };
 pub use data::{DataError, Decode, Encode, Encoded, Place};
+pub use follow::{Following, Replay, TableError};
 pub use group::{Assignor, Closing, Committed, GroupMember, Partitions};
 pub use partition::{TopicPartition, by_topic};
 pub use produce::{Delivery, NewRecord, Producer, ProducerConfig, Receipt, SendError, partition_of_key};
-pub use table::{Table, TableError};
+pub use table::Table;
 pub use transaction::{
     ExactlyOnce, ExactlyOnceConfig, ExactlyOnceError, Outcome, Step, Transaction, TransactionEngine, TransactionError,
     Transactional, TransactionalConfig,

@@ -41,7 +41,7 @@ pub struct Consumer {
     /// Keep the topics of assigned partitions known.
     watches: Vec<Watch>,
     background: Vec<Arc<dyn TaskHandle>>,
-    _client: Client,
+    pub(crate) client: Client,
 }
 
 /// Records in hand.
@@ -86,7 +86,7 @@ impl Consumer {
             closing: Closing::Usual,
             watches: Vec::new(),
             background,
-            _client: client,
+            client,
         }
     }
 
@@ -221,7 +221,7 @@ impl Consumer {
     }
 
     /// Whether the future given to `until` has ended.
-    fn is_over(&mut self) -> bool {
+    pub(crate) fn is_over(&mut self) -> bool {
         let mut cx = std::task::Context::from_waker(std::task::Waker::noop());
         if let Some(until) = self.until.get_mut()
             && until.as_mut().poll(&mut cx).is_ready()

@@ -5,7 +5,9 @@ use crate::runtime::engine::{Engine, Restoring};
 use crate::runtime::worker::raw;
 use crate::stores::{Changelog, Place, StateDir, Store, TopicId};
 use ottla_client::admin::{LogOffsets, Topic};
-use ottla_client::{At, Client, Committed, Consumer, Event, Held, Partitions, RequestError, Start, TopicPartition};
+use ottla_client::{
+    At, Batch, Client, Committed, Consumer, Event, Held, Partitions, RequestError, Start, TopicPartition,
+};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
@@ -63,12 +65,6 @@ async fn ids(client: &Client, places: &Partitions) -> Result<BTreeMap<String, To
         }
     }
     Ok(ids)
-}
-
-/// Whether a reader has read a partition up to its goal.
-fn has_reached(reader: &Consumer, place: &TopicPartition, goals: &BTreeMap<TopicPartition, i64>) -> bool {
-    let goal = goals.get(place).copied().unwrap_or_default();
-    reader.position(place).is_some_and(|position| position.offset >= goal)
 }
 
 /// A store that is being filled.
@@ -232,36 +228,29 @@ impl Globals {
         engine: &Engine,
         is_exactly_once: bool,
     ) -> Result<Globals, StreamsError> {
-        let mut open = engine.global_inputs();
+        let open = engine.global_inputs();
         if open.is_empty() {
             return Ok(Globals(None));
         }
         let isolation = if is_exactly_once { "read_committed" } else { "read_uncommitted" };
-        let goals = offsets(client, open.clone(), At::Latest).await?;
-        let mut globals = Globals(Some(reader(client, &open, isolation, IfGone::Earliest).await?));
-        while !open.is_empty() {
-            globals.follow(engine, PATIENCE).await?;
-            let Some(reader) = &globals.0 else { break };
-            open.retain(|place| !has_reached(reader, place, &goals));
-        }
-        Ok(globals)
+        let mut reader = reader(client, &open, isolation, IfGone::Earliest).await?;
+        reader.read_to_end(|batch| learn(engine, batch)).await?;
+        Ok(Globals(Some(reader)))
     }
 
     /// Takes in what is new.
-    pub(in crate::runtime) async fn follow(
-        &mut self,
-        engine: &Engine,
-        mut patience: Duration,
-    ) -> Result<(), StreamsError> {
+    pub(in crate::runtime) async fn follow(&mut self, engine: &Engine) -> Result<(), StreamsError> {
         let Some(reader) = &mut self.0 else { return Ok(()) };
-        while let Some(event) = reader.next_event_within(patience).await? {
+        while let Some(event) = reader.next_event_within(Duration::ZERO).await? {
             if let Event::Records(held) = event {
-                let learned = raw(&held).try_for_each(|record| engine.learn(&record));
-                learned.map_err(|fault| StreamsError::Process(fault.into_error()))?;
+                learn(engine, &held)?;
                 held.done();
             }
-            patience = Duration::ZERO;
         }
         Ok(())
     }
+}
+
+fn learn(engine: &Engine, batch: &Batch) -> Result<(), StreamsError> {
+    raw(batch).try_for_each(|record| engine.learn(&record)).map_err(|fault| StreamsError::Process(fault.into_error()))
 }

@@ -183,7 +183,7 @@ impl Worker {
                 Ok(None) => {}
                 Err(error) => self.wait_for_others(error).await?,
             }
-            self.globals.follow(&self.engine, Duration::ZERO).await?;
+            self.globals.follow(&self.engine).await?;
         }
         self.commit().await?;
         Ok(())

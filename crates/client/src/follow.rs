@@ -1,0 +1,176 @@
+//! State that is built from all records of a topic, in their order, and then kept up to date.
+
+use crate::admin::{At, LogOffsets};
+use crate::client::Client;
+use crate::cluster::RequestError;
+use crate::consume::{Batch, ConsumeError, Consumer, Start, StartError};
+use crate::partition::TopicPartition;
+use ottla_host::tasks::TaskHandle;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use tokio::sync::watch;
+
+/// State that follows a topic. One task makes all calls.
+pub trait Replay: Send + Sync + 'static {
+    /// Applies the next committed records of a partition.
+    fn apply(&self, batch: &Batch);
+
+    /// Drops the state of a partition, because the topic was created again.
+    fn reset(&self, partition: i32);
+}
+
+/// Why a table or other state does not follow its topic.
+#[derive(Clone, thiserror::Error)]
+pub enum TableError {
+    /// A setting of the client rules it out.
+    #[error("{0}")]
+    Start(Arc<StartError>),
+    /// The topic cannot be read.
+    #[error(transparent)]
+    Consume(#[from] ConsumeError),
+    /// Brokers do not say where the topic ends.
+    #[error(transparent)]
+    Request(#[from] RequestError),
+}
+
+impl From<StartError> for TableError {
+    fn from(error: StartError) -> TableError {
+        TableError::Start(Arc::new(error))
+    }
+}
+
+/// Keeps state up to date until it is dropped.
+pub struct Following {
+    client: Client,
+    topic: String,
+    progress: watch::Receiver<Progress>,
+    task: Arc<dyn TaskHandle>,
+}
+
+#[derive(Default)]
+struct Progress {
+    /// Offset before which all records are applied, by partition.
+    reached: BTreeMap<i32, i64>,
+    failure: Option<ConsumeError>,
+}
+
+impl Client {
+    /// Applies the committed records of a topic to `state`, from its start and in the background.
+    /// [`Following::catch_up`] waits for them.
+    ///
+    /// # Errors
+    /// A setting of the client is wrong.
+    pub async fn follow(&self, topic: &str, state: Arc<dyn Replay>) -> Result<Following, TableError> {
+        let reader = self.reader().topics([topic]).start_at(Start::Earliest).set("isolation.level", "read_committed");
+        let (reader, (sender, progress)) = (reader.start().await?, watch::channel(Progress::default()));
+        let task = self.cluster().host().tasks.spawn("follow topic", Box::pin(replay(reader, state, sender)));
+        Ok(Following { client: self.clone(), topic: topic.to_owned(), progress, task })
+    }
+}
+
+impl Following {
+    /// Waits until all records written before this call are applied. It also waits for the end of open transactions, because
+    /// committed records may lie behind them.
+    ///
+    /// # Errors
+    /// The topic does not exist or cannot be read.
+    pub async fn catch_up(&self) -> Result<(), TableError> {
+        self.reach_ends(|high_watermarks| high_watermarks).await
+    }
+
+    /// Waits for the ends of all partitions. `select` chooses the kind of end.
+    pub(crate) async fn reach_ends(&self, select: fn(LogOffsets) -> LogOffsets) -> Result<(), TableError> {
+        let cluster = self.client.cluster();
+        let metadata = cluster.topics(&[&self.topic], cluster.deadline()).await?;
+        let count = metadata.topic(&self.topic).map_or(0, |topic| topic.partitions.len());
+        let partitions = (0..).take(count).map(|index| TopicPartition::new(&*self.topic, index));
+        for (place, end) in ends(&self.client, select(LogOffsets::of(partitions, At::Latest))).await? {
+            self.reach(place.partition, end).await?;
+        }
+        Ok(())
+    }
+
+    /// Waits until all records of a partition before `offset` are applied.
+    ///
+    /// # Errors
+    /// The topic cannot be read any more.
+    pub async fn reach(&self, partition: i32, offset: i64) -> Result<(), TableError> {
+        self.until(|progress| progress.reached.get(&partition).is_some_and(|reached| *reached >= offset)).await
+    }
+
+    /// Returns the offset before which all records of a partition are applied; None before its start is known.
+    #[must_use]
+    pub fn position(&self, partition: i32) -> Option<i64> {
+        self.progress.borrow().reached.get(&partition).copied()
+    }
+
+    /// Waits until the topic cannot be read any more, and returns the reason.
+    pub async fn failed(&self) -> TableError {
+        self.until(|_| false).await.expect_err("only a failure ends this wait")
+    }
+
+    async fn until(&self, is_done: impl Fn(&Progress) -> bool) -> Result<(), TableError> {
+        let mut receiver = self.progress.clone();
+        let progress = receiver.wait_for(|progress| progress.failure.is_some() || is_done(progress)).await;
+        let failure = progress.map_or(Some(ConsumeError::Closed), |progress| progress.failure.clone());
+        failure.map_or(Ok(()), |error| Err(error.into()))
+    }
+}
+
+impl Drop for Following {
+    fn drop(&mut self) {
+        self.task.abort();
+    }
+}
+
+impl Consumer {
+    /// Passes records of the assigned partitions to `apply` until all that were written before this call have passed. This is
+    /// [`Following::catch_up`] for state that must stay on the caller's thread.
+    ///
+    /// # Errors
+    /// A partition cannot be read, or `apply` fails.
+    pub async fn read_to_end<E>(&mut self, mut apply: impl FnMut(&Batch) -> Result<(), E>) -> Result<(), E>
+    where
+        E: From<ConsumeError> + From<RequestError>,
+    {
+        let mut passes = 0;
+        for (place, end) in ends(&self.client, LogOffsets::of(self.assignment(), At::Latest)).await? {
+            while !self.is_over() && self.position(&place).is_none_or(|position| position.offset < end) {
+                if let Some(batch) = self.next_move(&mut passes).await? {
+                    apply(batch)?;
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+async fn ends(client: &Client, wanted: LogOffsets) -> Result<Vec<(TopicPartition, i64)>, RequestError> {
+    let found = client.admin().describe(wanted).await?;
+    found.into_iter().map(|(place, end)| Ok((place, end?.map_or(0, |end| end.offset)))).collect()
+}
+
+/// Applies records until the topic cannot be read. Progress is published after the state has changed.
+async fn replay(mut reader: Consumer, state: Arc<dyn Replay>, progress: watch::Sender<Progress>) {
+    let (mut passes, mut last_applied) = (0, BTreeMap::new());
+    let error = loop {
+        match reader.next_move(&mut passes).await {
+            Ok(Some(batch)) => {
+                let first = batch.records().next().map(|record| record.offset);
+                if last_applied.insert(batch.partition(), first).is_some_and(|before| first <= before) {
+                    state.reset(batch.partition());
+                }
+                state.apply(batch);
+            }
+            Ok(None) => {}
+            Err(error) => break error,
+        }
+        let position = |place: TopicPartition| Some((place.partition, reader.position(&place)?.offset));
+        let reached = reader.assignment().into_iter().filter_map(position).collect();
+        progress.send_modify(|progress| progress.reached = reached);
+    };
+    if !matches!(error, ConsumeError::Closed) {
+        tracing::warn!(%error, "a topic is not followed any more");
+    }
+    progress.send_modify(|progress| progress.failure = Some(error));
+}
