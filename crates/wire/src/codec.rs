@@ -4,6 +4,7 @@ mod lz4;
 mod snappy;
 mod zstd;
 
+use bytes::Bytes;
 use std::fmt;
 use std::io::{self, Read, Write};
 
@@ -171,6 +172,17 @@ pub(crate) fn inflating<R>(codec: Codec, data: &[u8], body: impl FnOnce(&mut dyn
         Codec::Lz4 => Ok(body(&mut lz4::reader(data).map_err(damaged)?)),
         Codec::Zstd => zstd::reading(data, body).map_err(damaged),
     }
+}
+
+/// Returns the decompressed bytes of `data` as a stream that owns its state, for callers that read in several steps.
+pub(crate) fn stream(codec: Codec, data: Bytes) -> io::Result<Box<dyn Read + Send>> {
+    Ok(match codec {
+        Codec::None => Box::new(io::Cursor::new(data)),
+        Codec::Gzip => Box::new(flate2::bufread::MultiGzDecoder::new(io::Cursor::new(data))),
+        Codec::Snappy => Box::new(snappy::Reader::new(data)),
+        Codec::Lz4 => Box::new(lz4::reader(data)?),
+        Codec::Zstd => Box::new(::zstd::stream::read::Decoder::with_buffer(io::Cursor::new(data))?),
+    })
 }
 
 /// Appends the decompressed `data` to `out`, at most `limit` bytes of it.

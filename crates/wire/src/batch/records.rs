@@ -66,8 +66,16 @@ pub struct Record<'a> {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Mark {
     /// Bytes from there on.
-    left: usize,
-    index: i32,
+    pub(super) left: usize,
+    pub(super) index: i32,
+}
+
+impl Mark {
+    /// Whether no bytes follow this place.
+    #[must_use]
+    pub fn is_end(self) -> bool {
+        self.left == 0
+    }
 }
 
 /// The records of one batch in their order. After an error there is nothing more; bytes after the last record are an error.

@@ -6,7 +6,7 @@ use bytes::Bytes;
 /// The proof and the bytes of a batch, without a borrow. Holds its frame's memory alive: for the way to the log only.
 #[derive(Clone, Debug)]
 pub struct SharedBatch {
-    bytes: Bytes,
+    pub(super) bytes: Bytes,
     proof: super::valid::Proof,
 }
 

@@ -27,9 +27,9 @@ pub(super) fn compress(data: &[u8], out: &mut Vec<u8>) -> io::Result<()> {
 
 /// The decompressed bytes of the frame that `data` starts with. As in Kafka the blocks must be independent, the frame
 /// must have its end mark, and what follows it is not looked at.
-pub(super) fn reader(data: &[u8]) -> io::Result<impl Read + '_> {
-    let end = frame_end(data).ok_or(io::ErrorKind::InvalidData)?;
-    Ok(FrameDecoder::new(&data[..end]))
+pub(super) fn reader(data: impl AsRef<[u8]>) -> io::Result<impl Read> {
+    let end = frame_end(data.as_ref()).ok_or(io::ErrorKind::InvalidData)?;
+    Ok(FrameDecoder::new(io::Cursor::new(data).take(end as u64)))
 }
 
 /// Where the frame ends, found by stepping over its blocks.

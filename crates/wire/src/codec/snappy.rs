@@ -26,39 +26,25 @@ pub(super) fn compress(data: &[u8], out: &mut Vec<u8>) -> io::Result<()> {
 }
 
 /// Decompressed bytes, one block at a time.
-pub(super) struct Reader<'a> {
-    rest: &'a [u8],
-    framed: bool,
+pub(super) struct Reader<D> {
+    data: D,
+    /// Bytes at the end of `data` that are not decompressed yet.
+    left: usize,
     block: Vec<u8>,
     read: usize,
 }
 
-impl<'a> Reader<'a> {
-    pub(super) fn new(data: &'a [u8]) -> Reader<'a> {
-        Reader { rest: data, framed: data.starts_with(&HEADER[..MAGIC]), block: Vec::new(), read: 0 }
-    }
-
-    /// The next compressed block. A header may stand before any block: streams can be written one after the other.
-    fn next_block(&mut self) -> io::Result<&'a [u8]> {
-        if !self.framed {
-            return Ok(std::mem::take(&mut self.rest));
-        }
-        while self.rest.starts_with(&HEADER[..MAGIC]) {
-            self.rest = self.rest.get(HEADER.len()..).ok_or_else(damaged)?;
-        }
-        if self.rest.is_empty() {
-            return Ok(&[]);
-        }
-        let (length, rest) = self.rest.split_first_chunk::<4>().ok_or_else(damaged)?;
-        let length = u32::from_be_bytes(*length) as usize;
-        let (block, rest) = rest.split_at_checked(length).ok_or_else(damaged)?;
-        self.rest = rest;
-        Ok(block)
+impl<D: AsRef<[u8]>> Reader<D> {
+    pub(super) fn new(data: D) -> Reader<D> {
+        Reader { left: data.as_ref().len(), data, block: Vec::new(), read: 0 }
     }
 
     fn fill(&mut self) -> io::Result<()> {
-        while self.read == self.block.len() && !self.rest.is_empty() {
-            let block = self.next_block()?;
+        let data = self.data.as_ref();
+        while self.read == self.block.len() && self.left > 0 {
+            let is_framed = data.starts_with(&HEADER[..MAGIC]);
+            let (block, rest) = if is_framed { next_block(&data[data.len() - self.left..])? } else { (data, &[][..]) };
+            self.left = rest.len();
             let size = if block.is_empty() { 0 } else { snap::raw::decompress_len(block)? };
             if size > block.len().saturating_mul(EXPANSION_MAX) {
                 return Err(damaged());
@@ -73,11 +59,23 @@ impl<'a> Reader<'a> {
     }
 }
 
+/// Splits off the next compressed block. A header may stand before any block: streams can be written one after the other.
+fn next_block(mut rest: &[u8]) -> io::Result<(&[u8], &[u8])> {
+    while rest.starts_with(&HEADER[..MAGIC]) {
+        rest = rest.get(HEADER.len()..).ok_or_else(damaged)?;
+    }
+    if rest.is_empty() {
+        return Ok((&[], &[]));
+    }
+    let (length, rest) = rest.split_first_chunk::<4>().ok_or_else(damaged)?;
+    rest.split_at_checked(u32::from_be_bytes(*length) as usize).ok_or_else(damaged)
+}
+
 fn damaged() -> io::Error {
     io::ErrorKind::InvalidData.into()
 }
 
-impl Read for Reader<'_> {
+impl<D: AsRef<[u8]>> Read for Reader<D> {
     fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
         self.fill()?;
         let count = into.len().min(self.block.len() - self.read);
