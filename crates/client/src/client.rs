@@ -1,7 +1,7 @@
 //! The client: one handle through which everything in a process reaches a cluster.
 
 use crate::cluster::{AddressError, Cluster, RequestError, Route};
-use crate::config::{Given, SettingError, Settings, Source, SourceError, admin};
+use crate::config::{Given, SettingError, Settings, Source, SourceError, admin, with_pem_files};
 use crate::connection::{Reply, Security, SecurityError};
 use ottla_host::real::host_of_caller;
 use ottla_host::setting::Setting;
@@ -13,6 +13,7 @@ use std::fmt::Display;
 use std::io;
 use std::path::Path;
 use std::sync::{Arc, Weak};
+use std::time::Duration;
 
 /// A connection to a cluster. Clones are cheap and share sockets and metadata.
 ///
@@ -81,7 +82,7 @@ impl Client {
     /// Connects to a cluster, of which one or more brokers are named: `host:port,host:port`.
     ///
     /// # Errors
-    /// None of them can be reached, or they are no Kafka brokers.
+    /// None of them can be reached within a minute, or they are no Kafka brokers.
     pub async fn connect(bootstrap: &str) -> Result<Client, ConnectError> {
         Client::config().bootstrap(bootstrap).connect().await
     }
@@ -142,6 +143,7 @@ impl Client {
 pub struct Config {
     sources: Vec<Source>,
     host: Option<Host>,
+    connect_timeout: Option<Duration>,
 }
 
 impl Config {
@@ -176,10 +178,17 @@ impl Config {
         self
     }
 
+    /// Waits so long for brokers that are not up yet, in place of `default.api.timeout.ms`. `Duration::MAX` waits without end.
+    /// An attempt that has begun is completed, so `Duration::ZERO` tries each bootstrap server once.
+    pub fn connect_timeout(mut self, timeout: Duration) -> Config {
+        self.connect_timeout = Some(timeout);
+        self
+    }
+
     /// Connects. Background tasks run on the caller's tokio runtime; outside of one, the client has a thread of its own.
     ///
     /// # Errors
-    /// A setting is wrong, or no broker can be reached.
+    /// A setting is wrong, the login or a certificate is refused, or no broker is up within `default.api.timeout.ms`.
     pub async fn connect(self) -> Result<Client, ConnectError> {
         let (host, runtime) = match self.host.or_else(host_of_caller) {
             Some(host) => (host, None),
@@ -193,11 +202,13 @@ impl Config {
             given = given.with(&source.read(&*host.disk)?);
         }
         let given = given.resolved().map_err(SourceError::from)?;
+        let given = with_pem_files(given, &*host.disk)?;
         let settings = Settings::check(admin::ROWS, &given)?;
         let security = Security::read(&|name| given.text(name).map(str::to_owned))?;
         let life = Arc::new(Life { given, users: Mutex::default(), refreshing: Mutex::default(), runtime });
         let cluster = Arc::new(Cluster::new(host, &settings, security)?);
-        cluster.load().await?;
+        let deadline = self.connect_timeout.map_or_else(|| cluster.deadline(), |timeout| cluster.now() + timeout);
+        cluster.bootstrap(deadline).await?;
         let task = cluster.host().tasks.spawn("client metadata", Box::pin(cluster.clone().keep_fresh()));
         *life.refreshing.lock() = Some(task);
         Ok(Client { cluster, life })

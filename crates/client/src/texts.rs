@@ -35,7 +35,7 @@ mod tests {
     #[test]
     fn an_error_that_main_returns_says_what_to_do() {
         let error =
-            Client::config().set("bootstrap.servers", "nowhere").connect().wait().err().expect("it has no port");
+            Client::config().set("bootstrap.servers", "nowhere:").connect().wait().err().expect("it has no port");
         assert_eq!(format!("{error:?}"), error.to_string());
         assert!(format!("{error:?}").contains("nowhere"), "{error:?}");
     }

@@ -1,7 +1,9 @@
 //! Bad input ends in an error within its timeout, which says what to do.
 
-use ottla_client::{Client, NewRecord, SendError};
-use ottla_testing::{ApiKey, Broker, ErrorCode};
+use ottla_client::{Client, ConsumeError, NewRecord, SendError, Start, Topic};
+use ottla_testing::{ApiKey, Broker, ErrorCode, Node};
+use ottla_wire::batch::{self, Batches};
+use std::os::unix::fs::FileExt;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
@@ -21,7 +23,11 @@ fn assert_says(error: impl std::fmt::Display, parts: &[&str]) {
 }
 
 async fn refused(address: &str) -> String {
-    within(Client::connect(address)).await.err().expect("nobody serves it").to_string()
+    within(Client::config().bootstrap(address).connect_timeout(Duration::ZERO).connect())
+        .await
+        .err()
+        .expect("nobody serves it")
+        .to_string()
 }
 
 #[tokio::test]
@@ -85,4 +91,70 @@ async fn full_buffer_is_an_error_after_max_block_ms() {
     let error = full.await;
     assert!(matches!(error, SendError::Full { memory: 100_000 }), "{error:?}");
     assert_says(error, &["set buffer.memory higher"]);
+}
+
+/// Writes five batches of one record to the topic `t`, and changes the fourth on the disk.
+#[expect(
+    clippy::unwrap_used,
+    clippy::disallowed_methods,
+    reason = "it is a part of the test, and no part of the client"
+)]
+async fn with_damaged_batch(node: &Node, damage: fn(&mut [u8])) -> Client {
+    let client = Client::connect(&node.address.to_string()).await.unwrap();
+    client.admin().create(Topic::named("t").partitions(1)).await.unwrap();
+    let producer = client.producer().start().await.unwrap();
+    for _ in 0..5 {
+        producer.send(NewRecord::to("t").value("value")).await.unwrap();
+    }
+    let path = node.dir.path().join("t-0/00000000000000000000.log");
+    let mut log = std::fs::read(&path).unwrap();
+    let size = Batches::new(&log).next().unwrap().unwrap().1.len();
+    damage(&mut log[3 * size..4 * size]);
+    std::fs::OpenOptions::new().write(true).open(path).unwrap().write_all_at(&log, 0).unwrap();
+    client
+}
+
+fn break_checksum(bytes: &mut [u8]) {
+    bytes[batch::HEADER_SIZE] ^= 1;
+}
+
+/// Makes the length of the record negative under a checksum that fits.
+fn break_record(bytes: &mut [u8]) {
+    break_checksum(bytes);
+    let crc = batch::crc(&bytes[21..]);
+    bytes[17..21].copy_from_slice(&crc.to_be_bytes());
+}
+
+#[test]
+fn records_before_a_damaged_batch_come_before_its_error() {
+    for damage in [break_checksum, break_record] {
+        let node = Node::start(&[]);
+        node.runtime.as_ref().unwrap().block_on(within(async {
+            let client = with_damaged_batch(&node, damage).await;
+            let mut reader = client.reader().topics(["t"]).start_at(Start::Earliest).start().await.unwrap();
+            for offset in 0..3 {
+                assert_eq!(reader.next().await.unwrap().unwrap().offset, offset);
+            }
+            assert!(matches!(reader.next().await, Err(ConsumeError::Corrupt { offset: 3, .. })));
+            let Err(ConsumeError::Corrupt { place, offset: 3, .. }) = reader.next().await else {
+                panic!("it is skipped")
+            };
+            reader.seek(&place, Start::Offset(4));
+            assert_eq!(reader.next().await.unwrap().unwrap().offset, 4);
+        }));
+    }
+}
+
+#[test]
+fn step_before_a_damaged_batch_comes_before_its_error() {
+    let node = Node::start(&[("offsets.topic.num.partitions", "1"), ("transaction.state.log.num.partitions", "1")]);
+    node.runtime.as_ref().unwrap().block_on(within(async {
+        let client = with_damaged_batch(&node, break_checksum).await;
+        let mut work =
+            client.exactly_once("g").topics(["t"]).set("auto.offset.reset", "earliest").start().await.unwrap();
+        let step = work.next().await.unwrap().unwrap();
+        assert_eq!(step.records().count(), 3);
+        step.commit().await.unwrap();
+        assert_says(work.next().await.err().unwrap(), &["t-0 cannot be read at offset 3"]);
+    }));
 }

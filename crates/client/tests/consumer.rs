@@ -1,7 +1,7 @@
 //! The consumer against a real broker in this process.
 #![expect(clippy::unwrap_used, reason = "a test fails by unwrap")]
 
-use ottla_client::admin::Topic;
+use ottla_client::admin::{Group, Topic};
 use ottla_client::group::{Share, Standing, Strategy, Subscriber, Topics};
 use ottla_client::{
     Assignor, Client, Closing, Committed, ConsumeError, Consumer, Event, NewRecord, Partitions, Route, Start,
@@ -448,4 +448,58 @@ async fn table_has_the_newest_committed_value_of_each_key() {
     assert!(transaction.commit().await.unwrap().is_committed());
     within(table.catch_up()).await.unwrap();
     assert_eq!(table.rows::<String, String>().unwrap(), [("b".to_owned(), "2".to_owned())]);
+}
+
+#[tokio::test]
+async fn group_is_joined_by_the_protocol_that_it_has() {
+    for (settings, kind) in [(&[("heartbeat.interval.ms", "100")][..], "classic"), (&[], "consumer")] {
+        let (_broker, client) = broker(1).await;
+        let mut first = start(&client, settings).await;
+        write(&client, "numbers", 0, 0..1).await;
+        assert_eq!(read(&mut first, 1).await, [0]);
+        let _second = start(&client, &[]).await;
+        let both = within(async {
+            loop {
+                let group = client.admin().describe(Group::named("readers")).await.unwrap();
+                if group.members.len() == 2 {
+                    return group;
+                }
+            }
+        });
+        assert_eq!(both.await.kind, kind);
+    }
+}
+
+#[tokio::test]
+async fn offset_of_an_idle_partition_is_committed_again() {
+    let (broker, client) = broker(1).await;
+    let commits = broker.delay(ApiKey::OffsetCommit, Duration::ZERO);
+    commits.times(5);
+    let mut consumer = client.consumer("readers").set("auto.commit.interval.ms", 20).start().await.unwrap();
+    let only = Partitions::from([TopicPartition::new("numbers", 0)]);
+    assert!(consumer.committed(&only).await.unwrap().is_empty());
+    consumer.assign(&only, Start::Earliest);
+    within(commits.over()).await;
+    assert_eq!(consumer.committed(&only).await.unwrap().len(), 1);
+}
+
+#[tokio::test]
+async fn batch_that_inflates_beyond_64_mib_is_read_in_portions() {
+    let (_broker, client) = broker(1).await;
+    let large = ["batch.size", "max.request.size", "buffer.memory", "linger.ms"];
+    let producer = large.iter().fold(client.producer(), |producer, name| producer.set(name, 100_000_000));
+    let producer = producer.set("compression.type", "zstd").start().await.unwrap();
+    for number in 0..70_u8 {
+        drop(producer.enqueue(NewRecord::to("numbers").value(vec![number; 1 << 20])).await.unwrap());
+    }
+    producer.close().await.unwrap();
+    write(&client, "numbers", 0, 7..8).await;
+    let mut consumer = start(&client, &[("max.poll.records", "5")]).await;
+    let mut firsts = Vec::new();
+    while firsts.len() <= 70 {
+        let records = within(consumer.next_batch()).await.unwrap().unwrap().records();
+        assert!(records.memory().unwrap().len() < 10 << 20);
+        firsts.extend(records.map(|record| record.value.unwrap()[0]));
+    }
+    assert_eq!(firsts, (0..70).chain([b'7']).collect::<Vec<u8>>());
 }

@@ -116,6 +116,27 @@ async fn client_is_known_by_its_certificate_where_one_is_demanded() {
 }
 
 #[tokio::test]
+#[expect(clippy::disallowed_methods, reason = "the test writes the files, not the client")]
+async fn certificates_are_read_from_the_files_that_librdkafka_names() {
+    let authority = Authority::new("ca", now()).unwrap();
+    let broker = broker(&authority, "SSL", &[("ssl.client.auth", "required")]).await;
+    let (dir, own) = (tempfile::tempdir().unwrap(), sign(&authority, "alice"));
+    for (name, text) in [("5ed36f99.0", &authority.certificate), ("own.crt", &own.certificate), ("own.key", &own.key)] {
+        std::fs::write(dir.path().join(name), text).unwrap();
+    }
+    let config = |trusted, key| {
+        let files = [("ssl.ca.location", trusted), ("ssl.certificate.location", "own.crt"), ("ssl.key.location", key)];
+        let config = Client::config().bootstrap(broker.address()).set("security.protocol", "ssl");
+        files.iter().fold(config, |config, (name, file)| config.set(name, dir.path().join(file).display()))
+    };
+    for trusted in ["5ed36f99.0", "."] {
+        config(trusted, "own.key").connect().await.unwrap();
+    }
+    let error = refusal(config(".", "lost.key")).await;
+    assert!(error.starts_with("ssl.key.location") && error.contains("lost.key"), "{error}");
+}
+
+#[tokio::test]
 async fn password_is_sent_encrypted_and_no_certificate_is_needed_with_it() {
     let authority = Authority::new("ca", now()).unwrap();
     let users = format!("{JAAS} user_alice=\"secret\";");

@@ -1,9 +1,10 @@
 //! Clients that log in to a real broker.
 
 use ottla_client::admin::{NewToken, TokenExpiry, Tokens, User};
-use ottla_client::{Client, ConnectError, NewRecord, RequestError};
+use ottla_client::{Client, ConnectError, NewRecord, RequestError, Start};
 use ottla_testing::{Broker, ErrorCode};
 use ottla_wire::sasl::scram::ScramMechanism;
+use std::time::Duration;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpListener;
 
@@ -54,7 +55,7 @@ async fn client_with_its_password_is_served_and_one_with_another_hears_why_not()
 #[tokio::test]
 async fn connection_without_a_login_is_refused() {
     let broker = broker().await;
-    assert!(Client::connect(broker.address()).await.is_err());
+    assert!(Client::config().bootstrap(broker.address()).connect_timeout(Duration::ZERO).connect().await.is_err());
 }
 
 #[tokio::test]
@@ -139,4 +140,22 @@ async fn client_gets_a_token_from_its_provider_and_logs_in_by_it() {
     let error = config("guessed").connect().await.err().unwrap().to_string();
     assert!(error.contains(&format!("{url} gives no token: it answers with status 401")), "{error}");
     assert!(!error.contains("guessed"), "{error}");
+}
+
+#[tokio::test]
+async fn reader_whose_password_was_changed_ends_with_the_reason() {
+    let mut broker = broker().await;
+    let admin = log_in(&broker, "PLAIN", "a, 1").await.unwrap().admin();
+    admin.alter(User::named("alice").password(ScramMechanism::Sha512, "old")).await.unwrap();
+    let client = log_in(&broker, "SCRAM-SHA-512", "old").await.unwrap();
+    client.producer().start().await.unwrap().send(NewRecord::to("a").value("x")).await.unwrap();
+    let mut fetching = client.reader().topics(["a"]).start_at(Start::Earliest).start().await.unwrap();
+    fetching.next().await.unwrap();
+    admin.alter(User::named("alice").password(ScramMechanism::Sha512, "new")).await.unwrap();
+    broker.restart().await;
+    let without_metadata = client.reader().topics(["b"]).start().await.unwrap();
+    for mut reader in [fetching, without_metadata] {
+        let error = tokio::time::timeout(Duration::from_secs(60), reader.next()).await.unwrap().unwrap_err();
+        assert!(error.to_string().contains("by SCRAM-SHA-512 has failed: Authentication failed"), "{error}");
+    }
 }

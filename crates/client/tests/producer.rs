@@ -212,3 +212,14 @@ async fn work_is_done_exactly_once_although_steps_fail() {
     }
     assert_eq!(committed(&client, "invoices", 100).await, expected);
 }
+
+/// The example of `docs/client.md`.
+#[tokio::test]
+async fn greeting_is_written_although_the_leader_moves() {
+    let broker = Broker::start().await;
+    broker.answer(ApiKey::Produce, ErrorCode::NOT_LEADER_OR_FOLLOWER).times(2);
+    let client = Client::connect(broker.address()).await.unwrap();
+    let producer = client.producer().start().await.unwrap();
+    let written = producer.send(NewRecord::to("greetings").value("Hello")).await.unwrap();
+    assert_eq!(written.offset, Some(0));
+}

@@ -53,8 +53,14 @@ impl RequestError {
         }
     }
 
+    /// Whether a broker was reached, but the login, a certificate or the protocol was refused.
+    pub(crate) fn is_refused_connection(&self) -> bool {
+        matches!(self, RequestError::Unreachable(_)) && !self.may_pass()
+    }
+
     /// Whether the same request may succeed a moment later.
-    pub(crate) fn may_pass(&self) -> bool {
+    #[must_use]
+    pub fn may_pass(&self) -> bool {
         match self {
             RequestError::Unreachable(error) => match error.as_ref() {
                 OpenError::Connect { .. } | OpenError::TimedOut { .. } => true,

@@ -62,6 +62,8 @@ pub(crate) struct Cluster {
     wanted: Notify,
     /// Why the last question for metadata failed.
     trouble: Mutex<Option<RequestError>>,
+    /// Woken when a question for metadata has failed.
+    failed: Notify,
     /// Lock order: a leaf, as that of coordinators and trouble.
     wishes: Mutex<Wishes>,
     coordinators: Mutex<BTreeMap<Route, Address>>,
@@ -86,13 +88,15 @@ impl Cluster {
             longest: settings.ms(&client::RECONNECT_BACKOFF_MAX_MS),
         };
         let setup = settings.ms(&client::SOCKET_CONNECTION_SETUP_TIMEOUT_MS);
+        let names = [&client::REQUEST_TIMEOUT_MS, &client::SOCKET_TIMEOUT_MS];
+        let request_timeout = names.into_iter().find(|row| settings.is_given(row)).unwrap_or(names[0]);
         let identity = Identity::new(settings.text(&client::CLIENT_ID)).secured(security);
         Ok(Cluster {
             bootstrap,
             seeks_controllers,
             rebootstraps: !settings.text(&client::METADATA_RECOVERY_STRATEGY).eq_ignore_ascii_case("none"),
             rebootstrap_after: settings.ms(&client::METADATA_REBOOTSTRAP_TRIGGER_MS),
-            request_timeout: settings.ms(&client::REQUEST_TIMEOUT_MS),
+            request_timeout: settings.ms(request_timeout),
             call_timeout: settings.ms(&client::DEFAULT_API_TIMEOUT_MS),
             metadata_age_max: settings.ms(&client::METADATA_MAX_AGE_MS),
             backoff: Backoff {
@@ -104,6 +108,7 @@ impl Cluster {
             is_closed: AtomicBool::new(false),
             wanted: Notify::new(),
             trouble: Mutex::default(),
+            failed: Notify::new(),
             wishes: Mutex::default(),
             coordinators: Mutex::default(),
             host,
@@ -192,6 +197,8 @@ impl Cluster {
         for address in known {
             match self.nodes.shared(&address, lane, deadline).await {
                 Ok(connection) => return Ok(connection),
+                // A refusal says more than a broker that is down.
+                Err(error) if error.is_refused_connection() => first = Some(error),
                 Err(error) => drop(first.get_or_insert(error)),
             }
         }

@@ -134,7 +134,33 @@ impl Cluster {
     pub(crate) async fn load(&self) -> Result<(), RequestError> {
         let loaded = self.try_load().await;
         *self.trouble.lock() = loaded.as_ref().err().cloned();
-        loaded
+        loaded.inspect_err(|_| self.failed.notify_waiters())
+    }
+
+    /// Loads the first metadata. Brokers that are not up yet are tried again until `deadline`.
+    pub(crate) async fn bootstrap(&self, deadline: Monotonic) -> Result<(), RequestError> {
+        let mut failures = 0_u32;
+        loop {
+            let error = match self.load().await {
+                Err(error) if error.may_pass() && self.now() < deadline => error,
+                ended => return ended,
+            };
+            if failures == 0 {
+                tracing::warn!(%error, "no bootstrap server is up: waiting for one");
+            }
+            failures = failures.saturating_add(1);
+            self.wait_to_retry(failures, deadline, error).await?;
+        }
+    }
+
+    /// Returns the error of the next request for metadata that fails.
+    pub(crate) async fn next_failure(&self) -> RequestError {
+        loop {
+            self.failed.notified().await;
+            if let Some(error) = self.trouble.lock().clone() {
+                return error;
+            }
+        }
     }
 
     async fn try_load(&self) -> Result<(), RequestError> {

@@ -4,6 +4,7 @@ use ottla_host::setting::{Kind, Setting, Valid};
 
 const CLASSES: &str = "Java classes cannot run here";
 const JAVA: &str = "it tunes Java's own TLS";
+const OPENSSL: &str = "this client does not use OpenSSL, so remove the setting";
 const METRICS: &str = "this client has no such metrics";
 const SOCKETS: &str = "the kernel chooses the sizes of its buffers";
 
@@ -28,10 +29,15 @@ pub const CLIENT_RACK: Setting = Setting::new("client.rack", Kind::String, "")
 pub const REQUEST_TIMEOUT_MS: Setting = Setting::new("request.timeout.ms", Kind::Int, "30000")
     .valid(Valid::AtLeast(0))
     .doc("Time within which a broker has to answer a request.");
+/// `socket.timeout.ms` of librdkafka.
+pub const SOCKET_TIMEOUT_MS: Setting = Setting::new("socket.timeout.ms", Kind::Int, "30000")
+    .low()
+    .valid(Valid::AtLeast(1))
+    .doc("Stands for request.timeout.ms if that is not given, apart from Produce requests, as in librdkafka.");
 /// `default.api.timeout.ms`.
 pub const DEFAULT_API_TIMEOUT_MS: Setting = Setting::new("default.api.timeout.ms", Kind::Int, "60000")
     .valid(Valid::AtLeast(0))
-    .doc("Time after which a call that asks brokers gives up, over all of its requests and retries.");
+    .doc("Time after which a call that asks brokers gives up, over all of its requests and retries. A new client waits as long for brokers.");
 /// `retry.backoff.ms`.
 pub const RETRY_BACKOFF_MS: Setting = Setting::new("retry.backoff.ms", Kind::Long, "100")
     .low()
@@ -83,6 +89,7 @@ pub const ROWS: &[Setting] = &[
     CLIENT_ID,
     CLIENT_RACK,
     REQUEST_TIMEOUT_MS,
+    SOCKET_TIMEOUT_MS,
     DEFAULT_API_TIMEOUT_MS,
     RETRY_BACKOFF_MS,
     RETRY_BACKOFF_MAX_MS,
@@ -130,6 +137,20 @@ pub const ROWS: &[Setting] = &[
         .doc("Whether the certificate of a broker has to name its host; empty for no check."),
     Setting::new("ssl.enabled.protocols", Kind::List, "TLSv1.2,TLSv1.3").doc("Versions of TLS."),
     Setting::new("ssl.cipher.suites", Kind::List, "").low().doc("Ciphers that are allowed; all that are safe if empty."),
+    Setting::new("ssl.certificate.location", Kind::String, "").null().doc("PEM file with the client's certificate, as in librdkafka."),
+    Setting::new("ssl.key.location", Kind::String, "").null().doc("PEM file with the client's key, as in librdkafka."),
+    Setting::new("enable.ssl.certificate.verification", Kind::Boolean, "true")
+        .low()
+        .refused("certificates are always checked, so name the broker's certificate or its authority in ssl.ca.location"),
+    Setting::new("ssl.crl.location", Kind::String, "")
+        .low()
+        .null()
+        .refused("revocation lists are not read, so trust only authorities without revoked certificates and remove the setting"),
+    Setting::new("ssl.curves.list", Kind::String, "").low().null().refused(OPENSSL),
+    Setting::new("ssl.sigalgs.list", Kind::String, "").low().null().refused(OPENSSL),
+    Setting::new("ssl.providers", Kind::String, "").low().null().refused(OPENSSL),
+    Setting::new("ssl.engine.location", Kind::String, "").low().null().refused(OPENSSL),
+    Setting::new("plugin.library.paths", Kind::String, "").low().null().refused("librdkafka's plugins cannot run here, so remove the setting"),
     Setting::new("ssl.engine.factory.class", Kind::Class, "").low().null().refused(CLASSES),
     Setting::new("ssl.provider", Kind::String, "").null().refused(CLASSES),
     Setting::new("ssl.protocol", Kind::String, "TLSv1.3").without_effect(JAVA),

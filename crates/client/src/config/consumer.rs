@@ -16,7 +16,7 @@ pub const GROUP_INSTANCE_ID: Setting = Setting::new("group.instance.id", Kind::S
 pub const GROUP_PROTOCOL: Setting = Setting::new("group.protocol", Kind::String, "classic")
     .high()
     .valid(Valid::OneOfAnyCase(&["classic", "consumer"]))
-    .doc("Who assigns partitions: a member (classic) or the broker (consumer, KIP-848). If it is not set, the newer one that the broker has.");
+    .doc("Who assigns partitions: a member (classic) or the broker (consumer, KIP-848). If it is not set, the one that the group has; for a new group the newer one that the broker has.");
 /// `group.remote.assignor`.
 pub const GROUP_REMOTE_ASSIGNOR: Setting = Setting::new("group.remote.assignor", Kind::String, "")
     .null()
@@ -109,6 +109,12 @@ pub const ROWS: &[Setting] = &[
     CHECK_CRCS,
     ALLOW_AUTO_CREATE_TOPICS,
     EXCLUDE_INTERNAL_TOPICS,
+    Setting::new("enable.auto.offset.store", Kind::Boolean, "true")
+        .low()
+        .refused("remove it, because only finished records are committed; with stream(), record.done() finishes one"),
+    Setting::new("enable.partition.eof", Kind::Boolean, "false")
+        .low()
+        .refused("consumer.lag(partition) is 0 at the end of a partition"),
     Setting::new("key.deserializer", Kind::Class, "").null().high().without_effect("the type of a key has its format"),
     Setting::new("value.deserializer", Kind::Class, "")
         .null()

@@ -23,6 +23,10 @@ pub const COMPRESSION_TYPE: Setting = Setting::new("compression.type", Kind::Str
     .high()
     .valid(Valid::OneOf(&["none", "gzip", "snappy", "lz4", "zstd"]))
     .doc("How batches are compressed.");
+/// `compression.level` of librdkafka.
+pub const COMPRESSION_LEVEL: Setting = Setting::new("compression.level", Kind::Int, "-1")
+    .valid(Valid::Between(-1, 12))
+    .doc("Strength of gzip or Zstandard if the codec's own setting is not given; -1 and 0 are the codec's default.");
 /// `compression.gzip.level`.
 pub const COMPRESSION_GZIP_LEVEL: Setting = Setting::new("compression.gzip.level", Kind::Int, "-1")
     .valid(Valid::BetweenOrMinusOne(1, 9))
@@ -62,6 +66,18 @@ pub const RETRIES: Setting = Setting::new("retries", Kind::Int, "2147483647")
     .high()
     .valid(Valid::Between(0, i32::MAX as i64))
     .doc("How often a batch is sent again. Rather set delivery.timeout.ms.");
+/// `partitioner` of librdkafka.
+pub const PARTITIONER: Setting = Setting::new("partitioner", Kind::String, "murmur2_random")
+    .valid(Valid::OneOf(&[
+        "random",
+        "consistent",
+        "consistent_random",
+        "murmur2",
+        "murmur2_random",
+        "fnv1a",
+        "fnv1a_random",
+    ]))
+    .doc("How keys choose partitions, as in librdkafka. The default is Java's; librdkafka's own is consistent_random.");
 /// `partitioner.ignore.keys`.
 pub const PARTITIONER_IGNORE_KEYS: Setting = Setting::new("partitioner.ignore.keys", Kind::Boolean, "false")
     .doc("Whether records with a key are spread like those without one.");
@@ -92,6 +108,7 @@ pub const ROWS: &[Setting] = &[
     LINGER_MS,
     BATCH_SIZE,
     COMPRESSION_TYPE,
+    COMPRESSION_LEVEL,
     COMPRESSION_GZIP_LEVEL,
     COMPRESSION_LZ4_LEVEL,
     COMPRESSION_ZSTD_LEVEL,
@@ -101,6 +118,7 @@ pub const ROWS: &[Setting] = &[
     MAX_REQUEST_SIZE,
     MAX_IN_FLIGHT,
     RETRIES,
+    PARTITIONER,
     PARTITIONER_IGNORE_KEYS,
     PARTITIONER_ADAPTIVE,
     PARTITIONER_RACK_AWARE,
@@ -116,6 +134,9 @@ pub const ROWS: &[Setting] = &[
     Setting::new("transaction.two.phase.commit.enable", Kind::Boolean, "false")
         .low()
         .refused("transactions of other systems cannot take part"),
+    Setting::new("enable.gapless.guarantee", Kind::Boolean, "false")
+        .low()
+        .refused("write in transactions, which abort if a record fails"),
     Setting::new("key.serializer", Kind::Class, "").null().high().without_effect("the type of a key has its format"),
     Setting::new("value.serializer", Kind::Class, "")
         .null()

@@ -85,3 +85,13 @@ fn values_stay_out_of_debug_texts() {
     given.set("sasl.password", "secret");
     assert_eq!(format!("{given:?}"), r#"{"sasl.password"}"#);
 }
+
+#[test]
+fn settings_of_librdkafka_that_cannot_be_honoured_stop_the_start() {
+    let refused =
+        [("enable.ssl.certificate.verification", "false"), ("ssl.crl.location", "a.crl"), ("partitioner", "mine")];
+    for (name, value) in refused {
+        assert!(checked(name, value).unwrap_err().to_string().contains(name));
+    }
+    assert!(checked("enable.ssl.certificate.verification", "true").is_ok());
+}

@@ -35,7 +35,7 @@ pub enum ConsumeError {
         /// The offset that was to be read.
         offset: i64,
     },
-    /// Records cannot be read.
+    /// Records cannot be read. All records before them were delivered.
     #[error("{place} cannot be read at offset {offset}: {error}. Seek behind it to go on")]
     Corrupt {
         /// The partition.
@@ -61,7 +61,8 @@ pub enum ConsumeError {
         /// The reason.
         code: ErrorCode,
     },
-    /// The membership in the group is over.
+    /// The membership in the group is over, or a broker refuses the login or the certificate. A reader without a group gets
+    /// such a refusal here too, as [`MemberError::Request`].
     #[error(transparent)]
     Group(#[from] MemberError),
     /// Records were dropped before they were finished. Reading on would never commit them.

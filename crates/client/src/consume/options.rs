@@ -5,6 +5,7 @@ use super::{Start, StartError};
 use crate::config::{Settings, client, consumer};
 use crate::group::{Assignor, MemberSettings, Protocol, Strategy};
 use ottla_host::setting::Setting;
+use ottla_wire::batch::INFLATED_BYTES_MAX;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,6 +20,8 @@ pub(super) struct Options {
     /// `isolation.level=read_committed`.
     pub(super) is_committed: bool,
     pub(super) records_max: usize,
+    /// Largest decompressed record: `fetch.max.bytes`, but at least 64 MiB.
+    pub(super) record_bytes_max: usize,
     pub(super) fetch_min_bytes: i32,
     pub(super) fetch_max_bytes: i32,
     pub(super) partition_bytes: i32,
@@ -40,6 +43,7 @@ impl Options {
             resets: BTreeMap::new(),
             is_committed: settings.text(&consumer::ISOLATION_LEVEL) == "read_committed",
             records_max: settings.bytes(&consumer::MAX_POLL_RECORDS).max(1),
+            record_bytes_max: settings.bytes(&consumer::FETCH_MAX_BYTES).max(INFLATED_BYTES_MAX),
             fetch_min_bytes: bytes(&consumer::FETCH_MIN_BYTES),
             fetch_max_bytes: bytes(&consumer::FETCH_MAX_BYTES),
             partition_bytes: bytes(&consumer::MAX_PARTITION_FETCH_BYTES),

@@ -4,15 +4,15 @@ use super::consumer::event::Event;
 use super::error::ConsumeError;
 use super::fetch::batch::{Batch, Part};
 use super::fetch::buffer::Buffers;
+use super::keep::commit::LastCommit;
 use super::keep::subscribe::Subscription;
 use super::options::Options;
 use super::positions::{Positions, Ticket};
 use super::{Position, Start};
-use crate::cluster::{Cluster, Metadata};
-use crate::group::{Committed, Desk, MemberError, Partitions};
+use crate::cluster::{Cluster, Metadata, RequestError};
+use crate::group::{Desk, MemberError, Partitions};
 use crate::partition::TopicPartition;
 use ottla_host::BoxFuture;
-use ottla_wire::ids::Uuid;
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -33,9 +33,8 @@ pub(super) struct Shared {
     /// The membership, if there is a group.
     pub(super) desk: Option<Arc<Desk>>,
     pub(super) state: Mutex<State>,
-    /// Held while offsets are committed, so that an older one never overtakes a newer one. It has what was committed last, with the
-    /// id of the topic.
-    pub(super) committing: tokio::sync::Mutex<BTreeMap<TopicPartition, (Uuid, Committed)>>,
+    /// Held while offsets are committed, so that an older one never overtakes a newer one. It has what was committed last.
+    pub(super) committing: tokio::sync::Mutex<BTreeMap<TopicPartition, LastCommit>>,
     /// Woken when there is something for the application.
     pub(super) news: Notify,
     /// Woken when a partition may need to be located or fetched.
@@ -122,16 +121,19 @@ impl Shared {
     /// Takes the next records out of the buffers. Their partition has them in hand from now on.
     pub(super) fn take(&self) -> Result<Option<Handed>, ConsumeError> {
         loop {
-            let max = self.options.records_max;
             let taken = {
                 let State { positions, buffers, .. } = &mut *self.state.lock();
-                buffers.take(max, |place, version| positions.is_readable(place, version))
+                let is_readable = |place: &TopicPartition, version| positions.is_readable(place, version);
+                if let Some(error) = buffers.take_damage(is_readable) {
+                    return Err(error);
+                }
+                buffers.take(self.options.records_max, is_readable)
             };
             let Some((place, version, parts)) = taken else { return Ok(None) };
             // Records are decompressed without the lock. A seek or a revocation meanwhile is noticed below.
             let again = parts.clone();
             let place = Arc::new(place);
-            let (batch, left) = match Batch::open(place.clone(), parts, max) {
+            let (batch, left) = match Batch::open(place.clone(), parts, &self.options) {
                 Ok(opened) => opened,
                 Err((offset, error)) => {
                     let mut state = self.state.lock();
@@ -236,6 +238,21 @@ impl Shared {
     pub(super) fn fail(&self, error: ConsumeError) {
         self.state.lock().failure.get_or_insert(error);
         self.news.notify_one();
+    }
+
+    /// Passes on a refused login or certificate to the application, because a retry does not mend it.
+    pub(super) fn report_refusal(&self, error: &RequestError) {
+        if error.is_refused_connection() {
+            self.fail(ConsumeError::Group(error.clone().into()));
+        }
+    }
+
+    /// Pauses the requests for a partition after a failure, longer with each failure in a row.
+    pub(super) fn back_off(&self, place: &TopicPartition, version: u64) {
+        let leader = leader_epoch(&self.cluster.metadata(), place);
+        let until = |failures| self.cluster.now() + self.cluster.pause_after(failures);
+        self.state.lock().positions.back_off(place, version, leader, until);
+        self.work.notify_one();
     }
 
     /// Returns why there are no records: an error of a partition once, the end of the membership each time.

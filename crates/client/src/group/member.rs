@@ -5,6 +5,7 @@
 //! the owner goes on.
 
 use super::desk::Desk;
+use super::kind::is_classic;
 use super::requests::{Asker, Told, named};
 use super::{
     Answer, Assignor, CONSUMERS, Classic, Closing, Consumer, Effect, Identity, Request, Subscriber, Topics, assignments,
@@ -180,13 +181,33 @@ impl Member {
             let late = late.filter(|_| !is_late);
             let due = self.due().filter(|_| self.is_subscribed && !is_late).map(|due| self.begun + due);
             if due.is_some_and(|due| due <= now) {
-                self.turn().await?;
+                if self.choose_protocol().await {
+                    self.turn().await?;
+                }
                 continue;
             }
             let until = due.into_iter().chain(late).min().unwrap_or(Monotonic(u64::MAX));
             within(self.cluster.host(), until, self.desk.member.notified()).await;
         }
         Ok(())
+    }
+
+    /// Before the first join, takes the protocol that the group has. Returns false if that is not known yet.
+    async fn choose_protocol(&mut self) -> bool {
+        if !self.may_fall_back {
+            return true;
+        }
+        let found = tokio::select! {
+            biased;
+            found = is_classic(&self.cluster, &self.settings.group) => found,
+            () = closed(&self.desk) => return false,
+        };
+        match found {
+            Ok(true) => self.fall_back(),
+            Ok(false) => {}
+            Err(_) => self.pause().await,
+        }
+        found.is_ok()
     }
 
     /// Asks what is due and takes the answer in.

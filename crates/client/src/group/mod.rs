@@ -9,6 +9,7 @@ mod bytes;
 mod classic;
 mod consumer;
 mod desk;
+mod kind;
 mod member;
 mod membership;
 mod offsets;

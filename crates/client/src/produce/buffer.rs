@@ -2,7 +2,7 @@
 
 use super::error::SendError;
 use super::options::Options;
-use super::partitioner::{self, Load, Sticky};
+use super::partitioner::{Load, Sticky};
 use super::scope::Scope;
 use super::ticket::{Delivery, Ticket};
 use crate::cluster::Watch;
@@ -144,14 +144,14 @@ impl Buffer {
         let Some(topic) = topics.get_mut(item.topic).filter(|topic| topic.is_known) else { return Ok(None) };
         let count = topic.places.len();
         let options = &self.options;
-        let key = item.spread_by.filter(|_| !options.ignores_keys);
-        let (index, is_free) = match (item.partition, key) {
+        let by_key = || options.partitioner.of_key(item.spread_by, count);
+        let (index, is_free) = match (item.partition, item.partition.map_or_else(by_key, |_| None)) {
             (Some(partition), _) => {
                 let place = || TopicPartition::new(item.topic, partition);
                 let index = usize::try_from(partition).ok().filter(|index| *index < count);
                 (index.ok_or_else(|| SendError::NoPartition { place: place(), count })?, false)
             }
-            (None, Some(key)) => (partitioner::of_key(key, count), false),
+            (None, Some(index)) => (index, false),
             (None, None) => {
                 let loads = || topic.places.iter().map(|id| places[id.0].load).collect();
                 (topic.sticky.next(loads, options.is_adaptive, chance), true)

@@ -1,5 +1,6 @@
 //! How a producer works, read from its settings. Settings that contradict each other are refused as in Kafka.
 
+use super::partitioner::Partitioner;
 use crate::config::{SettingError, Settings, client, producer};
 use ottla_wire::codec::{Codec, Compression};
 use std::time::Duration;
@@ -27,7 +28,7 @@ pub(crate) struct Options {
     pub(super) request_bytes_max: usize,
     pub(super) in_flight_max: usize,
     pub(super) retries: u32,
-    pub(super) ignores_keys: bool,
+    pub(super) partitioner: Partitioner,
     pub(super) is_adaptive: bool,
     /// The rack whose leaders come first, if there is one.
     pub(super) rack: Option<String>,
@@ -46,6 +47,7 @@ impl Options {
         let batch_size = settings.bytes(&producer::BATCH_SIZE).max(1);
         let request_bytes_max = settings.bytes(&producer::MAX_REQUEST_SIZE);
         let batch_bytes_max = if settings.is_given(&producer::BATCH_SIZE) { batch_size } else { request_bytes_max };
+        let (delivery, answer_within) = timeouts(settings)?;
         let mut options = Options {
             acks,
             is_idempotent: settings.flag(&producer::ENABLE_IDEMPOTENCE),
@@ -55,14 +57,14 @@ impl Options {
             compression: compression(settings)?,
             memory: settings.bytes(&producer::BUFFER_MEMORY),
             max_block: settings.ms(&producer::MAX_BLOCK_MS),
-            delivery: delivery(settings)?,
+            delivery,
             request_bytes_max,
             in_flight_max,
             retries,
-            ignores_keys: settings.flag(&producer::PARTITIONER_IGNORE_KEYS),
+            partitioner: partitioner(settings),
             is_adaptive: settings.flag(&producer::PARTITIONER_ADAPTIVE),
             rack: rack(settings)?,
-            answer_within: settings.ms(&client::REQUEST_TIMEOUT_MS),
+            answer_within,
         };
         if let Some(conflict) = options.conflict().filter(|_| options.is_idempotent) {
             if is_transactional || settings.is_given(&producer::ENABLE_IDEMPOTENCE) {
@@ -107,6 +109,13 @@ fn rack(settings: &Settings) -> Result<Option<String>, SettingError> {
     }
 }
 
+fn partitioner(settings: &Settings) -> Partitioner {
+    if settings.flag(&producer::PARTITIONER_IGNORE_KEYS) {
+        return Partitioner::Random;
+    }
+    Partitioner::named(&settings.text(&producer::PARTITIONER))
+}
+
 fn compression(settings: &Settings) -> Result<Compression, SettingError> {
     let codec = Codec::from_name(&settings.text(&producer::COMPRESSION_TYPE)).unwrap_or_default();
     let level = match codec {
@@ -114,22 +123,28 @@ fn compression(settings: &Settings) -> Result<Compression, SettingError> {
         Codec::Zstd => &producer::COMPRESSION_ZSTD_LEVEL,
         Codec::None | Codec::Snappy | Codec::Lz4 => return Ok(Compression::of(codec)),
     };
+    let has_common = !settings.is_given(level) && settings.number(&producer::COMPRESSION_LEVEL) > 0;
+    let level = if has_common { &producer::COMPRESSION_LEVEL } else { level };
     let level = i32::try_from(settings.number(level)).unwrap_or(i32::MAX);
     Compression::at_level(codec, level).map_err(|error| SettingError::Conflict(error.to_string()))
 }
 
-/// `delivery.timeout.ms`, which covers at least one request.
-fn delivery(settings: &Settings) -> Result<Duration, SettingError> {
-    let least = settings.ms(&producer::LINGER_MS) + settings.ms(&client::REQUEST_TIMEOUT_MS);
-    let delivery = settings.ms(&producer::DELIVERY_TIMEOUT_MS);
-    if delivery >= least {
-        return Ok(delivery);
+/// Returns `delivery.timeout.ms` and `request.timeout.ms`. A delivery covers at least one request; a setting that was not given
+/// adapts to the other.
+fn timeouts(settings: &Settings) -> Result<(Duration, Duration), SettingError> {
+    let (linger, request) = (settings.ms(&producer::LINGER_MS), settings.ms(&client::REQUEST_TIMEOUT_MS));
+    let (delivery, least) = (settings.ms(&producer::DELIVERY_TIMEOUT_MS), linger + request);
+    if delivery >= least || !settings.is_given(&producer::DELIVERY_TIMEOUT_MS) {
+        return Ok((delivery.max(least), request));
     }
-    if settings.is_given(&producer::DELIVERY_TIMEOUT_MS) {
-        let text = "delivery.timeout.ms should be equal to or larger than linger.ms + request.timeout.ms";
-        return Err(SettingError::Conflict(text.to_owned()));
+    if delivery > linger && !settings.is_given(&client::REQUEST_TIMEOUT_MS) {
+        return Ok((delivery, delivery.saturating_sub(linger)));
     }
-    Ok(least)
+    Err(SettingError::Conflict(format!(
+        "delivery.timeout.ms should be equal to or larger than linger.ms + request.timeout.ms: raise delivery.timeout.ms \
+         (librdkafka's message.timeout.ms) to {}, or lower the other two",
+        least.as_millis()
+    )))
 }
 
 #[cfg(test)]
@@ -164,7 +179,10 @@ mod tests {
 
     #[test]
     fn delivery_covers_one_request_at_least() {
-        assert!(read(&[("delivery.timeout.ms", "1000")], false).is_err());
+        let error = read(&[("delivery.timeout.ms", "1000"), ("request.timeout.ms", "2000")], false).unwrap_err();
+        assert!(error.to_string().contains("to 2005"), "{error}");
+        let options = read(&[("message.timeout.ms", "5000")], false).unwrap();
+        assert_eq!((options.delivery.as_millis(), options.answer_within.as_millis()), (5000, 4995));
         let options = read(&[("request.timeout.ms", "200000")], false).unwrap();
         assert_eq!(options.delivery.as_millis(), 200_005);
     }

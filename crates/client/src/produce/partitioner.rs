@@ -1,12 +1,65 @@
-//! Which partition a record goes to: the hash of its key as in Kafka's Java client, or one partition for a while (KIP-794).
+//! Which partition a record goes to: the hash of its key, or one partition for a while (KIP-794).
 
 use ottla_host::Chance;
 
 /// Seed of Kafka's murmur2.
 const SEED: u32 = 0x9747_b28c;
 
-/// Returns the partition of a key among `count` partitions.
-pub(crate) fn of_key(key: &[u8], count: usize) -> usize {
+/// How keys choose partitions: the values of librdkafka's `partitioner`. Those with `Random` spread records without a key; the
+/// others treat a missing key as an empty one.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Partitioner {
+    /// Keys are ignored.
+    Random,
+    /// CRC-32.
+    Consistent,
+    /// CRC-32, librdkafka's default. Records with an empty key are spread too.
+    ConsistentRandom,
+    Murmur2,
+    /// That of Kafka's Java client.
+    Murmur2Random,
+    Fnv1a,
+    /// That of Sarama.
+    Fnv1aRandom,
+}
+
+impl Partitioner {
+    /// Returns the partitioner of a checked value of the setting.
+    pub(super) fn named(name: &str) -> Partitioner {
+        match name {
+            "random" => Partitioner::Random,
+            "consistent" => Partitioner::Consistent,
+            "consistent_random" => Partitioner::ConsistentRandom,
+            "murmur2" => Partitioner::Murmur2,
+            "fnv1a" => Partitioner::Fnv1a,
+            "fnv1a_random" => Partitioner::Fnv1aRandom,
+            _ => Partitioner::Murmur2Random,
+        }
+    }
+
+    /// Returns the partition of a key among `count` partitions, None if any will do.
+    pub(super) fn of_key(self, key: Option<&[u8]>, count: usize) -> Option<usize> {
+        let by_crc = |key: &[u8]| crc_fast::crc32_iso_hdlc(key) as usize % count;
+        let by_fnv = |key: &[u8]| fnv1a(key).cast_signed().unsigned_abs() as usize % count;
+        match self {
+            Partitioner::Random => None,
+            Partitioner::Consistent => Some(by_crc(key.unwrap_or_default())),
+            Partitioner::ConsistentRandom => key.filter(|key| !key.is_empty()).map(by_crc),
+            Partitioner::Murmur2 => Some(of_key(key.unwrap_or_default(), count)),
+            Partitioner::Murmur2Random => key.map(|key| of_key(key, count)),
+            Partitioner::Fnv1a => Some(by_fnv(key.unwrap_or_default())),
+            Partitioner::Fnv1aRandom => key.map(by_fnv),
+        }
+    }
+}
+
+/// FNV-1a, 32 bits.
+fn fnv1a(bytes: &[u8]) -> u32 {
+    bytes.iter().fold(0x811c_9dc5, |hash, byte| (hash ^ u32::from(*byte)).wrapping_mul(0x0100_0193))
+}
+
+/// Returns the partition of a key among `count` partitions, as Kafka's Java client does.
+fn of_key(key: &[u8], count: usize) -> usize {
     (murmur2(key) & 0x7fff_ffff) as usize % count
 }
 
@@ -98,7 +151,7 @@ fn choose(loads: &[Load], is_adaptive: bool, draw: impl FnOnce(u64) -> u64) -> u
 
 #[cfg(test)]
 mod tests {
-    use super::{Load, Sticky, choose, murmur2, of_key};
+    use super::{Load, Partitioner, Sticky, choose, murmur2, of_key};
     use ottla_host::Chance;
 
     struct Lowest;
@@ -117,6 +170,17 @@ mod tests {
         assert_eq!(murmur2(b"a-little-bit-longer-string") as i32, -1_486_304_829);
         assert_eq!(murmur2(b"lkjh234lh9fiuh90y23oiuhsafujhadof229phr9h19h89h8") as i32, -58_897_971);
         assert_eq!(murmur2(b"abc") as i32, 479_470_107);
+    }
+
+    #[test]
+    fn partitioners_of_librdkafka_have_its_hashes_and_rules_for_missing_keys() {
+        let chosen = |name, key: Option<&str>| Partitioner::named(name).of_key(key.map(str::as_bytes), 1 << 32);
+        assert_eq!(chosen("consistent_random", Some("123456789")), Some(0xcbf4_3926));
+        assert_eq!(chosen("fnv1a_random", Some("kafka")), Some(0x0d33_c4e1));
+        assert_eq!(chosen("fnv1a", None), Some(0x7ee3_623b));
+        assert_eq!(chosen("murmur2", None), Some(0x106e_08d9));
+        assert_eq!((chosen("consistent", None), chosen("consistent_random", Some(""))), (Some(0), None));
+        assert_eq!((chosen("random", Some("a")), chosen("murmur2_random", None)), (None, None));
     }
 
     #[test]

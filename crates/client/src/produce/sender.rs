@@ -407,6 +407,9 @@ impl Sender {
             let (topic_id, is_near) = (self.topic_id(&line.topic), self.is_near(leader));
             self.buffer.set_leader(place, leader.is_some(), is_near);
             let line = &mut self.lines[place.0];
+            if line.leader != leader {
+                line.sequences.end_pauses();
+            }
             line.leader = leader;
             if topic_id.is_zero() || topic_id == line.topic_id {
                 continue;
@@ -423,9 +426,8 @@ impl Sender {
 
     /// A request has ended: with an answer, without one, or unsent.
     fn ended(&mut self, batches: Vec<(PlaceId, BatchId)>, sent: &Sent) {
-        let again = self.cluster.now() + self.cluster.pause_after(1);
         match sent {
-            Sent::Answered(reply) => self.read(batches, reply, again),
+            Sent::Answered(reply) => self.read(batches, reply),
             Sent::Gone => batches.into_iter().for_each(|(place, id)| self.written(place, id, Written::default())),
             Sent::Failed { error, has_left } => {
                 if let CallError::TimedOut { peer, .. } = error {
@@ -433,13 +435,13 @@ impl Sender {
                 }
                 self.cluster.refresh();
                 let trouble: Arc<str> = error.to_string().into();
-                batches.into_iter().for_each(|(place, id)| self.lost(place, id, *has_left, &trouble, again));
+                batches.into_iter().for_each(|(place, id)| self.lost(place, id, *has_left, &trouble));
             }
         }
     }
 
     /// Takes in what an answer says of each batch.
-    fn read(&mut self, batches: Vec<(PlaceId, BatchId)>, reply: &Reply<ProduceApi>, again: Monotonic) {
+    fn read(&mut self, batches: Vec<(PlaceId, BatchId)>, reply: &Reply<ProduceApi>) {
         let mut outcomes = match reply.body() {
             Ok(response) => request::outcomes(&response),
             Err(error) => {
@@ -451,14 +453,20 @@ impl Sender {
             let line = &self.lines[place.0];
             let at = outcomes.iter().position(|outcome| outcome.is_of(&line.topic, line.topic_id, line.partition));
             match at.map(|at| outcomes.swap_remove(at)) {
-                Some(outcome) => self.answered(place, id, outcome, again),
-                None => self.lost(place, id, true, &"the broker's answer leaves the partition out".into(), again),
+                Some(outcome) => self.answered(place, id, outcome),
+                None => self.lost(place, id, true, &"the broker's answer leaves the partition out".into()),
             }
         }
     }
 
+    /// Returns when a failed batch is sent again. The pause doubles with each of its tries.
+    fn retry_at(&self, place: PlaceId, id: BatchId) -> Monotonic {
+        self.cluster.now() + self.cluster.pause_after(self.lines[place.0].sequences.tries(id))
+    }
+
     /// A batch has got no answer. It may have been written if it has left.
-    fn lost(&mut self, place: PlaceId, id: BatchId, has_left: bool, trouble: &Arc<str>, again: Monotonic) {
+    fn lost(&mut self, place: PlaceId, id: BatchId, has_left: bool, trouble: &Arc<str>) {
+        let again = self.retry_at(place, id);
         let line = &mut self.lines[place.0];
         line.trouble = Some(trouble.clone());
         if !has_left {
@@ -473,7 +481,7 @@ impl Sender {
         self.refused(place, id, refusal, error);
     }
 
-    fn answered(&mut self, place: PlaceId, id: BatchId, outcome: Outcome, again: Monotonic) {
+    fn answered(&mut self, place: PlaceId, id: BatchId, outcome: Outcome) {
         let Outcome { code, written, message, .. } = outcome;
         match code {
             ErrorCode::NONE => return self.written(place, id, written),
@@ -481,6 +489,7 @@ impl Sender {
             ErrorCode::DUPLICATE_SEQUENCE_NUMBER => return self.written(place, id, Written::default()),
             _ => {}
         }
+        let again = self.retry_at(place, id);
         if request::is_moved(code) {
             self.cluster.refresh();
         }

@@ -289,6 +289,18 @@ impl<T> Sequences<T> {
         self.give_up(at).map_or(Refusal::Forgotten, Refusal::Failed)
     }
 
+    /// Returns how often a batch was sent.
+    pub(crate) fn tries(&self, id: BatchId) -> u32 {
+        self.batches.iter().find(|entry| entry.id == id).map_or(0, |entry| entry.tries)
+    }
+
+    /// Lets batches be sent again without a pause, because the partition has a new leader (KIP-951).
+    pub(crate) fn end_pauses(&mut self) {
+        for entry in self.batches.iter_mut().filter(|entry| entry.state != State::InFlight) {
+            entry.state = State::Waiting(Monotonic(0));
+        }
+    }
+
     /// A batch was not sent after all.
     pub(crate) fn unsent(&mut self, id: BatchId, again: Monotonic) {
         if let Some(at) = self.landed(id) {

@@ -345,3 +345,33 @@ fn dropped_producer_still_writes_what_it_has_accepted() {
         assert_eq!(broker.lock().logs[0].values, ["x"]);
     });
 }
+
+#[test]
+fn pause_before_a_retry_doubles_up_to_the_maximum() {
+    let faults: Vec<_> = (0..=6).map(|number| (number, Fault::Refuse(ErrorCode::NOT_ENOUGH_REPLICAS))).collect();
+    with_producer(1, &faults, &[], async |sim, producer, broker| {
+        let begun = sim.now();
+        producer.send(NewRecord::to("a").partition(0).value("0")).await.unwrap();
+        let expected: u128 = [100, 200, 400, 800, 1000, 1000, 1000][..broker.lock().requests - 1].iter().sum();
+        let taken = sim.now().since(begun).as_millis();
+        assert!((expected * 8 / 10..expected * 13 / 10).contains(&taken), "{taken} ms");
+    });
+}
+
+#[test]
+fn client_waits_for_a_broker_as_long_as_it_is_told() {
+    Sim::run(1, async |sim: Sim| {
+        let (server, node, begun) = (sim.node("server"), sim.node("client"), sim.now());
+        let up = server.host().tasks.sleep_until(begun + Duration::from_secs(600));
+        let serving = serve(server.host(), Arc::default());
+        server.spawn("broker", async move {
+            up.await;
+            serving.await;
+        });
+        let config = || Client::config().bootstrap("server:9092").host(node.host());
+        let error = config().connect().await.err().unwrap().to_string();
+        assert!(error.contains("Is a broker running there?"), "{error}");
+        assert!((58..=62).contains(&sim.now().since(begun).as_secs()));
+        config().connect_timeout(Duration::MAX).connect().await.unwrap();
+    });
+}

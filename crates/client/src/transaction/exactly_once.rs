@@ -82,6 +82,7 @@ impl ExactlyOnceConfig {
             gathered: Gathered::default(),
             unsettled: Partitions::new(),
             aborts: 0,
+            damage: None,
         })
     }
 }
@@ -118,6 +119,8 @@ pub struct ExactlyOnce {
     unsettled: Partitions,
     /// Steps in a row that were aborted.
     aborts: u32,
+    /// A damaged batch that follows the gathered records. It is reported after their step.
+    damage: Option<ConsumeError>,
 }
 
 impl ExactlyOnce {
@@ -134,12 +137,20 @@ impl ExactlyOnce {
             }
         }
         while self.gathered.0.is_empty() {
+            if let Some(error) = self.damage.take() {
+                return Err(error.into());
+            }
             let Some(event) = self.consumer.next_event().await? else { return Ok(None) };
             self.take(event);
             while self.gathered.0.iter().map(|batch| batch.len()).sum::<usize>() < self.records_max
-                && let Some(event) = self.consumer.next_event_within(Duration::ZERO).await?
+                && self.damage.is_none()
             {
-                self.take(event);
+                match self.consumer.next_event_within(Duration::ZERO).await {
+                    Ok(Some(event)) => self.take(event),
+                    Ok(None) => break,
+                    Err(error @ ConsumeError::Corrupt { .. }) => self.damage = Some(error),
+                    Err(error) => return Err(error.into()),
+                }
             }
         }
         let batches = std::mem::take(&mut self.gathered.0);
@@ -165,6 +176,8 @@ impl ExactlyOnce {
 
     /// Has the consumer read these records again.
     fn rewind(&mut self, batches: Vec<Held>) {
+        // The consumer reports a damaged batch again when it is back there.
+        self.damage = None;
         let mut starts: BTreeMap<TopicPartition, i64> = BTreeMap::new();
         for batch in &batches {
             let first = batch.records().next().map_or(batch.end().offset, |record| record.offset);

@@ -138,6 +138,7 @@ impl Create for Voter {
             port: endpoint.port,
         };
         let request = AddRaftVoterRequest {
+            cluster_id: None,
             timeout_ms: admin.timeout_ms(),
             voter_id: self.id.0,
             voter_directory_id: self.directory,

@@ -1,13 +1,19 @@
 //! Records as the application gets them: borrowed from the answer that brought them.
 
 use crate::consume::Position;
+use crate::consume::options::Options;
 use crate::data::{DataError, Decode, Place};
 use crate::partition::TopicPartition;
 use bytes::Bytes;
-use ottla_wire::batch::{
-    BatchError, Headers, INFLATED_BYTES_MAX, Mark, RecordIter, SharedBatch, TimestampType, ValidBatch,
-};
+use ottla_wire::batch::{BatchError, Headers, Mark, Portions, RecordIter, SharedBatch, TimestampType, ValidBatch};
+use ottla_wire::codec::CodecError;
+use ottla_wire::ids::Offset;
+use parking_lot::Mutex;
+use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
+
+/// Decompressed bytes after which no more records are handed out in one go. A larger batch of the log is read in portions.
+const PORTION_BYTES: usize = 8 << 20;
 
 /// A record that was read.
 #[derive(Clone, Copy, Debug)]
@@ -73,6 +79,8 @@ pub(in crate::consume) struct Part {
     frame: Bytes,
     /// The decompressed records; None before they are first read. It is empty if the batch is not compressed.
     inflated: Option<Bytes>,
+    /// The source of `inflated` if that is only a portion of the batch. Lock order: a leaf.
+    portions: Option<Arc<AssertUnwindSafe<Mutex<Portions>>>>,
     /// First offset that is wanted.
     from: i64,
     /// Where its record begins, if records before it were read.
@@ -86,7 +94,7 @@ pub(in crate::consume) struct Part {
 impl Part {
     pub(in crate::consume) fn new(frame: &Bytes, batch: &ValidBatch<'_>, from: i64, end: Position) -> Part {
         let batch = SharedBatch::new(frame, batch);
-        Part { batch, frame: frame.clone(), inflated: None, from, start: None, until: end.offset, end }
+        Part { batch, frame: frame.clone(), inflated: None, portions: None, from, start: None, until: end.offset, end }
     }
 
     /// Bytes that the part holds in memory as long as it is not read.
@@ -94,34 +102,52 @@ impl Part {
         self.batch.size()
     }
 
-    /// Decompresses and checks the records. Returns how many are wanted, but at most `max`, and the rest if there are more.
-    fn open(&mut self, max: usize) -> Result<(usize, Option<Part>), BatchError> {
-        let batch = self.batch.get();
-        if self.inflated.is_none() {
+    /// Decompresses the records, or their next portion if the batch is large.
+    fn inflate(&mut self, record_bytes_max: usize) -> Result<Vec<u8>, BatchError> {
+        if self.portions.is_none() {
             let mut inflated = Vec::new();
-            batch.records(&mut inflated, INFLATED_BYTES_MAX)?;
-            self.inflated = Some(inflated.into());
+            match self.batch.get().records(&mut inflated, PORTION_BYTES) {
+                Ok(_) => return Ok(inflated),
+                Err(BatchError::Codec(CodecError::TooLarge { .. })) => {}
+                Err(error) => return Err(error),
+            }
         }
-        let mut count = 0;
-        let mut last = self.from;
+        let new = || Arc::new(AssertUnwindSafe(Mutex::new(Portions::new(self.batch.clone()))));
+        let portions = self.portions.get_or_insert_with(new);
+        let portion = portions.lock().read(Offset(self.from), PORTION_BYTES, record_bytes_max)?;
+        self.start = Some(portion.start);
+        Ok(portion.bytes)
+    }
+
+    /// Decompresses and checks the records. Returns how many are wanted, but at most `max`, and the rest if there are more.
+    /// A damaged record is an error only if it is the first one; otherwise the rest begins with it.
+    fn open(&mut self, max: usize, record_bytes_max: usize) -> Result<(usize, Option<Part>), BatchError> {
+        if self.inflated.is_none() {
+            self.inflated = Some(self.inflate(record_bytes_max)?.into());
+        }
+        let (mut count, mut next) = (0, self.from);
         let mut records = self.iter(None);
         loop {
             let mark = records.mark();
-            let Some(record) = records.next() else { break };
-            let offset = record?.offset.0;
-            if offset < self.from {
-                continue;
+            match records.next() {
+                None => return Ok((count, None)),
+                Some(Ok(record)) if record.offset.0 < self.from => {}
+                Some(Ok(record)) if count < max => (count, next) = (count + 1, record.offset.0 + 1),
+                Some(Err(error)) if count == 0 => return Err(error),
+                Some(Ok(_) | Err(_)) => return Ok((count, Some(self.split_off(next, mark)))),
             }
-            if count == max {
-                let rest = Part { from: offset, start: Some(mark), ..self.clone() };
-                let leader_epoch = Some(batch.header().leader_epoch().0).filter(|epoch| *epoch >= 0);
-                self.until = offset;
-                self.end = Position { offset: last + 1, leader_epoch };
-                return Ok((count, Some(rest)));
-            }
-            (count, last) = (count + 1, offset);
         }
-        Ok((count, None))
+    }
+
+    /// Ends the part before `offset`, whose record begins at `mark`, and returns the rest.
+    fn split_off(&mut self, offset: i64, mark: Mark) -> Part {
+        let mut rest = Part { from: offset, start: Some(mark), ..self.clone() };
+        if self.portions.take().is_some() && mark.is_end() {
+            rest.inflated = None;
+        }
+        let leader_epoch = Some(self.batch.get().header().leader_epoch().0).filter(|epoch| *epoch >= 0);
+        (self.until, self.end) = (offset, Position { offset, leader_epoch });
+        rest
     }
 
     /// Returns the records, from a place on or from the first one that may be wanted.
@@ -161,20 +187,29 @@ impl Part {
 }
 
 impl Batch {
-    /// Opens parts of a partition until there are `max` records. Returns the parts that are left.
+    /// Opens parts of a partition until there are `max.poll.records` records. Returns the parts that are left. A damaged part
+    /// is an error only if it is the first one, so that all records before it are delivered.
     pub(in crate::consume) fn open(
         place: Arc<TopicPartition>,
         parts: Vec<Part>,
-        max: usize,
+        options: &Options,
     ) -> Result<(Batch, Vec<Part>), (i64, BatchError)> {
         let mut batch = Batch { place, parts: Vec::new(), end: Position::at(0), count: 0 };
-        let mut left = Vec::new();
+        let (mut left, mut inflated) = (Vec::new(), 0);
         for mut part in parts {
-            if batch.count == max {
+            if !left.is_empty() || batch.count == options.records_max || inflated >= PORTION_BYTES {
                 left.push(part);
                 continue;
             }
-            let (count, rest) = part.open(max - batch.count).map_err(|error| (part.from, error))?;
+            let (count, rest) = match part.open(options.records_max - batch.count, options.record_bytes_max) {
+                Ok(opened) => opened,
+                Err(error) if batch.parts.is_empty() => return Err((part.from, error)),
+                Err(_) => {
+                    left.push(part);
+                    continue;
+                }
+            };
+            inflated += part.inflated.as_ref().map_or(0, Bytes::len);
             batch.count += count;
             batch.end = part.end;
             batch.parts.push(part);

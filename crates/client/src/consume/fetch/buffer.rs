@@ -1,6 +1,7 @@
 //! Fetched records that wait for the application, by partition.
 
 use crate::consume::Position;
+use crate::consume::error::ConsumeError;
 use crate::consume::fetch::batch::Part;
 use crate::partition::TopicPartition;
 use std::collections::{BTreeMap, VecDeque};
@@ -25,6 +26,8 @@ struct Buffer {
     is_out: bool,
     /// Position behind markers and aborted records that follow all parts.
     passed: Option<Position>,
+    /// Why the batch behind all parts cannot be read.
+    damage: Option<ConsumeError>,
 }
 
 impl Buffers {
@@ -33,22 +36,39 @@ impl Buffers {
         if parts.is_empty() {
             return;
         }
-        let buffer = self.partitions.entry(place.clone()).or_default();
-        if buffer.version != version {
-            *buffer = Buffer { version, ..Buffer::default() };
-        }
+        let buffer = self.of_version(place, version);
         buffer.bytes += parts.iter().map(Part::size).sum::<usize>();
         buffer.parts.extend(parts);
-        buffer.passed = None;
+        (buffer.passed, buffer.damage) = (None, None);
     }
 
     /// Nothing up to `end` is for the application. The position passes it when the parts before it are handed out.
     pub(in crate::consume) fn pass(&mut self, place: &TopicPartition, version: u64, end: Position) {
+        let buffer = self.of_version(place, version);
+        (buffer.passed, buffer.damage) = (Some(end), None);
+    }
+
+    /// Notes that the batch behind all parts is damaged.
+    pub(in crate::consume) fn push_damage(&mut self, place: &TopicPartition, version: u64, error: ConsumeError) {
+        self.of_version(place, version).damage = Some(error);
+    }
+
+    /// Takes the error of a damaged batch once all records before it are handed out. A seek behind it then skips no good record.
+    pub(in crate::consume) fn take_damage(
+        &mut self,
+        is_readable: impl Fn(&TopicPartition, u64) -> bool,
+    ) -> Option<ConsumeError> {
+        let mut next = self.partitions.iter_mut().filter(|(_, buffer)| buffer.parts.is_empty() && !buffer.is_out);
+        next.find_map(|(place, buffer)| buffer.damage.take_if(|_| is_readable(place, buffer.version)))
+    }
+
+    /// Returns the buffer of a partition, emptied if it belongs to another version.
+    fn of_version(&mut self, place: &TopicPartition, version: u64) -> &mut Buffer {
         let buffer = self.partitions.entry(place.clone()).or_default();
         if buffer.version != version {
             *buffer = Buffer { version, ..Buffer::default() };
         }
-        buffer.passed = Some(end);
+        buffer
     }
 
     /// Returns the position that a partition has reached without a record, if nothing before it waits.

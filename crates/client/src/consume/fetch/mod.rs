@@ -71,6 +71,7 @@ pub(in crate::consume) async fn fetch(shared: Arc<Shared>, broker: BrokerId, bel
             Err(error) => {
                 tracing::debug!(broker = broker.0, %error, "no records can be fetched");
                 session.lost();
+                shared.report_refusal(&error);
                 failures += 1;
                 shared.cluster.refresh();
                 shared.cluster.sleep(shared.cluster.pause_after(failures)).await;
@@ -212,7 +213,6 @@ fn take_partition(
 ) {
     let now = shared.cluster.now();
     let code = ErrorCode::from_code(data.error_code);
-    let rest = now + shared.cluster.pause_after(1);
     match code {
         ErrorCode::NONE => {}
         ErrorCode::OFFSET_OUT_OF_RANGE => {
@@ -222,17 +222,15 @@ fn take_partition(
                     tracing::info!(%place, offset = wanted.offset, "the log does not have the offset: looking for another")
                 }
                 Err(fault) => {
-                    shared.state.lock().positions.rest(place, version, rest);
+                    shared.back_off(place, version);
                     shared.fail(ConsumeError::of(place, fault));
                 }
             }
             return shared.work.notify_one();
         }
         code => {
-            let mut state = shared.state.lock();
-            state.positions.moved(place, version);
-            state.positions.rest(place, version, rest);
-            drop(state);
+            shared.state.lock().positions.moved(place, version);
+            shared.back_off(place, version);
             if is_elsewhere(code) {
                 shared.cluster.refresh();
             } else if !code.retriable() && code != ErrorCode::UNKNOWN_SERVER_ERROR {
@@ -246,35 +244,45 @@ fn take_partition(
         shared.state.lock().positions.prefer(place, version, BrokerId(data.preferred_read_replica), until);
         return shared.work.notify_one();
     }
-    let read = match read(data, wanted.offset, frame, shared.options.is_committed) {
-        Ok(read) => read,
-        Err((offset, error)) => {
-            shared.state.lock().positions.rest(place, version, rest);
-            return shared.fail(ConsumeError::Corrupt { place: place.clone(), offset, error });
-        }
-    };
+    take_records(shared, (place, version), wanted, data, frame);
+}
+
+/// Buffers the records of a partition. The position stops before a damaged batch, which is fetched again after a pause.
+fn take_records(
+    shared: &Shared,
+    (place, version): (&TopicPartition, u64),
+    wanted: Wanted,
+    data: &PartitionData<'_>,
+    frame: &Bytes,
+) {
+    let mut good = Read { parts: Vec::new(), next: Position::at(wanted.offset) };
+    let damage = read(data, frame, shared.options.is_committed, &mut good).err();
+    let Read { parts, next } = good;
     let ends = Ends {
         log_start: data.log_start_offset,
         high_watermark: data.high_watermark,
         last_stable: data.last_stable_offset,
-        at: now,
+        at: shared.cluster.now(),
     };
-    let fetched = Fetched { from: wanted.offset, next: read.next, leader_epoch: wanted.leader_epoch, ends };
+    let fetched = Fetched { from: wanted.offset, next, leader_epoch: wanted.leader_epoch, ends };
     let mut state = shared.state.lock();
-    if !state.positions.fetched(place, version, fetched) {
+    let has_moved = next.offset > wanted.offset;
+    if !state.positions.fetched(place, version, fetched) || !has_moved && damage.is_none() {
         return;
     }
-    if read.parts.is_empty() {
-        if read.next.offset > wanted.offset {
-            state.buffers.pass(place, version, read.next);
-            state.pass(place, version);
-            drop(state);
-            shared.news.notify_one();
-        }
-        return;
+    if has_moved && parts.is_empty() {
+        state.buffers.pass(place, version, next);
+        state.pass(place, version);
     }
-    state.buffers.push(place, version, read.parts);
-    drop(state);
+    state.buffers.push(place, version, parts);
+    if let Some(error) = damage {
+        let error = ConsumeError::Corrupt { place: place.clone(), offset: next.offset, error };
+        state.buffers.push_damage(place, version, error);
+        drop(state);
+        shared.back_off(place, version);
+    } else {
+        drop(state);
+    }
     shared.news.notify_one();
 }
 
@@ -284,16 +292,16 @@ struct Read {
     next: Position,
 }
 
-/// Checks the batches of a partition. Markers and aborted records are left out, and positions pass them.
-fn read(data: &PartitionData<'_>, from: i64, frame: &Bytes, is_committed: bool) -> Result<Read, (i64, BatchError)> {
+/// Adds the batches of a partition to `read`, up to a damaged one. Markers and aborted records are left out, and positions pass
+/// them.
+fn read(data: &PartitionData<'_>, frame: &Bytes, is_committed: bool, read: &mut Read) -> Result<(), BatchError> {
     let mut aborted = Aborted::new(data.aborted_transactions.as_deref().unwrap_or_default());
-    let mut read = Read { parts: Vec::new(), next: Position::at(from) };
     let bytes = data.records.map(|records| records.bytes()).unwrap_or_default();
     // A batch that is cut off at the end of the answer comes whole with the next fetch.
     for batch in Batches::new(bytes) {
         let at = read.next.offset;
-        let (_, bytes) = batch.map_err(|error| (at, error))?;
-        let batch = ValidBatch::trusted(bytes).map_err(|error| (at, error))?;
+        let (_, bytes) = batch?;
+        let batch = ValidBatch::trusted(bytes)?;
         let header = batch.header();
         if header.next_offset().0 <= at {
             continue;
@@ -315,5 +323,5 @@ fn read(data: &PartitionData<'_>, from: i64, frame: &Bytes, is_committed: bool) 
             read.parts.push(Part::new(frame, &batch, at, read.next));
         }
     }
-    Ok(read)
+    Ok(())
 }

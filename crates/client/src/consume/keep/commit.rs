@@ -4,15 +4,36 @@ use crate::cluster::{Metadata, within};
 use crate::consume::Position;
 use crate::consume::error::CommitError;
 use crate::consume::shared::Shared;
-use crate::group::{self, Committed, Partitions, topic_id};
+use crate::group::{self, Committed, Desk, Partitions, topic_id};
 use crate::partition::TopicPartition;
 use ottla_host::Monotonic;
-use ottla_wire::ErrorCode;
+use ottla_wire::{ErrorCode, Uuid};
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
+
+/// Age from which a manual commit repeats an unchanged offset. Automatic commits use their interval.
+const RENEWAL_AGE: Duration = Duration::from_secs(5);
+/// Time for a commit of unchanged offsets alone. It is short, so that an idle consumer closes quickly without brokers.
+const RENEWED_WITHIN: Duration = Duration::from_secs(2);
+
+/// The offset that the group has of a partition.
+pub(in crate::consume) struct LastCommit {
+    topic_id: Uuid,
+    offset: Committed,
+    /// From then on the same offset is committed again, because `offsets.retention.minutes` counts from the last commit.
+    renew_at: Monotonic,
+}
+
+impl LastCommit {
+    /// Returns an offset that was read from the coordinator. Its age is unknown, so the next commit renews it.
+    pub(in crate::consume) fn fetched(topic_id: Uuid, offset: Committed) -> LastCommit {
+        LastCommit { topic_id, offset, renew_at: Monotonic(0) }
+    }
+}
 
 impl Shared {
-    /// Commits how far `partitions` are finished, where that is news.
+    /// Commits how far `partitions` are finished.
     pub(in crate::consume) async fn commit_finished(
         &self,
         partitions: Option<&Partitions>,
@@ -46,32 +67,55 @@ impl Shared {
         self.commit_in(self.cluster.metadata(), offsets, deadline).await
     }
 
-    /// Commits offsets that the last commit did not have. They belong to the topics of `metadata`: one that is created again
+    /// Commits offsets that are new or due for renewal. They belong to the topics of `metadata`: one that is created again
     /// under the same name never gets them, because the records before them would be skipped.
     async fn commit_in(
         &self,
-        mut metadata: Arc<Metadata>,
+        metadata: Arc<Metadata>,
         mut offsets: BTreeMap<TopicPartition, Committed>,
         deadline: Monotonic,
     ) -> Result<(), CommitError> {
         let Some(desk) = &self.desk else { return Err(CommitError::NoGroup) };
         let mut committed = self.committing.lock().await;
+        let now = self.cluster.now();
         let id = |place: &TopicPartition| topic_id(&metadata, &place.topic);
-        offsets.retain(|place, offset| {
-            committed.get(place).is_none_or(|(known, last)| (*known, last) != (id(place), &*offset))
-        });
+        let unchanged = |place: &TopicPartition, offset: &Committed| {
+            committed.get(place).filter(|last| last.topic_id == id(place) && last.offset == *offset)
+        };
+        offsets.retain(|place, offset| unchanged(place, offset).is_none_or(|last| last.renew_at <= now));
+        if offsets.iter().any(|(place, offset)| unchanged(place, offset).is_none()) {
+            self.send_commit(desk, metadata.clone(), &mut offsets, deadline).await?;
+        } else {
+            // The group has these offsets already, so a failure loses nothing. The next commit tries again.
+            let Some(member) = desk.identity_in_group().filter(|_| !offsets.is_empty()) else { return Ok(()) };
+            let deadline = deadline.min(now + RENEWED_WITHIN);
+            if let Err(error) = group::commit(&self.cluster, &metadata, &member, &offsets, deadline).await {
+                tracing::debug!(%error, "unchanged offsets were not committed again");
+                return Ok(());
+            }
+        }
+        let renew_at = now + self.options.commit_interval.unwrap_or(RENEWAL_AGE);
+        for (place, offset) in offsets {
+            let topic_id = id(&place);
+            committed.insert(place, LastCommit { topic_id, offset, renew_at });
+        }
+        Ok(())
+    }
+
+    /// Sends offsets until the coordinator has them. Those of deleted topics are removed.
+    async fn send_commit(
+        &self,
+        desk: &Desk,
+        mut metadata: Arc<Metadata>,
+        offsets: &mut BTreeMap<TopicPartition, Committed>,
+        deadline: Monotonic,
+    ) -> Result<(), CommitError> {
         let mut failures = 0;
         while !offsets.is_empty() {
             // Outside of the group others may be ahead. One who assigns partitions by hand has nobody beside itself.
             let Some(member) = desk.identity_in_group() else { return Err(CommitError::Moved) };
-            match group::commit(&self.cluster, &metadata, &member, &offsets, deadline).await {
-                Ok(()) => {
-                    let id = |place: &TopicPartition| topic_id(&metadata, &place.topic);
-                    committed.extend(std::mem::take(&mut offsets).into_iter().map(|(place, one)| {
-                        let id = id(&place);
-                        (place, (id, one))
-                    }));
-                }
+            match group::commit(&self.cluster, &metadata, &member, offsets, deadline).await {
+                Ok(()) => break,
                 // The member's next answer has the generation or epoch that the coordinator expects.
                 Err(error) if error.code().is_some_and(is_changing) => {
                     failures += 1;
@@ -81,7 +125,7 @@ impl Shared {
                 Err(error) if error.code().is_some_and(group::is_deleted) => {
                     failures += 1;
                     self.cluster.wait_to_retry(failures, deadline, error).await?;
-                    metadata = self.without_deleted(&metadata, &mut offsets, deadline).await;
+                    metadata = self.without_deleted(&metadata, offsets, deadline).await;
                 }
                 Err(error) => return Err(CommitError::of(error)),
             }

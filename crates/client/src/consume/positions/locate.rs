@@ -4,6 +4,7 @@
 use crate::cluster::{RequestError, Route};
 use crate::consume::error::ConsumeError;
 use crate::consume::fetch::fetch;
+use crate::consume::keep::commit::LastCommit;
 use crate::consume::positions::{Need, is_elsewhere};
 use crate::consume::shared::{Shared, leader_epoch};
 use crate::consume::{Position, Start};
@@ -53,6 +54,7 @@ pub(in crate::consume) async fn locate(shared: Arc<Shared>) {
         let (needs, due) = {
             let mut state = shared.state.lock();
             state.identify(&metadata);
+            state.positions.follow_leaders(|place| leader_epoch(&metadata, place));
             (state.positions.needs(now, |place| leader_epoch(&metadata, place)), state.positions.due(now))
         };
         ask(&shared, needs);
@@ -62,6 +64,7 @@ pub(in crate::consume) async fn locate(shared: Arc<Shared>) {
             biased;
             () = shared.work.notified() => {}
             _ = shared.cluster.newer_than(version) => {}
+            error = shared.cluster.next_failure() => shared.report_refusal(&error),
             () = shared.cluster.host().tasks.sleep_until(due.unwrap_or(Monotonic(u64::MAX))) => {}
         }
     }
@@ -105,7 +108,7 @@ fn ask(shared: &Arc<Shared>, needs: Asked<Need>) {
             (Need::Check(at), Some(leader)) => epochs.entry(leader).or_default().push((place, version, at)),
             (Need::Offset(_) | Need::Check(_), None) => {
                 shared.cluster.refresh();
-                again(shared, &place, version);
+                shared.back_off(&place, version);
             }
         }
     }
@@ -118,13 +121,6 @@ fn ask(shared: &Arc<Shared>, needs: Asked<Need>) {
     for (leader, asked) in epochs {
         shared.spawn("epochs", Box::pin(ask_epochs(shared.clone(), leader, asked)));
     }
-}
-
-/// Asks about a partition once more after a pause.
-fn again(shared: &Shared, place: &TopicPartition, version: u64) {
-    let at = shared.cluster.now() + shared.cluster.pause_after(1);
-    shared.state.lock().positions.rest(place, version, at);
-    shared.work.notify_one();
 }
 
 fn settle(shared: &Shared, place: &TopicPartition, version: u64) {
@@ -148,7 +144,7 @@ async fn ask_committed(shared: Arc<Shared>, asked: Asked<()>) {
             for (place, version, ()) in &asked {
                 let committed = found.remove(place);
                 if let Some(committed) = &committed {
-                    let known = (topic_id(&metadata, &place.topic), committed.clone());
+                    let known = LastCommit::fetched(topic_id(&metadata, &place.topic), committed.clone());
                     shared.committing.lock().await.insert(place.clone(), known);
                 }
                 let position = committed.map(|one| Position { offset: one.offset, leader_epoch: one.leader_epoch });
@@ -160,7 +156,7 @@ async fn ask_committed(shared: Arc<Shared>, asked: Asked<()>) {
             if !error.may_pass() && !has_moved {
                 shared.fail(ConsumeError::Group(error.into()));
             }
-            asked.iter().for_each(|(place, version, ())| again(&shared, place, *version));
+            asked.iter().for_each(|(place, version, ())| shared.back_off(place, *version));
         }
     }
     shared.work.notify_one();
@@ -186,7 +182,7 @@ fn take_committed(shared: &Shared, place: &TopicPartition, version: u64, positio
     };
     if let Err(fault) = taken {
         shared.fail(ConsumeError::of(place, fault));
-        again(shared, place, version);
+        shared.back_off(place, version);
     }
 }
 
@@ -252,7 +248,7 @@ async fn ask_offsets(shared: Arc<Shared>, leader: BrokerId, asked: Asked<Start>)
                 shared.state.lock().positions.find(place, *version, Start::Latest);
             }
             Some((code, _)) => refused(&shared, place, *version, *code),
-            None => again(&shared, place, *version),
+            None => shared.back_off(place, *version),
         }
     }
     shared.work.notify_one();
@@ -305,7 +301,7 @@ async fn ask_epochs(shared: Arc<Shared>, leader: BrokerId, asked: Asked<Position
                 }
             }
             Some((code, _)) => refused(&shared, place, *version, *code),
-            None => again(&shared, place, *version),
+            None => shared.back_off(place, *version),
         }
     }
     shared.work.notify_one();
@@ -313,6 +309,7 @@ async fn ask_epochs(shared: Arc<Shared>, leader: BrokerId, asked: Asked<Position
 
 fn has_failed(shared: &Shared, error: &RequestError) {
     tracing::debug!(%error, "offsets cannot be asked for");
+    shared.report_refusal(error);
     shared.cluster.refresh();
 }
 
@@ -323,5 +320,5 @@ fn refused(shared: &Shared, place: &TopicPartition, version: u64, code: ErrorCod
     } else if !code.retriable() {
         shared.fail(ConsumeError::Refused { place: place.clone(), code });
     }
-    again(shared, place, version);
+    shared.back_off(place, version);
 }

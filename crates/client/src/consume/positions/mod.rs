@@ -8,6 +8,7 @@ pub(super) mod finished;
 pub(super) mod identity;
 mod learned;
 pub(super) mod locate;
+mod rest;
 pub(super) mod start;
 
 use crate::consume::positions::finished::Finished;
@@ -56,6 +57,10 @@ struct Reading {
     replica: Option<(BrokerId, Monotonic)>,
     /// Nothing is asked before that time.
     not_before: Monotonic,
+    /// Failed requests since the position has last moved.
+    failures: u32,
+    /// Epoch of the leader at the failure that has set `not_before`, -1 for no leader. None if a request on its way has set it.
+    failed_leader: Option<i32>,
     ends: Option<Ends>,
 }
 
@@ -209,18 +214,6 @@ impl Positions {
             .collect()
     }
 
-    /// When the next partition may be asked about again that has to wait.
-    pub(in crate::consume) fn due(&self, now: Monotonic) -> Option<Monotonic> {
-        self.partitions.values().map(|reading| reading.not_before).filter(|at| *at > now).min()
-    }
-
-    /// A question about a partition has failed, or a fetch of it: it rests until `at`.
-    pub(in crate::consume) fn rest(&mut self, place: &TopicPartition, version: u64, at: Monotonic) {
-        if let Some(reading) = self.current(place, version) {
-            reading.not_before = at;
-        }
-    }
-
     /// Returns the partitions to fetch: each with its version, the position, and the follower to read from if there is one.
     pub(in crate::consume) fn fetchable(
         &self,
@@ -247,7 +240,7 @@ impl Positions {
         let Some(reading) = current.filter(|reading| reading.next.offset == fetched.from) else { return false };
         reading.ends = Some(fetched.ends);
         if fetched.next.offset > fetched.from {
-            reading.next = fetched.next;
+            (reading.next, reading.failures) = (fetched.next, 0);
             // The records come from this leader's log, so that it has the position behind them.
             reading.checked = reading.checked.max(fetched.leader_epoch);
         }
@@ -372,6 +365,8 @@ impl Reading {
             checked: -1,
             replica: None,
             not_before: Monotonic(0),
+            failures: 0,
+            failed_leader: None,
             ends: None,
         };
         match start {
@@ -388,7 +383,7 @@ impl Reading {
         self.finished = Finished::new(position);
         self.life = self.version;
         self.checked = -1;
-        self.not_before = Monotonic(0);
+        (self.not_before, self.failures) = (Monotonic(0), 0);
     }
 }
 
