@@ -155,7 +155,7 @@ class Cluster:
 
     def _tool(self, name, *words):
         """What one of Ottla's tools prints. They serve every cluster, whichever servers it has."""
-        return cache.output([ottla_binary(), name, "--bootstrap-server", self.address, *words], within_s=60)
+        return cache.output([ottla_binary(), name, "--bootstrap-server", self.address, *words], within_s=90)
 
 
 def _wait(missing, complaint):

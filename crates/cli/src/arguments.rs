@@ -1,5 +1,8 @@
 //! The command line: one program, a subcommand per tool, and the names of Kafka's scripts through argv[0].
 
+mod classes;
+mod dashes;
+
 use crate::output;
 use crate::server::{QuickStart, ServerArguments, StopArguments};
 use crate::tools::{
@@ -146,13 +149,17 @@ pub(crate) enum Unparsed {
     ToolVersion,
     /// The program was called by the name of a script of Kafka whose tool it does not have.
     NoTool(String),
+    /// `kafka-run-class` was called without the class of a tool. Holds the text for the user.
+    NoClass(String),
 }
 
 /// Parses the arguments, the program's own name included.
 pub(crate) fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<Arguments, Unparsed> {
-    let arguments = by_script_name(arguments.into_iter().collect())?;
+    let arguments = classes::as_script(arguments.into_iter().collect()).map_err(Unparsed::NoClass)?;
+    let (command, mut arguments) = (Arguments::command(), by_script_name(arguments)?);
+    dashes::double(&command, &mut arguments);
     let is_tool = arguments.get(1).is_some_and(|first| !first.as_encoded_bytes().starts_with(b"-"));
-    let parsed = Arguments::command().try_get_matches_from(arguments);
+    let parsed = command.try_get_matches_from(arguments);
     parsed.and_then(|matches| Arguments::from_arg_matches(&matches)).map_err(|error| match error.kind() {
         ErrorKind::DisplayVersion if is_tool => Unparsed::ToolVersion,
         _ => Unparsed::Usage(error),
@@ -170,6 +177,10 @@ pub(crate) fn report(unparsed: &Unparsed) -> ExitCode {
         Unparsed::ToolVersion => {
             output::line(format_args!("{KAFKA_VERSION} (ottla {})", env!("CARGO_PKG_VERSION")));
             ExitCode::SUCCESS
+        }
+        Unparsed::NoClass(text) => {
+            output::note(text);
+            ExitCode::FAILURE
         }
         Unparsed::NoTool(script) => {
             let known: Vec<&str> = SCRIPTS.iter().map(|(name, _)| *name).collect();
@@ -191,13 +202,6 @@ fn by_script_name(mut arguments: Vec<OsString>) -> Result<Vec<OsString>, Unparse
         arguments.insert(1, OsString::from(command));
     } else if SCRIPT_FAMILIES.iter().any(|family| script.starts_with(family)) {
         return Err(Unparsed::NoTool(name.unwrap_or_default().to_owned()));
-    }
-    // Kafka's start script has this one option with a single dash.
-    if arguments.get(1).is_some_and(|first| first == "server") {
-        arguments
-            .iter_mut()
-            .filter(|argument| *argument == "-daemon")
-            .for_each(|argument| *argument = "--daemon".into());
     }
     Ok(arguments)
 }
@@ -232,8 +236,7 @@ mod tests {
 
     #[test]
     fn a_script_without_a_tool_starts_nothing() {
-        for script in
-            ["kafka-no-such-tool.sh", "/opt/kafka/bin/kafka-run-class.sh kafka.Kafka", "connect-distributed.sh"]
+        for script in ["kafka-no-such-tool.sh", "/opt/kafka/bin/kafka-jmx.sh --one-time true", "connect-distributed.sh"]
         {
             assert!(matches!(tried(script), Err(Unparsed::NoTool(_))), "{script}");
         }

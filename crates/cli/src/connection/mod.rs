@@ -1,14 +1,18 @@
 //! How tools reach a cluster: the options of their connection, and the properties that a file has for it.
 
 mod trouble;
+mod waiting;
 
 pub(crate) use trouble::{Trouble, exception};
+pub(crate) use waiting::{client, timeout};
 
 use crate::failure::Failure;
 use crate::output;
-use ottla_client::{Admin, Client, Wait};
+use ottla_client::config::client::DEFAULT_API_TIMEOUT_MS;
+use ottla_client::{Admin, Wait};
 use std::collections::BTreeMap;
 use std::path::Path;
+use std::time::Duration;
 
 /// Where a tool connects to if it is not told.
 const LOCAL: &str = "localhost:9092";
@@ -80,19 +84,30 @@ fn connect([option, setting, addresses]: [&str; 3], properties: &Properties) -> 
         let text = format!("{option}: {wrong:?} is not of the form host:port, such as {LOCAL}");
         return Err(Failure::new(text));
     }
-    let config = || {
-        let config = Client::config().set("client.id", CLIENT_ID);
-        let config = properties.iter().fold(config, |config, (name, value)| config.set(name, value));
-        config.set(setting, addresses)
-    };
+    let mut properties = properties.clone();
+    properties.entry("client.id".to_owned()).or_insert_with(|| CLIENT_ID.to_owned());
+    // Interceptors see records, so Kafka's admin client ignores them in a file that it shares with producers and consumers.
+    properties.remove("interceptor.classes");
+    set_nodes(&mut properties, setting, addresses);
     // A node that starts or hangs accepts connections and does not answer. It must not hold up a tool that others serve.
     if !properties.contains_key(SETUP)
-        && let Ok(client) = config().set(SETUP, GLANCE_MS).connect().wait()
+        && let Some(admin) = glance(&properties)
     {
-        return Ok(client.admin());
+        return Ok(admin);
     }
-    let client = config().connect().wait();
-    Ok(client.map_err(|error| Failure::new(error.to_string()))?.admin())
+    Ok(client(&properties, timeout(&properties, &DEFAULT_API_TIMEOUT_MS))?.admin())
+}
+
+/// Connects if a node responds at once.
+fn glance(properties: &Properties) -> Option<Admin> {
+    let config = waiting::config(properties).set(SETUP, GLANCE_MS).connect_timeout(Duration::ZERO);
+    Some(config.connect().wait().ok()?.admin())
+}
+
+/// Sets the nodes of the command line. They replace those of a file, also under librdkafka's name.
+pub(crate) fn set_nodes(properties: &mut Properties, setting: &str, addresses: &str) {
+    properties.remove("metadata.broker.list");
+    properties.insert(setting.to_owned(), addresses.to_owned());
 }
 
 fn is_address(text: &str) -> bool {

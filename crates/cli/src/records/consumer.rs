@@ -3,7 +3,7 @@
 use super::options::Options;
 use super::record::Record;
 use super::stop::Stop;
-use crate::connection::Trouble;
+use crate::connection::{self, Trouble};
 use crate::failure::{Failure, While};
 use crate::output;
 use ottla_client::{Client, CommitError, Event, Held, Partitions, Route, Start, TopicPartition, Wait};
@@ -57,13 +57,14 @@ impl Consumer {
     pub(crate) fn start(
         brokers: &str,
         subscription: Subscription,
-        options: Options,
+        mut options: Options,
         listener: impl FnMut(Change) + 'static,
     ) -> Result<Consumer, Failure> {
+        connection::set_nodes(&mut options.settings, "bootstrap.servers", brokers);
+        let client = connection::client(&options.settings, options.connect_timeout)?;
+        // Up to here a signal ends the process at once, because there is nothing to commit.
         let stop = Stop::listen()?;
         let doing = || "start a consumer".to_owned();
-        let config = options.settings.iter().fold(Client::config(), |config, (name, value)| config.set(name, value));
-        let client = config.bootstrap(brokers).connect().wait().during(doing)?;
         check(&client, &subscription)?;
         let builder = match &options.group {
             Some(group) => client.consumer(group),

@@ -3,7 +3,7 @@
 use crate::failure::Failure;
 use crate::output;
 use crate::when::duration;
-use ottla_client::config::{client, consumer};
+use ottla_client::config::{self, client, consumer};
 use ottla_client::group::Strategy;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -17,6 +17,8 @@ pub(crate) struct Options {
     pub(super) group: Option<String>,
     /// `max.poll.interval.ms`.
     pub(super) poll_interval: Duration,
+    /// How long to wait for brokers that are not up yet.
+    pub(crate) connect_timeout: Duration,
 }
 
 /// Settings of the classic group protocol alone.
@@ -27,7 +29,10 @@ const MODERN_ONLY: &[&str] = &["group.remote.assignor"];
 impl Options {
     /// Checks all settings, and names those that do nothing here.
     pub(crate) fn read(settings: BTreeMap<String, String>) -> Result<Options, Failure> {
-        let given = Given { settings };
+        let mut translated = config::Given::default();
+        settings.iter().for_each(|(name, value)| translated.set(name, value));
+        let given =
+            Given { settings: translated.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect() };
         match given.text("isolation.level", "read_uncommitted").as_str() {
             "read_committed" | "read_uncommitted" => {}
             other => {
@@ -51,7 +56,7 @@ impl Options {
         settings.insert("group.protocol".to_owned(), protocol.to_owned());
         // A tool prints what an answer has brought in one go, and only then are those records read.
         settings.entry("max.poll.records".to_owned()).or_insert_with(|| i32::MAX.to_string());
-        Ok(Options { settings, group, poll_interval })
+        Ok(Options { settings, group, poll_interval, connect_timeout: Duration::MAX })
     }
 }
 

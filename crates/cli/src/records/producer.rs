@@ -2,8 +2,8 @@
 
 use super::settings::Settings;
 use crate::connection::Trouble;
-use crate::failure::Failure;
-use ottla_client::{Client, Delivery, NewRecord, Receipt, SendError, Wait};
+use crate::failure::{Failure, While};
+use ottla_client::{Client, Delivery, NewRecord, Outcome, Receipt, SendError, TransactionEngine, Wait};
 use ottla_wire::batch;
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
@@ -29,20 +29,47 @@ pub(crate) type Listener<'l, T> = &'l mut dyn FnMut(T, Result<Written, &Trouble>
 pub(crate) struct Producer<T> {
     topic: String,
     client: Client,
-    producer: ottla_client::Producer,
+    writer: Writer,
     /// Records in their order, the ends of which the listener was not told.
     waiting: VecDeque<(T, Delivery)>,
     looked: Instant,
 }
 
+/// What takes the records.
+enum Writer {
+    Plain(ottla_client::Producer),
+    /// It always has an open transaction. Brokers learn of one with its first record.
+    Transactional(TransactionEngine),
+}
+
 impl<T> Producer<T> {
     /// Connects.
     pub(crate) fn start(settings: Settings) -> Result<Producer<T>, Failure> {
-        let (topic, config) = settings.into_parts();
-        let failed = |error: ottla_client::ConnectError| Failure::new(error.to_string());
-        let client = config.connect().wait().map_err(failed)?;
-        let producer = client.producer().start().wait().map_err(failed)?;
-        Ok(Producer { topic, client, producer, waiting: VecDeque::new(), looked: Instant::now() })
+        let (topic, client) = settings.connect()?;
+        let producer = client.producer().start().wait().map_err(|error| Failure::new(error.to_string()))?;
+        Ok(Producer::new(topic, client, Writer::Plain(producer)))
+    }
+
+    /// Connects a producer that writes in transactions. [`Producer::commit`] ends each.
+    pub(crate) fn start_transactional(settings: Settings, id: &str) -> Result<Producer<T>, Failure> {
+        let (topic, client) = settings.connect()?;
+        let doing = || format!("start the transactional producer {id}");
+        let engine = client.transactional(id).start().wait().during(doing)?.into_engine();
+        engine.begin().wait().during(doing)?;
+        Ok(Producer::new(topic, client, Writer::Transactional(engine)))
+    }
+
+    fn new(topic: String, client: Client, writer: Writer) -> Producer<T> {
+        Producer { topic, client, writer, waiting: VecDeque::new(), looked: Instant::now() }
+    }
+
+    /// Commits the transaction, if there is one, and begins the next.
+    pub(crate) fn commit(&self) -> Result<(), Failure> {
+        let Writer::Transactional(engine) = &self.writer else { return Ok(()) };
+        match engine.commit().wait().during(|| "commit a transaction".to_owned())? {
+            Outcome::Committed => engine.begin().wait().during(|| "begin a transaction".to_owned()),
+            Outcome::Aborted(reason) => Err(Failure::new(format!("a transaction was aborted: {reason}"))),
+        }
     }
 
     /// Puts a record into the batch of its partition.
@@ -55,9 +82,12 @@ impl<T> Producer<T> {
         let batch::NewRecord { timestamp, key, value, headers } = *record;
         let record = NewRecord::to(&self.topic).timestamp(timestamp).key(key).value(value);
         let record = headers.iter().fold(record, |record, header| record.raw_header(header.key, header.value));
-        let delivery = match self.producer.try_enqueue(&record) {
-            Err(SendError::Full { .. }) => self.producer.enqueue(record).wait(),
-            other => other,
+        let delivery = match &self.writer {
+            Writer::Plain(producer) => match producer.try_enqueue(&record) {
+                Err(SendError::Full { .. }) => producer.enqueue(record).wait(),
+                other => other,
+            },
+            Writer::Transactional(engine) => engine.enqueue(record).wait(),
         };
         match delivery {
             Ok(delivery) => self.waiting.push_back((tag, delivery)),
@@ -83,10 +113,12 @@ impl<T> Producer<T> {
         }
     }
 
-    /// Sends everything and waits for the acknowledgements.
+    /// Sends everything and waits for the acknowledgements. The records of a transaction are sent by its commit.
     pub(crate) fn flush(&mut self, listener: Listener<'_, T>) {
-        // Each failure is told with its record.
-        let _ = self.producer.flush().wait();
+        if let Writer::Plain(producer) = &self.writer {
+            // Each failure is told with its record.
+            let _ = producer.flush().wait();
+        }
         self.poll(listener);
     }
 }

@@ -1,9 +1,10 @@
 //! A producer's settings by Kafka's names.
 
+use crate::connection;
 use crate::failure::Failure;
 use crate::output;
+use ottla_client::Client;
 use ottla_client::config::{self, Given, client, producer};
-use ottla_client::{Client, Config};
 use ottla_host::setting::Effect;
 use std::collections::BTreeMap;
 
@@ -23,7 +24,7 @@ impl Settings {
         let mut given = Given::default();
         settings.iter().for_each(|(name, value)| given.set(name, value));
         config::Settings::check(producer::ROWS, &given).map_err(|error| Failure::new(error.to_string()))?;
-        for name in settings.keys().filter(|name| !IGNORED.contains(&name.as_str())) {
+        for (name, _) in given.iter().filter(|(name, _)| !IGNORED.contains(name)) {
             let row = client::ROWS.iter().chain(producer::ROWS).find(|row| row.name == name);
             if row.is_none_or(|row| matches!(row.effect, Effect::None(_))) {
                 output::note(format_args!("WARN The setting {name} does nothing here."));
@@ -32,10 +33,10 @@ impl Settings {
         Ok(Settings { topic, settings })
     }
 
-    /// The topic, and what connects to its cluster.
-    pub(super) fn into_parts(self) -> (String, Config) {
-        let config = self.settings.iter().fold(Client::config(), |config, (name, value)| config.set(name, value));
-        (self.topic, config)
+    /// Returns the topic and a client of its cluster. Waits up to `max.block.ms` for a broker.
+    pub(super) fn connect(self) -> Result<(String, Client), Failure> {
+        let timeout = connection::timeout(&self.settings, &producer::MAX_BLOCK_MS);
+        Ok((self.topic, connection::client(&self.settings, timeout)?))
     }
 }
 

@@ -89,7 +89,7 @@ impl Sum {
 
 /// Reads the records and prints the rates.
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
-    let options = Options::read(arguments.settings()?)?;
+    let mut options = Options::read(arguments.settings()?)?;
     if !arguments.hide_header {
         let first = if arguments.show_detailed_stats { "time, threadId" } else { "start.time, end.time" };
         output::line(format_args!(
@@ -97,6 +97,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
              fetch.MB.sec, fetch.nMsg.sec"
         ));
     }
+    options.connect_timeout = Duration::from_millis(arguments.timeout);
     let subscription = match (&arguments.topic, &arguments.include) {
         (Some(topic), _) => Subscription::Topic(topic.clone()),
         (None, include) => Subscription::Matching(include.clone().unwrap_or_default()),

@@ -13,7 +13,7 @@ use std::ops::Range;
 #[derive(clap::Args, Debug)]
 pub(crate) struct Arguments {
     /// Brokers to connect to, `host:port,…`.
-    #[arg(long, default_value = "localhost:9092")]
+    #[arg(long, alias = "broker-list", default_value = "localhost:9092")]
     bootstrap_server: String,
     /// Properties of the connection.
     #[arg(long)]

@@ -56,8 +56,8 @@ struct Sent {
 /// Sends until the count or a signal ends it.
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
     let settings = arguments.settings()?;
-    let stop = Stop::listen()?;
     let mut producer = Producer::start(settings)?;
+    let stop = Stop::listen()?;
     print("startup_complete", json!({}));
     let (started, started_ms) = (Instant::now(), now_ms());
     let pace = Pace::new(arguments.throughput as f64);

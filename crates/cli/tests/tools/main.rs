@@ -13,6 +13,7 @@ mod login;
 mod nodes;
 mod perf;
 mod pipes;
+mod scripts;
 mod streams_reset;
 
 use process::Server;

@@ -158,6 +158,8 @@ fn a_cluster_goes_on_without_a_node_and_says_what_is_wrong_with_it() {
     assert!(harm.contains("orders-0 would refuse acks=all: 1 of 2 replicas"), "{harm}");
     assert!(harm.contains("broker 1 must not be stopped now"), "{harm}");
     cluster.order(ORDERS / 2..ORDERS);
+    let meta = fs::read_to_string(cluster.directory(3).join("meta.properties")).unwrap();
+    let lost = meta.lines().find_map(|line| line.strip_prefix("directory.id=")).unwrap();
     fs::remove_dir_all(cluster.directory(3)).unwrap();
     fs::create_dir(cluster.directory(3)).unwrap();
     let refused = refusal(settings);
@@ -177,4 +179,11 @@ fn a_cluster_goes_on_without_a_node_and_says_what_is_wrong_with_it() {
     let read = cluster.tool("console-consumer", &arguments).output().unwrap();
     let orders: Vec<String> = (0..ORDERS).map(|number| format!("order {number}")).collect();
     assert_eq!(String::from_utf8(read.stdout).unwrap().lines().collect::<Vec<_>>(), orders);
+
+    // Its new directory gets the vote of the lost one.
+    let quorum = |arguments: &[&str]| printed(&cluster.tool("metadata-quorum", arguments).output().unwrap());
+    let removed = quorum(&["remove-controller", "--controller-id", "3", "--controller-directory-id", lost]);
+    assert!(removed.starts_with("Removed"), "{removed}");
+    let added = quorum(&["--command-config", settings, "add-controller"]);
+    assert!(added.starts_with("Added controller 3"), "{added}");
 }

@@ -73,3 +73,19 @@ fn console_tools_take_kafkas_classes_and_settings() {
     let skipped = read(&["--skip-message-on-error"]);
     assert_eq!((skipped.status.code(), String::from_utf8(skipped.stdout).unwrap()), (Some(0), number));
 }
+
+#[test]
+fn producer_perf_test_commits_transactions() {
+    let server = Server::start_with(&["transaction.state.log.num.partitions=1"]);
+    let run = |name, line: &str| said(&server, name, &line.split(' ').collect::<Vec<_>>());
+    for how in ["--transaction-duration-ms 1", "--transactional-id flag", "--command-property transactional.id=setting"]
+    {
+        let sent =
+            run("producer-perf-test", &format!("--topic a --num-records 10 --record-size 5 --throughput 100 {how}"));
+        assert!(sent.lines().last().unwrap().starts_with("10 records sent, "), "{sent}");
+    }
+    let committed = "--topic a --from-beginning --isolation-level read_committed --max-messages 30 --timeout-ms 60000";
+    assert_eq!(run("console-consumer", committed).lines().count(), 30);
+    let listed = run("transactions", "list");
+    assert!(["performance-producer-", "flag", "setting"].iter().all(|id| listed.contains(id)), "{listed}");
+}

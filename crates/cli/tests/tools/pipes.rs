@@ -89,6 +89,4 @@ fn wrong_input_is_named() {
     assert!(address.contains("\"localhost\" is not of the form host:port"), "{address}");
     let file = said(&["dump-log", "--files", "/no/such/file.log"]);
     assert!(file.contains("/no/such/file.log: No such file"), "{file}");
-    let nobody = said(&["topics", "--list", "--bootstrap-server", "127.0.0.1:1"]);
-    assert!(nobody.contains("Is a broker running there?"), "{nobody}");
 }

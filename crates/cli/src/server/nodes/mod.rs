@@ -8,12 +8,11 @@ mod report;
 pub(super) use plan::NODES_MAX;
 
 use super::{QuickStart, holder};
-use crate::connection;
 use crate::failure::{Failure, While};
 use crate::{output, properties};
 use directories::Directories;
-use ottla_client::Wait;
 use ottla_client::admin::Brokers;
+use ottla_client::{Client, Wait};
 use ottla_host::real::{Runtime, stop_signal};
 use plan::{CONTROLLERS, Node};
 use process::Process;
@@ -196,7 +195,9 @@ fn wait_until_ready(nodes: &[Node], events: Sender<Event>) -> Result<(), Failure
     let addresses: Vec<String> = nodes.iter().map(|node| node.broker.clone()).collect();
     let look = move || {
         let count = addresses.len();
-        let listed = |broker: &String| connection::admin(broker, None).ok()?.list(Brokers::all()).wait().ok();
+        let connect =
+            |broker: &str| Client::config().bootstrap(broker).connect_timeout(Duration::ZERO).connect().wait();
+        let listed = |broker: &String| connect(broker).ok()?.admin().list(Brokers::all()).wait().ok();
         let lists_all = |broker: &String| listed(broker).is_some_and(|brokers| brokers.len() == count);
         while !addresses.iter().all(lists_all) {
             std::thread::sleep(LOOK_AGAIN);

@@ -21,28 +21,34 @@ use std::io::BufRead;
 /// Entries by the resources that they are about.
 type Bindings = BTreeMap<Pattern, BTreeSet<Entry>>;
 
-/// Does what the arguments say. Kafka's tool prints a refusal on standard output.
+/// Does what the arguments say. Kafka's tool prints usage errors on standard error, and all others on standard output.
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
     let action = arguments.action()?;
+    for principals in [&arguments.allow_principal, &arguments.deny_principal, &arguments.principal] {
+        wanted::principals(principals).map_err(report)?;
+    }
+    let open = || arguments.connection.open().map_err(report);
     let done = match action {
         Action::Add => {
             let wanted = wanted::to_add(arguments)?;
-            add(&arguments.connection.open()?, wanted)
+            add(&open()?, wanted)
         }
         Action::Remove => {
             let wanted = wanted::bindings(arguments)?;
-            remove(&arguments.connection.open()?, &wanted, arguments.force)
+            remove(&open()?, &wanted, arguments.force)
         }
         Action::List => {
             let patterns = wanted::patterns(arguments);
             let principals = wanted::principals(&arguments.principal)?;
-            list(&arguments.connection.open()?, &patterns, &principals)
+            list(&open()?, &patterns, &principals)
         }
     };
-    done.map_err(|trouble| {
-        output::line(format_args!("Error while executing ACL command: {trouble}"));
-        Failure::silent()
-    })
+    done.map_err(report)
+}
+
+fn report(reason: impl fmt::Display) -> Failure {
+    output::line(format_args!("Error while executing ACL command: {reason}"));
+    Failure::silent()
 }
 
 fn add(admin: &Admin, wanted: Bindings) -> Result<(), Trouble> {

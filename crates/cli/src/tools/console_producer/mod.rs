@@ -1,5 +1,6 @@
 //! `ottla console-producer`: lines of standard input become records of a topic.
 
+mod input;
 mod line;
 mod options;
 
@@ -9,10 +10,11 @@ use crate::connection::Trouble;
 use crate::failure::{Failure, While};
 use crate::records::{Listener, Producer, Written};
 use crate::when::now_ms;
+use input::Input;
 use line::{Line, LineFormat};
 use ottla_wire::batch::{Header, NewRecord};
 use std::cell::OnceCell;
-use std::io::{BufRead, IsTerminal, Write};
+use std::io::{IsTerminal, Write};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, sync_channel};
 use std::time::Instant;
 
@@ -83,14 +85,14 @@ fn read_lines() -> Receiver<Result<String, Failure>> {
     let (sender, receiver) = sync_channel(LINES_AHEAD);
     let interactive = std::io::stdin().is_terminal();
     std::thread::spawn(move || {
-        let mut lines = std::io::stdin().lock().lines();
+        let mut input = Input::new(std::io::stdin().lock());
         loop {
             if interactive {
                 print!(">");
                 // A prompt that cannot be shown is no reason to lose input.
                 drop(std::io::stdout().flush());
             }
-            let Some(line) = lines.next() else { return };
+            let Some(line) = input.line().transpose() else { return };
             if sender.send(line.during(|| "read standard input".to_owned())).is_err() {
                 return;
             }

@@ -46,7 +46,7 @@ pub(crate) struct Arguments {
     /// Accepted; the leader of a partition is looked for when it has changed.
     #[arg(long)]
     metadata_expiry_ms: Option<u64>,
-    /// Accepted; a topic gets as long as it needs to get its leaders.
+    /// Milliseconds to wait for a broker, for the topic and for room in the buffer; 60000 without it.
     #[arg(long)]
     max_block_ms: Option<u64>,
     /// Accepted; the system sizes the buffers of a connection.
@@ -117,6 +117,7 @@ impl Arguments {
             ("acks", self.request_required_acks.clone()),
             ("retries", number(self.message_send_max_retries)),
             ("retry.backoff.ms", number(self.retry_backoff_ms)),
+            ("max.block.ms", number(self.max_block_ms)),
             // Lines keep their order.
             ("max.in.flight.requests.per.connection", Some("1".to_owned())),
         ];

@@ -7,15 +7,20 @@ use super::numbers::Numbers;
 use super::pace::Pace;
 use crate::connection::Trouble;
 use crate::connection::renamed;
-use crate::failure::Failure;
+use crate::failure::{Failure, While};
 use crate::output;
 use crate::properties;
 use crate::records::{Producer, Settings, Written};
 use crate::when::now_ms;
+use ottla_host::Runtime;
+use ottla_raft::format::random_uuid;
 use ottla_wire::batch::NewRecord;
 use payload::{Keys, Values};
 use stats::Stats;
 use std::time::{Duration, Instant};
+
+/// Default of --transaction-duration-ms.
+const TRANSACTION_DURATION_MS: u64 = 3000;
 
 /// Measure how fast records are taken.
 #[derive(clap::Args, Debug)]
@@ -39,7 +44,7 @@ pub(crate) struct Arguments {
     /// The number of each record is its value.
     #[arg(long)]
     payload_monotonic: bool,
-    /// What is between two values in --payload-file.
+    /// A regular expression for what is between two values in --payload-file.
     #[arg(long, default_value = "\\n")]
     payload_delimiter: String,
     /// Records per second at most; -1 for no limit.
@@ -72,14 +77,21 @@ pub(crate) struct Arguments {
     /// The same seed sends the same records.
     #[arg(long, default_value_t = 0)]
     random_seed: u64,
+    /// Write in transactions under this id, which replaces the setting transactional.id.
+    #[arg(long)]
+    transactional_id: Option<String>,
+    /// Write in transactions, and commit each after so many milliseconds; 3000 if only an id is given.
+    #[arg(long)]
+    transaction_duration_ms: Option<u64>,
 }
 
 /// Sends the records and prints rates and latencies.
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
     arguments.check()?;
-    let settings = arguments.settings()?;
     let mut values = arguments.values()?;
-    let mut producer = Producer::start(settings)?;
+    let mut producer = arguments.producer()?;
+    let transaction = Duration::from_millis(arguments.transaction_duration_ms.unwrap_or(TRANSACTION_DURATION_MS));
+    let mut begun = None;
     let (mut numbers, range) = (Numbers::new(arguments.random_seed), arguments.record_key_range.unwrap_or(1));
     let mut measured = Measured::new(arguments);
     let pace = Pace::new(arguments.throughput);
@@ -90,11 +102,16 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
         let sent = Sent { at: Instant::now(), bytes: value.len() };
         measured.begin(index);
         producer.add(&record, sent, &mut |sent, written| measured.take(&sent, written))?;
+        if sent.at - *begun.get_or_insert(sent.at) >= transaction {
+            producer.commit()?;
+            begun = None;
+        }
         if producer.due().is_some_and(|due| due <= sent.at) {
             producer.poll(&mut |sent, written| measured.take(&sent, written));
         }
         pace.keep(index + 1);
     }
+    producer.commit()?;
     producer.flush(&mut |sent, written| measured.take(&sent, written));
     measured.print();
     Ok(())
@@ -170,6 +187,7 @@ impl Arguments {
                  --num-records.",
             ),
             (self.record_size == Some(0), "--record-size should be greater than zero."),
+            (self.transaction_duration_ms == Some(0), "--transaction-duration-ms should be greater than zero."),
             (self.reporting_interval == 0, "--reporting-interval should be greater than zero."),
             (self.record_key_range == Some(0), "--record-key-range should be greater than zero."),
             (
@@ -189,13 +207,13 @@ impl Arguments {
 
     fn values(&self) -> Result<Values, Failure> {
         match (&self.payload_file, self.record_size) {
-            (Some(path), _) => Values::file(path, &self.payload_delimiter.replace("\\n", "\n")),
+            (Some(path), _) => Values::file(path, &self.payload_delimiter),
             (None, Some(size)) => Ok(Values::Letters(vec![0; size])),
             (None, None) => Ok(Values::Counted(Vec::new())),
         }
     }
 
-    fn settings(&self) -> Result<Settings, Failure> {
+    fn producer(&self) -> Result<Producer<Sent>, Failure> {
         let names = ["command-config", "producer.config"];
         let file = renamed(names, self.command_config.as_deref(), self.producer_config.as_deref())?;
         let mut settings = crate::connection::properties(file)?;
@@ -207,6 +225,17 @@ impl Arguments {
             settings.insert("bootstrap.servers".to_owned(), address.clone());
         }
         settings.entry("client.id".to_owned()).or_insert_with(|| "perf-producer-client".to_owned());
-        Settings::read(self.topic.clone(), settings)
+        let made_up = self.transaction_duration_ms.map(|_| random_transactional_id()).transpose()?;
+        let id = self.transactional_id.clone().or(settings.remove("transactional.id")).or(made_up);
+        let settings = Settings::read(self.topic.clone(), settings)?;
+        match id {
+            Some(id) => Producer::start_transactional(settings, &id),
+            None => Producer::start(settings),
+        }
     }
+}
+
+fn random_transactional_id() -> Result<String, Failure> {
+    let runtime = Runtime::start(1).during(|| "start a thread".to_owned())?;
+    Ok(format!("performance-producer-{}", random_uuid(&*runtime.host().chance)))
 }

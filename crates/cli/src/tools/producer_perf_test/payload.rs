@@ -3,6 +3,7 @@
 use crate::failure::{Failure, While};
 use crate::output;
 use crate::tools::numbers::Numbers;
+use regex_lite::Regex;
 
 /// Where values come from.
 pub(super) enum Values {
@@ -18,12 +19,12 @@ impl Values {
     /// Reads a file of values.
     pub(super) fn file(path: &str, delimiter: &str) -> Result<Values, Failure> {
         output::line(format_args!("Reading payloads from: {path}"));
-        let text = std::fs::read_to_string(path).during(|| format!("read {path}"))?;
-        if text.is_empty() {
+        let delimiter =
+            Regex::new(delimiter).during(|| "read --payload-delimiter as a regular expression".to_owned())?;
+        let lines = split(&std::fs::read(path).during(|| format!("read {path}"))?, &delimiter);
+        if lines.is_empty() {
             return Err(Failure::new("File does not exist or empty file provided."));
         }
-        let text = text.strip_suffix(delimiter).unwrap_or(&text);
-        let lines: Vec<Vec<u8>> = text.split(delimiter).map(|line| line.as_bytes().to_vec()).collect();
         output::line(format_args!("Number of records read: {}", lines.len()));
         Ok(Values::Lines(lines))
     }
@@ -42,6 +43,16 @@ impl Values {
             }
         }
     }
+}
+
+/// Splits a file as Kafka's tool does: a delimiter at either end makes no value, and bytes that are no UTF-8 become U+FFFD.
+fn split(file: &[u8], delimiter: &Regex) -> Vec<Vec<u8>> {
+    let text = String::from_utf8_lossy(file);
+    let mut parts = delimiter.split(&text).peekable();
+    parts.next_if_eq(&"");
+    let mut values: Vec<Vec<u8>> = parts.map(Vec::from).collect();
+    values.pop_if(|last| last.is_empty());
+    values
 }
 
 /// How keys are spread.
@@ -69,7 +80,7 @@ impl Keys {
 
 #[cfg(test)]
 mod tests {
-    use super::{Keys, Values};
+    use super::{Keys, Regex, Values, split};
     use crate::tools::numbers::Numbers;
 
     #[test]
@@ -81,6 +92,12 @@ mod tests {
         assert_eq!(letters(1), letters(1));
         assert_ne!(letters(1), letters(2));
         assert!(letters(1).iter().all(u8::is_ascii_uppercase));
+    }
+
+    #[test]
+    fn payload_file_may_hold_any_bytes_and_its_delimiter_is_a_pattern() {
+        let values = split(b"\ta\xff|\tb\r|", &Regex::new(r"\t|\|").unwrap());
+        assert_eq!(values, ["a\u{fffd}", "", "b\r"].map(str::as_bytes));
     }
 
     #[test]

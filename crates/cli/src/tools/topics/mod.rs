@@ -11,13 +11,19 @@ pub(in crate::tools) use describe::min_isr;
 use crate::connection;
 use crate::failure::Failure;
 use crate::output;
+use std::io::{self, IsTerminal};
 
-/// Does what the one action option says. Kafka's tool begins every failure with the same words, which scripts look for.
+/// Does what the one action option says. Kafka's tool prints every failure on standard output, where scripts look for it.
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
     if arguments.alter && !arguments.config.is_empty() {
         return Err(Failure::new(settings_refused(arguments)));
     }
-    act(arguments).map_err(|failure| Failure::new(format!("Error while executing topic command : {failure}")))
+    act(arguments).map_err(|failure| {
+        output::line(format_args!("Error while executing topic command : {failure}"));
+        // Kafka's tool also logs the reason to standard error. A terminal shows it once.
+        let is_shown = io::stdout().is_terminal() && io::stderr().is_terminal();
+        if is_shown { Failure::silent() } else { Failure::new(format!("ERROR {failure}")) }
+    })
 }
 
 /// Settings are altered by another tool. The first line is that of Kafka's tool, the second the command to type.
