@@ -15,7 +15,7 @@ pub use mutate::Mutator;
 pub use sasl::{jaas, sasl};
 
 use ottla_messages::records::metadata::MetadataRecord;
-use ottla_wire::batch::{Batches, DoorRules, ValidBatch};
+use ottla_wire::batch::{DoorRules, StoredBatches, StoredHeader, ValidBatch};
 use ottla_wire::codec::{Codec, decompress};
 use ottla_wire::{ApiVersion, Cursor, Encoder, frame};
 
@@ -75,7 +75,12 @@ pub fn batch_check(data: &[u8]) {
 /// What a leader or a disk gives: batches in a row, their records and headers.
 pub fn batch_read(data: &[u8]) {
     let bytes = sealed(data);
-    for batch in Batches::new(&bytes) {
+    if let Ok(StoredHeader::Legacy(header)) = StoredHeader::read(data)
+        && let Ok(records) = header.records(data, &mut Vec::new(), LIMIT)
+    {
+        assert!(records.is_sorted_by(|one, next| one.record.offset < next.record.offset));
+    }
+    for batch in StoredBatches::new(&bytes) {
         let Ok(batch) = batch.and_then(|(_, bytes)| ValidBatch::trusted(bytes)) else { continue };
         let mut scratch = Vec::new();
         let Ok(records) = batch.records(&mut scratch, LIMIT) else { continue };

@@ -15,12 +15,14 @@ mod control;
 mod error;
 mod header;
 mod inflate;
+mod legacy;
 mod portions;
 mod recompress;
 mod records;
 mod shared;
 mod split;
 mod stamp;
+mod stored;
 mod timestamps;
 mod valid;
 mod walk;
@@ -29,11 +31,13 @@ pub use build::{BatchBuilder, NewRecord, Producer, renumber};
 pub use control::{ControlKind, EndTxn};
 pub use error::{BatchError, RecordFault, RecordReason};
 pub use header::{BatchHeader, HEADER_SIZE, LOG_OVERHEAD, NO_TIMESTAMP, TimestampType};
+pub use legacy::{LegacyHeader, LegacyRecord, MESSAGE_SIZE_MIN};
 pub use portions::{Portion, Portions};
 pub use records::{Header, Headers, Mark, Record, RecordIter};
 pub use shared::SharedBatch;
 pub use split::Batches;
 pub use stamp::Stamp;
+pub use stored::{StoredBatches, StoredHeader};
 pub use valid::{DoorRules, INFLATED_BYTES_MAX, ValidBatch};
 
 /// The CRC-32C of `bytes`; of a batch, that of everything from the attributes on.

@@ -5,6 +5,7 @@ mod snappy;
 mod zstd;
 
 use bytes::Bytes;
+pub(crate) use lz4::with_lz4_header_checksum;
 use std::fmt;
 use std::io::{self, Read, Write};
 

@@ -2,7 +2,8 @@
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
 use ottla_wire::batch::{
-    BatchBuilder, BatchHeader, ControlKind, DoorRules, EndTxn, Header, NewRecord, Producer, ValidBatch,
+    BatchBuilder, BatchHeader, ControlKind, DoorRules, EndTxn, Header, NewRecord, Producer, StoredBatches,
+    StoredHeader, ValidBatch,
 };
 use ottla_wire::codec::{Codec, Compression};
 use ottla_wire::ids::{LeaderEpoch, Offset, ProducerEpoch, ProducerId};
@@ -11,6 +12,8 @@ use ottla_wire::ids::{LeaderEpoch, Offset, ProducerEpoch, ProducerId};
 const JAVA: &str = include_str!("data/batches-4.4.txt");
 /// The same records, written by kafka-python 3.0.12.
 const PYTHON: &str = include_str!("data/batches-kafka-python.txt");
+/// Messages in formats 0 and 1, written by data/legacy/Segment.java.
+const LEGACY: &[u8] = include_bytes!("data/legacy/00000000000000000000.log");
 const TIME: i64 = 1_700_000_000_000;
 const PRODUCER: Producer = Producer { id: ProducerId(9), epoch: ProducerEpoch(3), base_sequence: 5 };
 
@@ -109,5 +112,48 @@ fn the_crc_is_castagnolis() {
     let batch = java("gzip");
     for end in 0..batch.len() {
         assert_eq!(crc_fast::crc32_iscsi(&batch[..end]), crc32c::crc32c(&batch[..end]));
+    }
+}
+
+#[test]
+fn old_messages_keep_their_records_in_format_2() {
+    let mut offsets = Vec::new();
+    for (header, bytes) in StoredBatches::new(LEGACY).map(Result::unwrap) {
+        let bytes = header.to_current(bytes).unwrap();
+        let batch = ValidBatch::trusted(&bytes).unwrap();
+        assert_eq!((batch.last_offset(), batch.max_timestamp()), (header.last_offset(), header.max_timestamp()));
+        for record in batch.records(&mut Vec::new(), 1000).unwrap().map(Result::unwrap) {
+            let n = record.offset.0;
+            let time = 1_500_000_000_000 + if (24..27).contains(&n) { 26 } else { n };
+            assert_eq!(record.timestamp, if n < 12 { -1 } else { time });
+            assert_eq!(record.key, Some(format!("k{}", n % 5).as_bytes()));
+            assert_eq!(record.value, (n != 31).then_some(format!("v{n}").as_bytes()));
+            offsets.push(n);
+        }
+    }
+    assert!(offsets.into_iter().eq((0..28).chain(30..32)));
+}
+
+#[test]
+fn incomplete_old_message_at_the_end_is_no_error() {
+    for end in 0..LEGACY.len() {
+        assert!(StoredBatches::new(&LEGACY[..end]).all(|batch| batch.is_ok()), "{end}");
+    }
+}
+
+#[test]
+fn changed_old_message_is_refused_or_becomes_a_valid_batch() {
+    let convert = |bytes: &[u8]| StoredHeader::read(bytes)?.to_current(bytes).map(|bytes| bytes.to_vec());
+    for (_, message) in StoredBatches::new(LEGACY).map(Result::unwrap) {
+        for (at, mask) in (0..message.len()).flat_map(|at| [(at, 1), (at, 0x7f), (at, 0x80)]) {
+            let mut bytes = message.to_vec();
+            bytes[at] ^= mask;
+            assert!(at < 12 || convert(&bytes).is_err(), "the checksum covers byte {at}");
+            let crc = crc_fast::crc32_iso_hdlc(&bytes[16..]);
+            bytes[12..16].copy_from_slice(&crc.to_be_bytes());
+            if let Ok(batch) = convert(&bytes) {
+                assert_eq!(ValidBatch::trusted(&batch).unwrap().find(|_, _| false), Ok(None));
+            }
+        }
     }
 }

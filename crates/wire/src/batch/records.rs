@@ -22,6 +22,8 @@ pub struct Headers<'a> {
 }
 
 impl<'a> Headers<'a> {
+    pub(super) const NONE: Headers<'a> = Headers { count: 0, bytes: &[] };
+
     /// How many there are.
     #[must_use]
     pub fn len(&self) -> usize {

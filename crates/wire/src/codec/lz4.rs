@@ -32,6 +32,17 @@ pub(super) fn reader(data: impl AsRef<[u8]>) -> io::Result<impl Read> {
     Ok(FrameDecoder::new(io::Cursor::new(data).take(end as u64)))
 }
 
+/// Returns a copy of `frame` whose header has the checksum that the LZ4 frame format specifies.
+pub(crate) fn with_lz4_header_checksum(frame: &[u8]) -> Vec<u8> {
+    let mut frame = frame.to_vec();
+    let has_content_size = frame.get(MAGIC.len()).is_some_and(|flags| flags & 0x08 != 0);
+    let checksum_at = if has_content_size { 14 } else { 6 };
+    if let Some([descriptor @ .., checksum]) = frame.get_mut(MAGIC.len()..=checksum_at) {
+        *checksum = (twox_hash::XxHash32::oneshot(0, descriptor) >> 8) as u8;
+    }
+    frame
+}
+
 /// Where the frame ends, found by stepping over its blocks.
 fn frame_end(data: &[u8]) -> Option<usize> {
     if !data.starts_with(&MAGIC) {
