@@ -49,6 +49,17 @@ pub struct LogConfig {
     pub journal: bool,
 }
 
+impl LogConfig {
+    /// Returns the time after which a segment is closed. The active segment is never compacted, so in a compacted log
+    /// `max.compaction.lag.ms` limits this time too (KIP-354).
+    pub(crate) fn roll_ms(&self) -> i64 {
+        match self.compact && self.max_compaction_lag_ms > 0 {
+            true => self.segment_ms.min(self.max_compaction_lag_ms),
+            false => self.segment_ms,
+        }
+    }
+}
+
 impl Default for LogConfig {
     /// Kafka's defaults.
     fn default() -> LogConfig {

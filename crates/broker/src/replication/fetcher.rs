@@ -11,7 +11,7 @@ use ottla_messages::api::ApiKey;
 use ottla_messages::fetch::{FetchResponse, PartitionData};
 use ottla_replica::fetch::{Effect, Event, Fetcher as Core, Found, PartitionId, SessionError};
 use ottla_replica::{CopyError, FetchedRecords, Partition};
-use ottla_wire::batch::Batches;
+use ottla_wire::batch::StoredBatches;
 use ottla_wire::ids::{BrokerId, LeaderEpoch, Offset, PartitionIndex};
 use ottla_wire::{ApiVersion, DecodeError, ErrorCode, Records};
 use parking_lot::Mutex;
@@ -336,7 +336,7 @@ impl Fetcher {
     }
 
     fn note_lag(&self, id: PartitionId, fetched: &FetchedRecords) {
-        let last = Batches::new(&fetched.batches).filter_map(Result::ok).last();
+        let last = StoredBatches::new(&fetched.batches).filter_map(Result::ok).last();
         let end = last.map_or(fetched.from, |(batch, _)| batch.last_offset().plus(1));
         self.lags.note(id, fetched.watermark.0 - end.0);
     }

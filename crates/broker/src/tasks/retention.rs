@@ -36,11 +36,17 @@ async fn delete(
     let work = move || {
         for partition in partitions.iter().filter(|partition| partition.view().segment_count() > 0) {
             let watermark = partition.watermark();
+            let due = partition.on_thread(|log| is_due(partition, log).then(|| log.config().clone()));
+            let Some(config) = due else { continue };
+            let now = clock.wall();
+            if let Err(error) = partition.view().confirm_expired(&config, now) {
+                partition.view().log_dir().fail_unless_full("read the timestamps of old segments", &error);
+                continue;
+            }
             let deleted = partition.on_thread(|log| -> io::Result<_> {
                 if !is_due(partition, log) {
                     return Ok(None);
                 }
-                let now = clock.wall();
                 let plan = plan_retention(&log.segment_facts()?, log.config(), log.view().start(), watermark, now);
                 log.apply_retention(&plan, now).map(Some)
             });

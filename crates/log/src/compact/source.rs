@@ -5,7 +5,7 @@ use crate::home::Home;
 use crate::segment::Segment;
 use ottla_host::File;
 use ottla_host::disk::read_exact_at;
-use ottla_wire::batch::{BatchHeader, HEADER_SIZE};
+use ottla_wire::batch::{HEADER_SIZE, StoredHeader};
 use ottla_wire::ids::Offset;
 use std::io;
 use std::sync::Arc;
@@ -36,7 +36,7 @@ impl Source {
             return Ok(false);
         }
         read_exact_at(&*self.file, buffer, self.at)?;
-        let needed = match BatchHeader::read(buffer) {
+        let needed = match StoredHeader::read(buffer) {
             Ok(header) => header.size(),
             Err(_) if buffer.len() < HEADER_SIZE => HEADER_SIZE,
             Err(error) => return Err(self.damaged(error.to_string())),

@@ -15,7 +15,7 @@ use crate::segment::lookup::Found;
 use crate::view::{ReadError, View};
 use ottla_host::WallClock;
 use ottla_host::planted::{self, Bug};
-use ottla_wire::batch::{BatchError, Batches, INFLATED_BYTES_MAX, ValidBatch};
+use ottla_wire::batch::{BatchError, INFLATED_BYTES_MAX, StoredBatches, ValidBatch};
 use ottla_wire::ids::Offset;
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
@@ -231,13 +231,14 @@ impl Compaction {
             self.buffer = buffer;
             return Ok(Progress::Working);
         }
-        let mut batches = Batches::new(&buffer);
+        let mut batches = StoredBatches::new(&buffer);
         for batch in batches.by_ref() {
             let (header, bytes) = batch.map_err(|error| source.damaged(error.to_string()))?;
-            let has_room = self.index_batch(bytes).map_err(|error| source.damaged(error.to_string()))?;
+            let has_room = header.to_current(bytes).and_then(|bytes| self.index_batch(&bytes));
+            let has_room = has_room.map_err(|error| source.damaged(error.to_string()))?;
             if !has_room {
                 if self.rules.through < self.plan.first_dirty.0 {
-                    return Err(CompactError::NoRoom(header.base_offset()));
+                    return Err(CompactError::NoRoom(header.offset()));
                 }
                 return self.begin_copy();
             }
@@ -317,10 +318,12 @@ impl Compaction {
             self.buffer = buffer;
             return Ok(Progress::Working);
         }
-        let mut batches = Batches::new(&buffer);
+        let mut batches = StoredBatches::new(&buffer);
         for batch in batches.by_ref() {
-            let (_, bytes) = batch.map_err(|error| source.damaged(error.to_string()))?;
-            let batch = ValidBatch::trusted(bytes).map_err(|error| source.damaged(error.to_string()))?;
+            // As in Kafka, compaction rewrites messages of formats 0 and 1 in format 2.
+            let bytes = batch.and_then(|(header, bytes)| header.to_current(bytes));
+            let bytes = bytes.map_err(|error| source.damaged(error.to_string()))?;
+            let batch = ValidBatch::trusted(&bytes).map_err(|error| source.damaged(error.to_string()))?;
             let (newest, transactions) = (&self.newest, &mut self.transactions);
             let filtered = self.rules.filter(&batch, newest, transactions, &mut self.scratch);
             let filtered = filtered.map_err(|error| source.damaged(error.to_string()))?;
@@ -328,7 +331,7 @@ impl Compaction {
             self.stats.records_left += filtered.records_left;
             match &filtered.left {
                 Left::Nothing => {}
-                Left::Whole => self.push(bytes, &batch)?,
+                Left::Whole => self.push(&bytes, &batch)?,
                 Left::Part(part) => self.push(part, &batch)?,
             }
             if let (Some(aborted), Some(output)) = (filtered.aborted, &mut self.output) {

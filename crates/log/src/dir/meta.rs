@@ -6,12 +6,13 @@ use std::collections::BTreeMap;
 /// Name of the file in each log directory.
 pub const META_PROPERTIES: &str = "meta.properties";
 
-/// Content of `meta.properties`, version 1 (KRaft).
+/// Content of `meta.properties`. Version 1 is written. Version 0 is read too:
+/// a broker that migrated from ZooKeeper has it.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct MetaProperties {
     /// Cluster id (`cluster.id`).
     pub cluster_id: String,
-    /// Node id (`node.id`).
+    /// Node id (`node.id`, or `broker.id` in version 0).
     pub node_id: i32,
     /// Directory id (KIP-858); None in directories of Kafka before 3.7.
     pub directory_id: Option<Uuid>,
@@ -48,6 +49,7 @@ impl MetaProperties {
     /// Reads the file's text; unknown keys are ignored.
     pub fn parse(text: &str) -> Result<MetaProperties, MetaError> {
         let values: BTreeMap<&str, &str> = text
+            .trim_start_matches('\u{feff}')
             .lines()
             .map(str::trim)
             .filter(|line| !line.starts_with(['#', '!']))
@@ -56,12 +58,13 @@ impl MetaProperties {
             .collect();
         let required = |key| values.get(key).copied().ok_or(MetaError::Missing(key));
         let invalid = |key, value: &str| MetaError::Invalid { key, value: value.to_owned() };
-        let version = required("version")?;
-        if version != "1" {
-            return Err(invalid("version", version));
-        }
-        let node = required("node.id")?;
-        let node_id = node.parse().ok().filter(|id| *id >= 0).ok_or_else(|| invalid("node.id", node))?;
+        let node_key = match values.get("version").copied() {
+            Some("0") | None => "broker.id",
+            Some("1") => "node.id",
+            Some(version) => return Err(invalid("version", version)),
+        };
+        let node = required(node_key)?;
+        let node_id = node.parse().ok().filter(|id| *id >= 0).ok_or_else(|| invalid(node_key, node))?;
         let directory_id = match values.get("directory.id") {
             Some(id) => Some(Uuid::parse(id).ok_or_else(|| invalid("directory.id", id))?),
             None => None,
@@ -99,10 +102,18 @@ mod tests {
     }
 
     #[test]
+    fn version_0_names_the_node_by_broker_id() {
+        let meta = MetaProperties { cluster_id: "c".to_owned(), node_id: 7, directory_id: None };
+        for text in ["version=0\nbroker.id=7\ncluster.id=c\n", "\u{feff}broker.id=7\r\ncluster.id=c\r\n"] {
+            assert_eq!(MetaProperties::parse(text), Ok(meta.clone()));
+        }
+    }
+
+    #[test]
     fn missing_and_wrong_values_are_named() {
         assert_eq!(MetaProperties::parse("version=1\n"), Err(MetaError::Missing("node.id")));
-        let wrong = MetaError::Invalid { key: "version", value: "0".to_owned() };
-        assert_eq!(MetaProperties::parse("version=0\nbroker.id=1\n"), Err(wrong));
+        let wrong = MetaError::Invalid { key: "version", value: "2".to_owned() };
+        assert_eq!(MetaProperties::parse("version=2\nbroker.id=1\n"), Err(wrong));
     }
 
     #[test]

@@ -63,7 +63,7 @@ impl Active {
         }
         if placed.max_timestamp > self.largest.timestamp {
             self.largest = TimeEntry { timestamp: placed.max_timestamp, relative };
-            self.segment.set_max_timestamp(placed.max_timestamp);
+            self.segment.raise_max_timestamp(placed.max_timestamp);
         }
         if self.since_entry > interval {
             self.since_entry = 0;
@@ -88,8 +88,9 @@ impl Active {
             let tail = self.segment.tail();
             (to_bytes(&tail.offsets), to_bytes(&tail.times), tail.offsets_stored, tail.times_stored)
         };
-        self.store(home, FileKind::OffsetIndex, &offsets, u64::from(offsets_stored) * OffsetEntry::SIZE as u64)?;
+        // The time index is written first: a start assumes that it covers all batches in the offset index.
         self.store(home, FileKind::TimeIndex, &times, u64::from(times_stored) * TimeEntry::SIZE as u64)?;
+        self.store(home, FileKind::OffsetIndex, &offsets, u64::from(offsets_stored) * OffsetEntry::SIZE as u64)?;
         let mut tail = self.segment.tail_mut();
         tail.offsets_stored += tail.offsets.len() as u32;
         tail.times_stored += tail.times.len() as u32;

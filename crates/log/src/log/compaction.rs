@@ -1,7 +1,7 @@
 //! The log's part in its compaction: plans what to compact, and replaces the original segments by compacted ones.
 
 use super::Log;
-use super::recover::load::first_timestamp;
+use super::recover::load::timestamp_at;
 use crate::compact::{
     CleanedSegment, Compaction, Group, LastOfProducer, Limits, LogSpan, Plan, SegmentSpan, Subject, aside, plan,
 };
@@ -67,7 +67,7 @@ impl Log {
         Ok(SegmentSpan {
             base: Offset(segment.base()),
             size,
-            first_timestamp: if needs_first { first_timestamp(&*segment.log_file(home)?, size)? } else { -1 },
+            first_timestamp: if needs_first { timestamp_at(&*segment.log_file(home)?, 0, size)? } else { -1 },
             largest_timestamp: if needs_largest { segment.max_timestamp(home)? } else { -1 },
         })
     }
@@ -181,7 +181,7 @@ fn replacements(group: &Group) -> Vec<Arc<Segment>> {
     let ends = group.segments.iter().skip(1).map(|next| next.base).chain([group.end]);
     let opened = group.segments.iter().zip(ends).map(|(cleaned, end)| {
         let segment = Segment::closed(cleaned.base, cleaned.size, end);
-        segment.set_max_timestamp(cleaned.largest_timestamp);
+        segment.raise_max_timestamp(cleaned.largest_timestamp);
         Arc::new(segment)
     });
     opened.collect()

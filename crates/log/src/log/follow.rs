@@ -6,7 +6,7 @@ use super::append::first_of;
 use super::roll::Next;
 use crate::producers::{Facts, Refusal};
 use ottla_host::WallClock;
-use ottla_wire::batch::{BatchError, Batches, ValidBatch};
+use ottla_wire::batch::{BatchError, StoredBatches, StoredHeader, ValidBatch};
 use ottla_wire::ids::{LeaderEpoch, Offset};
 use std::io::IoSlice;
 
@@ -63,14 +63,13 @@ impl Log {
         let mut written = 0;
         let mut at = 0;
         let mut run = self.new_run(0);
-        for batch in Batches::new(records) {
+        for batch in StoredBatches::new(records) {
             let (header, bytes) = batch?;
             if header.leader_epoch() > epoch {
                 break;
             }
-            let checked = self.follows(bytes, run.end);
-            let (batch, facts) = match checked {
-                Ok(checked) => checked,
+            let facts = match check_follows(&header, bytes, run.end) {
+                Ok(facts) => facts,
                 Err(error) => {
                     self.write_run(records, run)?;
                     return Err(error);
@@ -81,7 +80,7 @@ impl Log {
                 position,
                 size: bytes.len() as u64,
                 last_offset: header.last_offset().0,
-                timestamp: batch.max_timestamp(),
+                timestamp: header.max_timestamp(),
                 first_timestamp: first_of(run.placed.first()),
             };
             if self.active.is_none() || self.must_roll(&next, now) {
@@ -92,7 +91,7 @@ impl Log {
                 self.roll_to(base, now).map_err(|error| self.refuse_follower("roll", &error))?;
                 run = self.new_run(at);
             }
-            self.add_to_run(&mut run, &batch, facts);
+            self.add_to_run(&mut run, &header, facts);
             at += bytes.len();
         }
         written += self.write_run(records, run)?;
@@ -104,17 +103,7 @@ impl Log {
         Run { bytes: at..at, placed: Vec::new(), facts: Vec::new(), epochs: Vec::new(), end: self.end() }
     }
 
-    fn follows<'a>(&self, bytes: &'a [u8], end: i64) -> Result<(ValidBatch<'a>, Facts), FollowError> {
-        let batch = ValidBatch::trusted(bytes)?;
-        let (base, last) = (batch.base_offset().0, batch.last_offset().0);
-        if base < end || last < base || last == i64::MAX {
-            return Err(FollowError::Offset { found: batch.base_offset(), end: Offset(end) });
-        }
-        let facts = Facts::of_batch(&batch, batch.max_timestamp())?;
-        Ok((batch, facts))
-    }
-
-    fn add_to_run(&self, run: &mut Run, batch: &ValidBatch<'_>, facts: Facts) {
+    fn add_to_run(&self, run: &mut Run, batch: &StoredHeader<'_>, facts: Option<Facts>) {
         let start = self.active.as_ref().map_or(0, |active| active.segment.size());
         let last_offset = batch.last_offset().0;
         run.placed.push(Placed {
@@ -123,8 +112,8 @@ impl Log {
             last_offset,
             max_timestamp: batch.max_timestamp(),
         });
-        let (base, epoch) = (batch.base_offset().0, batch.leader_epoch());
-        if facts.producer_id >= 0 {
+        let (base, epoch) = (batch.offset().0, batch.leader_epoch());
+        if let Some(facts) = facts {
             run.facts.push((facts, base));
         }
         if run.epochs.last().is_none_or(|(last, _)| *last != epoch) {
@@ -157,4 +146,17 @@ impl Log {
     fn refuse_follower(&self, what: &str, error: &std::io::Error) -> FollowError {
         FollowError::Storage(self.refuse(what, error))
     }
+}
+
+/// Checks that a batch is intact and may follow the offset `end`. Returns its producer data if it has a producer.
+fn check_follows(header: &StoredHeader<'_>, bytes: &[u8], end: i64) -> Result<Option<Facts>, FollowError> {
+    let facts = match header {
+        StoredHeader::Current(_) => Some(Facts::of_batch(&ValidBatch::trusted(bytes)?, header.max_timestamp())?),
+        StoredHeader::Legacy(_) => header.verify(bytes).map(|()| None)?,
+    };
+    let (base, last) = (header.offset().0, header.last_offset().0);
+    if base < end || last < base || last == i64::MAX {
+        return Err(FollowError::Offset { found: header.offset(), end: Offset(end) });
+    }
+    Ok(facts.filter(|facts| facts.producer_id >= 0))
 }

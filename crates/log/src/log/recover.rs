@@ -1,5 +1,6 @@
 //! Opening a log: builds the writer and its view from the files on disk.
 
+pub(super) mod damage;
 mod leftovers;
 pub(super) mod load;
 
@@ -21,6 +22,7 @@ use crate::view::View;
 use load::Check;
 use ottla_host::WallClock;
 use ottla_wire::Uuid;
+use ottla_wire::batch::MESSAGE_SIZE_MIN;
 use ottla_wire::ids::Offset;
 use std::io;
 use std::sync::Arc;
@@ -81,6 +83,8 @@ struct Stored {
     size: u64,
     /// Base offset of the next segment, or `i64::MAX` if there is none.
     next_base: i64,
+    /// Set if the segment cannot contain a torn write: the offset after its records, or 0 if that is unknown.
+    written_end: Option<i64>,
 }
 
 impl Log {
@@ -95,7 +99,8 @@ impl Log {
         let home = Home::new(Arc::clone(dir), name.clone(), dir_name);
         let failed = |error| OpenError::Io { partition: name.clone(), error };
         let names = leftovers::settle(&home).map_err(failed)?;
-        let stored = stored_segments(&home, &names).map_err(failed)?;
+        let mut stored = stored_segments(&home, &names).map_err(failed)?;
+        damage::protect(&home, &names, &mut stored, opening).map_err(failed)?;
         if let Some(large) = stored.iter().find(|stored| stored.size > SEGMENT_BYTES_MAX) {
             let Stored { base, size, .. } = *large;
             return Err(OpenError::TooLarge { partition: name.clone(), base: Offset(base), size });
@@ -150,8 +155,15 @@ fn open_stored(
         log.drop_passed(&mut stored, now)?;
     }
     let checked_from = log.load_segments(&stored, opening, now)?;
+    if opening.last_end == LastEnd::Clean && log.end() < opening.recovery_point.0 {
+        tracing::warn!(
+            partition = %log.view.name(), first_offset = log.end(), last_offset = opening.recovery_point.0 - 1,
+            "records are missing since the clean shutdown, and their offsets will be used again; check the disk"
+        );
+    }
     if log.end() < start {
-        tracing::warn!(partition = %log.view.name(), end = log.end(), start, "log ends before its start, emptied");
+        let bytes = log.view.size();
+        tracing::warn!(partition = %log.view.name(), end = log.end(), start, bytes, "log ends before its start, emptied");
         log.truncate_fully(Offset(start), now)?;
         return Ok(log);
     }
@@ -161,9 +173,7 @@ fn open_stored(
     for offset in snapshots.split_off(snapshots.partition_point(|offset| *offset <= last_true)) {
         log.home().disk().remove_file(&log.home().file_path(offset, FileKind::Snapshot))?;
     }
-    // Rebuild the leader epochs if none covers the log start. A power loss can leave an empty file, because its
-    // replacement is not synced at once. The file can also match a higher log start whose checkpoint was lost.
-    if log.view.epoch_of(log.view.start()).is_none() {
+    if log.lacks_epochs()? {
         log.replay_epochs()?;
     }
     log.restore_memory((opening, checked_from), snapshots, now)?;
@@ -182,6 +192,16 @@ fn open_stored(
 }
 
 impl Log {
+    /// Returns whether the leader epochs must be rebuilt, because none covers the log start. A power loss can leave an
+    /// empty file, because its replacement is not synced at once. The file can also match a higher log start whose
+    /// checkpoint was lost. But in a log that begins in format 0 or 1, the first epoch rightly starts later.
+    fn lacks_epochs(&self) -> io::Result<bool> {
+        if self.view.epoch_of(self.view.start()).is_some() {
+            return Ok(false);
+        }
+        Ok(self.view.latest_epoch().is_none() || !self.begins_without_epoch()?)
+    }
+
     /// Syncs the recovered records if the log has a journal. They count as journalled, so they must be synced before
     /// readers see them.
     fn sync_for_journal(&mut self, last_end: LastEnd, now: WallClock) -> io::Result<()> {
@@ -230,13 +250,6 @@ impl Log {
         for at in 0..count {
             let here = stored[at];
             let is_last = at + 1 == count;
-            let closed_well = self.is_closed_well(here, opening)?;
-            let check = match opening.last_end {
-                _ if !closed_well => Check::All { from_device: false },
-                _ if here.base >= unsynced => Check::All { from_device: opening.last_end == LastEnd::SyncFailed },
-                LastEnd::Clean => Check::Nothing,
-                LastEnd::Killed | LastEnd::Lost | LastEnd::SyncFailed => Check::Tail,
-            };
             // After a power loss, the end of every segment is checked: a recovery point from before a truncation may be
             // too high.
             let is_trusted = matches!(opening.last_end, LastEnd::Clean | LastEnd::Killed);
@@ -246,7 +259,7 @@ impl Log {
             }
             if !is_trusted && here.base > opening.recovery_point.0 && self.is_behind_gap(&segments, here) {
                 let previous = segments.pop().expect("a gap has a segment before it");
-                tracing::warn!(partition = %self.view.name(), end = previous.end(), base = here.base, "gap, log cut there");
+                tracing::warn!(partition = %self.view.name(), end = previous.end(), base = here.base, "log truncated at a gap");
                 self.drop_stored(&stored[at..])?;
                 last = Some(self.reload_segment(previous.base(), previous.size(), now)?);
                 break;
@@ -254,7 +267,13 @@ impl Log {
             if here.base >= unsynced {
                 load::drop_aborted(here.base, self.home())?;
             }
-            let load::Loaded { mut active, is_damaged } = self.load_segment(here, check, now)?;
+            let check = self.check_of(here, opening, unsynced)?;
+            let load::Loaded { mut active, is_damaged, kept_end } = self.load_segment(here, check, now)?;
+            if let Some(end) = kept_end {
+                segments.push(Arc::new(damage::keep(self.home(), here, active, end)?));
+                last = is_last.then(|| self.reload_segment(end, 0, now)).transpose()?;
+                continue;
+            }
             // After the last valid batch there may be records of a truncation that was not synced. They are no damage
             // if the next segment begins where the valid batches end.
             let is_whole = !is_damaged || active.segment.end() == here.next_base;
@@ -264,7 +283,6 @@ impl Log {
                 continue;
             }
             if !is_last {
-                tracing::warn!(partition = %self.view.name(), segment = here.base, "damage, log cut there");
                 self.drop_stored(&stored[at + 1..])?;
             }
             last = Some(active);
@@ -278,6 +296,16 @@ impl Log {
             self.entries.promise().done();
         }
         Ok(unsynced)
+    }
+
+    /// Returns how much of a segment is checked. Segments from the base offset `unsynced` on may not be synced.
+    fn check_of(&self, stored: Stored, opening: Opening, unsynced: i64) -> io::Result<Check> {
+        Ok(match opening.last_end {
+            _ if !self.is_closed_well(stored, opening)? => Check::All { from_device: false },
+            _ if stored.base >= unsynced => Check::All { from_device: opening.last_end == LastEnd::SyncFailed },
+            LastEnd::Clean => Check::Nothing,
+            LastEnd::Killed | LastEnd::Lost | LastEnd::SyncFailed => Check::Tail,
+        })
     }
 
     /// Returns whether records are missing before a segment that was not fully synced, because their file or its end
@@ -303,13 +331,19 @@ impl Log {
 
     fn has_index(&self, stored: Stored) -> io::Result<bool> {
         let stat = self.home().disk().stat(&self.home().file_path(stored.base, FileKind::OffsetIndex))?;
-        Ok(stat.is_some_and(|stat| stat.len % 8 == 0 && stat.len / 8 <= stored.size / 61 + 1))
+        Ok(stat.is_some_and(|stat| stat.len % 8 == 0 && stat.len / 8 <= stored.size / MESSAGE_SIZE_MIN as u64 + 1))
     }
 
     /// Removes segments, the last one first, and syncs the directory. Without the sync, a power loss could restore a
     /// removed segment after the records that were appended in its place.
     fn drop_stored(&self, stored: &[Stored]) -> io::Result<()> {
         for segment in stored.iter().rev() {
+            if segment.size > 0 {
+                tracing::warn!(
+                    partition = %self.view.name(), first_offset = segment.base, bytes = segment.size,
+                    "segment removed, because records before it are lost"
+                );
+            }
             for kind in FileKind::ALL {
                 self.home().disk().remove_file(&self.home().file_path(segment.base, kind))?;
             }
@@ -357,7 +391,7 @@ fn stored_segments(home: &Home, names: &[String]) -> io::Result<Vec<Stored>> {
         if let Some((base, FileKind::Log)) = FileKind::parse(name)
             && let Some(stat) = home.disk().stat(&home.path().join(name))?
         {
-            stored.push(Stored { base, size: stat.len, next_base: i64::MAX });
+            stored.push(Stored { base, size: stat.len, next_base: i64::MAX, written_end: None });
         }
     }
     stored.sort_unstable_by_key(|stored| stored.base);

@@ -12,6 +12,7 @@
 //! complete: nothing was appended between the last sync and the renaming of the original.
 
 use super::Log;
+use super::recover::damage::mark_name;
 use crate::dir::checkpoint::{CLEANER, HIGH_WATERMARK, LOG_START, RECOVERY_POINT};
 use crate::dir::journal::{Awaited, Change, Entry, JournalledFile, JournalledLog, Kind};
 use crate::dir::names::{DirKind, FileKind, LEADER_EPOCHS, MOVED, PARTITION_METADATA, PartitionName};
@@ -193,13 +194,14 @@ impl Relocation {
         Ok(budget)
     }
 
-    /// Copies the indexes of a segment and the producer snapshot at its end, and syncs all of its files.
+    /// Copies the indexes of a segment, its damage mark and the producer snapshot at its end, and syncs all of its files.
     fn complete(&self, segment: &Segment) -> Result<(), MoveError> {
         let base = segment.base();
         for kind in [FileKind::OffsetIndex, FileKind::TimeIndex, FileKind::TransactionIndex] {
             self.copy_whole(&kind.name(base))?;
         }
         self.copy_whole(&FileKind::Snapshot.name(segment.end()))?;
+        self.copy_whole(&mark_name(base, segment.size()))?;
         self.sync_log(base)
     }
 

@@ -11,7 +11,7 @@ use crate::segment::lookup::Found;
 use crate::segment::scan::{REPLAY, Scan};
 use ottla_host::disk::read_exact_at;
 use ottla_host::{File, WallClock};
-use ottla_wire::batch::ValidBatch;
+use ottla_wire::batch::{HEADER_SIZE, StoredHeader, ValidBatch};
 use ottla_wire::ids::{LeaderEpoch, Offset, ProducerId};
 use std::io;
 
@@ -93,17 +93,26 @@ impl Log {
         Ok(())
     }
 
-    /// Rebuilds the leader epochs from the headers of all batches. The first epoch starts at the log start or at the
-    /// first batch, whichever is lower.
+    /// Returns whether the first batch has no leader epoch, because it was written in format 0 or 1.
+    pub(super) fn begins_without_epoch(&self) -> io::Result<bool> {
+        let segments = self.view.segments();
+        let Some(first) = segments.iter().find(|segment| segment.size() > 0) else { return Ok(false) };
+        let file = first.log_file(self.home())?;
+        let mut scan = Scan::new(&*file, 0, first.size(), [0; HEADER_SIZE]);
+        Ok(scan.next()?.is_some_and(|(_, header)| header.leader_epoch() == LeaderEpoch::UNKNOWN))
+    }
+
+    /// Rebuilds the leader epochs from the headers of all batches. The epoch of the first batch starts at the log
+    /// start or at that batch, whichever is lower.
     pub(super) fn replay_epochs(&mut self) -> io::Result<()> {
         let mut epochs = Epochs::default();
+        let mut start = Some(self.view.start());
         for segment in self.view.segments().iter().filter(|segment| segment.size() > 0) {
             let file = segment.log_file(self.home())?;
             let room = usize::try_from(segment.size()).unwrap_or(REPLAY).clamp(64, REPLAY);
             let mut scan = Scan::new(&*file, 0, segment.size(), vec![0; room]);
             while let Some((_, header)) = scan.next()? {
-                let is_first = epochs.entries().is_empty();
-                let base = if is_first { self.view.start().min(header.base_offset()) } else { header.base_offset() };
+                let base = start.take().map_or(header.offset(), |start| start.min(header.offset()));
                 note_epoch(&mut epochs, header.leader_epoch(), base);
             }
         }
@@ -123,6 +132,8 @@ impl Log {
         let mut epochs = self.view.epochs().as_ref().clone();
         let mut changed = false;
         while let Some((at, header)) = scan.next()? {
+            // Formats 0 and 1 have neither producers nor leader epochs.
+            let StoredHeader::Current(header) = header else { continue };
             let step = Step {
                 facts: Facts::of_header(&header, header.max_timestamp()),
                 base: header.base_offset().0,

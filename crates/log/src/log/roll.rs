@@ -42,16 +42,16 @@ impl Log {
         let tail = active.segment.tail();
         let bytes = self.config.index_bytes_max;
         next.position + next.size > u64::from(self.config.segment_bytes)
-            || waited > self.config.segment_ms.saturating_sub(self.jitter())
+            || waited > self.config.roll_ms().saturating_sub(self.jitter())
             || tail.offset_count() >= bytes / 8
             || tail.time_count() >= (bytes / 12).saturating_sub(1)
             || too_far
     }
 
     /// A share of `segment.jitter.ms` that stays the same for a segment and differs between partitions. As in Kafka it is
-    /// less than `segment.ms`: with a larger one every batch would begin a segment.
+    /// less than the roll time: with a larger one every batch would begin a segment.
     fn jitter(&self) -> i64 {
-        let jitter_max = self.config.segment_jitter_ms.min(self.config.segment_ms);
+        let jitter_max = self.config.segment_jitter_ms.min(self.config.roll_ms());
         if jitter_max <= 0 {
             return 0;
         }

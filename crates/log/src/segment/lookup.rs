@@ -1,12 +1,11 @@
 //! Finds positions in a segment's file by offset, size or timestamp.
 
-use super::entry::{OffsetEntry, TimeEntry, entry_at, last_where};
+use super::entry::{OffsetEntry, TimeEntry, last_where};
 use super::scan::{LOOK, Scan, Stop};
 use super::{Segment, UNKNOWN};
 use crate::dir::names::FileKind;
 use crate::home::Home;
 use std::io;
-use std::sync::atomic::Ordering;
 
 /// Result of a lookup.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -83,16 +82,15 @@ impl Segment {
             if after > limit {
                 // If no batch fits, this is the first batch itself, and a reader may take it although it exceeds the
                 // limit.
-                next_offset = if last > from { header.base_offset().0 } else { header.next_offset().0 };
+                next_offset = if last > from { header.offset().0 } else { header.next_offset().0 };
                 break;
             }
             last = after;
             self.hint((header.next_offset().0 - self.base()) as u32, after as u32);
         }
-        match scan.stop() {
-            Stop::End => Ok(first.map(|first| WholeBatches { first, last, next_offset })),
-            Stop::Bad => Ok(None),
-        }
+        // The batches before a damaged one stay readable.
+        let is_readable = scan.stop() == Stop::End || last > start;
+        Ok(first.filter(|_| is_readable).map(|first| WholeBatches { first, last, next_offset }))
     }
 
     /// Position of the last indexed batch for which `before` holds; 0 if there is none.
@@ -128,22 +126,5 @@ impl Segment {
         let Some(file) = self.index_file(home, FileKind::TimeIndex)? else { return Ok(None) };
         let stored = if stored == UNKNOWN { (file.len()? / 12) as u32 } else { stored };
         Ok(last_where::<TimeEntry>(&*file, stored, before)?.map(|(_, entry)| entry))
-    }
-
-    /// Returns the largest timestamp of the segment, or -1 if there is none. In a closed segment it is in the last
-    /// entry of the time index.
-    pub(crate) fn max_timestamp(&self, home: &Home) -> io::Result<i64> {
-        if let Some(known) = self.known_max_timestamp() {
-            return Ok(known);
-        }
-        let timestamp = match self.index_file(home, FileKind::TimeIndex)? {
-            Some(file) => match (file.len()? / 12) as u32 {
-                0 => -1,
-                count => entry_at::<TimeEntry>(&*file, count - 1)?.timestamp,
-            },
-            None => -1,
-        };
-        self.max_timestamp.store(timestamp, Ordering::Release);
-        Ok(timestamp)
     }
 }

@@ -7,6 +7,7 @@
 pub(crate) mod aborted;
 pub(crate) mod device;
 pub(crate) mod entry;
+mod largest;
 pub(crate) mod lookup;
 mod retired;
 pub(crate) mod scan;
@@ -57,6 +58,8 @@ pub(crate) struct Segment {
     hints: [AtomicU64; HINTS],
     /// Largest timestamp, `i64::MIN` until it is read from the time index.
     max_timestamp: AtomicI64,
+    /// Whether `max_timestamp` covers all batches, even if the time index was cut short.
+    timestamp_confirmed: AtomicBool,
     /// Entries of the transaction index, `UNKNOWN` until the file is read.
     aborted: AtomicU32,
     /// A leaf of the lock order, held without system calls.
@@ -75,6 +78,7 @@ impl Segment {
     pub(crate) fn empty(base: i64) -> Segment {
         let segment = Segment::stored(base, Tip { end: 0, size: 0 }, Tail::default());
         segment.max_timestamp.store(-1, Ordering::Relaxed);
+        segment.timestamp_confirmed.store(true, Ordering::Relaxed);
         segment.aborted.store(0, Ordering::Relaxed);
         segment
     }
@@ -95,6 +99,7 @@ impl Segment {
             valid: AtomicU64::new(u64::MAX),
             hints: Default::default(),
             max_timestamp: AtomicI64::new(i64::MIN),
+            timestamp_confirmed: AtomicBool::new(false),
             aborted: AtomicU32::new(UNKNOWN),
             tail: RwLock::new(tail),
             log: Arc::default(),
@@ -240,9 +245,9 @@ impl Segment {
         Some(self.max_timestamp.load(Ordering::Acquire)).filter(|known| *known != i64::MIN)
     }
 
-    /// Sets the largest timestamp.
-    pub(crate) fn set_max_timestamp(&self, timestamp: i64) {
-        self.max_timestamp.store(timestamp, Ordering::Release);
+    /// Raises the largest timestamp to at least `timestamp`.
+    pub(crate) fn raise_max_timestamp(&self, timestamp: i64) {
+        self.max_timestamp.fetch_max(timestamp, Ordering::AcqRel);
     }
 }
 

@@ -1,7 +1,7 @@
 //! Walking the batch headers of a segment file without reading the records.
 
 use ottla_host::File;
-use ottla_wire::batch::{BatchHeader, HEADER_SIZE};
+use ottla_wire::batch::{HEADER_SIZE, StoredHeader};
 use std::io;
 
 /// Bytes that a lookup reads at a time: an index interval and a header.
@@ -50,32 +50,34 @@ impl<'f, B: AsRef<[u8]> + AsMut<[u8]>> Scan<'f, B> {
 
     /// Returns the next header and the position of its batch. Returns None at the end, or at bytes that are not a
     /// complete batch; see `stop`.
-    pub(crate) fn next(&mut self) -> io::Result<Option<(u64, BatchHeader<'_>)>> {
+    pub(crate) fn next(&mut self) -> io::Result<Option<(u64, StoredHeader<'_>)>> {
         let at = self.at;
         if at >= self.end {
             return Ok(None);
         }
-        if at + HEADER_SIZE as u64 > self.end || !self.fill()? {
+        // A message in format 0 or 1 can be shorter than the header of format 2.
+        let length = (self.end - at).min(HEADER_SIZE as u64) as usize;
+        if !self.fill(length)? {
             self.stop = Stop::Bad;
             return Ok(None);
         }
         let from = (at - self.have.start) as usize;
-        let size = match BatchHeader::read(&self.buffer.as_ref()[from..from + HEADER_SIZE]) {
-            Ok(header) if header.size() as u64 <= self.end - at && header.last_offset_delta() >= 0 => header.size(),
+        match StoredHeader::read(&self.buffer.as_ref()[from..from + length]) {
+            Ok(header) if header.size() as u64 <= self.end - at && header.offset() <= header.last_offset() => {
+                self.at = at + header.size() as u64;
+                self.last_size = header.size();
+                Ok(Some((at, header)))
+            }
             Ok(_) | Err(_) => {
                 self.stop = Stop::Bad;
-                return Ok(None);
+                Ok(None)
             }
-        };
-        self.at = at + size as u64;
-        self.last_size = size;
-        let header = BatchHeader::read(&self.buffer.as_ref()[from..from + HEADER_SIZE]);
-        Ok(header.ok().map(|header| (at, header)))
+        }
     }
 
-    /// Reads the header at `at` into the buffer. Returns false if the file ends before the header does.
-    fn fill(&mut self) -> io::Result<bool> {
-        let need = self.at..self.at + HEADER_SIZE as u64;
+    /// Reads at least `length` bytes at `at` into the buffer. Returns false if the file ends before them.
+    fn fill(&mut self, length: usize) -> io::Result<bool> {
+        let need = self.at..self.at + length as u64;
         if self.have.start <= need.start && need.end <= self.have.end {
             return Ok(true);
         }
@@ -84,7 +86,7 @@ impl<'f, B: AsRef<[u8]> + AsMut<[u8]>> Scan<'f, B> {
         let want = want.min(usize::try_from(self.end - self.at).unwrap_or(room));
         let buffer = &mut self.buffer.as_mut()[..want];
         let mut filled = 0;
-        while filled < HEADER_SIZE {
+        while filled < length {
             match self.file.read_at(&mut buffer[filled..], self.at + filled as u64)? {
                 0 => return Ok(false),
                 read => filled += read,

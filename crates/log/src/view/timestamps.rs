@@ -1,11 +1,12 @@
 //! Finding records by their timestamps (ListOffsets).
 
 use super::{ReadError, TimestampOffset, View};
+use crate::config::LogConfig;
 use crate::segment::Segment;
 use crate::segment::scan::{LOOK, Scan};
-use ottla_host::File;
 use ottla_host::disk::read_exact_at;
-use ottla_wire::batch::ValidBatch;
+use ottla_host::{File, WallClock};
+use ottla_wire::batch::{StoredHeader, ValidBatch};
 use ottla_wire::ids::Offset;
 use std::io;
 use std::sync::Arc;
@@ -42,6 +43,26 @@ impl View {
         }
     }
 
+    /// Checks the largest timestamps of the segments that `retention.ms` would delete against their batches. Call it
+    /// before retention is planned, without holding the log's writer, because it may read whole segments.
+    pub fn confirm_expired(&self, config: &LogConfig, now: WallClock) -> io::Result<()> {
+        if !config.delete || config.retention_ms < 0 {
+            return Ok(());
+        }
+        let expired = 0..now.0.saturating_sub(config.retention_ms);
+        for segment in self.segments().iter() {
+            let confirmed = match segment.max_timestamp(self.home()) {
+                Ok(largest) if expired.contains(&largest) => segment.confirm_max_timestamp(self.home()),
+                other => other.map(drop),
+            };
+            // A truncation may shorten the files of a segment while they are read.
+            if segment.is_valid(u64::MAX) {
+                confirmed?;
+            }
+        }
+        Ok(())
+    }
+
     /// Returns the first record of a segment that is at or after the log start and has at least this timestamp.
     fn search(&self, segment: &Segment, timestamp: i64) -> Result<Option<TimestampOffset>, ReadError> {
         let start = self.start();
@@ -75,7 +96,8 @@ fn search_batch(
 ) -> io::Result<Option<TimestampOffset>> {
     read_exact_at(file, bytes, at)?;
     let damaged = |error| io::Error::new(io::ErrorKind::InvalidData, error);
-    let batch = ValidBatch::trusted(bytes).map_err(damaged)?;
+    let bytes = StoredHeader::read(bytes).and_then(|header| header.to_current(bytes)).map_err(damaged)?;
+    let batch = ValidBatch::trusted(&bytes).map_err(damaged)?;
     let found = batch.find(fits).map_err(damaged)?;
     Ok(found.map(|(offset, timestamp)| TimestampOffset { timestamp, offset, leader_epoch: batch.leader_epoch() }))
 }

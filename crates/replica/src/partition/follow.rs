@@ -11,7 +11,7 @@ use crate::state::{Event, Role};
 use bytes::Bytes;
 use ottla_log::dir::checkpoint::{CLEANER, RECOVERY_POINT};
 use ottla_log::epochs::EpochEnd;
-use ottla_wire::batch::Batches;
+use ottla_wire::batch::{BatchHeader, StoredBatches};
 use ottla_wire::ids::{LeaderEpoch, Offset};
 use std::io;
 use std::sync::Arc;
@@ -79,7 +79,10 @@ impl Partition {
         if self.view.start() != end {
             return Ok(());
         }
-        let Some(Ok((first, _))) = Batches::new(batches).next() else { return Ok(()) };
+        let Some(Ok((header, bytes))) = StoredBatches::new(batches).next() else { return Ok(()) };
+        // The header of a compressed message in format 0 or 1 lacks the first offset. The append reports any damage.
+        let Ok(bytes) = header.to_current(bytes) else { return Ok(()) };
+        let Ok(first) = BatchHeader::read(&bytes) else { return Ok(()) };
         if first.base_offset() < end && first.last_offset() >= end && first.base_offset() >= Offset(0) {
             self.restart_writer(writer, first.base_offset())?;
         }

@@ -13,7 +13,7 @@ use crate::segment::{Segment, Tip};
 use ottla_host::disk::{Open, read_exact_at};
 use ottla_host::planted::{self, Bug};
 use ottla_host::{File, WallClock};
-use ottla_wire::batch::{HEADER_SIZE, ValidBatch};
+use ottla_wire::batch::{HEADER_SIZE, StoredHeader};
 use std::io;
 use std::sync::Arc;
 
@@ -34,8 +34,10 @@ pub(super) enum Check {
 /// A loaded segment.
 pub(super) struct Loaded {
     pub(super) active: Active,
-    /// Whether the file ended with bytes that are not valid batches. They were truncated.
+    /// Whether the file ended with bytes that are not valid batches. They were truncated, unless they were kept.
     pub(super) is_damaged: bool,
+    /// `Stored::written_end` if invalid bytes were kept. Then `active` describes only the batches before them.
+    pub(super) kept_end: Option<i64>,
 }
 
 /// Why a scan stopped before the end of the file.
@@ -60,7 +62,8 @@ struct Indexed {
 const NO_TIME: TimeEntry = TimeEntry { timestamp: -1, relative: 0 };
 
 impl Log {
-    /// Loads a segment as the active one. Truncates its file and indexes after the last valid batch.
+    /// Loads a segment as the active one. Truncates its file and indexes after the last valid batch. If the
+    /// segment has a `written_end`, damaged records stay in the file.
     pub(super) fn load_segment(&self, stored: Stored, check: Check, now: WallClock) -> io::Result<Loaded> {
         let Stored { base, size, .. } = stored;
         let home = self.home();
@@ -71,7 +74,7 @@ impl Log {
             false => read_indexes(&placeholder, home, size)?,
         };
         let segment = Arc::new(Segment::stored(base, Tip { end: 0, size: 0 }, indexed.tail));
-        segment.set_max_timestamp(indexed.last_time.timestamp);
+        segment.raise_max_timestamp(indexed.last_time.timestamp);
         let mut active = Active::new(Arc::clone(&segment), now);
         active.largest = indexed.last_time;
         active.last_time_entry = indexed.last_time.timestamp;
@@ -79,7 +82,7 @@ impl Log {
         active.snapshot_size = size;
         if size == 0 {
             drop_indexes(&segment, home)?;
-            return Ok(Loaded { active, is_damaged: false });
+            return Ok(Loaded { active, is_damaged: false, kept_end: None });
         }
         let cached = placeholder.log_file(home)?;
         let device = match check {
@@ -89,8 +92,11 @@ impl Log {
             _ => None,
         };
         let file = device.as_ref().map_or(&*cached, |device| device as &dyn File);
-        active.first_timestamp = first_timestamp(file, size)?;
-        let first = active.first_timestamp;
+        if indexed.from > 0 && timestamp_at(file, indexed.from, size)? > indexed.last_time.timestamp {
+            // The time index does not cover the last indexed batch, so it was cut short. Rebuild both indexes.
+            drop_indexes(&segment, home)?;
+            return self.load_segment(stored, check, now);
+        }
         let mut only_time = indexed.only_time;
         let (good, end) = self.walk((&mut active, &mut only_time), file, (indexed.from, stored), check)?;
         if only_time.is_some() {
@@ -100,23 +106,31 @@ impl Log {
             // Even the last indexed batch is invalid, so the index cannot be trusted. Check the whole segment.
             return self.load_segment(stored, Check::All { from_device: false }, now);
         }
-        active.first_timestamp = first;
+        active.first_timestamp = timestamp_at(file, 0, size)?;
         if let Some(device) = &device {
             // Correct the page cache before the file is truncated. Otherwise the last page would be written back with
             // the wrong contents of the page cache.
             device.correct(&*cached, good)?;
         }
+        // If the valid batches reach the known end, the bytes after them were never records.
+        let kept_end = stored.written_end.filter(|end| good < size && (*end != segment.end() || *end == 0));
+        if good < size && kept_end.is_none() {
+            tracing::warn!(
+                partition = %self.view.name(), segment = base, first_offset = segment.end(), position = good,
+                bytes = size - good, "segment truncated after its last valid batch"
+            );
+        }
         // After a failed sync, the kernel may wrongly consider the file length written. Setting the length again makes
         // the next sync write it.
-        if good < size || device.is_some() {
+        if (good < size || device.is_some()) && kept_end.is_none() {
             cached.set_len(good)?;
         }
-        Ok(Loaded { active, is_damaged: good < size && end == WalkEnd::Damage })
+        Ok(Loaded { active, is_damaged: good < size && end == WalkEnd::Damage, kept_end })
     }
 
     /// Like `load_segment`, for a segment that is known to end at a batch boundary.
     pub(in crate::log) fn reload_segment(&self, base: i64, size: u64, now: WallClock) -> io::Result<Active> {
-        let stored = Stored { base, size, next_base: i64::MAX };
+        let stored = Stored { base, size, next_base: i64::MAX, written_end: None };
         self.load_segment(stored, Check::Nothing, now).map(|loaded| loaded.active)
     }
 
@@ -143,14 +157,16 @@ impl Log {
                 why = WalkEnd::NextSegment;
                 break;
             }
-            let in_order = header.base_offset().0 >= end && last_offset < i64::MAX;
+            let in_order = header.offset().0 >= end && last_offset < i64::MAX;
             if !in_order || i32::try_from(last_offset - active.segment.base()).is_err() {
                 break;
             }
-            if check != Check::Nothing && !planted::active(Bug::TrustedTail) {
+            // A damaged magic can make a batch look like an old message, so its checksum is always checked.
+            let is_checked = check != Check::Nothing || matches!(header, StoredHeader::Legacy(_));
+            if is_checked && !planted::active(Bug::TrustedTail) {
                 bytes.resize(size, 0);
                 read_exact_at(file, &mut bytes, position)?;
-                if ValidBatch::trusted(&bytes).is_err() {
+                if header.verify(&bytes).is_err() {
                     break;
                 }
             }
@@ -171,9 +187,9 @@ impl Log {
     }
 }
 
-/// Returns the largest timestamp of the first batch, or -1 if there is no complete batch.
-pub(in crate::log) fn first_timestamp(file: &dyn File, size: u64) -> io::Result<i64> {
-    let mut scan = Scan::new(file, 0, size, [0; HEADER_SIZE]);
+/// Returns the largest timestamp of the batch at `position`, or -1 if there is no complete batch.
+pub(in crate::log) fn timestamp_at(file: &dyn File, position: u64, size: u64) -> io::Result<i64> {
+    let mut scan = Scan::new(file, position, size, [0; HEADER_SIZE]);
     Ok(scan.next()?.map_or(-1, |(_, header)| header.max_timestamp()))
 }
 

@@ -243,3 +243,12 @@ fn timestamps_find_the_first_record_that_is_late_enough() {
     let largest = log.view().offset_of_max_timestamp().unwrap().unwrap();
     assert_eq!((largest.offset, largest.timestamp, largest.leader_epoch), (Offset(499), 499, LeaderEpoch(1)));
 }
+
+#[test]
+fn compacted_log_rolls_after_max_compaction_lag() {
+    for (compact, later, segments) in [(true, 100, 1), (true, 101, 2), (false, 101, 1)] {
+        let mut log = World::new(LogConfig { compact, max_compaction_lag_ms: 100, ..small() }).create();
+        append_all(&mut log, &[batch(1000, 1, 40, None), batch(1000 + later, 1, 40, None)]);
+        assert_eq!(log.view().segment_count(), segments, "compact: {compact}, {later} ms later");
+    }
+}

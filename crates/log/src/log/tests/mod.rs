@@ -3,7 +3,9 @@
 mod appends;
 mod compaction;
 mod crashes;
+mod damage;
 mod durable;
+mod legacy;
 mod model;
 mod recovery;
 mod relocation;

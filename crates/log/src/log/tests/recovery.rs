@@ -13,11 +13,11 @@ use ottla_wire::ids::{LeaderEpoch, Offset};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-fn file(name: &str) -> PathBuf {
+pub(super) fn file(name: &str) -> PathBuf {
     Path::new("/d/t-0").join(name)
 }
 
-fn again(world: &World, how: Crash) {
+pub(super) fn again(world: &World, how: Crash) {
     world.disk.crash(how);
     world.disk.restart();
 }

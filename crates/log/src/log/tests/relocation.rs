@@ -200,3 +200,16 @@ fn a_copy_that_cannot_be_written_leaves_the_log_where_it_is() {
     assert_filled(&log, 0, 500);
     assert!(to.partitions().unwrap().0.is_empty() && !from.is_offline());
 }
+
+#[test]
+fn damaged_segment_is_still_kept_after_a_move_and_a_power_loss() {
+    let world = super::damage::damaged(LogConfig::default(), 10, (16, b'X'));
+    let open = |dir: &Arc<LogDir>| Log::open(dir, (&name(), "t-0"), Opening::of(dir, &name()), Arc::default(), NOW);
+    let [from, to] = dirs(&world).unwrap();
+    let mut log = open(&from).unwrap();
+    fill(&mut log, 1);
+    let mut relocation = begin(&log, &to).unwrap();
+    finish(&mut log, &mut relocation).unwrap();
+    super::recovery::again(&world, Crash::Power);
+    assert_filled(&open(&dirs(&world).unwrap()[1]).unwrap(), 100, 110);
+}

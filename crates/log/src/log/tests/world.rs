@@ -8,7 +8,7 @@ use ottla_host::disk::read_exact_at;
 use ottla_host::net::{Listener, Stream};
 use ottla_host::{BoxFuture, Chance, Clock, Disk as _, Host, Monotonic, Net, Tasks, WallClock};
 use ottla_sim::{SimClock, SimDisk};
-use ottla_wire::batch::{BatchBuilder, Batches, ControlKind, EndTxn, NewRecord, Producer, ValidBatch};
+use ottla_wire::batch::{BatchBuilder, ControlKind, EndTxn, NewRecord, Producer, StoredBatches, ValidBatch};
 use ottla_wire::ids::{LeaderEpoch, Offset, PartitionIndex, ProducerEpoch, ProducerId};
 use std::io;
 use std::net::SocketAddr;
@@ -209,14 +209,15 @@ pub(super) fn records(log: &Log, from: i64, max_bytes: u32) -> Vec<(i64, Vec<u8>
         let Some(file) = &slice.file else { panic!("nothing at {at}") };
         let mut bytes = vec![0; slice.length as usize];
         read_exact_at(&**file, &mut bytes, slice.position).unwrap();
-        for batch in Batches::new(&bytes) {
+        for batch in StoredBatches::new(&bytes) {
             let (header, bytes) = batch.unwrap();
-            let batch = ValidBatch::trusted(bytes).unwrap();
+            let bytes = header.to_current(bytes).unwrap();
+            let batch = ValidBatch::trusted(&bytes).unwrap();
             let mut scratch = Vec::new();
             for record in batch.records(&mut scratch, 1 << 20).unwrap() {
                 let record = record.unwrap();
                 if record.offset.0 >= at {
-                    found.push((record.offset.0, record.value.unwrap().to_vec()));
+                    found.push((record.offset.0, record.value.unwrap_or_default().to_vec()));
                 }
             }
             at = header.next_offset().0;
