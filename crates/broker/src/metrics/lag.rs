@@ -7,7 +7,7 @@ use crate::cx::groups::{Answer, Command, Surveyed};
 use crate::cx::{Partition, Reading, Upto};
 use ottla_host::disk::read_exact_at;
 use ottla_host::metric::{Metric, Scrape, Unit};
-use ottla_wire::batch::{Batches, ValidBatch};
+use ottla_wire::batch::{StoredBatches, ValidBatch};
 use ottla_wire::ids::Offset;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
@@ -125,7 +125,8 @@ impl Lags {
             };
             if let Some(time) = time {
                 found.times.insert(key, time);
-                behind.lag_ms = Some((now - time).max(0));
+                // A record may have no timestamp, as in format 0.
+                behind.lag_ms = (time >= 0).then(|| (now - time).max(0));
             }
         }
         *self.found.lock() = Arc::new(found);
@@ -208,8 +209,9 @@ async fn time_at(cx: &Cx, partition: &Arc<Partition>, offset: Offset) -> Option<
 }
 
 fn first_time(bytes: &[u8], offset: Offset) -> Option<i64> {
-    for batch in Batches::new(bytes) {
-        let batch = ValidBatch::trusted(batch.ok()?.1).ok()?;
+    for batch in StoredBatches::new(bytes) {
+        let bytes = batch.and_then(|(header, bytes)| header.to_current(bytes)).ok()?;
+        let batch = ValidBatch::trusted(&bytes).ok()?;
         if batch.next_offset() <= offset {
             continue;
         }

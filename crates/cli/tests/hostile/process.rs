@@ -20,7 +20,19 @@ const LOG: &str = "log";
 impl Server {
     /// Starts one with settings, `key=value`.
     pub(crate) fn start_with(settings: &[&str]) -> Server {
-        let data = tempfile::tempdir().unwrap();
+        Server::start_in(tempfile::tempdir().unwrap(), settings)
+    }
+
+    /// Stops it cleanly, passes its log directory to `change`, and starts it again with default settings.
+    #[allow(dead_code, reason = "only the tests of tools restart a broker")]
+    pub(crate) fn restart_after(mut self, change: impl FnOnce(&std::path::Path)) -> Server {
+        let data = std::mem::replace(&mut self.data, tempfile::tempdir().unwrap());
+        assert!(self.stop());
+        change(&data.path().join("data"));
+        Server::start_in(data, &[])
+    }
+
+    fn start_in(data: tempfile::TempDir, settings: &[&str]) -> Server {
         let mut child = Command::new(env!("CARGO_BIN_EXE_ottla"))
             .args(["start", "--listen", "127.0.0.1:0", "--override", "ottla.http.listener=", "--data"])
             .arg(data.path().join("data"))

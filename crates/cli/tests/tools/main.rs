@@ -14,6 +14,7 @@ mod nodes;
 mod perf;
 mod pipes;
 mod scripts;
+mod stored;
 mod streams_reset;
 
 use process::Server;

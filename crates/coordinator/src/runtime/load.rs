@@ -1,7 +1,7 @@
 //! Stored batches into a machine: records, transactional records, and the markers that end their transactions.
 
 use crate::machine::{Machine, Origin};
-use ottla_wire::batch::{BatchError, Batches, ControlKind, ValidBatch};
+use ottla_wire::batch::{BatchError, ControlKind, StoredBatches, ValidBatch};
 use ottla_wire::ids::Offset;
 
 /// Most bytes that a stored batch may decompress to.
@@ -34,11 +34,13 @@ pub enum LoadError {
 /// The first batch or record that cannot be read: a machine that leaves records out would forget what was promised.
 pub fn replay<M: Machine>(machine: &mut M, bytes: &[u8], scratch: &mut Vec<u8>) -> Result<Option<Offset>, LoadError> {
     let mut next = None;
-    for found in Batches::new(bytes) {
+    for found in StoredBatches::new(bytes) {
         let at = next.unwrap_or(Offset(-1));
-        let (header, batch) = found.map_err(|error| LoadError::Batch { offset: at, error })?;
-        let of_batch = |error| LoadError::Batch { offset: header.base_offset(), error };
-        let valid = ValidBatch::trusted(batch).map_err(of_batch)?;
+        let (stored, batch) = found.map_err(|error| LoadError::Batch { offset: at, error })?;
+        let of_batch = |error| LoadError::Batch { offset: stored.offset(), error };
+        let batch = stored.to_current(batch).map_err(of_batch)?;
+        let valid = ValidBatch::trusted(&batch).map_err(of_batch)?;
+        let header = valid.header();
         let origin = if header.is_transactional() {
             Origin::Transaction(header.producer_id(), header.producer_epoch())
         } else {

@@ -4,7 +4,7 @@ use super::report::{Misfit, Report};
 use super::{base_offset, read};
 use crate::failure::{Failure, While};
 use crate::output;
-use ottla_wire::batch::{BatchHeader, HEADER_SIZE};
+use ottla_wire::batch::{HEADER_SIZE, StoredHeader};
 use std::fs::File;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
@@ -150,12 +150,10 @@ impl Log {
 
     /// Last offset, largest timestamp and size of the batch at a position; None where no batch is.
     fn batch_at(&self, position: u64, size_max: usize) -> Result<Option<(i64, i64, u64)>, Failure> {
-        if position + HEADER_SIZE as u64 > self.len {
-            return Ok(None);
-        }
-        let mut header = [0; HEADER_SIZE];
-        self.file.read_exact_at(&mut header, position).during(|| format!("read the log at {position}"))?;
-        Ok(BatchHeader::read(&header)
+        let mut buffer = [0; HEADER_SIZE];
+        let header = &mut buffer[..self.len.saturating_sub(position).min(HEADER_SIZE as u64) as usize];
+        self.file.read_exact_at(header, position).during(|| format!("read the log at {position}"))?;
+        Ok(StoredHeader::read(header)
             .ok()
             .filter(|header| header.size() <= size_max)
             .map(|header| (header.last_offset().0, header.max_timestamp(), header.size() as u64)))

@@ -1,39 +1,44 @@
 //! The records of a batch, a line each.
 
-use super::report::{Misfit, Report};
 use super::segment::{SegmentOptions, timestamp_name};
 use crate::failure::{Failure, While};
 use crate::output;
-use ottla_wire::batch::{ControlKind, EndTxn, Record, ValidBatch};
-use std::path::Path;
+use ottla_wire::batch::{
+    ControlKind, EndTxn, LegacyHeader, LegacyRecord, Record, StoredHeader, TimestampType, ValidBatch,
+};
+use ottla_wire::ids::Offset;
 
 /// Most bytes that one compressed batch may unfold to.
 const BATCH_BYTES_MAX: usize = 1 << 30;
 
-/// Prints the records of one batch. A batch that does not read is told about, and its records are left out.
+/// Prints the records of one batch and passes their offsets to `seen`. For a damaged batch, prints only a note.
 pub(super) fn print(
+    header: StoredHeader<'_>,
     bytes: &[u8],
     options: &SegmentOptions,
-    file: &Path,
-    last_offset: &mut i64,
-    report: &mut Report,
+    mut seen: impl FnMut(Offset),
 ) -> Result<(), Failure> {
-    let batch = match ValidBatch::trusted(bytes) {
-        Ok(batch) => batch,
-        Err(error) => {
-            output::note(format_args!("the records of this batch are left out: {error}"));
-            return Ok(());
-        }
-    };
-    let doing = || format!("read the batch at offset {}", batch.base_offset());
+    if let Err(error) = header.verify(bytes) {
+        output::note(format_args!("the records of this batch are left out: {error}"));
+        return Ok(());
+    }
+    let doing = || format!("read the batch at offset {}", header.offset());
     let mut unfolded = Vec::new();
-    for record in batch.records(&mut unfolded, BATCH_BYTES_MAX).during(doing)? {
-        let record = record.during(doing)?;
-        if record.offset.0 != *last_offset + 1 {
-            report.note(Misfit::Gap, file, *last_offset, record.offset.0);
+    match header {
+        StoredHeader::Current(_) => {
+            let batch = ValidBatch::trusted(bytes).during(doing)?;
+            for record in batch.records(&mut unfolded, BATCH_BYTES_MAX).during(doing)? {
+                let record = record.during(doing)?;
+                seen(record.offset);
+                output::line(line(&batch, &record, options)?);
+            }
         }
-        *last_offset = record.offset.0;
-        output::line(line(&batch, &record, options)?);
+        StoredHeader::Legacy(header) => {
+            for legacy in header.records(bytes, &mut unfolded, BATCH_BYTES_MAX).during(doing)? {
+                seen(legacy.record.offset);
+                output::line(legacy_line(&header, &legacy, options)?);
+            }
+        }
     }
     Ok(())
 }
@@ -41,23 +46,35 @@ pub(super) fn print(
 fn line(batch: &ValidBatch<'_>, record: &Record<'_>, options: &SegmentOptions) -> Result<String, Failure> {
     let mut line = String::new();
     if options.metadata {
-        let kind = timestamp_name(batch.timestamp_type());
-        let size = |part: Option<&[u8]>| part.map_or(-1, |part| part.len() as i64);
         let keys: Vec<_> = record.headers.iter().map(|header| String::from_utf8_lossy(header.key)).collect();
-        line = format!(
-            "| offset: {} {kind}: {} keySize: {} valueSize: {} sequence: {} headerKeys: [{}]",
-            record.offset,
-            record.timestamp,
-            size(record.key),
-            size(record.value),
-            record.sequence,
-            keys.join(",")
-        );
+        let common = metadata(record, Some(batch.timestamp_type()));
+        line = format!("{common} sequence: {} headerKeys: [{}]", record.sequence, keys.join(","));
         if batch.is_control() {
             line.push_str(&control(record)?);
         }
     }
-    if options.contents && !batch.is_control() {
+    if batch.is_control() { Ok(line) } else { with_contents(line, record, options) }
+}
+
+fn legacy_line(header: &LegacyHeader, legacy: &LegacyRecord<'_>, options: &SegmentOptions) -> Result<String, Failure> {
+    let LegacyRecord { record, crc, is_valid } = legacy;
+    let line = match options.metadata {
+        true => format!("{} isValid: {is_valid} crc: {crc}", metadata(record, header.timestamp_type())),
+        false => String::new(),
+    };
+    with_contents(line, record, options)
+}
+
+/// Returns the fields that records of all formats have.
+fn metadata(record: &Record<'_>, kind: Option<TimestampType>) -> String {
+    let [key, value] = [record.key, record.value].map(|part| part.map_or(-1, |part| part.len() as i64));
+    let Record { offset, timestamp, .. } = record;
+    format!("| offset: {offset} {}: {timestamp} keySize: {key} valueSize: {value}", timestamp_name(kind))
+}
+
+/// Appends key and value to `line` if they are to be shown.
+fn with_contents(mut line: String, record: &Record<'_>, options: &SegmentOptions) -> Result<String, Failure> {
+    if options.contents {
         let mut prefix = if options.metadata { " " } else { "| " };
         let (key, payload) = options.decoder.show(record).map_err(Failure::new)?;
         if let Some(key) = key {

@@ -2,10 +2,12 @@
 
 use super::decode::Decoder;
 use super::records;
-use super::report::Report;
+use super::report::{Misfit, Report};
 use crate::failure::{Failure, While};
 use crate::output;
-use ottla_wire::batch::{BatchHeader, HEADER_SIZE, LOG_OVERHEAD, TimestampType, ValidBatch};
+use ottla_wire::batch::{
+    BatchHeader, LOG_OVERHEAD, LegacyHeader, MESSAGE_SIZE_MIN, StoredHeader, TimestampType, ValidBatch,
+};
 use std::fs::File;
 use std::io::{BufReader, Read};
 use std::path::Path;
@@ -33,13 +35,21 @@ pub(super) fn dump(file: &Path, options: &SegmentOptions, report: &mut Report) -
     let end = options.bytes_max.map_or(len, |limit| limit.min(len));
     let mut reader = BufReader::with_capacity(1 << 20, opened);
     let mut position = 0;
-    let mut last_offset = -1;
+    let mut last_offset = -1_i64;
     let mut bytes = Vec::new();
     while next(&mut reader, end - position, &mut bytes).during(doing)? {
-        let header = BatchHeader::read(&bytes).during(doing)?;
-        output::line(batch_line(header, &bytes, position));
+        let header = StoredHeader::read(&bytes).during(doing)?;
+        output::line(match header {
+            StoredHeader::Current(header) => batch_line(header, &bytes, position),
+            StoredHeader::Legacy(header) => message_line(header, &bytes, position),
+        });
         if options.records {
-            records::print(&bytes, options, file, &mut last_offset, report)?;
+            records::print(header, &bytes, options, |offset| {
+                if offset.0 != last_offset.wrapping_add(1) {
+                    report.note(Misfit::Gap, file, last_offset, offset.0);
+                }
+                last_offset = offset.0;
+            })?;
         }
         position += bytes.len() as u64;
     }
@@ -69,24 +79,24 @@ fn title(file: &Path) -> Result<(), Failure> {
 /// Reads the next whole batch into `bytes`; false where what is left is none.
 fn next(reader: &mut impl Read, left: u64, bytes: &mut Vec<u8>) -> std::io::Result<bool> {
     bytes.clear();
-    if left < HEADER_SIZE as u64 {
+    if left < MESSAGE_SIZE_MIN as u64 {
         return Ok(false);
     }
-    bytes.resize(HEADER_SIZE, 0);
+    bytes.resize(MESSAGE_SIZE_MIN, 0);
     reader.read_exact(bytes)?;
     let length = i32::from_be_bytes([bytes[8], bytes[9], bytes[10], bytes[11]]);
     let size = u64::try_from(length).unwrap_or(0) + LOG_OVERHEAD as u64;
-    if size < HEADER_SIZE as u64 || size > left {
+    if size < MESSAGE_SIZE_MIN as u64 || size > left {
         return Ok(false);
     }
     // The size is at most what the file has left, so a hostile length reserves no more than the file's own bytes.
     bytes.resize(size as usize, 0);
-    reader.read_exact(&mut bytes[HEADER_SIZE..])?;
-    Ok(BatchHeader::read(bytes).is_ok())
+    reader.read_exact(&mut bytes[MESSAGE_SIZE_MIN..])?;
+    Ok(StoredHeader::read(bytes).is_ok())
 }
 
 fn batch_line(header: BatchHeader<'_>, bytes: &[u8], position: u64) -> String {
-    let kind = timestamp_name(header.timestamp_type());
+    let kind = timestamp_name(Some(header.timestamp_type()));
     let horizon = header
         .delete_horizon_ms()
         .map_or_else(|| "OptionalLong.empty".to_owned(), |horizon| format!("OptionalLong[{horizon}]"));
@@ -112,10 +122,22 @@ fn batch_line(header: BatchHeader<'_>, bytes: &[u8], position: u64) -> String {
     )
 }
 
-/// Kafka's name of a timestamp type.
-pub(super) fn timestamp_name(kind: TimestampType) -> &'static str {
+fn message_line(header: LegacyHeader, bytes: &[u8], position: u64) -> String {
+    let LegacyHeader { offset, size, crc, magic, timestamp, .. } = header;
+    format!(
+        "offset: {offset} position: {position} {}: {timestamp} size: {size} magic: {magic} compresscodec: {} \
+         crc: {crc} isvalid: {}",
+        timestamp_name(header.timestamp_type()),
+        header.codec().map_or("unknown", |codec| codec.name()),
+        StoredHeader::Legacy(header).verify(bytes).is_ok(),
+    )
+}
+
+/// Kafka's name of a timestamp type; format 0 has none.
+pub(super) fn timestamp_name(kind: Option<TimestampType>) -> &'static str {
     match kind {
-        TimestampType::CreateTime => "CreateTime",
-        TimestampType::LogAppendTime => "LogAppendTime",
+        Some(TimestampType::CreateTime) => "CreateTime",
+        Some(TimestampType::LogAppendTime) => "LogAppendTime",
+        None => "NoTimestampType",
     }
 }

@@ -19,9 +19,10 @@ use crate::partition::{TopicPartition, by_topic};
 use bytes::Bytes;
 use ottla_host::Monotonic;
 use ottla_messages::fetch::{self, FetchApi, FetchPartition, FetchRequest, FetchTopic, ForgottenTopic, PartitionData};
-use ottla_wire::batch::{BatchError, Batches, ValidBatch};
+use ottla_wire::batch::{BatchError, StoredBatches, ValidBatch};
 use ottla_wire::ids::{BrokerId, Uuid};
 use ottla_wire::{ApiVersion, ErrorCode};
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -298,9 +299,16 @@ fn read(data: &PartitionData<'_>, frame: &Bytes, is_committed: bool, read: &mut 
     let mut aborted = Aborted::new(data.aborted_transactions.as_deref().unwrap_or_default());
     let bytes = data.records.map(|records| records.bytes()).unwrap_or_default();
     // A batch that is cut off at the end of the answer comes whole with the next fetch.
-    for batch in Batches::new(bytes) {
+    for batch in StoredBatches::new(bytes) {
         let at = read.next.offset;
-        let (_, bytes) = batch?;
+        let converted;
+        let (frame, bytes) = match batch.and_then(|(header, bytes)| header.to_current(bytes))? {
+            Cow::Borrowed(bytes) => (frame, bytes),
+            Cow::Owned(bytes) => {
+                converted = Bytes::from(bytes);
+                (&converted, &converted[..])
+            }
+        };
         let batch = ValidBatch::trusted(bytes)?;
         let header = batch.header();
         if header.next_offset().0 <= at {
