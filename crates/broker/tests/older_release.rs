@@ -3,6 +3,10 @@
 //! `data/format-1.gz` holds its files: for each run of 4,096-byte blocks that are not all zeros a line `path size at len`
 //! and then the bytes. The broker had durable acks and was killed. Then the power loss was made up: `changes-0` lost all
 //! batches but the first and `__consumer_offsets-0` all, so that only `.ottla-journal` has them.
+//!
+//! `data/format-1-compacted.gz` is from the binary of commit 7c1737e, in the same way. Its `.ottla-boot` has a mount id, and
+//! its journal records a compaction of `changes-0`. The boot id was replaced, `orders-0` was cut inside its second batch,
+//! and the other active segments were emptied.
 
 #[allow(dead_code, unreachable_pub, reason = "each user takes a part of it")]
 #[macro_use]
@@ -23,13 +27,14 @@ use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 
 const PACKED: &[u8] = include_bytes!("data/format-1.gz");
+const PACKED_COMPACTED: &[u8] = include_bytes!("data/format-1-compacted.gz");
 const UNPACKED_MAX: usize = 1 << 20;
 /// Round trips after which a coordinator that is loaded within milliseconds will not come any more.
 const TRIES: usize = 100_000;
 
-fn unpack(to: &Path) {
+fn unpack(packed: &[u8], to: &Path) {
     let mut bytes = Vec::new();
-    decompress(Codec::Gzip, PACKED, UNPACKED_MAX, &mut bytes).expect("it is gzip");
+    decompress(Codec::Gzip, packed, UNPACKED_MAX, &mut bytes).expect("it is gzip");
     let mut rest = &bytes[..];
     while let Some(end) = rest.iter().position(|byte| *byte == b'\n') {
         let line = std::str::from_utf8(&rest[..end]).expect("a line is text");
@@ -110,7 +115,7 @@ fn committed(client: &mut Client) -> Vec<(i64, String)> {
 #[test]
 fn a_directory_of_the_first_release_opens_whole() {
     let dir = tempfile::tempdir().unwrap();
-    unpack(dir.path());
+    unpack(PACKED, dir.path());
     let settings = [("offsets.topic.num.partitions", "1"), ("offsets.topic.replication.factor", "1")];
     let fixture = Fixture::start_in(dir, &settings);
     let mut client = Client::connect(fixture.address);
@@ -133,4 +138,17 @@ fn a_directory_of_the_first_release_opens_whole() {
     assert_eq!(produce(&mut client, 4), (ErrorCode::NONE, 4), "a batch sent again is known");
     assert_eq!(produce(&mut client, 9).0, ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER);
     assert_eq!(produce(&mut client, 6), (ErrorCode::NONE, 6));
+}
+
+#[test]
+fn a_directory_with_a_journalled_compaction_opens_whole() {
+    let dir = tempfile::tempdir().unwrap();
+    unpack(PACKED_COMPACTED, dir.path());
+    let fixture = Fixture::start_in(dir, &[("offsets.topic.num.partitions", "1")]);
+    let mut client = Client::connect(fixture.address);
+    assert_eq!(values(&mut client, "orders", 0), [0, 1, 2].map(|at| (at, format!("order {at}"))));
+    assert_eq!(values(&mut client, "changes", 0)[0], (1, "new".to_owned()), "the compacted record stays removed");
+    assert_eq!(committed(&mut client), [(3, String::new()), (0, String::new())]);
+    let active = fs::read(fixture.dir.path().join("changes-0/00000000000000000002.log")).unwrap();
+    assert_eq!(ValidBatch::trusted(&active).unwrap().base_offset(), Offset(2));
 }

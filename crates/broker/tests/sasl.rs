@@ -35,6 +35,10 @@ const USERS: &str = "org.apache.kafka.common.security.plain.PlainLoginModule req
 
 /// A broker with a listener for logins and one without.
 fn start(settings: &[(&str, &str)]) -> Fixture {
+    start_in(tempfile::tempdir().expect("a directory"), settings)
+}
+
+fn start_in(dir: tempfile::TempDir, settings: &[(&str, &str)]) -> Fixture {
     let own = [
         ("listeners", "CLIENTS://127.0.0.1:0,PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:0"),
         ("listener.security.protocol.map", "CLIENTS:SASL_PLAINTEXT,PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT"),
@@ -43,7 +47,7 @@ fn start(settings: &[(&str, &str)]) -> Fixture {
         ("listener.name.clients.plain.sasl.jaas.config", USERS),
         ("connection.failed.authentication.delay.ms", "1"),
     ];
-    Fixture::start(&[&own, settings].concat())
+    Fixture::start_in(dir, &[&own, settings].concat())
 }
 
 fn plain(user: &str, password: &str) -> Login {
@@ -169,6 +173,30 @@ fn user_whose_credential_was_set_logs_in_until_it_is_deleted() {
         let response = call!(admin, AlterUserScramCredentials 0, request, AlterUserScramCredentialsResponse);
         assert_eq!(response.results[0].error_code, 0);
         assert_eq!(log_in(&mut Client::connect(fixture.address), carol()), Err(denied));
+    }
+}
+
+#[test]
+fn deleted_user_does_not_lock_out_others_after_a_restart() {
+    let (mut fixture, mechanism, users) = (start(&[]), ScramMechanism::ALL[0], ["ann", "ben", "cleo"]);
+    let mut admin = Client::connect(fixture.broker.as_ref().expect("running").addresses()[1].1);
+    let set = users.map(|name| ScramCredentialUpsertion {
+        name: name.into(),
+        mechanism: mechanism.number(),
+        iterations: 4096,
+        salt: b"salt".to_vec().into(),
+        salted_password: mechanism.salted("secret", b"salt", 4096).into(),
+    });
+    let deletion = ScramCredentialDeletion { name: "ben".into(), mechanism: mechanism.number() };
+    for (upsertions, deletions) in [(set.to_vec(), vec![]), (vec![], vec![deletion])] {
+        let request = AlterUserScramCredentialsRequest { deletions, upsertions };
+        let response = call!(admin, AlterUserScramCredentials 0, request, AlterUserScramCredentialsResponse);
+        assert!(response.results.iter().all(|result| result.error_code == 0));
+    }
+    for end in [Fixture::kill, Fixture::stop] {
+        fixture = start_in(end(fixture), &[]);
+        let logs_in = |user| log_in(&mut Client::connect(fixture.address), scram(mechanism, user, "secret")).is_ok();
+        assert_eq!(users.map(logs_in), [true, false, true]);
     }
 }
 
