@@ -156,6 +156,11 @@ impl Hosted {
         })
     }
 
+    /// Returns the number of partitions whose logs could not be opened.
+    pub(crate) fn broken_count(&self) -> usize {
+        self.slots.iter().filter(|slot| matches!(slot.get(), Some(Held::Broken))).count()
+    }
+
     /// Fills the slot of a partition whose log was being opened.
     pub(crate) fn put(&self, index: PartitionIndex, held: Held) {
         let is_first = self.slot(index.0).is_some_and(|slot| slot.set(held).is_ok());

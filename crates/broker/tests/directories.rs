@@ -3,9 +3,11 @@
 #![expect(clippy::disallowed_methods, reason = "a test spoils directories")]
 
 #[allow(dead_code, reason = "each test file uses a part of it")]
+#[macro_use]
 mod raw;
 
 use ottla_host::Host;
+use ottla_log::dir::meta::MetaProperties;
 use ottla_messages::api::ApiKey;
 use ottla_messages::create_topics::{CreatableTopic, CreatableTopicConfig, CreateTopicsRequest, CreateTopicsResponse};
 use ottla_messages::delete_records::{
@@ -13,6 +15,7 @@ use ottla_messages::delete_records::{
 };
 use ottla_messages::fetch::{FetchPartition, FetchRequest, FetchResponse, FetchTopic};
 use ottla_messages::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsResponse, ListOffsetsTopic};
+use ottla_messages::metadata::{MetadataRequest, MetadataResponse};
 use ottla_messages::produce::{PartitionProduceData, ProduceRequest, ProduceResponse, TopicProduceData};
 use ottla_sim::StallingDisk;
 use ottla_sim::stall::Gate;
@@ -23,7 +26,7 @@ use raw::{Client, Fixture};
 use std::path::Path;
 use std::sync::Arc;
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 const NOT_LEADER_OR_FOLLOWER: i16 = 6;
 const KAFKA_STORAGE_ERROR: i16 = 56;
@@ -144,6 +147,59 @@ fn a_directory_that_fails_at_the_start_leaves_the_others_serving() {
     let mut client = Client::connect(fixture.address);
     assert_eq!(produce(&mut client, "t", lost, None), (0, 1), "its record is there again");
     assert_eq!(produce(&mut client, "t", 1 - lost, None), (0, 2));
+}
+
+/// Waits until the metadata log in `home` names `dir` twice: in the broker's registration, and for a replica.
+fn until_assigned(home: &Path, dir: &Path) {
+    let meta = std::fs::read_to_string(dir.join("meta.properties")).expect("it is formatted");
+    let id = MetaProperties::parse(&meta).expect("it is valid").directory_id.expect("it has an id");
+    let (log, since) = (home.join("__cluster_metadata-0/00000000000000000000.log"), Instant::now());
+    while std::fs::read(&log).expect("it exists").windows(16).filter(|bytes| *bytes == id.0).count() < 2 {
+        assert!(since.elapsed() < Duration::from_secs(60), "no replica is assigned to the directory");
+        thread::sleep(Duration::from_millis(20));
+    }
+}
+
+/// Waits until the partitions have these leaders and offline replicas, in any order.
+fn until_shown(fixture: &Fixture, expected: [(i32, &[i32]); 2]) {
+    let (mut client, since) = (Client::connect(fixture.address), Instant::now());
+    loop {
+        let all = call!(client, Metadata 12, MetadataRequest { topics: None, ..Default::default() }, MetadataResponse);
+        let partitions = all.topics.iter().flat_map(|topic| &topic.partitions);
+        let mut shown: Vec<_> = partitions.map(|one| (one.leader_id, &one.offline_replicas[..])).collect();
+        shown.sort_unstable();
+        if shown == expected {
+            return;
+        }
+        assert!(since.elapsed() < Duration::from_secs(60), "{shown:?}");
+        thread::sleep(Duration::from_millis(20));
+    }
+}
+
+#[test]
+fn replica_on_a_dead_disk_is_shown_offline_until_the_disk_returns_or_is_given_up() {
+    const OFFLINE: &str = "kafka_server_replicamanager_offlinereplicacount";
+    let dir = tempfile::tempdir().expect("a directory");
+    let [good, bad, away] = ["good", "bad", "away"].map(|name| dir.path().join(name));
+    let (both, only_good) = (format!("{},{}", good.display(), bad.display()), good.display().to_string());
+    let mut fixture = Fixture::start_in(dir, &[("log.dirs", &both)]);
+    create(&mut Client::connect(fixture.address), "t", &[]);
+    until_assigned(&good, &bad);
+    for log_dirs in [&both, &only_good] {
+        let dir = fixture.stop();
+        std::fs::rename(&bad, &away).expect("it can be moved");
+        std::fs::write(&bad, "no directory").expect("a file");
+        fixture = Fixture::start_in(dir, &[("log.dirs", &both)]);
+        until_shown(&fixture, [(-1, &[1]), (1, &[])]);
+        assert_eq!(fixture.metric(OFFLINE), Some(1.0));
+
+        let dir = fixture.stop();
+        std::fs::remove_file(&bad).expect("it is there");
+        std::fs::rename(&away, &bad).expect("it can be moved back");
+        fixture = Fixture::start_in(dir, &[("log.dirs", log_dirs)]);
+        until_shown(&fixture, [(1, &[]), (1, &[])]);
+        assert_eq!(fixture.metric(OFFLINE), Some(0.0));
+    }
 }
 
 /// Lets the device answer when the test ends, also one that has failed: the broker could not stop otherwise.

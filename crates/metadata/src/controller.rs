@@ -24,6 +24,7 @@ pub use access::scram::{CredentialChange, credential_record};
 pub use access::tokens::{NewToken, TokenChange, TokenEnd, has_expired};
 pub use answer::{AcceptedIsr, Answer, CreatedTopic, DeletedTopic, Permission, Refusal, TopicOutcomes};
 pub use brokers::Heartbeat;
+pub use brokers::directories::is_online;
 pub use brokers::registration::{ControllerRegistration, Registration};
 pub use brokers::sessions::{Patience, Sessions};
 pub use command::{Command, MorePartitions, NewTopic, Proposal, TopicChoice};

@@ -80,8 +80,11 @@ const PARTITIONS: Metric =
     Metric::gauge("kafka_server_replicamanager_partitioncount", Unit::Count, "Replicas on this broker");
 const LEADERS: Metric =
     Metric::gauge("kafka_server_replicamanager_leadercount", Unit::Count, "Partitions led by this broker");
-const OFFLINE: Metric =
-    Metric::gauge("kafka_server_replicamanager_offlinereplicacount", Unit::Count, "Replicas in failed log directories");
+const OFFLINE: Metric = Metric::gauge(
+    "kafka_server_replicamanager_offlinereplicacount",
+    Unit::Count,
+    "Replicas in failed log directories, or whose logs cannot be opened",
+);
 const UNDER_REPLICATED: Metric = Metric::gauge(
     "kafka_server_replicamanager_underreplicatedpartitions",
     Unit::Count,
@@ -169,6 +172,7 @@ fn collect_partitions(cx: &Cx, scrape: &mut Scrape<'_>) {
         scrape.put(&CURRENT, &labels, partition.watermark().0 as f64);
         scrape.put(&OLDEST, &labels, view.start().0 as f64);
     });
+    cx.registry().each_topic(|topic| offline += topic.broken_count() as u64);
     scrape.put(&PARTITIONS, &[], all as f64);
     scrape.put(&LEADERS, &[], led as f64);
     scrape.put(&OFFLINE, &[], offline as f64);

@@ -3,6 +3,7 @@
 use crate::api::session::ClientSession;
 use crate::cx::Cx;
 use ottla_metadata::Image;
+use ottla_metadata::controller::is_online;
 use ottla_metadata::image::{Broker, Partition};
 use ottla_wire::ids::BrokerId;
 
@@ -56,8 +57,10 @@ impl<'a> Serving<'a> {
 
     /// Replicas that do not serve on the listener, or whose directory failed.
     pub(crate) fn offline(&self, partition: &Partition) -> Vec<i32> {
-        use ottla_metadata::image::partition::DIRECTORY_LOST;
-        let lost = |id: BrokerId| partition.directory_of(id) == Some(DIRECTORY_LOST);
+        let lost = |id: BrokerId| {
+            let place = self.image.broker(id).zip(partition.directory_of(id));
+            place.is_some_and(|(broker, directory)| !is_online(broker, directory))
+        };
         let replicas = partition.replicas.as_slice().iter();
         replicas.filter(|id| lost(**id) || !self.has(**id)).map(|id| id.0).collect()
     }

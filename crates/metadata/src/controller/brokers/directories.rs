@@ -73,7 +73,8 @@ fn placed(broker: &Broker, partition: &Partition, directory: Uuid, election: Ele
 }
 
 /// Whether a replica in this directory can be served.
-pub(in crate::controller) fn is_online(broker: &Broker, directory: Uuid) -> bool {
+#[must_use]
+pub fn is_online(broker: &Broker, directory: Uuid) -> bool {
     match directory {
         DIRECTORY_UNASSIGNED | DIRECTORY_MIGRATING => true,
         DIRECTORY_LOST => false,

@@ -82,7 +82,7 @@ pub(in crate::controller) fn register(
     let mut records = Vec::new();
     if present.is_none() {
         let is_clean = former.is_some_and(|former| former.epoch == wanted.previous_epoch);
-        records = end_former_process(controller, image, wanted.id, is_clean);
+        records = end_former_process(controller, image, wanted, is_clean);
     }
     let broker = Broker {
         id: wanted.id,
@@ -108,11 +108,17 @@ pub(in crate::controller) fn register(
 fn end_former_process(
     controller: &Controller,
     image: &Image,
-    id: BrokerId,
+    wanted: &Registration,
     is_clean: bool,
 ) -> Vec<MetadataRecord<'static>> {
     let rules = Rules::new(controller, image);
+    let id = wanted.id;
     if is_alone(image, id) {
+        let mut former_directories = image.broker(id).into_iter().flat_map(|former| &former.directories);
+        if former_directories.any(|directory| !wanted.directories.contains(directory)) {
+            // When the broker serves, it is elected only for the replicas in directories that still work.
+            return leave(rules, id);
+        }
         // Nobody else can lead, so the leaderships stay. After an unclean stop the end of a log may be missing, and a new
         // epoch tells clients who have seen more.
         let concerned = |partition: &Partition| !is_clean && partition.leader == id;
