@@ -1,6 +1,6 @@
 //! The other brokers: where they are, and a connection to each for requests that are few.
 
-use crate::outgoing::{Toward, identity};
+use crate::outgoing::{Outgoing, Toward};
 use arc_swap::ArcSwap;
 use ottla_client::{Connection, Identity};
 use ottla_host::{Host, Monotonic};
@@ -27,11 +27,11 @@ pub(crate) struct Brokers {
 
 impl Brokers {
     /// `purpose` is a part of the `client.id` that they see.
-    pub(crate) fn new(host: &Host, config: &BrokerConfig, purpose: &str) -> Brokers {
+    pub(crate) fn new(host: &Host, config: &BrokerConfig, outgoing: &Outgoing, purpose: &str) -> Brokers {
         Brokers {
             host: host.clone(),
             listener: config.inter_broker_listener.clone(),
-            identity: identity(config, Toward::Brokers, format!("{}-{purpose}", config.node_id)),
+            identity: outgoing.identity(Toward::Brokers, format!("{}-{purpose}", config.node_id)),
             image: ArcSwap::default(),
             connections: Mutex::default(),
         }

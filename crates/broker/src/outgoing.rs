@@ -5,6 +5,13 @@ use ottla_host::Host;
 use ottla_metadata::BrokerConfig;
 use ottla_metadata::settings::SecurityProtocol;
 
+/// The certificates and logins of all connections that a node opens. Clones share them.
+#[derive(Clone)]
+pub(crate) struct Outgoing {
+    brokers: Security,
+    controllers: Security,
+}
+
 /// Whom a connection leads to.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Toward {
@@ -78,8 +85,13 @@ pub(crate) fn check(host: &Host, config: &BrokerConfig) -> Result<(), OutgoingEr
 
 /// Returns how connections are secured, as the settings of the listener at the other end say.
 fn security(config: &BrokerConfig, toward: Toward) -> Result<Security, SecurityError> {
+    Security::read(&|name| setting(config, toward, name))
+}
+
+/// Returns the value that a client's setting has for this node's own connections.
+fn setting(config: &BrokerConfig, toward: Toward, name: &str) -> Option<String> {
     let (listener, protocol, mechanism) = toward.listener(config);
-    let find = |name: &str| match name {
+    match name {
         "security.protocol" => Some(protocol.name().to_owned()),
         "sasl.mechanism" => config.for_listener(listener, mechanism),
         // Each mechanism of a listener has a login of its own, which its brokers use too.
@@ -97,12 +109,34 @@ fn security(config: &BrokerConfig, toward: Toward) -> Result<Security, SecurityE
             .for_listener(listener, &format!("oauthbearer.{name}"))
             .or_else(|| config.for_listener(listener, name)),
         _ => config.for_listener(listener, name),
-    };
-    Security::read(&find)
+    }
 }
 
-/// Returns how this node presents itself under a `client.id`.
-pub(crate) fn identity(config: &BrokerConfig, toward: Toward, client_id: impl Into<String>) -> Identity {
-    let security = security(config, toward).expect("`check` has read the same settings at the start");
-    Identity::new(client_id).secured(security)
+impl Outgoing {
+    /// Reads settings that have passed [`check`].
+    pub(crate) fn new(config: &BrokerConfig) -> Outgoing {
+        let read = |toward| security(config, toward).expect("`check` has read the same settings at the start");
+        Outgoing { brokers: read(Toward::Brokers), controllers: read(Toward::Controllers) }
+    }
+
+    /// Returns how this node presents itself under a `client.id`.
+    pub(crate) fn identity(&self, toward: Toward, client_id: impl Into<String>) -> Identity {
+        Identity::new(client_id).secured(self.security(toward).clone())
+    }
+
+    /// Applies changed `ssl.*` settings to new connections, also for identities that were made before.
+    pub(crate) fn change(&self, host: &Host, config: &BrokerConfig) {
+        for toward in [Toward::Brokers, Toward::Controllers] {
+            if let Err(error) = self.security(toward).change_tls(host, &|name| setting(config, toward, name)) {
+                tracing::error!(?toward, %error, "changed ssl.* settings are not applied to this node's own connections");
+            }
+        }
+    }
+
+    fn security(&self, toward: Toward) -> &Security {
+        match toward {
+            Toward::Brokers => &self.brokers,
+            Toward::Controllers => &self.controllers,
+        }
+    }
 }

@@ -147,6 +147,14 @@ fn written() -> Fixture {
 }
 
 #[test]
+fn cleaner_that_is_added_while_the_broker_runs_compacts() {
+    let fixture = Fixture::start_in(written().stop(), &[SETTINGS[1], ("log.cleaner.threads", "0")]);
+    let mut client = Client::connect(fixture.address);
+    assert_eq!(raw::alter(&mut client, (4, ""), "log.cleaner.threads", Some("2")), (0, String::new()));
+    check(&mut client, compacted_to(fixture.dir.path(), 30));
+}
+
+#[test]
 fn compaction_can_be_turned_off() {
     let fixture = written();
     assert_eq!(fetch(&mut Client::connect(fixture.address)).len() as i64, LAST);

@@ -39,7 +39,10 @@ fn keep_fresh(page: &str, name: &str, fresh: &str) {
 
 /// Text for a cell of a table.
 fn cell(text: &str) -> String {
-    text.replace('|', "\\|").replace('<', "&lt;")
+    // Every second piece is a code span, which shows an entity as it is written.
+    let escaped =
+        |(at, piece): (usize, &str)| if at.is_multiple_of(2) { piece.replace('<', "&lt;") } else { piece.to_owned() };
+    text.split('`').enumerate().map(escaped).collect::<Vec<_>>().join("`").replace('|', "\\|")
 }
 
 fn default(setting: &Setting) -> String {
@@ -94,6 +97,7 @@ fn settings_are_those_of_the_catalogue() {
     };
     let page = "configuration.md";
     keep_fresh(page, "broker settings", &honoured(broker::all()));
+    keep_fresh(page, "rates", &honoured(dynamic::RATES.iter()));
     keep_fresh(page, "topic settings", &honoured(topics()));
     keep_fresh(page, "group settings", &honoured(group::ROWS.iter().map(|row| &row.setting)));
     keep_fresh(page, "refused settings", &by_reason(broker::all().chain(topics()), "what to do instead", refused));

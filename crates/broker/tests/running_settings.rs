@@ -8,12 +8,9 @@ use ottla_host::Host;
 use ottla_host::loggers::{LogLevel, Loggers};
 use ottla_messages::api::ApiKey;
 use ottla_messages::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource, DescribeConfigsResponse};
-use ottla_messages::incremental_alter_configs::{
-    AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
-};
 use ottla_messages::list_config_resources::{ListConfigResourcesRequest, ListConfigResourcesResponse};
 use ottla_wire::ErrorCode;
-use raw::{Client, Fixture};
+use raw::{Client, Fixture, alter};
 use std::collections::BTreeMap;
 use std::io::Read;
 use std::net::TcpStream;
@@ -22,21 +19,6 @@ use std::sync::{Arc, Mutex};
 const BROKER: i8 = 4;
 const LOGGER: i8 = 8;
 const CLIENT_METRICS: i8 = 16;
-
-/// Sets a value, or takes it away; gives code and text.
-fn alter(client: &mut Client, (kind, resource): (i8, &str), name: &str, value: Option<&str>) -> (i16, String) {
-    let config = AlterableConfig {
-        name: name.to_owned().into(),
-        config_operation: i8::from(value.is_none()),
-        value: value.map(|value| value.to_owned().into()),
-    };
-    let resource =
-        AlterConfigsResource { resource_type: kind, resource_name: resource.to_owned().into(), configs: vec![config] };
-    let request = IncrementalAlterConfigsRequest { resources: vec![resource], validate_only: false };
-    let answer = call!(client, IncrementalAlterConfigs 1, request, IncrementalAlterConfigsResponse);
-    let first = &answer.responses[0];
-    (first.error_code, first.error_message.as_deref().unwrap_or_default().to_owned())
-}
 
 /// Value and source of a setting.
 fn described(client: &mut Client, (kind, resource): (i8, &str), name: &str) -> (Option<String>, i8) {
@@ -86,6 +68,47 @@ fn what_only_a_restart_changes_is_refused_and_what_a_plug_in_knows_is_stored() {
     assert_eq!(refused, (ErrorCode::INVALID_REQUEST.code(), text));
     assert_eq!(alter(&mut client, (BROKER, "1"), "my.plugin.secret", Some("x")), (0, String::new()));
     assert_eq!(described(&mut client, (BROKER, "1"), "my.plugin.secret"), (None, 2));
+}
+
+#[test]
+fn rates_of_throttles_are_checked_and_shown() {
+    let fixture = Fixture::start(&[]);
+    let mut client = Client::connect(fixture.address);
+    for (broker, name, source) in [
+        ("1", "leader.replication.throttled.rate", 2),
+        ("", "follower.replication.throttled.rate", 3),
+        ("1", "replica.alter.log.dirs.io.max.bytes.per.second", 2),
+    ] {
+        assert!(alter(&mut client, (BROKER, broker), name, Some("10M")).1.ends_with("Not a number of type LONG"));
+        assert_eq!(alter(&mut client, (BROKER, broker), name, Some("1000")), (0, String::new()));
+        assert_eq!(described(&mut client, (BROKER, broker), name), (Some("1000".to_owned()), source));
+    }
+}
+
+#[test]
+fn change_that_the_broker_could_not_run_with_is_refused() {
+    let fixture = Fixture::start(&[]);
+    let mut client = Client::connect(fixture.address);
+    for (broker, name, value, reason) in [
+        ("", "log.retention.ms", "0", "must be unlimited (-1) or"),
+        ("1", "max.connections.per.ip.overrides", "many", "host:count pairs"),
+        ("1", "log.cleaner.threads", "3", "more than double the current value 1"),
+        ("", "log.cleaner.threads", "0", "at least 1"),
+    ] {
+        let (code, text) = alter(&mut client, (BROKER, broker), name, Some(value));
+        assert!(code == ErrorCode::INVALID_REQUEST.code() && text.contains(reason), "{text}");
+    }
+}
+
+#[test]
+fn controller_without_a_broker_takes_settings_under_its_id() {
+    let fixture = Fixture::start(&[("process.roles", "controller"), ("listeners", "CONTROLLER://127.0.0.1:0")]);
+    let mut client = Client::connect(fixture.address);
+    let name = "max.connections.per.ip";
+    assert_eq!(alter(&mut client, (BROKER, "2"), name, Some("1")).0, ErrorCode::BROKER_ID_NOT_REGISTERED.code());
+    assert_eq!(alter(&mut client, (BROKER, "1"), name, Some("1")), (0, String::new()));
+    assert_eq!(described(&mut client, (BROKER, "1"), name), (Some("1".to_owned()), 2));
+    assert_eq!(Client::connect(fixture.address).receive(), None, "a second connection is closed");
 }
 
 /// Loggers of a test.

@@ -124,6 +124,18 @@ fn only_versions_and_the_login_are_served_before_it_has_succeeded() {
 }
 
 #[test]
+fn api_versions_after_the_handshake_is_an_illegal_state() {
+    let fixture = start(&[]);
+    let mut known = Client::connect(fixture.address);
+    assert_eq!(log_in(&mut known, plain("alice", "alice's")), Ok(0));
+    for mut client in [Client::connect(fixture.address), known] {
+        assert_eq!(shake_hands(&mut client, Mechanism::Plain).error_code, 0);
+        assert_eq!(call!(client, ApiVersions 2, ApiVersionsRequest::default(), ApiVersionsResponse).error_code, 34);
+        assert_eq!(client.receive(), None, "the connection ends");
+    }
+}
+
+#[test]
 fn unknown_mechanism_is_refused_with_those_that_are_enabled() {
     let fixture = start(&[]);
     let mut client = Client::connect(fixture.address);

@@ -291,6 +291,15 @@ fn a_batch_of_no_ongoing_transaction_is_not_appended() {
 }
 
 #[test]
+fn verification_of_partitions_is_turned_off_while_the_broker_runs() {
+    let (_fixture, mut client) = start();
+    let who = init(&mut client);
+    assert_eq!(produce(&mut client, 10, who, 0, "never added"), ErrorCode::INVALID_TXN_STATE.code());
+    assert_eq!(raw::alter(&mut client, (4, "1"), "transaction.partition.verification.enable", Some("false")).0, NONE);
+    assert_eq!(produce(&mut client, 10, who, 0, "never added"), NONE);
+}
+
+#[test]
 fn a_batch_of_a_fenced_producer_is_refused() {
     let (_fixture, mut client) = start();
     let old = init(&mut client);

@@ -3,6 +3,7 @@
 use crate::cluster::{AddressError, Cluster, RequestError, Route};
 use crate::config::{Given, SettingError, Settings, Source, SourceError, admin, with_pem_files};
 use crate::connection::{Reply, Security, SecurityError};
+use ottla_host::java::SystemProperties;
 use ottla_host::real::host_of_caller;
 use ottla_host::setting::Setting;
 use ottla_host::tasks::TaskHandle;
@@ -201,10 +202,12 @@ impl Config {
         for source in &self.sources {
             given = given.with(&source.read(&*host.disk)?);
         }
+        let java = SystemProperties::of_environment();
+        java.check_providers(|name| given.text(name)).map_err(|error| SettingError::Conflict(error.to_string()))?;
         let given = given.resolved().map_err(SourceError::from)?;
         let given = with_pem_files(given, &*host.disk)?;
         let settings = Settings::check(admin::ROWS, &given)?;
-        let security = Security::read(&|name| given.text(name).map(str::to_owned))?;
+        let security = Security::read_with(&|name| given.text(name).map(str::to_owned), &java)?;
         let life = Arc::new(Life { given, users: Mutex::default(), refreshing: Mutex::default(), runtime });
         let cluster = Arc::new(Cluster::new(host, &settings, security)?);
         let deadline = self.connect_timeout.map_or_else(|| cluster.deadline(), |timeout| cluster.now() + timeout);

@@ -4,6 +4,7 @@ pub mod chance;
 pub mod clock;
 pub mod disk;
 pub mod http;
+pub mod java;
 pub mod loggers;
 pub mod metric;
 pub mod net;

@@ -4,8 +4,9 @@
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use ottla_host::clock::{Clock, Monotonic, WallClock};
-use ottla_host::tls::{Authority, Renewed, ServerTls, TlsError, TlsSettings};
+use ottla_host::tls::{Authority, ClientTls, Renewed, ServerTls, TlsError, TlsSettings};
 use ottla_host::{Host, Runtime};
+use std::future::poll_fn;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -144,4 +145,84 @@ fn settings_that_cannot_be_kept_to_are_named() {
         |given: &[(&str, &str)]| ServerTls::open(&*host.disk, &settings(given).unwrap()).err().unwrap().to_string();
     assert!(open(&[]).contains("ssl.keystore.location"));
     assert!(open(&[("ssl.cipher.suites", "TLS_RSA_WITH_NULL_MD5")]).contains("ssl.cipher.suites"));
+}
+
+/// Returns the path of a file that `data/make` has made.
+fn data(name: &str) -> String {
+    format!("{}/tests/data/{name}.pem", env!("CARGO_MANIFEST_DIR"))
+}
+
+/// Connects a client and a server that have these key stores and trust `authority`. Returns the subjects that the client
+/// and the server see. Host names are checked only if `more` demands it.
+fn shake_hands([client, server, authority]: [&str; 3], more: &[(&str, &str)]) -> [Result<String, String>; 2] {
+    let runtime = Runtime::start(1).unwrap();
+    let host = runtime.host();
+    let of = |own| {
+        let stores = [("ssl.keystore.location", &*data(own)), ("ssl.truststore.location", &*data(authority))];
+        let rules = [("ssl.client.auth", "required"), ("ssl.endpoint.identification.algorithm", "")];
+        settings(&[more, &stores, &rules].concat()).unwrap()
+    };
+    let client = ClientTls::open(&*host.disk, &of(client)).unwrap();
+    let server = ServerTls::open(&*host.disk, &of(server)).unwrap();
+    runtime.block_on(async {
+        let mut listener = host.net.listen(([127, 0, 0, 1], 0).into(), 1).unwrap();
+        let near = host.net.connect("127.0.0.1", listener.local_addr().unwrap().port()).await.unwrap();
+        let far = poll_fn(|task| listener.poll_accept(task)).await.unwrap();
+        let (near, far) = tokio::join!(client.connect(near, "node"), server.accept(far));
+        [near, far].map(|end| end.map(|stream| stream.subject().unwrap()).map_err(|error| error.to_string()))
+    })
+}
+
+fn assert_connects(stores: [&str; 3]) {
+    for version in ["TLSv1.2", "TLSv1.3"] {
+        let subjects = shake_hands(stores, &[("ssl.enabled.protocols", version), ("ssl.key.password", "secret")]);
+        assert_eq!(subjects.map(Result::unwrap), ["CN=node", "CN=node"], "{version}");
+    }
+}
+
+#[test]
+fn version_1_certificates_are_accepted_where_no_host_name_is_checked() {
+    assert_connects(["version-1", "version-1", "ca"]);
+    let [client, _] =
+        shake_hands(["version-1", "version-1", "ca"], &[("ssl.endpoint.identification.algorithm", "https")]);
+    let error = client.unwrap_err();
+    assert!(error.contains("version 1") && error.contains("openssl x509 -req"), "{error}");
+}
+
+#[test]
+fn version_1_certificate_is_refused_if_expired_or_signed_by_a_namesake_of_the_authority() {
+    for (wrong, reason) in [("version-1-expired", "Expired"), ("version-1-other", "not signed directly")] {
+        let [_, server] = shake_hands([wrong, "version-1", "ca"], &[]);
+        let [client, _] = shake_hands(["version-1", wrong, "ca"], &[]);
+        for error in [server, client].map(Result::unwrap_err) {
+            assert!(error.contains(reason), "{error}");
+        }
+    }
+}
+
+#[test]
+fn keys_that_are_encrypted_for_java_are_opened() {
+    assert_connects(["PBE-SHA1-3DES", "aes-256-cbc", "other-ca"]);
+}
+
+#[test]
+fn keys_and_authorities_on_p521_are_used() {
+    assert_connects(["p521", "p521", "p521-ca"]);
+}
+
+#[test]
+fn error_about_a_key_names_the_file_and_the_kind() {
+    let runtime = Runtime::start(1).unwrap();
+    let mixed = tempfile::NamedTempFile::new().unwrap();
+    let both = ["version-1", "ca"].map(|name| std::fs::read_to_string(data(name)).unwrap()).concat();
+    std::fs::write(&mixed, format!("\u{feff}{}", both.replace('\n', "\r\n"))).unwrap();
+    for (path, reason) in [
+        (data("rsa-1024"), "(RSA of 1024 bits) is not supported"),
+        (data("ed448"), "(Ed448) is not supported"),
+        (data("PBE-SHA1-3DES"), "cannot be decrypted by ssl.key.password"),
+        (mixed.path().display().to_string(), "does not belong to its first certificate (CN=node, RSA of 2048 bits)"),
+    ] {
+        let error = open(&runtime.host(), Path::new(&path), &[("ssl.key.password", "guessed")]).unwrap_err();
+        assert!(error.contains(&path) && error.contains(reason), "{error}");
+    }
 }

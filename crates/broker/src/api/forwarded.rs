@@ -33,7 +33,7 @@ pub(crate) fn serve(work: Work, row: &'static Row, version: ApiVersion) -> BoxFu
     }
     Box::pin(async move {
         let copy = || Work { peer: work.peer.clone(), slot: work.slot, frame: work.frame.clone(), buffer: Vec::new() };
-        if work.peer.cx.forwarding().is_here() || config_changes::have_certificates(&work.frame) {
+        if work.peer.cx.forwarding().is_here() || config_changes::concern_brokers(&work.frame) {
             match row.serve(copy(), version).await {
                 // The controller has changed in between.
                 Outcome::Answer(answer) if answer.is_misplaced => {}

@@ -28,6 +28,8 @@ const UNSECURED: &str =
     "org.apache.kafka.common.security.oauthbearer.internals.unsecured.OAuthBearerUnsecuredValidatorCallbackHandler";
 /// Setting with the place of a provider's keys.
 const URL: &str = "sasl.oauthbearer.jwks.endpoint.url";
+/// Longest reason in the log. A reason repeats values that the client has chosen.
+const REASON_CHARS_MAX: usize = 500;
 /// Larger files are no key sets.
 const KEYS_BYTES_MAX: u64 = 1 << 20;
 
@@ -121,7 +123,7 @@ impl Validator {
         {
             provider.look_for_new(cx.monotonic());
         }
-        checked
+        checked.map_err(|reason| reason.chars().take(REASON_CHARS_MAX).collect())
     }
 
     /// Returns the provider whose keys have to be fetched.

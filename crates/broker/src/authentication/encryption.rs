@@ -3,7 +3,6 @@
 use super::Identity;
 use super::error::SecurityError;
 use super::names::NameRules;
-use arc_swap::ArcSwap;
 use ottla_host::clock::WallClock;
 use ottla_host::disk::Disk;
 use ottla_host::net::Stream;
@@ -12,13 +11,11 @@ use ottla_host::{BoxFuture, Host};
 use ottla_metadata::BrokerConfig;
 use ottla_metadata::settings::Listener;
 use std::io;
-use std::sync::Arc;
 
 /// What the settings of a listener say about TLS (`ssl.*`).
 #[derive(Debug)]
 pub(crate) struct Encryption {
-    /// Replaced when the settings change while the listener is open.
-    server: ArcSwap<Renewed<ServerTls>>,
+    server: Renewed<ServerTls>,
     names: NameRules,
 }
 
@@ -61,23 +58,16 @@ impl Encryption {
         let rules = config.for_listener(&listener.name, "ssl.principal.mapping.rules").unwrap_or_default();
         let names = NameRules::parse(&rules)
             .map_err(|reason| SecurityError::Names { listener: listener.name.clone(), reason })?;
-        Ok(Encryption { server: ArcSwap::from_pointee(server), names })
+        Ok(Encryption { server, names })
     }
 
     /// Takes changed settings over: they hold for new connections. If they cannot be used, the former ones stay.
     pub(crate) fn change(&self, host: &Host, config: &BrokerConfig, listener: &Listener) {
-        let changed = settings(config, listener).and_then(|settings| {
-            if self.server.load().is_of(&settings) {
-                return Ok(());
-            }
-            let server = Renewed::server(settings);
-            server.get(host).map_err(|error| failed(listener, error))?;
-            self.server.store(Arc::new(server));
-            tracing::info!(listener = listener.name, "changed ssl.* settings hold for new connections");
-            Ok(())
-        });
-        if let Err(error) = changed {
-            tracing::error!(%error, "changed ssl.* settings are not applied: the former ones stay");
+        let change = |settings| self.server.change(host, settings).map_err(|error| failed(listener, error));
+        match settings(config, listener).and_then(change) {
+            Ok(false) => {}
+            Ok(true) => tracing::info!(listener = listener.name, "changed ssl.* settings hold for new connections"),
+            Err(error) => tracing::error!(%error, "changed ssl.* settings are not applied: the former ones stay"),
         }
     }
 
@@ -88,7 +78,7 @@ impl Encryption {
         stream: Box<dyn Stream>,
     ) -> BoxFuture<'a, io::Result<TlsStream>> {
         Box::pin(async move {
-            let server = self.server.load().get(host).map_err(io::Error::other)?;
+            let server = self.server.get(host).map_err(io::Error::other)?;
             server.accept(stream).await
         })
     }
@@ -106,6 +96,6 @@ impl Encryption {
 
     /// Returns when the listener's certificate expires.
     pub(crate) fn expires(&self, host: &Host) -> Option<WallClock> {
-        self.server.load().get(host).ok()?.expires()
+        self.server.get(host).ok()?.expires()
     }
 }

@@ -1,5 +1,6 @@
 //! Why the settings of a listener cannot be kept to.
 
+use ottla_host::java::JavaError;
 use ottla_host::tls::TlsError;
 use ottla_wire::sasl::jaas::JaasError;
 
@@ -33,6 +34,9 @@ pub enum SecurityError {
         /// Name of the mechanism.
         mechanism: String,
     },
+    /// A system property of Java cannot be followed.
+    #[error(transparent)]
+    Java(JavaError),
     /// No mechanism.
     #[error("listener {0} has a protocol with SASL and no mechanism in sasl.enabled.mechanisms")]
     NoMechanism(
@@ -40,7 +44,10 @@ pub enum SecurityError {
         String,
     ),
     /// PLAIN without a JAAS string has no users.
-    #[error("{0} is missing: it names the users of PLAIN, as in user_alice=\"alice's password\"")]
+    #[error(
+        "{0} is missing: it names the users of PLAIN, as in user_alice=\"alice's password\". The section KafkaServer of a JAAS \
+         file can have them instead"
+    )]
     NoUsers(
         /// Name of the setting.
         String,

@@ -7,11 +7,14 @@ use ottla_metadata::controller::has_expired;
 use ottla_wire::sasl::Secret;
 use ottla_wire::sasl::scram::{Credential, ScramMechanism};
 use ottla_wire::sasl::server::{Bearer, Delegated, Directory};
+use std::sync::OnceLock;
 
 /// Who can log in at a listener.
 pub(super) struct Known<'a> {
     pub(super) cx: &'a Cx,
     pub(super) settings: &'a SaslSettings,
+    /// Receives the reason why an OAuth token is refused.
+    pub(super) refused_token: &'a OnceLock<String>,
 }
 
 impl Directory for Known<'_> {
@@ -36,6 +39,6 @@ impl Directory for Known<'_> {
 
     fn bearer(&self, token: &Secret) -> Result<Bearer, String> {
         let validator = self.settings.bearer.as_ref().ok_or("no identity provider is configured")?;
-        validator.check(self.cx, token)
+        validator.check(self.cx, token).inspect_err(|reason| drop(self.refused_token.set(reason.clone())))
     }
 }

@@ -22,6 +22,8 @@ pub(crate) struct Login {
     expires: AtomicU64,
     /// Why the client is not let in. The connection ends once the client has its answer.
     failure: OnceLock<String>,
+    /// Why an OAuth token was refused. The exchange fails only one step later (RFC 7628), and many clients close before it.
+    refused_token: OnceLock<String>,
 }
 
 #[derive(Default)]
@@ -52,7 +54,13 @@ struct Refusal {
 impl Login {
     /// A login that has not begun.
     pub(crate) fn new(settings: Arc<SaslSettings>) -> Login {
-        Login { settings, state: Mutex::default(), expires: AtomicU64::new(u64::MAX), failure: OnceLock::new() }
+        Login {
+            settings,
+            state: Mutex::default(),
+            expires: AtomicU64::new(u64::MAX),
+            failure: OnceLock::new(),
+            refused_token: OnceLock::new(),
+        }
     }
 
     /// What the listener demands.
@@ -68,7 +76,8 @@ impl Login {
         let is = |other: ApiKey| key == i16::from(other);
         let state = self.state.lock();
         let (may, during) = match (&state.exchange, &state.known) {
-            (Some(_), _) => (is(ApiKey::SaslAuthenticate), "SASL authentication"),
+            // The handler of ApiVersions responds with ILLEGAL_SASL_STATE, and the connection ends.
+            (Some(_), _) => (is(ApiKey::SaslAuthenticate) || is(ApiKey::ApiVersions), "SASL authentication"),
             (None, None) => (is(ApiKey::ApiVersions) || is(ApiKey::SaslHandshake), "SASL handshake"),
             (None, Some(_)) if is(ApiKey::SaslHandshake) => return None,
             (None, Some(_)) => {
@@ -108,6 +117,20 @@ impl Login {
         self.failure.get().map(String::as_str)
     }
 
+    /// Returns why an OAuth token was refused, for the log.
+    pub(crate) fn refused_token(&self) -> Option<AuthenticationError> {
+        self.refused_token.get().cloned().map(AuthenticationError::Token)
+    }
+
+    /// Fails the login if ApiVersions has come in the middle of an exchange. Returns whether it has.
+    pub(crate) fn interrupt(&self) -> bool {
+        let is_exchanging = self.state.lock().exchange.is_some();
+        if is_exchanging {
+            self.fail("Unexpected Kafka request of type ApiVersions during SASL authentication".to_owned());
+        }
+        is_exchanging
+    }
+
     fn fail(&self, reason: String) {
         // The first reason is the one that ends the connection.
         let _ = self.failure.set(reason);
@@ -143,7 +166,7 @@ impl Login {
                 former.name()
             )));
         }
-        let known = Known { cx, settings: &self.settings };
+        let known = Known { cx, settings: &self.settings, refused_token: &self.refused_token };
         match exchange.step(token, &known, &cx.fresh_uuid_text()) {
             Ok(Step::Challenge(token)) => {
                 state.exchange = Some(exchange);

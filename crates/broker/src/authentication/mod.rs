@@ -3,6 +3,7 @@
 mod bearer;
 mod encryption;
 mod error;
+mod java;
 mod known;
 mod login;
 mod names;
@@ -11,6 +12,7 @@ mod settings;
 use crate::cx::rights::Principal;
 pub(crate) use encryption::{Encryption, check_changed};
 pub use error::SecurityError;
+pub(crate) use java::add_system_properties;
 pub(crate) use login::{Answer, Login};
 pub(crate) use settings::Demand;
 

@@ -1,6 +1,8 @@
 //! Names that clients get by their certificates (`ssl.principal.mapping.rules`).
 
-use regex::Regex;
+mod pattern;
+
+use pattern::Pattern;
 
 /// Rules that make a short name of a certificate's subject. The first whose pattern fits counts.
 #[derive(Debug)]
@@ -11,7 +13,7 @@ enum Rule {
     /// The subject as it is.
     Default,
     Replace {
-        pattern: Regex,
+        pattern: Box<Pattern>,
         replacement: String,
         case: Case,
     },
@@ -31,7 +33,8 @@ impl NameRules {
     /// The rule that cannot be read.
     pub(super) fn parse(text: &str) -> Result<NameRules, String> {
         let mut rules = Vec::new();
-        let mut rest = text.trim_start();
+        let is_gap = |char: char| char == ',' || char.is_whitespace();
+        let mut rest = text.trim_start_matches(is_gap);
         while !rest.is_empty() {
             let (rule, after) = match rest.strip_prefix("RULE:") {
                 Some(rule) => replace(rule)?,
@@ -44,7 +47,7 @@ impl NameRules {
                 }
             };
             rules.push(rule);
-            rest = after.trim_start();
+            rest = after.trim_start_matches(is_gap);
         }
         Ok(NameRules(rules))
     }
@@ -58,10 +61,10 @@ impl NameRules {
             match rule {
                 Rule::Default => return Ok(subject.to_owned()),
                 Rule::Replace { pattern, replacement, case } => {
-                    if !pattern.is_match(subject) {
+                    if !pattern.matches(subject)? {
                         continue;
                     }
-                    let name = pattern.replace(subject, replacement).into_owned();
+                    let name = pattern.replace_all(subject, replacement)?;
                     return Ok(match case {
                         Case::Kept => name,
                         Case::Lower => name.to_lowercase(),
@@ -70,7 +73,7 @@ impl NameRules {
                 }
             }
         }
-        Err(format!("No rules apply to {subject}, rules {:?}", self.0))
+        Err(format!("No rules apply to {subject:?}: add one, or DEFAULT, to ssl.principal.mapping.rules"))
     }
 }
 
@@ -86,26 +89,10 @@ fn replace(text: &str) -> Result<(Rule, &str), String> {
         "U" => Case::Upper,
         _ => return Err(invalid()),
     };
-    // Java's pattern has to fit the whole subject.
-    let pattern =
-        Regex::new(&format!("^(?:{})$", ascii(pattern))).map_err(|error| format!("{}: {error}", invalid()))?;
-    Ok((Rule::Replace { pattern, replacement: groups(replacement), case }, rest))
-}
-
-/// Writes Java's classes of ASCII characters in full. `Regex` takes the short forms for classes of Unicode, which it is built
-/// without.
-fn ascii(pattern: &str) -> String {
-    let mut out = String::new();
-    let mut chars = pattern.chars();
-    while let Some(char) = chars.next() {
-        match (char, if char == '\\' { chars.next() } else { None }) {
-            ('\\', Some('w')) => out.push_str("[0-9A-Za-z_]"),
-            ('\\', Some('d')) => out.push_str("[0-9]"),
-            ('\\', Some('s')) => out.push_str("[ \\t\\n\\x0B\\f\\r]"),
-            (char, next) => out.extend([char].into_iter().chain(next)),
-        }
-    }
-    out
+    let explained = |reason| format!("{}: {reason}", invalid());
+    let pattern = Box::new(Pattern::new(pattern).map_err(explained)?);
+    pattern.check_replacement(replacement).map_err(explained)?;
+    Ok((Rule::Replace { pattern, replacement: replacement.to_owned(), case }, rest))
 }
 
 /// Splits at the first slash without a backslash before it.
@@ -118,23 +105,6 @@ fn until_slash(text: &str) -> Option<(&str, &str)> {
         }
     }
     None
-}
-
-/// Writes `$1` as `${1}`, since a letter may follow it.
-fn groups(replacement: &str) -> String {
-    let mut out = String::new();
-    let mut chars = replacement.chars().peekable();
-    while let Some(char) = chars.next() {
-        match (char, chars.peek().copied()) {
-            ('$', Some(digit)) if digit.is_ascii_digit() => {
-                chars.next();
-                out.push_str(&format!("${{{digit}}}"));
-            }
-            ('$', _) => out.push_str("$$"),
-            _ => out.push(char),
-        }
-    }
-    out
 }
 
 #[cfg(test)]
@@ -163,8 +133,18 @@ mod tests {
     }
 
     #[test]
+    fn names_are_those_that_kafka_makes() {
+        for line in include_str!("names/kafka.txt").lines().filter(|line| !line.starts_with('#')) {
+            let [rules, subject, expected] = line.split('\t').collect::<Vec<_>>()[..] else { panic!("{line}") };
+            assert_eq!(name(rules, subject).as_deref(), Ok(expected), "{rules}");
+        }
+    }
+
+    #[test]
     fn wrong_rules_are_refused() {
-        for rules in ["default", "RULE:a/b", "RULE:(/b/", "RULE:a/b/X", "DEFAULT/L"] {
+        for rules in
+            ["default", "RULE:a/b", "RULE:(/b/", "RULE:a/b/X", "DEFAULT/L", "RULE:(?U).*/b/", "RULE:(.*)/${b}/"]
+        {
             assert!(name(rules, "CN=a").is_err(), "{rules}");
         }
     }

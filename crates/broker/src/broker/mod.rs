@@ -6,7 +6,7 @@ mod dirs;
 
 use crate::api::own::Own;
 use crate::api::session::ListenerKind;
-use crate::authentication::{Demand, SecurityError};
+use crate::authentication::{Demand, SecurityError, add_system_properties};
 use crate::cluster::voters::Joining;
 use crate::cluster::{
     self, Followers, Following, Home, HomeError, HostOrder, Introduction, MetadataError, Registration,
@@ -25,6 +25,7 @@ use crate::storage::Storage;
 use crate::tasks;
 use arc_swap::ArcSwap;
 use dirs::Opened;
+use ottla_host::java::SystemProperties;
 use ottla_host::metric::Scrape;
 use ottla_host::tasks::TaskHandle;
 use ottla_host::{BoxFuture, Host};
@@ -116,7 +117,8 @@ impl Broker {
     /// be being opened when it is done: each is served as soon as it is open, and until then clients are told to come again.
     ///
     /// Listeners of the controller serve from the moment the quorum runs: other nodes may need this one to find a leader.
-    pub async fn start(host: Host, config: BrokerConfig) -> Result<Broker, StartError> {
+    pub async fn start(host: Host, mut config: BrokerConfig) -> Result<Broker, StartError> {
+        add_system_properties(&mut config, &SystemProperties::of_environment()).map_err(SecurityError::Java)?;
         let config = Arc::new(config);
         let Opened { dirs, has_failed, metadata: metadata_dir } = dirs::open(&host, &config)?;
         let home = Home::of(&host, &config, &dirs, &metadata_dir)?;
@@ -127,6 +129,8 @@ impl Broker {
         let bounds = bounds::at_start(&host, &config).await?;
         let storage = Arc::new(Storage::new(host.clone(), config.clone(), (dirs, has_failed))?);
         let cx = Arc::new(Cx::new(host.clone(), config.clone(), storage.clone()));
+        let (seams, outgoing) = (host.clone(), cx.control().outgoing().clone());
+        storage.follow_settings(Box::new(move |config| outgoing.change(&seams, config)));
         cx.controller().serve_here_with(Arc::new(Own::new(&cx)));
         let to_controller = (cx.control(), cx.controller().another("isr"));
         let replicator = Replicator::start(&host, &config, cx.image_cell(), to_controller, storage.throttles());

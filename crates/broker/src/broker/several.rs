@@ -7,6 +7,7 @@ mod joining;
 mod misplaced;
 mod near;
 mod raised;
+mod renewed;
 mod replicated;
 mod throttled;
 

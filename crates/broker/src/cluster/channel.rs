@@ -1,7 +1,7 @@
 //! The way to whoever is the active controller now: another node over its own connection, or this one without a socket.
 
 use super::control::Control;
-use crate::outgoing::{Toward, identity};
+use crate::outgoing::Toward;
 use bytes::Bytes;
 use ottla_client::{CallError, Connection, Identity, Reply, Security};
 use ottla_host::{BoxFuture, Host, Monotonic};
@@ -86,7 +86,7 @@ impl ActiveController {
     /// A channel of this node. `purpose` is a part of the `client.id` that controllers see.
     pub(crate) fn new(host: Host, config: &BrokerConfig, control: Arc<Control>, purpose: &str) -> ActiveController {
         let listener = config.quorum.listener.clone();
-        let Identity { security, .. } = identity(config, Toward::Controllers, "");
+        let Identity { security, .. } = control.outgoing().identity(Toward::Controllers, "");
         let way = Way { host, node: config.node_id, security, listener, control, handlers: OnceLock::new() };
         ActiveController::on(Arc::new(way), purpose)
     }

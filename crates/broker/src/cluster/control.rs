@@ -1,6 +1,7 @@
 //! The controller of this node: while it leads the quorum, commands are decided one after another, committed, and answered
 //! once this broker itself shows what they changed.
 
+use crate::outgoing::Outgoing;
 use crate::watched::Watched;
 use ottla_host::{Host, Monotonic};
 use ottla_messages::records::metadata::{AbortTransactionRecord, MetadataRecord, NoOpRecord};
@@ -89,6 +90,7 @@ async fn last_of<F: Future<Output = Result<Offset, AppendError>>>(pieces: Vec<F>
 pub(crate) struct Control {
     host: Host,
     rules: Controller,
+    outgoing: Outgoing,
     /// Taken alone, and never held across a wait.
     draft: Mutex<Draft>,
     quorum: OnceLock<Quorum>,
@@ -121,6 +123,7 @@ impl Control {
         Control {
             host,
             rules: Controller::new(config),
+            outgoing: Outgoing::new(config),
             draft: Mutex::new(Draft::Follower),
             quorum: OnceLock::new(),
             patience: Patience {
@@ -190,6 +193,11 @@ impl Control {
     /// The rules that the controller decides by.
     pub(crate) fn rules(&self) -> &Controller {
         &self.rules
+    }
+
+    /// Returns how this node secures its connections to other nodes.
+    pub(crate) fn outgoing(&self) -> &Outgoing {
+        &self.outgoing
     }
 
     /// Decides and commits a command, and waits until this broker shows the change: for requests of clients. If other brokers

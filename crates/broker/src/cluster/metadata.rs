@@ -7,7 +7,7 @@ use crate::coordinators::{Coordinators, warn_of_bounds};
 use crate::storage::{Abandoned, Storage};
 use arc_swap::ArcSwap;
 use ottla_host::Host;
-use ottla_metadata::{Image, concerns};
+use ottla_metadata::{ConfigResource, Image, concerns};
 use ottla_wire::ids::BrokerId;
 use std::sync::Arc;
 use tokio::sync::oneshot;
@@ -37,7 +37,7 @@ struct Follower {
 enum Stage {
     /// It is shown: the broker has not got its partitions yet.
     Starting,
-    /// It is shown: this node has no broker's role.
+    /// It is shown, and its settings are applied: this node has no broker's role.
     Showing,
     /// The partitions follow it before it is shown.
     Hosting,
@@ -87,7 +87,10 @@ impl Follower {
                         // Who asked may have gone.
                         let _ = done.send(self.begin_hosting().await);
                     }
-                    Err(_) => self.stage = Stage::Showing,
+                    Err(_) => {
+                        self.stage = Stage::Showing;
+                        self.followers.storage.take_settings(&self.image);
+                    }
                 },
                 news = newsstand.next() => match news {
                     Ok(news) => {
@@ -126,6 +129,10 @@ impl Follower {
                 warn_of_bounds(&self.control.rules().layers(&self.image), &self.image, delta.configs.iter());
                 self.show();
             } else {
+                let has_settings = delta.configs.iter().any(|resource| resource.kind == ConfigResource::BROKER);
+                if self.stage == Stage::Showing && has_settings {
+                    self.followers.storage.take_settings(&self.image);
+                }
                 self.followers.shown.store(Arc::new(self.image.clone()));
             }
         }

@@ -3,7 +3,7 @@
 use super::MetadataError;
 use super::control::Control;
 use super::peers::{Edge, Network};
-use crate::outgoing::{Toward, identity};
+use crate::outgoing::Toward;
 use ottla_host::Host;
 use ottla_log::LogDir;
 use ottla_log::dir::meta::{META_PROPERTIES, MetaProperties};
@@ -168,7 +168,7 @@ pub(crate) async fn open(
     let controllers = controllers.map(|one| Endpoint { listener: one.listener, host: one.host, port: one.port });
     let settings = settings(config, home, controllers.collect());
     let edge = Edge { cluster_id: home.cluster_id.clone(), listener: config.quorum.listener.clone() };
-    let identity = identity(config, Toward::Controllers, "raft");
+    let identity = control.outgoing().identity(Toward::Controllers, "raft");
     let peers = Network::new(host, (edge, identity), settings.timing.request, control);
     Ok(Quorum::start(host, &metadata_dir(dir), Box::new(log), (settings, Arc::new(peers))).await?)
 }

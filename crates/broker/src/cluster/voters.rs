@@ -5,7 +5,7 @@ mod joining;
 pub(crate) use joining::Joining;
 
 use super::Control;
-use crate::outgoing::{Toward, identity};
+use crate::outgoing::Toward;
 use ottla_client::{CallError, Connection, Identity, OpenError};
 use ottla_host::Host;
 use ottla_messages::add_raft_voter::AddRaftVoterRequest;
@@ -53,8 +53,9 @@ pub(crate) async fn add(
         let text = format!("Add voter request didn't include the endpoint for the default listener {listener}");
         return Err(Refusal::new(ErrorCode::INVALID_REQUEST, text));
     };
-    let kraft_versions =
-        kraft_versions(host, main, &identity(config, Toward::Controllers, "raft")).await.map_err(|error| {
+    let kraft_versions = kraft_versions(host, main, &control.outgoing().identity(Toward::Controllers, "raft"))
+        .await
+        .map_err(|error| {
             let text = format!("the new voter {} cannot be reached: {error}", key.id);
             Refusal::new(ErrorCode::REQUEST_TIMED_OUT, text)
         })?;

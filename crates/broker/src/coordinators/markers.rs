@@ -5,6 +5,7 @@ mod elsewhere;
 use super::shards::Shards;
 use crate::brokers::Brokers;
 use crate::markers::{self, TransactionEnd, Unmarked};
+use crate::outgoing::Outgoing;
 use crate::partitions::Registry;
 use ottla_coordinator::group::{Fault as GroupFault, Groups};
 use ottla_coordinator::machine::Refused;
@@ -39,10 +40,11 @@ impl MarkerWriter {
     pub(super) fn new(
         host: &Host,
         config: &BrokerConfig,
+        outgoing: &Outgoing,
         registry: Arc<Registry>,
         groups: Arc<Shards<Groups>>,
     ) -> MarkerWriter {
-        let brokers = Brokers::new(host, config, "markers");
+        let brokers = Brokers::new(host, config, outgoing, "markers");
         MarkerWriter { host: host.clone(), node: config.node_id, registry, groups, brokers }
     }
 

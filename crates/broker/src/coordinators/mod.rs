@@ -10,6 +10,7 @@ pub(crate) use groups::warn_of_bounds;
 
 use crate::brokers::Brokers;
 use crate::markers::{TransactionEnd, Unmarked};
+use crate::outgoing::Outgoing;
 use crate::partitions::Registry;
 use markers::MarkerWriter;
 use ottla_coordinator::group::Groups;
@@ -31,15 +32,20 @@ pub(crate) struct Coordinators {
 }
 
 impl Coordinators {
-    pub(crate) fn new(host: &Host, config: &Arc<BrokerConfig>, registry: &Arc<Registry>) -> Coordinators {
+    pub(crate) fn new(
+        host: &Host,
+        config: &Arc<BrokerConfig>,
+        outgoing: &Outgoing,
+        registry: &Arc<Registry>,
+    ) -> Coordinators {
         let groups = Arc::new(Shards::new(host.clone(), config, registry.clone()));
-        let markers = MarkerWriter::new(host, config, registry.clone(), groups.clone());
+        let markers = MarkerWriter::new(host, config, outgoing, registry.clone(), groups.clone());
         Coordinators {
             groups,
             transactions: Shards::new(host.clone(), config, registry.clone()),
             host: host.clone(),
             markers: Arc::new(markers),
-            brokers: Brokers::new(host, config, "transactions"),
+            brokers: Brokers::new(host, config, outgoing, "transactions"),
         }
     }
 

@@ -74,12 +74,13 @@ impl Cx {
     pub(crate) fn new(host: Host, config: Arc<BrokerConfig>, storage: Arc<Storage>) -> Cx {
         let control = Arc::new(Control::new(host.clone(), &config));
         let controller = ActiveController::new(host.clone(), &config, control.clone(), "changes");
+        let coordinators = Arc::new(Coordinators::new(&host, &config, control.outgoing(), storage.registry()));
         Cx {
             control,
             forwarding: controller.another("forwarding"),
             controller,
             producer_ids: ProducerIds::default(),
-            coordinators: Arc::new(Coordinators::new(&host, &config, storage.registry())),
+            coordinators,
             creating: Creating::default(),
             host,
             sessions: Sessions::new(config.network.fetch_sessions_max),

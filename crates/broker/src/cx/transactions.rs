@@ -38,7 +38,8 @@ impl Cx {
     pub(crate) async fn confirm_in_transaction(&self, add: Add) -> Result<(), Fault> {
         let settings = &self.config.transactions;
         if add.client_version < EPOCH_BUMP {
-            return if settings.verifies_partitions { self.verify_in_transaction(add).await } else { Ok(()) };
+            let verifies = self.storage().settings().transactions.verifies_partitions;
+            return if verifies { self.verify_in_transaction(add).await } else { Ok(()) };
         }
         // The previous transaction may lack its last markers. Its client has been told that it has ended, so that this
         // request waits for them.

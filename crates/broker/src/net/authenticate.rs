@@ -62,7 +62,9 @@ impl Entry<'_> {
     pub(crate) async fn log_in(mut self, login: &Login) -> Result<BytesMut, End> {
         let server = self.server.clone();
         let idle_max = server.limits.bounds().idle_max;
-        before_requests(&server, idle_max, self.exchange(login)).await?;
+        before_requests(&server, idle_max, self.exchange(login))
+            .await
+            .map_err(|end| end.or_refused_token(Some(login)))?;
         Ok(self.received)
     }
 

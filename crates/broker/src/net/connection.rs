@@ -438,7 +438,7 @@ impl Future for Connection {
                 Turn::End(end) => Some(end),
             };
             let Some(end) = end else { return Poll::Pending };
-            this.server.log_end(&end, this.peer.address);
+            this.server.log_end(&end.or_refused_token(this.peer.login.as_deref()), this.peer.address);
             return Poll::Ready(());
         }
         task.waker().wake_by_ref();

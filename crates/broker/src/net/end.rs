@@ -1,5 +1,6 @@
 //! Why connections end, and how that is logged.
 
+use crate::authentication::Login;
 use crate::net::inbox::FrameError;
 use std::io;
 use std::net::SocketAddr;
@@ -36,6 +37,11 @@ impl End {
             io::ErrorKind::UnexpectedEof => End::Closed,
             _ => End::Socket(error),
         }
+    }
+
+    /// Returns the refusal of an OAuth token instead of this end, if the client has left because of one.
+    pub(super) fn or_refused_token(self, login: Option<&Login>) -> End {
+        login.and_then(Login::refused_token).map_or(self, |error| End::Unauthenticated(error.to_string()))
     }
 
     /// Whether the client was turned away. Anybody who reaches the port can cause that at will.

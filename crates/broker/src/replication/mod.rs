@@ -9,7 +9,7 @@ mod works;
 
 use crate::brokers;
 use crate::cluster::{ActiveController, Control};
-use crate::outgoing::{Toward, identity};
+use crate::outgoing::Toward;
 use crate::storage::throttles::Throttles;
 use crate::storage::{Replication, Storage};
 use arc_swap::ArcSwap;
@@ -180,7 +180,7 @@ impl Replicator {
         let around = Arc::new(Around {
             host: host.clone(),
             node: config.node_id,
-            identity: identity(config, Toward::Brokers, format!("broker-{}-fetcher", config.node_id)),
+            identity: control.outgoing().identity(Toward::Brokers, format!("broker-{}-fetcher", config.node_id)),
             settings: FetchSettings::of(config),
             listener: config.inter_broker_listener.clone(),
             image: image.clone(),

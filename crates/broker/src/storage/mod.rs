@@ -11,6 +11,7 @@ pub(crate) mod moves;
 mod open;
 mod phase;
 mod room;
+mod settings;
 mod start;
 pub(crate) mod throttles;
 
@@ -247,18 +248,18 @@ impl Storage {
     }
 
     /// Takes the changes of the image over. Contradictory ones are left out: the broker goes on with the former settings.
-    fn take_settings(&self, image: &Image) {
+    pub(crate) fn take_settings(&self, image: &Image) {
         let own = image.configs(&ConfigResource::broker(self.config.node_id));
         let cluster = image.configs(&ConfigResource::all_brokers());
         self.limit_moves(image);
         self.follow_throttles(image);
-        match self.config.running(cluster.map(|configs| &**configs), own.map(|configs| &**configs)) {
+        match self.settings_with(cluster.map(|configs| &**configs), own.map(|configs| &**configs)) {
             Ok(running) => {
                 self.running.store(Arc::new(running));
                 self.followers.lock().iter().for_each(|follower| follower(&self.settings()));
             }
             Err(error) => {
-                tracing::error!(%error, "changed broker settings are not applied: they contradict each other");
+                tracing::error!(%error, "changed broker settings are not applied: correct them with `ottla configs`");
             }
         }
     }

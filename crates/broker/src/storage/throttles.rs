@@ -95,7 +95,7 @@ impl Throttles {
 /// A number among the dynamic settings of this broker, or of all.
 pub(super) fn given(image: &Image, node: BrokerId, name: &str) -> Option<u64> {
     let resources = [ConfigResource::broker(node), ConfigResource::all_brokers()];
-    resources.iter().find_map(|resource| image.configs(resource)?.get(name)?.parse().ok())
+    resources.iter().find_map(|resource| image.configs(resource)?.get(name)?.trim().parse().ok())
 }
 
 impl Storage {

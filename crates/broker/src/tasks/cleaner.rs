@@ -16,6 +16,7 @@ use ottla_replica::Partition;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::Notify;
 
 /// Bytes that a thread compacts between two looks at the clock and at the partition.
 const TURN_BYTES: u64 = 8 << 20;
@@ -53,13 +54,14 @@ impl From<io::Error> for Ended {
 }
 
 /// Compacts logs, one after the other, until the task is aborted.
-pub(super) async fn work(storage: Arc<Storage>, config: CleanerConfig, number: usize) {
-    let host = storage.host().clone();
-    let mut worker = Worker { storage, host, config, number };
-    while worker.storage.until_open().await.is_ok() {
-        // All but the number of workers may change while the broker runs.
-        let threads = worker.config.threads;
-        worker.config = CleanerConfig { threads, ..worker.storage.settings().cleaner.clone() };
+pub(super) async fn work(storage: Arc<Storage>, number: usize, settings_changed: Arc<Notify>) {
+    while storage.until_open().await.is_ok() {
+        let config = storage.settings().cleaner.clone();
+        if number >= config.threads {
+            settings_changed.notified().await;
+            continue;
+        }
+        let worker = Worker { storage: storage.clone(), host: storage.host().clone(), config, number };
         let has_compacted = worker.compact_dirtiest().await;
         for of_dir in by_dir(&worker.storage) {
             let lane = worker.lane(&of_dir.dir);
@@ -67,7 +69,11 @@ pub(super) async fn work(storage: Arc<Storage>, config: CleanerConfig, number: u
         }
         if !has_compacted {
             let backoff = Duration::from_millis(worker.config.backoff_ms.max(1));
-            worker.host.tasks.sleep_until(worker.host.clock.monotonic() + backoff).await;
+            tokio::select! {
+                biased;
+                () = settings_changed.notified() => {}
+                () = worker.host.tasks.sleep_until(worker.host.clock.monotonic() + backoff) => {}
+            }
         }
     }
 }

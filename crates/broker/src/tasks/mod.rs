@@ -2,6 +2,7 @@
 
 mod checkpoints;
 mod cleaner;
+mod cleaners;
 mod close;
 mod facts;
 mod mover;
@@ -90,12 +91,8 @@ pub(crate) fn start(host: &Host, config: &BrokerConfig, storage: &Arc<Storage>) 
     let rows = rows.map(|(row, interval)| {
         host.tasks.spawn(row.name, Box::pin(repeat(host.clone(), storage.clone(), row, interval)))
     });
-    let cleaners = (0..config.cleaner.threads).map(|number| {
-        let work = cleaner::work(storage.clone(), config.cleaner.clone(), number);
-        host.tasks.spawn("log cleaner", Box::pin(work))
-    });
     let mover = host.tasks.spawn("log directory mover", Box::pin(mover::work(storage.clone())));
-    rows.chain(cleaners).chain([mover]).collect()
+    rows.chain([cleaners::start(storage), mover]).collect()
 }
 
 async fn repeat(host: Host, storage: Arc<Storage>, row: &'static Row, interval: Duration) {

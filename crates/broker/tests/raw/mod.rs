@@ -2,6 +2,9 @@
 
 use ottla_messages::api::ApiKey;
 use ottla_messages::frame::{Head, read_response};
+use ottla_messages::incremental_alter_configs::{
+    AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
+};
 use ottla_wire::{ApiVersion, Cursor, EncodeError, Encoder};
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
@@ -103,4 +106,25 @@ pub(crate) fn open<T>(
     let value = decode(&mut cursor, version);
     cursor.finish("answer").expect("nothing follows the answer");
     (correlation_id, value)
+}
+
+/// Sets a value, or takes it away; gives code and text.
+#[allow(dead_code, reason = "each test file uses a part of it")]
+pub(crate) fn alter(
+    client: &mut Client,
+    (kind, resource): (i8, &str),
+    name: &str,
+    value: Option<&str>,
+) -> (i16, String) {
+    let config = AlterableConfig {
+        name: name.to_owned().into(),
+        config_operation: i8::from(value.is_none()),
+        value: value.map(|value| value.to_owned().into()),
+    };
+    let resource =
+        AlterConfigsResource { resource_type: kind, resource_name: resource.to_owned().into(), configs: vec![config] };
+    let request = IncrementalAlterConfigsRequest { resources: vec![resource], validate_only: false };
+    let answer = call!(client, IncrementalAlterConfigs 1, request, IncrementalAlterConfigsResponse);
+    let first = &answer.responses[0];
+    (first.error_code, first.error_message.as_deref().unwrap_or_default().to_owned())
 }

@@ -20,7 +20,12 @@ const LOG: &str = "log";
 impl Server {
     /// Starts one with settings, `key=value`.
     pub(crate) fn start_with(settings: &[&str]) -> Server {
-        Server::start_in(tempfile::tempdir().unwrap(), settings)
+        Server::start_with_environment(&[], settings)
+    }
+
+    /// Starts one with environment variables and settings.
+    pub(crate) fn start_with_environment(environment: &[(&str, &str)], settings: &[&str]) -> Server {
+        Server::start_in(tempfile::tempdir().unwrap(), environment, settings)
     }
 
     /// Stops it cleanly, passes its log directory to `change`, and starts it again with default settings.
@@ -29,14 +34,15 @@ impl Server {
         let data = std::mem::replace(&mut self.data, tempfile::tempdir().unwrap());
         assert!(self.stop());
         change(&data.path().join("data"));
-        Server::start_in(data, &[])
+        Server::start_in(data, &[], &[])
     }
 
-    fn start_in(data: tempfile::TempDir, settings: &[&str]) -> Server {
+    fn start_in(data: tempfile::TempDir, environment: &[(&str, &str)], settings: &[&str]) -> Server {
         let mut child = Command::new(env!("CARGO_BIN_EXE_ottla"))
             .args(["start", "--listen", "127.0.0.1:0", "--override", "ottla.http.listener=", "--data"])
             .arg(data.path().join("data"))
             .args(settings.iter().flat_map(|setting| ["--override", *setting]))
+            .envs(environment.iter().copied())
             .stdout(Stdio::piped())
             .stderr(File::create(data.path().join(LOG)).unwrap())
             .spawn()

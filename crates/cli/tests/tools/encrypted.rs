@@ -56,3 +56,18 @@ fn client_without_tls_at_an_encrypted_listener_has_one_line() {
     // A request for the versions.
     assert_one_line(&server, b"\0\0\0\x0a\0\x12\0\0\0\0\0\x01\xff\xff", "does not speak TLS");
 }
+
+#[test]
+fn tools_trust_the_store_that_javas_property_names() {
+    let now = ottla_host::Runtime::start(1).unwrap().host().clock.wall();
+    let node = Authority::new("ca", now).unwrap().sign("node", &["127.0.0.1".to_owned()], now, 1).unwrap();
+    let dir = tempfile::tempdir().unwrap();
+    let (store, settings) = (dir.path().join("node.pem"), dir.path().join("client.properties"));
+    std::fs::write(&store, node.certificate + &node.key).unwrap();
+    std::fs::write(&settings, "security.protocol=SSL").unwrap();
+    let keystore = format!("ssl.keystore.location={}", store.display());
+    let server = Server::start_with(&["listener.security.protocol.map=PLAINTEXT:SSL,CONTROLLER:PLAINTEXT", &keystore]);
+    let mut list = super::tool(&server, "topics", &["--list", "--command-config", settings.to_str().unwrap()]);
+    let done = list.env("KAFKA_OPTS", format!("-Djavax.net.ssl.trustStore={}", store.display())).output().unwrap();
+    assert!(done.status.success(), "{done:?}");
+}

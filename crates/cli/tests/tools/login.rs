@@ -1,9 +1,10 @@
 //! Tools log in to brokers as the file of `--command-config` says, which also has older names.
 
 use super::process::Server;
-use super::{said, tool};
+use super::{PATIENCE, said, tool};
 use std::io::Write;
 use std::process::Stdio;
+use std::time::{Duration, Instant};
 use tempfile::NamedTempFile;
 
 const USERS: &str = "org.apache.kafka.common.security.plain.PlainLoginModule required user_alice=\"secret\";";
@@ -89,4 +90,63 @@ fn delegation_token_is_made_used_renewed_and_ended() {
     tokens(&["--expire", "--expiry-time-period", "-1", "--hmac", hmac]);
     assert!(tokens(&["--describe"]).contains("Total number of tokens : 0"));
     assert!(!tool(&server, "topics", &list).output().unwrap().status.success(), "the token has ended");
+}
+
+fn file(text: &str) -> NamedTempFile {
+    let file = NamedTempFile::new().unwrap();
+    std::fs::write(&file, text).unwrap();
+    file
+}
+
+/// Lists the topics with these settings and `KAFKA_OPTS`. Returns all output if that fails.
+fn list(server: &Server, settings: &str, options: &str) -> Result<(), String> {
+    let settings = file(&format!("security.protocol=SASL_PLAINTEXT\n{settings}"));
+    let arguments = ["--list", "--command-config", settings.path().to_str().unwrap()];
+    let done = tool(server, "topics", &arguments).env("KAFKA_OPTS", options).output().unwrap();
+    if done.status.success() { Ok(()) } else { Err(String::from_utf8([done.stdout, done.stderr].concat()).unwrap()) }
+}
+
+#[test]
+fn broker_and_tools_take_logins_from_the_jaas_file() {
+    let module = "org.apache.kafka.common.security.plain.PlainLoginModule required\n username=\"alice\" password=\"a\"";
+    let jaas = file(&format!("KafkaServer {{\n {module} user_alice=\"a\";\n}};\nKafkaClient {{\n {module};\n}};"));
+    let options = format!("-Xmx1g -Djava.security.auth.login.config={}", jaas.path().display());
+    let settings = [
+        "listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
+        "sasl.enabled.mechanisms=PLAIN",
+        "sasl.mechanism.inter.broker.protocol=PLAIN",
+    ];
+    let server = Server::start_with_environment(&[("KAFKA_OPTS", &options)], &settings);
+    assert_eq!(list(&server, "sasl.mechanism=PLAIN", &options), Ok(()));
+    let error = list(&server, "sasl.mechanism=PLAIN", &format!("{options}.lost")).unwrap_err();
+    assert!(error.contains(".lost (-Djava.security.auth.login.config) cannot be used"), "{error}");
+    let bearer = "sasl.mechanism=OAUTHBEARER\nsasl.oauthbearer.token.endpoint.url=https://id.example";
+    let error =
+        list(&server, bearer, "-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls=https://id.example").unwrap_err();
+    assert!(error.contains("client.id is missing"), "the URL is allowed: {error}");
+}
+
+#[test]
+fn refused_token_is_logged_with_peer_and_claim_but_not_shown() {
+    let settings = [
+        "listeners=PLAINTEXT://127.0.0.1:0,INTERNAL://127.0.0.1:0,CONTROLLER://127.0.0.1:0",
+        "listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT,INTERNAL:PLAINTEXT,CONTROLLER:PLAINTEXT",
+        "inter.broker.listener.name=INTERNAL",
+        "sasl.enabled.mechanisms=OAUTHBEARER",
+        "listener.name.plaintext.oauthbearer.sasl.server.callback.handler.class=\
+         org.apache.kafka.common.security.oauthbearer.internals.unsecured.OAuthBearerUnsecuredValidatorCallbackHandler",
+    ];
+    let server = Server::start_with_environment(&[("OTTLA_LOG", "info")], &settings);
+    // {"alg":"none"} and {"exp":1}
+    let token = file("eyJhbGciOiJub25lIn0.eyJleHAiOjF9.");
+    let url = format!("sasl.oauthbearer.token.endpoint.url=file://{}", token.path().display());
+    assert!(list(&server, &format!("sasl.mechanism=OAUTHBEARER\n{url}"), "").is_err());
+    let is_logged =
+        |line: &str| ["127.0.0.1:", "claim exp: expected a time", "found 1"].iter().all(|part| line.contains(part));
+    let begun = Instant::now();
+    while !server.log().lines().any(is_logged) {
+        assert!(begun.elapsed() < PATIENCE, "{}", server.log());
+        std::thread::sleep(Duration::from_millis(10));
+    }
+    assert!(!server.log().contains("eyJ"));
 }

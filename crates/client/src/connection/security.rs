@@ -4,10 +4,11 @@ mod bearer;
 
 use bearer::Tokens;
 use ottla_host::Host;
+use ottla_host::java::{JavaError, SystemProperties};
 use ottla_host::tls::{ClientTls, Renewed, TlsError, TlsSettings};
 use ottla_wire::sasl::client::Login;
 use ottla_wire::sasl::jaas::{JaasError, LoginModule};
-use ottla_wire::sasl::{Mechanism, Secret};
+use ottla_wire::sasl::{ALLOWED_URLS, Mechanism, Secret};
 use std::fmt;
 use std::sync::Arc;
 
@@ -82,7 +83,7 @@ pub enum SecurityError {
         /// Class of the mechanism.
         expected: &'static str,
     },
-    /// There is no way to a token.
+    /// There is no way to a token, or to the login in a JAAS file.
     #[error("{setting} {reason}")]
     Token {
         /// Name of the setting.
@@ -92,7 +93,7 @@ pub enum SecurityError {
     },
     /// There is no user or no password.
     #[error(
-        "{0} is missing: sasl.jaas.config has it, as in \
+        "{0} is missing: sasl.jaas.config or the section KafkaClient of a JAAS file has it, as in \
          org.apache.kafka.common.security.plain.PlainLoginModule required username=\"alice\" password=\"…\";"
     )]
     Missing(&'static str),
@@ -118,6 +119,32 @@ impl Security {
         Ok(Security { tls: tls.map(|settings| Arc::new(Renewed::client(settings))), login })
     }
 
+    /// Like [`Security::read`], with Java's system properties for the login and the allowed URLs if the settings lack them.
+    /// Blocks while it reads a JAAS file.
+    pub(crate) fn read_with(find: Lookup<'_>, java: &SystemProperties) -> Result<Security, SecurityError> {
+        let login = login_of_file(find, java);
+        let login = login.map_err(|error| SecurityError::Token {
+            setting: "the login",
+            reason: format!("is not possible: {error}"),
+        })?;
+        Security::read(&|name| match name {
+            "sasl.jaas.config" if login.is_some() => login.clone(),
+            ALLOWED_URLS => find(name).or_else(|| java.get(name).map(str::to_owned)),
+            _ => find(name),
+        })
+    }
+
+    /// Takes other `ssl.*` settings for the new connections of this value and its clones. Does nothing without TLS. Blocks.
+    ///
+    /// # Errors
+    /// A setting or a store cannot be used. The former ones stay.
+    pub fn change_tls(&self, host: &Host, find: Lookup<'_>) -> Result<(), SecurityError> {
+        if let Some(tls) = &self.tls {
+            tls.change(host, TlsSettings::read(find)?)?;
+        }
+        Ok(())
+    }
+
     /// Reads the certificates that the settings name. Blocks.
     ///
     /// # Errors
@@ -125,6 +152,18 @@ impl Security {
     pub fn check(&self, host: &Host) -> Result<(), SecurityError> {
         self.tls.as_ref().map_or(Ok(()), |tls| tls.get(host).map(drop).map_err(SecurityError::Tls))
     }
+}
+
+/// Returns the section `KafkaClient` of the JAAS file as a JAAS string, if the settings need a login and have none.
+fn login_of_file(find: Lookup<'_>, java: &SystemProperties) -> Result<Option<String>, JavaError> {
+    let given = |name| find(name).unwrap_or_default().trim().to_owned();
+    let has_sasl = given("security.protocol").to_uppercase().starts_with("SASL_");
+    let Some(mechanism) = Mechanism::of_name(&given("sasl.mechanism")).filter(|_| has_sasl) else { return Ok(None) };
+    java.check_login_module(mechanism.login_module())?;
+    if !given("sasl.jaas.config").is_empty() || !given("sasl.username").is_empty() {
+        return Ok(None);
+    }
+    Ok(java.jaas_file()?.and_then(|file| file.login("KafkaClient", mechanism.login_module())))
 }
 
 fn login(given: Lookup<'_>) -> Result<Credentials, SecurityError> {

@@ -2,14 +2,16 @@
 
 use super::settings::{ClientAuth, TlsSettings};
 use super::stream::TlsStream;
+use super::verify::version1::{SIGN_ANEW, Version1};
 use super::verify::{Clients, Servers, Trusted};
-use super::{TlsError, name};
+use super::{TlsError, name, p521};
 use crate::clock::WallClock;
 use crate::disk::Disk;
 use crate::net::Stream;
 use rustls::crypto::{CryptoProvider, ring};
 use rustls::pki_types::ServerName;
 use rustls::server::WebPkiClientVerifier;
+use rustls::sign::SingleCertAndKey;
 use rustls::version::{TLS12, TLS13};
 use rustls::{ClientConfig, ClientConnection, ConfigBuilder, ConfigSide, ServerConfig, ServerConnection};
 use rustls::{RootCertStore, SupportedProtocolVersion, WantsVerifier, WantsVersions};
@@ -35,9 +37,16 @@ impl ServerTls {
         let missing =
             TlsError::Missing { name: "ssl.keystore.location", reason: "a server needs a certificate and its key" };
         let own = settings.keystore.as_ref().ok_or(missing)?;
-        let no_key = || TlsError::Store { name: own.name, place: String::new(), reason: "it has no key".to_owned() };
-        let (chain, key) = own.open(disk)?.own.ok_or_else(no_key)?;
-        let expires = chain.first().and_then(|leaf| name::expires(leaf));
+        let key = own.key(disk, &provider)?.ok_or_else(|| own.error("it has no key".to_owned()))?;
+        let expires = key.cert.first().and_then(|leaf| name::expires(leaf));
+        if key.cert.first().is_some_and(|leaf| Version1::parse(leaf).is_some()) {
+            tracing::warn!(
+                "the certificate in {}{} has X.509 version 1 and so names no host: nodes and clients that check host names \
+                 may refuse it; {SIGN_ANEW}",
+                own.name,
+                own.shown_path()
+            );
+        }
         let builder = versions(ServerConfig::builder_with_provider(provider.clone()), settings)?;
         let builder = match settings.client_auth {
             ClientAuth::None => builder.with_no_client_auth(),
@@ -46,7 +55,7 @@ impl ServerTls {
                 builder.with_client_cert_verifier(Arc::new(verifier))
             }
         };
-        let mut config = builder.with_single_cert(chain, key)?;
+        let mut config = builder.with_cert_resolver(Arc::new(SingleCertAndKey::from(key)));
         // Each connection shows its certificate anew, so that a changed trust holds for all.
         config.send_tls13_tickets = 0;
         Ok(ServerTls { config: Arc::new(config), expires })
@@ -76,16 +85,16 @@ impl ClientTls {
     pub fn open(disk: &dyn Disk, settings: &TlsSettings) -> Result<ClientTls, TlsError> {
         let provider = provider(settings)?;
         let certificates = match &settings.truststore {
-            Some(store) => store.open(disk)?.trusted,
+            Some(store) => store.trusted(disk)?,
             None => rustls_native_certs::load_native_certs().certs,
         };
         let trusted = Trusted::new(certificates, provider.signature_verification_algorithms);
         let servers = Servers { trusted, checks_host: settings.checks_host };
+        let own = settings.keystore.as_ref().map(|store| store.key(disk, &provider)).transpose()?;
         let builder = versions(ClientConfig::builder_with_provider(provider), settings)?;
         let builder = builder.dangerous().with_custom_certificate_verifier(Arc::new(servers));
-        let own = settings.keystore.as_ref().map(|store| store.open(disk)).transpose()?;
-        let config = match own.and_then(|content| content.own) {
-            Some((chain, key)) => builder.with_client_auth_cert(chain, key)?,
+        let config = match own.flatten() {
+            Some(key) => builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(key))),
             None => builder.with_no_client_auth(),
         };
         Ok(ClientTls(Arc::new(config)))
@@ -122,16 +131,12 @@ fn clients(
         reason: "ssl.client.auth needs the authorities that clients are trusted by",
     };
     let store = settings.truststore.as_ref().ok_or(missing)?;
-    let certificates = store.open(disk)?.trusted;
+    let certificates = store.trusted(disk)?;
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(certificates.iter().cloned());
     let signed = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider.clone());
     let signed = if may_be_unknown { signed.allow_unauthenticated() } else { signed };
-    let signed = signed.build().map_err(|error| TlsError::Store {
-        name: store.name,
-        place: String::new(),
-        reason: error.to_string(),
-    })?;
+    let signed = signed.build().map_err(|error| store.error(error.to_string()))?;
     Ok(Clients { trusted: Trusted::new(certificates, provider.signature_verification_algorithms), signed })
 }
 
@@ -139,6 +144,7 @@ fn clients(
 #[expect(deprecated, reason = "the provider that has post-quantum algorithms too needs CMake to be built")]
 fn provider(settings: &TlsSettings) -> Result<Arc<CryptoProvider>, TlsError> {
     let mut provider = ring::default_provider();
+    provider.signature_verification_algorithms = p521::added_to(provider.signature_verification_algorithms);
     if !settings.ciphers.is_empty() {
         // Java has no prefix of its own for the ciphers of TLSv1.3.
         let java = |suite: &rustls::SupportedCipherSuite| format!("{:?}", suite.suite()).replace("TLS13_", "TLS_");

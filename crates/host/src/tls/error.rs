@@ -33,7 +33,7 @@ pub enum TlsError {
         /// What is wrong.
         reason: String,
     },
-    /// The key does not fit the certificate, or no version or cipher is left.
+    /// No version or cipher is left.
     #[error("TLS cannot be set up: {0}")]
     Setup(String),
 }

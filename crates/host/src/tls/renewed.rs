@@ -14,13 +14,14 @@ const LOOK_EVERY: Duration = Duration::from_secs(10);
 
 /// One end of encrypted connections, with the newest certificates that could be read.
 pub struct Renewed<T> {
-    settings: TlsSettings,
+    initial: TlsSettings,
     open: fn(&dyn Disk, &TlsSettings) -> Result<T, TlsError>,
     /// Lock order: a leaf.
     state: Mutex<Option<State<T>>>,
 }
 
 struct State<T> {
+    settings: TlsSettings,
     end: Arc<T>,
     files: Vec<Version>,
     looked: Monotonic,
@@ -33,7 +34,7 @@ impl Renewed<ServerTls> {
     /// Makes the end of a server. Nothing is read before the first use.
     #[must_use]
     pub fn server(settings: TlsSettings) -> Renewed<ServerTls> {
-        Renewed { settings, open: ServerTls::open, state: Mutex::new(None) }
+        Renewed { initial: settings, open: ServerTls::open, state: Mutex::new(None) }
     }
 }
 
@@ -41,15 +42,22 @@ impl Renewed<ClientTls> {
     /// Makes the end of a client. Nothing is read before the first use.
     #[must_use]
     pub fn client(settings: TlsSettings) -> Renewed<ClientTls> {
-        Renewed { settings, open: ClientTls::open, state: Mutex::new(None) }
+        Renewed { initial: settings, open: ClientTls::open, state: Mutex::new(None) }
     }
 }
 
 impl<T> Renewed<T> {
-    /// Whether it is made of these settings.
-    #[must_use]
-    pub fn is_of(&self, settings: &TlsSettings) -> bool {
-        self.settings == *settings
+    /// Takes other settings for new connections, and returns whether they differ. Blocks while stores are read.
+    ///
+    /// # Errors
+    /// A store cannot be used. The former settings stay.
+    pub fn change(&self, host: &Host, settings: TlsSettings) -> Result<bool, TlsError> {
+        let mut state = self.state.lock();
+        if state.as_ref().map_or(&self.initial, |known| &known.settings) == &settings {
+            return Ok(false);
+        }
+        *state = Some(self.read(host, settings)?);
+        Ok(true)
     }
 
     /// Returns the end, made anew if a file has changed. Blocks while stores are read, which is rare and short.
@@ -60,20 +68,16 @@ impl<T> Renewed<T> {
         let now = host.clock.monotonic();
         let mut state = self.state.lock();
         let Some(known) = &mut *state else {
-            // Before the stores are read: a change meanwhile is found by the next look.
-            let files = self.look(&*host.disk);
-            let end = Arc::new((self.open)(&*host.disk, &self.settings)?);
-            *state = Some(State { end: end.clone(), files, looked: now });
-            return Ok(end);
+            return Ok(state.insert(self.read(host, self.initial.clone())?).end.clone());
         };
         if now.since(known.looked) < LOOK_EVERY {
             return Ok(known.end.clone());
         }
         known.looked = now;
-        let files = self.look(&*host.disk);
+        let files = look(&*host.disk, &known.settings);
         if files != known.files {
             known.files = files;
-            match (self.open)(&*host.disk, &self.settings) {
+            match (self.open)(&*host.disk, &known.settings) {
                 Ok(end) => {
                     tracing::info!("certificates have changed and hold for new connections");
                     known.end = Arc::new(end);
@@ -84,14 +88,21 @@ impl<T> Renewed<T> {
         Ok(known.end.clone())
     }
 
-    fn look(&self, disk: &dyn Disk) -> Vec<Version> {
-        let stores = [&self.settings.keystore, &self.settings.truststore].into_iter().flatten();
-        let paths = stores.filter_map(|store| match &store.place {
-            Place::File { path, .. } => Some(path),
-            Place::Inline(_) => None,
-        });
-        paths.map(|path| disk.stat(path).ok().flatten().map(|stat| (stat.len, stat.modified_ms))).collect()
+    fn read(&self, host: &Host, settings: TlsSettings) -> Result<State<T>, TlsError> {
+        // Before the stores are read: a change meanwhile is found by the next look.
+        let files = look(&*host.disk, &settings);
+        let end = Arc::new((self.open)(&*host.disk, &settings)?);
+        Ok(State { settings, end, files, looked: host.clock.monotonic() })
     }
+}
+
+fn look(disk: &dyn Disk, settings: &TlsSettings) -> Vec<Version> {
+    let stores = [&settings.keystore, &settings.truststore].into_iter().flatten();
+    let paths = stores.filter_map(|store| match &store.place {
+        Place::File { path, .. } => Some(path),
+        Place::Inline(_) => None,
+    });
+    paths.map(|path| disk.stat(path).ok().flatten().map(|stat| (stat.len, stat.modified_ms))).collect()
 }
 
 impl<T> fmt::Debug for Renewed<T> {

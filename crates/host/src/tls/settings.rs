@@ -1,6 +1,7 @@
 //! The `ssl.*` settings of one listener or client.
 
 use super::TlsError;
+use crate::java::SystemProperties;
 use std::path::PathBuf;
 
 /// Finds the text of a setting by its name; None where it was not given.
@@ -103,13 +104,22 @@ impl TlsSettings {
         Ok(TlsSettings {
             client_auth: client_auth(given("ssl.client.auth").as_deref())?,
             keystore: store(&given, &KEYSTORE)?,
-            truststore: store(&given, &TRUSTSTORE)?,
+            truststore: store(&given, &TRUSTSTORE)?.or_else(default_truststore),
             has_tls12,
             has_tls13,
             ciphers: given("ssl.cipher.suites").iter().flat_map(|text| listed(text)).map(str::to_owned).collect(),
             checks_host: checks_host(find("ssl.endpoint.identification.algorithm").as_deref())?,
         })
     }
+}
+
+/// Returns the store that Java trusts if the settings name none.
+fn default_truststore() -> Option<Store> {
+    const NAME: &str = "javax.net.ssl.trustStore";
+    let java = SystemProperties::of_environment();
+    let password = java.get("javax.net.ssl.trustStorePassword").map(str::to_owned);
+    let path = java.get(NAME).filter(|path| !matches!(*path, "" | "NONE"))?.into();
+    Some(Store { name: NAME, place: Place::File { path, password }, key_password: None })
 }
 
 fn listed(text: &str) -> impl Iterator<Item = &str> {

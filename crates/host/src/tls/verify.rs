@@ -1,5 +1,7 @@
 //! Whom this end trusts: authorities, and as in Java also certificates that stand in the trust store themselves.
 
+pub(super) mod version1;
+
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
 use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature};
@@ -8,6 +10,7 @@ use rustls::server::ParsedCertificate;
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, RootCertStore, SignatureScheme};
 use std::sync::Arc;
+use version1::Version1;
 use x509_parser::prelude::{FromDer, X509Certificate};
 
 /// Certificates that are trusted.
@@ -26,10 +29,11 @@ impl Trusted {
         Trusted { roots, certificates, algorithms }
     }
 
-    /// Whether the certificate itself is trusted and valid now.
+    /// Checks the certificates that rustls cannot: those in the truststore, and those of version 1. Returns false for others.
     fn is_known(&self, certificate: &CertificateDer<'_>, now: UnixTime) -> Result<bool, Error> {
         if !self.certificates.iter().any(|known| known == certificate) {
-            return Ok(false);
+            let Some(old) = Version1::parse(certificate) else { return Ok(false) };
+            old.check_issuer(&self.roots.roots, &self.algorithms)?;
         }
         let (_, parsed) = X509Certificate::from_der(certificate)
             .map_err(|_| Error::InvalidCertificate(CertificateError::BadEncoding))?;
@@ -41,6 +45,30 @@ impl Trusted {
             return Err(Error::InvalidCertificate(CertificateError::NotValidYet));
         }
         Ok(true)
+    }
+
+    fn verify_tls12(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        proof: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        match Version1::parse(certificate) {
+            Some(old) => old.verify_tls12(message, proof, &self.algorithms),
+            None => verify_tls12_signature(message, certificate, proof, &self.algorithms),
+        }
+    }
+
+    fn verify_tls13(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        proof: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        match Version1::parse(certificate) {
+            Some(old) => old.verify_tls13(message, proof, &self.algorithms),
+            None => verify_tls13_signature(message, certificate, proof, &self.algorithms),
+        }
     }
 }
 
@@ -61,14 +89,17 @@ impl ServerCertVerifier for Servers {
         _ocsp_response: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        let parsed = ParsedCertificate::try_from(end_entity)?;
+        let parsed = || ParsedCertificate::try_from(end_entity);
         let trusted = &self.trusted;
         if !trusted.is_known(end_entity, now)? {
             let algorithms = trusted.algorithms.all;
-            verify_server_cert_signed_by_trust_anchor(&parsed, &trusted.roots, intermediates, now, algorithms)?;
+            verify_server_cert_signed_by_trust_anchor(&parsed()?, &trusted.roots, intermediates, now, algorithms)?;
         }
         if self.checks_host {
-            verify_server_name(&parsed, server_name)?;
+            if let Some(old) = Version1::parse(end_entity) {
+                return Err(old.refusal("so names no host, which ssl.endpoint.identification.algorithm demands"));
+            }
+            verify_server_name(&parsed()?, server_name)?;
         }
         Ok(ServerCertVerified::assertion())
     }
@@ -79,7 +110,7 @@ impl ServerCertVerifier for Servers {
         cert: &CertificateDer<'_>,
         dss: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        verify_tls12_signature(message, cert, dss, &self.trusted.algorithms)
+        self.trusted.verify_tls12(message, cert, dss)
     }
 
     fn verify_tls13_signature(
@@ -88,7 +119,7 @@ impl ServerCertVerifier for Servers {
         cert: &CertificateDer<'_>,
         dss: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        verify_tls13_signature(message, cert, dss, &self.trusted.algorithms)
+        self.trusted.verify_tls13(message, cert, dss)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
@@ -131,7 +162,7 @@ impl ClientCertVerifier for Clients {
         cert: &CertificateDer<'_>,
         dss: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        verify_tls12_signature(message, cert, dss, &self.trusted.algorithms)
+        self.trusted.verify_tls12(message, cert, dss)
     }
 
     fn verify_tls13_signature(
@@ -140,7 +171,7 @@ impl ClientCertVerifier for Clients {
         cert: &CertificateDer<'_>,
         dss: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        verify_tls13_signature(message, cert, dss, &self.trusted.algorithms)
+        self.trusted.verify_tls13(message, cert, dss)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {

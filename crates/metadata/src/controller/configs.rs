@@ -61,8 +61,9 @@ impl ConfigChange {
     /// Returns the settings that the resource has afterwards.
     ///
     /// # Errors
-    /// An operation that the setting does not take.
+    /// An operation that is repeated, lacks its value, or does not fit the setting.
     pub fn applied_to(&self, before: &Configs) -> Result<Configs, Refusal> {
+        check_operations(&self.operations)?;
         let mut after = if self.replaces { Configs::new() } else { before.clone() };
         for (name, operation, value) in &self.operations {
             apply(&self.resource, &mut after, (name, *operation, value.as_deref().unwrap_or_default()))?;
@@ -103,7 +104,6 @@ fn alter_one(
     change: &ConfigChange,
 ) -> Result<Vec<MetadataRecord<'static>>, Refusal> {
     let resource = &change.resource;
-    check_operations(&change.operations)?;
     let before = image.configs(resource).map(|configs| (**configs).clone()).unwrap_or_default();
     let after = change.applied_to(&before)?;
     let names: BTreeSet<&String> = before.keys().chain(after.keys()).collect();
@@ -115,7 +115,7 @@ fn alter_one(
     }
     check_name(resource)?;
     check(controller, image, resource, (&before, &after))?;
-    check_exists(image, resource)?;
+    check_exists(controller, image, resource)?;
     let mut records: Vec<_> = changed.iter().map(|name| record(resource, name, after.get(*name))).collect();
     if has_elr(image) && changed.iter().any(|name| *name == MIN_INSYNC) {
         records.push(clear_elr(resource));
@@ -192,7 +192,7 @@ fn check_name(resource: &ConfigResource) -> Result<(), Refusal> {
 }
 
 /// Groups have settings before they have members.
-fn check_exists(image: &Image, resource: &ConfigResource) -> Result<(), Refusal> {
+fn check_exists(controller: &Controller, image: &Image, resource: &ConfigResource) -> Result<(), Refusal> {
     let name = &*resource.name;
     match resource.kind {
         ConfigResource::TOPIC if image.topic(name).is_none() => {
@@ -200,7 +200,9 @@ fn check_exists(image: &Image, resource: &ConfigResource) -> Result<(), Refusal>
             Err(Refusal::new(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION, text))
         }
         ConfigResource::BROKER => {
-            let absent = name.parse().ok().filter(|id| image.broker(BrokerId(*id)).is_none());
+            let is_controller = |id| id == controller.node || image.controllers().any(|other| other.id == id);
+            let absent =
+                name.parse().ok().map(BrokerId).filter(|id| image.broker(*id).is_none() && !is_controller(*id));
             let text = |id| format!("No node with id {id} found.");
             absent.map_or(Ok(()), |id| Err(Refusal::new(ErrorCode::BROKER_ID_NOT_REGISTERED, text(id))))
         }
@@ -265,22 +267,43 @@ fn check(
     (before, after): (&Configs, &Configs),
 ) -> Result<(), Refusal> {
     let layers = controller.layers(image);
-    let checked = match resource.kind {
-        ConfigResource::TOPIC => topic_config::check_overrides(&layers, after),
-        ConfigResource::GROUP => group_config::check_overrides(&layers, after),
-        ConfigResource::CLIENT_METRICS => {
-            return client_metrics::check(&resource.name, after).map_err(|(code, text)| Refusal::new(code, text));
-        }
+    match resource.kind {
+        ConfigResource::TOPIC => check_change((before, after), |configs| {
+            topic_config::check_overrides(&layers, configs).map_err(|fault| wrong(fault.0))
+        }),
+        ConfigResource::GROUP => check_change((before, after), |configs| {
+            group_config::check_overrides(&layers, configs).map_err(|fault| wrong(fault.0))
+        }),
+        ConfigResource::CLIENT_METRICS => check_change((before, after), |configs| {
+            client_metrics::check(&resource.name, configs).map_err(|(code, text)| Refusal::new(code, text))
+        }),
         _ => {
             if has_elr(image) {
                 check_min_insync(resource, (before.get(MIN_INSYNC), after.get(MIN_INSYNC)))?;
             }
-            let changed = after.iter().filter(|(name, value)| before.get(*name) != Some(*value));
-            let changed = changed.map(|(name, value)| (name.clone(), value.clone())).collect();
-            return dynamic::check(&changed, resource.name.is_empty()).map_err(|fault| invalid(fault.to_string()));
+            dynamic::check(&dynamic::changed(before, after), resource.name.is_empty()).map_err(|fault| invalid(fault.0))
         }
-    };
-    checked.map_err(|fault| wrong(fault.to_string()))
+    }
+}
+
+/// Checks the changed settings together with the stored ones that are valid. An older Kafka may have stored a setting that
+/// was removed since, or a value outside of today's bounds: it stays, and does not block other changes.
+fn check_change(
+    (before, after): (&Configs, &Configs),
+    check: impl Fn(&Configs) -> Result<(), Refusal>,
+) -> Result<(), Refusal> {
+    if check(before).is_ok() {
+        return check(after);
+    }
+    let mut checked = Configs::new();
+    for (name, value) in after.iter().filter(|(name, value)| before.get(*name) == Some(value)) {
+        checked.insert(name.clone(), value.clone());
+        if check(&checked).is_err() {
+            checked.remove(name);
+        }
+    }
+    checked.extend(dynamic::changed(before, after));
+    check(&checked)
 }
 
 /// With eligible leaders, the cluster as a whole says how many replicas must be in sync (KIP-966).
@@ -294,4 +317,27 @@ fn check_min_insync(
     }
     let (level, done) = if is_cluster { ("Cluster", "removed") } else { ("Broker", "altered") };
     Err(wrong(format!("{level}-level {MIN_INSYNC} cannot be {done} while ELR is enabled.")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{check_change, topic_config, wrong};
+    use crate::settings::Layers;
+    use ottla_host::properties::parse;
+
+    #[test]
+    fn settings_stored_by_an_older_kafka_do_not_block_other_changes() {
+        let stored = "message.downconversion.enable=false\nsegment.bytes=100\nmax.compaction.lag.ms=10";
+        let accepts = |change| {
+            let (before, after) = (parse(stored).unwrap(), parse(&format!("{stored}\n{change}")).unwrap());
+            let checked = check_change((&before, &after), |configs| {
+                topic_config::check_overrides(&Layers::default(), configs).map_err(|fault| wrong(fault.0))
+            });
+            checked.is_ok()
+        };
+        assert!(accepts("retention.ms=1"));
+        for change in ["message.downconversion.enable=true", "segment.bytes=101", "min.compaction.lag.ms=11"] {
+            assert!(!accepts(change), "{change}");
+        }
+    }
 }

@@ -184,11 +184,12 @@ impl Layers<'_> {
         self.without_secrets(described(setting, value, synonyms, read_only))
     }
 
-    /// A broker setting that only a plug-in or a listener knows: it is read-only, and its value is shown only if the setting
-    /// behind the listener's prefix may be.
+    /// Describes a stored setting without a row among the broker's: a rate, or a setting of a listener or a plug-in. Its value
+    /// is shown only if it is known to be no password.
     #[must_use]
     pub fn describe_foreign(&self, name: &str) -> Described {
-        let base = dynamic::behind_listener(name).and_then(broker::find);
+        let base = dynamic::find(name);
+        let rate = base.filter(|setting| setting.name == name);
         let sensitive = base.is_none_or(|setting| setting.kind == Kind::Password);
         let own = self.ranked().into_iter().filter_map(|(layer, source)| Some((layer?.get(name)?, source)));
         let synonyms: Vec<Synonym> = own
@@ -204,9 +205,9 @@ impl Layers<'_> {
             value: synonyms.first().and_then(|first| first.value.clone()),
             source: synonyms.first().map_or(Source::Default, |first| first.source),
             synonyms,
-            read_only: true,
+            read_only: rate.is_none(),
             sensitive,
-            doc: String::new(),
+            doc: rate.map(Setting::help).unwrap_or_default(),
         })
     }
 

@@ -1,20 +1,22 @@
 //! Broker settings that are changed while the broker runs (KIP-226): which may be, how they are checked, and what holds then.
 
-use ottla_host::setting::{Effect, Fault, Reach, Setting};
+use ottla_host::setting::{Effect, Fault, Kind, Reach, Setting, Valid};
 
 use super::broker;
 use super::config::{BrokerConfig, rebuild};
 use super::describe::Configs;
 
-/// Settings that Kafka changes while it runs and this program does not.
-const FIXED: [&str; 7] = [
-    "config.providers",
-    "listeners",
-    "listener.security.protocol.map",
-    "log.cleaner.threads",
-    "sasl.enabled.mechanisms",
-    "sasl.jaas.config",
-    "sasl.mechanism.inter.broker.protocol",
+/// Settings by which Kafka opens further listeners while it runs. This program does not: `advertised.listeners` is read-only,
+/// so clients could not use them.
+const FIXED: [&str; 4] =
+    ["listeners", "listener.security.protocol.map", "sasl.enabled.mechanisms", "sasl.mechanism.inter.broker.protocol"];
+
+/// Settings that exist only as dynamic ones, not in a broker's file.
+#[rustfmt::skip]
+pub const RATES: &[Setting] = &[
+    rate("leader.replication.throttled.rate").doc("Bytes a second that a leader sends of `leader.replication.throttled.replicas`."),
+    rate("follower.replication.throttled.rate").doc("Bytes a second that a follower copies of `follower.replication.throttled.replicas`."),
+    rate("replica.alter.log.dirs.io.max.bytes.per.second").doc("Bytes a second that a broker copies between its log directories."),
 ];
 
 /// Limits that a listener may have of its own.
@@ -34,8 +36,29 @@ const OF_LISTENERS: [&str; 10] = [
     "ssl.truststore.certificates",
 ];
 
+const fn rate(name: &'static str) -> Setting {
+    Setting::new(name, Kind::Long, "9223372036854775807").valid(Valid::AtLeast(0)).cluster_wide()
+}
+
+/// Returns the setting that a stored name stands for, with or without the prefix of a listener.
+pub(super) fn find(name: &str) -> Option<&'static Setting> {
+    broker::find(behind_listener(name).unwrap_or(name)).or_else(|| RATES.iter().find(|rate| rate.name == name))
+}
+
+/// Returns whether a stored name stands for a setting whose value is never shown.
+#[must_use]
+pub fn is_password(name: &str) -> bool {
+    find(name).is_some_and(|setting| setting.kind == Kind::Password)
+}
+
+/// Returns the settings that are new in `after`, or have another value there.
+#[must_use]
+pub fn changed(before: &Configs, after: &Configs) -> Configs {
+    after.clone().into_iter().filter(|(name, value)| before.get(name) != Some(value)).collect()
+}
+
 /// The name without `listener.name.<listener>.`; None without such a prefix.
-pub(super) fn behind_listener(name: &str) -> Option<&str> {
+fn behind_listener(name: &str) -> Option<&str> {
     Some(name.strip_prefix("listener.name.")?.split_once('.')?.1)
 }
 
@@ -48,9 +71,7 @@ fn is_fixed(name: &str) -> bool {
         let of_mechanism = || broker::find(base.split_once('.')?.1);
         return broker::find(base).or_else(of_mechanism).is_some_and(|setting| setting.effect == Effect::Honoured);
     }
-    name.starts_with("ssl.")
-        || FIXED.contains(&name)
-        || broker::find(name).is_some_and(|setting| setting.reach == Reach::ReadOnly)
+    FIXED.contains(&name) || broker::find(name).is_some_and(|setting| setting.reach == Reach::ReadOnly)
 }
 
 /// Checks what a broker, or all of them if `is_cluster`, are to get. Names that no setting has are stored for plug-ins.
@@ -68,7 +89,7 @@ pub fn check(changed: &Configs, is_cluster: bool) -> Result<(), Fault> {
     })?;
     for (name, text) in changed {
         let base = behind_listener(name).unwrap_or(name);
-        let Some(setting) = broker::find(base) else { continue };
+        let Some(setting) = find(name) else { continue };
         let value = setting.check(text)?;
         if let (Effect::Refused(remedy), true) = (setting.effect, base == name)
             && setting.default.text() != Some(value.to_string().as_str())
@@ -82,6 +103,26 @@ pub fn check(changed: &Configs, is_cluster: bool) -> Result<(), Fault> {
     refuse("Cannot update these configs at default cluster level, broker id must be specified", &|name| {
         is_of_one_broker(name, is_cluster)
     })
+}
+
+/// Checks the step between two running configurations. As in Kafka, the number of cleaners at most halves or doubles.
+///
+/// # Errors
+/// The step is too large.
+pub fn check_step(present: &BrokerConfig, wanted: &BrokerConfig) -> Result<(), Fault> {
+    let (present, wanted) = (present.cleaner.threads, wanted.cleaner.threads);
+    let rule = if present == wanted {
+        return Ok(());
+    } else if wanted == 0 {
+        "should be at least 1".to_owned()
+    } else if wanted < present / 2 {
+        format!("cannot be reduced to less than half the current value {present}")
+    } else if wanted > present.max(1) * 2 {
+        format!("cannot be increased to more than double the current value {present}")
+    } else {
+        return Ok(());
+    };
+    Err(Fault(format!("Log cleaner threads {rule}")))
 }
 
 /// Whether a setting is refused because it is given to all brokers, though each has a value of its own.
@@ -99,7 +140,9 @@ impl BrokerConfig {
     /// Values that contradict each other.
     pub fn running(&self, cluster: Option<&Configs>, own: Option<&Configs>) -> Result<BrokerConfig, Fault> {
         let mut given = self.given.clone();
-        for (name, text) in [cluster, own].into_iter().flatten().flatten() {
+        let of_cluster = cluster.into_iter().flatten().filter(|(name, _)| !is_of_one_broker(name, true));
+        let stored = of_cluster.chain(own.into_iter().flatten());
+        for (name, text) in stored.filter(|(name, _)| !OF_LISTENERS.contains(&name.as_str())) {
             let Some(setting) = broker::find(behind_listener(name).unwrap_or(name)) else { continue };
             if is_fixed(name) || setting.effect != Effect::Honoured || setting.check(text).is_err() {
                 continue;
@@ -115,83 +158,4 @@ impl BrokerConfig {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::check;
-    use crate::settings::BrokerConfig;
-    use crate::settings::describe::Configs;
-
-    fn configs(pairs: &[(&str, &str)]) -> Configs {
-        pairs.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect()
-    }
-
-    fn refusal(name: &str, value: &str, is_cluster: bool) -> String {
-        check(&configs(&[(name, value)]), is_cluster).map_or_else(|fault| fault.to_string(), |()| String::new())
-    }
-
-    #[test]
-    fn what_kafka_refuses_to_change_is_refused_in_its_words() {
-        for (name, value, is_cluster, expected) in [
-            ("node.id", "4", false, "Cannot update these configs dynamically: [node.id]"),
-            ("log.retention.hours", "4", true, "Cannot update these configs dynamically: [log.retention.hours]"),
-            ("listeners", "PLAINTEXT://:1", false, "Cannot update these configs dynamically: [listeners]"),
-            (
-                "listeners",
-                "PLAINTEXT://:1",
-                true,
-                "Cannot update these configs at default cluster level, broker id must be specified: [listeners]",
-            ),
-            (
-                "ssl.keystore.location",
-                "/x",
-                true,
-                "These security configs can be dynamically updated only per-listener using the listener prefix: \
-                 [ssl.keystore.location]",
-            ),
-            (
-                "log.retention.ms",
-                "x",
-                false,
-                "Invalid value x for configuration log.retention.ms: Not a number of type LONG",
-            ),
-            ("max.connections", "0", false, "Invalid max.connections 0"),
-            ("max.connections", "5", false, ""),
-            ("num.io.threads", "9", true, ""),
-            ("my.plugin.key", "x", true, ""),
-            ("listener.name.plaintext.ssl.keystore.location", "/x", false, ""),
-            ("listener.name.plaintext.max.connections", "5", false, ""),
-            ("listener.name.plaintext.max.connections", "0", false, "Invalid max.connections 0"),
-            (
-                "listener.name.plaintext.ssl.keystore.location",
-                "/x",
-                true,
-                "Cannot update these configs at default cluster level, broker id must be specified: \
-                 [listener.name.plaintext.ssl.keystore.location]",
-            ),
-        ] {
-            assert_eq!(refusal(name, value, is_cluster), expected, "{name}={value}");
-        }
-    }
-
-    #[test]
-    fn the_broker_s_own_value_wins_over_the_cluster_s_and_the_file_s() {
-        let file = configs(&[
-            ("process.roles", "broker,controller"),
-            ("node.id", "1"),
-            ("controller.listener.names", "CONTROLLER"),
-            ("listeners", "PLAINTEXT://:9092,CONTROLLER://:9093"),
-            ("controller.quorum.bootstrap.servers", "localhost:9093"),
-            ("max.connections", "100"),
-        ]);
-        let started = BrokerConfig::parse(&file).unwrap();
-        let (cluster, own) =
-            (configs(&[("max.connections", "50"), ("node.id", "7")]), configs(&[("max.connections", "20")]));
-        let limit = |cluster, own| started.running(cluster, own).unwrap().network.connections_max;
-        assert_eq!([limit(None, None), limit(Some(&cluster), None), limit(Some(&cluster), Some(&own))], [100, 50, 20]);
-        assert_eq!(limit(None, Some(&configs(&[("max.connections", "many")]))), 100);
-        assert_eq!(started.running(Some(&cluster), None).unwrap().node_id.0, 1);
-        let store = "ssl.keystore.location";
-        let running = started.running(None, Some(&configs(&[("listener.name.plaintext.ssl.keystore.location", "/x")])));
-        assert_eq!(running.unwrap().for_listener("PLAINTEXT", store).as_deref(), Some("/x"));
-        assert_eq!(started.for_listener("PLAINTEXT", store), None);
-    }
-}
+mod tests;

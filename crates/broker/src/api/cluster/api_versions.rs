@@ -14,6 +14,12 @@ use ottla_wire::{ApiVersion, Cursor, ErrorCode};
 
 /// Answers what is served on the listener.
 pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, ApiVersionsRequest<'a>>) -> ApiVersionsResponse<'a> {
+    if call.peer.login.as_ref().is_some_and(|login| login.interrupt()) {
+        return ApiVersionsResponse {
+            error_code: ErrorCode::ILLEGAL_SASL_STATE.code(),
+            ..ApiVersionsResponse::default()
+        };
+    }
     let request = &call.request;
     let named = call.version.0 < FIRST_WITH_NAMES
         || (is_client_name(&request.client_software_name) && is_client_name(&request.client_software_version));

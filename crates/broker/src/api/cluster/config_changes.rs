@@ -5,13 +5,14 @@ use crate::api::session::ListenerKind;
 use crate::authentication::check_changed;
 use crate::cx::Cx;
 use crate::cx::rights::Resource;
+use ottla_host::setting::Fault;
 use ottla_messages::alter_configs::AlterConfigsRequest;
 use ottla_messages::api::ApiKey;
 use ottla_messages::frame::Head;
 use ottla_messages::incremental_alter_configs::IncrementalAlterConfigsRequest;
 use ottla_metadata::ConfigResource;
 use ottla_metadata::controller::{Answer, Command, ConfigChange, Refusal};
-use ottla_metadata::settings::describe::Configs;
+use ottla_metadata::settings::dynamic;
 use ottla_wire::ErrorCode;
 use std::collections::BTreeMap;
 
@@ -31,47 +32,45 @@ pub(super) fn check_right<R>(cx: &Cx, call: &Call<'_, R>, resource: &ConfigResou
     if call.may(cx, asked) { Ok(()) } else { Err(denied.into()) }
 }
 
-/// Checks what this broker alone can: that a change of one broker's settings means this one, and that it can use the
-/// certificates that they name. Clients send such requests to the broker itself, which has checked what it forwards.
+/// Checks what this node alone can: that a change of one node's settings means this node, and that it could run with the
+/// result. A broker does so before it forwards the request, because the controller has neither its file nor its certificates.
 pub(super) fn check_own(cx: &Cx, kind: ListenerKind, change: &ConfigChange) -> Result<(), Refusal> {
     check_own_id(cx, kind, &change.resource)?;
-    let is_own = change.resource.kind == ConfigResource::BROKER && !change.resource.name.is_empty();
-    let names_certificates = change.replaces || change.operations.iter().any(|(name, ..)| is_of_certificates(name));
-    if kind == ListenerKind::Controller || !is_own || !names_certificates {
+    let (cluster, own) = (ConfigResource::all_brokers(), ConfigResource::broker(cx.config().node_id));
+    let is_cluster = change.resource == cluster && kind == ListenerKind::Broker;
+    if !is_cluster && change.resource != own {
         return Ok(());
     }
     let image = cx.image();
-    let before = image.configs(&change.resource).map(|configs| Configs::clone(configs)).unwrap_or_default();
+    let stored = |resource| image.configs(resource).map(|configs| &**configs);
+    let before = stored(&change.resource).cloned().unwrap_or_default();
     let after = change.applied_to(&before)?;
-    let cluster = image.configs(&ConfigResource::all_brokers()).map(|configs| &**configs);
-    let wrong = |text: String| Refusal::new(ErrorCode::INVALID_REQUEST, text);
-    let after = cx.config().running(cluster, Some(&after)).map_err(|fault| wrong(fault.to_string()))?;
-    check_changed(cx.disk(), &cx.storage().settings(), &after).map_err(|error| wrong(error.to_string()))
+    let running = |changed| match is_cluster {
+        true => cx.storage().settings_with(Some(changed), stored(&own)),
+        false => cx.storage().settings_with(stored(&cluster), Some(changed)),
+    };
+    let wrong = |Fault(text)| Refusal::new(ErrorCode::INVALID_REQUEST, text);
+    dynamic::check(&dynamic::changed(&before, &after), is_cluster).map_err(wrong)?;
+    // Stored settings that cannot be applied may need several changes to be repaired.
+    let Ok(present) = running(&before) else { return Ok(()) };
+    let wanted = running(&after).map_err(wrong)?;
+    dynamic::check_step(&present, &wanted).map_err(wrong)?;
+    check_changed(cx.disk(), &present, &wanted).map_err(|error| wrong(Fault(error.to_string())))
 }
 
-/// Whether a setting is about the certificates of one listener.
-fn is_of_certificates(name: &str) -> bool {
-    name.starts_with("listener.name.") && name.contains(".ssl.")
+/// Returns whether a request changes settings of brokers, which this broker checks before the controller decides.
+pub(crate) fn concern_brokers(frame: &[u8]) -> bool {
+    has_resource(frame, |kind, _| kind == ConfigResource::BROKER)
 }
 
-fn has_certificates<'a>(kind: i8, mut names: impl Iterator<Item = &'a str>) -> bool {
-    kind == ConfigResource::BROKER && names.any(is_of_certificates)
-}
-
-/// Whether a request names certificates, which this broker has to look at before the controller decides.
-pub(crate) fn have_certificates(frame: &[u8]) -> bool {
+/// Returns whether a request changes the settings of a resource whose kind and name are `wanted`.
+fn has_resource(frame: &[u8], wanted: impl Fn(i8, &str) -> bool) -> bool {
     let Ok((head, mut body)) = Head::read(frame) else { return false };
     match head.api {
-        ApiKey::AlterConfigs => AlterConfigsRequest::decode(&mut body, head.version).is_ok_and(|request| {
-            let mut all = request.resources.iter();
-            all.any(|one| has_certificates(one.resource_type, one.configs.iter().map(|config| &*config.name)))
-        }),
-        ApiKey::IncrementalAlterConfigs => {
-            IncrementalAlterConfigsRequest::decode(&mut body, head.version).is_ok_and(|request| {
-                let mut all = request.resources.iter();
-                all.any(|one| has_certificates(one.resource_type, one.configs.iter().map(|config| &*config.name)))
-            })
-        }
+        ApiKey::AlterConfigs => AlterConfigsRequest::decode(&mut body, head.version)
+            .is_ok_and(|request| request.resources.iter().any(|one| wanted(one.resource_type, &one.resource_name))),
+        ApiKey::IncrementalAlterConfigs => IncrementalAlterConfigsRequest::decode(&mut body, head.version)
+            .is_ok_and(|request| request.resources.iter().any(|one| wanted(one.resource_type, &one.resource_name))),
         _ => false,
     }
 }
@@ -92,19 +91,11 @@ fn check_own_id(cx: &Cx, kind: ListenerKind, resource: &ConfigResource) -> Resul
 /// Whether a request changes settings that this broker alone judges: levels of its log, and those of one broker when
 /// another is meant. Clients send such changes by themselves.
 pub(crate) fn are_for_this_broker(cx: &Cx, frame: &[u8]) -> bool {
-    let Ok((head, mut body)) = Head::read(frame) else { return false };
     let own = cx.config().node_id.0;
-    let is_ours = |kind: i8, name: &str| {
+    has_resource(frame, |kind, name| {
         kind == ConfigResource::LOGGER
             || (kind == ConfigResource::BROKER && !name.is_empty() && name.parse::<i32>() != Ok(own))
-    };
-    match head.api {
-        ApiKey::AlterConfigs => AlterConfigsRequest::decode(&mut body, head.version)
-            .is_ok_and(|request| request.resources.iter().any(|one| is_ours(one.resource_type, &one.resource_name))),
-        ApiKey::IncrementalAlterConfigs => IncrementalAlterConfigsRequest::decode(&mut body, head.version)
-            .is_ok_and(|request| request.resources.iter().any(|one| is_ours(one.resource_type, &one.resource_name))),
-        _ => false,
-    }
+    })
 }
 
 /// Has the controller decide, and waits until this broker shows what changed.

@@ -19,7 +19,7 @@ type Confirmed = Vec<Result<Origin, Rejected>>;
 
 /// Has the coordinator confirm that these batches may open a transaction in their partitions.
 pub(super) async fn confirm(cx: &Cx, call: &Call<'_, ProduceRequest<'_>>, openings: &[&Opening]) -> Confirmed {
-    if !call.version.can(produce::TRANSACTION_V2) && !cx.config().transactions.verifies_partitions {
+    if !call.version.can(produce::TRANSACTION_V2) && !cx.storage().settings().transactions.verifies_partitions {
         return openings.iter().map(|_| Ok(Origin::Verified(Guard::NOT_NEEDED))).collect();
     }
     // A guard is older than the confirmation that holds under it. So a marker that is written meanwhile makes it void.

@@ -2,7 +2,8 @@
 
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
-use ring::signature::{self, EcdsaVerificationAlgorithm, RsaParameters, RsaPublicKeyComponents, UnparsedPublicKey};
+use ottla_host::tls::is_signed_by_es512;
+use ring::signature::{self, RsaParameters, RsaPublicKeyComponents, UnparsedPublicKey, VerificationAlgorithm};
 use serde::Deserialize;
 
 /// Keys by which tokens may be signed.
@@ -23,7 +24,7 @@ enum Material {
         n: Vec<u8>,
         e: Vec<u8>,
     },
-    /// A point of a curve, uncompressed.
+    /// A point of a curve, uncompressed for ECDSA.
     Curve {
         name: String,
         point: Vec<u8>,
@@ -34,11 +35,12 @@ enum Material {
 #[derive(Clone, Copy)]
 enum Algorithm {
     Rsa(&'static RsaParameters),
-    Curve(&'static str, &'static EcdsaVerificationAlgorithm),
+    Curve(&'static str, &'static dyn VerificationAlgorithm),
+    Es512,
 }
 
 /// The algorithms that are accepted. Those with a shared secret are not, and `none` never is.
-const ALGORITHMS: [(&str, Algorithm); 8] = [
+const ALGORITHMS: [(&str, Algorithm); 10] = [
     ("RS256", Algorithm::Rsa(&signature::RSA_PKCS1_2048_8192_SHA256)),
     ("RS384", Algorithm::Rsa(&signature::RSA_PKCS1_2048_8192_SHA384)),
     ("RS512", Algorithm::Rsa(&signature::RSA_PKCS1_2048_8192_SHA512)),
@@ -47,6 +49,8 @@ const ALGORITHMS: [(&str, Algorithm); 8] = [
     ("PS512", Algorithm::Rsa(&signature::RSA_PSS_2048_8192_SHA512)),
     ("ES256", Algorithm::Curve("P-256", &signature::ECDSA_P256_SHA256_FIXED)),
     ("ES384", Algorithm::Curve("P-384", &signature::ECDSA_P384_SHA384_FIXED)),
+    ("ES512", Algorithm::Es512),
+    ("EdDSA", Algorithm::Curve("Ed25519", &signature::ED25519)),
 ];
 
 /// A key as the set has it.
@@ -107,7 +111,7 @@ impl KeySet {
         if keys.any(|key| key.material.has_signed(*how, signed, signature)) {
             return Ok(());
         }
-        Err("its signature is wrong".to_owned())
+        Err(format!("its signature is wrong for the key {:?} and {algorithm}", id.unwrap_or_default()))
     }
 }
 
@@ -121,9 +125,13 @@ impl Key {
                 Material::Rsa { n, e: bytes(written.e)? }
             }
             "EC" => {
-                let point = [vec![4], bytes(written.x)?, bytes(written.y)?].concat();
+                // Some providers leave out the zero with which half of the coordinates on P-521 begin.
+                let width: usize = if written.crv.as_deref() == Some("P-521") { 66 } else { 0 };
+                let padded = |number: Vec<u8>| [vec![0; width.saturating_sub(number.len())], number].concat();
+                let point = [vec![4], padded(bytes(written.x)?), padded(bytes(written.y)?)].concat();
                 Material::Curve { name: written.crv?, point }
             }
+            "OKP" => Material::Curve { name: written.crv?, point: bytes(written.x)? },
             _ => return None,
         };
         Some(Key { id: written.kid, algorithm: written.alg, material })
@@ -139,7 +147,11 @@ impl Material {
             (Material::Curve { name, point }, Algorithm::Curve(curve, algorithm)) => {
                 name == curve && UnparsedPublicKey::new(algorithm, point).verify(signed, signature).is_ok()
             }
-            (Material::Rsa { .. }, Algorithm::Curve(..)) | (Material::Curve { .. }, Algorithm::Rsa(_)) => false,
+            (Material::Curve { name, point }, Algorithm::Es512) => {
+                name == "P-521" && is_signed_by_es512(point, signed, signature)
+            }
+            (Material::Rsa { .. }, Algorithm::Curve(..) | Algorithm::Es512)
+            | (Material::Curve { .. }, Algorithm::Rsa(_)) => false,
         }
     }
 }

@@ -6,6 +6,7 @@ use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use ottla_host::WallClock;
 use ottla_wire::sasl::server::Bearer;
 use serde_json::{Map, Value};
+use std::fmt::Display;
 
 /// What a token has to say to count.
 #[derive(Debug)]
@@ -64,20 +65,21 @@ fn object(part: &str, what: &str) -> Result<Map<String, Value>, String> {
 }
 
 fn check_claims(claims: &Map<String, Value>, expected: &Expected, now: WallClock) -> Result<Bearer, String> {
-    let expires_ms = time(claims, "exp")?.ok_or("it does not say when it expires")?;
+    let now_s = now.0 / 1000;
+    let expires_ms = time(claims, "exp")?.ok_or_else(|| wrong(claims, "exp", "a time"))?;
     if now.0.saturating_sub(expected.skew_ms) >= expires_ms {
-        return Err("it has expired".to_owned());
+        return Err(wrong(claims, "exp", format_args!("a time after {now_s}")));
     }
     if time(claims, "nbf")?.is_some_and(|begin| now.0.saturating_add(expected.skew_ms) < begin) {
-        return Err("it does not count yet".to_owned());
+        return Err(wrong(claims, "nbf", format_args!("a time before {now_s}")));
     }
     if expected.signature == Signature::Needed && time(claims, "iat")?.is_none() {
-        return Err("it does not say when it was issued".to_owned());
+        return Err(wrong(claims, "iat", "a time"));
     }
     if let Some(issuer) = &expected.issuer
         && claims.get("iss").and_then(Value::as_str) != Some(issuer.as_str())
     {
-        return Err("another provider has issued it".to_owned());
+        return Err(wrong(claims, "iss", format_args!("{issuer:?}")));
     }
     let is_for =
         |audience: &Value| audience.as_str().is_some_and(|one| expected.audiences.iter().any(|own| own == one));
@@ -87,18 +89,24 @@ fn check_claims(claims: &Map<String, Value>, expected: &Expected, now: WallClock
         None => false,
     };
     if !expected.audiences.is_empty() && !is_for_us {
-        return Err("it is for another service".to_owned());
+        return Err(wrong(claims, "aud", format_args!("one of {:?}", expected.audiences)));
     }
     let user = claims.get(&expected.subject).and_then(Value::as_str).map(str::trim).filter(|user| !user.is_empty());
-    let user = user.ok_or_else(|| format!("its claim {} names nobody", expected.subject))?;
+    let user = user.ok_or_else(|| wrong(claims, &expected.subject, "a user name"))?;
     Ok(Bearer { user: user.to_owned(), expires_ms })
+}
+
+/// Describes a claim for the log. JSON escapes line breaks, so a client cannot forge lines.
+fn wrong(claims: &Map<String, Value>, name: &str, expected: impl Display) -> String {
+    let found = claims.get(name).map_or_else(|| "nothing".to_owned(), Value::to_string);
+    format!("claim {name}: expected {expected}, found {found}")
 }
 
 /// A time in milliseconds since the epoch; tokens have seconds, possibly with a fraction.
 fn time(claims: &Map<String, Value>, name: &str) -> Result<Option<i64>, String> {
     let Some(value) = claims.get(name) else { return Ok(None) };
     let seconds = value.as_f64().filter(|seconds| *seconds >= 0.0);
-    seconds.map(|seconds| Some((seconds * 1000.0) as i64)).ok_or_else(|| format!("its claim {name} is no time"))
+    seconds.map(|seconds| Some((seconds * 1000.0) as i64)).ok_or_else(|| wrong(claims, name, "a time"))
 }
 
 #[cfg(test)]

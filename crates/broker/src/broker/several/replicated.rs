@@ -139,7 +139,7 @@ pub(super) async fn until_whole(sim: &Sim, client: &Node) {
     }
 }
 
-async fn is_whole(sim: &Sim, client: &Node, name: &str) -> bool {
+pub(super) async fn is_whole(sim: &Sim, client: &Node, name: &str) -> bool {
     let Some(connection) = ask(sim, client, name).await else { return false };
     let partitions = partitions(sim, &connection).await.unwrap_or_default();
     partitions.len() == PARTITIONS as usize && partitions.iter().all(|(leader, isr)| *leader > 0 && *isr == 3)

@@ -33,7 +33,12 @@ async fn produce(sim: &Sim, leader: &Connection) {
     assert_eq!(response.responses[0].partition_responses[0].error_code, 0);
 }
 
-async fn set(sim: &Sim, broker: &Connection, resource: (i8, &'static str), values: [(&'static str, &'static str); 2]) {
+pub(super) async fn set(
+    sim: &Sim,
+    broker: &Connection,
+    resource: (i8, &'static str),
+    values: [(&'static str, &'static str); 2],
+) {
     let config = |(name, value): (&'static str, &'static str)| AlterableConfig {
         name: name.into(),
         config_operation: 0,

@@ -61,7 +61,10 @@ fn signed_token_names_its_user_until_it_expires() {
     let bearer = check(&token, &keys, &expected(), WallClock(1_050_000)).unwrap();
     assert_eq!((bearer.user.as_str(), bearer.expires_ms), ("alice", 1_100_000));
     assert!(user(&token, &keys, &expected(), 1_129).is_ok(), "clocks may be apart");
-    assert_eq!(user(&token, &keys, &expected(), 1_130).unwrap_err(), "it has expired");
+    assert_eq!(
+        user(&token, &keys, &expected(), 1_130).unwrap_err(),
+        "claim exp: expected a time after 1130, found 1100"
+    );
     let by_client = Expected { subject: "iss".to_owned(), ..expected() };
     assert_eq!(user(&token, &keys, &by_client, 1_050).as_deref(), Ok("https://id.example"));
 }
@@ -85,13 +88,13 @@ fn tokens_of_others_and_for_others_do_not_count() {
         (provider.sign(r#"{"alg":"RS256","kid":"1"}"#, CLAIMS), "signature is wrong"),
         (provider.sign(r#"{"alg":"ES256","kid":"2"}"#, CLAIMS), "no key"),
         (provider.sign(r#"{"alg":"ES256","crit":["b64"]}"#, CLAIMS), "extensions"),
-        (with("id.example", "id.evil"), "another provider"),
-        (with("kafka", "shop"), "another service"),
-        (with("alice", " "), "names nobody"),
-        (with(r#""exp":1100"#, r#""nbf":2000,"exp":3000"#), "not count yet"),
-        (with(r#","exp":1100"#, ""), "when it expires"),
-        (with(r#""iat":1000,"#, ""), "when it was issued"),
-        (with("1100", r#""soon""#), "no time"),
+        (with("id.example", "id.evil"), r#"claim iss: expected "https://id.example", found "https://id.evil""#),
+        (with("kafka", "shop"), r#"claim aud: expected one of ["kafka"], found ["shop","other"]"#),
+        (with("alice", " "), r#"claim sub: expected a user name, found " ""#),
+        (with(r#""exp":1100"#, r#""nbf":2000,"exp":3000"#), "claim nbf: expected a time before 1050, found 2000"),
+        (with(r#","exp":1100"#, ""), "claim exp: expected a time, found nothing"),
+        (with(r#""iat":1000,"#, ""), "claim iat: expected a time, found nothing"),
+        (with("1100", r#""soon""#), r#"claim exp: expected a time, found "soon""#),
         ("a.b".to_owned(), "three parts"),
         ("!.!.!".to_owned(), "no base64"),
     ] {
@@ -114,6 +117,31 @@ fn rsa_signature_of_the_specification_is_right() {
     let signature = BASE64_URL_SAFE_NO_PAD.decode(signature).unwrap();
     assert_eq!(keys.verify(("RS256", None), signed.as_bytes(), &signature), Ok(()));
     assert!(keys.verify(("RS256", None), b"other", &signature).is_err());
+}
+
+#[test]
+fn eddsa_signature_of_the_specification_is_right() {
+    // The example of RFC 8037, A.4.
+    let keys = br#"{"keys":[{"kty":"OKP","crv":"Ed25519","x":"11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo"}]}"#;
+    let signature = "hgyY0il_MGCjP0JzlnLWG1PPOt7-09PGcvMg3AIbQR6dWbhijcNR4ki4iylGjg5BhVsPt9g7sVvpAr_MuM0KAg";
+    let signed = b"eyJhbGciOiJFZERTQSJ9.RXhhbXBsZSBvZiBFZDI1NTE5IHNpZ25pbmc";
+    let (keys, signature) = (KeySet::parse(keys).unwrap(), BASE64_URL_SAFE_NO_PAD.decode(signature).unwrap());
+    assert_eq!(keys.verify(("EdDSA", None), signed, &signature), Ok(()));
+    assert!(keys.verify(("EdDSA", None), b"other", &signature).is_err());
+    assert!(keys.verify(("ES256", None), signed, &signature).is_err());
+}
+
+#[test]
+fn es512_signature_of_openssl_is_right_though_a_coordinate_lacks_its_zero() {
+    let x = "TXQ5P1GGvzTZiquPOwD1bS7XsUP50l1Dc3IbJ6M-z-Wkh0fBTvprlhuxdMTvmtV4AyP6L6w-T0TMVQTNou7Sm7k";
+    let y = "AUse8U5dzDSjV70x0SfvRUmw2L8D38Q-u1pa_yNq7MWq0ngemk4pFiPsDGxZXid4SNN_oxhIwxKo50cIJmsKa0Lg";
+    let signature = "AY0AtojgZ3cmoHePJckkbvSpORsg5tUJt80uKmsgOviPh85ZbZnPtFbie7Zw6wsel85s1f33aYConOK8MHNH87Fy\
+                     AUvn1cnZjPN1pIWbwY6PjUPjlyQeN4_NuCFp3G8IhUlHYRIY_GJtUgSkJnQgiQ6RLjAlWTLjZfFK9S0C0G3c6UpC";
+    let keys = format!(r#"{{"keys":[{{"kty":"EC","crv":"P-521","x":"{x}","y":"{y}"}}]}}"#);
+    let (keys, signature) =
+        (KeySet::parse(keys.as_bytes()).unwrap(), BASE64_URL_SAFE_NO_PAD.decode(signature).unwrap());
+    assert_eq!(keys.verify(("ES512", None), b"signed", &signature), Ok(()));
+    assert!(keys.verify(("ES512", None), b"other", &signature).is_err());
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! Java's own key store format (JKS): keys under a password, chains, and trusted certificates.
 
-use super::encoding::element;
+use crate::tls::encoding::element;
 use sha1::{Digest, Sha1};
 
 /// Begins a store.
@@ -11,11 +11,14 @@ const DIGEST_BYTES: usize = 20;
 const KEY_ENTRY: u32 = 1;
 const TRUSTED_ENTRY: u32 = 2;
 
+/// A private key in DER, or the reason why it cannot be decrypted.
+pub(super) type Key = Result<Vec<u8>, String>;
+
 /// What a store holds.
 #[derive(Default)]
 pub(super) struct Content {
     /// Certificate chains with their keys in PKCS8, in the order of the file.
-    pub(super) keys: Vec<(Vec<Vec<u8>>, Vec<u8>)>,
+    pub(super) keys: Vec<(Vec<Vec<u8>>, Key)>,
     /// Trusted certificates.
     pub(super) trusted: Vec<Vec<u8>>,
 }
@@ -44,8 +47,10 @@ pub(super) fn read(bytes: &[u8], password: Option<&str>, key_password: Option<&s
                 let protected = cursor.take(length as usize).ok_or_else(damaged)?;
                 let chain = cursor.u32().ok_or_else(damaged)?;
                 let chain = (0..chain).map(|_| cursor.certificate(layout)).collect::<Option<Vec<_>>>();
-                let password = key_password.or(password).ok_or("ssl.keystore.password is missing")?;
-                found.keys.push((chain.ok_or_else(damaged)?, unprotected(protected, password)?));
+                let password = key_password.or(password).ok_or_else(|| "ssl.keystore.password is missing".to_owned());
+                found
+                    .keys
+                    .push((chain.ok_or_else(damaged)?, password.and_then(|password| unprotected(protected, password))));
             }
             TRUSTED_ENTRY => found.trusted.push(cursor.certificate(layout).ok_or_else(damaged)?),
             _ => return Err(format!("the JKS store has an entry of the unknown type {kind}")),

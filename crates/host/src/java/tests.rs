@@ -1,0 +1,70 @@
+use super::{JaasFile, SystemProperties};
+
+const PLAIN: &str = "org.apache.kafka.common.security.plain.PlainLoginModule";
+const SCRAM: &str = "org.apache.kafka.common.security.scram.ScramLoginModule";
+
+fn read(text: &str) -> Result<JaasFile, String> {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, text).unwrap();
+    let options = format!("-Dsecret=a\"b -Djava.security.auth.login.config==file:{}", file.path().display());
+    SystemProperties::parse(&options).jaas_file().map(Option::unwrap).map_err(|error| error.to_string())
+}
+
+#[test]
+fn last_value_wins_and_quotes_keep_spaces() {
+    let java = SystemProperties::parse("-Xmx1g -Da=1\n -Db=\"x y\" '-Dc=z w' -Da=2=3");
+    assert_eq!(["a", "b", "c", "d"].map(|name| java.get(name)), [Some("2=3"), Some("x y"), Some("z w"), None]);
+    assert!(java.jaas_file().unwrap().is_none());
+}
+
+#[test]
+fn file_with_mark_comments_and_properties_is_cut_into_modules() {
+    let text =
+        "\u{feff}// users\r\nA { /* x;\r\n */ a.B required u=\"//};\\\"\" d=true; c.D optional p=\"${secret}!\"; };";
+    let expected = [r#"a.B required "d"="true" "u"="//};\"";"#, r#"c.D optional "p"="a\"b!";"#];
+    assert_eq!(read(text).unwrap().section("A").unwrap(), expected);
+}
+
+#[test]
+fn first_login_of_a_section_serves_all_mechanisms() {
+    let kerberos = "com.sun.security.auth.module.Krb5LoginModule required";
+    let text = format!("S {{ {kerberos}; {SCRAM} required username=a; {PLAIN} required username=b user_c=d; }};");
+    let file = read(&text).unwrap();
+    assert_eq!(file.login("S", PLAIN).unwrap(), format!(r#"{PLAIN} required "user_c"="d" "username"="a";"#));
+    assert_eq!(file.login("S", SCRAM).unwrap(), format!(r#"{SCRAM} required "username"="a";"#));
+    assert_eq!(file.login("Other", PLAIN), None);
+}
+
+#[test]
+fn module_of_a_third_party_is_not_ignored() {
+    let file = read(&format!("S {{ {PLAIN} required; com.example.Ldap required; }};")).unwrap();
+    assert_eq!(file.login("S", PLAIN).unwrap(), "com.example.Ldap required;");
+}
+
+#[test]
+fn malformed_file_is_refused_without_its_passwords() {
+    for (text, reason) in [
+        ("A {\n a.B required p=\"hunter2\"\n};", "line 3: expected an option or ;"),
+        ("A { a.B hunter2; };", "line 1: expected required"),
+        ("A { a.B required p=\"hunter2; };", "line 1: expected a value"),
+        ("A { a.B required; }", "end of the file: expected ;"),
+        ("A { a.B required p=\"${hunter2}\"; };", "the option p refers to a system property"),
+        ("A {}; A {};", "section A twice"),
+    ] {
+        let error = read(text).err().unwrap();
+        assert!(error.contains(reason) && !error.contains("hunter2"), "{error}");
+    }
+}
+
+#[test]
+fn properties_forbid_login_modules_and_config_providers() {
+    let allows = |options| SystemProperties::parse(options).check_login_module("a.B").is_ok();
+    assert!(allows(""));
+    assert!(!allows("-Dorg.apache.kafka.allowed.login.modules=c.D"));
+    assert!(!allows("-Dorg.apache.kafka.disallowed.login.modules=c.D,a.B"));
+    assert!(allows("-Dorg.apache.kafka.disallowed.login.modules=a.B -Dorg.apache.kafka.allowed.login.modules=a.B"));
+    let settings = |name: &str| Some(if name == "config.providers.file.class" { "a.B" } else { "file" });
+    let allows = |options| SystemProperties::parse(options).check_providers(settings).is_ok();
+    assert!(allows("") && allows("-Dorg.apache.kafka.automatic.config.providers=a.B"));
+    assert!(!allows("-Dorg.apache.kafka.automatic.config.providers=none"));
+}
