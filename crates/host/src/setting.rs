@@ -1,5 +1,9 @@
 //! How a setting is declared: once, in a table row with Kafka's name, type, default, bounds, reach and doc.
 
+mod typed;
+
+pub use typed::{Field, Settings, nearest};
+
 use std::fmt;
 
 /// Kafka's type of a setting's value.
@@ -140,6 +144,30 @@ impl Default {
     }
 }
 
+/// Width of a setting's input in a form.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Width {
+    /// A number or a word.
+    Short,
+    /// A name.
+    Medium,
+    /// A list or a path.
+    Long,
+}
+
+/// Where a web UI shows a setting in its form.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Form {
+    /// Heading of the section.
+    pub group: &'static str,
+    /// Position in the section.
+    pub order: i16,
+    /// Width of the input.
+    pub width: Width,
+    /// Label of the input.
+    pub label: &'static str,
+}
+
 /// One row of a settings table.
 #[derive(Clone, Copy, Debug)]
 pub struct Setting {
@@ -163,6 +191,8 @@ pub struct Setting {
     pub internal: bool,
     /// Each listener may have its own value, under `listener.name.<listener>.`.
     pub by_listener: bool,
+    /// Its place in a form.
+    pub form: Option<Form>,
 }
 
 impl Setting {
@@ -180,6 +210,7 @@ impl Setting {
             doc: "",
             internal: false,
             by_listener: false,
+            form: None,
         }
     }
 
@@ -243,6 +274,13 @@ impl Setting {
     #[must_use]
     pub const fn by_listener(mut self) -> Setting {
         self.by_listener = true;
+        self
+    }
+
+    /// The row with its place in a form.
+    #[must_use]
+    pub const fn form(mut self, group: &'static str, order: i16, width: Width, label: &'static str) -> Setting {
+        self.form = Some(Form { group, order, width, label });
         self
     }
 
