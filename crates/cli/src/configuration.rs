@@ -33,7 +33,7 @@ pub(crate) fn add(settings: &mut BTreeMap<String, String>, overrides: &[String])
 pub(crate) fn checked(settings: &BTreeMap<String, String>) -> Result<BrokerConfig, Failure> {
     let allowed = SystemProperties::of_environment().check_providers(|name| settings.get(name).map(String::as_str));
     allowed.map_err(|error| Failure::new(error.to_string()))?;
-    let Resolved { values, provided } =
+    let Resolved { values, provided, .. } =
         providers::resolve(settings).map_err(|error| Failure::new(error.to_string()))?;
     BrokerConfig::parse_provided(&values, &provided).map_err(|errors| Failure::new(errors.to_string()))
 }

@@ -57,7 +57,37 @@ pub struct Resolved {
     pub values: BTreeMap<String, String>,
     /// Names of the settings with text from a provider. Their values may be secrets.
     pub provided: BTreeSet<String>,
+    /// The texts that providers gave.
+    secrets: BTreeSet<String>,
 }
+
+impl Resolved {
+    /// Returns a message without the texts that providers gave, also where they are quoted with escapes.
+    #[must_use]
+    pub fn hide(&self, message: &str) -> String {
+        let mut is_secret = vec![false; message.len()];
+        // Settings are trimmed and lists are split, so that a message may show a single item or line.
+        let parts = self.secrets.iter().flat_map(|secret| secret.split([',', '\n'])).map(str::trim);
+        for part in parts.filter(|part| !part.is_empty()) {
+            let quoted = format!("{part:?}");
+            for (at, found) in message.match_indices(part).chain(message.match_indices(&quoted[1..quoted.len() - 1])) {
+                is_secret[at..at + found.len()].fill(true);
+            }
+        }
+        let mut shown = String::new();
+        for (at, letter) in message.char_indices() {
+            if !is_secret[at] {
+                shown.push(letter);
+            } else if at == 0 || !is_secret[at - 1] {
+                shown.push_str("[hidden]");
+            }
+        }
+        shown
+    }
+}
+
+/// The providers that `config.providers` names. A Connect worker names them, and its connectors refer to them.
+pub struct Providers(BTreeMap<String, Source>);
 
 /// A reference in a value.
 struct Reference<'a> {
@@ -74,35 +104,54 @@ struct Reference<'a> {
 /// A provider cannot be used, or has nothing under a key. Kafka leaves the reference in the value then, which would make a
 /// password of it.
 pub fn resolve(given: &BTreeMap<String, String>) -> Result<Resolved, ProviderError> {
-    let sources = sources(given)?;
-    let mut resolved = Resolved { values: given.clone(), provided: BTreeSet::new() };
-    if sources.is_empty() {
-        return Ok(resolved);
+    Providers::new(given)?.resolve(given)
+}
+
+impl Providers {
+    /// Reads `config.providers` and the settings below it.
+    ///
+    /// # Errors
+    /// A provider cannot be used.
+    pub fn new(given: &BTreeMap<String, String>) -> Result<Providers, ProviderError> {
+        sources(given).map(Providers)
     }
-    for (setting, text) in given.iter().filter(|(setting, _)| !setting.starts_with(PROVIDERS)) {
-        if let Some(value) = expand(&sources, setting, text)? {
-            resolved.values.insert(setting.clone(), value);
-            resolved.provided.insert(setting.clone());
+
+    /// Replaces the references to these providers. Providers that `given` names itself are not used.
+    ///
+    /// # Errors
+    /// A provider has nothing under a key.
+    pub fn resolve(&self, given: &BTreeMap<String, String>) -> Result<Resolved, ProviderError> {
+        let mut resolved = Resolved { values: given.clone(), ..Resolved::default() };
+        for (setting, text) in given.iter().filter(|(setting, _)| !setting.starts_with(PROVIDERS)) {
+            if let Some(value) = expand(&self.0, setting, text, &mut resolved.secrets)? {
+                resolved.values.insert(setting.clone(), value);
+                resolved.provided.insert(setting.clone());
+            }
         }
+        Ok(resolved)
     }
-    Ok(resolved)
 }
 
 /// The providers by name.
-fn sources(given: &BTreeMap<String, String>) -> Result<BTreeMap<&str, Source>, ProviderError> {
+fn sources(given: &BTreeMap<String, String>) -> Result<BTreeMap<String, Source>, ProviderError> {
     let names = given.get(PROVIDERS).map_or("", String::as_str).split(',').map(str::trim);
     let mut sources = BTreeMap::new();
     for name in names.filter(|name| !name.is_empty()) {
         let class = given.get(&format!("{PROVIDERS}.{name}.class"));
         let class = class.ok_or_else(|| ProviderError::NoClass(name.to_owned()))?.trim();
         let parameter = |parameter: &str| given.get(&format!("{PROVIDERS}.{name}.param.{parameter}"));
-        sources.insert(name, Source::new(name, class, parameter)?);
+        sources.insert(name.to_owned(), Source::new(name, class, parameter)?);
     }
     Ok(sources)
 }
 
 /// Returns the value with its references replaced, or None if it has none.
-fn expand(sources: &BTreeMap<&str, Source>, setting: &str, text: &str) -> Result<Option<String>, ProviderError> {
+fn expand(
+    sources: &BTreeMap<String, Source>,
+    setting: &str,
+    text: &str,
+    secrets: &mut BTreeSet<String>,
+) -> Result<Option<String>, ProviderError> {
     let mut value = String::new();
     let mut rest = text;
     while let Some((before, reference, after)) = next(rest) {
@@ -118,6 +167,7 @@ fn expand(sources: &BTreeMap<&str, Source>, setting: &str, text: &str) -> Result
         })?;
         value.push_str(before);
         value.push_str(&read);
+        secrets.insert(read);
         rest = after;
     }
     value.push_str(rest);

@@ -1,4 +1,4 @@
-use super::{ProviderError, resolve};
+use super::{ProviderError, Providers, resolve};
 use std::collections::BTreeMap;
 
 const PACKAGE: &str = "org.apache.kafka.common.config.provider";
@@ -95,4 +95,13 @@ fn providers_that_cannot_be_made_are_named() {
     assert!(resolve(&given).err() == Some(class));
     given.remove("config.providers.env.class");
     assert!(resolve(&given).err() == Some(ProviderError::NoClass("env".to_owned())));
+}
+
+#[test]
+fn providers_of_one_map_resolve_another_and_hide_their_texts() {
+    let dir = directory();
+    let config = [("url".to_owned(), format!("db://me:${{dir:{}:token}}@host", dir.path().display()))].into();
+    let resolved = Providers::new(&settings(&dir, &[])).unwrap().resolve(&config).unwrap();
+    assert_eq!(resolved.values["url"], "db://me:t0ken@host");
+    assert_eq!(resolved.hide("password t0ken is wrong"), "password [hidden] is wrong");
 }
