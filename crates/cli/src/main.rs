@@ -23,6 +23,7 @@ use std::process::ExitCode;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
+    ottla_host::panics::abort_on_panic();
     refuse_huge_pages();
     let arguments = match arguments::parse(std::env::args_os()) {
         Ok(arguments) => arguments,

@@ -8,6 +8,7 @@ pub mod java;
 pub mod loggers;
 pub mod metric;
 pub mod net;
+pub mod panics;
 pub mod planted;
 pub mod properties;
 pub mod real;
