@@ -40,7 +40,7 @@ pub use partition::{TopicPartition, by_topic};
 pub use produce::{Delivery, NewRecord, Producer, ProducerConfig, Receipt, SendError, partition_of_key};
 pub use table::Table;
 pub use transaction::{
-    ExactlyOnce, ExactlyOnceConfig, ExactlyOnceError, Outcome, Step, Transaction, TransactionEngine, TransactionError,
-    Transactional, TransactionalConfig,
+    ExactlyOnce, ExactlyOnceConfig, ExactlyOnceError, Outcome, Renewing, Step, Transaction, TransactionEngine,
+    TransactionError, Transactional, TransactionalConfig,
 };
 pub use wait::Wait;

@@ -6,6 +6,21 @@ use crate::partition::TopicPartition;
 use ottla_wire::ErrorCode;
 use std::sync::Arc;
 
+/// Refusals that another try does not change.
+const FINAL: [ErrorCode; 11] = [
+    ErrorCode::MESSAGE_TOO_LARGE,
+    ErrorCode::RECORD_LIST_TOO_LARGE,
+    ErrorCode::OFFSET_METADATA_TOO_LARGE,
+    ErrorCode::INVALID_RECORD,
+    ErrorCode::INVALID_TIMESTAMP,
+    ErrorCode::INVALID_TOPIC_EXCEPTION,
+    ErrorCode::POLICY_VIOLATION,
+    ErrorCode::CLUSTER_AUTHORIZATION_FAILED,
+    ErrorCode::GROUP_AUTHORIZATION_FAILED,
+    ErrorCode::TOPIC_AUTHORIZATION_FAILED,
+    ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
+];
+
 /// Why a record was not written. Each variant is one decision for the caller.
 #[derive(Clone, thiserror::Error)]
 pub enum SendError {
@@ -81,6 +96,22 @@ fn reason_text(reason: Option<&Arc<str>>) -> String {
 }
 
 impl SendError {
+    /// Returns whether writing the same records again would fail in the same way.
+    #[must_use]
+    pub fn is_final(&self) -> bool {
+        match self {
+            SendError::Data(_)
+            | SendError::TooLarge { .. }
+            | SendError::NoPartition { .. }
+            | SendError::Topic(_)
+            | SendError::Closed => true,
+            SendError::Refused { .. } | SendError::Transaction(_) => {
+                self.code().is_some_and(|code| FINAL.contains(&code))
+            }
+            SendError::Full { .. } | SendError::TimedOut { .. } | SendError::Aborted => false,
+        }
+    }
+
     /// Returns Kafka's error code if a broker has refused.
     #[must_use]
     pub fn code(&self) -> Option<ErrorCode> {

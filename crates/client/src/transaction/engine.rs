@@ -135,6 +135,11 @@ impl TransactionEngine {
         self.core.give_up().await
     }
 
+    /// Returns the first reason for which the open transaction can only be aborted.
+    pub(super) fn failure(&self) -> Option<SendError> {
+        self.core.scope.failure()
+    }
+
     /// Lets an open transaction go: the next `begin` aborts it.
     pub(super) fn let_go(&self) {
         let mut state = self.core.state.lock();

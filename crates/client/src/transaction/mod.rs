@@ -4,10 +4,12 @@ mod coordinator;
 mod engine;
 mod error;
 mod exactly_once;
+mod renewing;
 
 pub use engine::TransactionEngine;
 pub use error::{Outcome, TransactionError};
 pub use exactly_once::{ExactlyOnce, ExactlyOnceConfig, ExactlyOnceError, Step};
+pub use renewing::Renewing;
 
 use crate::client::{Client, ConnectError};
 use crate::cluster::Route;
@@ -37,6 +39,7 @@ impl Client {
 }
 
 /// The settings of a transactional producer by Kafka's names. They replace those of the client.
+#[derive(Clone)]
 #[must_use = "a producer is made by start()"]
 pub struct TransactionalConfig {
     client: Client,
