@@ -18,6 +18,7 @@ pub mod text;
 pub mod tls;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 pub use chance::Chance;
 pub use clock::{Clock, Monotonic, WallClock};
@@ -42,4 +43,20 @@ pub struct Host {
     pub chance: Arc<dyn Chance>,
     /// Levels of the log.
     pub loggers: Arc<dyn Loggers>,
+}
+
+impl Host {
+    /// Waits for `time`.
+    pub async fn sleep(&self, time: Duration) {
+        self.tasks.sleep_until(self.clock.monotonic() + time).await;
+    }
+
+    /// Returns None if `work` takes longer than `time`. Work that is ready at once needs no timer.
+    pub async fn within<T>(&self, time: Duration, work: impl Future<Output = T>) -> Option<T> {
+        tokio::select! {
+            biased;
+            result = work => Some(result),
+            () = self.sleep(time) => None,
+        }
+    }
 }
