@@ -14,6 +14,7 @@ const IMPORTS: &[(&str, &str)] = &[
     ("client", "host wire messages"),
     ("registry", "host wire messages client"),
     ("streams", "host wire messages client"),
+    ("connect", "host wire messages client registry"),
     ("log", "host wire messages"),
     ("metadata", "host wire messages"),
     ("raft", "host wire messages log metadata"),
@@ -35,6 +36,8 @@ const PURE: &[&str] = &[
     "replica/state",
     "coordinator/group",
     "coordinator/transaction",
+    "connect/data",
+    "connect/transform",
 ];
 
 /// What a pure module may not say.
@@ -100,6 +103,15 @@ fn nobody_sees_what_is_not_theirs() {
             for word in banned {
                 assert!(!source.code.contains(word), "{} says {word}, which {place} may not", source.path);
             }
+        }
+    }
+}
+
+#[test]
+fn built_in_connectors_use_only_what_other_authors_have() {
+    for source in in_place("connect/connectors") {
+        for private in ["author", "catalogue", "config", "plugin", "task", "transform", "data::json", "data::date"] {
+            assert!(!names(&source.code, private), "{} imports {private}, which is not for authors", source.path);
         }
     }
 }

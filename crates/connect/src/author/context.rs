@@ -1,0 +1,75 @@
+//! What a connector's code reaches without a parameter: timers and tasks of its worker.
+
+use super::{Done, Fault};
+use ottla_host::properties::providers::Resolved;
+use ottla_host::real::host_of_caller;
+use ottla_host::{Host, panics};
+use std::sync::Arc;
+use std::time::Duration;
+use tracing::Instrument;
+
+tokio::task_local! {
+    static CONTEXT: Context;
+}
+
+/// The surroundings of a connector's code.
+#[derive(Clone)]
+pub(crate) struct Context {
+    pub(crate) host: Host,
+    /// The settings whose secrets no message may show.
+    pub(crate) secrets: Vec<Arc<Resolved>>,
+}
+
+impl Context {
+    /// Returns the context of the running task. In an author's test, that is the caller's tokio runtime.
+    pub(crate) fn current() -> Context {
+        CONTEXT.try_with(Context::clone).unwrap_or_else(|_| Context {
+            host: host_of_caller().expect("connectors run in a worker or on a tokio runtime"),
+            secrets: Vec::new(),
+        })
+    }
+
+    /// Runs `work` in this context. A panic becomes a fault, and no fault shows a secret.
+    pub(crate) async fn run<T>(&self, work: impl Future<Output = Done<T>>) -> Done<T> {
+        let result = CONTEXT.scope(self.clone(), panics::contain(work)).await;
+        result.unwrap_or_else(|panic| Err(panic.into())).map_err(|fault| self.conceal(fault))
+    }
+
+    /// Returns a fault without the values of config providers.
+    pub(crate) fn conceal(&self, fault: Fault) -> Fault {
+        fault.map(|text| self.hide(text))
+    }
+
+    /// Returns a message without the values of config providers.
+    pub(crate) fn hide(&self, message: &str) -> String {
+        self.secrets.iter().fold(message.to_owned(), |message, secrets| secrets.hide(&message))
+    }
+}
+
+/// Returns the clocks, network and threads of the worker that runs the caller.
+#[must_use]
+pub fn host() -> Host {
+    Context::current().host
+}
+
+/// Waits without blocking a thread.
+pub async fn sleep(time: Duration) {
+    host().sleep(time).await;
+}
+
+/// Runs `work` beside the connector, for example the connection of a database client. It must end by itself when the
+/// connector is dropped. A panic in it is logged and ends only `work`.
+pub fn background(work: impl Future + Send + 'static) {
+    let context = Context::current();
+    let tasks = context.host.tasks.clone();
+    let work = async {
+        work.await;
+        Ok(())
+    };
+    let task = async move {
+        if let Err(fault) = context.run(work).await {
+            tracing::error!(%fault, "background work of a connector has ended");
+        }
+    };
+    tasks.spawn("connector background", Box::pin(task.in_current_span()));
+}

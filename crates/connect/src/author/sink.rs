@@ -1,0 +1,73 @@
+//! A sink takes records out of Kafka.
+
+use super::{About, Done, Fault};
+use crate::data::Record;
+use ottla_client::TopicPartition;
+use ottla_host::setting::Settings;
+use parking_lot::Mutex;
+use std::collections::BTreeMap;
+use std::fmt::Display;
+
+/// A system to write to. Each task opens one, and the task's writers share it.
+pub trait Sink: Sized + Send + Sync + 'static {
+    /// Names and version.
+    const ABOUT: About;
+    /// The `task.class` of the Java connector that this one replaces, so that a Java worker can take its tasks over.
+    const JAVA_TASK: Option<&'static str> = None;
+    /// Declared with [`settings!`](crate::settings).
+    type Settings: Settings + Send;
+    /// Writes one topic partition.
+    type Writer: Writer;
+
+    /// Connects without changing anything outside, because the validation of a config calls it, too.
+    fn open(settings: Self::Settings) -> impl Future<Output = Done<Self>> + Send;
+
+    /// Opens a writer for one topic partition. Returns the next offset if the target stores it; it wins over the group's.
+    fn write(&self, partition: &TopicPartition) -> impl Future<Output = Done<(Self::Writer, Option<i64>)>> + Send;
+
+    /// Returns true if the target stores offsets with the records, or if a repeated write changes nothing.
+    /// Otherwise `exactly.once.support=required` refuses to run.
+    fn is_exactly_once(&self) -> bool {
+        false
+    }
+}
+
+/// Writes the records of one topic partition.
+pub trait Writer: Send + 'static {
+    /// Stores a batch, which is empty after each second without records, so that files can be closed by time.
+    /// Returns the offset below which the target has everything: `batch.end`, unless the writer holds records back.
+    fn put(&mut self, batch: &mut Batch) -> impl Future<Output = Done<i64>> + Send;
+}
+
+/// Neighbouring records of one topic partition.
+#[derive(Debug)]
+pub struct Batch {
+    /// The converted and transformed records, each with its offset.
+    pub records: Vec<(i64, Record)>,
+    /// The offset behind the batch, and behind transaction markers and filtered records that follow it.
+    pub end: i64,
+    /// Whether `errors.tolerance` is `all`.
+    pub(crate) may_reject: bool,
+    /// Reasons by offset. The lock, a leaf, lets a writer reject while it iterates over the records.
+    pub(crate) rejected: Mutex<BTreeMap<i64, String>>,
+}
+
+impl Batch {
+    pub(crate) fn new(records: Vec<(i64, Record)>, end: i64) -> Batch {
+        Batch { records, end, may_reject: false, rejected: Mutex::default() }
+    }
+
+    /// Makes a dead letter of a record of this batch that the target will never take.
+    ///
+    /// # Errors
+    /// `errors.tolerance` is `none`. Return the fault without storing an offset behind the record.
+    pub fn reject(&self, offset: i64, why: impl Display) -> Done {
+        self.rejected.lock().insert(offset, why.to_string());
+        if self.may_reject {
+            return Ok(());
+        }
+        Err(Fault::Stuck(format!(
+            "the target rejects offset {offset}: {why}. Set errors.tolerance=all to skip such records"
+        )))
+    }
+}

@@ -1,0 +1,100 @@
+//! A source brings records into Kafka.
+
+use super::{About, Done};
+use crate::data::Record;
+use ottla_host::setting::Settings;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::Value as Json;
+
+/// A system to read from. Each task opens one, and the task's readers share it.
+pub trait Source: Sized + Send + Sync + 'static {
+    /// Names and version.
+    const ABOUT: About;
+    /// The `task.class` of the Java connector that this one replaces, so that a Java worker can take its tasks over.
+    const JAVA_TASK: Option<&'static str> = None;
+    /// Declared with [`settings!`](crate::settings).
+    type Settings: Settings + Send;
+    /// An independent stream, such as a file. As a JSON object, it is the key in the offsets topic.
+    type Partition: Serialize + DeserializeOwned + Send + Sync;
+    /// A position in a partition. As a JSON object, it is the value in the offsets topic. The default is the start.
+    type Cursor: Serialize + DeserializeOwned + Default + Send + Sync;
+    /// Reads one partition.
+    type Reader: Reader<Cursor = Self::Cursor>;
+
+    /// Connects without changing anything outside, because the validation of a config calls it, too.
+    fn open(settings: Self::Settings) -> impl Future<Output = Done<Self>> + Send;
+
+    /// Lists the partitions. It is called every minute, and new partitions are spread over the tasks.
+    fn partitions(&self) -> impl Future<Output = Done<Vec<Self::Partition>>> + Send;
+
+    /// Opens a reader whose first record is the one behind `from`.
+    fn read(&self, partition: &Self::Partition, from: &Self::Cursor)
+    -> impl Future<Output = Done<Self::Reader>> + Send;
+
+    /// Returns false if a reader cannot go back to a cursor. `exactly.once.support=required` then refuses to run.
+    fn is_exactly_once(&self) -> bool {
+        true
+    }
+
+    /// Checks an offset that an operator wants to store. Afterwards the runtime checks that both parts fit their types.
+    ///
+    /// # Errors
+    /// The text for the operator.
+    fn check_offset(_settings: &Self::Settings, _partition: &Json, _cursor: Option<&Json>) -> Done {
+        Ok(())
+    }
+}
+
+/// Reads one partition of a source.
+pub trait Reader: Send + 'static {
+    /// The source's cursor.
+    type Cursor: Sync;
+
+    /// Pushes the available records and moves the cursor behind them. Records and cursor are committed together.
+    ///
+    /// Without records it may wait for up to a second. If it returns at once, the runtime waits between the calls.
+    fn poll(&mut self, cursor: &mut Self::Cursor, room: &mut Room) -> impl Future<Output = Done> + Send;
+
+    /// Is called when everything before the cursor is committed in Kafka, and may be acknowledged upstream.
+    fn committed(&mut self, _cursor: &Self::Cursor) -> impl Future<Output = Done> + Send {
+        async { Ok(()) }
+    }
+}
+
+/// Takes the records of one poll.
+#[derive(Debug)]
+pub struct Room {
+    pub(crate) records: Vec<Record>,
+    bytes_left: usize,
+}
+
+impl Room {
+    pub(crate) fn new(bytes: usize) -> Room {
+        Room { records: Vec::new(), bytes_left: bytes }
+    }
+
+    /// Adds a record. A full room takes it too, so that a poll can end at a position that a cursor can express.
+    pub fn push(&mut self, record: Record) {
+        self.bytes_left = self.bytes_left.saturating_sub(record.size());
+        self.records.push(record);
+    }
+
+    /// Returns whether the poll should end.
+    #[must_use]
+    pub fn is_full(&self) -> bool {
+        self.bytes_left == 0
+    }
+
+    /// Returns the number of records.
+    #[must_use]
+    pub fn len(&self) -> usize {
+        self.records.len()
+    }
+
+    /// Returns whether no record was pushed.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.records.is_empty()
+    }
+}

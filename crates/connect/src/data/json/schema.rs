@@ -1,0 +1,105 @@
+//! Schemas as JSON.
+
+use super::Format;
+use super::write::{Written, list, plain, string};
+use crate::data::{BadRecord, Field, Schema, Type, Value};
+use serde_json::Value as Json;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+impl Format {
+    /// Appends the JSON of a schema, with its members in Java's order.
+    pub(crate) fn write_schema(self, schema: &Schema, out: &mut Vec<u8>) -> Written {
+        plain(format_args!("{{\"type\":\"{}\"", schema.kind.name()), out);
+        self.write_parts(&schema.kind, out)?;
+        plain(schema.is_optional, member("optional", out));
+        if let Some(name) = &schema.name {
+            string(name, member("name", out));
+        }
+        if let Some(version) = schema.version {
+            plain(version, member("version", out));
+        }
+        if let Some(doc) = &schema.doc {
+            string(doc, member("doc", out));
+        }
+        if !schema.parameters.is_empty() {
+            let pairs =
+                schema.parameters.iter().cloned().map(|(name, text)| (Value::String(name), Value::String(text)));
+            self.write(None, &Value::Map(pairs.collect()), member("parameters", out))?;
+        }
+        if schema.default != Value::Null {
+            self.write(Some(schema), &schema.default, member("default", out))?;
+        }
+        out.push(b'}');
+        Ok(())
+    }
+
+    fn write_parts(self, kind: &Type, out: &mut Vec<u8>) -> Written {
+        match kind {
+            Type::Array(items) => self.write_schema(items, member("items", out)),
+            Type::Map(keys, values) => {
+                self.write_schema(keys, member("keys", out))?;
+                self.write_schema(values, member("values", out))
+            }
+            Type::Struct(fields) => list(*b"[]", fields, member("fields", out), |field, out| {
+                self.write_schema(&field.schema, out)?;
+                // The name goes before the closing brace of the field's schema.
+                out.pop();
+                string(&field.name, member("field", out));
+                out.push(b'}');
+                Ok(())
+            }),
+            _ => Ok(()),
+        }
+    }
+
+    /// Reads a schema. JSON's null stands for none.
+    pub(crate) fn read_schema(self, text: &str) -> Result<Option<Arc<Schema>>, BadRecord> {
+        serde_json::from_str::<Option<Json>>(text)?.map(|json| self.schema(&json)).transpose()
+    }
+
+    fn schema(self, json: &Json) -> Result<Arc<Schema>, BadRecord> {
+        let mut schema =
+            Schema::of(match json["type"].as_str().ok_or_else(|| bad("Schema must contain 'type' field"))? {
+                "array" => Type::Array(self.schema(&json["items"])?),
+                "map" => Type::Map(self.schema(&json["keys"])?, self.schema(&json["values"])?),
+                "struct" => Type::Struct(self.schema_fields(&json["fields"])?),
+                name => Type::primitive(name).ok_or_else(|| BadRecord(format!("Unknown schema type: {name}")))?,
+            });
+        schema.is_optional = json["optional"] == true;
+        schema.name = json["name"].as_str().map(Arc::from);
+        schema.version = json["version"].as_i64().and_then(|version| version.try_into().ok());
+        schema.doc = json["doc"].as_str().map(Arc::from);
+        for (name, value) in json["parameters"].as_object().into_iter().flatten() {
+            let value = value.as_str().ok_or_else(|| bad("Schema parameters must have string values."))?;
+            schema.parameters.push((name.clone(), value.to_owned()));
+        }
+        if let Some(default) = json.get("default") {
+            schema.default = self.read(Some(&schema), &default.to_string())?;
+        }
+        Ok(schema.into())
+    }
+
+    fn schema_fields(self, json: &Json) -> Result<Vec<Field>, BadRecord> {
+        let (mut fields, mut names) = (Vec::new(), BTreeSet::new());
+        for field in json.as_array().ok_or_else(|| bad("Struct schema's \"fields\" argument is not an array."))? {
+            let name =
+                field["field"].as_str().ok_or_else(|| bad("Struct schema's field name not specified properly"))?;
+            if !names.insert(name) {
+                return Err(BadRecord(format!("Cannot create field because of field name duplication {name}")));
+            }
+            fields.push(Field::new(name, self.schema(field)?));
+        }
+        Ok(fields)
+    }
+}
+
+/// Begins a further member of an object, and returns the buffer for its value.
+fn member<'a>(name: &str, out: &'a mut Vec<u8>) -> &'a mut Vec<u8> {
+    plain(format_args!(",\"{name}\":"), out);
+    out
+}
+
+fn bad(text: &str) -> BadRecord {
+    BadRecord(text.to_owned())
+}

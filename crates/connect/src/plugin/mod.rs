@@ -1,0 +1,95 @@
+//! Plugins as the runtime holds them, whatever their Rust type or their language.
+
+pub(crate) mod class;
+pub(crate) mod native;
+pub(crate) mod pattern;
+pub(crate) mod process;
+
+use crate::{About, Batch, Done, Properties, Room, Setting, TopicPartition};
+use ottla_host::BoxFuture;
+use serde::{Deserialize, Serialize};
+use serde_json::Value as Json;
+use std::sync::Arc;
+
+/// The kinds of plugins, in the order in which the REST interface lists them.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum PluginType {
+    /// A connector that reads topics.
+    Sink,
+    /// A connector that writes topics.
+    Source,
+    /// Changes single records.
+    Transformation,
+    /// Selects the records of a transformation.
+    Predicate,
+    /// Converts keys and values.
+    Converter,
+    /// Converts headers.
+    HeaderConverter,
+}
+
+/// A class of connectors.
+#[derive(Clone)]
+pub(crate) struct Connector {
+    pub(crate) about: About,
+    pub(crate) kind: PluginType,
+    pub(crate) java_task: Option<&'static str>,
+    pub(crate) rows: &'static [Setting],
+    pub(crate) code: Arc<dyn Code>,
+}
+
+/// The calls of a connector that need no instance.
+pub(crate) trait Code: Send + Sync {
+    fn open<'a>(&'a self, config: &'a Properties) -> BoxFuture<'a, Done<Opened>>;
+
+    /// Checks an operator's offset, and returns the partition as the connector spells it.
+    fn check_offset(&self, _config: &Properties, partition: Json, _cursor: Option<&Json>) -> Done<Json> {
+        Ok(partition)
+    }
+}
+
+/// An open connector.
+pub(crate) struct Opened {
+    pub(crate) instance: Instance,
+    pub(crate) is_exactly_once: bool,
+}
+
+pub(crate) enum Instance {
+    Source(Box<dyn AnySource>),
+    Sink(Box<dyn AnySink>),
+}
+
+/// A [`crate::Source`] whose partitions and cursors are JSON.
+pub(crate) trait AnySource: Send + Sync {
+    fn partitions(&self) -> BoxFuture<'_, Done<Vec<Json>>>;
+    fn read<'a>(&'a self, partition: &'a Json, from: Option<&'a Json>) -> BoxFuture<'a, Done<Box<dyn AnyReader>>>;
+}
+
+/// A [`crate::Reader`] together with its cursor.
+pub(crate) trait AnyReader: Send {
+    /// Returns the cursor if it has moved.
+    fn poll<'a>(&'a mut self, room: &'a mut Room) -> BoxFuture<'a, Done<Option<Json>>>;
+    fn committed<'a>(&'a mut self, cursor: &'a Json) -> BoxFuture<'a, Done>;
+}
+
+/// A writer, and the next offset if the target stores it.
+pub(crate) type OpenWriter = (Box<dyn AnyWriter>, Option<i64>);
+
+/// A [`crate::Sink`] of any type.
+pub(crate) trait AnySink: Send + Sync {
+    fn write<'a>(&'a self, partition: &'a TopicPartition) -> BoxFuture<'a, Done<OpenWriter>>;
+}
+
+/// A [`crate::Writer`] of any type.
+pub(crate) trait AnyWriter: Send {
+    fn put<'a>(&'a mut self, batch: &'a mut Batch) -> BoxFuture<'a, Done<i64>>;
+}
+
+/// Stores a cursor, and returns it if it differs from the last one.
+fn moved(last: &mut Json, cursor: Json) -> Option<Json> {
+    (*last != cursor).then(|| {
+        last.clone_from(&cursor);
+        cursor
+    })
+}

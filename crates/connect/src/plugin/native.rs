@@ -1,0 +1,106 @@
+//! Connectors in Rust behind the traits of the runtime.
+
+use super::{
+    AnyReader, AnySink, AnySource, AnyWriter, Code, Connector, Instance, OpenWriter, Opened, PluginType, moved,
+};
+use crate::{Batch, Done, Fault, Properties, Reader, Room, Settings, Sink, Source, TopicPartition, Writer};
+use ottla_host::BoxFuture;
+use serde::de::DeserializeOwned;
+use serde_json::{Value as Json, to_value};
+use std::marker::PhantomData;
+use std::sync::Arc;
+
+struct SourceCode<S>(PhantomData<S>);
+struct SinkCode<S>(PhantomData<S>);
+
+struct Reading<S: Source> {
+    reader: S::Reader,
+    cursor: S::Cursor,
+    /// The cursor before the current poll.
+    last: Json,
+}
+
+impl Connector {
+    pub(crate) fn source<S: Source>() -> Connector {
+        let code = Arc::new(SourceCode::<S>(PhantomData));
+        Connector { about: S::ABOUT, kind: PluginType::Source, java_task: S::JAVA_TASK, rows: S::Settings::ROWS, code }
+    }
+
+    pub(crate) fn sink<S: Sink>() -> Connector {
+        let code = Arc::new(SinkCode::<S>(PhantomData));
+        Connector { about: S::ABOUT, kind: PluginType::Sink, java_task: S::JAVA_TASK, rows: S::Settings::ROWS, code }
+    }
+}
+
+fn parse<T: DeserializeOwned>(what: &str, json: &Json) -> Done<T> {
+    T::deserialize(json).map_err(|error| Fault::Stuck(format!("the {what} {json} does not fit the connector: {error}")))
+}
+
+impl<S: Source> Code for SourceCode<S> {
+    fn open<'a>(&'a self, config: &'a Properties) -> BoxFuture<'a, Done<Opened>> {
+        Box::pin(async {
+            let source = S::open(S::Settings::read(config).map_err(Fault::stuck)?).await?;
+            Ok(Opened { is_exactly_once: source.is_exactly_once(), instance: Instance::Source(Box::new(source)) })
+        })
+    }
+
+    fn check_offset(&self, config: &Properties, partition: Json, cursor: Option<&Json>) -> Done<Json> {
+        S::check_offset(&S::Settings::read(config)?, &partition, cursor)?;
+        // Any partition may be deleted, so that an operator can remove a wrong one.
+        let Some(cursor) = cursor else { return Ok(partition) };
+        parse::<S::Cursor>("offset", cursor)?;
+        let spelled = to_value(parse::<S::Partition>("partition", &partition)?)?;
+        Ok(if spelled == partition { spelled } else { partition })
+    }
+}
+
+impl<S: Source> AnySource for S {
+    fn partitions(&self) -> BoxFuture<'_, Done<Vec<Json>>> {
+        Box::pin(async { Source::partitions(self).await?.iter().map(|partition| Ok(to_value(partition)?)).collect() })
+    }
+
+    fn read<'a>(&'a self, partition: &'a Json, from: Option<&'a Json>) -> BoxFuture<'a, Done<Box<dyn AnyReader>>> {
+        Box::pin(async move {
+            let cursor: S::Cursor = from.map(|from| parse("stored offset", from)).transpose()?.unwrap_or_default();
+            let reader = Source::read(self, &parse("partition", partition)?, &cursor).await?;
+            Ok(Box::new(Reading::<S> { reader, last: to_value(&cursor)?, cursor }) as _)
+        })
+    }
+}
+
+impl<S: Source> AnyReader for Reading<S> {
+    fn poll<'a>(&'a mut self, room: &'a mut Room) -> BoxFuture<'a, Done<Option<Json>>> {
+        Box::pin(async {
+            self.reader.poll(&mut self.cursor, room).await?;
+            Ok(moved(&mut self.last, to_value(&self.cursor)?))
+        })
+    }
+
+    fn committed<'a>(&'a mut self, cursor: &'a Json) -> BoxFuture<'a, Done> {
+        Box::pin(async { self.reader.committed(&parse("offset", cursor)?).await })
+    }
+}
+
+impl<S: Sink> Code for SinkCode<S> {
+    fn open<'a>(&'a self, config: &'a Properties) -> BoxFuture<'a, Done<Opened>> {
+        Box::pin(async {
+            let sink = S::open(S::Settings::read(config).map_err(Fault::stuck)?).await?;
+            Ok(Opened { is_exactly_once: sink.is_exactly_once(), instance: Instance::Sink(Box::new(sink)) })
+        })
+    }
+}
+
+impl<S: Sink> AnySink for S {
+    fn write<'a>(&'a self, partition: &'a TopicPartition) -> BoxFuture<'a, Done<OpenWriter>> {
+        Box::pin(async {
+            let (writer, next) = Sink::write(self, partition).await?;
+            Ok((Box::new(writer) as _, next))
+        })
+    }
+}
+
+impl<W: Writer> AnyWriter for W {
+    fn put<'a>(&'a mut self, batch: &'a mut Batch) -> BoxFuture<'a, Done<i64>> {
+        Box::pin(Writer::put(self, batch))
+    }
+}

@@ -1,0 +1,204 @@
+//! A connector's config together with its worker's: resolved, checked, and ready to make plugins and clients.
+
+use super::metrics::Tasks;
+use crate::author::context::Context;
+use crate::catalogue::Catalogue;
+use crate::config::clients::{Policy, Role};
+use crate::config::rows::{Common, Limits, NAME, SUPPORT, TaskDefaults};
+use crate::convert::{CONVERTER_TYPE, Converter, ConverterClass, SIMPLE_HEADER};
+use crate::plugin::class::{self, Invalid, below};
+use crate::plugin::{Connector, Opened, PluginType};
+use crate::{Done, Fault, Properties, Settings};
+use ottla_client::{Client, Topic};
+use ottla_host::properties::providers::{Providers, Resolved};
+use ottla_host::{Host, panics};
+use ottla_wire::ErrorCode;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The parts of a record that have a converter each.
+pub(super) const PARTS: [&str; 3] = ["key", "value", "header"];
+/// Outside of transactions, a crash repeats the records of at most this time.
+const COMMIT_INTERVAL_MAX: Duration = Duration::from_secs(1);
+
+/// Whether sources write in transactions.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum ExactlyOnce {
+    /// Never.
+    Disabled,
+    /// Unless the broker or the producer's settings rule them out.
+    IfAllowed,
+    /// Always.
+    Enabled,
+}
+
+/// What the tasks of a worker have in common.
+pub struct Setup {
+    /// Runs the tasks.
+    pub host: Host,
+    /// The plugins.
+    pub catalogue: Catalogue,
+    /// The worker's settings as they are written.
+    pub worker: Properties,
+    /// The worker's `group.id`.
+    pub group: String,
+    /// The worker's `exactly.once.source.support`.
+    pub exactly_once: ExactlyOnce,
+}
+
+/// The checked [`Setup`].
+pub(super) struct Shared {
+    pub(super) host: Host,
+    pub(super) catalogue: Catalogue,
+    pub(super) group: String,
+    pub(super) exactly_once: ExactlyOnce,
+    pub(super) worker: Arc<Resolved>,
+    pub(super) providers: Providers,
+    pub(super) defaults: TaskDefaults,
+    pub(super) policy: Policy,
+    pub(super) tasks: Tasks,
+}
+
+impl Shared {
+    pub(super) fn new(setup: Setup) -> Done<Shared> {
+        let Setup { host, catalogue, mut worker, group, exactly_once } = setup;
+        worker.entry("header.converter".to_owned()).or_insert_with(|| SIMPLE_HEADER.name.to_owned());
+        let providers = Providers::new(&worker)?;
+        let worker = Arc::new(providers.resolve(&worker)?);
+        let secrets = worker.clone();
+        let hidden = |invalid: Invalid| Fault::Stuck(secrets.hide(&invalid.message));
+        let defaults = TaskDefaults::read(&worker.values).map_err(|fault| hidden(fault.into()))?;
+        let (policy, tasks) = (Policy::new(&defaults).map_err(hidden)?, Tasks::default());
+        let shared = Shared { host, catalogue, group, exactly_once, worker, providers, defaults, policy, tasks };
+        PARTS.iter().try_for_each(|part| shared.converter(part, &Properties::new()).map(drop)).map_err(hidden)?;
+        Ok(shared)
+    }
+
+    /// Returns the class and the settings of the converter for one of [`PARTS`]: the connector's, or else the worker's.
+    pub(super) fn converter_class(
+        &self,
+        part: &str,
+        config: &Properties,
+    ) -> Result<(&'static ConverterClass, Properties), Invalid> {
+        let setting = format!("{part}.converter");
+        let config = if config.contains_key(&setting) { config } else { &self.worker.values };
+        let mut settings = below(config, &format!("{setting}."));
+        settings.insert(CONVERTER_TYPE.name.to_owned(), part.to_owned());
+        Ok((class::find(self.catalogue.converters(part), &setting, config)?, settings))
+    }
+
+    /// Makes that converter, and returns it with the name of its class.
+    pub(super) fn converter(
+        &self,
+        part: &str,
+        config: &Properties,
+    ) -> Result<(&'static str, Box<dyn Converter>), Invalid> {
+        let (class, settings) = self.converter_class(part, config)?;
+        Ok((class.name, class.configure(&format!("{part}.converter."), &settings)?))
+    }
+
+    pub(super) fn sink_group(&self, config: &Properties) -> String {
+        let given = Role::Consumer.settings(&self.worker.values, config).remove("group.id");
+        given.unwrap_or_else(|| format!("connect-{}", config.get(NAME.name).map_or("", String::as_str)))
+    }
+
+    pub(super) fn transactional_id(&self, connector: &str, task: u32) -> String {
+        format!("{}-{connector}-{task}", self.group)
+    }
+
+    /// Returns the time between commits outside of transactions.
+    pub(super) fn commit_interval(&self) -> Duration {
+        self.defaults.flush_interval.clamp(Duration::from_millis(10), COMMIT_INTERVAL_MAX)
+    }
+}
+
+/// A connector's config for one attempt to run it. Providers are read anew for each.
+pub(super) struct Job {
+    pub(super) shared: Arc<Shared>,
+    pub(super) connector: Connector,
+    pub(super) context: Context,
+    pub(super) common: Common,
+    pub(super) limits: Limits,
+    resolved: Arc<Resolved>,
+}
+
+impl Job {
+    pub(super) fn new(shared: &Arc<Shared>, written: &Properties) -> Done<Job> {
+        let resolved = Arc::new(shared.providers.resolve(written)?);
+        let hidden = |text: &str| Fault::Stuck(resolved.hide(text));
+        let common = Common::read(&resolved.values).map_err(|fault| hidden(&fault.0))?;
+        let limits = Limits::read(&resolved.values).map_err(|fault| hidden(&fault.0))?;
+        let connector = shared.catalogue.find(&common.class).map_err(|unknown| hidden(&unknown.to_string()))?.clone();
+        if let Some(violation) = shared.policy.violations(written).first() {
+            return Err(Fault::stuck(violation));
+        }
+        let context = Context { host: shared.host.clone(), secrets: vec![resolved.clone(), shared.worker.clone()] };
+        Ok(Job { shared: shared.clone(), connector, context, common, limits, resolved })
+    }
+
+    /// Returns the config with the values of providers.
+    pub(super) fn config(&self) -> &Properties {
+        &self.resolved.values
+    }
+
+    pub(super) fn host(&self) -> &Host {
+        &self.shared.host
+    }
+
+    pub(super) fn settings<S: Settings>(&self) -> Done<S> {
+        S::read(self.config()).map_err(Fault::stuck)
+    }
+
+    /// Awaits a call. If it hangs or panics, that is a fault, after which the task can still commit its earlier work.
+    pub(super) async fn call<T>(&self, name: &str, call: impl Future<Output = Done<T>>) -> Done<T> {
+        let timeout = self.limits.progress_timeout;
+        let hangs =
+            || Fault::Retry(format!("{name} has not returned within task.progress.timeout.ms={}", timeout.as_millis()));
+        self.host().within(timeout, panics::contain(call)).await.ok_or_else(hangs)??
+    }
+
+    pub(super) async fn open(&self) -> Done<Opened> {
+        self.call("open", self.connector.code.open(self.config())).await
+    }
+
+    pub(super) fn requires_exactly_once(&self) -> bool {
+        self.config().get(SUPPORT.name).is_some_and(|level| level.trim().eq_ignore_ascii_case("required"))
+    }
+
+    /// Fails if the config requires more than the worker or the connector can guarantee.
+    pub(super) fn check_guarantee(&self, opened: &Opened) -> Result<(), Invalid> {
+        let lack = if self.connector.kind == PluginType::Source && self.shared.exactly_once == ExactlyOnce::Disabled {
+            "This worker does not have exactly-once source support enabled."
+        } else if !opened.is_exactly_once {
+            "The connector does not support exactly-once semantics with the provided configuration."
+        } else {
+            return Ok(());
+        };
+        if self.requires_exactly_once() { Err(Invalid::new(SUPPORT.name, lack)) } else { Ok(()) }
+    }
+
+    pub(super) fn client_settings(&self, role: Role) -> Properties {
+        role.settings(&self.shared.worker.values, self.config())
+    }
+
+    /// Connects a client. The settings of the worker and of the connector replace `defaults`.
+    pub(super) async fn client(&self, role: Role, defaults: &[(&str, String)]) -> Done<Client> {
+        let config = Client::config().host(self.host().clone()).bootstrap("localhost:9092");
+        let config = config.set("client.id", format!("connector-{}-{}", role.name(), self.common.name));
+        let config = defaults.iter().fold(config, |config, (name, value)| config.set(name, value));
+        let config = self.client_settings(role).iter().fold(config, |config, (name, value)| config.set(name, value));
+        Ok(Box::pin(config.connect()).await?)
+    }
+
+    /// Creates a topic unless it exists. For an existing topic, the right to describe it is enough.
+    pub(super) async fn ensure_topic(&self, name: &str, topic: Topic) -> Done {
+        let client = self.client(Role::Admin, &[]).await?;
+        let exists = Box::pin(client.admin().describe(Topic::named(name))).await.is_ok();
+        let error = if exists { None } else { Box::pin(client.admin().create(topic)).await.err() };
+        client.close().await;
+        match error.filter(|error| error.code() != Some(ErrorCode::TOPIC_ALREADY_EXISTS)) {
+            Some(error) => Err(Fault::Retry(format!("cannot create the topic {name}: {error}"))),
+            None => Ok(()),
+        }
+    }
+}

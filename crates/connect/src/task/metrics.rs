@@ -1,0 +1,95 @@
+//! The metrics of tasks. They count on across the restarts of a task.
+
+use crate::plugin::PluginType;
+use ottla_host::metric::{Counter, Metric, Scrape, Unit};
+use parking_lot::Mutex;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::{Arc, Weak};
+
+/// The numbers of one task.
+#[derive(Default)]
+pub(super) struct Counts {
+    /// Records before the transforms.
+    pub(super) read: Counter,
+    /// Records that were given to the producer or to a writer.
+    pub(super) written: Counter,
+    pub(super) commits: Counter,
+    pub(super) errors: Counter,
+    pub(super) skipped: Counter,
+    pub(super) logged: Counter,
+    pub(super) retries: Counter,
+    pub(super) dead_letters: Counter,
+    pub(super) rejected: Counter,
+    pub(super) restarts: Counter,
+    pub(super) partitions: AtomicU64,
+    pub(super) behind_ms: AtomicU64,
+}
+
+/// The kind of task that has a metric, if not all do, and its value.
+type Reading = (Option<PluginType>, fn(&Counts) -> u64);
+
+const SOURCE: Option<PluginType> = Some(PluginType::Source);
+const SINK: Option<PluginType> = Some(PluginType::Sink);
+
+macro_rules! metrics {
+    ($($kind:ident $name:literal $unit:ident $of:ident $value:expr, $doc:literal;)+) => {
+        /// The metrics that tasks have.
+        pub const METRICS: &[Metric] =
+            &[$(Metric::$kind(concat!("kafka_connect_", $name), Unit::$unit, $doc).with_labels(&["connector", "task"])),+];
+        const READINGS: &[Reading] = &[$(($of, $value)),+];
+    };
+}
+
+metrics! {
+    counter "source_task_metrics_source_record_poll_total" Records SOURCE |it| it.read.get(),
+        "Records that a source has polled";
+    counter "source_task_metrics_source_record_write_total" Records SOURCE |it| it.written.get(),
+        "Records that a source has given to its producer";
+    counter "sink_task_metrics_sink_record_read_total" Records SINK |it| it.read.get(),
+        "Records that a sink has consumed";
+    counter "sink_task_metrics_sink_record_send_total" Records SINK |it| it.written.get(),
+        "Records that a sink has given to its writers";
+    counter "sink_task_metrics_offset_commit_completion_total" Count SINK |it| it.commits.get(),
+        "Commits of a sink's offsets";
+    gauge "sink_task_metrics_partition_count" Count SINK |it| it.partitions.load(Relaxed),
+        "Partitions of a sink task";
+    gauge "task_error_metrics_total_record_errors" Records None |it| it.errors.get(), "Bad records";
+    gauge "task_error_metrics_total_record_failures" Count None |it| it.errors.get() + it.retries.get(),
+        "Bad records and repeated lookups";
+    gauge "task_error_metrics_total_records_skipped" Records None |it| it.skipped.get(),
+        "Bad records that were skipped";
+    gauge "task_error_metrics_total_errors_logged" Records None |it| it.logged.get(), "Bad records that were logged";
+    gauge "task_error_metrics_total_retries" Count None |it| it.retries.get(), "Repeated lookups of converters";
+    gauge "task_error_metrics_deadletterqueue_produce_requests" Records SINK |it| it.dead_letters.get(),
+        "Dead letters";
+    counter "task_error_metrics_rejected_records_total" Records SINK |it| it.rejected.get(),
+        "Records that the target has rejected";
+    counter "connector_task_metrics_restarts_total" Count None |it| it.restarts.get(), "Restarts after a fault";
+    gauge "sink_task_metrics_seconds_behind" Seconds SINK |it| it.behind_ms.load(Relaxed) / 1000,
+        "Age of the last batch in the slowest partition that has more, else 0";
+}
+
+/// The counts of all tasks by connector and number. Lock order: a leaf.
+#[derive(Default)]
+pub(super) struct Tasks(Mutex<std::collections::BTreeMap<(String, u32), Entry>>);
+
+type Entry = (Option<PluginType>, Weak<Counts>);
+
+impl Tasks {
+    /// Returns the counts of a new task. They are shown until they are dropped.
+    pub(super) fn add(&self, connector: &str, id: u32, kind: Option<PluginType>) -> Arc<Counts> {
+        let (counts, mut tasks) = (Arc::default(), self.0.lock());
+        tasks.retain(|_, (_, counts)| counts.strong_count() > 0);
+        tasks.insert((connector.to_owned(), id), (kind, Arc::downgrade(&counts)));
+        counts
+    }
+
+    pub(super) fn scrape(&self, scrape: &mut Scrape<'_>) {
+        for ((connector, id), (kind, counts)) in self.0.lock().iter() {
+            let (Some(counts), id) = (counts.upgrade(), id.to_string()) else { continue };
+            for (metric, (_, value)) in METRICS.iter().zip(READINGS).filter(|(_, (of, _))| of.is_none() || of == kind) {
+                scrape.put(metric, &[connector, &id], value(&counts) as f64);
+            }
+        }
+    }
+}

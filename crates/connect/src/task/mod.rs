@@ -1,0 +1,150 @@
+//! Runs connectors and their tasks. A worker decides what runs where, and stores states and offsets.
+
+mod attempt;
+mod job;
+mod metrics;
+mod partitions;
+mod pipeline;
+mod reports;
+mod restarts;
+mod sink;
+mod source;
+mod supervise;
+mod validate;
+
+pub use crate::config::rows::TaskDefaults;
+pub use job::{ExactlyOnce, Setup};
+pub use metrics::METRICS;
+pub use reports::{OffsetRecord, OffsetStore, Reports, State};
+pub use supervise::{Handle, Target};
+
+use crate::catalogue::{Catalogue, ConfigInfos};
+use crate::config::clients::Role;
+use crate::{Done, Properties};
+use job::{Job, Shared};
+use ottla_client::Client;
+use ottla_host::metric::Scrape;
+use ottla_host::panics;
+use ottla_host::properties::providers::Resolved;
+use serde_json::Value as Json;
+use std::sync::Arc;
+use supervise::{Supervisor, Work};
+
+/// Runs the connectors and tasks of one worker. No text that it returns or reports holds a value of a config provider.
+#[derive(Clone)]
+pub struct Runner(Arc<Shared>);
+
+/// What a task is started with.
+pub struct TaskStart {
+    /// Its number.
+    pub id: u32,
+    /// The config of its connector, from which it takes its settings.
+    pub connector: Properties,
+    /// Its own config, from which a source takes its partitions.
+    pub task: Properties,
+    /// Whether it runs at first.
+    pub target: Target,
+    /// Receives its states and topics.
+    pub reports: Arc<dyn Reports>,
+    /// Holds the cursors of a source.
+    pub offsets: Arc<dyn OffsetStore>,
+}
+
+impl Runner {
+    /// Checks the settings of the worker that concern tasks.
+    ///
+    /// # Errors
+    /// A converter, a provider or the override policy cannot be used.
+    pub fn new(setup: Setup) -> Done<Runner> {
+        Ok(Runner(Arc::new(Shared::new(setup)?)))
+    }
+
+    /// Returns the plugins.
+    #[must_use]
+    pub fn catalogue(&self) -> &Catalogue {
+        &self.0.catalogue
+    }
+
+    /// Checks each setting. If all are right, it opens the connector, so that a wrong password shows, too.
+    ///
+    /// # Errors
+    /// `connector.class` is missing or unknown.
+    pub async fn validate(&self, config: &Properties) -> Result<ConfigInfos, String> {
+        validate::validate(&self.0, config).await
+    }
+
+    /// Starts a connector, which reports the configs of its tasks.
+    pub fn start_connector(&self, config: Properties, target: Target, reports: Arc<dyn Reports>) -> Handle {
+        Supervisor::start(&self.0, config, Work::Connector, target, reports)
+    }
+
+    /// Starts a task.
+    pub fn start_task(&self, start: TaskStart) -> Handle {
+        let TaskStart { id, connector, task, target, reports, offsets } = start;
+        Supervisor::start(&self.0, connector, Work::Task { id, task, offsets }, target, reports)
+    }
+
+    /// Checks offsets that an operator gives to a source. Returns them with the partitions in the connector's field order.
+    ///
+    /// # Errors
+    /// The connector could not start from one of them.
+    pub fn check_offsets(
+        &self,
+        config: &Properties,
+        offsets: Vec<(Json, Option<Json>)>,
+    ) -> Done<Vec<(Json, Option<Json>)>> {
+        let job = Job::new(&self.0, config)?;
+        let check = |(partition, cursor): (Json, Option<Json>)| -> Done<_> {
+            Ok((panics::catch(|| job.connector.code.check_offset(job.config(), partition, cursor.as_ref()))??, cursor))
+        };
+        offsets.into_iter().map(check).collect::<Done<_>>().map_err(|fault| job.context.conceal(fault))
+    }
+
+    /// Returns a config with the values of providers, which the caller must not show.
+    ///
+    /// # Errors
+    /// A provider lacks a value.
+    pub fn resolve(&self, config: &Properties) -> Done<Resolved> {
+        Ok(self.0.providers.resolve(config)?)
+    }
+
+    /// Returns the consumer group of a sink.
+    ///
+    /// # Errors
+    /// The config cannot be used.
+    pub fn sink_group(&self, config: &Properties) -> Done<String> {
+        Ok(self.0.sink_group(Job::new(&self.0, config)?.config()))
+    }
+
+    /// Connects with the connector's admin settings.
+    ///
+    /// # Errors
+    /// The config cannot be used, or the cluster cannot be reached.
+    pub async fn admin_client(&self, config: &Properties) -> Done<Client> {
+        self.client(config, Role::Admin).await
+    }
+
+    /// Connects with the connector's producer settings.
+    ///
+    /// # Errors
+    /// As [`Runner::admin_client`].
+    pub async fn producer_client(&self, config: &Properties) -> Done<Client> {
+        self.client(config, Role::Producer).await
+    }
+
+    async fn client(&self, config: &Properties, role: Role) -> Done<Client> {
+        let job = Job::new(&self.0, config)?;
+        job.client(role, &[]).await.map_err(|fault| job.context.conceal(fault))
+    }
+
+    /// Returns the transactional id of a source task.
+    #[must_use]
+    pub fn transactional_id(&self, connector: &str, task: u32) -> String {
+        self.0.transactional_id(connector, task)
+    }
+
+    /// Writes the metrics of all tasks.
+    pub fn scrape(&self, scrape: &mut Scrape<'_>) {
+        self.0.tasks.scrape(scrape);
+    }
+}

@@ -1,0 +1,153 @@
+//! The converters and transforms between a connector and Kafka, and what becomes of a record that they refuse.
+
+use super::attempt::Attempt;
+use crate::config::rows::Errors;
+use crate::convert::{ConvertError, Converter, Encoded, LookupError, Origin};
+use crate::data::BadRecord;
+use crate::transform::{Chain, Fate};
+use crate::{Data, Done, Fault, Record};
+use std::fmt::Display;
+use std::ops::Range;
+use std::time::Duration;
+
+const FIRST_RETRY_DELAY: Duration = Duration::from_millis(300);
+
+/// A part of a record, and the index of its converter.
+#[derive(Clone, Copy)]
+pub(super) enum Part {
+    Key,
+    Value,
+    Header,
+}
+
+/// A bad record: Kafka's name of the stage, the class that ran, and its reason.
+pub(super) struct Refusal {
+    pub(super) stage: &'static str,
+    pub(super) class: &'static str,
+    pub(super) why: String,
+}
+
+/// Why a record has not passed a converter.
+pub(super) enum Obstacle {
+    Refused(Refusal),
+    Lookup(Part),
+}
+
+pub(super) struct Pipeline<'a> {
+    attempt: &'a Attempt<'a>,
+    /// Class name and converter by [`Part`].
+    converters: [(&'static str, Box<dyn Converter>); 3],
+    chain: Chain,
+    errors: Errors,
+}
+
+impl<'a> Pipeline<'a> {
+    pub(super) fn new(attempt: &'a Attempt<'a>) -> Done<Pipeline<'a>> {
+        let job = attempt.job;
+        let [key, value, header] =
+            super::job::PARTS.map(|part| job.shared.converter(part, job.config()).map_err(Fault::stuck));
+        let chain = Chain::new(job.config()).map_err(Fault::stuck)?;
+        Ok(Pipeline { attempt, converters: [key?, value?, header?], chain, errors: job.settings()? })
+    }
+
+    pub(super) fn transform(&mut self, record: &mut Record) -> Result<Fate, Refusal> {
+        self.chain.apply(record).map_err(|(class, BadRecord(why))| Refusal { stage: "TRANSFORMATION", class, why })
+    }
+
+    /// Appends the bytes of a part to `out`, and returns where they are. None stands for null.
+    pub(super) fn encode(
+        &mut self,
+        part: Part,
+        topic: &str,
+        data: &Data,
+        out: &mut Vec<u8>,
+    ) -> Result<Option<Range<usize>>, Obstacle> {
+        let start = out.len();
+        let encoded =
+            self.converters[part as usize].1.encode(topic, data, out).map_err(|error| self.obstacle(part, error))?;
+        Ok((encoded == Encoded::Bytes).then_some(start..out.len()))
+    }
+
+    pub(super) fn decode(&mut self, part: Part, from: &Origin<'_>, bytes: Option<&[u8]>) -> Result<Data, Obstacle> {
+        self.converters[part as usize].1.decode(from, bytes).map_err(|error| self.obstacle(part, error))
+    }
+
+    fn obstacle(&self, part: Part, error: ConvertError) -> Obstacle {
+        match error {
+            ConvertError::Bad(bad) => Obstacle::Refused(self.refusal(part, bad)),
+            ConvertError::Lookup => Obstacle::Lookup(part),
+        }
+    }
+
+    fn refusal(&self, part: Part, BadRecord(why): BadRecord) -> Refusal {
+        let stage = ["KEY_CONVERTER", "VALUE_CONVERTER", "HEADER_CONVERTER"][part as usize];
+        Refusal { stage, class: self.converters[part as usize].0, why }
+    }
+
+    /// Goes on with a record that has met an obstacle: awaits the lookups, and calls `convert` again after each.
+    pub(super) async fn overcome<T>(
+        &mut self,
+        mut obstacle: Obstacle,
+        mut convert: impl FnMut(&mut Self) -> Result<T, Obstacle>,
+    ) -> Done<Result<T, Refusal>> {
+        const LOOKUPS_MAX: usize = 1000;
+        for _ in 0..LOOKUPS_MAX {
+            let refusal = match obstacle {
+                Obstacle::Refused(refusal) => Some(refusal),
+                Obstacle::Lookup(part) => self.look_up(part).await?,
+            };
+            if let Some(refusal) = refusal {
+                return Ok(Err(refusal));
+            }
+            match convert(self) {
+                Ok(converted) => return Ok(Ok(converted)),
+                Err(next) => obstacle = next,
+            }
+        }
+        Err(Fault::Stuck(format!("a converter needs more than {LOOKUPS_MAX} lookups for one record")))
+    }
+
+    /// An outage ends in a fault and never in a refusal, so that it cannot make dead letters of good records.
+    async fn look_up(&mut self, part: Part) -> Done<Option<Refusal>> {
+        let (attempt, mut delay) = (self.attempt, FIRST_RETRY_DELAY);
+        let deadline =
+            attempt.now() + self.errors.retry_timeout_ms.try_into().map_or(Duration::MAX, Duration::from_millis);
+        loop {
+            let (class, converter) = &mut self.converters[part as usize];
+            match attempt.job.call(class, async { Ok(converter.look_up().await) }).await? {
+                Ok(()) => return Ok(None),
+                Err(LookupError::Bad(bad)) => return Ok(Some(self.refusal(part, bad))),
+                Err(LookupError::Unavailable(why)) if attempt.now() >= deadline => {
+                    return Err(Fault::Retry(format!("{class}: {why}")));
+                }
+                Err(LookupError::Unavailable(_)) => attempt.counts().retries.add(1),
+            }
+            attempt.job.host().sleep(delay.min(self.errors.retry_delay_max).min(deadline - attempt.now())).await;
+            delay = delay.saturating_mul(2);
+        }
+    }
+
+    pub(super) fn is_tolerant(&self) -> bool {
+        self.errors.tolerance == "all"
+    }
+
+    /// Counts and logs a bad record, and returns a fault unless it may be skipped.
+    pub(super) fn tolerate(&self, refusal: &Refusal, place: impl Display, content: Option<&Record>) -> Done {
+        let (Refusal { stage, class, why }, counts) = (refusal, self.attempt.counts());
+        let text = format!("Executing stage '{stage}' with class '{class}' for {place}: {why}");
+        counts.errors.add(1);
+        if self.errors.is_logged {
+            let content =
+                content.filter(|_| self.errors.logs_records).map(|it| format!(" (key={}, value={})", it.key, it.value));
+            let error = self.attempt.job.context.hide(&format!("{text}{}", content.unwrap_or_default()));
+            tracing::error!(error, "bad record");
+            counts.logged.add(1);
+        }
+        if !self.is_tolerant() {
+            let remedy = "Correct the connector's config, or set errors.tolerance=all to skip such records.";
+            return Err(Fault::Stuck(format!("Tolerance exceeded in error handler. {text}\n{remedy}")));
+        }
+        counts.skipped.add(1);
+        Ok(())
+    }
+}

@@ -1,0 +1,58 @@
+//! What connectors and tasks need of their worker.
+
+use crate::{Done, Properties};
+use ottla_host::BoxFuture;
+use serde_json::Value as Json;
+
+/// The state of a connector or a task.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum State {
+    /// It has opened.
+    Running,
+    /// It is closed until it is resumed.
+    Paused,
+    /// It opens again soon.
+    Restarting,
+    /// It has failed with this trace. It may still restart by itself.
+    Failed(String),
+}
+
+/// Receives the news of one connector or task. No call may block.
+pub trait Reports: Send + Sync {
+    /// The state has changed.
+    fn state(&self, state: State);
+
+    /// A task has read or written a batch of this topic.
+    fn topic(&self, topic: &str);
+
+    /// A connector needs these tasks. A source repeats this each minute.
+    fn tasks(&self, configs: Vec<Properties>);
+}
+
+/// A record of the offsets topic.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct OffsetRecord {
+    /// The connector and its source partition.
+    pub key: Vec<u8>,
+    /// The cursor; None deletes the key.
+    pub value: Option<Vec<u8>>,
+}
+
+/// The cursors of one source task.
+pub trait OffsetStore: Send + Sync {
+    /// Returns once the producers of earlier task configs are fenced. Fails if the task is not this worker's any more.
+    /// It is called before and after the transactional producer starts.
+    fn fence(&self) -> BoxFuture<'_, Done>;
+
+    /// Returns a cursor for each partition, after all transactions that are open in the offsets topic have ended.
+    fn read<'a>(&'a self, partitions: &'a [Json]) -> BoxFuture<'a, Done<Vec<Option<Json>>>>;
+
+    /// Returns the topic for [`OffsetStore::records`].
+    fn topic(&self) -> &str;
+
+    /// Returns the records that store a cursor in the task's transaction.
+    fn records(&self, partition: &Json, cursor: &Json) -> Vec<OffsetRecord>;
+
+    /// Stores partitions with their cursors durably, outside of a transaction.
+    fn write<'a>(&'a self, cursors: &'a [(Json, Json)]) -> BoxFuture<'a, Done>;
+}

@@ -1,0 +1,68 @@
+//! The state of one partition in a sink task.
+
+use crate::plugin::AnyWriter;
+use ottla_client::Batch as Consumed;
+use ottla_host::{Monotonic, WallClock};
+use std::time::Duration;
+
+/// A writer gets an empty batch after this time without one. It is less than a second, so that a late tick skips none.
+const QUIET: Duration = Duration::from_millis(900);
+
+pub(super) struct Lane {
+    /// None while the writer works.
+    pub(super) writer: Option<Box<dyn AnyWriter>>,
+    /// Records that came while the writer worked.
+    pub(super) waiting: Option<Consumed>,
+    /// The target has everything below this offset.
+    safe: Option<i64>,
+    committed: Option<i64>,
+    last_put: Monotonic,
+    /// The time of the first record in the last batch.
+    timestamp: Option<i64>,
+}
+
+impl Lane {
+    pub(super) fn new(writer: Box<dyn AnyWriter>, stored: Option<i64>, now: Monotonic) -> Lane {
+        Lane { writer: Some(writer), waiting: None, safe: stored, committed: None, last_put: now, timestamp: None }
+    }
+
+    /// Notes that records go to the writer.
+    pub(super) fn begin(&mut self, consumed: &Consumed, now: Monotonic) {
+        self.last_put = now;
+        if let Some(first) = consumed.records().next() {
+            // If the first batch fails, its start is committed: `auto.offset.reset=latest` would skip it otherwise.
+            // The offset goes back if the topic was truncated or created anew.
+            self.safe = Some(self.safe.map_or(first.offset, |safe| safe.min(first.offset)));
+            self.timestamp = Some(first.timestamp).filter(|ms| *ms >= 0);
+        }
+    }
+
+    /// Takes the writer back with the offset that it has returned. Returns the records that have waited for it.
+    pub(super) fn finish(&mut self, writer: Box<dyn AnyWriter>, safe: i64) -> Option<Consumed> {
+        self.writer = Some(writer);
+        self.safe = self.safe.map(|before| before.max(safe));
+        self.waiting.take()
+    }
+
+    /// Takes the writer if an empty batch that ends at `position` is due.
+    pub(super) fn take_if_quiet(&mut self, now: Monotonic, position: i64) -> Option<Box<dyn AnyWriter>> {
+        let writer = self.writer.take_if(|_| now - self.last_put >= QUIET)?;
+        self.last_put = now;
+        // Before its first record, the writer holds nothing back. An empty partition needs no commit.
+        self.safe = self.safe.or((position > 0).then_some(position));
+        Some(writer)
+    }
+
+    pub(super) fn uncommitted(&self) -> Option<i64> {
+        self.safe.filter(|_| self.safe != self.committed)
+    }
+
+    pub(super) fn become_committed(&mut self) {
+        self.committed = self.safe;
+    }
+
+    /// Returns the age of the last batch.
+    pub(super) fn age_ms(&self, now: WallClock) -> u64 {
+        self.timestamp.and_then(|ms| now.0.saturating_sub(ms).try_into().ok()).unwrap_or(0)
+    }
+}

@@ -1,0 +1,229 @@
+//! A sink task: one consumer, and a writer for each of its partitions. The writers work side by side.
+//!
+//! Why no record is lost or reordered:
+//! - Only an offset that `put` has returned is committed, and only after the dead letters before it are acknowledged.
+//! - A writer has one batch at a time. A second one waits, and its partition is paused meanwhile.
+//! - After a fault no writer gets another batch. New writers start at the target's offsets, or else at the group's.
+
+mod dead_letters;
+mod inbox;
+mod lane;
+
+use super::attempt::Attempt;
+use crate::config::clients::Role;
+use crate::config::rows::SinkSettings;
+use crate::plugin::{AnySink, AnyWriter};
+use crate::{Batch, Done, Fault, TopicPartition};
+use futures_util::stream::{FuturesUnordered, StreamExt};
+use inbox::Inbox;
+use lane::Lane;
+use ottla_client::{Batch as Consumed, Committed, Consumer, Event, Partitions, Start};
+use ottla_host::{BoxFuture, Monotonic};
+use std::collections::BTreeMap;
+use std::sync::atomic::Ordering::Relaxed;
+
+struct SinkTask<'a> {
+    attempt: &'a Attempt<'a>,
+    sink: &'a dyn AnySink,
+    consumer: Consumer,
+    inbox: Inbox<'a>,
+    lanes: BTreeMap<TopicPartition, Lane>,
+    puts: FuturesUnordered<BoxFuture<'a, (Put, Done<i64>)>>,
+}
+
+/// A writer at work.
+struct Put {
+    place: TopicPartition,
+    writer: Box<dyn AnyWriter>,
+    batch: Batch,
+    /// The records as they were consumed, for dead letters. None if the batch is empty for lack of records.
+    consumed: Option<Consumed>,
+}
+
+pub(super) async fn run(attempt: &Attempt<'_>, sink: &dyn AnySink, id: u32) -> Done {
+    let job = attempt.job;
+    let settings: SinkSettings = job.settings()?;
+    settings.violations().first().map_or(Ok(()), |violation| Err(Fault::stuck(violation)))?;
+    let inbox = Box::pin(Inbox::new(attempt, id, &settings)).await?;
+    let defaults = [
+        ("client.id", format!("connector-consumer-{}-{id}", job.common.name)),
+        ("auto.offset.reset", "earliest".to_owned()),
+        // Sources write in transactions by default, and their aborted records must not reach a target.
+        ("isolation.level", "read_committed".to_owned()),
+        ("fetch.max.bytes", job.limits.buffer_bytes.to_string()),
+    ];
+    let client = job.client(Role::Consumer, &defaults).await?;
+    let builder = client.consumer(&job.shared.sink_group(job.config())).manual_commit();
+    let topics = settings.topics.iter().filter(|topic| !topic.is_empty());
+    let builder = if settings.pattern.is_empty() { builder.topics(topics) } else { builder.pattern(&settings.pattern) };
+    let consumer = builder.start().await.map_err(Fault::stuck)?;
+    let mut task = SinkTask { attempt, sink, consumer, inbox, lanes: BTreeMap::new(), puts: FuturesUnordered::new() };
+    attempt.become_running();
+    let result = task.work().await;
+    job.host().within(job.shared.defaults.grace, Box::pin(task.close())).await;
+    result
+}
+
+impl SinkTask<'_> {
+    async fn work(&mut self) -> Done {
+        let attempt = self.attempt;
+        let interval_ns = attempt.job.shared.commit_interval().as_nanos() as u64;
+        // All sinks of a worker tick at the same instants, which saves most wake-ups of its threads.
+        let next_tick =
+            || attempt.job.host().tasks.sleep_until(Monotonic((attempt.now().0 + 1).next_multiple_of(interval_ns)));
+        let mut tick = next_tick();
+        loop {
+            tokio::select! {
+                biased;
+                () = attempt.stopping() => return Ok(()),
+                Some((put, result)) = self.puts.next() => self.finish(put, result).await?,
+                () = &mut tick => {
+                    self.commit().await;
+                    self.tick();
+                    tick = next_tick();
+                }
+                event = self.consumer.next_event() => {
+                    self.handle(event?.expect("a consumer without `until` has no end")).await?;
+                }
+            }
+        }
+    }
+
+    async fn handle(&mut self, event: Event) -> Done {
+        match event {
+            Event::Records(held) => {
+                let consumed = Consumed::clone(&held);
+                // Commits are manual, so this commits nothing.
+                held.done();
+                self.accept(consumed).await?;
+                tokio::task::yield_now().await;
+            }
+            Event::Assigned(places) => self.open(places).await?,
+            Event::Revoked(revocation) => {
+                self.drain().await?;
+                self.commit().await;
+                self.lanes.retain(|place, _| !revocation.partitions().contains(place));
+            }
+            Event::Lost(places) => {
+                self.lanes.retain(|place, _| !places.contains(place));
+                self.drain().await?;
+            }
+        }
+        self.attempt.counts().partitions.store(self.lanes.len() as u64, Relaxed);
+        Ok(())
+    }
+
+    async fn open(&mut self, places: Partitions) -> Done {
+        // Puts are not polled meanwhile, and one of them may hold a connection that `write` needs.
+        self.drain().await?;
+        for place in places {
+            let (writer, next) = self.attempt.job.call("write", self.sink.write(&place)).await?;
+            match next {
+                Some(next @ ..0) => {
+                    return Err(Fault::Stuck(format!("the target has the negative offset {next} for {place}")));
+                }
+                Some(next) => drop(self.consumer.seek(&place, Start::Offset(next))),
+                None => {}
+            }
+            self.consumer.progress();
+            self.lanes.insert(place, Lane::new(writer, next, self.attempt.now()));
+        }
+        Ok(())
+    }
+
+    /// Gives records to their writer, or lets them wait for it.
+    async fn accept(&mut self, consumed: Consumed) -> Done {
+        let place = consumed.place().clone();
+        let lane = self.lanes.get_mut(&place).expect("a partition is assigned before its records come");
+        let Some(writer) = lane.writer.take() else {
+            assert!(lane.waiting.replace(consumed).is_none(), "a paused partition brings no records");
+            self.consumer.pause(&[place].into());
+            return Ok(());
+        };
+        lane.begin(&consumed, self.attempt.now());
+        let batch = self.inbox.convert(&consumed).await?;
+        self.put(Put { place, writer, batch, consumed: Some(consumed) });
+        Ok(())
+    }
+
+    fn put(&mut self, mut put: Put) {
+        let job = self.attempt.job;
+        self.puts.push(Box::pin(async move {
+            let end = put.batch.end;
+            let safe = job.call("put", put.writer.put(&mut put.batch)).await;
+            (put, safe.map(|safe| safe.min(end)))
+        }));
+    }
+
+    async fn finish(&mut self, put: Put, result: Done<i64>) -> Done {
+        let Put { place, writer, batch, consumed } = put;
+        let safe = result.map_err(|fault| fault.map(|text| format!("{place}: {text}")))?;
+        self.inbox.reject(consumed.as_ref(), batch.rejected.into_inner()).await?;
+        drop(batch.records);
+        let Some(waiting) = self.lanes.get_mut(&place).and_then(|lane| lane.finish(writer, safe)) else {
+            return Ok(());
+        };
+        self.consumer.resume(&[place].into());
+        self.accept(waiting).await
+    }
+
+    async fn drain(&mut self) -> Done {
+        while let Some((put, result)) = self.puts.next().await {
+            self.finish(put, result).await?;
+        }
+        Ok(())
+    }
+
+    /// Gives an empty batch to each quiet writer. Its end lies behind the markers that the consumer has passed.
+    fn tick(&mut self) {
+        let (now, wall) = (self.attempt.now(), self.attempt.job.host().clock.wall());
+        let (mut quiet, mut behind_ms) = (Vec::new(), 0);
+        for (place, lane) in &mut self.lanes {
+            if lane.writer.is_none() || self.consumer.lag(place).is_some_and(|lag| lag > 0) {
+                behind_ms = behind_ms.max(lane.age_ms(wall));
+            }
+            if let Some(position) = self.consumer.position(place)
+                && let Some(writer) = lane.take_if_quiet(now, position.offset)
+            {
+                quiet.push(Put {
+                    place: place.clone(),
+                    writer,
+                    batch: Batch::new(Vec::new(), position.offset),
+                    consumed: None,
+                });
+            }
+        }
+        self.attempt.counts().behind_ms.store(behind_ms, Relaxed);
+        quiet.into_iter().for_each(|put| self.put(put));
+    }
+
+    async fn commit(&mut self) {
+        let committed = |offset| Committed { offset, leader_epoch: None, metadata: String::new() };
+        let offsets =
+            self.lanes.iter().filter_map(|(place, lane)| Some((place.clone(), committed(lane.uncommitted()?))));
+        let offsets: BTreeMap<_, _> = offsets.collect();
+        if offsets.is_empty() {
+            return;
+        }
+        if let Err(error) = Box::pin(self.consumer.commit_offsets(&offsets)).await {
+            let error = self.attempt.job.context.hide(&error.to_string());
+            return tracing::warn!(error, "offsets were not committed; without a later commit, records come again");
+        }
+        self.lanes.values_mut().for_each(Lane::become_committed);
+        self.attempt.counts().commits.add(1);
+    }
+
+    /// Commits what is stored, and again when the running puts have ended, which they may not do in time.
+    async fn close(mut self) {
+        self.attempt.counts().partitions.store(0, Relaxed);
+        self.lanes.values_mut().for_each(|lane| lane.waiting = None);
+        self.commit().await;
+        if let Err(fault) = self.drain().await {
+            tracing::warn!(fault = %self.attempt.job.context.conceal(fault), "a last batch has failed, and comes again");
+        }
+        self.commit().await;
+        // The writers go before another member gets their partitions.
+        drop((self.lanes, self.puts));
+        drop(self.consumer.close().await);
+    }
+}

@@ -1,0 +1,225 @@
+//! The life of a connector or task: open, run, fail, wait, open again. A pause closes it like any other stop.
+
+use super::attempt::{Attempt, Status};
+use super::job::{Job, Shared};
+use super::reports::{OffsetStore, Reports, State};
+use super::restarts::{Failure, Restarts};
+use super::{partitions, sink, source};
+use crate::config::rows::{CLASS, Limits, NAME};
+use crate::plugin::Instance;
+use crate::{Done, Fault, Properties, Settings};
+use std::future::pending;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+use tokio::sync::{oneshot, watch};
+use tracing::Instrument;
+
+const LISTING_INTERVAL: Duration = Duration::from_secs(60);
+
+/// What an operator wants of a connector or task.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Target {
+    /// It moves records.
+    Started,
+    /// It moves none.
+    Paused,
+}
+
+/// Controls a connector or a task. Dropping it stops the work without waiting.
+pub struct Handle {
+    orders: watch::Sender<Orders>,
+    /// Its sender is dropped after the last report.
+    ended: oneshot::Receiver<()>,
+}
+
+#[derive(Clone, Copy)]
+struct Orders {
+    target: Target,
+    /// The number of requested restarts.
+    restarts: u64,
+}
+
+impl Handle {
+    /// Pauses or resumes.
+    pub fn set_target(&self, target: Target) {
+        self.orders.send_if_modified(|orders| std::mem::replace(&mut orders.target, target) != target);
+    }
+
+    /// Restarts at once, also during the wait after a fault.
+    pub fn restart(&self) {
+        self.orders.send_modify(|orders| orders.restarts += 1);
+    }
+
+    /// Commits and closes within `task.shutdown.graceful.timeout.ms`. No report comes afterwards.
+    pub async fn stop(self) {
+        drop(self.orders);
+        let _ = self.ended.await;
+    }
+}
+
+pub(super) enum Work {
+    Connector,
+    Task { id: u32, task: Properties, offsets: Arc<dyn OffsetStore> },
+}
+
+pub(super) struct Supervisor {
+    shared: Arc<Shared>,
+    /// The connector's config as it is written.
+    config: Properties,
+    work: Work,
+    status: Status,
+}
+
+impl Supervisor {
+    pub(super) fn start(
+        shared: &Arc<Shared>,
+        config: Properties,
+        work: Work,
+        target: Target,
+        reports: Arc<dyn Reports>,
+    ) -> Handle {
+        let connector = config.get(NAME.name).map_or("", String::as_str);
+        let kind = config.get(CLASS.name).and_then(|class| shared.catalogue.find(class).ok()).map(|found| found.kind);
+        let (span, counts) = match work {
+            Work::Connector => (tracing::error_span!("connector", connector), Arc::default()),
+            Work::Task { id, .. } => {
+                (tracing::error_span!("task", connector, id), shared.tasks.add(connector, id, kind))
+            }
+        };
+        let status = Status { reports, counts, state: None.into() };
+        let supervisor = Supervisor { shared: shared.clone(), config, work, status };
+        let (orders, received) = watch::channel(Orders { target, restarts: 0 });
+        let (end, ended) = oneshot::channel();
+        let life = async move {
+            supervisor.run(received).await;
+            drop(end);
+        };
+        shared.host.tasks.spawn("connector", Box::pin(life.instrument(span)));
+        Handle { orders, ended }
+    }
+
+    async fn run(self, mut orders: watch::Receiver<Orders>) {
+        let (mut restarts, mut requests) = (Restarts::default(), 0);
+        while orders.has_changed().is_ok() {
+            let Orders { target, restarts: requested } = *orders.borrow_and_update();
+            if std::mem::replace(&mut requests, requested) != requested {
+                restarts = Restarts::default();
+                self.status.show(State::Restarting);
+            }
+            if let (Target::Paused, Work::Task { .. }) = (target, &self.work) {
+                self.status.show(State::Paused);
+                let _ = orders.changed().await;
+                continue;
+            }
+            let verdict = match Job::new(&self.shared, &self.config) {
+                Ok(job) => self
+                    .attempt(&job, target, &mut orders)
+                    .await
+                    .map(|failure| self.fail(&failure, &job.limits, &mut restarts)),
+                Err(fault) => Some(self.fail(
+                    &Failure { fault, ran: Duration::ZERO, commits: 0 },
+                    &self.written_limits(),
+                    &mut restarts,
+                )),
+            };
+            match verdict {
+                Some(Some(wait)) => drop(self.shared.host.within(wait, orders.changed()).await),
+                Some(None) => drop(orders.changed().await),
+                None => continue,
+            }
+            self.status.counts.restarts.add(1);
+        }
+    }
+
+    /// Returns the limits for a config that cannot be resolved.
+    fn written_limits(&self) -> Limits {
+        Limits::read(&self.config).or_else(|_| Limits::read(&Properties::new())).expect("each limit has a default")
+    }
+
+    /// Reports a fault, and returns the wait before the restart if there is one.
+    fn fail(&self, failure: &Failure, limits: &Limits, restarts: &mut Restarts) -> Option<Duration> {
+        let (state, wait) = restarts.after(failure, limits);
+        // With jitter, the tasks that an outage has stopped together do not all return together.
+        let wait = wait.map(|wait| wait / 100 * (80 + self.shared.host.chance.below("restart", 21) as u32));
+        match wait {
+            Some(wait) => {
+                tracing::warn!(fault = %failure.fault, ?wait, "failed, and restarts at its last commit after the wait")
+            }
+            None => {
+                tracing::error!(fault = %failure.fault, "failed; errors.restart.max is reached, so restart it by REST")
+            }
+        }
+        self.status.show(state);
+        wait
+    }
+
+    /// Works until a fault, which it returns, or until the orders change.
+    async fn attempt(&self, job: &Job, target: Target, orders: &mut watch::Receiver<Orders>) -> Option<Failure> {
+        let attempt = Attempt {
+            job,
+            status: &self.status,
+            running_since: OnceLock::new(),
+            is_stopping: watch::Sender::new(false),
+        };
+        let commits = attempt.counts().commits.get();
+        let mut work = Box::pin(job.context.run(Box::pin(self.work(&attempt, target))));
+        tokio::select! {
+            biased;
+            _ = orders.changed() => attempt.is_stopping.send_replace(true),
+            result = &mut work => {
+                let ran = attempt.running_since.get().map_or(Duration::ZERO, |since| attempt.now() - *since);
+                return result.err().map(|fault| Failure { fault, ran, commits: attempt.counts().commits.get() - commits });
+            }
+        };
+        if matches!(self.work, Work::Task { .. }) && attempt.running_since.get().is_some() {
+            let late = || Err(Fault::stuck("task.shutdown.graceful.timeout.ms has passed"));
+            if let Err(fault) = job.host().within(self.shared.defaults.grace, work).await.unwrap_or_else(late) {
+                tracing::warn!(%fault, "stopped without a last commit, so its latest work will be repeated");
+            }
+        }
+        None
+    }
+
+    async fn work(&self, attempt: &Attempt<'_>, target: Target) -> Done {
+        let opened = attempt.job.open().await?;
+        attempt.job.check_guarantee(&opened).map_err(Fault::stuck)?;
+        match (&self.work, opened.instance) {
+            (Work::Connector, instance) => self.plan(attempt, instance, target).await,
+            (Work::Task { id, task, offsets }, Instance::Source(instance)) => {
+                Box::pin(source::run(attempt, &*instance, *id, task, &**offsets)).await
+            }
+            (Work::Task { id, .. }, Instance::Sink(instance)) => Box::pin(sink::run(attempt, &*instance, *id)).await,
+        }
+    }
+
+    /// Reports the tasks of a connector. A paused connector has tasks too, which are paused.
+    async fn plan(&self, attempt: &Attempt<'_>, instance: Instance, target: Target) -> Done {
+        let job = attempt.job;
+        let report = |tasks| {
+            self.status.reports.tasks(tasks);
+            match target {
+                Target::Started => attempt.become_running(),
+                Target::Paused => self.status.show(State::Paused),
+            }
+        };
+        let mut base = self.config.clone();
+        let class = job.connector.java_task.unwrap_or(job.connector.about.class());
+        base.insert("task.class".to_owned(), class.to_owned());
+        let Instance::Source(source) = instance else {
+            drop(instance);
+            report(partitions::sink_tasks(base, job.common.tasks_max)?);
+            return pending().await;
+        };
+        loop {
+            let listed = job.call("partitions", source.partitions()).await?;
+            // With the config that Java's connector writes, either kind of worker takes the task over as it is.
+            let is_as_in_java = listed.len() == 1 && job.connector.java_task.is_some();
+            report(if is_as_in_java {
+                vec![base.clone()]
+            } else {
+                partitions::spread(&base, &listed, job.common.tasks_max)
+            });
+            job.host().sleep(LISTING_INTERVAL).await;
+        }
+    }
+}

@@ -1,0 +1,134 @@
+//! Validates a connector's config, and shows each error at its setting.
+
+mod form;
+
+use super::job::{Job, Shared};
+use crate::catalogue::ConfigInfos;
+use crate::config::rows::{CLASS, Errors, NAME, SinkSettings, SourceSettings};
+use crate::config::topics::Creation;
+use crate::plugin::PluginType;
+use crate::plugin::class::Invalid;
+use crate::transform::Chain;
+use crate::{Properties, Settings};
+use form::Form;
+use ottla_host::properties::providers::{ProviderError, Resolved};
+use ottla_host::setting::nearest;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// A connector that takes longer to open counts as valid.
+const OPEN_TIMEOUT: Duration = Duration::from_secs(5);
+/// The time of a validation grows with the square of the settings and aliases.
+const ENTRIES_MAX: usize = 5000;
+
+pub(super) async fn validate(shared: &Arc<Shared>, written: &Properties) -> Result<ConfigInfos, String> {
+    let class = written.get(CLASS.name).ok_or("Connector config contains no connector type")?;
+    let connector = shared.catalogue.find(class).map_err(|unknown| unknown.to_string())?;
+    let aliases = ["transforms", "predicates", "topic.creation.groups"].map(|list| written.get(list));
+    if written.len() + aliases.iter().flatten().map(|list| list.split(',').count()).sum::<usize>() > ENTRIES_MAX {
+        return Err(format!("Connector config has more than {ENTRIES_MAX} settings and aliases"));
+    }
+    let resolved = shared.providers.resolve(written);
+    let config = resolved.as_ref().map_or(written, |resolved| &resolved.values);
+    let mut form = Form::fill(shared, connector, config);
+    form.refuse_all(resolved.as_ref().err().map(unresolved));
+    form.refuse_all(check_name(config));
+    form.refuse_all(Chain::new(config).err());
+    form.refuse_all(shared.policy.violations(config));
+    form.refuse_all(if connector.kind == PluginType::Source {
+        check_source(shared, config)
+    } else {
+        check_sink(shared, config)
+    });
+    form.refuse_all(misspellings(config, &form.known));
+    if form.infos.error_count == 0 {
+        form.refuse_all(open(shared, written).await.err());
+    }
+    let mut infos = ConfigInfos { name: class.clone(), ..form.infos };
+    if let Ok(resolved) = &resolved {
+        hide(&mut infos, resolved, written);
+    }
+    Ok(infos)
+}
+
+fn unresolved(error: &ProviderError) -> Invalid {
+    let setting = if let ProviderError::Value { setting, .. } = error { setting } else { CLASS.name };
+    Invalid::new(setting, error.to_string())
+}
+
+fn check_name(config: &Properties) -> Option<Invalid> {
+    let name = config.get(NAME.name)?.trim();
+    let controls: Vec<u32> = name.chars().filter(|letter| letter.is_control()).map(u32::from).collect();
+    if name.is_empty() {
+        return Some(Invalid::value(NAME.name, name, "String may not be empty"));
+    }
+    let codes = controls.iter().map(u32::to_string).collect::<Vec<_>>().join(", ");
+    let why = format!("String may not contain control sequences but had the following ASCII chars: {codes}");
+    (!controls.is_empty()).then(|| Invalid::value(NAME.name, name, why))
+}
+
+fn check_source(shared: &Shared, config: &Properties) -> Vec<Invalid> {
+    let Ok(settings) = SourceSettings::read(config) else { return Vec::new() };
+    let boundary = settings.boundary.eq_ignore_ascii_case("connector").then(|| {
+        let text = "The connector does not support connector-defined transaction boundaries with the given \
+            configuration. Please reconfigure it to use a different transaction boundary definition.";
+        Invalid::new("transaction.boundary", text)
+    });
+    let creation = Creation::read(config, &settings.groups).err().filter(|_| shared.defaults.creates_topics);
+    boundary.into_iter().chain(creation).collect()
+}
+
+fn check_sink(shared: &Shared, config: &Properties) -> Vec<Invalid> {
+    const GROUP: &str = "consumer.override.group.id";
+    let mut violations = SinkSettings::read(config).map(|settings| settings.violations()).unwrap_or_default();
+    if shared.sink_group(config) == shared.group {
+        let conflict = format!("conflicts with Connect worker group {}", shared.group);
+        let name = config.get(NAME.name).map_or("", String::as_str);
+        violations.push(match config.get(GROUP) {
+            Some(group) => Invalid::new(GROUP, format!("Consumer group {group} {conflict}")),
+            None => Invalid::new(NAME.name, format!("Consumer group for sink connector named {name} {conflict}")),
+        });
+    }
+    violations
+}
+
+/// Refuses an unknown name that is close to a setting which was not given. Other unknown names pass, as in Kafka.
+fn misspellings(config: &Properties, known: &[String]) -> Vec<Invalid> {
+    // Under an alias, only the rest is compared, because `transforms.a.regex` is no misspelling of `transforms.b.regex`.
+    let scope = |name: &str| {
+        let has_alias = name.starts_with("transforms.") || name.starts_with("predicates.");
+        name.match_indices('.').nth(1).filter(|_| has_alias).map_or(0, |(at, _)| at + 1)
+    };
+    let misspelling = |name: &String| {
+        let (prefix, rest) = name.split_at(scope(name));
+        let unset = known.iter().filter(|known| !config.contains_key(*known));
+        let meant = nearest(rest, unset.filter_map(|known| known.strip_prefix(prefix)))?;
+        Some(Invalid::new(
+            name,
+            format!("Unknown configuration \"{name}\". Did you mean \"{prefix}{meant}\"? Correct or remove it."),
+        ))
+    };
+    config.keys().filter(|name| !known.contains(name)).filter_map(misspelling).collect()
+}
+
+async fn open(shared: &Arc<Shared>, written: &Properties) -> Result<(), Invalid> {
+    let at_class = |fault: crate::Fault| Invalid::new(CLASS.name, fault.to_string());
+    let job = Job::new(shared, written).map_err(at_class)?;
+    job.settings::<Errors>().map_err(at_class)?;
+    let open = job.context.run(async { Ok(job.check_guarantee(&job.connector.code.open(job.config()).await?)) });
+    shared.host.within(OPEN_TIMEOUT, open).await.map_or(Ok(()), |opened| opened.map_err(at_class)?)
+}
+
+/// Puts the references back in place of the values of providers.
+fn hide(infos: &mut ConfigInfos, resolved: &Resolved, written: &Properties) {
+    for shown in infos.configs.iter_mut().map(|config| &mut config.value) {
+        let name = &shown.name;
+        if resolved.provided.contains(name) {
+            shown.value = written.get(name).cloned();
+            let why = "the value resolved from the config provider reference failed validation";
+            shown.errors.fill(format!("Invalid value for configuration '{name}': {why}"));
+        } else {
+            shown.errors.iter_mut().for_each(|error| *error = resolved.hide(error));
+        }
+    }
+}

@@ -1,0 +1,132 @@
+//! Transforms change single records between a connector and its converters (KIP-66). Predicates select them (KIP-585).
+
+mod cast;
+mod extract_field;
+mod fields;
+mod flatten;
+mod headers;
+mod hoist_field;
+mod insert_field;
+mod mask_field;
+mod new_record_state;
+mod outbox;
+mod predicates;
+mod replace_field;
+mod routers;
+mod schema_metadata;
+mod table;
+mod timestamp_converter;
+mod value_to_key;
+
+pub(crate) use predicates::PREDICATES;
+pub(crate) use table::TRANSFORMS;
+
+use crate::data::BadRecord;
+use crate::plugin::class::{self, Class, Invalid, below};
+use crate::{Data, Kind, Properties, Record, Setting, Settings, settings};
+use predicates::Predicate;
+
+/// Whether a record goes on.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Fate {
+    Keep,
+    Drop,
+}
+
+/// A configured transform. After an error, the record may be half changed.
+pub(crate) type Transform = Box<dyn FnMut(&mut Record) -> Result<Fate, BadRecord> + Send>;
+
+/// Selects the key or the value, for Java's classes `…$Key` and `…$Value`.
+type Side = fn(&mut Record) -> &mut Data;
+
+/// The settings of a transform, from which it is built.
+trait Build: Settings {
+    fn build(self, side: Side) -> Result<Transform, Invalid>;
+}
+
+/// Returns a transform that keeps each record.
+fn editing(mut edit: impl FnMut(&mut Record) -> Result<(), BadRecord> + Send + 'static) -> Transform {
+    Box::new(move |record| edit(record).map(|()| Fate::Keep))
+}
+
+/// Returns a transform that replaces the key or the value.
+fn replacing(side: Side, change: impl Fn(Data) -> Result<Data, BadRecord> + Send + 'static) -> Transform {
+    editing(move |record| change(std::mem::take(side(record))).map(|data| *side(record) = data))
+}
+
+settings! { pub(crate) struct Condition {
+    predicate: Option<String> = Setting::new("predicate", Kind::String, "").null()
+        .doc("Alias of the predicate that selects the records for this transform."),
+    is_negated: bool = Setting::new("negate", Kind::Boolean, "false").doc("Whether the other records are selected."),
+} }
+
+/// The transforms of a connector, in order.
+pub(crate) struct Chain(Vec<Step>);
+
+struct Step {
+    class: &'static str,
+    transform: Transform,
+    predicate: Option<Predicate>,
+    is_negated: bool,
+}
+
+impl Chain {
+    pub(crate) fn new(config: &Properties) -> Result<Chain, Invalid> {
+        let (transforms, predicates) = (aliases("transforms", config)?, aliases("predicates", config)?);
+        transforms.iter().map(|alias| Step::new(alias, &predicates, config)).collect::<Result<_, _>>().map(Chain)
+    }
+
+    /// An error comes with the class that has raised it.
+    pub(crate) fn apply(&mut self, record: &mut Record) -> Result<Fate, (&'static str, BadRecord)> {
+        for step in &mut self.0 {
+            let is_selected = step.predicate.as_mut().is_none_or(|predicate| predicate(record) != step.is_negated);
+            if is_selected && (step.transform)(record).map_err(|bad| (step.class, bad))? == Fate::Drop {
+                return Ok(Fate::Drop);
+            }
+        }
+        Ok(Fate::Keep)
+    }
+}
+
+impl Step {
+    fn new(alias: &str, predicates: &[String], config: &Properties) -> Result<Step, Invalid> {
+        const CONDITION: Class<Condition> =
+            Class { name: "", rows: Condition::ROWS, make: |given| Ok(Condition::read(given)?) };
+        let prefix = format!("transforms.{alias}.");
+        let (class, transform) = configure(TRANSFORMS, &prefix, config)?;
+        let Condition { predicate, is_negated } = CONDITION.configure(&prefix, &below(config, &prefix))?;
+        let predicate = match predicate {
+            Some(name) if predicates.contains(&name) => {
+                Some(configure(PREDICATES, &format!("predicates.{name}."), config)?.1)
+            }
+            Some(name) => {
+                return Err(Invalid::value("predicate", name, "Add this alias to 'predicates'").under(&prefix));
+            }
+            None if is_negated => {
+                let lack = format!("there is no config '{prefix}predicate' defining a predicate to be negated");
+                return Err(
+                    Invalid::new("type", format!("Config '{prefix}negate' was provided but {lack}.")).under(&prefix)
+                );
+            }
+            None => None,
+        };
+        Ok(Step { class, transform, predicate, is_negated })
+    }
+}
+
+fn configure<T>(classes: &[Class<T>], prefix: &str, config: &Properties) -> Result<(&'static str, T), Invalid> {
+    let class = class::find(classes.iter(), &format!("{prefix}type"), config)?;
+    Ok((class.name, class.configure(prefix, &below(config, prefix))?))
+}
+
+/// Returns the aliases of `transforms` or `predicates`.
+pub(crate) fn aliases(list: &'static str, config: &Properties) -> Result<Vec<String>, Invalid> {
+    let aliases: Vec<String> = Setting::new(list, Kind::List, "").field(config)?;
+    if aliases.iter().collect::<std::collections::BTreeSet<_>>().len() < aliases.len() {
+        return Err(Invalid::value(list, format!("[{}]", aliases.join(", ")), "Duplicate alias provided."));
+    }
+    Ok(aliases)
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,78 @@
+use super::{Chain, Fate};
+use crate::convert::tests::{converter, decode, encode};
+use crate::data::literal;
+use crate::{Data, Properties, Record};
+use serde_json::Value as Json;
+
+/// Runs a case of `cases.txt`. None stands for an error.
+fn result(case: &str, value: &str) -> Option<String> {
+    let case = format!("type={case}");
+    let settings = case.split(" | ").map(|pair| pair.split_once('=').unwrap());
+    let mut config: Properties = settings.map(|(name, text)| (format!("transforms.t.{name}"), text.into())).collect();
+    config.insert("transforms".into(), "t".into());
+    let json = || converter("Json", "replace.null.with.default=false");
+    let mut record = Record::new("db.shop.orders", decode(&mut *json(), value.as_bytes()).ok()?);
+    (record.partition, record.offset, record.timestamp) = (Some(3), Some(17), Some(1_735_563_849_007));
+    record.headers.push(("h".into(), literal::read(r#"["id","note"]"#)));
+    if Chain::new(&config).ok()?.apply(&mut record).ok()? == Fate::Drop {
+        return Some("dropped".into());
+    }
+    let text = |data| String::from_utf8(encode(&mut *json(), data).ok()?.unwrap_or_else(|| "null".into())).ok();
+    let headers: Vec<_> =
+        record.headers.iter().map(|(name, data)| format!(" {name}={}", literal::write(data))).collect();
+    let place = format!("{} {} {}", record.topic, Json::from(record.partition), Json::from(record.timestamp));
+    Some(format!("{place}{} | {} | {}", headers.concat(), text(&record.key)?, text(&record.value)?))
+}
+
+/// Sorts the members of a schemaless value, which Java has in the order of their hashes.
+fn comparable(result: &str) -> String {
+    let schemaless = result.rsplit_once(" | ").filter(|(_, value)| value.starts_with(r#"{"schema":null,"payload":{"#));
+    let Some((before, value)) = schemaless else { return result.to_owned() };
+    let mut value: Json = value.parse().unwrap();
+    value.sort_all_objects();
+    format!("{before} | {value}")
+}
+
+#[test]
+fn transforms_and_json_give_the_bytes_that_java_gives() {
+    let (mut value, mut case, mut differences, mut count) = ("", "", Vec::new(), 0);
+    for (number, line) in (1..).zip(include_str!("cases.txt").lines()) {
+        match line.split_once(' ') {
+            Some(("=", rest)) => value = rest,
+            Some((">", rest)) => case = rest,
+            Some(("<", java)) => {
+                let ours = result(case, value).unwrap_or_else(|| "error".into());
+                if comparable(&ours) != comparable(java) {
+                    differences.push(format!("line {number}: {case}\n  Java  {java}\n  Ottla {ours}"));
+                }
+                count += 1;
+            }
+            _ => {}
+        }
+    }
+    assert!(count > 100 && differences.is_empty(), "{}", differences.join("\n"));
+}
+
+#[test]
+fn predicate_selects_records_and_negate_selects_the_others() {
+    let marked = Record { headers: vec![("mark".into(), Data::default())], ..Record::new("other", "x") };
+    let records = [Record::new("orders", "x"), Record::new("orders-old", Data::default()), marked];
+    for (selected, class) in ["TopicNameMatches", "RecordIsTombstone", "HasHeaderKey"].into_iter().enumerate() {
+        for negate in [false, true] {
+            let config = format!(
+                "transforms=t\ntransforms.t.type=Filter\ntransforms.t.predicate=p\ntransforms.t.negate={negate}\n\
+                 predicates=p\npredicates.p.type={class}\npredicates.p.name=mark\npredicates.p.pattern=(?!ot)[a-z]+"
+            );
+            let mut chain = Chain::new(&ottla_host::properties::parse(&config).unwrap()).unwrap();
+            let dropped = records.clone().map(|mut record| chain.apply(&mut record) == Ok(Fate::Drop));
+            assert_eq!(dropped, [0, 1, 2].map(|at| (at == selected) != negate), "{class}");
+        }
+    }
+}
+
+#[test]
+fn flattened_names_are_distinct_and_bounded() {
+    let flatten = |payload: &str| result("Flatten$Value", &format!(r#"{{"schema":null,"payload":{payload}}}"#));
+    assert!(flatten(r#"{"a.b":1,"c":2,"a":{"b":3}}"#).unwrap().ends_with(r#":{"a.b":3,"c":2}}"#));
+    assert_eq!(flatten(&format!(r#"{{"{}":{{"b":1}}}}"#, "a".repeat(2000))), None);
+}

@@ -1,0 +1,4 @@
+//! Connect against a broker in the test's process.
+#![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
+
+mod tasks;
