@@ -32,6 +32,17 @@ pub enum Origin {
     Transaction(ProducerId, ProducerEpoch),
 }
 
+/// The records that must be committed before the answer to a command is sent.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Awaits<'a> {
+    /// All records decided so far. Every command that changes the state needs this.
+    Everything,
+    /// The records with this [`Machine::subject`].
+    Subject(&'a str),
+    /// No records: the answer describes the state to an operator and acknowledges nothing.
+    Nothing,
+}
+
 /// Key and value of a record; without a value it takes back what the key says.
 pub type Stored = (Vec<u8>, Option<Vec<u8>>);
 
@@ -77,6 +88,16 @@ pub trait Machine {
     /// Whether a command, such as a heartbeat, is answered from the state as it is and most likely writes nothing, so that
     /// its asker may decide it.
     fn is_light(&self, command: &Self::Command) -> bool;
+
+    /// Returns which records must be committed before the answer to `command` is sent.
+    fn awaits<'a>(&self, _command: &'a Self::Command) -> Awaits<'a> {
+        Awaits::Everything
+    }
+
+    /// Returns the name of the object that `change` affects, if commands wait for it with [`Awaits::Subject`].
+    fn subject<'a>(&self, _change: &'a Self::Change) -> Option<&'a str> {
+        None
+    }
 
     /// What follows from `command`; `ticket` is the asker's, who may be answered now or by a later decision.
     fn decide(&self, command: Self::Command, ticket: Ticket, now: Now) -> Decision<Self>;

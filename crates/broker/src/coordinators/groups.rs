@@ -36,13 +36,12 @@ impl Kind for Groups {
         }
     }
 
-    fn runtime(config: &BrokerConfig, batch_bytes_max: usize) -> RuntimeSettings {
+    fn runtime(config: &BrokerConfig) -> RuntimeSettings {
         let groups = &config.groups;
         RuntimeSettings {
             linger: groups.append_linger,
             commit_timeout: groups.offsets.commit_timeout,
             compression: Compression::of(Codec::from_id(groups.offsets.topic_codec).unwrap_or(Codec::None)),
-            batch_bytes_max,
         }
     }
 

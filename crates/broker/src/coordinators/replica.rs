@@ -1,8 +1,9 @@
 //! A partition of this broker as the replica under a coordinator, for one term of its leader.
 
+use crate::partitions::Registry;
 use bytes::Bytes;
 use ottla_coordinator::machine::Refused;
-use ottla_coordinator::runtime::{Append, Content, Replica, ReplicaError};
+use ottla_coordinator::runtime::{Append, Content, Replica, ReplicaError, WriteLimits};
 use ottla_host::disk::read_exact_at;
 use ottla_host::{BoxFuture, Host};
 use ottla_log::{Origin, Refusal, Slice};
@@ -16,18 +17,18 @@ pub(super) struct Led {
     host: Host,
     partition: Arc<Partition>,
     epoch: LeaderEpoch,
-    /// `min.insync.replicas`.
-    min_insync: usize,
+    /// Has the current settings of the topic.
+    registry: Arc<Registry>,
     /// Rings when the watermark moves or the partition goes away, as long as `_ringing` lives.
     bell: Arc<Bell>,
     _ringing: Watching,
 }
 
 impl Led {
-    pub(super) fn new(host: Host, partition: Arc<Partition>, epoch: LeaderEpoch, min_insync: usize) -> Led {
+    pub(super) fn new(host: Host, partition: Arc<Partition>, epoch: LeaderEpoch, registry: Arc<Registry>) -> Led {
         let bell = Bell::new();
         let ringing = partition.ring_on_change(&bell);
-        Led { host, partition, epoch, min_insync, bell, _ringing: ringing }
+        Led { host, partition, epoch, registry, bell, _ringing: ringing }
     }
 
     /// Whether the partition is led by this broker, in this term.
@@ -45,8 +46,9 @@ impl Led {
         let bytes = Bytes::from(batch.bytes);
         let valid = ValidBatch::trusted(&bytes).map_err(|error| ReplicaError::Failed(error.to_string()))?;
         let shared = SharedBatch::new(&bytes, &valid);
-        let promise = Promise::InSync(self.min_insync);
-        let ticket = self.partition.submit_in_term(shared, origin, promise, self.epoch).await;
+        // The runtime has checked the ISR before it replayed these records; a refusal now would force a reload. If the ISR has
+        // shrunk since, nothing is acknowledged too early: the high watermark stands still below `min.insync.replicas`.
+        let ticket = self.partition.submit_in_term(shared, origin, Promise::Leader, self.epoch).await;
         self.partition.drive();
         match ticket.await {
             Ok(Ok(written)) if written.leader_epoch == self.epoch => Ok(written.next_offset),
@@ -102,6 +104,12 @@ fn unavailable(why: Unavailable) -> ReplicaError {
 }
 
 impl Replica for Led {
+    fn limits(&self) -> WriteLimits {
+        // If the topic is gone, the next append fails and ends the coordinator.
+        let Some(topic) = self.registry.by_id(self.partition.topic_id()) else { return WriteLimits::default() };
+        WriteLimits { batch_bytes_max: topic.rules.batch_bytes_max(), lacks_replicas: self.partition.lacks_replicas() }
+    }
+
     fn append(&self, batch: Append) -> BoxFuture<'_, Result<Offset, ReplicaError>> {
         Box::pin(self.write(batch))
     }

@@ -34,8 +34,8 @@ pub(crate) trait Kind:
     /// Returns the settings that the configuration gives the machines.
     fn settings(config: &BrokerConfig) -> Self::Settings;
 
-    /// Returns the settings of their runtimes, for a topic whose batches may have `batch_bytes_max` bytes.
-    fn runtime(config: &BrokerConfig, batch_bytes_max: usize) -> RuntimeSettings;
+    /// Returns the settings of their runtimes.
+    fn runtime(config: &BrokerConfig) -> RuntimeSettings;
 
     /// Returns how many bytes of the log are read at once when a machine is loaded.
     fn load_bytes(config: &BrokerConfig) -> usize;
@@ -164,8 +164,8 @@ impl<M: Kind> Shards<M> {
         let (latest, epoch) = (news.clone(), fact.leader_epoch);
         let plan = Plan {
             host: self.host.clone(),
-            replica: Arc::new(Led::new(self.host.clone(), partition, epoch, hosted.min_insync)),
-            settings: M::runtime(&self.config, hosted.rules.batch_bytes_max()),
+            replica: Arc::new(Led::new(self.host.clone(), partition, epoch, self.registry.clone())),
+            settings: M::runtime(&self.config),
             load_bytes: M::load_bytes(&self.config),
             fresh: Box::new(move || M::fresh(&settings, &latest.borrow(), epoch)),
             news,

@@ -29,8 +29,8 @@ impl Kind for Transactions {
         }
     }
 
-    fn runtime(_: &BrokerConfig, batch_bytes_max: usize) -> RuntimeSettings {
-        RuntimeSettings { compression: Compression::NONE, batch_bytes_max, ..RuntimeSettings::default() }
+    fn runtime(_: &BrokerConfig) -> RuntimeSettings {
+        RuntimeSettings { compression: Compression::NONE, ..RuntimeSettings::default() }
     }
 
     fn load_bytes(config: &BrokerConfig) -> usize {

@@ -70,6 +70,10 @@ impl Making {
         Making { builder: BatchBuilder::new(Offset(0)).compression(compression), compression, bytes_max }
     }
 
+    pub(super) fn set_bytes_max(&mut self, bytes_max: usize) {
+        self.bytes_max = bytes_max;
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         self.builder.count() == 0
     }

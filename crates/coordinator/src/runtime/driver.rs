@@ -74,6 +74,7 @@ where
         next_ticket: 1,
         seen: Offset(0),
     };
+    driver.refresh_limits();
     driver.apply(effects).await;
     driver.serve().await;
 }
@@ -222,7 +223,20 @@ where
         Now { monotonic: self.host.clock.monotonic(), wall: self.host.clock.wall() }
     }
 
+    fn refresh_limits(&self) {
+        let limits = self.replica.limits();
+        let previous = self.shared.with(|state| state.replace_limits(limits));
+        if limits.lacks_replicas && !previous.lacks_replicas {
+            tracing::warn!(
+                partition = self.name,
+                "the coordinator refuses writes: fewer replicas are in sync than min.insync.replicas; start the missing \
+                 brokers or lower the setting of the topic"
+            );
+        }
+    }
+
     async fn step(&mut self, event: Event<M::Command>) {
+        self.refresh_limits();
         let mut effects = Vec::new();
         let now = self.now();
         let news = &mut self.news;

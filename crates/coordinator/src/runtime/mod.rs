@@ -13,6 +13,6 @@ pub mod state;
 
 pub use batch::Marker;
 pub use driver::{Order, Plan, run};
-pub use replica::{Append, Content, Replica, ReplicaError};
+pub use replica::{Append, Content, Replica, ReplicaError, WriteLimits};
 pub use shard::{Ask, Asked, Inbox, Shard};
 pub use state::RuntimeSettings;

@@ -10,7 +10,7 @@ pub enum ReplicaError {
     /// Another broker leads it, or a later term has begun: what this runtime knows is of no more worth.
     #[error("this broker does not lead the partition in this term")]
     NotLeader,
-    /// It cannot write or read: the disk, or too few replicas.
+    /// The log cannot be written or read.
     #[error("{0}")]
     Failed(String),
     /// The log refuses the batch because of its producer or its transaction coordinator; it is not in the log.
@@ -39,8 +39,26 @@ pub struct Append {
     pub content: Content,
 }
 
+/// What the partition accepts at the moment. Topic settings and the ISR change within a leader epoch.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct WriteLimits {
+    /// `max.message.bytes` of the topic.
+    pub batch_bytes_max: usize,
+    /// Whether the ISR is smaller than `min.insync.replicas`, so that no record can be committed.
+    pub lacks_replicas: bool,
+}
+
+impl Default for WriteLimits {
+    fn default() -> WriteLimits {
+        WriteLimits { batch_bytes_max: 1_048_588, lacks_replicas: false }
+    }
+}
+
 /// A partition that this broker leads, in one term.
 pub trait Replica: Send + Sync {
+    /// Returns the current limits. The runtime reads them before every decision.
+    fn limits(&self) -> WriteLimits;
+
     /// Appends a batch and returns the end of the log behind it. After an error other than `Refused`, the batch may be in the
     /// log or not.
     fn append(&self, batch: Append) -> BoxFuture<'_, Result<Offset, ReplicaError>>;

@@ -7,14 +7,18 @@
 //! ```
 //! Changes are replayed when they are decided. Records of a transaction and markers go into batches of their own, which the
 //! log may refuse because of their producer; they are replayed when they are in the log. No command is decided in between, so
-//! that the order in memory is that of the log. An answer waits until all that was decided before it is committed, also
-//! one that changes nothing: nobody is told of what another leader might not know. When a batch cannot be written, the
-//! state is what replay of the log says: everybody who waits is refused, and the machine is loaded anew.
+//! that the order in memory is that of the log.
+//!
+//! An answer waits until all earlier records are committed, so clients never act on state that the next leader might lack.
+//! Reads wait only for the records that [`Machine::awaits`] names.
+//!
+//! A replayed change cannot be undone. So a decision that exceeds the [`WriteLimits`] is refused before it is replayed, and
+//! the machine keeps serving. If an append fails all the same, every waiting caller is refused and the machine is reloaded.
 
 mod active;
 
-use super::batch::Marker;
-use super::replica::Append;
+use super::batch::{Making, Marker};
+use super::replica::{Append, WriteLimits};
 use crate::machine::{Decision, Machine, Now, Refused, Ticket};
 use active::Active;
 use ottla_host::Monotonic;
@@ -35,18 +39,11 @@ pub struct RuntimeSettings {
     pub commit_timeout: Duration,
     /// `offsets.topic.compression.codec`.
     pub compression: Compression,
-    /// `max.message.bytes` of the topic: what a batch must not exceed.
-    pub batch_bytes_max: usize,
 }
 
 impl Default for RuntimeSettings {
     fn default() -> RuntimeSettings {
-        RuntimeSettings {
-            linger: None,
-            commit_timeout: Duration::from_secs(5),
-            compression: Compression::NONE,
-            batch_bytes_max: 1_048_588,
-        }
+        RuntimeSettings { linger: None, commit_timeout: Duration::from_secs(5), compression: Compression::NONE }
     }
 }
 
@@ -116,6 +113,7 @@ enum Phase<M: Machine> {
 /// The runtime of one partition.
 pub struct State<M: Machine> {
     settings: RuntimeSettings,
+    limits: WriteLimits,
     fresh: Box<dyn Fn() -> M + Send>,
     phase: Phase<M>,
     /// Everything before it is committed.
@@ -129,7 +127,15 @@ impl<M: Machine> State<M> {
     pub fn new(settings: RuntimeSettings, fresh: Box<dyn Fn() -> M + Send>, out: &mut Effects<M>) -> State<M> {
         out.push(Effect::Load);
         let phase = Phase::Loading { machine: Box::new(fresh()), end: None };
-        State { settings, fresh, phase, watermark: Offset(0), failures: 0 }
+        State { settings, limits: WriteLimits::default(), fresh, phase, watermark: Offset(0), failures: 0 }
+    }
+
+    /// Sets the limits for the following decisions, and returns the previous limits.
+    pub fn replace_limits(&mut self, limits: WriteLimits) -> WriteLimits {
+        if let Phase::Active(active) = &mut self.phase {
+            active.set_limits(limits);
+        }
+        std::mem::replace(&mut self.limits, limits)
     }
 
     /// The machine that records of the log go into, while it is loading.
@@ -234,7 +240,11 @@ impl<M: Machine> State<M> {
     fn ask(&mut self, ticket: Ticket, command: M::Command, now: Now, out: &mut Effects<M>) {
         let (settings, watermark) = (self.settings, self.watermark);
         if let Some(active) = self.active(ticket, out) {
+            let is_committed = active.has_committed(active.machine.awaits(&command));
             let decision = active.machine.decide(command, ticket, now);
+            if is_committed && decision.changes.is_empty() {
+                return out.extend(decision.answers.into_iter().map(|(ticket, answer)| Effect::Answer(ticket, answer)));
+            }
             // Who asks for what cannot be written has been told.
             let _ = active.take(decision, ticket, now, &settings, (watermark, out));
         }
@@ -292,12 +302,15 @@ impl<M: Machine> State<M> {
             Phase::Loading { machine, end: Some(end) } if self.watermark >= end => {
                 let is_lost = planted::active(Bug::LostSessions);
                 let decision = if is_lost { Decision::default() } else { machine.begin(now) };
-                let mut active = Box::new(Active::new(*machine, end, &self.settings));
+                let making = Making::new(self.limits.batch_bytes_max, self.settings.compression);
+                let mut active = Box::new(Active::new(*machine, end, making));
                 if let Err(refused) = active.take(decision, Ticket::NOBODY, now, &self.settings, (self.watermark, out))
                 {
                     tracing::error!(%refused, "what follows from loading cannot be written");
                 }
                 active.seal(out);
+                // The first decision starts the timers, so it is not refused for a lack of replicas.
+                active.set_limits(self.limits);
                 self.phase = Phase::Active(active);
             }
             other => self.phase = other,

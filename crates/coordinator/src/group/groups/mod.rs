@@ -9,7 +9,7 @@ pub use super::any::Group;
 use super::offsets::{self as committing, Claims, Connections, Offsets};
 use super::timers::{Timer, Timers};
 use super::{Answer, Change, Command, Fault, GroupSettings, Record};
-use crate::machine::{Decision, Machine, Now, Origin, Refused, Stored, Ticket};
+use crate::machine::{Awaits, Decision, Machine, Now, Origin, Refused, Stored, Ticket};
 use ottla_host::Monotonic;
 use ottla_host::planted::{self, Bug};
 use ottla_metadata::Image;
@@ -71,6 +71,32 @@ impl Machine for Groups {
             | Command::Image(_)
             | Command::Due(_) => false,
         }
+    }
+
+    fn awaits<'a>(&self, command: &'a Command) -> Awaits<'a> {
+        match command {
+            Command::DescribeClassic(_) | Command::DescribeConsumer(_) | Command::List { .. } | Command::Survey(_) => {
+                Awaits::Nothing
+            }
+            // An uncommitted marker need not be awaited: the transaction coordinator has committed the outcome already.
+            Command::Offsets(committing::Command::Fetch(fetch)) if !fetch.require_stable => {
+                Awaits::Subject(&fetch.group)
+            }
+            Command::Classic(_)
+            | Command::Consumer(_)
+            | Command::Offsets(_)
+            | Command::Delete(_)
+            | Command::Image(_)
+            | Command::Due(_) => Awaits::Everything,
+        }
+    }
+
+    fn subject<'a>(&self, change: &'a Change) -> Option<&'a str> {
+        let (Change::Record(Record::Offset(key, _)) | Change::Transactional(_, _, Record::Offset(key, _))) = change
+        else {
+            return None;
+        };
+        Some(&key.group)
     }
 
     fn decide(&self, command: Command, ticket: Ticket, now: Now) -> Decision<Groups> {

@@ -1,9 +1,9 @@
 //! A loaded machine with the batches and answers that are on their way.
 
 use super::{Effect, Effects, RuntimeSettings};
-use crate::machine::{Answers, Decision, Machine, Now, Origin, Refused, Stored, Ticket};
+use crate::machine::{Answers, Awaits, Decision, Machine, Now, Origin, Refused, Stored, Ticket};
 use crate::runtime::batch::{Fit, Making, Marker};
-use crate::runtime::replica::Append;
+use crate::runtime::replica::{Append, WriteLimits};
 use ottla_host::planted::{self, Bug};
 use ottla_host::{Monotonic, WallClock};
 use ottla_wire::ids::{Offset, ProducerEpoch, ProducerId};
@@ -14,6 +14,9 @@ use std::time::Duration;
 const DUE_MAX: usize = 1000;
 /// A deadline that deciding it does not put off, or whose consequences cannot be written, comes again after so long.
 const AGAIN: Duration = Duration::from_secs(1);
+
+/// The [`Machine::subject`]s of the records in one batch.
+type Subjects = Vec<Box<str>>;
 
 /// Answers that wait for what was written before `offset` to be committed; never none.
 struct Held<M: Machine> {
@@ -37,6 +40,7 @@ struct Batch<M: Machine> {
     /// None once it is handed out to be appended.
     append: Option<Append>,
     then: Then<M>,
+    subjects: Subjects,
     answers: Answers<M>,
 }
 
@@ -45,6 +49,7 @@ pub(super) struct Active<M: Machine> {
     pub(super) machine: M,
     making: Making,
     making_answers: Answers<M>,
+    making_subjects: Subjects,
     /// When the batch in the making is sealed at the latest, where `linger` says so.
     pub(super) linger_until: Option<Monotonic>,
     /// Batches in order; the first is being appended.
@@ -53,18 +58,42 @@ pub(super) struct Active<M: Machine> {
     waiting: VecDeque<Held<M>>,
     /// End of the log as far as this leader has written it.
     pub(super) written: Offset,
+    /// End offset and subjects of the batches that are written but not committed, in log order.
+    uncommitted: VecDeque<(Offset, Subjects)>,
+    lacks_replicas: bool,
 }
 
 impl<M: Machine> Active<M> {
-    pub(super) fn new(machine: M, end: Offset, settings: &RuntimeSettings) -> Active<M> {
+    pub(super) fn new(machine: M, end: Offset, making: Making) -> Active<M> {
         Active {
             machine,
-            making: Making::new(settings.batch_bytes_max, settings.compression),
+            making,
             making_answers: Vec::new(),
+            making_subjects: Vec::new(),
             linger_until: None,
             ready: VecDeque::new(),
             waiting: VecDeque::new(),
             written: end,
+            uncommitted: VecDeque::new(),
+            lacks_replicas: false,
+        }
+    }
+
+    pub(super) fn set_limits(&mut self, limits: WriteLimits) {
+        self.making.set_bytes_max(limits.batch_bytes_max);
+        self.lacks_replicas = limits.lacks_replicas;
+    }
+
+    /// Returns whether a read may overtake the answers that wait, because the records that it depends on are committed.
+    pub(super) fn has_committed(&self, awaits: Awaits<'_>) -> bool {
+        match awaits {
+            Awaits::Everything => false,
+            Awaits::Nothing => true,
+            Awaits::Subject(name) => {
+                let written = self.uncommitted.iter().flat_map(|(_, subjects)| subjects);
+                let sealed = self.ready.iter().flat_map(|batch| &batch.subjects);
+                written.chain(sealed).chain(&self.making_subjects).all(|subject| **subject != *name)
+            }
         }
     }
 
@@ -99,6 +128,10 @@ impl<M: Machine> Active<M> {
             self.ready.iter().all(|batch| matches!(batch.then, Then::Nothing)),
             "the state is that of the log"
         );
+        if self.lacks_replicas && self.encode(&decision).is_ok_and(|records| !records.is_empty()) {
+            Self::refuse_write(asker, out);
+            return Err(Refused::Unavailable);
+        }
         let mut origins = decision.changes.iter().map(|change| self.machine.origin(change));
         if let Some(Origin::Transaction(id, epoch)) = origins.find(|origin| *origin != Origin::Plain) {
             let taken = self.take_transactional(decision, (id, epoch), now.wall, out);
@@ -128,6 +161,7 @@ impl<M: Machine> Active<M> {
             }
             self.making.push(record, now.wall);
         }
+        add_subjects(&self.machine, &decision.changes, &mut self.making_subjects);
         for change in decision.changes {
             self.machine.replay(change);
         }
@@ -139,6 +173,13 @@ impl<M: Machine> Active<M> {
             self.seal(out);
         }
         Ok(())
+    }
+
+    /// Refuses a write without waiting for a commit: the refusal reveals nothing of the state.
+    fn refuse_write(asker: Ticket, out: &mut Effects<M>) {
+        if asker != Ticket::NOBODY {
+            out.push(Effect::Answer(asker, Err(Refused::Unavailable.into())));
+        }
     }
 
     fn encode(&self, decision: &Decision<M>) -> Result<Vec<Stored>, Refused> {
@@ -161,6 +202,9 @@ impl<M: Machine> Active<M> {
 
     /// Writes the marker of a transaction.
     pub(super) fn end_transaction(&mut self, asker: Ticket, marker: &Marker, now: WallClock, out: &mut Effects<M>) {
+        if self.lacks_replicas {
+            return Self::refuse_write(asker, out);
+        }
         let then = Then::End(marker.producer_id, marker.commit);
         self.put_alone(marker.batch(now), then, vec![(asker, Ok(M::done()))], out);
     }
@@ -168,7 +212,11 @@ impl<M: Machine> Active<M> {
     /// Queues a batch behind all that was decided so far.
     fn put_alone(&mut self, append: Append, then: Then<M>, answers: Answers<M>, out: &mut Effects<M>) {
         self.seal(out);
-        self.queue(Batch { append: Some(append), then, answers }, out);
+        let mut subjects = Vec::new();
+        if let Then::Replay(changes) = &then {
+            add_subjects(&self.machine, changes, &mut subjects);
+        }
+        self.queue(Batch { append: Some(append), then, subjects, answers }, out);
     }
 
     fn queue(&mut self, batch: Batch<M>, out: &mut Effects<M>) {
@@ -212,7 +260,8 @@ impl<M: Machine> Active<M> {
         }
         let append = Some(self.making.seal());
         let answers = std::mem::take(&mut self.making_answers);
-        self.queue(Batch { append, then: Then::Nothing, answers }, out);
+        let subjects = std::mem::take(&mut self.making_subjects);
+        self.queue(Batch { append, then: Then::Nothing, subjects, answers }, out);
     }
 
     /// Hands out the first batch: one at a time, so that none is written behind one that was not.
@@ -221,13 +270,16 @@ impl<M: Machine> Active<M> {
     }
 
     pub(super) fn appended(&mut self, end: Offset, deadline: Monotonic, out: &mut Effects<M>) {
-        let Some(Batch { then, answers, .. }) = self.ready.pop_front() else { return };
+        let Some(Batch { then, subjects, answers, .. }) = self.ready.pop_front() else { return };
         match then {
             Then::Nothing => {}
             Then::Replay(changes) => changes.into_iter().for_each(|change| self.machine.replay(change)),
             Then::End(producer, committed) => self.machine.end_transaction(producer, committed),
         }
         self.written = end;
+        if !subjects.is_empty() {
+            self.uncommitted.push_back((end, subjects));
+        }
         if !answers.is_empty() {
             self.waiting.push_back(Held { offset: end, deadline, answers });
         }
@@ -254,6 +306,7 @@ impl<M: Machine> Active<M> {
 
     /// Gives the answers that wait for no more than `watermark`.
     pub(super) fn settle(&mut self, watermark: Offset, out: &mut Effects<M>) {
+        while self.uncommitted.pop_front_if(|(end, _)| *end <= watermark).is_some() {}
         while let Some(held) = self.waiting.pop_front_if(|held| held.offset <= watermark) {
             out.extend(held.answers.into_iter().map(|(ticket, answer)| Effect::Answer(ticket, answer)));
         }
@@ -295,5 +348,13 @@ impl<M: Machine> Active<M> {
         assert!(!self.making.is_empty() || self.making_answers.is_empty(), "answers wait for records");
         let handed_out = self.ready.iter().map(|batch| batch.append.is_none());
         assert!(handed_out.eq((0..self.ready.len()).map(|at| at == 0)), "one batch is appended at a time");
+    }
+}
+
+fn add_subjects<M: Machine>(machine: &M, changes: &[M::Change], subjects: &mut Subjects) {
+    for subject in changes.iter().filter_map(|change| machine.subject(change)) {
+        if subjects.last().is_none_or(|last| **last != *subject) {
+            subjects.push(subject.into());
+        }
     }
 }

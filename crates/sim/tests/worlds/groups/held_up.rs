@@ -3,7 +3,9 @@
 use ottla_coordinator::group::consumer::{self, Beat, Heartbeat};
 use ottla_coordinator::group::offsets::{self, Commit, CommitPartition, CommitTopic};
 use ottla_coordinator::group::{Answer, Command, Fault, GroupSettings, Groups};
-use ottla_coordinator::runtime::{Append, Order, Plan, Replica, ReplicaError, RuntimeSettings, Shard, run};
+use ottla_coordinator::runtime::{
+    Append, Order, Plan, Replica, ReplicaError, RuntimeSettings, Shard, WriteLimits, run,
+};
 use ottla_host::{BoxFuture, Host};
 use ottla_sim::Sim;
 use ottla_wire::batch::ValidBatch;
@@ -24,6 +26,10 @@ struct Stalling {
 }
 
 impl Replica for Stalling {
+    fn limits(&self) -> WriteLimits {
+        WriteLimits::default()
+    }
+
     fn append(&self, batch: Append) -> BoxFuture<'_, Result<Offset, ReplicaError>> {
         Box::pin(async move {
             if self.stalls.swap(false, Ordering::SeqCst) {

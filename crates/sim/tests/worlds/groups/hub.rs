@@ -4,7 +4,7 @@ use bytes::Bytes;
 use ottla_coordinator::group::{Command, GroupSettings, Groups};
 use ottla_coordinator::machine::Refused;
 use ottla_coordinator::runtime::{
-    Append, Content, Order, Plan as ShardPlan, Replica, ReplicaError, RuntimeSettings, Shard, run,
+    Append, Content, Order, Plan as ShardPlan, Replica, ReplicaError, RuntimeSettings, Shard, WriteLimits, run,
 };
 use ottla_host::disk::read_exact_at;
 use ottla_host::{BoxFuture, Host};
@@ -178,6 +178,10 @@ impl Led {
 }
 
 impl Replica for Led {
+    fn limits(&self) -> WriteLimits {
+        WriteLimits::default()
+    }
+
     fn append(&self, append: Append) -> BoxFuture<'_, Result<Offset, ReplicaError>> {
         Box::pin(async move {
             self.check()?;

@@ -5,6 +5,7 @@ use super::toy::{Alarm, Ask, Toy};
 use crate::machine::{Now, Refused, Ticket};
 use crate::runtime::batch::Marker;
 use crate::runtime::load::replay;
+use crate::runtime::replica::WriteLimits;
 use crate::runtime::state::{AtOnce, Effect, Effects, Event, RuntimeSettings, State};
 use ottla_host::{Monotonic, WallClock};
 use ottla_wire::batch::{Batches, ValidBatch};
@@ -33,6 +34,15 @@ fn producer(text: &str) -> ProducerId {
     ProducerId(text.parse().expect("a producer id"))
 }
 
+/// Parses `batch=200 lacks-replicas`.
+fn limits(words: &[&str]) -> WriteLimits {
+    let bytes = words.iter().find_map(|word| word.strip_prefix("batch="));
+    WriteLimits {
+        batch_bytes_max: bytes.map_or(WriteLimits::default().batch_bytes_max, |text| text.parse().expect("bytes")),
+        lacks_replicas: words.contains(&"lacks-replicas"),
+    }
+}
+
 impl Scene {
     /// `start linger=0 batch=200`: milliseconds, bytes.
     fn new(words: &[&str]) -> Scene {
@@ -40,7 +50,7 @@ impl Scene {
         for word in words {
             match word.split_once('=') {
                 Some(("linger", text)) => settings.linger = Some(ms(text)),
-                Some(("batch", text)) => settings.batch_bytes_max = text.parse().expect("bytes"),
+                Some(("batch", _)) => {}
                 _ => panic!("{word} is no setting"),
             }
         }
@@ -58,7 +68,9 @@ impl Scene {
         let mut out = std::mem::take(&mut self.begun);
         let owned = |word: &&str| (*word).to_owned();
         match verb {
-            "start" => {}
+            "start" | "limits" => {
+                self.state.replace_limits(limits(words));
+            }
             "put" => {
                 let pairs = words.iter().filter_map(|pair| pair.split_once('='));
                 let ask = Ask::Put(pairs.map(|(key, value)| (key.to_owned(), value.to_owned())).collect());
@@ -82,6 +94,7 @@ impl Scene {
             }
             "drop" => self.ask(Ask::Drop(words.iter().map(owned).collect()), &mut out),
             "get" => self.ask(Ask::Get(words[0].to_owned()), &mut out),
+            "read" => self.ask(Ask::Read(words[0].to_owned()), &mut out),
             "wait" => self.ask(Ask::Wait(words[0].to_owned()), &mut out),
             "alarm" => self.ask(self.alarm(words), &mut out),
             "at-once" => {
@@ -267,5 +280,7 @@ scripts! {
     deadlines_that_cannot_be_written
     leader_lost
     loading
+    reads
     transactions
+    write_limits
 }

@@ -1,6 +1,6 @@
 //! A machine of a few words: it keeps texts by key, lets askers wait for a key, and has alarms.
 
-use crate::machine::{Decision, Machine, Now, Origin, Refused, Stored, Ticket};
+use crate::machine::{Awaits, Decision, Machine, Now, Origin, Refused, Stored, Ticket};
 use ottla_host::Monotonic;
 use ottla_wire::ids::{ProducerEpoch, ProducerId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -17,6 +17,8 @@ pub(super) enum Ask {
     Drop(Vec<String>),
     /// Tells a value.
     Get(String),
+    /// Returns a value as soon as the records of its key are committed.
+    Read(String),
     /// Waits until somebody puts the key.
     Wait(String),
     /// Sets an alarm.
@@ -82,6 +84,14 @@ impl Machine for Toy {
         matches!(command, Ask::Get(_) | Ask::Alarm(..) | Ask::Wait(_) | Ask::Drop(_))
     }
 
+    fn awaits<'a>(&self, command: &'a Ask) -> Awaits<'a> {
+        if let Ask::Read(key) = command { Awaits::Subject(key) } else { Awaits::Everything }
+    }
+
+    fn subject<'a>(&self, change: &'a Change) -> Option<&'a str> {
+        if let Change::Record(key, _) | Change::Pending(_, key, _) = change { Some(key) } else { None }
+    }
+
     fn decide(&self, command: Ask, ticket: Ticket, _now: Now) -> Decision<Toy> {
         match command {
             Ask::Put(pairs) => {
@@ -97,7 +107,7 @@ impl Machine for Toy {
                 let changes = keys.into_iter().map(|key| Change::Record(key, None)).collect();
                 Decision { changes, answers: vec![(ticket, Ok("dropped".to_owned()))] }
             }
-            Ask::Get(key) => {
+            Ask::Get(key) | Ask::Read(key) => {
                 let value = self.values.get(&key).map_or("nothing", String::as_str);
                 Decision::answer(ticket, Ok(format!("{key} is {value}")))
             }
