@@ -1,4 +1,7 @@
 //! Ends transactions: writes the markers that the transaction coordinators of this broker have decided, and reports them.
+//!
+//! The markers of a transaction go to all leaders concurrently, and each leader has retries of its own. Requests queue on one
+//! pipelined connection per broker, so a broker that does not respond delays only the partitions that it leads.
 
 mod elsewhere;
 
@@ -7,6 +10,9 @@ use crate::brokers::Brokers;
 use crate::markers::{self, TransactionEnd, Unmarked};
 use crate::outgoing::Outgoing;
 use crate::partitions::Registry;
+use futures_util::StreamExt;
+use futures_util::future::{join, join_all};
+use futures_util::stream::FuturesUnordered;
 use ottla_coordinator::group::{Fault as GroupFault, Groups};
 use ottla_coordinator::machine::Refused;
 use ottla_coordinator::runtime::{Marker, Shard};
@@ -20,7 +26,8 @@ use ottla_metadata::internal::OFFSETS;
 use ottla_replica::AppendError;
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::{BrokerId, PartitionIndex};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
+use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -56,11 +63,17 @@ impl MarkerWriter {
     ) -> Vec<Result<(), Unmarked>> {
         let is_of_groups = |(topic, _): &TopicPartition| **topic == *OFFSETS.name;
         let plain: Vec<_> = partitions.iter().filter(|partition| !is_of_groups(partition)).cloned().collect();
-        let mut plain = markers::write(&self.host, &self.registry, end, &plain).await.into_iter();
+        let indexes = partitions.iter().filter(|partition| is_of_groups(partition)).map(|(_, index)| *index);
+        let shards: BTreeMap<_, _> = indexes.filter_map(|index| Some((index, self.groups.shard(index)?))).collect();
+        let of_groups = join_all(shards.values().map(|shard| Self::end_in_groups(shard, end)));
+        let (plain, of_groups) = join(markers::write(&self.host, &self.registry, end, &plain), of_groups).await;
+        let of_groups: BTreeMap<_, _> = shards.into_keys().zip(of_groups).collect();
+        let mut plain = plain.into_iter();
         let mut outcomes = Vec::with_capacity(partitions.len());
         for partition in partitions {
             if is_of_groups(partition) {
-                outcomes.push(self.end_in_groups(end, partition.1).await);
+                let elsewhere = Err(Unmarked::Group(ErrorCode::NOT_LEADER_OR_FOLLOWER));
+                outcomes.push(of_groups.get(&partition.1).copied().unwrap_or(elsewhere));
             } else {
                 outcomes.extend(plain.next());
             }
@@ -69,7 +82,7 @@ impl MarkerWriter {
     }
 
     /// Has the coordinator of groups write the marker in its turn, so that its state is that of its log.
-    async fn end_in_groups(&self, end: &TransactionEnd, index: i32) -> Result<(), Unmarked> {
+    async fn end_in_groups(shard: &Shard<Groups>, end: &TransactionEnd) -> Result<(), Unmarked> {
         let marker = Marker {
             producer_id: end.producer_id,
             producer_epoch: end.producer_epoch,
@@ -77,7 +90,6 @@ impl MarkerWriter {
             coordinator_epoch: end.coordinator_epoch,
             is_strict: end.is_strict(),
         };
-        let shard = self.groups.shard(index).ok_or(Unmarked::Group(ErrorCode::NOT_LEADER_OR_FOLLOWER))?;
         shard.end_transaction(marker).await.map_err(|fault| match fault {
             // Transaction coordinators know only the codes of partitions.
             GroupFault::Refused(Refused::NotCoordinator | Refused::Loading | Refused::Unavailable) => {
@@ -87,33 +99,29 @@ impl MarkerWriter {
         })
     }
 
-    /// Ends a producer's transaction in partitions that `broker` leads.
+    /// Ends a producer's transaction in partitions that `leader` leads. Deleted partitions (None) need no marker.
     async fn write_at(
         &self,
-        broker: BrokerId,
+        leader: Option<BrokerId>,
         end: &TransactionEnd,
         partitions: &[TopicPartition],
     ) -> Vec<Result<(), Unmarked>> {
-        if broker == self.node {
-            return self.write_here(end, partitions).await;
+        match leader {
+            None => vec![Ok(()); partitions.len()],
+            Some(broker) if broker == self.node => self.write_here(end, partitions).await,
+            Some(broker) => elsewhere::write(&self.host, &self.brokers, (broker, end), partitions).await,
         }
-        elsewhere::write(&self.host, &self.brokers, (broker, end), partitions).await
     }
 
-    /// Sorts partitions by their leader; those that do not exist any more need no marker.
-    fn by_leader(
-        &self,
-        partitions: &BTreeSet<TopicPartition>,
-    ) -> (BTreeMap<BrokerId, Vec<TopicPartition>>, Vec<TopicPartition>) {
+    /// Groups partitions by their leader; deleted partitions are listed under None.
+    fn by_leader(&self, partitions: Vec<TopicPartition>) -> BTreeMap<Option<BrokerId>, Vec<TopicPartition>> {
         let image = self.brokers.image();
-        let (mut led, mut gone) = (BTreeMap::<_, Vec<_>>::new(), Vec::new());
+        let mut led = BTreeMap::<_, Vec<_>>::new();
         for partition in partitions {
-            match image.partition(&partition.0, PartitionIndex(partition.1)) {
-                Some(fact) => led.entry(fact.leader).or_default().push(partition.clone()),
-                None => gone.push(partition.clone()),
-            }
+            let leader = image.partition(&partition.0, PartitionIndex(partition.1)).map(|fact| fact.leader);
+            led.entry(leader).or_default().push(partition);
         }
-        (led, gone)
+        led
     }
 }
 
@@ -159,8 +167,40 @@ async fn replace(
     end_transaction(writer, shard, markers).await;
 }
 
+/// Partitions that lack their marker.
+struct Missing {
+    partitions: Vec<TopicPartition>,
+    /// The pause that follows if the next attempt fails.
+    backoff: Duration,
+}
+
 /// Writes the markers of one transaction, as often as it takes, and reports them.
+///
+/// A partition belongs to one attempt at a time, and is reported only when its marker is committed. The coordinator completes
+/// the transaction with the last report, so the producer's next transaction cannot overtake an attempt that still runs.
 async fn end_transaction(writer: Arc<MarkerWriter>, shard: Shard<Transactions>, markers: Markers) {
+    let mut attempts = FuturesUnordered::new();
+    let mut missing = Missing { partitions: markers.partitions.iter().cloned().collect(), backoff: BACKOFF.0 };
+    while !shard.is_closed() {
+        for (leader, partitions) in writer.by_leader(missing.partitions) {
+            attempts.push(attempt(&writer, &shard, &markers, leader, Missing { partitions, backoff: missing.backoff }));
+        }
+        match attempts.next().await {
+            Some(ControlFlow::Continue(rest)) => missing = rest,
+            Some(ControlFlow::Break(())) | None => return,
+        }
+    }
+}
+
+/// Sends markers to one leader and reports those that are committed. Returns the other partitions after the backoff.
+/// Breaks if another coordinator has taken over the transaction.
+async fn attempt(
+    writer: &MarkerWriter,
+    shard: &Shard<Transactions>,
+    markers: &Markers,
+    leader: Option<BrokerId>,
+    Missing { partitions, backoff }: Missing,
+) -> ControlFlow<(), Missing> {
     let end = TransactionEnd {
         producer_id: markers.producer.id,
         producer_epoch: markers.producer.epoch,
@@ -168,33 +208,26 @@ async fn end_transaction(writer: Arc<MarkerWriter>, shard: Shard<Transactions>, 
         coordinator_epoch: markers.coordinator_epoch,
         transaction_version: markers.transaction_version,
     };
-    let mut missing = markers.partitions.clone();
-    let mut pause = BACKOFF.0;
-    while !shard.is_closed() {
-        let (led, mut done) = writer.by_leader(&missing);
-        for (leader, partitions) in led {
-            let outcomes = writer.write_at(leader, &end, &partitions).await;
-            for (partition, outcome) in partitions.into_iter().zip(outcomes) {
-                match found(outcome) {
-                    Found::Ended => done.push(partition),
-                    Found::Superseded => return,
-                    Found::Missing(why) => {
-                        let (id, topic) = (&markers.transactional_id, &partition.0);
-                        tracing::debug!(%id, %topic, partition = partition.1, ?why, "marker not written; it is repeated");
-                    }
-                }
+    let outcomes = writer.write_at(leader, &end, &partitions).await;
+    let (mut done, mut rest) = (Vec::new(), Vec::new());
+    for (partition, outcome) in partitions.into_iter().zip(outcomes) {
+        match found(outcome) {
+            Found::Ended => done.push(partition),
+            Found::Superseded => return ControlFlow::Break(()),
+            Found::Missing(why) => {
+                let (id, topic) = (&markers.transactional_id, &partition.0);
+                tracing::debug!(%id, %topic, partition = partition.1, ?why, "marker not written; it is repeated");
+                rest.push(partition);
             }
         }
-        missing.retain(|partition| !done.contains(partition));
-        if !done.is_empty() && !report(&writer, &shard, &markers, done).await {
-            return;
-        }
-        if missing.is_empty() {
-            return;
-        }
-        writer.pause(pause).await;
-        pause = (pause * 2).min(BACKOFF.1);
     }
+    if !done.is_empty() && !report(writer, shard, markers, done).await {
+        return ControlFlow::Break(());
+    }
+    if !rest.is_empty() {
+        writer.pause(backoff).await;
+    }
+    ControlFlow::Continue(Missing { partitions: rest, backoff: (backoff * 2).min(BACKOFF.1) })
 }
 
 /// What has become of a marker.

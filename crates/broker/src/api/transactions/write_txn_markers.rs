@@ -6,6 +6,7 @@ use crate::api::records::outcome;
 use crate::api::session::Stage;
 use crate::cx::rights::{Operation, Resource};
 use crate::cx::{Cx, TransactionEnd, Unmarked};
+use futures_util::future::join_all;
 use ottla_messages::write_txn_markers::{
     WritableTxnMarker, WritableTxnMarkerPartitionResult, WritableTxnMarkerResult, WritableTxnMarkerTopicResult,
     WriteTxnMarkersRequest, WriteTxnMarkersResponse,
@@ -14,23 +15,29 @@ use ottla_wire::ErrorCode;
 use ottla_wire::ids::{ProducerEpoch, ProducerId};
 use std::sync::Arc;
 
-/// Writes the markers one transaction after the other; each partition has an error code of its own.
+/// Most transactions of one request that are ended concurrently. It bounds the memory that a request can claim.
+const CONCURRENT_MAX: usize = 10_000;
+
+/// Appends the markers of all transactions without waiting for each other's commits. Each partition has an error code of its own.
 pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, WriteTxnMarkersRequest<'a>>) -> WriteTxnMarkersResponse<'a> {
     // No transaction waits for another one, whose markers another broker has sent before on the same connection.
     call.set_stage(Stage::Settled);
     let may = cx.shows(call.peer, Operation::Alter, Resource::Cluster) || call.may(cx, Resource::Cluster);
     let mut response = WriteTxnMarkersResponse::default();
-    for marker in &call.request.markers {
+    for markers in call.request.markers.chunks(CONCURRENT_MAX) {
         let codes = match may {
-            true => write(cx, marker).await,
-            false => marker.topics.iter().flat_map(|topic| &topic.partition_indexes).map(|_| DENIED).collect(),
+            true => join_all(markers.iter().map(|marker| write(cx, marker))).await,
+            false => markers.iter().map(denied).collect(),
         };
-        response.markers.push(result(marker, codes));
+        response.markers.extend(markers.iter().zip(codes).map(|(marker, codes)| result(marker, codes)));
     }
     response
 }
 
-const DENIED: ErrorCode = ErrorCode::CLUSTER_AUTHORIZATION_FAILED;
+fn denied(marker: &WritableTxnMarker<'_>) -> Vec<ErrorCode> {
+    let partitions = marker.topics.iter().flat_map(|topic| &topic.partition_indexes);
+    partitions.map(|_| ErrorCode::CLUSTER_AUTHORIZATION_FAILED).collect()
+}
 
 /// Writes the markers of one transaction; the codes stand in the order of its partitions.
 async fn write(cx: &Cx, marker: &WritableTxnMarker<'_>) -> Vec<ErrorCode> {
