@@ -23,6 +23,9 @@ use tokio::sync::Notify;
 /// Shortest pause after a failure; `replica.fetch.backoff.ms` is the longest.
 const PAUSE_MIN: Duration = Duration::from_millis(20);
 
+/// Shortest time that a fetch lets the leader wait for records.
+const WAIT_MIN: Duration = Duration::from_millis(10);
+
 /// A change of what a fetcher copies.
 pub(super) enum Order {
     Follow(Arc<Partition>, LeaderEpoch),
@@ -95,6 +98,8 @@ pub(super) struct Fetcher {
     registered: Option<i64>,
     /// Failures since the last answer.
     failures: u32,
+    /// When the latest partition was added.
+    added_at: Monotonic,
 }
 
 /// What a fetcher attends to while it waits for its leader.
@@ -117,6 +122,7 @@ impl Fetcher {
             connection: None,
             registered: None,
             failures: 0,
+            added_at: Monotonic::default(),
         }
     }
 
@@ -153,6 +159,7 @@ impl Fetcher {
                 Order::Follow(partition, epoch) => {
                     let id = id_of(&partition);
                     self.copied.insert(id, Copied { partition: partition.clone(), epoch });
+                    self.added_at = self.now();
                     self.works.begin(Box::pin(follow(partition, epoch)));
                 }
                 Order::Leave(id) => {
@@ -217,11 +224,18 @@ impl Fetcher {
         }
     }
 
+    /// Returns how long the leader may wait for records. Partitions arrive in bursts, as their logs open, and none can join a
+    /// fetch that is waiting. So the wait is short after an arrival, and doubles up to `replica.fetch.wait.max.ms`.
+    fn wait_ms(&self) -> i32 {
+        let calm = self.now().since(self.added_at).max(WAIT_MIN);
+        i32::try_from(calm.as_millis()).unwrap_or(i32::MAX).min(self.around.settings.wait_ms_max)
+    }
+
     async fn exchange(&mut self, request: &ottla_replica::fetch::Request) -> Result<(), Failure> {
         let connection = self.connect().await?;
         let version = self.around.image.load().metadata_version().fetch_version();
         let version = connection.versions(ApiKey::Fetch).map_or(version, |both| version.min(ApiVersion(both.max)));
-        let message = request::fetch(&self.around, request, version);
+        let message = request::fetch(&self.around, request, version, self.wait_ms());
         let deadline = self.now() + self.around.settings.timeout;
         let call = connection.call(&message, Some(version), deadline);
         let reply = self.attend(call).await??;

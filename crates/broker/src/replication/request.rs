@@ -14,7 +14,12 @@ pub(super) const LATEST: i64 = -1;
 pub(super) const EARLIEST: i64 = -2;
 
 /// The request in a version that names topics by id.
-pub(super) fn fetch(around: &Around, request: &Request, version: ApiVersion) -> FetchRequest<'static> {
+pub(super) fn fetch(
+    around: &Around,
+    request: &Request,
+    version: ApiVersion,
+    max_wait_ms: i32,
+) -> FetchRequest<'static> {
     let node = around.node.0;
     let state = ReplicaState { replica_id: node, replica_epoch: around.epoch() };
     let has_state = version.can(fetch::REPLICA_STATE);
@@ -22,7 +27,7 @@ pub(super) fn fetch(around: &Around, request: &Request, version: ApiVersion) -> 
     let mut message = FetchRequest {
         replica_id: if has_state { -1 } else { node },
         replica_state: if has_state { state } else { ReplicaState::default() },
-        max_wait_ms: settings.wait_ms_max,
+        max_wait_ms,
         min_bytes: settings.min_bytes,
         max_bytes: settings.response_bytes_max,
         session_id: request.session_id,
