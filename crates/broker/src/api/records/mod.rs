@@ -45,12 +45,22 @@ pub(crate) fn led(
     index: i32,
     epoch: i32,
 ) -> Result<Arc<Partition>, ErrorCode> {
-    let found = hosted.map_or(Err(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION), |hosted| hosted.find(index));
-    let partition = found.map_err(|code| match cx.leader_of(name, Uuid::ZERO, index) {
-        Some(_) if code == ErrorCode::UNKNOWN_TOPIC_OR_PARTITION => ErrorCode::NOT_LEADER_OR_FOLLOWER,
-        Some(_) | None => code,
-    })?;
+    let partition = replica(cx, hosted, name, index)?;
     partition.leads().map_err(outcome::unavailable)?;
     fetch::check_epoch(partition, epoch)?;
     Ok(partition.clone())
+}
+
+/// Returns this broker's replica of the partition `index`, whether it leads or follows.
+pub(crate) fn replica<'a>(
+    cx: &Cx,
+    hosted: Option<&'a Hosted>,
+    name: &str,
+    index: i32,
+) -> Result<&'a Arc<Partition>, ErrorCode> {
+    let found = hosted.map_or(Err(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION), |hosted| hosted.find(index));
+    found.map_err(|code| match cx.leader_of(name, Uuid::ZERO, index) {
+        Some(_) if code == ErrorCode::UNKNOWN_TOPIC_OR_PARTITION => ErrorCode::NOT_LEADER_OR_FOLLOWER,
+        Some(_) | None => code,
+    })
 }

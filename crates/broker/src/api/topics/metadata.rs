@@ -14,7 +14,7 @@ use ottla_messages::metadata::{
 use ottla_metadata::controller::{NewTopic, check_topic_name};
 use ottla_metadata::image::{NO_LEADER, Partition};
 use ottla_metadata::internal::{self, is_internal_topic};
-use ottla_metadata::{Image, Topic};
+use ottla_metadata::{BrokerConfig, Image, Topic};
 use ottla_wire::ids::PartitionIndex;
 use ottla_wire::{ErrorCode, Uuid};
 use std::collections::{BTreeMap, BTreeSet};
@@ -150,12 +150,7 @@ async fn create(cx: &Cx, call: &Asking<'_>, missing: &[&str]) -> BTreeMap<String
         } else if let Some(topic) = internal::find(name) {
             cx.make_internal_topic(topic).await;
         } else if check_topic_name(name).is_ok() {
-            topics.push(NewTopic {
-                name: (*name).to_owned(),
-                partitions: -1,
-                replication_factor: -1,
-                ..NewTopic::default()
-            });
+            topics.push(on_demand(cx.config(), name));
         }
     }
     if topics.is_empty() {
@@ -182,6 +177,17 @@ async fn create(cx: &Cx, call: &Asking<'_>, missing: &[&str]) -> BTreeMap<String
         }
     }
     refused
+}
+
+/// Returns a topic to create on demand. Sizes that this broker's file does not set are left to the controller (-1).
+fn on_demand(config: &BrokerConfig, name: &str) -> NewTopic {
+    let is_set = |setting| config.given.contains_key(setting);
+    NewTopic {
+        name: name.to_owned(),
+        partitions: if is_set("num.partitions") { config.topics.partitions } else { -1 },
+        replication_factor: if is_set("default.replication.factor") { config.topics.replication_factor } else { -1 },
+        ..NewTopic::default()
+    }
 }
 
 fn error<'a>(name: &str, code: ErrorCode) -> ResponseTopic<'a> {

@@ -1,7 +1,7 @@
 //! DescribeProducers: the idempotent and transactional producers that a partition remembers (KIP-664).
 
 use crate::api::call::Call;
-use crate::api::records::led;
+use crate::api::records::{outcome, replica};
 use crate::cx::Cx;
 use crate::cx::rights::Resource;
 use ottla_messages::describe_producers::{
@@ -10,7 +10,7 @@ use ottla_messages::describe_producers::{
 use ottla_metadata::controller::check_topic_name;
 use ottla_wire::ErrorCode;
 
-/// Describes partition by partition.
+/// Describes partition by partition. Followers respond too, so that operators can compare replicas.
 pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, DescribeProducersRequest<'a>>) -> DescribeProducersResponse<'a> {
     let mut response = DescribeProducersResponse::default();
     for topic in &call.request.topics {
@@ -41,7 +41,8 @@ pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, DescribeProducersRequest<
 
 async fn describe(cx: &Cx, topic: &str, index: i32) -> Result<Vec<ProducerState>, ErrorCode> {
     let hosted = cx.topic(topic);
-    let partition = led(cx, hosted.as_deref(), topic, index, -1)?;
+    let partition = replica(cx, hosted.as_deref(), topic, index)?;
+    partition.is_readable().map_err(outcome::unavailable)?;
     let producers = partition.when_free(|log| log.producers().collect::<Vec<_>>()).await;
     let shown = producers.into_iter().map(|producer| ProducerState {
         producer_id: producer.producer_id.0,
