@@ -160,3 +160,16 @@ fn a_replica_moves_while_records_come() {
     assert_holds(&mut client, end + 1);
     produce(&mut client, end + 1);
 }
+
+#[test]
+fn cordoned_directory_gets_no_new_replicas() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let [one, other] = ["one", "other"].map(|name| dir.path().join(name).display().to_string());
+    let fixture = Fixture::start_in(dir, &[("log.dirs", &format!("{one},{other}")), ("cordoned.log.dirs", &one)]);
+    let mut client = Client::connect(fixture.address);
+    create(&mut client);
+    assert_eq!(places(&mut client), [(other, false)]);
+    assert_eq!(place(&mut client, "t", Path::new(&one)), ErrorCode::INVALID_REPLICA_ASSIGNMENT.code());
+    let described = call!(client, DescribeLogDirs 5, DescribeLogDirsRequest { topics: None }, DescribeLogDirsResponse);
+    assert_eq!(described.results.iter().map(|dir| dir.is_cordoned).collect::<Vec<_>>(), [true, false]);
+}

@@ -31,6 +31,7 @@ pub use command::{Command, MorePartitions, NewTopic, Proposal, TopicChoice};
 pub use configs::{ConfigChange, ConfigOperation};
 pub use features::{FeatureStep, FeatureUpdate};
 pub use names::check_topic_name;
+pub(crate) use partitions::elections::can_lead;
 pub use partitions::elections::{ElectionKind, PartitionChoice};
 pub use partitions::placement::{Candidate, Placer};
 pub use partitions::reassignments::TopicReassignment;
@@ -119,6 +120,8 @@ impl Controller {
             Command::Heartbeat(beat) => brokers::heartbeat(self, image, beat, moment),
             Command::FenceBroker { id, epoch } => brokers::fence_silent(self, image, (*id, *epoch)),
             Command::UnregisterBroker(id) => registration::unregister(self, image, *id),
+            Command::UnregisterController { id, is_voter: true } => Err(registration::still_votes(*id)),
+            Command::UnregisterController { id, is_voter: false } => registration::unregister_controller(image, *id),
             Command::AlterPartitions { id, epoch, proposals } => isr::alter(self, image, (*id, *epoch), proposals),
             Command::AssignDirectories { id, epoch, replicas } => {
                 directories::assign(self, image, (*id, *epoch), replicas)

@@ -7,13 +7,13 @@ use std::time::Duration;
 use ottla_host::{Chance, Monotonic};
 
 use crate::controller::{
-    Candidate, Command, ConfigChange, ConfigOperation, Controller, ElectionKind, Placer, TopicReassignment,
+    Candidate, Command, ConfigChange, ConfigOperation, Controller, ElectionKind, Placer, TopicReassignment, can_lead,
 };
 use crate::image::{ConfigResource, Image, NO_LEADER, Partition, Topic};
 use crate::internal;
 use crate::settings::BrokerConfig;
 
-/// Most leaders elected at once, so that a cluster is not shaken as a whole.
+/// Most leaders elected by one command, so that other commands get their turn in between.
 const ELECTIONS_MAX: usize = 1_000;
 /// Time between two looks at the internal topics.
 const LOOK_INTERVAL: Duration = Duration::from_secs(2);
@@ -37,6 +37,35 @@ impl Chore {
             self.at = now + self.interval;
         }
         is_due
+    }
+
+    /// Returns the election of the next partitions that `needs` selects, if the chore is due. After a full command it stays
+    /// due. So `needs` must select only partitions whose election succeeds, or the chore would never end.
+    fn elect(
+        &mut self,
+        now: Monotonic,
+        image: &Image,
+        kind: ElectionKind,
+        needs: impl Fn(&Topic, &Partition) -> bool,
+    ) -> Option<Command> {
+        if !self.is_due(now) {
+            return None;
+        }
+        let (mut chosen, mut left) = (Vec::new(), ELECTIONS_MAX);
+        for topic in image.topics() {
+            let indexes =
+                topic.partitions.iter().filter(|(_, partition)| needs(topic, partition)).map(|(index, _)| index.0);
+            let indexes: Vec<i32> = indexes.take(left).collect();
+            left -= indexes.len();
+            if !indexes.is_empty() {
+                chosen.push((topic.name.to_string(), indexes));
+            }
+            if left == 0 {
+                self.at = now;
+                break;
+            }
+        }
+        (!chosen.is_empty()).then_some(Command::ElectLeaders { kind, partitions: Some(chosen) })
     }
 }
 
@@ -113,19 +142,18 @@ impl Duties {
         (now, chance): (Monotonic, &dyn Chance),
     ) -> Option<Command> {
         if let Some(balance) = &mut self.balance
-            && balance.is_due(now)
             && let Some(command) =
-                elect(image, ElectionKind::Preferred, |_, partition| preferred_is_ready(image, partition))
+                balance.elect(now, image, ElectionKind::Preferred, |_, partition| preferred_is_ready(image, partition))
         {
             return Some(command);
         }
-        if self.elect.is_due(now) {
-            let lacks_leader = |topic: &Topic, partition: &Partition| {
-                partition.leader == NO_LEADER && controller.allows_unclean(image, topic)
-            };
-            if let Some(command) = elect(image, ElectionKind::Unclean, lacks_leader) {
-                return Some(command);
-            }
+        let lacks_leader = |topic: &Topic, partition: &Partition| {
+            partition.leader == NO_LEADER
+                && partition.replicas.as_slice().iter().any(|id| can_lead(image, partition, *id))
+                && controller.allows_unclean(image, topic)
+        };
+        if let Some(command) = self.elect.elect(now, image, ElectionKind::Unclean, lacks_leader) {
+            return Some(command);
         }
         if !self.look.is_due(now) {
             return None;
@@ -134,30 +162,10 @@ impl Duties {
     }
 }
 
-/// The election of some of the partitions that need one; None if there are none.
-fn elect(image: &Image, kind: ElectionKind, needs: impl Fn(&Topic, &Partition) -> bool) -> Option<Command> {
-    let (mut chosen, mut left) = (Vec::new(), ELECTIONS_MAX);
-    for topic in image.topics() {
-        let indexes =
-            topic.partitions.iter().filter(|(_, partition)| needs(topic, partition)).map(|(index, _)| index.0);
-        let indexes: Vec<i32> = indexes.take(left).collect();
-        left -= indexes.len();
-        if !indexes.is_empty() {
-            chosen.push((topic.name.to_string(), indexes));
-        }
-        if left == 0 {
-            break;
-        }
-    }
-    (!chosen.is_empty()).then_some(Command::ElectLeaders { kind, partitions: Some(chosen) })
-}
-
 /// Whether another replica leads although the preferred one could.
 fn preferred_is_ready(image: &Image, partition: &Partition) -> bool {
     partition.replicas.as_slice().first().is_some_and(|first| {
-        partition.leader != *first
-            && partition.isr.contains(*first)
-            && image.broker(*first).is_some_and(|broker| broker.is_active())
+        partition.leader != *first && partition.isr.contains(*first) && can_lead(image, partition, *first)
     })
 }
 

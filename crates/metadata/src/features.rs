@@ -162,6 +162,12 @@ impl MetadataVersion {
         self.0 >= 15
     }
 
+    /// The registration of a controller can be removed (4.4-IV2).
+    #[must_use]
+    pub fn has_controller_unregistration(self) -> bool {
+        self.0 >= 33
+    }
+
     /// The metadata log holds SCRAM credentials (KIP-900, 3.5-IV2).
     #[must_use]
     pub fn has_scram(self) -> bool {

@@ -157,7 +157,12 @@ impl Lifecycle {
     /// A request has failed, or the controller has refused it. Nothing is so urgent that it follows at once.
     pub fn failed(&mut self, now: Monotonic) {
         self.is_urgent = false;
-        self.due = now + if self.epoch.is_none() { REGISTER_PAUSE.min(self.interval) } else { self.interval };
+        let pause = match (self.epoch, self.phase) {
+            (None, _) => REGISTER_PAUSE,
+            (Some(_), Phase::Leaving) => LEAVE_PAUSE,
+            (Some(_), Phase::Starting | Phase::Recovering | Phase::Running | Phase::Gone) => self.interval,
+        };
+        self.due = now + pause.min(self.interval);
     }
 
     /// The controller of the quorum's epoch `known_in` does not know the registration. If it is a new controller, the broker

@@ -21,6 +21,9 @@ use std::time::Duration;
 
 /// Longest time that a controller is looked for (`request.timeout.ms` of Kafka's brokers).
 const FORWARD_MAX: Duration = Duration::from_secs(30);
+/// The same for ListPartitionReassignments, which this broker can then serve from its own image. `topics --describe` sends
+/// it, and must work while the quorum is down.
+const FORWARD_LIST_MAX: Duration = Duration::from_secs(3);
 /// Longest time that an answer waits until this broker shows what it says.
 const SHOWN_MAX: Duration = Duration::from_millis(100);
 
@@ -61,7 +64,8 @@ async fn forward(
 ) -> Result<Bytes, Unforwarded> {
     let cx = &peer.cx;
     let forwarded = Forwarded { frame, principal: principal(&peer.identity), address: peer.address.ip() };
-    let response = cx.forwarding().forward(&forwarded, cx.monotonic() + FORWARD_MAX).await?;
+    let timeout = if key == ApiKey::ListPartitionReassignments { FORWARD_LIST_MAX } else { FORWARD_MAX };
+    let response = cx.forwarding().forward(&forwarded, cx.monotonic() + timeout).await?;
     if let Some(wait) = throttle_time(key, version, &response) {
         peer.pause.until(cx.monotonic() + wait);
     }

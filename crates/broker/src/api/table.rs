@@ -3,7 +3,8 @@
 use crate::api::call::{Call, Outcome, Work, handled_by};
 use crate::api::cluster::{
     alter_configs, alter_replica_log_dirs, api_versions, describe_client_quotas, describe_cluster, describe_configs,
-    describe_log_dirs, incremental_alter_configs, list_config_resources, unregister_broker, update_features,
+    describe_log_dirs, incremental_alter_configs, list_config_resources, unregister_broker, unregister_controller,
+    update_features,
 };
 use crate::api::forwarded;
 use crate::api::groups::{
@@ -104,6 +105,7 @@ use ottla_messages::sasl_handshake::SaslHandshakeRequest;
 use ottla_messages::sync_group::SyncGroupRequest;
 use ottla_messages::txn_offset_commit::TxnOffsetCommitRequest;
 use ottla_messages::unregister_broker::UnregisterBrokerRequest;
+use ottla_messages::unregister_controller::UnregisterControllerRequest;
 use ottla_messages::update_features::UpdateFeaturesRequest;
 use ottla_messages::update_raft_voter::UpdateRaftVoterRequest;
 use ottla_messages::vote::VoteRequest;
@@ -602,6 +604,12 @@ pub(crate) static TABLE: &[Row] = &[
         on: On::Controller,
         operation: Operation::ClusterAction,
         serve: handled_by!(UpdateRaftVoterRequest<'_>, update_raft_voter::handle),
+    },
+    Row {
+        key: ApiKey::UnregisterController,
+        on: On::Decided,
+        operation: Operation::Alter,
+        serve: handled_by!(UnregisterControllerRequest, unregister_controller::handle),
     },
 ];
 

@@ -44,8 +44,6 @@ use std::time::Duration;
 
 /// Longest time that a clean stop waits for answers in flight.
 const STOP_MAX: Duration = Duration::from_secs(10);
-/// Longest time that a stop waits until others lead what this broker has led.
-const LEAVE_MAX: Duration = Duration::from_secs(10);
 /// Time without a leader of the quorum after which a start says what it waits for, and between two such lines.
 const PATIENCE: Duration = Duration::from_secs(15);
 /// Connections to the HTTP port that may wait to be accepted.
@@ -224,11 +222,13 @@ impl Broker {
             return Ok(());
         }
         let storage = self.storage.clone();
+        let (cordoning, image) = (storage.clone(), cx.image_cell().clone());
         let own = Introduction {
             endpoints: told(config, &self.addresses, ListenerKind::Broker),
             directories: home.directories,
             previous_epoch: home.previous_epoch,
             failed_directories: Box::new(move || storage.failed_directories()),
+            cordoned_directories: Box::new(move || cordoning.cordoned_directories(&image.load())),
         };
         let controller = (cx.control(), cx.controller().another("heartbeat"));
         let registration = self.registration.get_or_init(|| Registration::begin(host, config, controller, own)).clone();
@@ -394,16 +394,8 @@ impl Broker {
     /// Has others take over what this broker leads, if there are others and a controller.
     async fn leave(&self) {
         let Some(registration) = self.registration.get() else { return };
-        if !self.server.cx.is_alone() {
-            let host = &self.server.host;
-            let has_left = tokio::select! {
-                biased;
-                has_left = registration.leave() => has_left,
-                () = host.tasks.sleep_until(host.clock.monotonic() + LEAVE_MAX) => false,
-            };
-            if !has_left {
-                tracing::warn!("no controller lets this broker go: it stops, and others lead once it is missed");
-            }
+        if !self.server.cx.is_alone() && !registration.leave().await {
+            tracing::warn!("no controller lets this broker go: it stops, and others lead once it is missed");
         }
         registration.end();
     }

@@ -1,5 +1,7 @@
 //! Three nodes that are broker and controller, in the simulated world: clients ask any of them while controllers die.
 
+mod administered;
+mod coordinated;
 mod deleted;
 mod full;
 mod heard;
@@ -9,6 +11,8 @@ mod near;
 mod raised;
 mod renewed;
 mod replicated;
+mod restarted;
+mod separate;
 mod throttled;
 
 use super::Broker;

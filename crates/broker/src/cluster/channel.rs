@@ -3,6 +3,7 @@
 use super::control::Control;
 use crate::outgoing::Toward;
 use bytes::Bytes;
+use futures_util::future::join_all;
 use ottla_client::{CallError, Connection, Identity, Reply, Security};
 use ottla_host::{BoxFuture, Host, Monotonic};
 use ottla_messages::api::{Api, ApiKey, Request, VersionRange};
@@ -18,6 +19,8 @@ use std::time::Duration;
 
 /// Longest time that a connection may take to open (`socket.connection.setup.timeout.ms` of Kafka's clients).
 const CONNECT_MAX: Duration = Duration::from_secs(10);
+/// Time after which a voter that accepts no connection counts as down.
+const PROBE_MAX: Duration = Duration::from_secs(1);
 /// How long a former controller may still answer what it was asked before.
 const PARTING_MAX: Duration = Duration::from_secs(1);
 /// First and longest pause before a request is sent again. A new leader ends the pause.
@@ -112,6 +115,13 @@ impl ActiveController {
         self.way.leader() == Some(self.way.node)
     }
 
+    /// Returns whether more than half of the voters accept connections, so that they can elect a controller.
+    pub(crate) async fn reaches_majority(&self) -> bool {
+        let voters = self.way.quorum().map(|quorum| quorum.status()).unwrap_or_default().voters;
+        let reached = join_all(voters.ids().map(|voter| self.way.reaches(voter))).await;
+        2 * reached.iter().filter(|is_reached| **is_reached).count() > reached.len()
+    }
+
     /// Versions of an API that the active controller serves too. None if that is not known: it is this node, or there is no
     /// connection yet.
     pub(crate) fn versions(&self, key: ApiKey) -> Option<Option<VersionRange>> {
@@ -190,7 +200,13 @@ impl ActiveController {
 
     /// Asks another node. A controller that leads no more may still answer for a while.
     async fn ask<R: Request>(&self, leader: BrokerId, request: &R, deadline: Monotonic) -> Attempt<R::Api> {
-        let connection = match self.connection(leader).await {
+        // A frozen controller accepts the connection but never completes the handshake.
+        let opened = tokio::select! {
+            biased;
+            opened = self.connection(leader) => opened,
+            () = self.way.control.until_led_by_another(Some(leader)) => Err("the controller has changed".to_owned()),
+        };
+        let connection = match opened {
             Ok(connection) => connection,
             Err(why) => return Attempt::Again(why),
         };
@@ -247,6 +263,15 @@ impl Way {
 
     fn leader(&self) -> Option<BrokerId> {
         self.quorum()?.leadership().borrow().leader
+    }
+
+    async fn reaches(&self, voter: BrokerId) -> bool {
+        let Some((host, port)) = self.address(voter) else { return false };
+        tokio::select! {
+            biased;
+            stream = self.host.net.connect(&host, port) => stream.is_ok(),
+            () = self.host.tasks.sleep_until(self.host.clock.monotonic() + PROBE_MAX) => false,
+        }
     }
 
     /// Where the controller of a voter is reached.

@@ -138,7 +138,9 @@ impl Follower {
         }
         self.control.has_followed(last);
         let leaves = |id: &BrokerId| self.image.broker(*id).is_some_and(|broker| broker.in_controlled_shutdown);
-        if delta.brokers.iter().any(leaves) {
+        // The heartbeat carries `cordoned.log.dirs`.
+        let changes_settings = delta.configs.iter().any(|resource| resource.kind == ConfigResource::BROKER);
+        if changes_settings || delta.brokers.iter().any(leaves) {
             self.control.want_report();
         }
         Ok(())

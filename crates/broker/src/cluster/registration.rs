@@ -24,8 +24,10 @@ use untold::Untold;
 
 /// Time between two log lines about the same trouble.
 const TROUBLE_INTERVAL: Duration = Duration::from_secs(30);
-/// Silence of the controller after which a stop waits no longer. An election after the death of a controller is quicker.
-const SILENCE_MAX: Duration = Duration::from_millis(1_500);
+/// Silence of the controller after which a stopping broker checks whether the quorum can still elect one.
+const SILENCE: Duration = Duration::from_millis(1_500);
+/// Longest time that a stop waits for the hand-over, unless the timeouts of the quorum need more.
+const LEAVE_MAX: Duration = Duration::from_secs(10);
 
 /// What this broker says about itself when it joins.
 pub(crate) struct Introduction {
@@ -37,6 +39,8 @@ pub(crate) struct Introduction {
     pub(crate) previous_epoch: i64,
     /// Those of its log directories that have failed by now.
     pub(crate) failed_directories: Box<dyn Fn() -> Vec<Uuid> + Send + Sync>,
+    /// Its log directories that take no new replicas (KIP-1066); None if the heartbeat must not name them.
+    pub(crate) cordoned_directories: Box<dyn Fn() -> Option<Vec<Uuid>> + Send + Sync>,
 }
 
 /// The registration of this process, and the task that keeps it.
@@ -116,23 +120,30 @@ impl Registration {
         self.wished.notify_one();
     }
 
-    /// Has others take over what this broker leads, and waits until it may end. Answers false if no controller is heard any
-    /// more: where all nodes stop together, nobody is left to hand over to.
+    /// Hands over what this broker leads, and waits until it may end. The wait outlasts the election of a new controller.
+    /// Returns false if the time is up, or if too few voters run for an election, as when all nodes stop together.
     pub(crate) async fn leave(&self) -> bool {
         self.lifecycle.lock().leave();
         self.wished.notify_one();
-        let mut heard = self.host.clock.monotonic();
+        let quorum = &self.config.quorum;
+        let election_ms = quorum.fetch_timeout_ms + 2 * quorum.election_timeout_ms + quorum.request_timeout_ms;
+        let deadline = self.host.clock.monotonic() + LEAVE_MAX.max(Duration::from_millis(election_ms));
+        tokio::select! {
+            biased;
+            () = self.until(Phase::Gone) => true,
+            () = self.until_quorum_is_down() => false,
+            () = self.host.tasks.sleep_until(deadline) => false,
+        }
+    }
+
+    async fn until_quorum_is_down(&self) {
         loop {
-            tokio::select! {
-                biased;
-                () = self.until(Phase::Gone) => return true,
-                () = self.host.tasks.sleep_until(heard + SILENCE_MAX) => {}
+            let since = self.host.clock.monotonic();
+            self.host.tasks.sleep_until(since + SILENCE).await;
+            let is_silent = *self.heard.lock() <= since;
+            if is_silent && !self.controller.reaches_majority().await {
+                return;
             }
-            let last = *self.heard.lock();
-            if last <= heard {
-                return false;
-            }
-            heard = last;
         }
     }
 
@@ -272,7 +283,7 @@ impl Registration {
             want_fence: beat.wants_fence,
             want_shut_down: beat.wants_to_leave,
             offline_log_dirs: failed_directories.clone(),
-            ..BrokerHeartbeatRequest::default()
+            cordoned_log_dirs: (self.own.cordoned_directories)(),
         };
         let answer = self.controller.call(&request, self.deadline()).await;
         let answer = answer.map_err(|error| error.to_string()).and_then(|reply| {

@@ -10,6 +10,8 @@ use std::sync::Arc;
 pub(crate) struct DirReport {
     /// Its absolute path.
     pub(crate) path: String,
+    /// Whether it takes no new replicas (KIP-1066).
+    pub(crate) is_cordoned: bool,
     /// What it holds; None if it does not work.
     pub(crate) content: Option<DirContent>,
 }
@@ -56,7 +58,9 @@ impl Cx {
                 None => Err(()),
             };
             let content = space.ok().map(|space| DirContent { space, topics: BTreeMap::new() });
-            reports.push(DirReport { path, content });
+            let is_cordoned = self.image().metadata_version().has_cordoned_directories()
+                && self.storage().settings().is_cordoned(configured.as_ref());
+            reports.push(DirReport { path, is_cordoned, content });
         }
         let mut add = |dir: &LogDir, topic: &Arc<str>, replica: ReplicaReport| {
             let path = text(&std::path::absolute(dir.path()).unwrap_or_default());

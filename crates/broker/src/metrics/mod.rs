@@ -88,7 +88,7 @@ const OFFLINE: Metric = Metric::gauge(
 const UNDER_REPLICATED: Metric = Metric::gauge(
     "kafka_server_replicamanager_underreplicatedpartitions",
     Unit::Count,
-    "Partitions led here with fewer replicas in sync than there are",
+    "Partitions led here with fewer replicas in sync than their replication factor",
 );
 const ACTIVE_CONTROLLERS: Metric =
     Metric::gauge("kafka_controller_kafkacontroller_activecontrollercount", Unit::Count, "1 on the active controller");
@@ -101,6 +101,8 @@ const WITHOUT_LEADER: Metric = Metric::gauge(
     Unit::Count,
     "Partitions without a leader",
 );
+const CORDONED: Metric =
+    Metric::gauge("kafka_log_logmanager_cordonedlogdirectorycount", Unit::Count, "Log directories that are cordoned");
 const STATE: Metric = Metric::gauge(
     "kafka_server_kafkaserver_brokerstate",
     Unit::State,
@@ -151,6 +153,12 @@ pub(crate) fn collect(cx: &Cx, state: State, scrape: &mut Scrape<'_>) {
     collect_partitions(cx, scrape);
     collect_cluster(cx, scrape);
     topics::collect(cx, scrape);
+    let settings = cx.storage().settings();
+    scrape.put(
+        &CORDONED,
+        &[],
+        settings.log_dirs.iter().filter(|dir| settings.is_cordoned(dir.as_ref())).count() as f64,
+    );
     scrape.put(&STATE, &[], f64::from(state as u8));
     scrape.put(&SESSIONS, &[], cx.sessions().count().0 as f64);
     scrape.put(&SESSIONS_EVICTED, &[], cx.sessions().evicted() as f64);
@@ -182,9 +190,7 @@ fn collect_cluster(cx: &Cx, scrape: &mut Scrape<'_>) {
     let image = cx.image();
     let partitions = || image.topics().flat_map(|topic| topic.partitions.values());
     let own = cx.config().node_id;
-    let lacking = |partition: &&Partition| {
-        partition.leader == own && partition.isr.as_slice().len() < partition.replicas.as_slice().len()
-    };
+    let lacking = |partition: &&Partition| partition.leader == own && partition.is_under_replicated();
     let leads = cx.control().quorum().is_some_and(|quorum| quorum.leadership().borrow().leader == Some(own));
     scrape.put(&ACTIVE_CONTROLLERS, &[], f64::from(u8::from(leads)));
     scrape.put(&TOPICS_IN_ALL, &[], image.topic_count() as f64);

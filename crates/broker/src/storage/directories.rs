@@ -4,9 +4,9 @@
 use super::Storage;
 use crate::partitions::Held;
 use ottla_log::{LogDir, PartitionName};
-use ottla_metadata::Topic;
 use ottla_metadata::image::Partition as Fact;
 use ottla_metadata::image::partition::{DIRECTORY_LOST, DIRECTORY_MIGRATING, DIRECTORY_UNASSIGNED};
+use ottla_metadata::{Image, Topic};
 use ottla_replica::Partition;
 use ottla_wire::Uuid;
 use ottla_wire::ids::PartitionIndex;
@@ -68,7 +68,10 @@ impl Storage {
         }
         let preferred = self.moves.preferred(name);
         let preferred = online().find(|(_, dir)| preferred.as_ref().is_some_and(|to| Arc::ptr_eq(&dir.dir, to)));
-        let chosen = assigned.or(preferred).or_else(|| online().min_by_key(|(_, dir)| dir.partitions));
+        // A cordoned directory is the last resort: the controller may have placed the replica before it knew of the cordon.
+        let settings = self.settings();
+        let emptiest = || online().min_by_key(|(_, dir)| (settings.is_cordoned(dir.dir.path()), dir.partitions));
+        let chosen = assigned.or(preferred).or_else(emptiest);
         if chosen.is_none() {
             tracing::error!(partition = %name, "no log directory is online for the partition");
         }
@@ -123,6 +126,15 @@ impl Storage {
     /// Waits until there may be more of them.
     pub(crate) async fn more_misplaced(&self) {
         self.misplaced.more.notified().await;
+    }
+
+    /// Returns the ids of the cordoned log directories, for heartbeats. Returns None if the cluster does not support cordons,
+    /// and until the logs are open: earlier, the settings may lack the changes in the metadata.
+    pub(crate) fn cordoned_directories(&self, image: &Image) -> Option<Vec<Uuid>> {
+        (self.is_open() && image.metadata_version().has_cordoned_directories()).then(|| {
+            let settings = self.settings();
+            self.dirs().iter().filter(|dir| settings.is_cordoned(dir.path())).filter_map(|dir| id_of(dir)).collect()
+        })
     }
 
     /// Ids of the log directories that have failed, for heartbeats.

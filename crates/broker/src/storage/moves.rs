@@ -131,6 +131,9 @@ impl Storage {
         }
         let to = self.dirs().into_iter().find(|dir| is_asked(dir.path()) && !dir.is_offline());
         let to = to.ok_or(ErrorCode::KAFKA_STORAGE_ERROR)?;
+        if self.settings().is_cordoned(to.path()) {
+            return Err(ErrorCode::INVALID_REPLICA_ASSIGNMENT);
+        }
         if self.broken.lock().contains(&name) {
             return Err(ErrorCode::KAFKA_STORAGE_ERROR);
         }

@@ -27,6 +27,13 @@ pub enum Command {
     },
     /// A broker that is gone for good is forgotten.
     UnregisterBroker(BrokerId),
+    /// Removes the registration of a controller that has left the quorum.
+    UnregisterController {
+        /// The controller.
+        id: BrokerId,
+        /// Whether it still has a vote. The quorum keeps its voters outside the image.
+        is_voter: bool,
+    },
     /// New topics, all checked before any is made, in one atomic batch.
     CreateTopics {
         /// The topics.

@@ -11,6 +11,7 @@ use super::names::check_topic_name;
 use super::{Answer, Controller, Decision, Refusal, Repeated, Repeats};
 use crate::features::ELR_VERSION;
 use crate::image::{ConfigResource, Image};
+use crate::settings::config::cordon::CORDONED_LOG_DIRS;
 use crate::settings::describe::Configs;
 use crate::settings::{broker, client_metrics, dynamic, group_config, topic_config};
 
@@ -113,6 +114,9 @@ fn alter_one(
             "The configuration value cannot be added because it exceeds the maximum value size of {VALUE_BYTES_MAX} bytes."
         )));
     }
+    if resource.kind == ConfigResource::BROKER && changed.iter().any(|name| *name == CORDONED_LOG_DIRS) {
+        check_can_cordon(image)?;
+    }
     check_name(resource)?;
     check(controller, image, resource, (&before, &after))?;
     check_exists(controller, image, resource)?;
@@ -121,6 +125,15 @@ fn alter_one(
         records.push(clear_elr(resource));
     }
     Ok(records)
+}
+
+fn check_can_cordon(image: &Image) -> Result<(), Refusal> {
+    if image.metadata_version().has_cordoned_directories() {
+        return Ok(());
+    }
+    Err(wrong(format!(
+        "The {CORDONED_LOG_DIRS} configuration value cannot be set because it requires metadata.version >= 4.3-IV0"
+    )))
 }
 
 fn check_operations(operations: &[(String, ConfigOperation, Option<String>)]) -> Result<(), Refusal> {

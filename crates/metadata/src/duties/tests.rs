@@ -1,5 +1,6 @@
 //! Chores of an active controller whose cluster grows from one broker to three.
 
+use std::iter::repeat_n;
 use std::time::Duration;
 
 use ottla_host::{Chance, Monotonic};
@@ -7,7 +8,7 @@ use ottla_messages::records::metadata::{
     BrokerRegistrationChangeRecord, FeatureLevelRecord, MetadataRecord, RegisterBrokerRecord,
 };
 use ottla_wire::Uuid;
-use ottla_wire::ids::BrokerId;
+use ottla_wire::ids::{BrokerId, PartitionIndex};
 
 use super::Duties;
 use crate::controller::{Answer, Command, Controller, Moment, NewTopic, Proposal, Sessions};
@@ -179,4 +180,56 @@ fn preferred_leaders_lead_again() {
     }
     assert_eq!(done.len(), 1);
     assert_eq!(leaders(&world), [1, 2]);
+}
+
+impl World {
+    /// Creates the topic `t`, whose partitions have these replicas.
+    fn assign(&mut self, replicas: impl Iterator<Item = Vec<i32>>) {
+        let (name, assignments) = ("t".to_owned(), (0..).zip(replicas).collect());
+        self.make(NewTopic { name, partitions: -1, replication_factor: -1, assignments, configs: Vec::new() });
+    }
+
+    fn led_by(&self, id: i32) -> usize {
+        self.image.topic("t").unwrap().partitions.values().filter(|partition| partition.leader.0 == id).count()
+    }
+}
+
+#[test]
+fn preferred_elections_continue_at_once_after_a_full_command() {
+    let mut world = World::new("leader.imbalance.check.interval.seconds=1");
+    world.join(2);
+    world.assign(repeat_n(vec![1, 2], 2_100));
+    world.decide(&Command::FenceBroker { id: BrokerId(1), epoch: 0 });
+    world.fence(1, -1);
+    world.catch_up();
+    assert_eq!(world.led_by(1), 0);
+    assert_eq!((world.work().len(), world.led_by(1)), (3, 2_100));
+}
+
+#[test]
+fn unclean_elections_continue_at_once_and_skip_partitions_without_a_candidate() {
+    let mut world = World::new("unclean.leader.election.enable=true unclean.leader.election.interval.ms=1000");
+    world.join(2);
+    world.join(3);
+    world.assign(repeat_n(vec![1, 3], 1_000).chain(repeat_n(vec![1, 2], 1_100)));
+    world.decide(&Command::FenceBroker { id: BrokerId(3), epoch: 0 });
+    world.decide(&Command::FenceBroker { id: BrokerId(2), epoch: 0 });
+    world.decide(&Command::FenceBroker { id: BrokerId(1), epoch: 0 });
+    world.fence(2, -1);
+    assert_eq!(world.led_by(2), 0);
+    assert_eq!((world.work().len(), world.led_by(2)), (2, 1_100));
+}
+
+#[test]
+fn replicas_being_added_do_not_make_a_partition_under_replicated() {
+    let mut world = World::new("");
+    world.join(2);
+    world.join(3);
+    world.assign(repeat_n(vec![1, 2], 1));
+    let topics = vec![("t".to_owned(), vec![(0, Some(vec![1, 3]))])];
+    world.decide(&Command::ReassignPartitions { topics, factor_may_change: false });
+    let partition = |world: &World| world.image.partition("t", PartitionIndex(0)).unwrap().clone();
+    assert!(partition(&world).adding() == [3] && !partition(&world).is_under_replicated());
+    world.decide(&Command::FenceBroker { id: BrokerId(2), epoch: 0 });
+    assert!(partition(&world).is_under_replicated());
 }

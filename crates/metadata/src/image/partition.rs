@@ -241,6 +241,12 @@ impl Partition {
         self.rare.as_deref().map_or(&[], |rare| &rare.adding)
     }
 
+    /// Returns whether the ISR is smaller than the replication factor. Replicas that a reassignment adds are not expected yet.
+    #[must_use]
+    pub fn is_under_replicated(&self) -> bool {
+        self.isr.as_slice().len() + self.adding().len() < self.replicas.as_slice().len()
+    }
+
     /// Eligible leader replicas (KIP-966).
     #[must_use]
     pub fn elr(&self) -> &[i32] {

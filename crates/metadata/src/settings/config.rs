@@ -2,6 +2,7 @@
 
 mod build;
 pub mod cleaner;
+pub mod cordon;
 pub mod groups;
 mod provided;
 mod quorum;
@@ -226,7 +227,7 @@ impl BrokerConfig {
             return Err(ConfigErrors(faults));
         }
         let conceal = |text: &String| provided::conceal(text, texts, provided);
-        match build::build(&given, warnings) {
+        match build::build(&given, warnings).and_then(|config| config.check_cordoned().map(|()| config)) {
             Ok(config) => {
                 let warnings = config.warnings.iter().map(conceal).collect();
                 Ok(BrokerConfig { warnings, provided: provided.clone(), ..config })

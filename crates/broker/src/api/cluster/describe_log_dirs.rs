@@ -42,7 +42,7 @@ fn shown<'a>(report: DirReport) -> DescribeLogDirsResult<'a> {
         topics: topics.collect(),
         total_bytes: bytes(content.space.total),
         usable_bytes: bytes(content.space.free),
-        is_cordoned: false,
+        is_cordoned: report.is_cordoned,
     }
 }
 

@@ -14,4 +14,5 @@ pub(crate) mod list_config_resources;
 pub(crate) mod nodes;
 pub(crate) mod rights;
 pub(crate) mod unregister_broker;
+pub(crate) mod unregister_controller;
 pub(crate) mod update_features;

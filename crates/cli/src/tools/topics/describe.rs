@@ -3,9 +3,13 @@
 use super::Arguments;
 use crate::failure::Failure;
 use crate::output;
-use ottla_client::admin::{Configs, PartitionDescription, SettingSource, TopicDescription};
-use ottla_client::{Admin, RequestError, Topic, Wait};
+use ottla_client::admin::{
+    Configs, PartitionDescription, Reassignment, Reassignments, SettingSource, TopicDescription,
+};
+use ottla_client::{Admin, CallError, RequestError, Topic, TopicPartition, Wait};
+use ottla_wire::ErrorCode;
 use ottla_wire::ids::BrokerId;
+use std::collections::BTreeMap;
 
 /// A topic's settings that are not the default.
 struct Settings {
@@ -16,6 +20,7 @@ struct Settings {
 
 /// Prints each topic with its partitions, filtered as the arguments say.
 pub(super) fn describe(admin: &Admin, arguments: &Arguments, topics: &[TopicDescription]) -> Result<(), Failure> {
+    let mut running = None;
     for TopicDescription { name, id, .. } in topics {
         let settings = settings(admin, name)?;
         if arguments.topics_with_overrides && !settings.has_own {
@@ -26,8 +31,15 @@ pub(super) fn describe(admin: &Admin, arguments: &Arguments, topics: &[TopicDesc
             topic = topic.page(limit);
         }
         let partitions = admin.describe(topic).wait().map_err(|error| Failure::new(error.to_string()))?.partitions;
+        // A reassignment ends when all replicas are in sync, so a healthy cluster needs no request to the controller.
+        if running.is_none() && partitions.iter().any(|partition| partition.isr.len() < partition.replicas.len()) {
+            running = Some(reassignments(admin)?);
+        }
+        let moving = |partition: &PartitionDescription| {
+            running.as_ref()?.get(&TopicPartition::new(name.as_str(), partition.partition))
+        };
         if !filters_partitions(arguments) {
-            let replicas = partitions.first().map_or(0, |first| first.replicas.len());
+            let replicas = partitions.first().map_or(0, |first| replication_factor(first, moving(first)));
             output::line(format_args!(
                 "Topic: {name}\tTopicId: {id}\tPartitionCount: {}\tReplicationFactor: {replicas}\tConfigs: {}",
                 partitions.len(),
@@ -37,11 +49,31 @@ pub(super) fn describe(admin: &Admin, arguments: &Arguments, topics: &[TopicDesc
         if arguments.topics_with_overrides {
             continue;
         }
-        for partition in partitions.iter().filter(|partition| shows(arguments, partition, settings.min_isr)) {
-            output::line(line(name, partition));
+        for partition in &partitions {
+            if shows(arguments, partition, moving(partition), settings.min_isr) {
+                output::line(line(name, partition, moving(partition)));
+            }
         }
     }
     Ok(())
+}
+
+/// Lists the running reassignments; none if the user may not see them or the cluster cannot list them.
+fn reassignments(admin: &Admin) -> Result<BTreeMap<TopicPartition, Reassignment>, RequestError> {
+    match admin.list(Reassignments::all()).wait() {
+        Err(
+            RequestError::Refused { code: ErrorCode::CLUSTER_AUTHORIZATION_FAILED, .. }
+            | RequestError::NoAnswer(CallError::Unsupported { .. }),
+        ) => Ok(BTreeMap::new()),
+        listed => listed,
+    }
+}
+
+/// Returns the number of replicas without those that a reassignment is adding. The two descriptions come from different
+/// moments, so a reassignment counts only if it has the same replicas.
+fn replication_factor(partition: &PartitionDescription, moving: Option<&Reassignment>) -> usize {
+    let moving = moving.filter(|moving| moving.replicas == partition.replicas);
+    partition.replicas.len().saturating_sub(moving.map_or(0, |moving| moving.adding.len()))
 }
 
 fn filters_partitions(arguments: &Arguments) -> bool {
@@ -51,19 +83,27 @@ fn filters_partitions(arguments: &Arguments) -> bool {
         || arguments.at_min_isr_partitions
 }
 
-fn shows(arguments: &Arguments, partition: &PartitionDescription, min_isr: usize) -> bool {
+fn shows(
+    arguments: &Arguments,
+    partition: &PartitionDescription,
+    moving: Option<&Reassignment>,
+    min_isr: usize,
+) -> bool {
     let in_sync = partition.isr.len();
     !filters_partitions(arguments)
-        || (arguments.under_replicated_partitions && in_sync < partition.replicas.len())
+        || (arguments.under_replicated_partitions && in_sync < replication_factor(partition, moving))
         || (arguments.unavailable_partitions && partition.leader.is_none())
         || (arguments.under_min_isr_partitions && in_sync < min_isr)
         || (arguments.at_min_isr_partitions && in_sync == min_isr)
 }
 
-fn line(topic: &str, partition: &PartitionDescription) -> String {
+fn line(topic: &str, partition: &PartitionDescription, moving: Option<&Reassignment>) -> String {
+    let moving = moving.map_or_else(String::new, |Reassignment { adding, removing, .. }| {
+        format!("\tAdding Replicas: {}\tRemoving Replicas: {}", ids(Some(adding)), ids(Some(removing)))
+    });
     let leader = partition.leader.map_or_else(|| "none".to_owned(), |leader| leader.to_string());
     format!(
-        "\tTopic: {topic}\tPartition: {}\tLeader: {leader}\tReplicas: {}\tIsr: {}\tElr: {}\tLastKnownElr: {}",
+        "\tTopic: {topic}\tPartition: {}\tLeader: {leader}\tReplicas: {}\tIsr: {}{moving}\tElr: {}\tLastKnownElr: {}",
         partition.partition,
         ids(Some(&partition.replicas)),
         ids(Some(&partition.isr)),
@@ -97,4 +137,33 @@ fn settings(admin: &Admin, topic: &str) -> Result<Settings, Failure> {
         has_own: settings.iter().any(|setting| setting.source == SettingSource::Topic),
         min_isr: min_isr.and_then(|setting| setting.value.as_deref()?.parse().ok()).unwrap_or(1),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{PartitionDescription, Reassignment, line, replication_factor};
+    use ottla_wire::ids::{BrokerId, LeaderEpoch};
+
+    #[test]
+    fn running_reassignment_is_shown_and_keeps_the_replication_factor() {
+        let ids = |ids: &[i32]| ids.iter().copied().map(BrokerId).collect::<Vec<_>>();
+        let moving = Reassignment { replicas: ids(&[1, 3, 2]), adding: ids(&[3]), removing: ids(&[2]) };
+        let partition = PartitionDescription {
+            partition: 0,
+            leader: Some(BrokerId(1)),
+            leader_epoch: LeaderEpoch(0),
+            replicas: ids(&[1, 3, 2]),
+            isr: ids(&[1, 2]),
+            offline: Vec::new(),
+            eligible: Some(Vec::new()),
+            last_eligible: Some(Vec::new()),
+        };
+        assert!(
+            line("t", &partition, Some(&moving))
+                .contains("\tIsr: 1,2\tAdding Replicas: 3\tRemoving Replicas: 2\tElr: ")
+        );
+        assert_eq!([Some(&moving), None].map(|moving| replication_factor(&partition, moving)), [2, 3]);
+        let moved = PartitionDescription { replicas: ids(&[1, 3]), ..partition };
+        assert_eq!(replication_factor(&moved, Some(&moving)), 2);
+    }
 }

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use ottla_messages::records::metadata::{MetadataRecord, UnregisterBrokerRecord};
+use ottla_messages::records::metadata::{MetadataRecord, UnregisterBrokerRecord, UnregisterControllerRecord};
 use ottla_wire::Uuid;
 use ottla_wire::error::ErrorCode;
 use ottla_wire::ids::BrokerId;
@@ -223,6 +223,26 @@ pub(in crate::controller) fn register_controller(
         migration_ready: false,
     };
     Ok(Decision { records: vec![MetadataRecord::RegisterController(node.to_record())], answer: Answer::Done })
+}
+
+/// Returns the refusal to unregister a voter.
+pub(in crate::controller) fn still_votes(id: BrokerId) -> Refusal {
+    let text = format!("Cannot unregister controller {id} because it is part of the voter set.");
+    Refusal::new(ErrorCode::INVALID_REQUEST, text)
+}
+
+/// Removes the registration of a controller, so that it is not listed and does not hold back feature upgrades.
+pub(in crate::controller) fn unregister_controller(image: &Image, id: BrokerId) -> Result<Decision, Refusal> {
+    if !image.metadata_version().has_controller_unregistration() {
+        let text = "The current MetadataVersion is too old to support controller unregistration.";
+        return Err(Refusal::new(ErrorCode::UNSUPPORTED_VERSION, text));
+    }
+    if image.controllers().all(|controller| controller.id != id) {
+        let text = format!("Controller ID {id} is not currently registered.");
+        return Err(Refusal::new(ErrorCode::CONTROLLER_ID_NOT_REGISTERED, text));
+    }
+    let record = MetadataRecord::UnregisterController(UnregisterControllerRecord { controller_id: id.0 });
+    Ok(Decision { records: vec![record], answer: Answer::Done })
 }
 
 /// The broker is forgotten; others that are in sync take over what it leads. One that still runs serves nobody until it is

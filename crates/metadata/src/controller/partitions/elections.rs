@@ -2,9 +2,10 @@
 
 use ottla_messages::records::metadata::MetadataRecord;
 use ottla_wire::error::ErrorCode;
-use ottla_wire::ids::PartitionIndex;
+use ottla_wire::ids::{BrokerId, PartitionIndex};
 
 use super::change::{Election, Rules, TopicRules, Wish};
+use crate::controller::brokers::directories::is_online;
 use crate::controller::{Answer, Controller, Decision, Refusal, TopicOutcomes};
 use crate::image::{Image, NO_LEADER, Partition};
 
@@ -62,6 +63,12 @@ pub(in crate::controller) fn elect(
         outcomes.push((name.clone(), of_topic));
     }
     Decision { records, answer: Answer::Partitions(outcomes) }
+}
+
+/// Returns whether the broker `id` serves and the log directory of its replica works.
+pub(crate) fn can_lead(image: &Image, partition: &Partition, id: BrokerId) -> bool {
+    let broker = image.broker(id).filter(|broker| broker.is_active());
+    broker.is_some_and(|broker| partition.directory_of(id).is_none_or(|directory| is_online(broker, directory)))
 }
 
 fn unknown(text: String) -> Refusal {

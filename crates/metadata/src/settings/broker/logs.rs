@@ -24,7 +24,7 @@ pub(super) const ROWS: &[Setting] = &[
     Setting::new("log.cleaner.max.compaction.lag.ms", Kind::Long, "9223372036854775807").valid(Valid::AtLeast(1)).cluster_wide().doc("Age at which records are compacted however few they are. Topics override it as max.compaction.lag.ms."),
     Setting::new("log.dir", Kind::List, "/tmp/kafka-logs").high().doc("Directory of the logs, used when log.dirs is unset."),
     Setting::new("log.dirs", Kind::List, "").null().high().doc("Directories of the logs, separated by commas."),
-    Setting::new("cordoned.log.dirs", Kind::List, "").per_broker().refused("log directories cannot be cordoned in this release; take the directory out of log.dirs"),
+    Setting::new("cordoned.log.dirs", Kind::List, "").per_broker().doc("Entries of log.dirs that get no new replicas, or * for all. The controller places no new partitions on a broker whose directories are all cordoned."),
     Setting::new("log.segment.bytes", Kind::Int, "1073741824").valid(Valid::AtLeast(1_048_576)).high().cluster_wide().doc("Size at which a log segment is closed. Topics override it as segment.bytes."),
     Setting::new("log.roll.ms", Kind::Long, "").null().high().cluster_wide().doc("Age at which a log segment is closed, in milliseconds. Topics override it as segment.ms."),
     Setting::new("log.roll.hours", Kind::Int, "168").valid(Valid::AtLeast(1)).high().doc("Age at which a log segment is closed, in hours; log.roll.ms wins."),

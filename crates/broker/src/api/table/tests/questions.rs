@@ -20,8 +20,8 @@ use ottla_messages::{
     list_offsets as lo, list_partition_reassignments as lpr, list_transactions as ltx, metadata as m,
     offset_commit as oc, offset_delete as od, offset_fetch as of, offset_for_leader_epoch as ole, produce as p,
     remove_raft_voter as rrv, renew_delegation_token as rdt, sasl_authenticate as sa, sasl_handshake as sh,
-    sync_group as sg, txn_offset_commit as toc, unregister_broker as ub, update_features as uf,
-    update_raft_voter as urv, vote as v, write_txn_markers as wtm,
+    sync_group as sg, txn_offset_commit as toc, unregister_broker as ub, unregister_controller as uc,
+    update_features as uf, update_raft_voter as urv, vote as v, write_txn_markers as wtm,
 };
 use ottla_wire::{ApiVersion, Cursor, Encoder, ErrorCode, Uuid};
 
@@ -267,6 +267,7 @@ pub(super) fn about(key: ApiKey, version: ApiVersion, name: &'static str, id: Uu
         ApiKey::DescribeQuorum => ask!(dq::DescribeQuorumRequest::default()),
         ApiKey::UpdateFeatures => ask!(uf::UpdateFeaturesRequest::default()),
         ApiKey::UnregisterBroker => ask!(ub::UnregisterBrokerRequest { broker_id: 1 }),
+        ApiKey::UnregisterController => ask!(uc::UnregisterControllerRequest { controller_id: 1 }),
         ApiKey::AddRaftVoter => ask!(arv::AddRaftVoterRequest::default()),
         ApiKey::RemoveRaftVoter => ask!(rrv::RemoveRaftVoterRequest::default()),
         ApiKey::UpdateRaftVoter => ask!(urv::UpdateRaftVoterRequest::default()),

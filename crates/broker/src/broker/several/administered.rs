@@ -1,0 +1,86 @@
+//! Requests whose outcome depends on which node receives them.
+
+use super::SECOND;
+use super::replicated::{partitions, produce, producer_id};
+use super::separate::Cluster;
+use ottla_client::{Connection, Identity};
+use ottla_messages::controller_registration::ControllerRegistrationRequest;
+use ottla_messages::describe_producers::{DescribeProducersRequest, TopicRequest};
+use ottla_messages::list_partition_reassignments::ListPartitionReassignmentsRequest;
+use ottla_messages::unregister_controller::UnregisterControllerRequest;
+use ottla_metadata::ConfigResource;
+use ottla_sim::{Crash, Sim};
+use ottla_wire::ErrorCode;
+use ottla_wire::ids::BrokerId;
+
+#[test]
+fn topic_created_on_demand_has_the_sizes_of_the_brokers_file() {
+    Sim::run(1, async |sim: Sim| {
+        let cluster = Cluster::start(sim, vec![("num.partitions", "4"), ("default.replication.factor", "2")]).await;
+        let created = partitions(&cluster.sim, &cluster.connect(1).await).await.expect("the broker responds");
+        assert_eq!(created.iter().map(|(_, in_sync)| *in_sync).collect::<Vec<_>>(), [2; 4]);
+    });
+}
+
+#[test]
+fn every_replica_describes_its_producers() {
+    Sim::run(1, async |sim: Sim| {
+        let cluster = Cluster::start(sim.clone(), Vec::new()).await;
+        cluster.create("t", &[&[1, 2]]).await;
+        let id = producer_id(&sim, &cluster.client).await;
+        assert_eq!(produce(&sim, &cluster.connect(1).await, 0, id, 0).await, Some(0));
+        let request =
+            DescribeProducersRequest { topics: vec![TopicRequest { name: "t".into(), partition_indexes: vec![0] }] };
+        for (broker, expected) in [(1, (0, 1)), (2, (0, 1)), (3, (ErrorCode::NOT_LEADER_OR_FOLLOWER.code(), 0))] {
+            let reply = cluster.call(broker, 0, &request).await;
+            let partition = &reply.body().expect("a whole response").topics[0].partitions[0];
+            assert_eq!((partition.error_code, partition.active_producers.len()), expected, "broker {broker}");
+        }
+    });
+}
+
+#[test]
+fn only_a_registered_controller_without_a_vote_can_be_unregistered() {
+    Sim::run(1, async |sim: Sim| {
+        let cluster = Cluster::start(sim.clone(), Vec::new()).await;
+        let (host, deadline) = (cluster.client.host(), sim.now() + SECOND);
+        let controller =
+            Connection::open(&host, ("d", 9093), &Identity::new("former"), deadline).await.expect("it listens");
+        let former = ControllerRegistrationRequest { controller_id: 9, ..Default::default() };
+        controller.call(&former, None, deadline).await.expect("it responds");
+        for (controller_id, code) in
+            [(4, ErrorCode::INVALID_REQUEST), (9, ErrorCode::NONE), (9, ErrorCode::CONTROLLER_ID_NOT_REGISTERED)]
+        {
+            let reply = cluster.call(1, 0, &UnregisterControllerRequest { controller_id }).await;
+            assert_eq!(reply.body().expect("a whole response").error_code, code.code());
+        }
+    });
+}
+
+#[test]
+fn cordoned_broker_gets_no_new_partitions_even_after_a_restart() {
+    Sim::run(1, async |sim: Sim| {
+        let cluster = Cluster::start(sim, Vec::new()).await;
+        let cordon = async |dirs| cluster.set(&ConfigResource::broker(BrokerId(1)), "cordoned.log.dirs", dirs).await;
+        assert_eq!(cordon("*").await, ErrorCode::NONE);
+        assert_eq!(cluster.create("t", &[&[1]]).await, ErrorCode::INVALID_REPLICA_ASSIGNMENT);
+        cluster.broker(1).crash(Crash::Process);
+        cluster.broker(1).restart();
+        cluster.start_broker(1);
+        cluster.sim.sleep(15 * SECOND).await;
+        assert_eq!(cluster.create("t", &[&[1]]).await, ErrorCode::INVALID_REPLICA_ASSIGNMENT);
+        assert_eq!((cordon("").await, cluster.create("t", &[&[1]]).await), (ErrorCode::NONE, ErrorCode::NONE));
+    });
+}
+
+#[test]
+fn reassignments_are_listed_without_a_controller() {
+    Sim::run(1, async |sim: Sim| {
+        let cluster = Cluster::start(sim.clone(), Vec::new()).await;
+        cluster.controller.crash(Crash::Process);
+        let begun = sim.now();
+        let reply = cluster.call(1, 0, &ListPartitionReassignmentsRequest::default()).await;
+        assert_eq!(reply.body().expect("a whole response").error_code, 0);
+        assert!(sim.now().since(begun) < 5 * SECOND);
+    });
+}

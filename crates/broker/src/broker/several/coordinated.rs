@@ -1,0 +1,147 @@
+//! Coordinators while other brokers are down or do not respond.
+
+use super::SECOND;
+use super::separate::Cluster;
+use ottla_messages::add_partitions_to_txn::{AddPartitionsToTxnRequest, AddPartitionsToTxnTopic};
+use ottla_messages::describe_groups::DescribeGroupsRequest;
+use ottla_messages::describe_transactions::DescribeTransactionsRequest;
+use ottla_messages::end_txn::EndTxnRequest;
+use ottla_messages::init_producer_id::InitProducerIdRequest;
+use ottla_messages::offset_commit::{OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic};
+use ottla_messages::offset_fetch::OffsetFetchRequest;
+use ottla_messages::write_txn_markers::{WritableTxnMarker, WritableTxnMarkerTopic, WriteTxnMarkersRequest};
+use ottla_metadata::ConfigResource;
+use ottla_metadata::internal::{OFFSETS, TRANSACTIONS};
+use ottla_sim::{Crash, Sim};
+use ottla_wire::ErrorCode;
+
+const UNAVAILABLE: ErrorCode = ErrorCode::COORDINATOR_NOT_AVAILABLE;
+
+/// Starts a cluster in which broker 1 coordinates all groups and needs broker 2. The groups `g` and `other` are at offset 1.
+async fn with_groups(sim: Sim) -> Cluster {
+    let cluster = Cluster::start(sim, Vec::new()).await;
+    cluster.create("t", &[&[1]]).await;
+    cluster.create(OFFSETS.name, &[&[1, 2]]).await;
+    configure(&cluster, "min.insync.replicas", "2").await;
+    assert_eq!([commit(&cluster, "g", 1).await, commit(&cluster, "other", 1).await], [ErrorCode::NONE; 2]);
+    cluster
+}
+
+async fn configure(cluster: &Cluster, name: &str, value: &str) {
+    assert_eq!(cluster.set(&ConfigResource::topic(OFFSETS.name), name, value).await, ErrorCode::NONE);
+}
+
+async fn commit(cluster: &Cluster, group: &str, committed_offset: i64) -> ErrorCode {
+    let partitions = vec![OffsetCommitRequestPartition { committed_offset, ..Default::default() }];
+    let topics = vec![OffsetCommitRequestTopic { name: "t".into(), partitions, ..Default::default() }];
+    let reply = cluster.call(1, 8, &OffsetCommitRequest { group_id: group.into(), topics, ..Default::default() }).await;
+    ErrorCode::from_code(reply.body().expect("a whole response").topics[0].partitions[0].error_code)
+}
+
+/// Returns the offset of a group; None if the coordinator refuses.
+async fn offset(cluster: &Cluster, group: &str) -> Option<i64> {
+    let reply =
+        cluster.call(1, 7, &OffsetFetchRequest { group_id: group.into(), topics: None, ..Default::default() }).await;
+    Some(reply.body().expect("a whole response").topics.first()?.partitions[0].committed_offset)
+}
+
+async fn group_state(cluster: &Cluster, group: &str) -> String {
+    let reply = cluster.call(1, 5, &DescribeGroupsRequest { groups: vec![group.into()], ..Default::default() }).await;
+    reply.body().expect("a whole response").groups[0].group_state.to_string()
+}
+
+#[test]
+fn only_writes_fail_until_min_insync_replicas_is_lowered() {
+    Sim::run(1, async |sim: Sim| {
+        let cluster = with_groups(sim).await;
+        cluster.broker(2).crash(Crash::Process);
+        cluster.sim.sleep(15 * SECOND).await;
+        assert_eq!(commit(&cluster, "g", 2).await, UNAVAILABLE);
+        assert_eq!((offset(&cluster, "g").await, &*group_state(&cluster, "other").await), (Some(1), "Empty"));
+        configure(&cluster, "min.insync.replicas", "1").await;
+        assert_eq!((commit(&cluster, "g", 3).await, offset(&cluster, "g").await), (ErrorCode::NONE, Some(3)));
+    });
+}
+
+#[test]
+fn unreplicated_commit_stays_hidden_and_does_not_delay_reads_of_other_groups() {
+    Sim::run(1, async |sim: Sim| {
+        let cluster = with_groups(sim).await;
+        cluster.sim.network().block(cluster.broker(1), cluster.broker(2));
+        assert_eq!(commit(&cluster, "g", 2).await, UNAVAILABLE);
+        assert_eq!((offset(&cluster, "other").await, &*group_state(&cluster, "other").await), (Some(1), "Empty"));
+        assert_eq!(offset(&cluster, "g").await, None);
+        cluster.sim.network().heal();
+        assert_eq!(offset(&cluster, "g").await, Some(2));
+    });
+}
+
+#[test]
+fn coordinator_follows_max_message_bytes() {
+    Sim::run(1, async |sim: Sim| {
+        let cluster = with_groups(sim).await;
+        configure(&cluster, "max.message.bytes", "70").await;
+        assert_eq!(commit(&cluster, "g", 2).await, ErrorCode::UNKNOWN_SERVER_ERROR, "as in Kafka");
+        configure(&cluster, "max.message.bytes", "1000").await;
+        assert_eq!(commit(&cluster, "g", 2).await, ErrorCode::NONE);
+    });
+}
+
+/// Commits the transaction `x` over partitions of `t`.
+async fn transact(cluster: &Cluster, partitions: Vec<i32>) {
+    let init = InitProducerIdRequest {
+        transactional_id: Some("x".into()),
+        transaction_timeout_ms: 60_000,
+        ..Default::default()
+    };
+    let producer_id = cluster.call(1, 4, &init).await.body().expect("a whole response").producer_id;
+    let add = AddPartitionsToTxnRequest {
+        v3_and_below_transactional_id: "x".into(),
+        v3_and_below_producer_id: producer_id,
+        v3_and_below_topics: vec![AddPartitionsToTxnTopic { name: "t".into(), partitions }],
+        ..Default::default()
+    };
+    cluster.call(1, 3, &add).await;
+    let end = EndTxnRequest { transactional_id: "x".into(), producer_id, producer_epoch: 0, committed: true };
+    assert_eq!(cluster.call(1, 3, &end).await.body().expect("a whole response").error_code, 0);
+}
+
+async fn transaction_state(cluster: &Cluster) -> String {
+    let reply = cluster.call(1, 0, &DescribeTransactionsRequest { transactional_ids: vec!["x".into()] }).await;
+    reply.body().expect("a whole response").transaction_states[0].transaction_state.to_string()
+}
+
+#[test]
+fn unresponsive_broker_delays_only_its_own_markers() {
+    Sim::run(1, async |sim: Sim| {
+        let cluster = Cluster::start(sim.clone(), Vec::new()).await;
+        cluster.create("t", &[&[1], &[2], &[3]]).await;
+        cluster.create(TRANSACTIONS.name, &[&[1, 3]]).await;
+        let markers = || [cluster.batches(1, 0), cluster.batches(2, 1), cluster.batches(3, 2)];
+        sim.network().block(cluster.broker(1), cluster.broker(2));
+        transact(&cluster, vec![0, 1, 2]).await;
+        sim.sleep(SECOND).await;
+        assert_eq!((markers(), &*transaction_state(&cluster).await), ([1, 0, 1], "PrepareCommit"));
+        sim.network().heal();
+        sim.sleep(15 * SECOND).await;
+        assert_eq!((markers(), &*transaction_state(&cluster).await), ([1, 1, 1], "CompleteCommit"));
+    });
+}
+
+#[test]
+fn all_markers_of_a_request_are_appended_before_the_first_is_committed() {
+    Sim::run(1, async |sim: Sim| {
+        let cluster = Cluster::start(sim.clone(), Vec::new()).await;
+        cluster.create("t", &[&[1, 2], &[1, 3]]).await;
+        sim.network().block(cluster.broker(1), cluster.broker(2));
+        let marker = |index: i32| WritableTxnMarker {
+            producer_id: index.into(),
+            topics: vec![WritableTxnMarkerTopic { name: "t".into(), partition_indexes: vec![index] }],
+            ..Default::default()
+        };
+        let request = WriteTxnMarkersRequest { markers: vec![marker(0), marker(1)] };
+        let reply = cluster.connect(1).await.call(&request, None, sim.now() + SECOND).await;
+        assert!(reply.is_err(), "the response waits for the first marker");
+        assert_eq!([cluster.batches(2, 0), cluster.batches(3, 1)], [0, 1]);
+    });
+}
