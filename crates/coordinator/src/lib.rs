@@ -1,7 +1,8 @@
-//! Coordinators: state machines whose state is what the records of an internal topic say, and the runtime under them.
+//! Coordinators: state machines that store their state in an internal topic, and the runtime that drives them.
 //!
-//! A machine decides and replays, and does nothing else; the runtime loads it from its partition, appends what it
-//! decides, replays that, and answers once it is committed.
+//! A machine only decides commands and replays changes. The runtime loads the machine from its partition, appends the
+//! records of each decision, and sends the answers once the records are committed. A *volatile* change, such as a
+//! session deadline, has no record and is lost when the partition's leader changes.
 
 pub mod group;
 mod line;

@@ -1,8 +1,8 @@
 //! Delayed requests, recognized by their connection.
 //!
-//! A client that has given up a connection sends nothing more by it, and repeats what was not answered by a later one. So
-//! a request that comes by an earlier connection than the last one is late. If a further request follows it by the same
-//! connection, the client uses both, and is served.
+//! A client never reuses a connection that it has abandoned, and retries on a newer connection. So a request on an
+//! older connection than the last one is late. If another request follows on that older connection, the client uses
+//! both and is served.
 
 /// The connections that brought a producer's last requests of one kind.
 #[derive(Clone, Copy, PartialEq, Debug, Default)]

@@ -1,4 +1,4 @@
-//! What a coordinator's state machine is to the runtime that drives it.
+//! The interface between a coordinator's state machine and the runtime.
 
 use ottla_host::{Monotonic, WallClock};
 use ottla_wire::ids::{ProducerEpoch, ProducerId};
@@ -8,27 +8,27 @@ use ottla_wire::ids::{ProducerEpoch, ProducerId};
 pub struct Now {
     /// For deadlines.
     pub monotonic: Monotonic,
-    /// For what is written into records.
+    /// For timestamps in records.
     pub wall: WallClock,
 }
 
-/// Stands for one who waits for an answer. Numbers are not used again while the shard is loaded.
+/// Identifies a caller that waits for an answer. Numbers are not reused while the shard is loaded.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct Ticket(pub u64);
 
 impl Ticket {
-    /// Of commands that nobody waits for, such as timers.
+    /// For commands without a waiting caller, such as timers.
     pub const NOBODY: Ticket = Ticket(0);
-    /// Of an asker who is answered at once or not at all: no decision keeps it.
+    /// For a caller that bypasses the queue. The machine must not store this ticket.
     pub const AT_ONCE: Ticket = Ticket(u64::MAX);
 }
 
 /// Where a record that is replayed comes from.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Origin {
-    /// A batch of no producer: it counts as soon as it is there.
+    /// A batch outside a transaction. It takes effect at once.
     Plain,
-    /// A batch of a transaction: it counts once the marker says so.
+    /// A transactional batch. It takes effect with the commit marker.
     Transaction(ProducerId, ProducerEpoch),
 }
 
@@ -43,18 +43,18 @@ pub enum Awaits<'a> {
     Nothing,
 }
 
-/// Key and value of a record; without a value it takes back what the key says.
+/// Key and value of a record. A record without a value is a tombstone.
 pub type Stored = (Vec<u8>, Option<Vec<u8>>);
 
-/// Who is told what.
+/// Answers with the tickets of their callers.
 pub type Answers<M> = Vec<(Ticket, Result<<M as Machine>::Answer, <M as Machine>::Refusal>)>;
 
-/// What follows from a command to a machine `M`.
+/// The result of a command to a machine `M`.
 pub struct Decision<M: Machine + ?Sized> {
     /// Changes of the state, in order. Those that are records are written in one batch: all or none.
     pub changes: Vec<M::Change>,
-    /// Answers to the asker and to others that have waited, given once all that was decided so far is committed: nobody is
-    /// told of a state that another leader might not know.
+    /// Answers to the caller and to earlier callers that were waiting. They are sent once the records that the command
+    /// awaits are committed: see [`Machine::awaits`].
     pub answers: Answers<M>,
 }
 
@@ -72,21 +72,21 @@ impl<M: Machine> Decision<M> {
     }
 }
 
-/// A coordinator's state. Only `replay`, `load` and `end_transaction` change it, so that what is written decides what is known.
+/// A coordinator's state. Only `replay`, `load` and `end_transaction` change it, so the state always matches the log.
 pub trait Machine {
-    /// A question or an order, from a client, a timer or the cluster's metadata.
+    /// An input from a client, a timer or the cluster's metadata.
     type Command;
-    /// What a client is told.
+    /// The result for a client.
     type Answer;
-    /// Why a client gets no answer, as far as the whole request goes.
+    /// The error of a whole request.
     type Refusal: From<Refused>;
-    /// A change of the state: a record, or something that this leader alone knows.
+    /// A change of the state: a record, or a volatile change.
     type Change;
-    /// Why bytes of the log are no record of this machine.
+    /// The error for a record that cannot be decoded.
     type Fault: std::error::Error;
 
-    /// Whether a command, such as a heartbeat, is answered from the state as it is and most likely writes nothing, so that
-    /// its asker may decide it.
+    /// Returns whether a command, such as a heartbeat, most likely writes no record. The caller's task may then decide
+    /// it.
     fn is_light(&self, command: &Self::Command) -> bool;
 
     /// Returns which records must be committed before the answer to `command` is sent.
@@ -99,13 +99,14 @@ pub trait Machine {
         None
     }
 
-    /// What follows from `command`; `ticket` is the asker's, who may be answered now or by a later decision.
+    /// Decides `command`. The caller, identified by `ticket`, gets its answer from this decision or a later one.
     fn decide(&self, command: Self::Command, ticket: Ticket, now: Now) -> Decision<Self>;
 
-    /// The answer where a request is done and there is nothing to tell.
+    /// Returns the answer for success without a result.
     fn done() -> Self::Answer;
 
-    /// Where the record of a change belongs: by default to no transaction. All records of a decision belong to the same.
+    /// Returns the transaction that a change belongs to; none by default. All records of a decision have the same
+    /// origin.
     fn origin(&self, _change: &Self::Change) -> Origin {
         Origin::Plain
     }
@@ -119,26 +120,26 @@ pub trait Machine {
     /// Applies a marker that is in the log: the transaction of this producer is committed or aborted.
     fn end_transaction(&mut self, producer: ProducerId, committed: bool);
 
-    /// What follows once all records are loaded and this broker coordinates: sessions begin anew.
+    /// Returns the first decision after loading, which restarts sessions and timers.
     fn begin(&self, now: Now) -> Decision<Self>;
 
-    /// The change as key and value of a record; None for what this leader alone knows.
+    /// Encodes a change as a record. Returns None for a volatile change.
     ///
     /// # Errors
-    /// `Refused::TooLarge` for what a record cannot say, such as a text that is longer than its length field tells.
+    /// `Refused::TooLarge` if a value does not fit the record format, such as a string that exceeds its length field.
     fn encode(&self, change: &Self::Change) -> Result<Option<Stored>, Refused>;
 
-    /// What is due by now, soonest first; None before `deadline`. Deciding it puts its deadline off or ends it.
+    /// Returns the command of the earliest expired timer, if any. Deciding the command postpones or cancels the timer.
     fn due(&self, now: Now) -> Option<Self::Command>;
 
-    /// Puts off what is due first: what follows from it cannot be written, and others must not wait behind it.
+    /// Postpones the earliest timer, whose records cannot be written, so that it does not block other timers.
     fn put_off(&mut self, until: Monotonic);
 
     /// The time of the next deadline.
     fn deadline(&self) -> Option<Monotonic>;
 }
 
-/// Why the runtime refuses a command, or takes back what was decided.
+/// Why the runtime refuses a command or withholds its answer.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum Refused {
     /// NOT_COORDINATOR: another broker leads the partition.

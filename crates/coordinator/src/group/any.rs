@@ -1,4 +1,4 @@
-//! A group of either protocol, and what offsets ask of both.
+//! A group of either protocol, with the checks that offset requests need from both.
 
 use super::classic::{ClassicGroup, Expiry};
 use super::consumer::{self, Committer, ConsumerGroup};
@@ -11,18 +11,18 @@ use std::sync::Arc;
 /// A group, by its protocol.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Group {
-    /// Of the classic protocol; also one that only has offsets.
+    /// A classic group, or a group that only has offsets.
     Classic(Box<ClassicGroup>),
     /// Of KIP-848.
     Consumer(Box<ConsumerGroup>),
 }
 
-/// A commit that may go on, as far as the whole request goes.
+/// A commit that has passed the checks of the whole request.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Validated {
-    /// So may each of its partitions.
+    /// All partitions may be committed.
     All,
-    /// Each partition is looked at (KIP-1251).
+    /// Each partition needs a check of its own (KIP-1251).
     Each(consumer::Commit),
 }
 
@@ -58,7 +58,7 @@ impl Group {
         }
     }
 
-    /// From when on its offsets count as old.
+    /// Returns when the retention time of the group's offsets starts.
     #[must_use]
     pub fn expiry(&self) -> Expiry {
         match self {

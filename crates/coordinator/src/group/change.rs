@@ -16,16 +16,16 @@ pub enum Change {
     Record(Record<'static>),
     /// Written to the log as part of this producer's transaction.
     Transactional(ProducerId, ProducerEpoch, Record<'static>),
-    /// A producer has a claim, known to this leader alone.
+    /// Volatile: a producer has a claim.
     Claim(ProducerId, Claim),
-    /// A producer commits offsets by another connection than before, known to this leader alone.
+    /// Volatile: a producer commits offsets on a different connection than before.
     Arrived(Transaction),
-    /// Of a classic group, known to this leader alone.
+    /// A volatile change of a classic group.
     Classic(Arc<str>, classic::Soft),
-    /// Of a KIP-848 group, known to this leader alone.
+    /// A volatile change of a KIP-848 group.
     Consumer(Arc<str>, consumer::Soft),
     /// The cluster as last seen.
     Image(Arc<Image>),
-    /// A deadline is set anew, or ended.
+    /// Sets or cancels a timer.
     Timer(Timer, Option<Monotonic>),
 }

@@ -1,8 +1,8 @@
-//! Who asks something of a group.
+//! The client that sent a request.
 
 use std::sync::Arc;
 
-/// Who asks.
+/// The client that sent a request.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Client {
     /// As the client names itself.

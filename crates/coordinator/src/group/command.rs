@@ -1,4 +1,4 @@
-//! What groups are asked and what they answer, in words of their own: requests stay with the broker.
+//! Commands to groups, and their answers. The broker translates between them and the wire protocol.
 
 pub use super::client::Client;
 use super::fault::Fault;
@@ -7,7 +7,7 @@ use super::{classic, consumer, offsets};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// A question or an order to the groups of one partition of `__consumer_offsets`.
+/// A command to the groups of one partition of `__consumer_offsets`.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Command {
     /// JoinGroup, SyncGroup, Heartbeat, LeaveGroup, and timers of classic groups.
@@ -27,7 +27,7 @@ pub enum Command {
         /// Types wanted.
         types: BTreeSet<String>,
     },
-    /// A page of what all groups have committed, from the group behind this one on.
+    /// Lists a page of the committed offsets of all groups, starting after this group.
     Survey(Option<Arc<str>>),
     /// DeleteGroups.
     Delete(Arc<str>),
@@ -37,10 +37,10 @@ pub enum Command {
     Due(Timer),
 }
 
-/// What a [`Command`] is answered.
+/// The answer to a [`Command`].
 #[derive(Clone, PartialEq, Debug)]
 pub enum Answer {
-    /// Done, and there is nothing to tell.
+    /// Success without a result.
     Done,
     /// Of a classic group.
     Classic(classic::Answer),
@@ -48,9 +48,9 @@ pub enum Answer {
     Consumer(consumer::Answer),
     /// About offsets.
     Offsets(offsets::Answer),
-    /// DescribeGroups, in the order of the question.
+    /// DescribeGroups, in the order of the request.
     DescribedClassic(Vec<Result<classic::Description, Fault>>),
-    /// ConsumerGroupDescribe, in the order of the question.
+    /// ConsumerGroupDescribe, in the order of the request.
     DescribedConsumer(Vec<consumer::Description>),
     /// ListGroups.
     Listed(Vec<Listing>),
@@ -58,7 +58,7 @@ pub enum Answer {
     Surveyed(Survey),
 }
 
-/// A page of what groups have committed.
+/// A page of the groups' committed offsets.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Survey {
     /// Groups by id.

@@ -19,7 +19,7 @@ pub enum Fault {
     /// There is no group of that id, or none of that type.
     #[error("Group {0} not found.")]
     GroupNotFound(Arc<str>),
-    /// The group is none of the classic protocol.
+    /// The group is not a classic group.
     #[error("Group {0} is not a classic group.")]
     NotClassic(Arc<str>),
     /// The group has members.
@@ -39,7 +39,7 @@ pub enum Fault {
         /// Of the request.
         request: i32,
     },
-    /// The members of the group are joining anew.
+    /// The group is rebalancing.
     #[error("the group is rebalancing")]
     RebalanceInProgress,
     /// The member shares no protocol, or no protocol type, with the group.
@@ -48,7 +48,7 @@ pub enum Fault {
     /// The session timeout lies outside of what the broker allows.
     #[error("the session timeout of {0} ms lies outside of what the broker allows")]
     InvalidSessionTimeout(i32),
-    /// The member has to come again with the id that it is given (KIP-394).
+    /// The member must rejoin with this id (KIP-394).
     #[error("the member has to join with the id {0}")]
     MemberIdRequired(Arc<str>),
     /// A group of KIP-848 refuses a member of the classic protocol. The answer names no member then, as in Kafka.
@@ -64,9 +64,9 @@ pub enum Fault {
     UnreleasedInstance {
         /// The instance id.
         instance: Arc<str>,
-        /// Who asks.
+        /// The member that sent the request.
         member: Arc<str>,
-        /// Who has it.
+        /// The member that holds the instance id.
         owner: Arc<str>,
     },
     /// Another member has taken over the instance id (KIP-848).
@@ -74,9 +74,9 @@ pub enum Fault {
     FencedByMember {
         /// The instance id.
         instance: Arc<str>,
-        /// Who asks.
+        /// The member that sent the request.
         member: Arc<str>,
-        /// Who has it.
+        /// The member that holds the instance id.
         owner: Arc<str>,
     },
     /// There is no such group of KIP-848.
@@ -99,7 +99,7 @@ pub enum Fault {
     /// The group of KIP-848 has no member of that id.
     #[error("Member {member} is not a member of group {group}.")]
     NotAMember {
-        /// Who asks.
+        /// The member that sent the request.
         member: Arc<str>,
         /// The group.
         group: Arc<str>,
@@ -110,22 +110,22 @@ pub enum Fault {
     /// Another release has written a state of the member that is not known here.
     #[error("The consumer group member is in a unknown state. The member must abandon all its partitions and rejoin.")]
     UnknownState,
-    /// The member's epoch is not the one that the group knows: it has to give up its partitions and join anew.
+    /// The member epoch differs from the stored epoch. The member must give up its partitions and rejoin.
     #[error(
         "The consumer group member has a {} member epoch ({request}) than the one known by the group coordinator ({group}). \
          The member must abandon all its partitions and rejoin.",
         if request > group { "greater" } else { "smaller" }
     )]
     FencedEpoch {
-        /// Of the member as the group knows it.
+        /// The member epoch that the group has stored.
         group: i32,
         /// Of the request.
         request: i32,
     },
-    /// The member's epoch is older than the one that the group knows; the answer to a heartbeat tells it the newer one.
+    /// The member epoch is older than the stored epoch. The next heartbeat response has the new epoch.
     #[error("the member epoch {request} is behind the member's epoch {group}")]
     StaleEpoch {
-        /// Of the member as the group knows it.
+        /// The member epoch that the group has stored.
         group: i32,
         /// Of the request.
         request: i32,
@@ -135,10 +135,10 @@ pub enum Fault {
     UnsupportedAssignor {
         /// As asked for.
         assignor: Arc<str>,
-        /// What there is, separated by commas.
+        /// The supported assignors, separated by commas.
         supported: String,
     },
-    /// The pattern is none of RE2's.
+    /// The pattern is not valid RE2.
     #[error("SubscribedTopicRegex `{pattern}` is not a valid regular expression: {reason}.")]
     InvalidRegex {
         /// As asked for.
@@ -146,7 +146,7 @@ pub enum Fault {
         /// What is wrong with it.
         reason: String,
     },
-    /// The request does not go with the group's protocol or with the finalized `group.version`.
+    /// The group's protocol or the finalized `group.version` does not support the request.
     #[error("the group does not take this request")]
     Unsupported,
     /// A member of the group subscribes to the topic.
@@ -161,7 +161,7 @@ pub enum Fault {
     /// There is no topic of that id.
     #[error("there is no topic of that id")]
     UnknownTopicId,
-    /// Offsets of an open transaction would have to be told (KIP-447).
+    /// An open transaction may still change the offset (KIP-447).
     #[error("the offset belongs to a transaction that is not ended")]
     UnstableOffset,
 }

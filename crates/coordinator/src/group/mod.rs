@@ -1,4 +1,4 @@
-//! Groups and their offsets: what one partition of `__consumer_offsets` says.
+//! Groups and their offsets: the state that one partition of `__consumer_offsets` holds.
 
 pub mod any;
 pub mod change;

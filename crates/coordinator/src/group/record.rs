@@ -8,7 +8,7 @@ const OLD_OFFSET: i16 = 0;
 
 macro_rules! records {
     ($($(#[$doc:meta])* $name:ident($key:ident, $value:ty),)*) => {
-        /// A record; a value that is None takes back what the key says.
+        /// A record. A value of None is a tombstone.
         #[derive(Clone, PartialEq, Debug)]
         pub enum Record<'a> {
             $($(#[$doc])* $name(schema::$key<'a>, Option<$value>),)*
@@ -77,13 +77,13 @@ records! {
     Member(ConsumerGroupMemberMetadataKey, schema::ConsumerGroupMemberMetadataValue<'a>),
     /// Key 6: epoch of the target assignment.
     Target(ConsumerGroupTargetAssignmentMetadataKey, schema::ConsumerGroupTargetAssignmentMetadataValue),
-    /// Key 7: what a member shall have.
+    /// Key 7: a member's target assignment.
     MemberTarget(ConsumerGroupTargetAssignmentMemberKey, schema::ConsumerGroupTargetAssignmentMemberValue),
-    /// Key 8: what a member has.
+    /// Key 8: a member's current assignment.
     MemberCurrent(ConsumerGroupCurrentMemberAssignmentKey, schema::ConsumerGroupCurrentMemberAssignmentValue),
     /// Key 16: the topics that a pattern matches.
     Pattern(ConsumerGroupRegularExpressionKey, schema::ConsumerGroupRegularExpressionValue<'a>),
-    /// Key 4: topics as a group of an older release knew them; read, and taken back.
+    /// Key 4: the topic metadata of older releases. It is only read and deleted.
     Topics(ConsumerGroupPartitionMetadataKey, schema::ConsumerGroupPartitionMetadataValue<'a>),
 }
 
@@ -91,7 +91,7 @@ impl Record<'_> {
     /// The version that values are written in: none of `group.version`'s levels changes one.
     fn version(&self) -> ApiVersion {
         match self {
-            // The only version that says when an offset ends; old clients want that.
+            // Only this version has the expiry time that old clients set.
             Record::Offset(_, Some(value)) if value.expire_timestamp != -1 => ApiVersion(1),
             Record::Offset(..) => ApiVersion(4),
             Record::Classic(..) => ApiVersion(3),

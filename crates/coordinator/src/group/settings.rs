@@ -4,7 +4,7 @@ use ottla_metadata::Image;
 use ottla_wire::ids::BrokerId;
 use std::time::Duration;
 
-/// Limits and times of a range of values that clients or group settings may choose from.
+/// The bounds of a duration that clients or group settings may choose.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Range {
     /// Least value.
@@ -13,10 +13,10 @@ pub struct Range {
     pub max: Duration,
 }
 
-/// What the coordinator goes by. Names and units are those of the settings they come from.
+/// Settings of the group coordinator, with the names and units of the broker settings.
 #[derive(Clone, PartialEq, Debug)]
 pub struct GroupSettings {
-    /// The broker whose settings these are; what is changed for it while it runs comes with the image.
+    /// This broker. Its dynamic settings are read from the image.
     pub broker: BrokerId,
     /// `group.min.session.timeout.ms` and `group.max.session.timeout.ms`.
     pub classic_session: Range,
@@ -27,9 +27,9 @@ pub struct GroupSettings {
     pub is_initial_delay_given: bool,
     /// `group.max.size`.
     pub classic_size_max: usize,
-    /// What KIP-848 groups go by.
+    /// Settings of KIP-848 groups.
     pub consumer: ConsumerSettings,
-    /// What offsets go by.
+    /// Settings of offsets.
     pub offsets: OffsetSettings,
 }
 

@@ -5,7 +5,7 @@ use ottla_host::Monotonic;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// What a deadline is for.
+/// The timers of the group coordinator.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Timer {
     /// Of a classic group.
@@ -26,7 +26,7 @@ pub struct Timers {
 }
 
 impl Timers {
-    /// Sets the deadline of a timer anew, or ends it.
+    /// Sets or cancels a timer.
     pub fn set(&mut self, timer: Timer, deadline: Option<Monotonic>) {
         let before = match deadline {
             Some(deadline) => self.by_timer.insert(timer.clone(), deadline),

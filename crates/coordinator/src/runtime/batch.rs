@@ -10,7 +10,7 @@ use ottla_wire::ids::{Offset, ProducerEpoch, ProducerId};
 /// Most bytes that a record takes beside its key and value.
 const RECORD_OVERHEAD: usize = 32;
 
-/// What the records of one decision take in a batch, at most.
+/// Returns an upper bound of the bytes that `records` need in a batch.
 fn size_of(records: &[Stored]) -> usize {
     records.iter().map(|(key, value)| RECORD_OVERHEAD + key.len() + value.as_ref().map_or(0, Vec::len)).sum()
 }
@@ -40,7 +40,7 @@ impl Marker {
     }
 }
 
-/// Coordinators number no records.
+/// Batches of coordinators have no sequence numbers.
 fn without_sequence(id: ProducerId, epoch: ProducerEpoch) -> Producer {
     Producer { id, epoch, base_sequence: -1 }
 }
@@ -57,11 +57,11 @@ pub(super) struct Making {
 /// How the records of one decision go into batches.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Fit {
-    /// Into the batch in the making.
+    /// Into the open batch.
     Now,
-    /// Into the next one: the batch in the making goes first.
+    /// Into a new batch, after the open batch is sealed.
     Next,
-    /// Into as many as it takes: they only take back, so that half of them is no half truth.
+    /// Into several batches. All records are tombstones, which need not be written atomically.
     Several,
 }
 
@@ -78,7 +78,7 @@ impl Making {
         self.builder.count() == 0
     }
 
-    /// Where the records of a decision find room.
+    /// Returns which batch can hold the records of a decision.
     ///
     /// # Errors
     /// `Refused::TooLarge` where no batch holds them together.
@@ -104,7 +104,7 @@ impl Making {
         put(&mut self.builder, record, now);
     }
 
-    /// The batch; what is made from here on goes into the next.
+    /// Seals and returns the open batch, and opens the next one.
     pub(super) fn seal(&mut self) -> Append {
         let next = BatchBuilder::new(Offset(0)).compression(self.compression);
         Append { bytes: std::mem::replace(&mut self.builder, next).finish(), content: Content::Records }

@@ -1,4 +1,4 @@
-//! The task of one partition: brings commands, the log, the watermark and the clock to the state, and does what follows.
+//! The task of one partition. It passes commands, log events and time to the state, and runs the resulting effects.
 
 use super::load::replay;
 use super::replica::{Replica, ReplicaError};
@@ -13,10 +13,10 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use tokio::sync::{mpsc, watch};
 
-/// Most that is read of the log at once, however much settings allow: partitions are loaded side by side.
+/// Upper limit of one read, whatever the settings allow, because many partitions load concurrently.
 const LOAD_BYTES_MAX: usize = 1 << 20;
 
-/// What the broker wants of a shard.
+/// The broker's order to a shard.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Order {
     /// Go on.
@@ -27,7 +27,7 @@ pub enum Order {
     Unload,
 }
 
-/// What a shard is made of.
+/// The parts that a shard needs to run.
 pub struct Plan<M: Machine> {
     /// The outside.
     pub host: Host,
@@ -41,9 +41,9 @@ pub struct Plan<M: Machine> {
     pub load_bytes: usize,
     /// Makes an empty machine.
     pub fresh: Box<dyn Fn() -> M + Send>,
-    /// What every machine is told when it begins, and whenever it changes: the cluster's metadata.
+    /// The latest metadata, as a command. The machine receives it after loading and on every change.
     pub news: watch::Receiver<M::Command>,
-    /// What the broker wants.
+    /// The broker's current order.
     pub orders: watch::Receiver<Order>,
     /// The queue's end.
     pub asked: Inbox<M>,
@@ -90,7 +90,7 @@ struct Driver<M: Machine> {
     shared: Arc<Shared<M>>,
     replies: BTreeMap<Ticket, Reply<M>>,
     next_ticket: u64,
-    /// Watermark that the state was told last.
+    /// The last high watermark that was passed to the state.
     seen: Offset,
 }
 
@@ -100,7 +100,7 @@ impl<M: Machine> Drop for Driver<M> {
     }
 }
 
-/// What a shard wakes up for.
+/// The reason why the task woke up.
 enum Woken<M: Machine> {
     Asked(Option<Asked<M>>),
     News,
@@ -147,7 +147,7 @@ where
                 }
             }
         }
-        // Replies that are dropped tell their askers NOT_COORDINATOR, and so does the queue once it is gone.
+        // Dropping the replies and the queue gives all waiting callers NOT_COORDINATOR.
     }
 
     /// Waits for something to do. A shard that finishes takes no command.
@@ -164,7 +164,7 @@ where
             biased;
             changed = self.orders.changed() => match changed {
                 Ok(()) => Woken::Orders,
-                // Nobody can order anything any more: the broker is gone.
+                // The sender was dropped, so the broker has stopped.
                 Err(_) => Woken::Asked(None),
             },
             moved = self.replica.moved(self.seen) => Woken::Moved(moved),
@@ -192,13 +192,13 @@ where
         self.step(Event::Idle).await;
     }
 
-    /// Decides what is due, but first what has been asked by now: a member whose heartbeat waits in the queue, while the
-    /// disk holds up the shard, is alive.
+    /// Decides queued commands, then expired timers. A member must not expire while a slow disk keeps its heartbeat in
+    /// the queue.
     async fn tick(&mut self, takes: bool) {
         if takes && let Ok(first) = self.asked.try_recv() {
             self.take_run(first).await;
         }
-        // What has been asked may go by news that have come meanwhile, and what is due must not go by older ones.
+        // The commands may be based on newer metadata, so the timers must see that metadata, too.
         if self.news.has_changed().unwrap_or(false) {
             self.tell_news().await;
         }
@@ -244,7 +244,7 @@ where
             let was_active = state.machine().is_some();
             state.step(now, event, &mut effects);
             if !was_active && state.machine().is_some() {
-                // The news came while nobody could be told.
+                // The metadata may have changed while the machine was loading.
                 let news = news.borrow_and_update().clone();
                 state.step(now, Event::Asked(Ticket::NOBODY, news), &mut effects);
                 state.step(now, Event::Idle, &mut effects);
@@ -272,7 +272,7 @@ where
                 Effect::Load => self.load().await,
             };
             let mut more = Vec::new();
-            // Alone on its partition a leader's batch is committed as soon as it is written.
+            // Without followers, a batch is committed as soon as it is written.
             self.seen = self.replica.watermark();
             let (now, committed) = (self.now(), Event::Committed(self.seen));
             self.shared.with(|state| {
@@ -332,7 +332,7 @@ where
         tracing::debug!(partition = self.name, end = end.0, took_ms = took.as_millis() as u64, "coordinator loaded");
     }
 
-    /// Replays the log from its start to its end. Askers are told meanwhile that it is loading.
+    /// Replays the whole log. Meanwhile callers get COORDINATOR_LOAD_IN_PROGRESS.
     async fn replay_log(&mut self) -> Result<Offset, Unread> {
         let mut at = self.replica.start();
         let mut scratch = Vec::new();
@@ -346,7 +346,7 @@ where
                 self.shared.with(|state| state.loading().map(|machine| replay(machine, &bytes, &mut scratch)));
             let replayed = replayed.ok_or_else(|| Unread::Failed("nothing is loading".to_owned()))?;
             let next = replayed.map_err(|error| Unread::Failed(error.to_string()))?;
-            // Cleaning may leave nothing behind the last batch.
+            // Compaction may have removed all batches up to the log end.
             let Some(next) = next.filter(|next| *next > at) else { break };
             at = next;
             self.refuse_loading();

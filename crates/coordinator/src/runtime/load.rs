@@ -1,4 +1,4 @@
-//! Stored batches into a machine: records, transactional records, and the markers that end their transactions.
+//! Replays stored batches into a machine: records, transactional records and markers.
 
 use crate::machine::{Machine, Origin};
 use ottla_wire::batch::{BatchError, ControlKind, StoredBatches, ValidBatch};
@@ -18,7 +18,7 @@ pub enum LoadError {
         /// What is wrong.
         error: BatchError,
     },
-    /// A record is none of this machine.
+    /// The machine cannot decode a record.
     #[error("the record at offset {offset} cannot be read: {error}")]
     Record {
         /// Where.
@@ -28,10 +28,10 @@ pub enum LoadError {
     },
 }
 
-/// Replays whole batches into `machine`; answers the offset after them, None where there was none.
+/// Replays whole batches into `machine`. Returns the offset after them, or None if there was no batch.
 ///
 /// # Errors
-/// The first batch or record that cannot be read: a machine that leaves records out would forget what was promised.
+/// The first unreadable batch or record. Skipping it would lose acknowledged state.
 pub fn replay<M: Machine>(machine: &mut M, bytes: &[u8], scratch: &mut Vec<u8>) -> Result<Option<Offset>, LoadError> {
     let mut next = None;
     for found in StoredBatches::new(bytes) {
@@ -69,7 +69,7 @@ fn end_transaction<M: Machine>(
     match ControlKind::parse(key)? {
         ControlKind::Commit => machine.end_transaction(header.producer_id(), true),
         ControlKind::Abort => machine.end_transaction(header.producer_id(), false),
-        // Other kinds are of the metadata log.
+        // Other control records occur only in the metadata log.
         _ => {}
     }
     Ok(())

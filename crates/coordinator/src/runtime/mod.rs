@@ -1,7 +1,7 @@
-//! What drives a machine: it is loaded from its partition, decides, has its records appended, and answers once they are
+//! The runtime loads a machine from its partition, appends its records, and sends its answers once the records are
 //! committed.
 //!
-//! `state` decides what is to be done and knows no log; `driver` does it.
+//! `state` is pure and returns effects; `driver` runs them.
 
 pub mod batch;
 pub mod driver;

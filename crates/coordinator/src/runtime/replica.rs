@@ -4,10 +4,10 @@ use crate::machine::Refused;
 use ottla_host::tasks::BoxFuture;
 use ottla_wire::ids::Offset;
 
-/// Why a partition does not do what it is asked.
+/// Why an operation on the partition failed.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum ReplicaError {
-    /// Another broker leads it, or a later term has begun: what this runtime knows is of no more worth.
+    /// Another broker leads the partition, or a new leader epoch has begun. The runtime's state is obsolete.
     #[error("this broker does not lead the partition in this term")]
     NotLeader,
     /// The log cannot be written or read.
@@ -54,7 +54,7 @@ impl Default for WriteLimits {
     }
 }
 
-/// A partition that this broker leads, in one term.
+/// A partition that this broker leads, in one leader epoch.
 pub trait Replica: Send + Sync {
     /// Returns the current limits. The runtime reads them before every decision.
     fn limits(&self) -> WriteLimits;
@@ -69,12 +69,13 @@ pub trait Replica: Send + Sync {
     /// End of the log.
     fn end(&self) -> Offset;
 
-    /// Whole batches from the one with `from` on, at most `bytes_max` unless the first is larger; empty at the end.
+    /// Reads whole batches, starting with the batch that contains `from`. Only the first batch may exceed `bytes_max`.
+    /// The result is empty at the log end.
     fn read(&self, from: Offset, bytes_max: usize) -> BoxFuture<'_, Result<Vec<u8>, ReplicaError>>;
 
     /// Everything before it is committed.
     fn watermark(&self) -> Offset;
 
-    /// Ends when the watermark lies behind `seen`, with it.
+    /// Waits until the high watermark exceeds `seen`, and returns it.
     fn moved(&self, seen: Offset) -> BoxFuture<'_, Result<Offset, ReplicaError>>;
 }

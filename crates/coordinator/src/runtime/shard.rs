@@ -1,4 +1,4 @@
-//! The way to a machine: a bounded queue of commands, each with the one who waits for its answer.
+//! The handle of a machine: a bounded queue of commands, each with a channel for its answer.
 
 use super::batch::Marker;
 use super::shared::{Answered, Shared};
@@ -6,13 +6,13 @@ use crate::machine::{Machine, Refused};
 use std::sync::Arc;
 use tokio::sync::{mpsc, oneshot};
 
-/// Most commands that wait for the machine of one partition; further askers wait for room.
+/// Capacity of one partition's queue. Further callers wait.
 pub const QUEUE_MAX: usize = 1024;
 
-/// Gives an answer to the one who waits for it.
+/// Sends an answer to the waiting caller.
 pub type Reply<M> = oneshot::Sender<Answered<M>>;
 
-/// What a shard is asked to do.
+/// A request to a shard.
 pub enum Ask<M: Machine> {
     /// To decide a command.
     Command(M::Command),
@@ -22,19 +22,19 @@ pub enum Ask<M: Machine> {
 
 /// A command on its way.
 pub struct Asked<M: Machine> {
-    /// What is asked.
+    /// The request.
     pub ask: Ask<M>,
-    /// Who is told; None where nobody waits.
+    /// The channel for the answer; None if no caller waits.
     pub reply: Option<Reply<M>>,
 }
 
-/// The way to the machine of one partition. A copy leads to the same machine.
+/// A handle of one partition's machine. Clones refer to the same machine.
 pub struct Shard<M: Machine> {
     queue: mpsc::Sender<Asked<M>>,
     shared: Arc<Shared<M>>,
 }
 
-/// The machine's end of the way.
+/// The receiving end of the queue.
 pub struct Inbox<M: Machine> {
     pub(super) asked: mpsc::Receiver<Asked<M>>,
     pub(super) shared: Arc<Shared<M>>,
@@ -50,7 +50,7 @@ impl<M: Machine> Shard<M>
 where
     M::Command: Clone,
 {
-    /// A way, and its end at the machine.
+    /// Returns a handle and the receiving end of its queue.
     #[must_use]
     pub fn new() -> (Shard<M>, Inbox<M>) {
         let (queue, asked) = mpsc::channel(QUEUE_MAX);
@@ -58,12 +58,13 @@ where
         (Shard { queue, shared: Arc::clone(&shared) }, Inbox { asked, shared })
     }
 
-    /// Asks, and waits for the answer, which may come from a later decision (a join waits for the other members).
+    /// Sends a command and waits for the answer, which may come from a later decision (a join waits for the other
+    /// members).
     ///
     /// # Errors
     /// The machine's refusal, or `Refused::NotCoordinator` where the machine is gone.
     pub async fn ask(&self, command: M::Command) -> Result<M::Answer, M::Refusal> {
-        // Nobody overtakes those who wait in the queue.
+        // A command must not overtake queued commands.
         let is_free = self.queue.capacity() == self.queue.max_capacity();
         if let Some(answer) = is_free.then(|| self.shared.answer_at_once(&command)).flatten() {
             return answer;
@@ -71,10 +72,10 @@ where
         self.wait_for(Ask::Command(command)).await
     }
 
-    /// Ends a transaction: its marker is appended in the turn of the commands. Returns when the marker is committed.
+    /// Appends a transaction's marker, in order with the commands. Returns when the marker is committed.
     ///
     /// # Errors
-    /// Why there may be no marker. It can be repeated: a marker that ends nothing changes nothing.
+    /// The marker may be missing. A retry is safe, because a marker without an open transaction has no effect.
     pub async fn end_transaction(&self, marker: Marker) -> Result<(), M::Refusal> {
         self.wait_for(Ask::End(marker)).await.map(drop)
     }
@@ -88,15 +89,15 @@ where
         answer.await.unwrap_or_else(|_| Err(Refused::NotCoordinator.into()))
     }
 
-    /// Returns whether the machine is gone: everything that is asked is refused.
+    /// Returns whether the machine has ended, so that every command is refused.
     #[must_use]
     pub fn is_closed(&self) -> bool {
         self.queue.is_closed()
     }
 
-    /// Tells without waiting for an answer, once there is room in the queue.
+    /// Queues a command without waiting for its answer.
     pub async fn tell(&self, command: M::Command) {
-        // A machine that is gone needs to know nothing.
+        // If the machine has ended, the command is obsolete.
         let _ = self.queue.send(Asked { ask: Ask::Command(command), reply: None }).await;
     }
 }

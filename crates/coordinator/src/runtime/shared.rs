@@ -1,5 +1,5 @@
-//! The state of one partition between its driver and those who ask: what changes nothing that is written is answered where
-//! it is asked, without waking the driver.
+//! Shares a partition's state between the driver and callers. A command that writes no record can run in the caller's
+//! task, without waking the driver.
 
 use super::state::{AtOnce, State};
 use crate::machine::{Machine, Now};
@@ -11,12 +11,11 @@ use tokio::sync::Notify;
 /// The answer to a command of the machine `M`.
 pub(super) type Answered<M> = Result<<M as Machine>::Answer, <M as Machine>::Refusal>;
 
-/// What driver and askers share.
+/// The state that the driver and the callers share.
 pub(super) struct Shared<M: Machine> {
-    /// None before the driver begins and once it has ended. Lock order: a leaf, held while one event is decided; askers
-    /// only try.
+    /// None unless the driver runs. Lock order: a leaf, held for one event. Callers use only `try_lock`.
     open: Mutex<Option<Open<M>>>,
-    /// A deadline comes sooner than the driver waits for.
+    /// Wakes the driver when the next deadline moves earlier.
     sooner: Notify,
 }
 
@@ -35,10 +34,10 @@ impl<M: Machine> Shared<M> {
         *self.open.lock() = Some(Open { clock, state });
     }
 
-    /// The driver has ended: nobody is answered any more, and the machine goes.
+    /// Drops the machine after the driver has ended.
     pub(super) fn close(&self) {
         let machine = self.open.lock().take();
-        // A large one takes its time to go: not under the lock.
+        // Dropping a large machine is slow, so it happens outside the lock.
         drop(machine);
     }
 
@@ -48,7 +47,7 @@ impl<M: Machine> Shared<M> {
         work(&mut open.as_mut().expect("the driver opens before it works, and closes when it has ended").state)
     }
 
-    /// Answers a command at once; None where it has to go through the queue.
+    /// Decides a command at once. Returns None if the command must go through the queue.
     pub(super) fn answer_at_once(&self, command: &M::Command) -> Option<Answered<M>>
     where
         M::Command: Clone,
@@ -63,7 +62,7 @@ impl<M: Machine> Shared<M> {
         Some(answer)
     }
 
-    /// Ends when a deadline comes sooner than before.
+    /// Waits until the next deadline moves earlier.
     pub(super) async fn sooner(&self) {
         self.sooner.notified().await;
     }

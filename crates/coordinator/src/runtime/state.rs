@@ -1,4 +1,4 @@
-//! What the runtime of one partition does with its machine: events in, effects out; it neither waits nor looks at a clock.
+//! The pure core of one partition's runtime: events in, effects out.
 //!
 //! ```text
 //!          decided         written            committed
@@ -30,7 +30,7 @@ use std::time::Duration;
 /// Shortest and longest time from a failed append, or a failed load, to the next load.
 const BACKOFF: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(5));
 
-/// What a runtime goes by.
+/// Settings of the runtime.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub struct RuntimeSettings {
     /// `group.coordinator.append.linger.ms`: how long a batch waits for more records; None (-1) until no command waits.
@@ -50,7 +50,7 @@ impl Default for RuntimeSettings {
 /// Something has happened.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Event<C> {
-    /// Somebody asks. All batches that earlier events handed out are appended or not.
+    /// A command has arrived. No append is in progress.
     Asked(Ticket, C),
     /// A transaction coordinator ends a transaction; as with `Asked`, no batch is being appended.
     Ended(Ticket, Marker),
@@ -60,7 +60,7 @@ pub enum Event<C> {
     Tick,
     /// The batch is in the log, which ends here now.
     Appended(Offset),
-    /// The batch was not written, or nobody knows.
+    /// The append has failed. The batch may be in the log or not.
     NotAppended,
     /// The log has refused the batch, which is not in it.
     Refused(Refused),
@@ -81,30 +81,30 @@ pub enum Effect<A, R> {
     Load,
     /// The batch is to be appended; `Appended`, `Refused` or `NotAppended` follows.
     Append(Append),
-    /// The asker is told.
+    /// Sends an answer to a caller.
     Answer(Ticket, Result<A, R>),
-    /// Everybody who was not told yet is told this.
+    /// Refuses all waiting callers.
     RefuseAll(Refused),
 }
 
 /// A command that was answered at once.
 #[derive(Clone, PartialEq, Debug)]
 pub struct AtOnce<A, R> {
-    /// What the asker is told.
+    /// The caller's answer.
     pub answer: Result<A, R>,
     /// Whether a `Tick` is due sooner than before.
     pub is_sooner: bool,
 }
 
-/// What follows from an event to a machine `M`.
+/// The effects of an event.
 pub type Effects<M> = Vec<Effect<<M as Machine>::Answer, <M as Machine>::Refusal>>;
 
 enum Phase<M: Machine> {
-    /// The log is being replayed; `end` once it was, and only its commit is waited for.
+    /// The log is being replayed. Once `end` is set, the machine waits for the high watermark to reach it.
     Loading { machine: Box<M>, end: Option<Offset> },
     /// Commands are decided.
     Active(Box<Active<M>>),
-    /// Neither written nor loaded: loaded again at this time.
+    /// An append or a load has failed. The machine is reloaded at this time.
     Failed { again: Monotonic },
     /// Another broker leads.
     Unloaded,
@@ -180,8 +180,8 @@ impl<M: Machine> State<M> {
         }
     }
 
-    /// Decides a light command while nothing waits to be written or committed: its answer, if nothing is written for it
-    /// and nobody else is told anything. None where it has to be asked as an event; then nothing of it has happened.
+    /// Decides a light command if all records are committed, it writes no record, and it affects no other caller.
+    /// Returns None, without side effects, if the command must go through the queue.
     pub fn answer_at_once(&mut self, command: &M::Command, now: Now) -> Option<AtOnce<M::Answer, M::Refusal>>
     where
         M::Command: Clone,
@@ -245,12 +245,12 @@ impl<M: Machine> State<M> {
             if is_committed && decision.changes.is_empty() {
                 return out.extend(decision.answers.into_iter().map(|(ticket, answer)| Effect::Answer(ticket, answer)));
             }
-            // Who asks for what cannot be written has been told.
+            // On an error, `take` has already refused the caller.
             let _ = active.take(decision, ticket, now, &settings, (watermark, out));
         }
     }
 
-    /// The machine if it decides; the asker is refused if it does not.
+    /// Returns the machine if it is active. Otherwise refuses the caller.
     fn active(&mut self, ticket: Ticket, out: &mut Effects<M>) -> Option<&mut Active<M>> {
         let why = match &mut self.phase {
             Phase::Active(active) => return Some(active),
@@ -264,8 +264,8 @@ impl<M: Machine> State<M> {
         None
     }
 
-    /// Tells the asker why the log has refused a batch. Records that are replayed already cannot be taken back: the machine
-    /// is loaded anew.
+    /// Passes the log's refusal of a batch to the caller. If the records were already replayed, the machine is
+    /// reloaded.
     fn refuse(&mut self, refused: Refused, now: Now, out: &mut Effects<M>) {
         let is_undone = match &mut self.phase {
             Phase::Active(active) => active.refused(refused, now, &self.settings, (self.watermark, out)),
@@ -317,7 +317,7 @@ impl<M: Machine> State<M> {
         }
     }
 
-    /// Nothing is known of what was not committed: everybody is refused, and the log is read again.
+    /// Refuses all waiting callers and schedules a reload, because the state may differ from the log.
     fn fail(&mut self, now: Now, out: &mut Effects<M>) {
         if self.is_unloaded() {
             return;

@@ -52,7 +52,7 @@ pub struct Init {
     pub transactional_id: Arc<str>,
     /// `transaction.timeout.ms` of the client.
     pub timeout_ms: i32,
-    /// The producer that the client believes to be (KIP-360); None for a client that starts.
+    /// The client's current producer id and epoch (KIP-360); None for a new client.
     pub expected: Option<Producer>,
     /// A producer id that nobody has used, if the caller has one. Without one, a command that needs it is answered
     /// [`Answer::NeedsProducerId`] and has changed nothing.
@@ -64,7 +64,7 @@ pub struct Init {
 pub struct Add {
     /// The transactional id.
     pub transactional_id: Arc<str>,
-    /// Who adds.
+    /// The producer that sent the request.
     pub producer: Producer,
     /// The partitions; for AddOffsetsToTxn, the one of `__consumer_offsets` that the group belongs to.
     pub partitions: BTreeSet<TopicPartition>,
@@ -80,7 +80,7 @@ pub struct Add {
 pub struct End {
     /// The transactional id.
     pub transactional_id: Arc<str>,
-    /// Who ends the transaction.
+    /// The producer that sent the request.
     pub producer: Producer,
     /// Whether it is committed.
     pub commit: bool,

@@ -57,7 +57,7 @@ impl Fault {
         }
     }
 
-    /// The fault that a coordinator on another broker has answered with this code. One that it cannot mean passes.
+    /// Returns the fault for a code from a coordinator on another broker. An unexpected code becomes a retriable fault.
     #[must_use]
     pub fn of_code(code: ErrorCode) -> Fault {
         const ALL: [Fault; 14] = [

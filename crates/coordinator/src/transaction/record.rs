@@ -19,7 +19,7 @@ const FLEXIBLE_VALUES: i16 = 1;
 /// A value of a producer id or epoch that is not set.
 const NONE: i64 = -1;
 
-/// Why bytes are no record of `__transaction_state`.
+/// Why a record of `__transaction_state` cannot be decoded.
 #[derive(Clone, PartialEq, Debug, thiserror::Error)]
 pub enum RecordError {
     /// The layout is broken.
@@ -35,7 +35,7 @@ pub enum RecordError {
     },
 }
 
-/// What a record says of a transactional id; None if it was forgotten.
+/// A transactional id and its state; None for a tombstone.
 pub(super) type Entry = (Arc<str>, Option<Transaction>);
 
 /// Reads a record; None for a kind or a version of a later release, which Kafka skips too.

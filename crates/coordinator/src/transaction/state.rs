@@ -1,4 +1,4 @@
-//! What the coordinator knows of one transactional id, and its transitions.
+//! The state of one transactional id, and its transitions.
 
 use super::command::{Producer, TopicPartition};
 use ottla_wire::ids::{ProducerEpoch, ProducerId};
@@ -85,7 +85,7 @@ impl State {
     }
 }
 
-/// What the coordinator knows of one transactional id.
+/// The state of one transactional id.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Transaction {
     /// The state.

@@ -1,14 +1,14 @@
-//! What a classic group is asked and what it answers.
+//! Commands to a classic group, and their answers.
 
 use super::member::Protocols;
 use crate::group::client::Client;
 use crate::group::fault::Fault;
 use std::sync::Arc;
 
-/// A question or an order to a classic group.
+/// A command to a classic group.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Command {
-    /// JoinGroup: answered once the rebalance that it takes part in has its members.
+    /// JoinGroup. The answer is sent when the join phase of the rebalance ends.
     Join(Box<Join>),
     /// SyncGroup: answered once the leader has assigned.
     Sync(Box<Sync>),
@@ -40,12 +40,12 @@ pub struct Identity {
     pub instance_id: Option<Arc<str>>,
 }
 
-/// What the version of a JoinGroup request means.
+/// The capabilities that the version of a JoinGroup request implies.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Abilities {
-    /// It comes again with the id that it is given (KIP-394).
+    /// The client rejoins with the member id that it receives (KIP-394).
     pub comes_again: bool,
-    /// As leader it can be told not to assign (KIP-814).
+    /// As the leader, the client can skip the assignment (KIP-814).
     pub skips_assignment: bool,
 }
 
@@ -54,13 +54,13 @@ pub struct Abilities {
 pub struct Join {
     /// Group to join.
     pub group: Arc<str>,
-    /// Who joins.
+    /// The joining member.
     pub who: Identity,
-    /// An id that no member has had, for who has none yet.
+    /// An unused member id, for a member that has no id yet.
     pub fresh_id: Arc<str>,
     /// Where it joins from.
     pub client: Client,
-    /// Silence after which it counts as gone.
+    /// The member is removed after this time without a heartbeat.
     pub session_timeout_ms: i32,
     /// Time it gets to join again once a rebalance begins.
     pub rebalance_timeout_ms: i32,
@@ -70,7 +70,7 @@ pub struct Join {
     pub protocols: Protocols,
     /// Why it joins, for the log (KIP-800).
     pub reason: Arc<str>,
-    /// What its version means.
+    /// The capabilities of the request version.
     pub abilities: Abilities,
 }
 
@@ -79,15 +79,15 @@ pub struct Join {
 pub struct Sync {
     /// Group.
     pub group: Arc<str>,
-    /// Who asks.
+    /// The member that sent the request.
     pub who: Identity,
     /// Generation that it has joined.
     pub generation: i32,
-    /// Must be the group's, if it is there (KIP-559).
+    /// If present, it must match the group's (KIP-559).
     pub protocol_type: Option<Arc<str>>,
-    /// Must be the group's, if it is there (KIP-559).
+    /// If present, it must match the group's (KIP-559).
     pub protocol: Option<Arc<str>>,
-    /// Of the leader: members and what each shall have.
+    /// The assignment of each member. Only the leader sends them.
     pub assignments: Vec<(Arc<str>, Arc<[u8]>)>,
 }
 
@@ -96,7 +96,7 @@ pub struct Sync {
 pub struct Heartbeat {
     /// Group.
     pub group: Arc<str>,
-    /// Who is alive.
+    /// The member that sent the request.
     pub who: Identity,
     /// Generation that it is in.
     pub generation: i32,
@@ -107,20 +107,20 @@ pub struct Heartbeat {
 pub struct Leave {
     /// Group.
     pub group: Arc<str>,
-    /// Who leaves, and why (KIP-800). Without a member id an administrator removes a static member.
+    /// The leaving members with their reasons (KIP-800). An administrator removes a static member without a member id.
     pub members: Vec<(Identity, Arc<str>)>,
 }
 
-/// What a [`Command`] is answered.
+/// The answer to a [`Command`].
 #[derive(Clone, PartialEq, Debug)]
 pub enum Answer {
-    /// The rebalance has its members.
+    /// The join phase of the rebalance has ended.
     Joined(Joined),
     /// The leader has assigned.
     Synced(Synced),
     /// Heard.
     Heard,
-    /// Who has left.
+    /// The members that have left.
     Left(Left),
 }
 
@@ -143,14 +143,14 @@ pub struct Joined {
     pub members: Vec<JoinedMember>,
 }
 
-/// A member, as its leader is told.
+/// A member in the JoinGroup response to the leader.
 #[derive(Clone, PartialEq, Debug)]
 pub struct JoinedMember {
     /// Its id.
     pub member_id: Arc<str>,
     /// `group.instance.id`.
     pub instance_id: Option<Arc<str>>,
-    /// What it says to the chosen protocol.
+    /// The member's metadata for the chosen protocol.
     pub metadata: Arc<[u8]>,
 }
 
@@ -161,14 +161,14 @@ pub struct Synced {
     pub protocol_type: Option<Arc<str>>,
     /// Protocol of the generation.
     pub protocol: Option<Arc<str>>,
-    /// What the member shall have.
+    /// The member's assignment.
     pub assignment: Arc<[u8]>,
 }
 
 /// Answer to [`Leave`].
 #[derive(Clone, PartialEq, Debug)]
 pub struct Left {
-    /// In the order of the question.
+    /// In the order of the request.
     pub members: Vec<LeftMember>,
 }
 

@@ -1,4 +1,4 @@
-//! What follows from a command or a deadline of a classic group.
+//! Decides the commands and timers of a classic group.
 
 use super::Timer;
 use super::command::{Answer, Command, Heartbeat};
@@ -13,7 +13,7 @@ use ottla_host::Monotonic;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// What a decision is about and goes by.
+/// The context of a decision.
 #[derive(Clone, Copy)]
 pub struct Scope<'a> {
     /// Id of the group.
@@ -26,16 +26,16 @@ pub struct Scope<'a> {
     pub now: Now,
 }
 
-/// What follows. Records come first, then what this leader alone knows, then deadlines.
+/// The result of a decision. Records are applied first, then volatile changes, then timers.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct Outcome {
     /// To be written in one batch.
     pub records: Vec<Record<'static>>,
-    /// What this leader alone knows.
+    /// The volatile change, which is not written to the log.
     pub soft: Option<Soft>,
-    /// Deadlines that are set anew or end.
+    /// Timers to set or cancel.
     pub timers: Vec<(Timer, Option<Monotonic>)>,
-    /// Answers to the asker and to others that have waited.
+    /// Answers to the caller and to earlier callers that were waiting.
     pub answers: Vec<(Ticket, Result<Answer, Fault>)>,
 }
 
@@ -47,7 +47,7 @@ impl Outcome {
     }
 }
 
-/// What follows from `command` to a group; None for one that there is not.
+/// Decides `command`. `group` is None if the group does not exist.
 #[must_use]
 pub fn decide(scope: Scope<'_>, group: Option<&ClassicGroup>, command: Command, ticket: Ticket) -> Outcome {
     match command {
@@ -75,7 +75,7 @@ fn heartbeat(scope: Scope<'_>, group: Option<&ClassicGroup>, beat: &Heartbeat, t
     Outcome { timers: vec![(Timer::Session(member.id.clone()), Some(deadline))], ..Outcome::answer(ticket, answer) }
 }
 
-/// The deadline of a member's session as a commit of offsets sets it; None where it does not.
+/// Returns the new session deadline after an offset commit, or None if the commit does not extend the session.
 #[must_use]
 pub fn session(scope: Scope<'_>, group: &ClassicGroup, member_id: &str) -> Option<(Timer, Monotonic)> {
     let member = match group.state() {
@@ -85,7 +85,7 @@ pub fn session(scope: Scope<'_>, group: &ClassicGroup, member_id: &str) -> Optio
     Some((Timer::Session(member.id.clone()), scope.now.monotonic + member.session()))
 }
 
-/// What follows once the deadline of `timer` has come.
+/// Decides the expiry of `timer`.
 #[must_use]
 pub fn due(scope: Scope<'_>, group: Option<&ClassicGroup>, timer: Timer) -> Outcome {
     let Some(group) = group else {
@@ -101,7 +101,7 @@ pub fn due(scope: Scope<'_>, group: Option<&ClassicGroup>, timer: Timer) -> Outc
     draft.finish()
 }
 
-/// What follows once the group is loaded and this broker coordinates it: sessions begin anew.
+/// Restarts the members' sessions after the group was loaded.
 #[must_use]
 pub fn begin(scope: Scope<'_>, group: &ClassicGroup) -> Outcome {
     let mut draft = Draft::new(scope, group);
@@ -114,7 +114,7 @@ pub fn begin(scope: Scope<'_>, group: &ClassicGroup) -> Outcome {
     draft.finish()
 }
 
-/// Ends a group: the record that takes it back, and the deadlines that go with it. Members that wait have to join again.
+/// Deletes a group: writes its tombstone and cancels its timers. Waiting members must rejoin.
 #[must_use]
 pub fn end(group_id: &str, group: &ClassicGroup) -> Outcome {
     let waiting = group.members().flat_map(|member| member.joining.into_iter().chain(member.syncing));
@@ -128,7 +128,7 @@ pub fn end(group_id: &str, group: &ClassicGroup) -> Outcome {
     }
 }
 
-/// Ends a group whose members go on in one of KIP-848: who waits is told to join again.
+/// Deletes a group that is converted to a KIP-848 group. Waiting members must rejoin.
 #[must_use]
 pub fn dissolve(group_id: &str, group: &ClassicGroup) -> Outcome {
     let waiting = group.members.values().flat_map(|member| member.joining.into_iter().chain(member.syncing));

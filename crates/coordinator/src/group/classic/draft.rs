@@ -1,4 +1,4 @@
-//! A group as it will be after a decision, beside the group that it is.
+//! The changes of one decision, as an overlay on the unchanged group.
 
 use super::Timer;
 use super::command::{Answer, Identity};
@@ -13,22 +13,22 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// A group while it is decided what becomes of it. Costs what changes, not what there is.
+/// A group during a decision. The cost depends on the size of the change, not on the size of the group.
 pub struct Draft<'a> {
     pub(super) scope: Scope<'a>,
     base: &'a ClassicGroup,
-    /// All but the members, as it will be.
+    /// The new state of the group, without its members.
     pub(super) head: Head,
-    /// Members that are different; None for one that is gone.
+    /// Changed members; None for a removed member.
     members: BTreeMap<Arc<str>, Option<Arc<Member>>>,
-    /// Static members whose instance id is held by somebody else, or by nobody.
+    /// Instance ids whose member has changed; None for a released id.
     instances: BTreeMap<Arc<str>, Option<Arc<str>>>,
     pending: BTreeMap<Arc<str>, bool>,
     outcome: Outcome,
 }
 
 impl<'a> Draft<'a> {
-    /// Begins with a group as it is.
+    /// Starts a draft without changes.
     #[must_use]
     pub fn new(scope: Scope<'a>, base: &'a ClassicGroup) -> Draft<'a> {
         Draft {
@@ -42,8 +42,8 @@ impl<'a> Draft<'a> {
         }
     }
 
-    /// Makes a stable group of consumers that were members of a group of another protocol (KIP-848); `assign` says what
-    /// each has, by what it says to the protocol that they choose. `empty` is a group without members.
+    /// Builds a stable classic group from the members of a KIP-848 group. `assign` returns a member's assignment, given
+    /// its metadata for the chosen protocol. `empty` is a group without members.
     #[must_use]
     pub fn assemble(
         scope: Scope<'a>,
@@ -72,7 +72,7 @@ impl<'a> Draft<'a> {
         draft
     }
 
-    /// What follows.
+    /// Returns the outcome of the decision.
     #[must_use]
     pub fn finish(self) -> Outcome {
         let Draft { base, head, members, pending, mut outcome, .. } = self;
@@ -131,7 +131,7 @@ impl<'a> Draft<'a> {
         members
     }
 
-    /// Puts a member in, in the place of one of the same id.
+    /// Inserts a member, or replaces the member with the same id.
     pub(super) fn put(&mut self, member: Member) {
         let owes = self.head.owes(&member);
         match self.member(&member.id).cloned() {
@@ -158,7 +158,7 @@ impl<'a> Draft<'a> {
         Some(member)
     }
 
-    /// Takes a member out for good: whoever waits for it is refused, and another leads in its place.
+    /// Removes a member and refuses its waiting requests. If it was the leader, another member becomes the leader.
     pub(super) fn remove(&mut self, id: &Arc<str>) {
         self.end_timer(Timer::Session(id.clone()));
         let Some(member) = self.take(id) else { return };
@@ -186,12 +186,12 @@ impl<'a> Draft<'a> {
         self.head.leader.as_deref() == Some(id)
     }
 
-    /// The session of a member begins anew.
+    /// Restarts the session timeout of a member.
     pub(super) fn extend_session(&mut self, member: &Member) {
         self.set_timer(Timer::Session(member.id.clone()), member.session());
     }
 
-    /// Time that the slowest member asks for to join again.
+    /// Returns the longest rebalance timeout of all members.
     pub(super) fn rebalance_timeout(&self) -> Duration {
         super::member::millis(self.members().map(|member| member.rebalance_timeout_ms).max().unwrap_or(0))
     }
@@ -205,12 +205,12 @@ impl<'a> Draft<'a> {
         };
     }
 
-    /// Looks up anew what the members subscribe to.
+    /// Recomputes the subscribed topics.
     pub(super) fn refresh_subscribed(&mut self) {
         self.head.subscribed = subscribed(&self.head, self.members());
     }
 
-    /// Has the log know the group as it is now.
+    /// Writes the current state of the group to the log.
     pub(super) fn write(&mut self) {
         let protocol = self.head.protocol.clone();
         let members = self.sorted_members();

@@ -1,11 +1,11 @@
-//! Deadlines of a group that have come.
+//! Expired timers of a classic group.
 
 use super::Timer;
 use super::draft::Draft;
 use super::group::{Initial, State};
 use std::sync::Arc;
 
-/// Nothing was heard of a member.
+/// Handles the session timeout of a member.
 pub(super) fn session(draft: &mut Draft<'_>, id: &Arc<str>) {
     if draft.is_pending(id) {
         draft.remove_pending(id);
@@ -25,7 +25,7 @@ pub(super) fn session(draft: &mut Draft<'_>, id: &Arc<str>) {
     }
 }
 
-/// The time to join is over, unless the first members of a group have just been joined by others.
+/// Ends the join phase. The initial delay is extended instead if more members have just joined.
 pub(super) fn join(draft: &mut Draft<'_>) {
     match draft.head.state {
         State::Preparing(Some(Initial { delay, remaining, has_grown: true })) if !remaining.is_zero() => {
@@ -39,7 +39,7 @@ pub(super) fn join(draft: &mut Draft<'_>) {
     }
 }
 
-/// Members have not asked for their assignment in time: they are out.
+/// Removes the members that have not sent SyncGroup in time.
 pub(super) fn sync(draft: &mut Draft<'_>) {
     if draft.head.tally.unsynced == 0 {
         return;

@@ -1,4 +1,4 @@
-//! A classic group as its coordinator knows it: what the record says, and what this leader alone knows.
+//! The state of a classic group: the content of its record, and the volatile part.
 
 use super::command::Identity;
 use super::member::{Member, Protocol, Protocols};
@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Where a group stands. A group that is gone has no state; Kafka calls that Dead.
+/// The state of a group. A deleted group has no state; Kafka calls that Dead.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum State {
     /// No members.
@@ -30,7 +30,7 @@ pub enum State {
 pub struct Initial {
     /// `group.initial.rebalance.delay.ms`, or what was left for the last step.
     pub(super) delay: Duration,
-    /// How much longer new members may put off the end.
+    /// How much longer new members may extend the delay.
     pub(super) remaining: Duration,
     /// Whether a member has come since the delay began.
     pub(super) has_grown: bool,
@@ -49,7 +49,7 @@ impl State {
     }
 }
 
-/// All of a group but its members.
+/// The state of a group without its members.
 #[derive(Clone, PartialEq, Debug)]
 pub(super) struct Head {
     pub(super) state: State,
@@ -71,16 +71,16 @@ pub(super) struct Tally {
     pub(super) members: usize,
     /// Members that wait for the answer to a JoinGroup.
     pub(super) joining: usize,
-    /// Members that have not asked for their assignment, once there is one to ask for.
+    /// Members that have not sent SyncGroup in this generation.
     pub(super) unsynced: usize,
-    /// Members that only have an id yet.
+    /// Members that have received an id but have not rejoined with it.
     pub(super) pending: usize,
     /// How many members offer each protocol.
     pub(super) supported: Arc<BTreeMap<Arc<str>, usize>>,
 }
 
 impl Tally {
-    /// Counts a member whose debt of a SyncGroup is `owes`.
+    /// Adds a member to the counts. `owes` is true if its SyncGroup is outstanding.
     pub(super) fn add(&mut self, member: &Member, owes: bool) {
         self.members += 1;
         self.joining += usize::from(member.joining.is_some());
@@ -91,7 +91,7 @@ impl Tally {
         }
     }
 
-    /// Takes back what `add` has counted.
+    /// Reverses `add`.
     pub(super) fn subtract(&mut self, member: &Member, owes: bool) {
         self.members -= 1;
         self.joining -= usize::from(member.joining.is_some());
@@ -106,7 +106,7 @@ impl Tally {
         }
     }
 
-    /// Exchanges a member for one with its protocols.
+    /// Replaces a member in the counts by a member with the same protocols.
     pub(super) fn exchange(&mut self, (old, owed): (&Member, bool), (new, owes): (&Member, bool)) {
         if old.protocols != new.protocols {
             self.subtract(old, owed);
@@ -119,7 +119,7 @@ impl Tally {
 }
 
 impl Head {
-    /// Whether a member still has to ask for its assignment.
+    /// Returns whether the member's SyncGroup is outstanding.
     pub(super) fn owes(&self, member: &Member) -> bool {
         match self.state {
             State::Empty | State::Preparing(_) => false,
@@ -127,12 +127,12 @@ impl Head {
         }
     }
 
-    /// Whether everybody who is known waits for the end of the rebalance.
+    /// Returns whether all known members have joined the rebalance.
     pub(super) fn has_all_joined(&self) -> bool {
         self.tally.members == self.tally.joining && self.tally.pending == 0
     }
 
-    /// Whether one with these protocols can be a member.
+    /// Returns whether a client with these protocols can join.
     pub(super) fn supports(&self, protocol_type: &str, protocols: &[Protocol]) -> bool {
         if self.state == State::Empty {
             return !protocol_type.is_empty() && !protocols.is_empty();
@@ -146,14 +146,14 @@ impl Head {
     }
 }
 
-/// From when on offsets of a group count as old (KIP-211).
+/// When the retention time of a group's offsets starts (KIP-211).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Expiry {
-    /// They do not: the group is in use, or its subscription is not known.
+    /// Never: the group is in use, or its subscription is unknown.
     Never,
-    /// From their commit on, unless the group subscribes to the topic.
+    /// At their commit, unless the group subscribes to the topic.
     SinceCommit,
-    /// Since the group has lost its last member.
+    /// When the group lost its last member.
     Since(WallClock),
 }
 
@@ -164,11 +164,11 @@ pub struct ClassicGroup {
     pub(super) members: BTreeMap<Arc<str>, Arc<Member>>,
     /// Static members by their instance id.
     pub(super) instances: BTreeMap<Arc<str>, Arc<str>>,
-    /// Ids given to members that have to come again with them (KIP-394).
+    /// Ids of members that still have to rejoin with them (KIP-394).
     pub(super) pending: BTreeSet<Arc<str>>,
 }
 
-/// A change of a group that this leader alone knows: what is different, and how it is now.
+/// A volatile change of a group. It holds the new values of the changed parts.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Soft(pub(super) Box<Delta>);
 
@@ -200,7 +200,7 @@ impl ClassicGroup {
         }
     }
 
-    /// The group as its record tells it.
+    /// Builds the group from its record.
     #[must_use]
     pub fn load(value: &GroupMetadataValue<'_>) -> ClassicGroup {
         let since = (value.current_state_timestamp != -1).then_some(WallClock(value.current_state_timestamp));
@@ -331,7 +331,8 @@ impl ClassicGroup {
         self.head.is_consumers()
     }
 
-    /// Whether a member subscribes to `topic`; when consumers cannot be understood they count as subscribing to all.
+    /// Returns whether a member subscribes to `topic`. An unreadable subscription counts as a subscription to all
+    /// topics.
     #[must_use]
     pub fn is_subscribed(&self, topic: &str) -> bool {
         match &self.head.subscribed {
@@ -340,7 +341,7 @@ impl ClassicGroup {
         }
     }
 
-    /// From when on its offsets count as old.
+    /// Returns when the retention time of the group's offsets starts.
     #[must_use]
     pub fn expiry(&self) -> Expiry {
         match (self.head.protocol_type.is_some(), self.head.state) {
@@ -351,13 +352,13 @@ impl ClassicGroup {
         }
     }
 
-    /// Whether `who` is a member, and its instance id its own.
+    /// Checks that `who` is a member and owns its instance id.
     pub fn validate_member(&self, who: &Identity) -> Result<&Arc<Member>, Fault> {
         let holder = who.instance_id.as_ref().map(|instance| self.instances.get(instance));
         validate(who, holder, self.members.get(&who.member_id))
     }
 
-    /// Whether `who` may commit offsets as of `generation`; a negative one for who is no member.
+    /// Checks that `who` may commit offsets in `generation`. A client outside the group passes a negative generation.
     pub fn validate_commit(&self, who: &Identity, generation: i32, is_transactional: bool) -> Result<(), Fault> {
         if generation < 0 && self.is_empty() {
             return Ok(());
@@ -374,7 +375,7 @@ impl ClassicGroup {
         Ok(())
     }
 
-    /// Whether offsets may be deleted one by one; of consumers, only those of topics that they do not subscribe to.
+    /// Checks that single offsets may be deleted. A group of consumers allows it only for topics without a subscriber.
     pub fn validate_offset_delete(&self, group: &Arc<str>) -> Result<(), Fault> {
         if self.is_empty() || self.is_consumers() { Ok(()) } else { Err(Fault::NonEmptyGroup(group.clone())) }
     }
@@ -384,7 +385,7 @@ impl ClassicGroup {
         if group == generation { Ok(()) } else { Err(Fault::IllegalGeneration { group, request: generation }) }
     }
 
-    /// Asserts what always holds.
+    /// Asserts the invariants.
     pub fn check(&self) {
         if !cfg!(debug_assertions) {
             return;
@@ -416,7 +417,7 @@ impl ClassicGroup {
     }
 }
 
-/// Whether `who` is `member`, and `holder` if it has an instance id.
+/// Checks that `who` is `member`. If `who` has an instance id, it must also be `holder`.
 pub(super) fn validate<'a>(
     who: &Identity,
     holder: Option<Option<&Arc<str>>>,
@@ -451,7 +452,7 @@ fn loaded(member: &MemberMetadata<'_>, protocol: &Arc<str>, generation: i32) -> 
     }
 }
 
-/// The topics that members subscribe to; None if they are no consumers, or one cannot be understood.
+/// Returns the subscribed topics, or None if the members are not consumers or a subscription is unreadable.
 pub(super) fn subscribed<'a>(
     head: &Head,
     members: impl Iterator<Item = &'a Arc<Member>>,

@@ -11,10 +11,10 @@ use crate::machine::Ticket;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Time after which a new member that still waits for its first answer is asked to come again.
+/// A new member must rejoin if its first JoinGroup has waited this long.
 const NEW_MEMBER_TIMEOUT: Duration = Duration::from_secs(300);
 
-/// Whether a session timeout lies within what the broker allows; asked first, whatever the type of the group.
+/// Checks the session timeout against the broker's bounds. This check comes first for every type of group.
 pub fn validate(scope: Scope<'_>, join: &Join) -> Result<(), Fault> {
     let range = scope.settings.classic_session;
     let is_allowed = join.session_timeout_ms >= 0 && {
@@ -31,7 +31,7 @@ pub(super) fn join(scope: Scope<'_>, group: Option<&ClassicGroup>, join: Join, t
         }
         let fresh = ClassicGroup::new(Some(scope.now.wall));
         let mut draft = Draft::new(scope, &fresh);
-        // From here on the group exists, also for a leader that comes later.
+        // This record makes the group known to later coordinators.
         draft.write();
         return match draft.accept(&join, ticket) {
             Ok(()) => draft.finish(),
@@ -61,7 +61,7 @@ impl Draft<'_> {
         if id.is_empty() { self.accept_new(join, ticket) } else { self.accept_known(join, ticket) }
     }
 
-    /// While members join, those that wait count, so that the last to come are those for whom there is no room.
+    /// During the join phase only members that have joined count, so the last members to arrive are refused.
     fn has_room(&self, id: &str) -> bool {
         let max = self.scope.settings.classic_size_max;
         let member = self.member(id);
@@ -108,9 +108,9 @@ impl Draft<'_> {
         let (rebalances, why) = match self.head.state {
             State::Empty => return Err(Fault::UnknownMember(id.clone())),
             State::Preparing(_) => (true, "a member joins again"),
-            // Its answer may have been lost: it gets it again.
+            // The previous response may have been lost, so it is sent again.
             State::Completing => (!is_same, "a member has changed what it says"),
-            // The leader may know of changes that no member's words show, such as new partitions.
+            // The leader may know of changes that the members' metadata does not show, such as new partitions.
             State::Stable if self.is_leader(id) => (true, "the leader joins again"),
             State::Stable => (!is_same, "a member has changed what it says"),
         };
@@ -143,7 +143,7 @@ impl Draft<'_> {
         self.prepare_or_complete(format_args!("a member has come ({id}: {})", join.reason));
     }
 
-    /// Takes over what a member says, and parks its JoinGroup.
+    /// Updates a member from its JoinGroup, and holds back the response.
     fn update(&mut self, member: &Member, join: &Join, ticket: Ticket) {
         if let Some(before) = member.joining {
             self.refuse(before, Fault::RebalanceInProgress);
@@ -157,7 +157,7 @@ impl Draft<'_> {
         });
     }
 
-    /// A static member comes back under a new id; who still uses the old one is fenced (KIP-345).
+    /// Gives a returning static member a new id. Requests with the old id are fenced (KIP-345).
     fn replace(&mut self, old_id: &Arc<str>, join: &Join, ticket: Ticket) {
         let old_leader = self.head.leader.clone();
         let Some(old) = self.take(old_id) else { return };
@@ -184,7 +184,7 @@ impl Draft<'_> {
         }
     }
 
-    /// A static member is back and the assignment holds: only its new id has to be known.
+    /// Readmits a static member without a rebalance. Only its new id has to be stored.
     fn keep_generation(&mut self, id: &Arc<str>, old_leader: Option<Arc<str>>, skips: bool, ticket: Ticket) {
         let Some(member) = self.member(id).cloned() else { return };
         self.put(Member { joining: None, ..(*member).clone() });
@@ -193,13 +193,13 @@ impl Draft<'_> {
         let mut answer = self.joined(id, leads);
         answer.skip_assignment = leads;
         if !skips {
-            // It must not take itself for the leader: what it assigned would reach nobody.
+            // The member must not act as the leader, because its assignment would never be distributed.
             answer.leader = old_leader.unwrap_or_default();
         }
         self.answer(ticket, Ok(Answer::Joined(answer)));
     }
 
-    /// Tells a member of the generation; the leader also of the others.
+    /// Returns the JoinGroup answer for a member. The leader's answer lists all members.
     pub(super) fn joined(&self, id: &Arc<str>, leads: bool) -> Joined {
         let protocol = self.head.protocol.clone();
         let name = protocol.as_deref().unwrap_or_default();

@@ -1,4 +1,4 @@
-//! LeaveGroup: members go at once, and the others share what they had.
+//! LeaveGroup: removes members at once and rebalances the group.
 
 use super::command::{Answer, Identity, Leave, Left, LeftMember};
 use super::decide::{Outcome, Scope};

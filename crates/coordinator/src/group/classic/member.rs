@@ -13,7 +13,7 @@ use std::time::Duration;
 pub struct Protocol {
     /// Its name: of an assignor, for consumers.
     pub name: Arc<str>,
-    /// What the member says to it, for the leader: a subscription, for consumers.
+    /// The member's metadata, which the leader receives. For consumers it is the subscription.
     pub metadata: Arc<[u8]>,
 }
 
@@ -22,7 +22,7 @@ pub struct Protocol {
 pub struct Protocols(Arc<[Protocol]>);
 
 impl FromIterator<Protocol> for Protocols {
-    /// Of two that have one name, the first counts.
+    /// Keeps the first of several protocols with the same name.
     fn from_iter<I: IntoIterator<Item = Protocol>>(protocols: I) -> Protocols {
         let mut names = BTreeSet::new();
         Protocols(protocols.into_iter().filter(|protocol| names.insert(protocol.name.clone())).collect())
@@ -48,26 +48,26 @@ pub struct Member {
     pub client: Client,
     /// Time it gets to join again.
     pub rebalance_timeout_ms: i32,
-    /// Silence after which it is gone.
+    /// The member is removed after this time without a heartbeat.
     pub session_timeout_ms: i32,
     /// Protocols, the preferred first.
     pub protocols: Protocols,
-    /// What the leader gave it.
+    /// The assignment from the leader.
     pub assignment: Arc<[u8]>,
     /// Waits for the answer to its JoinGroup.
     pub(super) joining: Option<Ticket>,
     /// Waits for the answer to its SyncGroup.
     pub(super) syncing: Option<Ticket>,
-    /// Has not had an answer yet, so that it cannot send heartbeats.
+    /// The member has not received a JoinGroup response yet, so it cannot send heartbeats.
     pub(super) is_new: bool,
-    /// Last generation whose assignment it has asked for.
+    /// The last generation in which the member sent SyncGroup.
     pub(super) synced: i32,
 }
 
-/// Times that a member asks for.
+/// The timeouts of a member.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Timeouts {
-    /// Silence after which it is gone.
+    /// The member is removed after this time without a heartbeat.
     pub session_ms: i32,
     /// Time it gets to join again.
     pub rebalance_ms: i32,
@@ -98,7 +98,7 @@ impl Member {
         }
     }
 
-    /// What it says to the protocol `name`.
+    /// Returns the member's metadata for the protocol `name`.
     #[must_use]
     pub fn metadata(&self, name: &str) -> Option<&Arc<[u8]>> {
         self.protocols.iter().find(|protocol| *protocol.name == *name).map(|protocol| &protocol.metadata)
@@ -116,7 +116,7 @@ impl Member {
         self.joining.is_some()
     }
 
-    /// Whether silence is no sign of its death: it waits for us, and has an id to send heartbeats with afterwards.
+    /// Returns whether the member stays without heartbeats. This holds while it waits for a response, unless it is new.
     pub(super) fn is_excused(&self) -> bool {
         !self.is_new && (self.joining.is_some() || self.syncing.is_some())
     }
@@ -125,7 +125,7 @@ impl Member {
         millis(self.session_timeout_ms)
     }
 
-    /// As the leader is told of it.
+    /// Returns the member's entry in the leader's JoinGroup response.
     pub(super) fn told(&self, protocol: &str) -> JoinedMember {
         JoinedMember {
             member_id: self.id.clone(),
@@ -135,7 +135,7 @@ impl Member {
     }
 }
 
-/// Milliseconds of the wire, where less than none is none.
+/// Converts milliseconds from a request. A negative value becomes zero.
 pub(super) fn millis(ms: i32) -> Duration {
     Duration::from_millis(u64::try_from(ms).unwrap_or(0))
 }

@@ -1,8 +1,7 @@
 //! Classic groups: the members choose a leader, and the leader assigns (KIP-62, KIP-345, KIP-394, KIP-559, KIP-800, KIP-814).
 //!
-//! Nothing here changes a group: a decision works on a [`Draft`], which keeps what it changes beside the group it looks
-//! at, and ends as an [`Outcome`]: a record where the log has to know, what this leader alone has to know, deadlines,
-//! answers.
+//! A decision never changes a group. It collects its changes in a [`Draft`] and returns an [`Outcome`]: records,
+//! volatile changes, timers and answers.
 
 mod command;
 mod decide;
@@ -34,13 +33,13 @@ use std::sync::Arc;
 /// Protocol type of consumers.
 pub const CONSUMER: &str = "consumer";
 
-/// What a deadline of a group is for.
+/// The timers of a group.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Timer {
-    /// A member, or one that is only announced, has to be heard of.
+    /// The session timeout of a member or a pending member.
     Session(Arc<str>),
-    /// Members have to have joined the rebalance under way.
+    /// The deadline for JoinGroup in the current rebalance.
     Join,
-    /// Members have to have asked for their assignment.
+    /// The deadline for SyncGroup.
     Sync,
 }

@@ -11,7 +11,7 @@ use std::fmt::Display;
 use std::sync::Arc;
 
 impl Draft<'_> {
-    /// Begins a rebalance, or ends the one under way if nobody is missing.
+    /// Starts a rebalance, or completes the join phase if all members have joined.
     pub(super) fn prepare_or_complete(&mut self, reason: impl Display) {
         match self.head.state {
             State::Empty | State::Completing | State::Stable => self.prepare_rebalance(reason),
@@ -38,7 +38,7 @@ impl Draft<'_> {
         }
     }
 
-    /// The first members of a group wait for others to come, lest each one costs a rebalance.
+    /// Delays the first rebalance, so that members that start together cause only one.
     fn wait_for_more(&mut self) {
         let delay = self.scope.initial_delay;
         let remaining = self.rebalance_timeout().saturating_sub(delay);
@@ -46,7 +46,7 @@ impl Draft<'_> {
         self.set_timer(Timer::Join, delay);
     }
 
-    /// Who waits for an assignment has to join again instead.
+    /// Makes the members that wait for an assignment rejoin.
     fn take_back_assignments(&mut self) {
         for member in self.sorted_members() {
             if member.syncing.is_none() && member.assignment.is_empty() {
@@ -60,14 +60,14 @@ impl Draft<'_> {
         }
     }
 
-    /// Ends the rebalance under way if nobody is missing; the first one of a group waits for its time.
+    /// Completes the join phase if all members have joined. The first rebalance waits for its initial delay.
     pub(super) fn complete_if_joined(&mut self) {
         if self.head.state == State::Preparing(None) && self.head.has_all_joined() {
             self.complete_join();
         }
     }
 
-    /// Ends the joining: dynamic members that are missing are out, static ones stay.
+    /// Completes the join phase. Missing dynamic members are removed; static members stay.
     pub(super) fn complete_join(&mut self) {
         self.end_timer(Timer::Join);
         for member in self.sorted_members() {
@@ -76,7 +76,7 @@ impl Draft<'_> {
             }
         }
         if self.head.tally.members > 0 && !self.elect_joined() {
-            // Only silent static members are left: their sessions decide.
+            // Only static members that have not joined are left. Wait until they join or their sessions expire.
             self.set_timer(Timer::Join, self.rebalance_timeout());
             return;
         }
@@ -88,7 +88,8 @@ impl Draft<'_> {
         }
     }
 
-    /// Whether the leader is one that has joined, after another was elected if need be.
+    /// Elects another leader if the current leader has not joined. Returns whether the group has a leader that has
+    /// joined.
     fn elect_joined(&mut self) -> bool {
         let leader = self.head.leader.as_ref().and_then(|id| self.member(id));
         if leader.is_some_and(|leader| leader.is_joining()) {

@@ -27,9 +27,9 @@ pub struct MemberDescription {
     pub instance_id: Option<Arc<str>>,
     /// Where it joined from.
     pub client: Client,
-    /// What it says to the protocol, once the group is stable.
+    /// The member's protocol metadata, if the group is stable.
     pub metadata: Arc<[u8]>,
-    /// What it shall have.
+    /// The member's assignment.
     pub assignment: Arc<[u8]>,
 }
 

@@ -1,4 +1,4 @@
-//! SyncGroup: the leader brings the assignment, everybody takes theirs.
+//! SyncGroup: the leader sends the assignments, and each member receives its own.
 
 use super::Timer;
 use super::command::{Answer, Sync, Synced};
@@ -60,7 +60,7 @@ impl Draft<'_> {
         }
     }
 
-    /// The assignment is written, and given to all who have asked for it.
+    /// Writes the assignments and sends them to the waiting members.
     fn assign(&mut self, assignments: Vec<(Arc<str>, Arc<[u8]>)>) {
         let mut assignments: BTreeMap<_, _> = assignments.into_iter().collect();
         let members = self.sorted_members();
@@ -68,7 +68,7 @@ impl Draft<'_> {
             let assignment = assignments.remove(&member.id).unwrap_or_else(nothing);
             self.put(Member { assignment, syncing: None, ..(**member).clone() });
         }
-        // The record tells when the group has come to Completing, as Kafka's does.
+        // As in Kafka, the record has the time at which the group entered Completing.
         self.write();
         self.become_state(State::Stable);
         for member in members {
@@ -87,7 +87,7 @@ impl Draft<'_> {
         }
     }
 
-    /// Notes that a member has asked for its assignment.
+    /// Records that a member has sent SyncGroup.
     fn pay(&mut self, member: &Member) {
         if !self.head.owes(member) {
             return;

@@ -28,9 +28,9 @@ pub struct Description {
 pub struct MemberDescription {
     /// The member.
     pub member: Arc<Member>,
-    /// What it has, and what it may still have.
+    /// The member's assigned partitions, and those that it has not revoked yet.
     pub has: Partitions,
-    /// What it shall have.
+    /// The member's target assignment.
     pub target: Arc<Partitions>,
 }
 
@@ -59,7 +59,7 @@ impl ConsumerGroup {
 }
 
 impl Description {
-    /// There is no such group, or it is none of KIP-848.
+    /// Returns the description of a group that does not exist or is not a KIP-848 group.
     #[must_use]
     pub fn refused(id: &Arc<str>, fault: Fault) -> Description {
         Description {

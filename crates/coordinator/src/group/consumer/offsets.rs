@@ -1,16 +1,16 @@
-//! Who may commit and fetch offsets of a KIP-848 group.
+//! Validation of offset commits and fetches in a KIP-848 group.
 
 use super::state::{ConsumerGroup, Member};
 use crate::group::Fault;
 use ottla_wire::Uuid;
 use std::sync::Arc;
 
-/// What of a commit has to be looked at by partition.
+/// The check that each partition of a commit needs.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Commit {
     /// Nothing: all may be committed.
     All,
-    /// A member in an older epoch may commit what it has had since then or longer ([`Commit::check`]).
+    /// A member with an older epoch may commit the partitions assigned in that epoch or earlier ([`Commit::check`]).
     Older(Arc<Member>, i32),
 }
 
@@ -34,7 +34,7 @@ fn stale(member: &Member, request: i32) -> Fault {
     }
 }
 
-/// Who commits.
+/// The sender of a commit.
 #[derive(Clone, Copy, Debug)]
 pub struct Committer<'a> {
     /// Its member id.
@@ -45,12 +45,12 @@ pub struct Committer<'a> {
     pub epoch: i32,
     /// Whether it commits in a transaction (TxnOffsetCommit).
     pub is_transactional: bool,
-    /// Whether its request can tell a stale epoch (OffsetCommit 9, KIP-848).
+    /// Whether the response can carry STALE_MEMBER_EPOCH (OffsetCommit 9, KIP-848).
     pub knows_epochs: bool,
 }
 
 impl ConsumerGroup {
-    /// Whether a commit may go on (KIP-848, KIP-1251).
+    /// Validates a commit (KIP-848, KIP-1251).
     ///
     /// # Errors
     /// UNKNOWN_MEMBER_ID, STALE_MEMBER_EPOCH, ILLEGAL_GENERATION, UNSUPPORTED_VERSION.
@@ -70,7 +70,7 @@ impl ConsumerGroup {
         }
     }
 
-    /// Whether offsets may be fetched; those who are no members say so with an epoch below 0.
+    /// Validates an offset fetch. A client outside the group passes a negative epoch.
     ///
     /// # Errors
     /// UNKNOWN_MEMBER_ID, STALE_MEMBER_EPOCH, ILLEGAL_GENERATION.

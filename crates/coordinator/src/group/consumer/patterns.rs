@@ -13,7 +13,7 @@ const PATTERN_BYTES_MAX: usize = 16 << 10;
 /// Groups within groups.
 const NESTING_MAX: u32 = 100;
 
-/// The pattern, to match whole names.
+/// Compiles the pattern so that it matches whole names.
 fn compile(pattern: &str) -> Result<Regex, String> {
     if pattern.len() > PATTERN_BYTES_MAX {
         return Err(format!("it has more than {PATTERN_BYTES_MAX} bytes"));
@@ -24,7 +24,7 @@ fn compile(pattern: &str) -> Result<Regex, String> {
     builder.build().map_err(|error| reason(&error))
 }
 
-/// The last line of the error says what is wrong; the others draw where.
+/// Returns the last line of the error, which has the reason. The other lines mark the position.
 fn reason(error: &regex::Error) -> String {
     let text = error.to_string();
     let last = text.lines().last().unwrap_or_default();
@@ -42,8 +42,8 @@ pub fn check(pattern: &Arc<str>) -> Result<(), Fault> {
     }
 }
 
-/// The topics that each pattern matches, of those that may be seen; a pattern that cannot be used matches none. One is
-/// compiled at a time: a group may have as many patterns as members, and each may take much memory.
+/// Returns the visible topics that each pattern matches; an invalid pattern matches none. Patterns are compiled one at
+/// a time, because each member may have its own and each can need much memory.
 pub fn resolve<'t>(
     patterns: impl IntoIterator<Item = Arc<str>>,
     topics: impl Iterator<Item = &'t Arc<str>>,

@@ -1,5 +1,5 @@
-//! RE2's syntax, as Kafka's library reads it, written for the engine here. Names of topics are ASCII, so that of a class of
-//! Unicode only its ASCII part counts, and a character beyond ASCII matches nothing.
+//! Translates the RE2 syntax that Kafka accepts for the `regex` crate. Topic names are ASCII, so Unicode classes are
+//! reduced to their ASCII part, and other characters match nothing.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -22,7 +22,7 @@ const INTERNAL: &str = "regexp/syntax: internal error";
 
 /// Most repetitions that may be counted.
 const REPEATS_MAX: u32 = 1000;
-/// Letters that are looked at for counts of repetitions.
+/// Most characters that are read for a repetition count.
 const COUNTS_LEN_MAX: usize = 20;
 /// Stands for every character beyond ASCII: no name has this byte.
 const BEYOND_ASCII: u32 = 0x80;
@@ -42,7 +42,7 @@ const EMPTY_SCRIPTS: &str = "Arabic Armenian Avestan Balinese Bamum Batak Bengal
 const POSIX_LEN_MAX: usize = 11;
 const POSIX_CLASSES: &str = "alnum alpha ascii blank cntrl digit graph lower print punct space upper word xdigit";
 
-/// The pattern as the engine takes it; else what is wrong with it, in the words of Kafka's library.
+/// Returns the pattern in the syntax of `regex`, or the error text of Kafka's library.
 pub(super) fn translate(pattern: &str) -> Result<String, &'static str> {
     let out = String::with_capacity(4 * pattern.len());
     let mut reader = Reader { rest: pattern.chars().peekable(), out, names: BTreeSet::new() };
@@ -50,7 +50,7 @@ pub(super) fn translate(pattern: &str) -> Result<String, &'static str> {
     Ok(reader.out)
 }
 
-/// What stands before a repetition operator.
+/// The element before a repetition operator.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Before {
     Nothing,
@@ -125,7 +125,7 @@ impl Reader<'_> {
         Ok(Before::Repetition)
     }
 
-    /// `{2}`, `{2,}` or `{2,3}`; None where the brace stands for itself.
+    /// Reads `{2}`, `{2,}` or `{2,3}`. Returns None if the brace is a literal.
     fn counts(&mut self) -> Result<Option<String>, &'static str> {
         let ahead: String = self.rest.clone().take(COUNTS_LEN_MAX).take_while(|letter| *letter != '}').collect();
         let (least, most) = ahead.split_once(',').unwrap_or((&ahead, &ahead));
@@ -143,7 +143,8 @@ impl Reader<'_> {
         Ok(Some(format!("{{{ahead}}}")))
     }
 
-    /// Behind `(`: false for flags that hold for the rest of the group around them. Names of groups mean nothing to a match.
+    /// Reads what follows `(`. Returns false for flags that apply to the rest of the enclosing group. Group names are
+    /// ignored.
     fn opens_group(&mut self) -> Result<bool, &'static str> {
         self.out.push('(');
         if self.rest.next_if_eq(&'?').is_none() {
@@ -204,13 +205,13 @@ impl Reader<'_> {
         if self.names.insert(name) { Ok(()) } else { Err(DUPLICATE_NAME) }
     }
 
-    /// Behind a backslash outside of a class.
+    /// Reads an escape outside a class.
     fn escape(&mut self) -> Result<Before, &'static str> {
         match self.rest.peek().copied() {
             None => return Err(TRAILING_BACKSLASH),
             Some(letter @ ('A' | 'b' | 'B' | 'z')) => {
                 self.rest.next();
-                // Braces behind it would mean something else to the engine.
+                // Without the group, `regex` would read following braces as part of the escape.
                 write!(self.out, "(?:\\{letter})").expect("a string takes what is written to it");
             }
             Some('Q') => {
@@ -226,7 +227,7 @@ impl Reader<'_> {
         Ok(Before::Item)
     }
 
-    /// Behind `\Q`: all until `\E` stands for itself.
+    /// Reads the literal text between `\Q` and `\E`.
     fn quoted(&mut self) -> Before {
         let mut before = Before::Nothing;
         while let Some(letter) = self.rest.next() {
@@ -238,7 +239,7 @@ impl Reader<'_> {
         before
     }
 
-    /// Behind a backslash: `d`, `pL`, `P{Greek}` and the like, which mean the same inside and outside of brackets.
+    /// Reads a class escape such as `\d`, `\pL` or `\P{Greek}`. It means the same inside and outside brackets.
     fn known_class(&mut self) -> Result<bool, &'static str> {
         match self.rest.peek().copied() {
             Some(letter @ ('d' | 'D' | 's' | 'S' | 'w' | 'W')) => {
@@ -271,12 +272,12 @@ impl Reader<'_> {
         let is_negated = is_negated != (plain.len() < name.len());
         let members = members(plain).ok_or(CHAR_RANGE)?;
         let sign = if is_negated { "^" } else { "" };
-        // An empty class cannot be written; that byte is in no name.
+        // `regex` has no empty class, so add a byte that no topic name contains.
         write!(self.out, "[{sign}\\x80{members}]").expect("a string takes what is written to it");
         Ok(())
     }
 
-    /// Behind a backslash: the one character that is meant.
+    /// Reads an escape that denotes one character.
     fn escaped(&mut self) -> Result<u32, &'static str> {
         let letter = self.rest.next().ok_or(TRAILING_BACKSLASH)?;
         let code = match letter {
@@ -383,7 +384,7 @@ impl Reader<'_> {
     }
 }
 
-/// What topics' names have of a general category or script; None if there is none of this name.
+/// Returns the characters of a general category or script that topic names can contain, or None for an unknown name.
 fn members(name: &str) -> Option<&'static str> {
     match name {
         "L" | "Latin" => Some("A-Za-z"),

@@ -1,4 +1,4 @@
-//! What a KIP-848 group is asked, what it answers, and what it sets timers for.
+//! Commands, answers and timers of a KIP-848 group.
 
 use super::state::{JOIN_EPOCH, LEAVE_EPOCH, Partitions, STATIC_LEAVE_EPOCH};
 use crate::group::Fault;
@@ -9,7 +9,7 @@ use ottla_wire::Uuid;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// A question or an order to a KIP-848 group.
+/// A command to a KIP-848 group.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Command {
     /// ConsumerGroupHeartbeat.
@@ -28,14 +28,14 @@ impl Command {
         }
     }
 
-    /// Whether it begins a group where there is none.
+    /// Returns whether the command creates a missing group.
     #[must_use]
     pub fn creates(&self) -> bool {
         matches!(self, Command::Heartbeat(beat) if beat.epoch == JOIN_EPOCH)
     }
 }
 
-/// ConsumerGroupHeartbeat; None is what has not changed since the last one.
+/// ConsumerGroupHeartbeat. A field is None if it has not changed since the last heartbeat.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct Heartbeat {
     /// The group.
@@ -60,12 +60,12 @@ pub struct Heartbeat {
     pub assignor: Option<Arc<str>>,
     /// Partitions that it has.
     pub owned: Option<Vec<(Uuid, Vec<i32>)>>,
-    /// Who asks.
+    /// The client that sent a request.
     pub client: Client,
 }
 
 impl Heartbeat {
-    /// Checks what can be known without the group; members of the first version may leave the id to the server.
+    /// Runs the checks that need no group. In version 0, a member may leave its id to the server.
     ///
     /// # Errors
     /// INVALID_REQUEST with Kafka's texts.
@@ -117,31 +117,31 @@ impl Heartbeat {
         }
     }
 
-    /// Whether it goes on as before.
+    /// Returns whether the heartbeat changes nothing.
     pub(in crate::group) fn is_news_free(&self) -> bool {
         self.epoch > JOIN_EPOCH && self.names.is_none() && self.pattern.is_none() && self.assignor.is_none()
     }
 
-    /// Whether it says all that there is to say, as after a lost answer.
+    /// Returns whether the heartbeat has all fields, as after a lost response.
     pub(super) fn is_full(&self) -> bool {
         self.rebalance_ms.is_some() && (self.names.is_some() || self.pattern.is_some()) && self.owned.is_some()
     }
 }
 
-/// Patterns with the topics that they match and that the asker may see.
+/// Patterns with their matching topics, limited to the topics that the caller may describe.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct Looked {
     /// The group.
     pub group: Arc<str>,
     /// Topics by pattern.
     pub topics: BTreeMap<Arc<str>, BTreeSet<Arc<str>>>,
-    /// Version of the metadata that was looked through.
+    /// Version of the metadata that was searched.
     pub version: i64,
     /// When, in milliseconds since the epoch.
     pub timestamp: i64,
 }
 
-/// What a [`Command`] is answered.
+/// The answer to a [`Command`].
 #[derive(Clone, PartialEq, Debug)]
 pub enum Answer {
     /// To a heartbeat.
@@ -157,9 +157,9 @@ pub struct Beat {
     pub epoch: i32,
     /// Milliseconds to the next heartbeat; 0 for a member that leaves.
     pub interval_ms: i32,
-    /// What it may have; None when that has not changed.
+    /// The member's assignment; None if it has not changed.
     pub assignment: Option<Partitions>,
-    /// What to look up for the asker, to come back as [`Command::Resolved`].
+    /// Patterns that the caller must resolve and return as [`Command::Resolved`].
     pub unresolved: Option<Unresolved>,
 }
 
@@ -168,25 +168,25 @@ pub struct Beat {
 pub struct Unresolved {
     /// The patterns.
     pub patterns: Vec<Arc<str>>,
-    /// The cluster whose topics count: one that was seen earlier may lack those that the look-up is for.
+    /// The image to search. An older image may lack the topics that caused the look-up.
     pub image: Arc<Image>,
 }
 
-/// A change that this leader alone knows.
+/// A volatile change, which is not written to the log.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Soft {
-    /// A member has been heard of: its session ends then.
+    /// Extends the session of a member.
     Session {
         /// The member.
         member: Arc<str>,
         /// When its session ends.
         ends: Monotonic,
-        /// When its timer rings, where that is set anew.
+        /// The new deadline of the session timer, if it changes.
         rings: Option<Monotonic>,
     },
     /// A classic member has to join by then; None once it has.
     JoinBy(Arc<str>, Option<Monotonic>),
-    /// The topics of the group were looked at in this epoch.
+    /// The group's topics were checked for changes in this epoch.
     LookedAt(i32),
     /// Patterns are being resolved, until then at most.
     Resolving(Monotonic),
@@ -194,7 +194,7 @@ pub enum Soft {
     Resolved,
 }
 
-/// What a deadline of a group is for.
+/// The timers of a group.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Timer {
     /// A member's session.
@@ -203,7 +203,7 @@ pub enum Timer {
     Revoke(Arc<str>),
     /// A classic member has to join.
     Join(Arc<str>),
-    /// A classic member has to ask for its assignment.
+    /// A classic member has to send SyncGroup.
     Sync(Arc<str>),
 }
 

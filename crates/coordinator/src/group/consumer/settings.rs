@@ -12,7 +12,7 @@ fn own(world: World<'_>, group: &Arc<str>, name: &str) -> Option<Duration> {
     configs.get(name)?.trim().parse().ok().map(Duration::from_millis)
 }
 
-/// What was changed for this broker, or else for all of them, while they run.
+/// Returns the dynamic setting of this broker, or else the dynamic default of the cluster.
 fn of_brokers(world: World<'_>, name: &str) -> Option<Duration> {
     let resources = [ConfigResource::broker(world.settings.broker), ConfigResource::all_brokers()];
     let given = resources.iter().find_map(|resource| world.image.configs(resource)?.get(name));

@@ -1,4 +1,4 @@
-//! Classic groups among the groups of a partition.
+//! Routes commands and records to classic groups.
 
 use super::{Group, Groups};
 use crate::group::classic::{self, ClassicGroup, Scope};
@@ -41,13 +41,13 @@ impl Groups {
         }
     }
 
-    /// A deadline of a classic group has come.
+    /// Decides an expired timer of a classic group.
     pub(super) fn classic_due(&self, group_id: &Arc<str>, timer: classic::Timer, now: Now) -> Decision<Groups> {
         let outcome = classic::due(self.scope(group_id, now), self.classic(group_id), timer);
         self.classic_outcome(group_id, outcome)
     }
 
-    /// The sessions of classic groups begin anew.
+    /// Restarts the sessions of classic groups.
     pub(super) fn begin_classic(&self, now: Now) -> Decision<Groups> {
         let mut all = Decision::default();
         for (group_id, group) in &self.groups {
@@ -77,8 +77,8 @@ impl Groups {
         Answer::Listed(listings.filter(|one| wanted(states, one.state) && wanted(types, one.kind)).collect())
     }
 
-    /// A record of a classic group. The leader that wrote it knows more than the record says; what it knows is told by
-    /// the changes beside it.
+    /// Replays a record that this coordinator has just decided. The volatile change of the same decision carries the
+    /// full state.
     pub(super) fn replay_classic(&mut self, key: &GroupMetadataKey<'_>, value: Option<&GroupMetadataValue<'_>>) {
         match value {
             None => {
@@ -91,13 +91,13 @@ impl Groups {
         }
     }
 
-    /// A record of a classic group as the log has it.
+    /// Loads a classic group from a record in the log.
     pub(super) fn load_classic(&mut self, key: &GroupMetadataKey<'_>, value: &GroupMetadataValue<'_>) {
         let group = Group::Classic(Box::new(ClassicGroup::load(value)));
         self.groups.insert(Arc::from(&*key.group), group);
     }
 
-    /// What a leader alone knows of a classic group.
+    /// Applies a volatile change to a classic group.
     pub(super) fn replay_classic_soft(&mut self, group_id: &Arc<str>, soft: classic::Soft) {
         if let Some(Group::Classic(group)) = self.groups.get_mut(group_id) {
             group.apply(soft);

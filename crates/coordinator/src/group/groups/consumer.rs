@@ -1,4 +1,4 @@
-//! KIP-848 groups among the groups of a partition.
+//! Routes commands and records to KIP-848 groups.
 
 use super::{Group, Groups};
 use crate::group::classic;
@@ -20,7 +20,7 @@ impl Groups {
         }
     }
 
-    /// Whether it is a heartbeat that goes on as before, to a group that does so, too: most likely nothing is written for it.
+    /// Returns whether the command is an unchanged heartbeat to an unchanged group, which most likely writes no record.
     pub(super) fn is_light_consumer(&self, command: &consumer::Command) -> bool {
         match command {
             consumer::Command::Heartbeat(beat) => {
@@ -30,7 +30,7 @@ impl Groups {
         }
     }
 
-    /// ConsumerGroupHeartbeat and what it led to.
+    /// Decides a ConsumerGroupHeartbeat or the result of its pattern look-up.
     pub(super) fn decide_consumer(&self, command: consumer::Command, ticket: Ticket, now: Now) -> Decision<Groups> {
         let world = self.world(now);
         let group_id = command.group().clone();
@@ -76,13 +76,13 @@ impl Groups {
         Decision { changes, answers: vec![(ticket, answer.map(Answer::Classic))] }
     }
 
-    /// A deadline of a KIP-848 group has come.
+    /// Decides an expired timer of a KIP-848 group.
     pub(super) fn consumer_due(&self, group_id: &Arc<str>, timer: consumer::Timer, now: Now) -> Decision<Groups> {
         let changes = consumer::due(self.world(now), group_id, self.consumer(group_id), timer);
         Decision { changes, answers: Vec::new() }
     }
 
-    /// The sessions of KIP-848 groups begin anew.
+    /// Restarts the sessions of KIP-848 groups.
     pub(super) fn begin_consumer(&self, now: Now) -> Vec<Change> {
         let mut changes = Vec::new();
         for (group_id, group) in &self.groups {
@@ -104,8 +104,8 @@ impl Groups {
         Answer::DescribedConsumer(groups.iter().map(describe).collect())
     }
 
-    /// A record of a KIP-848 group. One that states something begins a group, in place of a classic one that only has
-    /// offsets; one that takes something back does not.
+    /// Replays a record of a KIP-848 group. A record with a value creates the group, and replaces a classic group that
+    /// only has offsets. A tombstone creates nothing.
     pub(super) fn replay_consumer(&mut self, record: &Record<'_>) {
         let Some((group_id, states)) = consumer::group_of(record) else { return };
         if self.consumer(group_id).is_none() {
@@ -120,14 +120,14 @@ impl Groups {
         }
     }
 
-    /// What a leader alone knows of a KIP-848 group.
+    /// Applies a volatile change to a KIP-848 group.
     pub(super) fn replay_consumer_soft(&mut self, group_id: &Arc<str>, soft: consumer::Soft) {
         if let Some(Group::Consumer(group)) = self.groups.get_mut(group_id) {
             group.note(soft);
         }
     }
 
-    /// The cluster has changed: groups look at their topics again where those have.
+    /// Stores a new image, and marks the groups whose topics have changed.
     pub(super) fn replay_image(&mut self, image: Arc<Image>) {
         let before = std::mem::replace(&mut self.image, image);
         let is_changed = |topic: &str| match (before.topic(topic), self.image.topic(topic)) {
@@ -162,7 +162,7 @@ impl Groups {
         self.consumer(group).unwrap().clone()
     }
 
-    /// The KIP-848 groups without what this leader alone knows.
+    /// Returns the KIP-848 groups without their volatile state.
     pub(in crate::group) fn written(&self) -> Vec<(Arc<str>, ConsumerGroup)> {
         let consumers = self.groups.iter().filter_map(|(id, group)| match group {
             Group::Consumer(group) => Some((id.clone(), group.written())),

@@ -44,7 +44,7 @@ impl Groups {
         }
     }
 
-    /// What they have committed.
+    /// Returns the committed offsets.
     #[must_use]
     pub fn offsets(&self) -> &Offsets {
         &self.offsets

@@ -1,4 +1,4 @@
-//! Offsets among the groups of a partition.
+//! Routes offset commands and records, and removes expired offsets.
 
 use super::{Group, Groups};
 use crate::group::offsets::{self, Command, Commit};
@@ -11,11 +11,11 @@ use ottla_metadata::internal::OFFSETS;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Time from a change of the cluster to a look at which topics are gone, so that a burst of changes is one look.
+/// Delay between a metadata change and the check for deleted topics, so that a burst of changes causes one check.
 const TOPICS_AFTER: Duration = Duration::from_millis(100);
-/// Most groups that one look for old offsets takes, and most offsets that it takes back.
+/// Most groups that one expiry pass visits, and most offsets that it deletes.
 const LOOK_MAX: (usize, usize) = (1000, 1000);
-/// Time from one look to the one that goes on behind it, in which others have their turn.
+/// Pause between two expiry passes, in which other commands run.
 const LOOK_PAUSE: Duration = Duration::from_millis(1);
 
 impl Groups {
@@ -67,19 +67,19 @@ impl Groups {
         self.connections.is_news(&transaction).then_some(Change::Arrived(transaction))
     }
 
-    /// A classic member that commits is alive.
+    /// Extends the session of a classic member that commits.
     fn heard_of(&self, commit: &Commit, now: Now) -> Option<Change> {
         let group = self.classic(&commit.group)?;
         let (timer, deadline) = classic::session(self.scope(&commit.group, now), group, &commit.who.member_id)?;
         Some(Change::Timer(Timer::Classic(commit.group.clone(), timer), Some(deadline)))
     }
 
-    /// What follows for the offsets of a group that ends: they end with it.
+    /// Returns the tombstones for the offsets of a deleted group.
     pub(super) fn end_offsets(&self, group: &str) -> Vec<Change> {
         offsets::tombstones(&self.offsets, group)
     }
 
-    /// Looks for offsets that are too old, from the group `from` on, and for groups that nothing is left of.
+    /// Deletes expired offsets, starting at the group `from`, and groups that have neither members nor offsets left.
     pub(super) fn offsets_due(&self, from: Option<Arc<str>>, now: Now) -> Decision<Groups> {
         let mut changes = vec![Change::Timer(Timer::Offsets(from.clone()), None)];
         let mut next = None;
@@ -101,17 +101,17 @@ impl Groups {
         Decision { changes, answers: Vec::new() }
     }
 
-    /// Takes back offsets of topics that are gone.
+    /// Deletes the offsets of deleted topics.
     pub(super) fn topics_due(&self) -> Decision<Groups> {
         let mut changes = vec![Change::Timer(Timer::Topics, None)];
-        // Without the topic of the machine's own records, the image says nothing about the others.
+        // An image without `__consumer_offsets` is incomplete, so a missing topic does not prove a deletion.
         if self.image.topic(OFFSETS.name).is_some() {
             changes.extend(offsets::outdated(&self.offsets, &self.image));
         }
         Decision { changes, answers: Vec::new() }
     }
 
-    /// Looks at the topics soon, unless that is planned already.
+    /// Schedules the check for deleted topics, unless it is scheduled already.
     pub(super) fn plan_topics(&self, now: Now) -> Option<Change> {
         let deadline = now.monotonic + TOPICS_AFTER;
         (!self.timers.is_set(&Timer::Topics)).then_some(Change::Timer(Timer::Topics, Some(deadline)))
@@ -123,7 +123,7 @@ impl Groups {
         vec![Change::Timer(Timer::Offsets(None), Some(first))]
     }
 
-    /// A record about an offset. One that commits for a group that is not there makes one that has offsets only.
+    /// Replays an offset record. A commit for an unknown group creates a group that only has offsets.
     pub(super) fn replay_offset(
         &mut self,
         key: &OffsetCommitKey<'_>,
@@ -143,7 +143,7 @@ impl Groups {
         self.offsets.replay(&id, key, value, origin);
     }
 
-    /// What follows when a group without members ends: its records are taken back, not its offsets.
+    /// Writes tombstones for a group without members, but not for its offsets.
     pub(super) fn end(&self, id: &Arc<str>, group: &Group) -> Vec<Change> {
         match group {
             Group::Classic(group) => self.classic_outcome(id, classic::end(id, group)).changes,
@@ -151,7 +151,7 @@ impl Groups {
         }
     }
 
-    /// Ends a group that has no members, and its offsets.
+    /// Deletes a group without members, and its offsets.
     pub(super) fn delete(&self, id: &Arc<str>, ticket: Ticket) -> Decision<Groups> {
         let answer = match self.groups.get(id) {
             None => Err(Fault::GroupNotFound(id.clone())),

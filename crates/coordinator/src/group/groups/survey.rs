@@ -1,4 +1,4 @@
-//! What all groups have committed, page by page: the shard answers others in between.
+//! Lists the offsets of all groups in pages, so that other commands run in between.
 
 use super::{Group, Groups};
 use crate::group::Answer;
@@ -10,7 +10,7 @@ use std::sync::Arc;
 const PAGE_MAX: (usize, usize) = (1000, 5000);
 
 impl Groups {
-    /// Groups with members or offsets, from the one behind `after` on.
+    /// Returns the groups after `after` that have members or offsets.
     pub(super) fn survey(&self, after: Option<&Arc<str>>) -> Answer {
         let first = after.map_or(Bound::Unbounded, |after| Bound::Excluded(after.clone()));
         let mut page = Survey::default();

@@ -9,10 +9,10 @@ use ottla_host::Monotonic;
 use ottla_wire::ids::ProducerId;
 use std::collections::BTreeMap;
 
-/// Most claims that are kept. The oldest one ends for a new one; its request has to begin anew.
+/// Limit of stored claims. A new claim evicts the oldest, whose request must be retried.
 const CLAIMS_MAX: usize = 10_000;
 
-/// A claim of one producer. No two claims of a producer are equal, also not before and after the machine is loaded anew.
+/// A claim of one producer. Its claims are unique, even across a reload of the machine.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct Claim(u64);
 

@@ -1,4 +1,4 @@
-//! What is asked about offsets, and what is answered.
+//! Commands about offsets, and their answers.
 
 use super::claims::Claim;
 use crate::group::classic::Identity;
@@ -7,7 +7,7 @@ use ottla_wire::Uuid;
 use ottla_wire::ids::{ProducerEpoch, ProducerId};
 use std::sync::Arc;
 
-/// A question or an order about offsets.
+/// A command about offsets.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Command {
     /// OffsetCommit, TxnOffsetCommit.
@@ -38,17 +38,17 @@ impl Command {
 pub struct Commit {
     /// The group.
     pub group: Arc<str>,
-    /// Who commits; nobody for a client that is no member.
+    /// The committing member; empty for a client outside the group.
     pub who: Identity,
     /// Generation or member epoch; below 0 for a client that is no member.
     pub epoch: i32,
-    /// Whether the request can tell a stale epoch, and that there is no such group (KIP-848, KIP-1319).
+    /// Whether the response can carry STALE_MEMBER_EPOCH and GROUP_ID_NOT_FOUND (KIP-848, KIP-1319).
     pub knows_epochs: bool,
-    /// How long the offsets are to be kept, where an old client says so; ms.
+    /// Retention time in milliseconds, if an old client sets one.
     pub retention_ms: Option<i64>,
     /// The transaction that the offsets belong to; None for OffsetCommit.
     pub transaction: Option<Transaction>,
-    /// What is committed.
+    /// The offsets, by topic.
     pub topics: Vec<CommitTopic>,
 }
 
@@ -84,13 +84,13 @@ pub struct CommitPartition {
     pub index: i32,
     /// Next offset to be read.
     pub offset: i64,
-    /// Term of the partition's leader when the record before was read; -1 for unknown.
+    /// Leader epoch of the last consumed record; -1 if unknown.
     pub leader_epoch: i32,
     /// To be kept beside it.
     pub metadata: String,
 }
 
-/// What became of a partition.
+/// A partition and its result.
 pub type Outcome = (i32, Result<(), Fault>);
 
 /// One group of an OffsetFetch.
@@ -98,13 +98,13 @@ pub type Outcome = (i32, Result<(), Fault>);
 pub struct Fetch {
     /// The group.
     pub group: Arc<str>,
-    /// Who asks; None for a client that is no member (KIP-848).
+    /// The member id; None for a client outside the group (KIP-848).
     pub member: Option<Arc<str>>,
     /// Member epoch; below 0 for a client that is no member.
     pub epoch: i32,
-    /// What is asked for; None for all.
+    /// The requested partitions; None for all.
     pub topics: Option<Vec<FetchTopic>>,
-    /// Offsets that an open transaction may change are not told (KIP-447).
+    /// Whether to refuse offsets that an open transaction may change (KIP-447).
     pub require_stable: bool,
 }
 
@@ -139,9 +139,9 @@ pub struct Fetched {
     pub offset: i64,
     /// Leader epoch that was committed with it; -1 for none.
     pub leader_epoch: i32,
-    /// What was committed beside it.
+    /// The client's metadata string.
     pub metadata: String,
-    /// Why it is not told.
+    /// The reason why the offset is withheld.
     pub fault: Option<Fault>,
 }
 
@@ -154,7 +154,7 @@ pub struct Delete {
     pub topics: Vec<(Arc<str>, Vec<i32>)>,
 }
 
-/// What a [`Command`] is answered.
+/// The answer to a [`Command`].
 #[derive(Clone, PartialEq, Debug)]
 pub enum Answer {
     /// By topic, in the order of the request.

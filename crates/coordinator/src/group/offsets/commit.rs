@@ -1,4 +1,4 @@
-//! OffsetCommit and TxnOffsetCommit: who may commit, and the records that follow.
+//! OffsetCommit and TxnOffsetCommit: validation and records.
 
 use super::command::{Answer, Commit, CommitPartition, CommitTopic, Outcome};
 use crate::group::any::{Group, Validated};
@@ -7,7 +7,7 @@ use crate::machine::Now;
 use ottla_messages::records::group::{OffsetCommitKey, OffsetCommitValue};
 use std::borrow::Cow;
 
-/// What follows from a commit to `group`, if there is one of that id.
+/// Decides a commit. `group` is None if the group does not exist.
 ///
 /// # Errors
 /// The refusal of the whole request.

@@ -1,4 +1,4 @@
-//! Offsets that are taken back: by OffsetDelete, with their group, or with their topic.
+//! Deletes offsets: by OffsetDelete, with their group, or with their topic.
 
 use super::command::{Answer, Delete, Outcome};
 use super::store::Offsets;
@@ -9,7 +9,7 @@ use ottla_metadata::Image;
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 
-/// What follows from OffsetDelete.
+/// Decides an OffsetDelete.
 ///
 /// # Errors
 /// The refusal of the whole request.
@@ -42,7 +42,7 @@ pub(in crate::group) fn delete(
     Ok((changes, Answer::Deleted(outcomes)))
 }
 
-/// Takes back all offsets of a group, those of open transactions included.
+/// Returns tombstones for all offsets of a group, including those of open transactions.
 pub(in crate::group) fn tombstones(offsets: &Offsets, group: &str) -> Vec<Change> {
     let committed = offsets.of_group(group).map(|(topic, partition, _)| (&**topic, partition));
     let open = offsets.open_of_group(group).map(|(topic, partition)| (&**topic, partition));
@@ -50,7 +50,7 @@ pub(in crate::group) fn tombstones(offsets: &Offsets, group: &str) -> Vec<Change
     places.into_iter().map(|(topic, partition)| tombstone(group, topic, partition)).collect()
 }
 
-/// Takes back the offsets of topics that are gone, or that were made anew since.
+/// Returns tombstones for the offsets of deleted or recreated topics.
 pub(in crate::group) fn outdated(offsets: &Offsets, image: &Image) -> Vec<Change> {
     let outdated = offsets.outdated(|name| image.topic(name).map(|topic| topic.id));
     outdated.into_iter().map(|(group, topic, partition)| tombstone(group, topic, partition)).collect()

@@ -1,4 +1,4 @@
-//! Offsets that nobody has used for long (`offsets.retention.minutes`, KIP-211).
+//! Expiry of unused offsets (`offsets.retention.minutes`, KIP-211).
 
 use super::delete::tombstone;
 use super::store::{Committed, Offsets};
@@ -8,11 +8,11 @@ use crate::group::classic::Expiry;
 use crate::group::settings::OffsetSettings;
 use ottla_host::WallClock;
 
-/// What is too old of a group.
+/// The expired offsets of a group.
 pub(in crate::group) struct Expired {
     /// The offsets taken back.
     pub(in crate::group) changes: Vec<Change>,
-    /// Whether none is left, nor one of an open transaction.
+    /// Whether the group has no offsets left, not even in an open transaction.
     pub(in crate::group) is_all: bool,
 }
 
@@ -40,7 +40,7 @@ pub(in crate::group) fn expire(
 fn is_old(settings: &OffsetSettings, expiry: Expiry, committed: &Committed, now: WallClock) -> bool {
     let since = match expiry {
         Expiry::Never => return false,
-        // An old client has said how long.
+        // An old client has set its own retention time.
         Expiry::SinceCommit | Expiry::Since(_) if committed.expire_timestamp != -1 => {
             return now.0 >= committed.expire_timestamp;
         }

@@ -9,7 +9,7 @@ use ottla_wire::Uuid;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// Answers a fetch; a group that is not there has committed nothing.
+/// Decides a fetch. An unknown group has no offsets.
 ///
 /// # Errors
 /// The refusal of the whole group.
@@ -72,7 +72,7 @@ impl Reader<'_> {
         topics
     }
 
-    /// An offset of a topic that was made anew under its name is none of the new one.
+    /// Returns the current id of a topic. Offsets of an earlier topic with the same name do not apply to it.
     fn current_id(&self, name: &str) -> Uuid {
         self.image.topic(name).map_or(Uuid::ZERO, |topic| topic.id)
     }

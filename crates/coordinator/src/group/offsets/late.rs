@@ -14,7 +14,7 @@ use ottla_host::planted::{self, Bug};
 use ottla_wire::ids::{ProducerEpoch, ProducerId};
 use std::collections::BTreeMap;
 
-/// Most producers whose connections are known. The one with the lowest id, which is the oldest, goes for a new one.
+/// Limit of producers whose connections are tracked. A new producer evicts the lowest id, which is the oldest.
 const PRODUCERS_MAX: usize = 50_000;
 
 /// The connections that brought the commits of producers. The log does not have them, because they end with this broker.

@@ -1,4 +1,4 @@
-//! Committed offsets: what groups have read, kept until it is taken back, too old, or its topic is gone.
+//! Committed offsets. They are kept until they are deleted, they expire, or their topic is deleted.
 
 mod claims;
 mod command;

@@ -39,7 +39,7 @@ impl Names {
         &self.slots[number.0 as usize].name
     }
 
-    /// One more use of a name, with the id that goes with it.
+    /// Adds a reference to a name, and records the topic id.
     pub(super) fn take(&mut self, name: &str, id: Uuid) -> TopicNumber {
         let number = self.number(name).unwrap_or_else(|| self.add(name));
         let slot = &mut self.slots[number.0 as usize];
@@ -79,7 +79,8 @@ impl Names {
         }
     }
 
-    /// The names whose offsets are not all of the topic that `current` says has the name now; None where there is none.
+    /// Returns the names that have offsets of a former topic. `current` returns the id of a name, or None for a deleted
+    /// topic.
     pub(super) fn outdated(&self, current: impl Fn(&str) -> Option<Uuid>) -> Vec<(TopicNumber, Option<Uuid>)> {
         let judged = self.numbers.values().filter_map(|number| {
             let slot = &self.slots[number.0 as usize];

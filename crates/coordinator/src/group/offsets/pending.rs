@@ -1,4 +1,4 @@
-//! Offsets of transactions that are not ended.
+//! Offsets of open transactions.
 
 use super::names::TopicNumber;
 use super::store::{Committed, Place};
@@ -10,8 +10,8 @@ use std::sync::Arc;
 /// A partition for a group.
 type GroupPlace = (Arc<str>, Place);
 
-/// What a transaction would commit; None once a later commit has gone past it: of two commits, the one that was written
-/// later counts, whenever its transaction ends.
+/// The offset that a transaction would commit; None once a later commit supersedes it. The commit that was written
+/// later wins, regardless of when the transactions end.
 #[derive(Clone, PartialEq, Debug)]
 struct Offer {
     /// Number of the record in the order of the log.
@@ -23,7 +23,7 @@ struct Offer {
 #[derive(Clone, PartialEq, Debug, Default)]
 pub(super) struct Pending {
     offers: BTreeMap<ProducerId, BTreeMap<GroupPlace, Offer>>,
-    /// Who would commit for a partition: never nobody.
+    /// The producers with a pending offset, by partition. No set is empty.
     open: BTreeMap<GroupPlace, BTreeSet<ProducerId>>,
     next_order: u64,
 }
@@ -42,7 +42,7 @@ impl Pending {
         of_group.map(|((_, place), _)| *place)
     }
 
-    /// Where transactions would commit for a topic, unless what they commit is of the topic with `id`.
+    /// Returns the partitions of a topic name whose pending offsets do not belong to the topic `id`.
     pub(super) fn of_topic(&self, topic: TopicNumber, id: Option<Uuid>) -> impl Iterator<Item = (&Arc<str>, i32)> {
         let is_outdated = move |(place, producers): &(&GroupPlace, &BTreeSet<ProducerId>)| {
             let offers = producers.iter().filter_map(|producer| self.offers.get(producer)?.get(*place));
@@ -52,7 +52,7 @@ impl Pending {
         of_topic.map(|((group, (_, partition)), _)| (group, *partition))
     }
 
-    /// Takes what a transaction would commit; whether it had offered another offset for the partition.
+    /// Stores a pending offset. Returns whether it replaces an earlier offset of the same transaction.
     pub(super) fn put(&mut self, producer: ProducerId, group: &Arc<str>, place: Place, offset: Committed) -> bool {
         self.next_order += 1;
         let offer = Offer { order: self.next_order, offset: Some(offset) };
@@ -61,7 +61,7 @@ impl Pending {
         self.offers.entry(producer).or_default().insert(place, offer).is_some()
     }
 
-    /// A commit without a transaction has gone past all that was offered before. The partition stays unstable.
+    /// Supersedes the pending offsets after a commit outside a transaction. The partition stays unstable.
     pub(super) fn supersede(&mut self, group: &Arc<str>, place: Place) {
         if !self.open.is_empty() {
             self.supersede_before(&(group.clone(), place), u64::MAX);
@@ -78,7 +78,7 @@ impl Pending {
         }
     }
 
-    /// Forgets what was offered for a partition; answers how many offers there were.
+    /// Removes the pending offsets of a partition, and returns their number.
     pub(super) fn clear(&mut self, group: &str, place: Place) -> usize {
         if self.open.is_empty() {
             return 0;
@@ -96,7 +96,7 @@ impl Pending {
         producers.len()
     }
 
-    /// Ends a producer's transaction; answers where it had offered something, and what of that counts from here on.
+    /// Ends a producer's transaction. Returns its partitions, each with the offset that takes effect, if any.
     pub(super) fn end(&mut self, producer: ProducerId, committed: bool) -> Vec<(GroupPlace, Option<Committed>)> {
         let offers = self.offers.remove(&producer).unwrap_or_default();
         let mut ended = Vec::with_capacity(offers.len());

@@ -1,4 +1,4 @@
-//! Committed offsets as the records say, and those of transactions that are not ended.
+//! The committed offsets, and the pending offsets of open transactions.
 
 use super::names::{Names, TopicNumber};
 use super::pending::Pending;
@@ -14,13 +14,13 @@ use std::sync::Arc;
 pub struct Committed {
     /// Next offset to be read.
     pub offset: i64,
-    /// Term of the partition's leader when the record before was read; -1 where the client did not say.
+    /// Leader epoch of the last consumed record; -1 if unknown.
     pub leader_epoch: i32,
-    /// What the client wanted to be kept beside it.
+    /// The client's metadata string.
     pub metadata: Box<str>,
     /// When it was committed, ms since 1970.
     pub commit_timestamp: i64,
-    /// When it ends, where an old client has said so; else -1. Ms since 1970.
+    /// Expiry time in ms since 1970, if an old client has set one; else -1.
     pub expire_timestamp: i64,
     /// Id of its topic; zero in records of old releases.
     pub topic_id: Uuid,
@@ -38,7 +38,7 @@ impl Committed {
         }
     }
 
-    /// Whether it is one of the topic that has `id`; those without id are of any.
+    /// Returns whether the offset belongs to the topic `id`. An offset without an id matches every topic.
     #[must_use]
     pub fn is_of(&self, id: Uuid) -> bool {
         self.topic_id.is_zero() || id.is_zero() || self.topic_id == id
@@ -64,19 +64,19 @@ impl Offsets {
         self.count
     }
 
-    /// What `group` has committed for a partition.
+    /// Returns the committed offset of `group` for a partition.
     #[must_use]
     pub fn get(&self, group: &str, topic: &str, partition: i32) -> Option<&Committed> {
         self.groups.get(group)?.get(&(self.names.number(topic)?, partition))
     }
 
-    /// All that `group` has committed: topics one after the other, in no order of names.
+    /// Returns all committed offsets of `group`, grouped by topic. Topics are not sorted by name.
     pub fn of_group(&self, group: &str) -> impl Iterator<Item = (&Arc<str>, i32, &Committed)> {
         let places = self.groups.get(group).into_iter().flatten();
         places.map(|((topic, partition), committed)| (self.names.name(*topic), *partition, committed))
     }
 
-    /// Partitions for which transactions that are not ended would commit: their offsets are not stable (KIP-447).
+    /// Returns the partitions whose offsets are unstable because of an open transaction (KIP-447).
     pub fn open_of_group(&self, group: &str) -> impl Iterator<Item = (&Arc<str>, i32)> {
         self.pending.of_group(group).map(|(topic, partition)| (self.names.name(topic), partition))
     }
@@ -93,7 +93,7 @@ impl Offsets {
         self.groups.contains_key(group) || self.pending.of_group(group).next().is_some()
     }
 
-    /// Places of offsets whose topic is gone, or was made anew since; `current` tells the id of a name.
+    /// Returns the places of offsets whose topic was deleted or recreated. `current` returns the id of a name.
     pub fn outdated(&self, current: impl Fn(&str) -> Option<Uuid>) -> Vec<(&Arc<str>, &Arc<str>, i32)> {
         let mut found = Vec::new();
         for (topic, id) in self.names.outdated(current) {
@@ -167,7 +167,7 @@ impl Offsets {
         }
     }
 
-    /// Applies a marker: what the transaction of `producer` would commit is committed, or forgotten.
+    /// Applies a marker: commits or discards the pending offsets of `producer`.
     pub fn end_transaction(&mut self, producer: ProducerId, committed: bool) {
         for ((group, (topic, partition)), offset) in self.pending.end(producer, committed) {
             let name = self.names.name(topic).clone();
@@ -179,7 +179,7 @@ impl Offsets {
         self.check();
     }
 
-    /// Asserts what always holds; a sample of it where there is much.
+    /// Asserts the invariants, on a sample if the state is large.
     fn check(&self) {
         if cfg!(debug_assertions) && self.count < 64 {
             let counted: usize = self.groups.values().map(BTreeMap::len).sum();

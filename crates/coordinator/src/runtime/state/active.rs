@@ -1,4 +1,4 @@
-//! A loaded machine with the batches and answers that are on their way.
+//! A loaded machine with its pending batches and answers.
 
 use super::{Effect, Effects, RuntimeSettings};
 use crate::machine::{Answers, Awaits, Decision, Machine, Now, Origin, Refused, Stored, Ticket};
@@ -10,15 +10,15 @@ use ottla_wire::ids::{Offset, ProducerEpoch, ProducerId};
 use std::collections::VecDeque;
 use std::time::Duration;
 
-/// Most deadlines that are decided at one time; the rest follows after others had their turn.
+/// Most timers that one tick decides, so that commands can run in between.
 const DUE_MAX: usize = 1000;
-/// A deadline that deciding it does not put off, or whose consequences cannot be written, comes again after so long.
+/// Delay of a timer whose decision changes nothing or cannot be written.
 const AGAIN: Duration = Duration::from_secs(1);
 
 /// The [`Machine::subject`]s of the records in one batch.
 type Subjects = Vec<Box<str>>;
 
-/// Answers that wait for what was written before `offset` to be committed; never none.
+/// Answers that wait until the high watermark reaches `offset`. The list is never empty.
 struct Held<M: Machine> {
     offset: Offset,
     deadline: Monotonic,
@@ -50,7 +50,7 @@ pub(super) struct Active<M: Machine> {
     making: Making,
     making_answers: Answers<M>,
     making_subjects: Subjects,
-    /// When the batch in the making is sealed at the latest, where `linger` says so.
+    /// The latest time at which the open batch is sealed, if `linger` is set.
     pub(super) linger_until: Option<Monotonic>,
     /// Batches in order; the first is being appended.
     ready: VecDeque<Batch<M>>,
@@ -112,10 +112,10 @@ impl<M: Machine> Active<M> {
         [self.machine.deadline(), patience, self.linger_until].into_iter().flatten().min()
     }
 
-    /// Writes down what was decided and holds the answers back.
+    /// Adds the records of a decision to a batch, and holds back its answers.
     ///
     /// # Errors
-    /// It cannot be written: nothing of it has happened, and the asker is told.
+    /// The records cannot be written. The state is unchanged, and the caller is refused.
     pub(super) fn take(
         &mut self,
         decision: Decision<M>,
@@ -226,7 +226,7 @@ impl<M: Machine> Active<M> {
         }
     }
 
-    /// Holds answers back until all that was decided so far is committed; gives them at once where nothing waits.
+    /// Holds answers back until all records decided so far are committed.
     fn hold(
         &mut self,
         mut answers: Answers<M>,
@@ -252,7 +252,7 @@ impl<M: Machine> Active<M> {
         }
     }
 
-    /// Ends the batch in the making.
+    /// Seals the open batch.
     pub(super) fn seal(&mut self, out: &mut Effects<M>) {
         self.linger_until = None;
         if self.making.is_empty() {
@@ -264,7 +264,7 @@ impl<M: Machine> Active<M> {
         self.queue(Batch { append, then: Then::Nothing, subjects, answers }, out);
     }
 
-    /// Hands out the first batch: one at a time, so that none is written behind one that was not.
+    /// Starts the append of the first batch. Only one append runs at a time, so no batch is written after a failed one.
     fn hand_out(&mut self, out: &mut Effects<M>) {
         out.extend(self.ready.front_mut().and_then(|batch| batch.append.take()).map(Effect::Append));
     }
@@ -286,7 +286,8 @@ impl<M: Machine> Active<M> {
         self.hand_out(out);
     }
 
-    /// Forgets the batch that the log has refused, and tells its askers. Returns false if its records are replayed already.
+    /// Drops the batch that the log has refused, and refuses its callers. Returns false if its records were already
+    /// replayed.
     pub(super) fn refused(
         &mut self,
         refused: Refused,
@@ -304,7 +305,7 @@ impl<M: Machine> Active<M> {
         true
     }
 
-    /// Gives the answers that wait for no more than `watermark`.
+    /// Sends the answers whose records are committed at `watermark`.
     pub(super) fn settle(&mut self, watermark: Offset, out: &mut Effects<M>) {
         while self.uncommitted.pop_front_if(|(end, _)| *end <= watermark).is_some() {}
         while let Some(held) = self.waiting.pop_front_if(|held| held.offset <= watermark) {
@@ -312,7 +313,7 @@ impl<M: Machine> Active<M> {
         }
     }
 
-    /// Refuses those who have waited too long. What was decided stays: it may be committed yet.
+    /// Refuses the callers that have timed out. Their changes stay, because the records may still be committed.
     pub(super) fn give_up(&mut self, now: Monotonic, out: &mut Effects<M>) {
         while let Some(held) = self.waiting.pop_front_if(|held| held.deadline <= now) {
             out.extend(
@@ -333,7 +334,7 @@ impl<M: Machine> Active<M> {
             let is_stuck = decision.changes.is_empty();
             let taken = self.take(decision, Ticket::NOBODY, now, settings, (watermark, out));
             if is_stuck || taken.is_err() {
-                // Without a pause it would be decided for ever, and the deadlines behind it never.
+                // Without a delay this timer would fire endlessly and starve the later timers.
                 self.machine.put_off(now.monotonic + AGAIN);
             }
         }

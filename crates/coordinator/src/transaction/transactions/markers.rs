@@ -8,7 +8,7 @@ use ottla_host::planted::{self, Bug};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// Stands for the driver of markers that none has. It is higher than any ticket, as if they were given out and lost.
+/// Marks markers that no driver has received. It is higher than any ticket, so they are treated like lost markers.
 const NO_DRIVER: Ticket = Ticket(u64::MAX);
 
 /// Partitions of one transaction that lack their marker.

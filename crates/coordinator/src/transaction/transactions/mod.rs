@@ -79,7 +79,7 @@ impl Transactions {
         }
     }
 
-    /// What is known of a transactional id.
+    /// Returns the state of a transactional id.
     #[must_use]
     pub fn get(&self, transactional_id: &str) -> Option<&Transaction> {
         self.transactions.get(transactional_id)
@@ -114,7 +114,7 @@ impl Transactions {
     }
 }
 
-/// The new state of a transactional id, and the answer to the one who asked for it.
+/// The new state of a transactional id, and the caller's answer.
 type Outcome = Result<(Option<Transaction>, Result<Answer, Fault>), Fault>;
 
 impl Transactions {

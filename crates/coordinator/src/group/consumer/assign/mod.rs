@@ -1,4 +1,4 @@
-//! Who shall read what: the assignors that a group may choose from. Each is sticky by what members shall have already.
+//! The server-side assignors. Each keeps as much of the previous target assignment as its rule allows.
 
 mod range;
 mod uneven;
@@ -18,11 +18,11 @@ pub struct Subscriber {
     pub instance: Option<Arc<str>>,
     /// The topics that it subscribes to, each of which exists.
     pub topics: Arc<BTreeSet<Uuid>>,
-    /// What it shall have so far.
+    /// The member's previous target assignment.
     pub target: Arc<Partitions>,
 }
 
-/// What an assignor decides by.
+/// The input of an assignor.
 #[derive(Clone, Debug, Default)]
 pub struct Spec {
     /// The members, sorted by id.
@@ -61,7 +61,7 @@ impl Assignor {
         Assignor::ALL.into_iter().find(|assignor| assignor.name() == name)
     }
 
-    /// What each member shall have, in the order of `spec.members`.
+    /// Returns the target assignment of each member, in the order of `spec.members`.
     #[must_use]
     pub fn assign(self, spec: &Spec) -> Vec<Arc<Partitions>> {
         match self {

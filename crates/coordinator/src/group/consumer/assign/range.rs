@@ -26,7 +26,7 @@ fn order(one: &Subscriber, other: &Subscriber) -> Ordering {
     }
 }
 
-/// Ranges of each topic for those who subscribe to it.
+/// Assigns ranges of each topic to its subscribers.
 pub(super) fn assign(spec: &Spec) -> Vec<Arc<Partitions>> {
     let mut subscribers: BTreeMap<Uuid, usize> = BTreeMap::new();
     for topic in spec.members.iter().flat_map(|member| member.topics.iter()) {

@@ -1,5 +1,5 @@
-//! The uniform assignor for members that subscribe to different topics: what is left over goes to the least loaded, then
-//! partitions move from the most to the least loaded subscribers of each topic until no move helps.
+//! The uniform assignor for members with different subscriptions. Unassigned partitions go to the least loaded
+//! subscriber. Then partitions move from the most to the least loaded subscriber until no move improves the balance.
 
 use super::Spec;
 use crate::group::consumer::state::Partitions;
@@ -7,10 +7,10 @@ use ottla_wire::Uuid;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// Passes over the topics at most: the last moves are small.
+/// Limit of passes over the topics. Later passes improve little.
 const PASSES_MAX: usize = 16;
 
-/// Shares differ as little as the subscriptions allow, within the passes.
+/// Balances the members as far as their subscriptions and the limit of passes allow.
 pub(super) fn assign(spec: &Spec) -> Vec<Arc<Partitions>> {
     let mut board = Board::of(spec);
     let topics = board.by_weight(spec);
@@ -27,7 +27,7 @@ pub(super) fn assign(spec: &Spec) -> Vec<Arc<Partitions>> {
     board.targets(spec)
 }
 
-/// Who has what while partitions move.
+/// The assignment while it is being balanced.
 struct Board {
     /// Members that subscribe to each topic.
     subscribers: BTreeMap<Uuid, Vec<usize>>,
@@ -38,7 +38,7 @@ struct Board {
 }
 
 impl Board {
-    /// Members keep what they have of the topics that they subscribe to.
+    /// Starts from the previous assignment, without the topics that a member no longer subscribes to.
     fn of(spec: &Spec) -> Board {
         let mut board = Board {
             subscribers: BTreeMap::new(),
@@ -79,7 +79,7 @@ impl Board {
         self.subscribers.get(topic).into_iter().flatten().map(|member| (self.loads[*member], *member)).collect()
     }
 
-    /// Gives each partition that nobody has to the least loaded subscriber.
+    /// Gives each unassigned partition to the least loaded subscriber.
     fn give_free(&mut self, topic: &Uuid) {
         let mut ranking = self.ranking(topic);
         let Some(owners) = self.owners.get_mut(topic) else { return };
@@ -91,7 +91,7 @@ impl Board {
         }
     }
 
-    /// Moves partitions of a topic from the most to the least loaded; says whether one has moved.
+    /// Moves partitions of a topic from the most to the least loaded subscriber. Returns whether any partition moved.
     fn balance(&mut self, topic: &Uuid) -> bool {
         let mut ranking = self.ranking(topic);
         let spread = |ranking: &BTreeSet<(usize, usize)>| {

@@ -1,5 +1,5 @@
-//! The uniform assignor for members that all subscribe to the same topics: each member keeps what it has up to its share,
-//! and who has less gets what is left over.
+//! The uniform assignor for members with equal subscriptions. Each member keeps its partitions up to its quota. The
+//! remaining partitions go to members below their quota.
 
 use super::Spec;
 use crate::group::consumer::state::Partitions;
@@ -37,7 +37,7 @@ pub(super) fn assign(spec: &Spec) -> Vec<Arc<Partitions>> {
     targets
 }
 
-/// Partitions that nobody shall have so far.
+/// Returns the partitions that are in no member's target assignment.
 fn unassigned(spec: &Spec) -> VecDeque<(Uuid, i32)> {
     let mut is_taken: BTreeMap<Uuid, Vec<bool>> =
         spec.partitions.iter().map(|(topic, count)| (*topic, vec![false; *count])).collect();
@@ -57,13 +57,14 @@ fn unassigned(spec: &Spec) -> VecDeque<(Uuid, i32)> {
 
 struct Shares {
     least: usize,
-    /// Members that may still have one more than the least.
+    /// Members that may still get one partition above the minimum quota.
     extra: usize,
     members_left: usize,
 }
 
 impl Shares {
-    /// What the next member keeps of what it has, and how much more it shall get; the rest becomes free.
+    /// Returns the partitions that the next member keeps, and how many more it needs. Its other partitions become
+    /// unassigned.
     fn keep(
         &mut self,
         spec: &Spec,
@@ -86,7 +87,8 @@ impl Shares {
             }
             Arc::new(kept)
         };
-        // One more than the least is for those who have it already, as long as enough others are left to take the rest.
+        // An extra partition goes preferably to a member that has one already, while enough members remain for the
+        // other extras.
         if room > 0 && may_have_extra && self.members_left > self.extra {
             room -= 1;
             may_have_extra = false;

@@ -1,4 +1,4 @@
-//! Members of the classic protocol inside a KIP-848 group: JoinGroup, SyncGroup, Heartbeat and LeaveGroup told in epochs.
+//! Classic members of a KIP-848 group: maps JoinGroup, SyncGroup, Heartbeat and LeaveGroup to member epochs.
 
 use super::heartbeat::{Turn, check_not_fenced, check_room, replace};
 use super::migrate::{self, Downgrade, Replacement, classic_session};
@@ -14,10 +14,10 @@ use crate::group::{Change, Fault};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Changes, and what the asker is told. Some refusals change something as well.
+/// The changes and the caller's answer. Some refusals have changes, too.
 pub(crate) type ClassicOutcome = (Vec<Change>, Result<Answer, Fault>);
 
-/// What follows from a request of the classic protocol to a KIP-848 group that has members.
+/// Decides a classic request to a KIP-848 group that has members.
 pub fn decide_classic(world: World<'_>, id: &Arc<str>, group: &ConsumerGroup, command: Command) -> ClassicOutcome {
     let mut out = Out::new(Arc::clone(id));
     let answer = match command {
@@ -80,7 +80,7 @@ fn join(world: World<'_>, group: &ConsumerGroup, request: &Join, out: &mut Out) 
     })
 }
 
-/// The last member of KIP-848, a static one, has come back as a classic one.
+/// Downgrades the group, because its last KIP-848 member was static and has returned as a classic member.
 fn go_down(
     turn: &Turn<'_>,
     existing: &Member,
@@ -136,7 +136,7 @@ fn news(before: &Arc<Member>, request: &Join, said: &embedded::Subscription) -> 
     if after == **before { Arc::clone(before) } else { Arc::new(after) }
 }
 
-/// It has joined, and has to ask for its assignment in time.
+/// Sets the timers of a member that has joined and must now send SyncGroup.
 fn set_classic_timers(world: World<'_>, group: &ConsumerGroup, member: &Arc<Member>, out: &mut Out) {
     out.joined(group, &member.id);
     out.session(group, &member.id, world, classic_session(member));
@@ -144,7 +144,7 @@ fn set_classic_timers(world: World<'_>, group: &ConsumerGroup, member: &Arc<Memb
     out.set(Timer::Sync(Arc::clone(&member.id)), after, world);
 }
 
-/// The classic member that asks.
+/// Returns the classic member that sent the request.
 fn known<'g>(group: &'g ConsumerGroup, who: &Identity) -> Result<&'g Arc<Member>, Fault> {
     let unknown = || Fault::UnknownMember(Arc::clone(&who.member_id));
     let member = match &who.instance_id {
@@ -228,7 +228,7 @@ fn leaver<'g>(group: &'g ConsumerGroup, who: &Identity) -> Result<&'g Arc<Member
 }
 
 impl Out {
-    /// The member has to join within its rebalance timeout, counted from the first time that it was told.
+    /// Requires the member to rejoin within its rebalance timeout, counted from the first notification.
     fn join_soon(&mut self, world: World<'_>, group: &ConsumerGroup, member: &Member) {
         if group.sessions.get(&member.id).is_some_and(|session| session.joins.is_some()) {
             return;

@@ -1,4 +1,5 @@
-//! The consumers' own protocol inside the classic one: subscriptions and assignments as bytes (KIP-429, KIP-792, KIP-881).
+//! The consumer protocol embedded in classic requests: encoded subscriptions and assignments (KIP-429, KIP-792,
+//! KIP-881).
 
 use crate::group::consumer::state::{Owned, Partitions};
 use ottla_messages::records::consumer_protocol::consumer_protocol_assignment::TopicPartition;
@@ -8,7 +9,7 @@ use ottla_wire::{ApiVersion, Cursor, Encoder, Uuid};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// What a member subscribes to, and what it says that it has.
+/// A member's subscription and the partitions that it reports as owned.
 pub(super) struct Subscription {
     pub(super) names: Arc<BTreeSet<Arc<str>>>,
     pub(super) rack: Option<Arc<str>>,
@@ -16,7 +17,7 @@ pub(super) struct Subscription {
     pub(super) owned: Vec<(Uuid, Vec<i32>)>,
 }
 
-/// The version in front, a later one than the last known read as the last.
+/// Reads the version prefix. An unknown newer version is read as the newest known version.
 fn version(cursor: &mut Cursor<'_>) -> Option<ApiVersion> {
     let most = ConsumerProtocolSubscription::VERSIONS.max;
     cursor.i16().ok().filter(|version| !version.is_negative()).map(|version| ApiVersion(version.min(most)))
@@ -40,7 +41,7 @@ pub(super) fn subscription(bytes: &[u8], image: &Image) -> Option<Subscription> 
 pub(super) enum Foreign {
     /// It cannot be read.
     Malformed,
-    /// An assignor of the client's own says more in it than partitions.
+    /// A custom assignor has added user data.
     UserData,
 }
 
@@ -69,14 +70,14 @@ pub(super) fn assigned(partitions: &Partitions, subscription: &[u8], image: &Ima
     let value = ConsumerProtocolAssignment { assigned_partitions: named.collect(), user_data: None };
     let mut out = Encoder::new();
     out.i16(version.0);
-    // Names and numbers that came in by the same protocol fit it again.
+    // Encoding cannot overflow: the names and numbers were decoded from the same protocol.
     match value.encode(&mut out, version) {
         Ok(()) => out.into_parts().0.into(),
         Err(_) => Arc::default(),
     }
 }
 
-/// What a member has, as bytes for its SyncGroup.
+/// Encodes a member's assignment for its SyncGroup response.
 pub(super) fn owned(owned: &Owned, subscription: &[u8], image: &Image) -> Arc<[u8]> {
     assigned(&owned.plain(), subscription, image)
 }

@@ -1,4 +1,4 @@
-//! ConsumerGroupHeartbeat: the member's news, then the group's target where that is behind, then the member's next step.
+//! ConsumerGroupHeartbeat: updates the member, recomputes an outdated target assignment, and reconciles the member.
 
 use super::patterns::Pattern;
 use super::reconcile::{Said, Step};
@@ -57,7 +57,7 @@ fn join_or_go_on(world: World<'_>, group: &ConsumerGroup, beat: &Heartbeat, out:
     })
 }
 
-/// Refuses one member too many.
+/// Refuses a new member if the group is full.
 pub(super) fn check_room(
     world: World<'_>,
     group: &ConsumerGroup,
@@ -108,7 +108,7 @@ fn known_or_new_static(
     Ok(replace(group, existing, id, out))
 }
 
-/// A static member comes back under another id and takes over what there is of the one before.
+/// Transfers the state of a returning static member to its new member id.
 pub(super) fn replace(group: &ConsumerGroup, existing: &Member, id: &Arc<str>, out: &mut Out) -> Arc<Member> {
     let member = Member { id: Arc::clone(id), epoch: 0, previous_epoch: 0, ..existing.clone() };
     out.writer.no_member(&existing.id);
@@ -129,7 +129,7 @@ pub(super) fn check_not_fenced(member: &Member, id: &Arc<str>, instance: &Arc<st
     Err(Fault::FencedByMember { instance: Arc::clone(instance), member: Arc::clone(id), owner: Arc::clone(&member.id) })
 }
 
-/// The epoch before counts as well when the answer that told the newer one was lost.
+/// Checks the member epoch. The previous epoch is accepted if the response with the new epoch was lost.
 fn check_epoch(member: &Member, beat: &Heartbeat) -> Result<(), Fault> {
     if beat.epoch == JOIN_EPOCH || beat.epoch == member.epoch {
         return Ok(());
@@ -146,7 +146,7 @@ fn check_epoch(member: &Member, beat: &Heartbeat) -> Result<(), Fault> {
     Err(Fault::FencedEpoch { group: member.epoch, request: beat.epoch })
 }
 
-/// The member with what the request says; the same one when it says nothing new.
+/// Returns the member updated from the request, or the same member if nothing has changed.
 fn news(before: &Arc<Member>, beat: &Heartbeat) -> Arc<Member> {
     fn is_same<T: PartialEq>(new: Option<&T>, old: Option<&T>) -> bool {
         new.is_none() || new == old
@@ -180,18 +180,18 @@ fn news(before: &Arc<Member>, beat: &Heartbeat) -> Arc<Member> {
     Arc::new(after)
 }
 
-/// One member's turn in its group.
+/// The processing of one member's request.
 pub(super) struct Turn<'a> {
     pub(super) world: World<'a>,
     pub(super) group: &'a ConsumerGroup,
-    /// The member as the group knows it, or as the one that it replaces.
+    /// The member's previous state, or the state of the static member that it replaces.
     pub(super) before: &'a Arc<Member>,
     /// The member with its news.
     pub(super) after: Arc<Member>,
 }
 
 impl Turn<'_> {
-    /// The member after its turn, and patterns to resolve.
+    /// Returns the updated member and the patterns to resolve.
     fn go(self, said: Said<'_>, out: &mut Out) -> Result<(Arc<Member>, Vec<Arc<str>>), Fault> {
         let has_other_names = self.write_news(out);
         let (pattern, unresolved) = self.follow_pattern(out)?;
@@ -202,7 +202,7 @@ impl Turn<'_> {
         Ok((after, unresolved))
     }
 
-    /// Writes the member down if there are news; says whether it names other topics.
+    /// Writes the member's record if it has changed. Returns whether its subscribed topic names have changed.
     pub(super) fn write_news(&self, out: &mut Out) -> bool {
         if self.after == *self.before {
             return false;
@@ -221,19 +221,19 @@ impl Turn<'_> {
         before.as_deref().unwrap_or(default) != after.as_deref().unwrap_or(default)
     }
 
-    /// Raises the group's epoch when the member or the topics ask for it, and computes its target when that is due.
+    /// Bumps the group epoch if the member or the topics have changed, and computes the target assignment if it is due.
     pub(super) fn follow(&self, bumps: bool, out: &mut Out) -> Followed {
         let epoch = self.epoch_after(bumps, out);
         target::follow(self, epoch, out)
     }
 
-    /// The group's epoch once the member's news count, and those of the topics where there may be some.
+    /// Returns the group epoch after the member's update and possible changes of the topics.
     pub(super) fn epoch_after(&self, bumps: bool, out: &mut Out) -> i32 {
         let is_expired = self.group.looked_at.is_none_or(|looked_at| self.group.epoch < looked_at);
         if bumps || is_expired { self.look_at_topics(bumps, out) } else { self.group.epoch }
     }
 
-    /// The group's epoch once its topics have been looked at.
+    /// Checks the subscribed topics for changes, and returns the resulting group epoch.
     fn look_at_topics(&self, bumps: bool, out: &mut Out) -> i32 {
         let topics = self.topics();
         let hash = metadata_hash(topics.keys(), self.world.image);

@@ -1,4 +1,4 @@
-//! Members leave, for good or for a while, or are taken out.
+//! Members leave permanently or temporarily, or are fenced.
 
 use super::heartbeat::check_not_fenced;
 use super::migrate::{self, Downgrade};
@@ -43,7 +43,7 @@ pub(super) fn decide(world: World<'_>, asked: Asked<'_>, beat: &Heartbeat, out: 
     Ok(Answer::Heartbeat(Box::new(answer)))
 }
 
-/// Takes members out; the next heartbeat of another one computes a target without them.
+/// Removes members. The next heartbeat of another member computes a target assignment without them.
 pub(super) fn fence(world: World<'_>, group: &ConsumerGroup, members: &[Arc<Member>], out: &mut Out) {
     if members.is_empty() {
         return;

@@ -1,5 +1,4 @@
-//! Groups change their protocol while they have members: up when the first member of KIP-848 joins, down when the last one
-//! leaves.
+//! Online migration. A group is upgraded when the first KIP-848 member joins, and downgraded when the last one leaves.
 
 use super::embedded::{self, Foreign};
 use super::{Out, World};
@@ -24,10 +23,10 @@ impl Migration {
     }
 }
 
-/// A group of KIP-848 with the members of a classic one, and the changes that make it.
+/// Converts a classic group. Returns the KIP-848 group and the changes that create it.
 ///
 /// # Errors
-/// GROUP_ID_NOT_FOUND with the reason why the group stays what it is.
+/// GROUP_ID_NOT_FOUND with the reason why the group cannot be converted.
 pub fn upgrade(world: World<'_>, id: &Arc<str>, classic: &ClassicGroup) -> Result<(ConsumerGroup, Vec<Change>), Fault> {
     let refuse = |reason| Fault::CannotUpgrade { group: Arc::clone(id), reason };
     let settings = &world.settings.consumer;
@@ -119,12 +118,12 @@ pub(super) struct Replacement<'a> {
 pub(super) struct Downgrade<'a> {
     pub(super) leaving: &'a [Arc<Member>],
     pub(super) replacement: Option<Replacement<'a>>,
-    /// Why its members have to join anew; None if each has what it shall have.
+    /// The reason for a rebalance; None if every member has its target assignment.
     pub(super) rebalance: Option<&'static str>,
 }
 
 impl Downgrade<'_> {
-    /// Makes the group a classic one, in the generation of its epoch.
+    /// Converts the group to a classic group whose generation is the group epoch.
     pub(super) fn go(&self, world: World<'_>, group: &ConsumerGroup, out: &mut Out) {
         let renamed = self.replacement.as_ref().map(|one| (&*one.before.id, &*one.after.id));
         out.writer.no_group(group, renamed);

@@ -1,4 +1,4 @@
-//! What follows from a command or a deadline of a KIP-848 group. Nothing here changes the group.
+//! Decides the commands and timers of a KIP-848 group, without changing the group.
 
 mod classic;
 mod embedded;
@@ -21,7 +21,7 @@ use ottla_metadata::Image;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// What groups decide by.
+/// The context of a decision.
 #[derive(Clone, Copy)]
 pub struct World<'a> {
     /// Settings.
@@ -32,21 +32,21 @@ pub struct World<'a> {
     pub now: Now,
 }
 
-/// What the id of a group stands for.
+/// The group that a command's group id refers to.
 #[derive(Clone, Copy)]
 pub enum Asked<'a> {
     /// Nothing.
     Nothing,
-    /// A classic group that stays one.
+    /// A classic group that is not converted.
     Classic,
     /// A KIP-848 group.
     Consumer(&'a ConsumerGroup),
 }
 
-/// Changes, and what the asker is told.
+/// The changes and the caller's answer.
 pub(crate) type Outcome = (Vec<Change>, Result<Answer, Fault>);
 
-/// What follows from a command.
+/// Decides a command.
 pub fn decide(world: World<'_>, asked: Asked<'_>, command: Command) -> Outcome {
     let decided = match command {
         Command::Heartbeat(beat) => heartbeat::decide(world, asked, &beat),
@@ -58,7 +58,7 @@ pub fn decide(world: World<'_>, asked: Asked<'_>, command: Command) -> Outcome {
     }
 }
 
-/// What follows from a deadline that has come; its timer ends or is put off.
+/// Decides an expired timer, which is then cancelled or postponed.
 #[must_use]
 pub fn due(world: World<'_>, id: &Arc<str>, group: Option<&ConsumerGroup>, timer: Timer) -> Vec<Change> {
     let member = group.and_then(|group| group.members.get(timer.member()));
@@ -76,7 +76,8 @@ pub fn due(world: World<'_>, id: &Arc<str>, group: Option<&ConsumerGroup>, timer
             }
             true
         }
-        // Whoever gives up its partitions leaves this state, and away static members have their session alone.
+        // A member leaves this state when it revokes its partitions. An absent static member has only its session
+        // timeout.
         Timer::Revoke(_) => member.state == MemberState::Unrevoked && member.epoch >= 0,
         Timer::Join(_) | Timer::Sync(_) => true,
     };
@@ -89,7 +90,7 @@ pub fn due(world: World<'_>, id: &Arc<str>, group: Option<&ConsumerGroup>, timer
     out.writer.changes
 }
 
-/// Sessions and times to give up partitions begin anew when a group was loaded.
+/// Restarts the session and revocation timers after the group was loaded.
 #[must_use]
 pub fn begin(world: World<'_>, id: &Arc<str>, group: &ConsumerGroup) -> Vec<Change> {
     let mut out = Out::new(Arc::clone(id));
@@ -103,7 +104,7 @@ pub fn begin(world: World<'_>, id: &Arc<str>, group: &ConsumerGroup) -> Vec<Chan
     out.writer.changes
 }
 
-/// What is written and what else changes in one decision.
+/// The records and volatile changes of one decision.
 pub(super) struct Out {
     pub(super) writer: Writer,
 }
@@ -133,7 +134,8 @@ impl Out {
         self.writer.changes.push(Change::Timer(timer, None));
     }
 
-    /// A member has been heard of. Its timer rings early at most once a session: it is put off when it rings.
+    /// Extends a member's session. The timer is moved only when it fires, so it fires early at most once per session
+    /// timeout.
     pub(super) fn session(&mut self, group: &ConsumerGroup, member: &Arc<str>, world: World<'_>, session: Duration) {
         let ends = world.now.monotonic + session;
         let rings = group.sessions.get(member).map(|session| session.rings).filter(|rings| rings.0 > 0);
@@ -144,13 +146,13 @@ impl Out {
         self.note(Soft::Session { member: Arc::clone(member), ends, rings: is_anew.then_some(ends) });
     }
 
-    /// The member has to give up partitions within its rebalance timeout.
+    /// Requires the member to revoke partitions within its rebalance timeout.
     pub(super) fn revoke_by(&mut self, world: World<'_>, member: &Member) {
         let after = Duration::from_millis(u64::try_from(member.rebalance_ms).unwrap_or(0));
         self.set(Timer::Revoke(Arc::clone(&member.id)), after, world);
     }
 
-    /// The member has given up what it had to.
+    /// Cancels the revocation timer of a member.
     pub(super) fn end_revoke(&mut self, member: &Arc<str>) {
         self.end(Timer::Revoke(Arc::clone(member)));
     }

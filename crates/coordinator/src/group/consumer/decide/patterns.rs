@@ -1,4 +1,4 @@
-//! Patterns of subscriptions: when they are looked up, and what follows once they have been.
+//! Subscription patterns: when they are resolved, and how the result is applied.
 
 use super::heartbeat::Turn;
 use super::{Asked, Out, World};
@@ -12,22 +12,22 @@ use std::time::Duration;
 
 /// Patterns are looked up at most every 10 s, whatever changes.
 const REFRESH_MIN_MS: i64 = 10_000;
-/// A look-up that has not come back by then is not waited for.
+/// A look-up counts as lost after this time.
 const LOOKUP_MAX: Duration = Duration::from_secs(30);
 
-/// What became of the pattern that a member subscribes by.
+/// How a member's subscription pattern has changed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Pattern {
     /// It is the same.
     Same,
-    /// It is another one, whose topics are not known yet.
+    /// The pattern has changed, and its topics are not known yet.
     Changed,
-    /// It is another one, whose topics are known, or none.
+    /// The pattern was removed, or has changed to a pattern whose topics are known.
     ChangedAndResolved,
 }
 
 impl Turn<'_> {
-    /// What became of the member's pattern, and which patterns have to be looked up.
+    /// Returns how the member's pattern has changed, and which patterns must be resolved.
     pub(super) fn follow_pattern(&self, out: &mut Out) -> Result<(Pattern, Vec<Arc<str>>), Fault> {
         let (pattern, is_new) = self.change_pattern(out)?;
         if !is_new && self.group.patterns.is_empty() {
@@ -35,7 +35,7 @@ impl Turn<'_> {
         }
         let now = self.world.now;
         let last = self.group.resolved.values().next();
-        // A look-up of a time to come was before the clock was set back: nobody knows how long ago.
+        // A timestamp in the future means that the clock was set back, so the age is unknown.
         let age_ms = last.map(|last| now.wall.0.saturating_sub(last.timestamp)).filter(|age_ms| *age_ms >= 0);
         let is_soon = age_ms.is_some_and(|age_ms| age_ms <= REFRESH_MIN_MS);
         if self.group.resolving > now.monotonic || is_soon {
@@ -43,7 +43,7 @@ impl Turn<'_> {
         }
         let patterns = self.patterns();
         let refresh_ms = i64::try_from(self.world.settings.consumer.regex_refresh.as_millis()).unwrap_or(i64::MAX);
-        // The client whose look-up it was may have gone before it was told.
+        // The client whose request had to do the look-up may have disconnected first.
         let is_lost = self.group.resolving > Monotonic(0);
         let is_due = is_new
             || is_lost
@@ -57,7 +57,7 @@ impl Turn<'_> {
         Ok((pattern, patterns.into_keys().collect()))
     }
 
-    /// Whether the pattern is another one, and whether no member had it before.
+    /// Returns whether the pattern has changed, and whether it is new to the group.
     pub(super) fn change_pattern(&self, out: &mut Out) -> Result<(Pattern, bool), Fault> {
         let (before, after) = (self.before.pattern(), self.after.pattern());
         if before == after {
@@ -78,7 +78,7 @@ impl Turn<'_> {
     }
 }
 
-/// Stores what was found, for the patterns that members still subscribe by.
+/// Stores the matching topics of the patterns that are still in use.
 pub(super) fn resolved(world: World<'_>, asked: Asked<'_>, looked: &Looked) -> Result<(Vec<Change>, Answer), Fault> {
     let mut out = Out::new(Arc::clone(&looked.group));
     let done = Answer::Heartbeat(Box::default());

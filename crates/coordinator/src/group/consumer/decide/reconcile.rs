@@ -1,4 +1,5 @@
-//! A member's next step towards its target: give up first, then go on to the next epoch, and take only what is free.
+//! Reconciliation: a member first revokes partitions, then moves to the target epoch, and takes only released
+//! partitions.
 
 use super::super::state::{Member, MemberState, Owned, Partitions};
 use crate::group::Fault;
@@ -6,22 +7,22 @@ use ottla_host::planted::{self, Bug};
 use ottla_wire::Uuid;
 use std::collections::BTreeSet;
 
-/// What a member says that it has; None when it did not say.
+/// The partitions that a member reports as owned; None if the request omits them.
 pub(super) type Said<'a> = Option<&'a [(Uuid, Vec<i32>)]>;
 
-/// What a step depends on besides the member.
+/// The inputs of a reconciliation step, apart from the member.
 pub(super) struct Step<'a> {
     /// Epoch of the target assignment.
     pub(super) target_epoch: i32,
-    /// What the member shall have.
+    /// The member's target assignment.
     pub(super) target: &'a Partitions,
-    /// Whether what it subscribes to has just changed.
+    /// Whether the member's subscription has just changed.
     pub(super) has_resubscribed: bool,
     /// The topics that it subscribes to.
     pub(super) subscribed: &'a BTreeSet<Uuid>,
     /// Whether a partition is held by a member, this one or another.
     pub(super) is_held: &'a dyn Fn(&Uuid, i32) -> bool,
-    /// What the member says that it has.
+    /// The partitions that the member reports as owned.
     pub(super) said: Said<'a>,
 }
 
@@ -41,7 +42,7 @@ impl Step<'_> {
         }
     }
 
-    /// Whether the member may still have one of `revoked`; it may while it has not said what it has.
+    /// Returns whether the member may still own a partition of `revoked`. Without a report, this is assumed.
     fn still_has(&self, revoked: &Owned) -> bool {
         self.said.is_none_or(|said| {
             said.iter()
@@ -49,7 +50,7 @@ impl Step<'_> {
         })
     }
 
-    /// Has the member give up, at once and in its epoch, what it does not subscribe to any more.
+    /// Revokes the partitions of unsubscribed topics at once, without changing the member epoch.
     fn unsubscribe(&self, member: &Member) -> Option<Member> {
         let gone: Vec<Uuid> =
             member.assigned.iter().map(|(topic, _)| *topic).filter(|topic| !self.subscribed.contains(topic)).collect();
@@ -68,7 +69,7 @@ impl Step<'_> {
         Some(next)
     }
 
-    /// Towards the target: in `epoch` while there is something to give up, in the target's epoch then.
+    /// Moves the member towards its target. It stays in `epoch` until it has nothing left to revoke.
     fn next(&self, member: &Member, epoch: i32) -> Member {
         let mut kept = Owned::default();
         let mut revoked = Owned::default();
@@ -98,7 +99,7 @@ impl Step<'_> {
         }
     }
 
-    /// Adds to `kept` what the target gives and nobody else holds; says whether something is held.
+    /// Adds the released partitions of the target to `kept`. Returns whether another member still holds any.
     fn take_free(&self, member: &Member, kept: &mut Owned) -> bool {
         let mut waits = false;
         for (topic, _) in self.target.iter() {

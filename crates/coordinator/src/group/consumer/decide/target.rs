@@ -1,4 +1,4 @@
-//! What the members of a group shall have: computed anew once the group's epoch is ahead of it.
+//! The target assignment, which is recomputed when the group epoch is ahead of it.
 
 use super::heartbeat::Turn;
 use super::{Out, World};
@@ -53,14 +53,14 @@ pub(super) fn follow(turn: &Turn<'_>, epoch: i32, out: &mut Out) -> Followed {
     Followed { epoch, target: mine }
 }
 
-/// Targets of a group are computed no oftener than its assignment interval says, so that many joins cost one. A target
-/// of a time to come was computed before the clock was set back: nobody knows how long ago.
+/// Returns whether the assignment interval has passed. The interval lets many joins share one computation. A timestamp
+/// in the future means that the clock was set back, so the age is unknown.
 fn is_due(world: World<'_>, group: &ConsumerGroup, id: &Arc<str>) -> bool {
     let (interval, now) = (settings::assignment_interval_ms(world, id), world.now.wall.0);
     group.target_at == 0 || interval == 0 || now < group.target_at || now >= group.target_at.saturating_add(interval)
 }
 
-/// What the member, or the static member that it replaces, shall have so far.
+/// Returns the previous target of the member, or of the static member that it replaces.
 pub(super) fn last(group: &ConsumerGroup, member: &Member) -> Arc<Partitions> {
     let holder = match &member.instance {
         None => Some(&member.id),
@@ -76,7 +76,7 @@ impl Turn<'_> {
         self.group.statics.get(instance).filter(|id| **id != self.after.id)
     }
 
-    /// Subscribers of each topic once the member's news count.
+    /// Returns the subscribers of each topic after the member's update.
     pub(super) fn topics(&self) -> BTreeMap<Arc<str>, Subscribers> {
         let mut topics = self.group.topics.clone();
         if self.after.names != self.before.names {
@@ -100,7 +100,7 @@ impl Turn<'_> {
         topics
     }
 
-    /// Members that subscribe by each pattern once the member's news count.
+    /// Returns the number of subscribers of each pattern after the member's update.
     pub(super) fn patterns(&self) -> BTreeMap<Arc<str>, usize> {
         let mut patterns = self.group.patterns.clone();
         if self.before.pattern != self.after.pattern {

@@ -1,4 +1,4 @@
-//! A member of a KIP-848 group: what it subscribes to, what it has, and how far it has followed the group.
+//! A member of a KIP-848 group: its subscription, assignment and reconciliation state.
 
 use super::partitions::Owned;
 use crate::group::command::Client;
@@ -15,7 +15,7 @@ pub(crate) const STATIC_LEAVE_EPOCH: i32 = -2;
 /// How far a member has followed the target assignment.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum MemberState {
-    /// It has what its epoch says.
+    /// The member has the whole assignment of its epoch.
     #[default]
     Stable,
     /// It has to give up partitions before it gets its next epoch.
@@ -50,7 +50,7 @@ impl MemberState {
     }
 }
 
-/// What a member of the classic protocol said when it joined.
+/// The JoinGroup data of a classic member.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ClassicMember {
     /// Its session timeout in milliseconds.
@@ -66,7 +66,7 @@ pub struct Member {
     pub id: Arc<str>,
     /// The epoch that it has reached; -2 while a static member is away.
     pub epoch: i32,
-    /// The epoch before, in which its last request may still come.
+    /// The previous epoch, which a retried request may still carry.
     pub previous_epoch: i32,
     /// How far it has followed the target.
     pub state: MemberState,
@@ -74,9 +74,9 @@ pub struct Member {
     pub instance: Option<Arc<str>>,
     /// Its rack (KIP-881).
     pub rack: Option<Arc<str>>,
-    /// Milliseconds that it may take to give up partitions; -1 until it said so.
+    /// Time in milliseconds that the member has to revoke partitions; -1 until it sends a value.
     pub rebalance_ms: i32,
-    /// As it named itself, and from where.
+    /// The member's client id and host.
     pub client: Client,
     /// Topics that it subscribes to by name.
     pub names: Arc<BTreeSet<Arc<str>>>,
@@ -86,14 +86,14 @@ pub struct Member {
     pub assignor: Option<Arc<str>>,
     /// Partitions that it has.
     pub assigned: Owned,
-    /// Partitions that it was told to give up and may still have.
+    /// Partitions that the member must revoke and may still own.
     pub revoking: Owned,
-    /// What it said as a member of the classic protocol; None for a member of KIP-848.
+    /// The JoinGroup data of a classic member; None for a KIP-848 member.
     pub classic: Option<Arc<ClassicMember>>,
 }
 
 impl Member {
-    /// A member that has said nothing.
+    /// Returns a member without a subscription or assignment.
     #[must_use]
     pub fn new(id: Arc<str>) -> Member {
         Member {

@@ -1,4 +1,4 @@
-//! A KIP-848 group as its records say, and what this leader alone remembers of it.
+//! The state of a KIP-848 group: the content of its records, and the volatile part.
 
 pub(super) mod member;
 pub(super) mod partitions;
@@ -21,7 +21,7 @@ use ottla_wire::Uuid;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// Who subscribes to a topic. Not both are zero.
+/// The subscriber counts of a topic. At least one is above zero.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(crate) struct Subscribers {
     /// Members that name it.
@@ -35,24 +35,24 @@ pub(crate) struct Subscribers {
 pub(crate) struct Resolved {
     /// Their names.
     pub topics: BTreeSet<Arc<str>>,
-    /// Version of the cluster's metadata that was looked through.
+    /// Version of the metadata that was searched.
     pub version: i64,
     /// When, in milliseconds since the epoch.
     pub timestamp: i64,
 }
 
-/// How a member keeps in touch; known to this leader alone.
+/// The volatile deadlines of a member.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(crate) struct Session {
     /// When its session ends.
     pub ends: Monotonic,
-    /// When the timer of its session rings, at the latest when it ends.
+    /// When the session timer fires; never after the end of the session.
     pub rings: Monotonic,
     /// When a classic member has to have joined.
     pub joins: Option<Monotonic>,
 }
 
-/// A KIP-848 group. Its counts agree with its members and patterns; `check` says so.
+/// A KIP-848 group. `check` asserts that its counts agree with its members and patterns.
 #[derive(Clone, PartialEq, Debug)]
 pub struct ConsumerGroup {
     pub(super) epoch: i32,
@@ -78,9 +78,9 @@ pub struct ConsumerGroup {
     held: BTreeMap<Uuid, BTreeMap<i32, i32>>,
     /// Whether the log holds a record of topics as older releases wrote them.
     pub(super) has_topics_record: bool,
-    /// Epoch in which the topics were last looked at; None when they have changed since.
+    /// Epoch in which the topics were last checked; None if they have changed since.
     pub(super) looked_at: Option<i32>,
-    /// Whether topics may have come since the patterns were resolved.
+    /// Whether topics may have been created since the patterns were resolved.
     pub(super) is_dated: bool,
     /// Until when the patterns are being resolved.
     pub(super) resolving: Monotonic,
@@ -133,7 +133,7 @@ impl ConsumerGroup {
         }
     }
 
-    /// Whether its target is that of its epoch, and its topics have been looked at.
+    /// Returns whether the target assignment is current and the topics need no check.
     #[must_use]
     pub fn is_at_rest(&self) -> bool {
         self.target_epoch == self.epoch && self.looked_at.is_some_and(|looked_at| looked_at <= self.epoch)
@@ -169,7 +169,7 @@ impl ConsumerGroup {
         self.held.get(topic)?.get(&partition).copied()
     }
 
-    /// Whether somebody else still holds a partition that the member shall have.
+    /// Returns whether another member still holds a partition of this member's target.
     #[must_use]
     pub fn waits_for_others(&self, member: &Member) -> bool {
         let Some(target) = self.target.get(&member.id) else { return false };
@@ -193,7 +193,7 @@ impl ConsumerGroup {
         counts.into_iter().rev().max_by_key(|(_, count)| *count).map(|(name, _)| name)
     }
 
-    /// Puts a member in, in place of one with its id.
+    /// Inserts a member, or replaces the member with the same id.
     pub(super) fn put_member(&mut self, member: Member) {
         let member = Arc::new(member);
         let before = self.members.insert(Arc::clone(&member.id), Arc::clone(&member));
@@ -242,7 +242,8 @@ impl ConsumerGroup {
         self.release(&before.revoking, before.epoch);
     }
 
-    /// A partition that a member of a later epoch holds stays with it: records may be read again after it.
+    /// Marks partitions as held. A holder with a later epoch keeps its partition, because older state may be replayed
+    /// after it.
     fn hold(&mut self, owned: &Owned, epoch: i32) {
         for (topic, list) in owned.iter() {
             let held = self.held.entry(*topic).or_default();
@@ -283,7 +284,7 @@ impl ConsumerGroup {
         self.resolved.insert(pattern.into(), resolved);
     }
 
-    /// Applies what this leader alone knows.
+    /// Applies a volatile change.
     pub fn note(&mut self, soft: Soft) {
         match soft {
             Soft::Session { member, ends, rings } => {
@@ -323,7 +324,7 @@ impl ConsumerGroup {
         self.is_dated |= has_new;
     }
 
-    /// The group without what this leader alone knows.
+    /// Returns the group without its volatile state.
     #[cfg(test)]
     pub(in crate::group) fn written(&self) -> ConsumerGroup {
         ConsumerGroup {
@@ -349,7 +350,7 @@ impl ConsumerGroup {
     }
 }
 
-/// Counts a topic's subscribers anew, and forgets a topic that has none.
+/// Updates the subscriber counts of a topic, and removes a topic without subscribers.
 pub(super) fn change_subscribers(
     topics: &mut BTreeMap<Arc<str>, Subscribers>,
     topic: &str,

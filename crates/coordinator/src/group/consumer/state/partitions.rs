@@ -1,4 +1,4 @@
-//! Sets of partitions by topic: plain ones, and ones that say since which epoch each is assigned.
+//! Sets of partitions by topic, with or without the epoch of each assignment.
 
 use ottla_wire::Uuid;
 use std::collections::BTreeMap;

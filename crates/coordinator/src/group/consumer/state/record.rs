@@ -1,4 +1,4 @@
-//! The records that state a group, in Kafka's order.
+//! Writes the records of a group, in Kafka's order.
 
 use super::{ConsumerGroup, Member, Owned, Partitions, Resolved};
 use crate::group::{Change, Record};
@@ -18,10 +18,10 @@ fn maybe(text: Option<&Arc<str>>) -> Option<Cow<'static, str>> {
     text.map(|text| Cow::Owned(text.to_string()))
 }
 
-/// Writes records of one group behind each other.
+/// Collects the records of one group.
 pub(crate) struct Writer {
     group: Arc<str>,
-    /// What was written, and what else changes.
+    /// The records and volatile changes so far.
     pub(crate) changes: Vec<Change>,
 }
 
@@ -42,13 +42,13 @@ impl Writer {
         self.changes.push(Change::Record(record));
     }
 
-    /// Epoch of the group and hash of its topics.
+    /// Writes the group epoch and the hash of the topics.
     pub(crate) fn epoch(&mut self, epoch: i32, metadata_hash: i64) {
         let key = schema::ConsumerGroupMetadataKey { group_id: text(&self.group) };
         self.put(Record::Consumer(key, Some(schema::ConsumerGroupMetadataValue { epoch, metadata_hash })));
     }
 
-    /// What a member subscribes to.
+    /// Writes a member's subscription.
     pub(crate) fn member(&mut self, member: &Member) {
         let classic = member.classic.as_deref().map(|classic| ClassicMemberMetadata {
             session_timeout_ms: classic.session_ms,
@@ -73,7 +73,7 @@ impl Writer {
         self.put(Record::Member(key, Some(value)));
     }
 
-    /// What a member has.
+    /// Writes a member's current assignment.
     pub(crate) fn current(&mut self, member: &Member) {
         let value = schema::ConsumerGroupCurrentMemberAssignmentValue {
             member_epoch: member.epoch,
@@ -86,7 +86,7 @@ impl Writer {
         self.put(Record::MemberCurrent(key, Some(value)));
     }
 
-    /// What a member shall have.
+    /// Writes a member's target assignment.
     pub(crate) fn target(&mut self, member: &str, partitions: &Partitions) {
         let listed = |(topic, list): (&Uuid, &[i32])| TopicPartition { topic_id: *topic, partitions: list.to_vec() };
         let value = schema::ConsumerGroupTargetAssignmentMemberValue {
@@ -96,7 +96,7 @@ impl Writer {
         self.put(Record::MemberTarget(key, Some(value)));
     }
 
-    /// Epoch of the target assignment and when it was computed.
+    /// Writes the epoch and timestamp of the target assignment.
     pub(crate) fn target_epoch(&mut self, epoch: i32, timestamp: i64) {
         let key = schema::ConsumerGroupTargetAssignmentMetadataKey { group_id: text(&self.group) };
         let value = schema::ConsumerGroupTargetAssignmentMetadataValue {
@@ -106,7 +106,7 @@ impl Writer {
         self.put(Record::Target(key, Some(value)));
     }
 
-    /// The topics that a pattern matches.
+    /// Writes the topics that a pattern matches.
     pub(crate) fn pattern(&mut self, pattern: &str, resolved: &Resolved) {
         let value = schema::ConsumerGroupRegularExpressionValue {
             topics: resolved.topics.iter().map(|topic| text(topic)).collect(),
@@ -123,13 +123,13 @@ impl Writer {
         self.put(Record::Pattern(key, None));
     }
 
-    /// Takes back the topics as older releases wrote them.
+    /// Writes a tombstone for the topics record of older releases.
     pub(crate) fn no_topics(&mut self) {
         let key = schema::ConsumerGroupPartitionMetadataKey { group_id: text(&self.group) };
         self.put(Record::Topics(key, None));
     }
 
-    /// Takes back all that is known of a member.
+    /// Writes tombstones for all records of a member.
     pub(crate) fn no_member(&mut self, member: &str) {
         let (current, target, key) = (self.current_key(member), self.target_key(member), self.member_key(member));
         self.put(Record::MemberCurrent(current, None));
@@ -137,7 +137,7 @@ impl Writer {
         self.put(Record::Member(key, None));
     }
 
-    /// Takes back the whole group. `renamed` stands in for a member whose records another one has taken over.
+    /// Writes tombstones for the whole group. `renamed` names a member whose records have moved to another member id.
     pub(crate) fn no_group(&mut self, group: &ConsumerGroup, renamed: Option<(&str, &str)>) {
         let names: Vec<&str> = group
             .members

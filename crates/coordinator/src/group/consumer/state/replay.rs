@@ -1,4 +1,4 @@
-//! Records change the group; a group begins with the first record that is about it and ends with the last taken back.
+//! Replays records. A group is created by its first record and removed by its last tombstone.
 
 use super::member::{ClassicMember, LEAVE_EPOCH};
 use super::{ConsumerGroup, Member, MemberState, Owned, Partitions, Resolved};
@@ -18,7 +18,7 @@ pub enum Standing {
     Gone,
 }
 
-/// The group that a record of KIP-848 groups is about, and whether the record states something; None for other records.
+/// Returns the group id of a KIP-848 record and whether the record has a value. Returns None for other records.
 #[must_use]
 pub fn group_of<'r>(record: &'r Record<'_>) -> Option<(&'r str, bool)> {
     Some(match record {
@@ -127,7 +127,7 @@ impl ConsumerGroup {
     }
 }
 
-/// Releases before KIP-1251 wrote no epochs of partitions: theirs is the member's.
+/// Reads assigned partitions. Records from before KIP-1251 have no assignment epochs, so the member epoch is used.
 fn owned(topics: &[TopicPartitions], member_epoch: i32) -> Owned {
     let mut all = Owned::default();
     for topic in topics {

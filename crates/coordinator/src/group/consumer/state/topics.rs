@@ -1,4 +1,4 @@
-//! What a group sees of its topics: ids, numbers of partitions, and one hash over all that an assignment depends on.
+//! The topic metadata of a group: ids, partition counts, and a hash of everything that an assignment depends on.
 
 use ottla_metadata::{Image, Topic};
 use std::sync::Arc;
@@ -7,7 +7,7 @@ use twox_hash::XxHash3_64;
 /// Version of the layout below.
 const MAGIC: u8 = 0;
 
-/// Hash of the topics of a group, as Kafka stores it in the group's record; names that no topic has count nothing.
+/// Returns the hash of a group's topics, as Kafka stores it in the group's record. Unknown topics are skipped.
 pub(crate) fn metadata_hash<'a>(names: impl Iterator<Item = &'a Arc<str>>, image: &Image) -> i64 {
     let mut bytes = Vec::new();
     for topic in names.filter_map(|name| image.topic(name)) {
