@@ -3,6 +3,7 @@
 use ottla_host::setting::{Effect, Fault, Kind, Reach, Setting, Valid};
 
 use super::broker;
+use super::config::cordon::CORDONED_LOG_DIRS;
 use super::config::{BrokerConfig, rebuild};
 use super::describe::Configs;
 
@@ -108,8 +109,11 @@ pub fn check(changed: &Configs, is_cluster: bool) -> Result<(), Fault> {
 /// Checks the step between two running configurations. As in Kafka, the number of cleaners at most halves or doubles.
 ///
 /// # Errors
-/// The step is too large.
+/// The step is too large, or it cordons a directory that the broker does not have.
 pub fn check_step(present: &BrokerConfig, wanted: &BrokerConfig) -> Result<(), Fault> {
+    if present.given.get(CORDONED_LOG_DIRS) != wanted.given.get(CORDONED_LOG_DIRS) {
+        wanted.check_cordoned()?;
+    }
     let (present, wanted) = (present.cleaner.threads, wanted.cleaner.threads);
     let rule = if present == wanted {
         return Ok(());

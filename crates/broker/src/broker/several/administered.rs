@@ -62,6 +62,7 @@ fn cordoned_broker_gets_no_new_partitions_even_after_a_restart() {
     Sim::run(1, async |sim: Sim| {
         let cluster = Cluster::start(sim, Vec::new()).await;
         let cordon = async |dirs| cluster.set(&ConfigResource::broker(BrokerId(1)), "cordoned.log.dirs", dirs).await;
+        assert_eq!(cordon("/other").await, ErrorCode::INVALID_REQUEST);
         assert_eq!(cordon("*").await, ErrorCode::NONE);
         assert_eq!(cluster.create("t", &[&[1]]).await, ErrorCode::INVALID_REPLICA_ASSIGNMENT);
         cluster.broker(1).crash(Crash::Process);
