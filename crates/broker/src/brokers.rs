@@ -1,4 +1,4 @@
-//! The other brokers: where they are, and a connection to each for requests that are few.
+//! Addresses of the other brokers, and one connection to each for infrequent requests.
 
 use crate::outgoing::{Outgoing, Toward};
 use arc_swap::ArcSwap;
@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Longest time that a connection may take to open (`socket.connection.setup.timeout.ms` of Kafka's clients).
+/// Maximum time that a connection may take to open (`socket.connection.setup.timeout.ms` of Kafka's clients).
 const CONNECT_MAX: Duration = Duration::from_secs(10);
 
 /// The other brokers as the newest image has them.
@@ -37,18 +37,18 @@ impl Brokers {
         }
     }
 
-    /// The cluster as last seen.
+    /// Returns the latest metadata image.
     pub(crate) fn image(&self) -> arc_swap::Guard<Arc<Image>> {
         self.image.load()
     }
 
-    /// Takes over a newer image.
+    /// Stores a newer image.
     pub(crate) fn follow(&self, image: &Arc<Image>) {
         self.image.store(image.clone());
     }
 
-    /// The connection to a broker, opened if there is none that works. Several callers may open one at the same time, of
-    /// which the last is kept.
+    /// Returns the connection to a broker, opened if there is none that works. Several callers may open one at the same
+    /// time, of which the last is kept.
     ///
     /// # Errors
     /// Why the broker cannot be reached.
@@ -66,7 +66,7 @@ impl Brokers {
     }
 }
 
-/// Host and port of a broker on one of its listeners.
+/// Returns the host and port of a broker on one of its listeners.
 pub(crate) fn address(image: &Image, broker: BrokerId, listener: &str) -> Option<(String, u16)> {
     let endpoint = image.broker(broker)?.endpoint(listener)?;
     Some((endpoint.host.clone(), endpoint.port))

@@ -9,7 +9,7 @@ use ottla_wire::ErrorCode;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Longest time that markers may take to be committed, as Kafka's `request.timeout.ms`.
+/// Maximum time that markers may take to be committed, as Kafka's `request.timeout.ms`.
 const COMMIT_MAX: Duration = Duration::from_secs(30);
 
 /// Why a partition has no committed marker.
@@ -23,12 +23,12 @@ pub(crate) enum Unmarked {
     Group(ErrorCode),
     /// The marker is in the log, but was not committed in time.
     TimedOut,
-    /// Another broker leads the partition, and says this.
+    /// Another broker leads the partition and returned this error.
     Elsewhere(ErrorCode),
 }
 
-/// Ends a producer's transaction in partitions, given as topic and index, and waits until every marker is committed. The
-/// outcomes stand in the order of `partitions`.
+/// Ends a producer's transaction in partitions, given as topic and index, and waits until every marker is committed.
+/// The outcomes are in the order of `partitions`.
 pub(crate) async fn write(
     host: &Host,
     registry: &Registry,

@@ -12,7 +12,7 @@ pub(crate) struct Outgoing {
     controllers: Security,
 }
 
-/// Whom a connection leads to.
+/// The target of a connection.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Toward {
     /// Brokers, at `inter.broker.listener.name`.
@@ -29,7 +29,7 @@ pub enum OutgoingError {
     Settings {
         /// Name of the listener.
         listener: String,
-        /// What is wrong.
+        /// The cause.
         error: SecurityError,
     },
     /// The other nodes would refuse it.
@@ -48,7 +48,7 @@ pub enum OutgoingError {
 }
 
 impl Toward {
-    /// Name and protocol of the listener, and the setting that has the SASL mechanism.
+    /// Returns the name and protocol of the listener, and the setting that has the SASL mechanism.
     fn listener(self, config: &BrokerConfig) -> (&str, SecurityProtocol, &'static str) {
         match self {
             Toward::Brokers => {
@@ -83,7 +83,7 @@ pub(crate) fn check(host: &Host, config: &BrokerConfig) -> Result<(), OutgoingEr
     Ok(())
 }
 
-/// Returns how connections are secured, as the settings of the listener at the other end say.
+/// Returns the security settings for connections, derived from those of the target listener.
 fn security(config: &BrokerConfig, toward: Toward) -> Result<Security, SecurityError> {
     Security::read(&|name| setting(config, toward, name))
 }
@@ -99,12 +99,12 @@ fn setting(config: &BrokerConfig, toward: Toward, name: &str) -> Option<String> 
             let mechanism = config.for_listener(listener, mechanism)?.to_lowercase();
             config.for_listener(listener, &format!("{mechanism}.{name}"))
         }
-        // An empty text means that names are not checked, and not that the default holds.
+        // An empty value disables host name verification; it does not select the default.
         "ssl.endpoint.identification.algorithm" => {
             let given = config.own_of_listener(listener, name).map(str::to_owned);
             given.or_else(|| config.given.get(name).cloned())
         }
-        // Those of OAUTHBEARER may stand behind the name of the mechanism too.
+        // OAUTHBEARER settings may also be prefixed with the mechanism's name.
         _ if name.starts_with("sasl.oauthbearer.") => config
             .for_listener(listener, &format!("oauthbearer.{name}"))
             .or_else(|| config.for_listener(listener, name)),

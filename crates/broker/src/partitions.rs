@@ -1,4 +1,5 @@
-//! The partitions of this broker: found by topic name or id without a lock, made and removed as the image changes.
+//! The partitions of this broker. Lookups by topic name or id take no lock. Partitions are created and removed as the
+//! image changes.
 
 use arc_swap::ArcSwap;
 use ottla_log::LogConfig;
@@ -17,7 +18,7 @@ use std::sync::{Arc, OnceLock};
 /// Parts of the registry, each replaced as a whole when one of its topics changes.
 const SHARDS: usize = 64;
 
-/// What a topic's settings demand of batches.
+/// Validation and compression rules for a topic's batches.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Rules {
     door: DoorRules,
@@ -42,7 +43,7 @@ impl Rules {
         Rules { door, compression: config.compression }
     }
 
-    /// How a batch with this codec has to be compressed again; None where it stays as it is.
+    /// Returns the compression to convert a batch with this codec to, or None if the batch is stored unchanged.
     pub(crate) fn recompression(&self, codec: Codec) -> Option<Compression> {
         self.compression.filter(|compression| compression.codec() != codec)
     }
@@ -52,13 +53,13 @@ impl Rules {
         self.door.message_bytes_max
     }
 
-    /// The rules for a batch in a Produce request of `version`.
+    /// Returns the rules for a batch in a Produce request of `version`.
     pub(crate) fn for_version(&self, version: ApiVersion) -> DoorRules {
         DoorRules { zstd_allowed: version.can(produce::ZSTD), ..self.door }
     }
 }
 
-/// Settings of a log from those of its topic.
+/// Derives a log's settings from those of its topic.
 pub(crate) fn log_config(config: &TopicConfig, broker: &BrokerConfig) -> LogConfig {
     let size = |bytes: i32| u32::try_from(bytes).unwrap_or(0);
     LogConfig {
@@ -86,7 +87,7 @@ pub(crate) fn log_config(config: &TopicConfig, broker: &BrokerConfig) -> LogConf
     }
 }
 
-/// A topic with what this broker holds of it.
+/// A topic with its local partitions.
 pub(crate) struct Hosted {
     pub(crate) name: Arc<str>,
     pub(crate) id: Uuid,
@@ -99,7 +100,7 @@ pub(crate) struct Hosted {
     pub(crate) min_insync: usize,
     pub(crate) throttled: Throttled,
     pub(crate) meters: Arc<Meters>,
-    /// By index; empty while the log of a partition that is here is being opened. Filled once.
+    /// Indexed by partition. A slot is empty while its local log is being opened, and is filled once.
     pub(crate) slots: Box<[OnceLock<Held>]>,
 }
 
@@ -112,9 +113,9 @@ pub(crate) struct Throttled {
     pub(crate) as_follower: ReplicaSet,
 }
 
-/// What this broker holds of a partition.
+/// Local state of a partition.
 pub(crate) enum Held {
-    /// Nothing: other brokers have its replicas.
+    /// Only other brokers have replicas.
     Elsewhere,
     /// Its open log.
     Open(Arc<Partition>),
@@ -127,18 +128,18 @@ impl Hosted {
         self.slots.get(usize::try_from(index).ok()?)
     }
 
-    /// What this broker holds of a partition; None if there is none with this index, or while its log is being opened.
+    /// Returns a partition's local state, or None if the index is unknown or the log is still being opened.
     pub(crate) fn held(&self, index: PartitionIndex) -> Option<&Held> {
         self.slot(index.0)?.get()
     }
 
-    /// The partition with this index, if this broker has a replica of it whose log is open.
+    /// Returns the partition with this index, if this broker has a replica of it whose log is open.
     pub(crate) fn partition(&self, index: i32) -> Option<&Arc<Partition>> {
         self.find(index).ok()
     }
 
-    /// The partition with this index, or why there is none: its log is still being opened, which clients take as a reason
-    /// to come again, or cannot be opened, or it is not here.
+    /// Returns the partition with this index. Fails if it is not local, if its log cannot be opened, or, retriably, if
+    /// its log is still being opened.
     pub(crate) fn find(&self, index: i32) -> Result<&Arc<Partition>, ErrorCode> {
         let slot = self.slot(index).ok_or(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)?;
         match slot.get() {
@@ -148,7 +149,7 @@ impl Hosted {
         }
     }
 
-    /// The partitions whose logs are open.
+    /// Returns the partitions whose logs are open.
     pub(crate) fn open(&self) -> impl Iterator<Item = &Arc<Partition>> {
         self.slots.iter().filter_map(|slot| match slot.get() {
             Some(Held::Open(partition)) => Some(partition),
@@ -168,7 +169,7 @@ impl Hosted {
     }
 }
 
-/// What happened to a topic since the broker began to hold it (BrokerTopicMetrics).
+/// Counters of a topic since the broker began to host it (BrokerTopicMetrics).
 #[derive(Default, Debug)]
 pub(crate) struct Meters {
     pub(crate) records_in: AtomicU64,
@@ -181,14 +182,14 @@ pub(crate) struct Meters {
     pub(crate) fetch_failures: AtomicU64,
 }
 
-/// Adds to a counter that is only read for show.
+/// Adds to a counter that is read only for metrics.
 pub(crate) fn count(counter: &AtomicU64, by: u64) {
     counter.fetch_add(by, Ordering::Relaxed);
 }
 
 type Shard<K> = ArcSwap<BTreeMap<K, Arc<Hosted>>>;
 
-/// All topics of which this broker holds something.
+/// All topics with a replica on this broker.
 pub(crate) struct Registry {
     by_name: [Shard<Arc<str>>; SHARDS],
     by_id: [Shard<Uuid>; SHARDS],
@@ -210,14 +211,14 @@ impl Registry {
         self.by_id[spread(&id.0)].load().get(&id).cloned()
     }
 
-    /// Every topic, a shard at a time.
+    /// Visits every topic, one shard at a time.
     pub(crate) fn each_topic(&self, mut visit: impl FnMut(&Arc<Hosted>)) {
         for shard in &self.by_id {
             shard.load().values().for_each(&mut visit);
         }
     }
 
-    /// Every partition whose log is open, a shard at a time.
+    /// Visits every partition whose log is open, one shard at a time.
     pub(crate) fn each(&self, mut visit: impl FnMut(&Arc<Hosted>, &Arc<Partition>)) {
         for shard in &self.by_id {
             for hosted in shard.load().values() {
@@ -244,7 +245,7 @@ impl Registry {
         }
     }
 
-    /// Takes a topic out; requests that have found it before still hold it.
+    /// Removes a topic. Requests that already found it keep their reference.
     pub(crate) fn withdraw(&self, id: Uuid) -> Option<Arc<Hosted>> {
         let hosted = self.by_id(id)?;
         change(&self.by_id[spread(&id.0)], |map| drop(map.remove(&id)));

@@ -3,8 +3,8 @@
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-/// A value whose changes wake the tasks that wait for it, in the order in which they came. A `watch` channel wakes them in
-/// random order, and then a simulated run could not be repeated.
+/// A value whose changes wake waiting tasks in arrival order. A `watch` channel wakes them in random order, which would
+/// make simulations nondeterministic.
 #[derive(Debug)]
 pub(crate) struct Watched<T> {
     /// Lock order: a leaf.
@@ -21,7 +21,7 @@ impl<T: Copy> Watched<T> {
         *self.value.lock()
     }
 
-    /// Replaces the value by what `next` makes of it.
+    /// Replaces the value with the result of `next`.
     pub(crate) fn change(&self, next: impl FnOnce(T) -> T) {
         let mut value = self.value.lock();
         *value = next(*value);
@@ -34,7 +34,7 @@ impl<T: Copy> Watched<T> {
         loop {
             let changed = self.changed.notified();
             tokio::pin!(changed);
-            // The task is registered before it looks, so that it misses no change in between.
+            // Register before reading the value, so that no change is missed.
             changed.as_mut().enable();
             let value = self.get();
             if is_wanted(value) {

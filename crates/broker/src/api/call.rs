@@ -1,4 +1,4 @@
-//! A request on its way through its handler: what the handler is given, and what becomes of its response.
+//! The input of a request handler, and the encoding of its response.
 
 use crate::cx::rights::{Operation, Resource};
 use crate::cx::{Cx, Region};
@@ -14,21 +14,21 @@ use ottla_wire::{ApiVersion, Cursor, EncodeError, Encoder, ErrorCode};
 use parking_lot::Mutex;
 use std::sync::Arc;
 
-/// Room that an answer has from the start; most need no more.
+/// Initial capacity of a response buffer, which is enough for most responses.
 const ANSWER_BYTES: usize = 128;
 
-/// What a connection gives away with a request.
+/// A request as the connection passes it to a handler.
 pub(crate) struct Work {
     pub(crate) peer: Arc<ClientSession>,
-    /// Number of the request's stage on its connection.
+    /// Index of the request's slot in its connection's pipeline.
     pub(crate) slot: usize,
-    /// The request without its length.
+    /// The request without its length prefix.
     pub(crate) frame: Bytes,
-    /// Memory for the answer.
+    /// Memory for the response.
     pub(crate) buffer: Vec<u8>,
 }
 
-/// An encoded answer: its own bytes, and where regions of files go between them.
+/// An encoded response: its own bytes, and where regions of files go between them.
 #[derive(Default)]
 pub(crate) struct Answer {
     /// Length, header and body without record data.
@@ -37,17 +37,17 @@ pub(crate) struct Answer {
     pub(crate) cuts: Vec<Cut>,
     /// Record data in files.
     pub(crate) regions: Vec<Region>,
-    /// Only the active controller can decide the request, and this node is not the one.
+    /// The request needs the active controller, which is not this node.
     pub(crate) is_misplaced: bool,
 }
 
-/// What a connection gets back.
+/// Result of a request, returned to its connection.
 pub(crate) enum Outcome {
-    /// An answer to send.
+    /// A response to send.
     Answer(Answer),
-    /// The client does not want an answer (acks=0).
+    /// The client does not want a response (acks=0).
     Silence,
-    /// The connection cannot go on.
+    /// The connection must be closed.
     Close(String),
 }
 
@@ -55,45 +55,45 @@ pub(crate) enum Outcome {
 pub(crate) struct Call<'a, R> {
     pub(crate) request: R,
     pub(crate) version: ApiVersion,
-    /// As the client named itself, empty if it did not.
+    /// The `client.id`; empty if the client sent none.
     pub(crate) client_id: &'a str,
     pub(crate) peer: &'a Arc<ClientSession>,
     pub(crate) slot: usize,
-    /// What the request borrows from.
+    /// The frame that the request borrows from.
     pub(crate) frame: &'a Bytes,
     /// Regions of files that the response's record data names by their index.
     pub(crate) regions: &'a Mutex<Vec<Region>>,
-    /// What the table demands for each resource that the request names.
+    /// The ACL operation that the API table requires on each resource in the request.
     pub(crate) operation: Operation,
     /// Whether the client is over a quota.
     pub(crate) throttle: &'a Throttle,
 }
 
 impl<R> Call<'_, R> {
-    /// Tells the connection how far the request has come.
+    /// Reports the request's stage to the connection.
     pub(crate) fn set_stage(&self, stage: Stage) {
         self.peer.pipeline.set_stage(self.slot, stage);
     }
 
-    /// Counts bytes that the client sends or gets among those that its quota limits.
+    /// Charges bytes sent or received to the client's quota.
     pub(crate) fn charge(&self, cx: &Cx, limited: Limited, bytes: usize) {
         if cx.has_quotas() {
             self.throttle.add(cx.charge(self.peer, self.client_id, limited, bytes as f64));
         }
     }
 
-    /// Whether the caller has the right that the table demands, on `resource`.
+    /// Returns whether the caller is authorized for the API's operation on `resource`.
     pub(crate) fn may(&self, cx: &Cx, resource: Resource<'_>) -> bool {
         cx.allows(self.peer, self.operation, resource)
     }
 
-    /// The same for lists, which leave out what the caller has no right to: that is no denial, and not logged.
+    /// Like `may`, but for filtering listings, so a denial is not logged.
     pub(crate) fn sees(&self, cx: &Cx, resource: Resource<'_>) -> bool {
         cx.shows(self.peer, self.operation, resource)
     }
 }
 
-/// A request's header, and the cursor behind it.
+/// A request's header, and a cursor at the start of its body.
 pub(crate) struct Opened<'a> {
     pub(crate) header: RequestHeader<'a>,
     pub(crate) version: ApiVersion,
@@ -109,7 +109,7 @@ pub(crate) fn open<'a>(frame: &'a Bytes, info: &ApiInfo, version: ApiVersion) ->
     }
 }
 
-/// Whether a response to `R` says that this node is not the active controller.
+/// Returns whether a response to `R` contains NOT_CONTROLLER.
 pub(crate) fn is_misplaced<R: Request>(response: &<R::Api as Api>::Response<'_>) -> bool {
     R::Api::has_error(response, ErrorCode::NOT_CONTROLLER)
 }
@@ -141,7 +141,7 @@ pub(crate) fn answer(
 
 /// The function of a table row: decodes a request of module `$api`, calls `$handler`, encodes what it returns.
 ///
-/// With `or_outcome`, the handler may return another outcome than an answer.
+/// With `or_outcome`, the handler may return another outcome than a response.
 macro_rules! handled_by {
     ($request:ty, $handler:path) => {
         handled_by!(@ $request, cx, call, Ok::<_, Outcome>($handler(cx, call).await))

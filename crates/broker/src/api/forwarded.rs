@@ -1,4 +1,5 @@
-//! A client's request that only the active controller can decide: served here if this node is the one, else forwarded.
+//! Client requests that need the active controller. They are served locally if this node is active, and forwarded
+//! otherwise.
 
 use crate::api::call::{Answer, Outcome, Work};
 use crate::api::cluster::config_changes;
@@ -19,12 +20,12 @@ use ottla_wire::ids::PartitionIndex;
 use ottla_wire::{ApiVersion, ErrorCode, Uuid};
 use std::time::Duration;
 
-/// Longest time that a controller is looked for (`request.timeout.ms` of Kafka's brokers).
+/// Maximum time that a controller is looked for (`request.timeout.ms` of Kafka's brokers).
 const FORWARD_MAX: Duration = Duration::from_secs(30);
 /// The same for ListPartitionReassignments, which this broker can then serve from its own image. `topics --describe` sends
 /// it, and must work while the quorum is down.
 const FORWARD_LIST_MAX: Duration = Duration::from_secs(3);
-/// Longest time that an answer waits until this broker shows what it says.
+/// Maximum time that a response waits for this broker to apply its effects.
 const SHOWN_MAX: Duration = Duration::from_millis(100);
 
 /// Serves a request of a client of this broker.
@@ -50,7 +51,7 @@ pub(crate) fn serve(work: Work, row: &'static Row, version: ApiVersion) -> BoxFu
             }
             Err(error) => {
                 tracing::warn!(api = %row.key, client = %work.peer.address, %error, "a request cannot be forwarded");
-                // Here it is refused with NOT_CONTROLLER, in the shape of its own response.
+                // The local handler rejects the request with NOT_CONTROLLER, in the API's own response format.
                 row.serve(work, version).await
             }
         }
@@ -80,7 +81,7 @@ async fn forward(
     Ok(response)
 }
 
-/// Returns whom an envelope speaks for.
+/// Returns the principal to put into an envelope.
 pub(crate) fn principal(identity: &Identity) -> DefaultPrincipalData<'_> {
     let Identity { principal, is_by_token } = identity;
     DefaultPrincipalData {
@@ -90,7 +91,7 @@ pub(crate) fn principal(identity: &Identity) -> DefaultPrincipalData<'_> {
     }
 }
 
-/// Returns how long the client is not heard, as the controller has found by its quota for changes of partitions (KIP-599).
+/// Returns the throttle time that the controller computed from the partition mutation quota (KIP-599).
 fn throttle_time(key: ApiKey, version: ApiVersion, response: &[u8]) -> Option<Duration> {
     if ![ApiKey::CreateTopics, ApiKey::DeleteTopics, ApiKey::CreatePartitions].contains(&key) {
         return None;
@@ -110,7 +111,7 @@ fn framed(response: &Bytes, mut buffer: Vec<u8>) -> Outcome {
     Outcome::Answer(Answer { bytes: buffer, ..Answer::default() })
 }
 
-/// What clients expect to see at this broker once they have the answer.
+/// A change that clients expect to see on this broker once they have the response.
 #[derive(PartialEq, Eq, Debug)]
 enum Effect {
     Created { name: String },

@@ -1,4 +1,4 @@
-//! What connections and requests count, and how it is shown (kafka.network, socket-server-metrics).
+//! Connection and request metrics (kafka.network, socket-server-metrics).
 
 use crate::api::table::TABLE;
 use ottla_host::metric::{Histogram, Metric, Scrape, SharedCounter, Unit};
@@ -39,7 +39,7 @@ struct OfApi {
     micros: Histogram,
 }
 
-/// What all connections count.
+/// Counters shared by all connections.
 pub(crate) struct Meters {
     /// In the order of the table.
     apis: Vec<OfApi>,
@@ -73,12 +73,12 @@ impl Meters {
         }
     }
 
-    /// Notes how long an answer has taken.
+    /// Records a request's latency.
     pub(crate) fn answered(&self, at: usize, micros: u64) {
         self.apis[at].micros.record(micros);
     }
 
-    /// Puts what was counted, with the connections that are open and the bytes of requests in flight.
+    /// Exports the counters, the number of open connections and the bytes of requests in flight.
     pub(crate) fn put(&self, connections: usize, in_flight_bytes: usize, scrape: &mut Scrape<'_>) {
         for (row, api) in TABLE.iter().zip(&self.apis) {
             let info = row.key.info();

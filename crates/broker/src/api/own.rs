@@ -1,4 +1,4 @@
-//! Requests that come in no connection of their own: from this node to its own controller, or in an envelope.
+//! Requests without a connection of their own: from this node to its own controller, or inside an envelope.
 
 use crate::api::call::{Outcome, Work};
 use crate::api::session::{ClientSession, ListenerKind};
@@ -12,9 +12,9 @@ use ottla_wire::frame::PREFIX;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::{Arc, Weak};
 
-/// Serves what this node asks its own controller.
+/// Serves this node's requests to its own controller.
 pub(crate) struct Own {
-    /// Holds the channels that hold this.
+    /// Weak, because `Cx` owns the channels that own this value.
     cx: Weak<Cx>,
 }
 
@@ -52,11 +52,11 @@ impl Handlers for Own {
 pub(crate) struct Served {
     /// Header and body.
     pub(crate) response: Bytes,
-    /// Only the active controller can decide the request, and this node is not the one.
+    /// The request needs the active controller, which is not this node.
     pub(crate) is_misplaced: bool,
 }
 
-/// Serves a frame without its length, or says why the connection of `peer` would be closed.
+/// Serves a frame without its length prefix, or returns why the connection of `peer` would be closed.
 pub(crate) async fn serve(peer: Arc<ClientSession>, frame: Bytes) -> Result<Served, String> {
     let work = Work { peer, slot: 0, frame, buffer: Vec::new() };
     let (_, row, version) = table::route(&work)?;

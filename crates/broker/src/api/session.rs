@@ -1,4 +1,4 @@
-//! A client session: whom a connection speaks for, where it came in, and the state that its requests share.
+//! A client session: a connection's principal, its listener, and the state that its requests share.
 
 mod pause;
 mod pipeline;
@@ -26,11 +26,11 @@ pub(crate) enum ListenerKind {
 
 /// The other end of a connection once it is authenticated, and the state that its requests share.
 pub(crate) struct ClientSession {
-    /// The broker. Held here, so that a request counts up only what its own connection does.
+    /// The broker context. It is held here so that a request increments only its own connection's reference count.
     pub(crate) cx: Arc<Cx>,
-    /// Whom the session speaks for. It never changes: Kafka refuses another principal when a client authenticates again.
+    /// The authenticated identity. It never changes, because Kafka rejects a different principal at reauthentication.
     pub(crate) identity: Identity,
-    /// Whether this node asks itself, without a connection.
+    /// Whether this is the node's internal session, without a connection.
     pub(crate) is_this_node: bool,
     /// The login of a connection whose listener demands one by SASL.
     pub(crate) login: Option<Arc<Login>>,
@@ -44,11 +44,11 @@ pub(crate) struct ClientSession {
     pub(crate) kind: ListenerKind,
     /// Name of the listener, as `listeners` has it.
     pub(crate) listener: Arc<str>,
-    /// How far its requests have come.
+    /// Stages of the connection's requests.
     pub(crate) pipeline: Pipeline,
-    /// For how long it is not read.
+    /// Time for which the connection is muted.
     pub(crate) pause: Pause,
-    /// What its requests have to be written.
+    /// Partitions with unwritten batches from the connection's requests.
     pub(crate) writes: PendingWrites,
     /// The broker that sends its heartbeats by this connection.
     reporter: OnceLock<BrokerId>,
@@ -80,7 +80,7 @@ impl Drop for ClientSession {
 }
 
 impl ClientSession {
-    /// A session of `identity` between `local` and `address`, which came in by `listener`.
+    /// Returns a session of `identity` between `local` and `address`, which came in by `listener`.
     pub(crate) fn new(
         cx: Arc<Cx>,
         identity: Identity,
@@ -106,19 +106,20 @@ impl ClientSession {
         }
     }
 
-    /// The session as one that `login` has let in, or is about to.
+    /// Attaches the login that has authenticated the session, or is about to.
     pub(crate) fn by_login(mut self, login: Arc<Login>) -> ClientSession {
         self.login = Some(login);
         self
     }
 
-    /// Notes that a broker sends its heartbeats by this connection: its end is a sign that the broker's process has ended.
+    /// Records that a broker sends heartbeats on this connection. If the connection closes, the broker's process has
+    /// probably ended.
     pub(crate) fn set_reporter(&self, broker: BrokerId) {
         // A broker keeps its id for as long as its process runs.
         let _ = self.reporter.set(broker);
     }
 
-    /// Whether a warning about this connection is the first: who repeats a wrong request every second fills no log.
+    /// Returns whether this is the connection's first warning, so that repeated invalid requests cannot flood the log.
     pub(crate) fn is_first_warning(&self) -> bool {
         !self.was_warned_of.swap(true, Ordering::Relaxed)
     }

@@ -1,4 +1,4 @@
-//! The only list of APIs: what is not here is neither served nor announced.
+//! The only list of APIs. An API that is not listed is neither served nor advertised.
 
 use crate::api::call::{Call, Outcome, Work, handled_by};
 use crate::api::cluster::{
@@ -112,13 +112,13 @@ use ottla_messages::vote::VoteRequest;
 use ottla_messages::write_txn_markers::WriteTxnMarkersRequest;
 use ottla_wire::ApiVersion;
 
-/// An API that works.
+/// A supported API.
 pub(crate) struct Row {
     /// Key; versions and layout come from its definition.
     pub(crate) key: ApiKey,
-    /// Whether listeners of the controller serve it besides those of the broker.
+    /// The listeners that serve the API.
     pub(crate) on: On,
-    /// What a caller must be allowed to do with each resource that a request names.
+    /// The ACL operation required on each resource in a request.
     pub(crate) operation: Operation,
     /// Decodes, handles, encodes.
     serve: fn(Work, &'static Row, ApiVersion) -> BoxFuture<'static, Outcome>,
@@ -127,18 +127,18 @@ pub(crate) struct Row {
 /// Listeners that serve an API.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum On {
-    /// Of the broker.
+    /// Broker listeners.
     Broker,
-    /// Of the controller.
+    /// Controller listeners.
     Controller,
-    /// Of the broker and the controller.
+    /// Broker and controller listeners.
     Both,
-    /// Of the broker and the controller. Only the active controller can decide: brokers forward the request to it.
+    /// Broker and controller listeners. Brokers forward the request, because only the active controller can decide it.
     Decided,
 }
 
 impl Row {
-    /// Whether brokers forward it to the active controller.
+    /// Returns whether brokers forward it to the active controller.
     pub(crate) fn is_forwarded(&self) -> bool {
         self.on == On::Decided
     }
@@ -148,7 +148,7 @@ impl Row {
         (self.serve)(work, self, version)
     }
 
-    /// Whether a listener of `kind` serves it.
+    /// Returns whether a listener of `kind` serves it.
     pub(crate) fn is_on(&self, kind: ListenerKind) -> bool {
         match (self.on, kind) {
             (On::Both | On::Decided, _)
@@ -613,12 +613,13 @@ pub(crate) static TABLE: &[Row] = &[
     },
 ];
 
-/// Whether `key` is that of Produce, whose requests may append together.
+/// Returns whether `key` is that of Produce, whose requests may append together.
 pub(crate) fn is_produce(key: i16) -> bool {
     key == i16::from(ApiKey::Produce)
 }
 
-/// The row by which listeners of `kind` serve an API, and the place of the API's first row, which counts for all.
+/// Returns the API's row for listeners of `kind`, and the index of the API's first row, under which all its requests
+/// are counted.
 fn find(key: i16, kind: ListenerKind) -> Option<(usize, &'static Row)> {
     let first = TABLE.partition_point(|row| i16::from(row.key) < key);
     let of_key = TABLE.iter().skip(first).take_while(|row| i16::from(row.key) == key);
@@ -631,7 +632,7 @@ pub(crate) struct Begun {
     pub(crate) row: usize,
 }
 
-/// Begins a request, or says why its connection cannot go on.
+/// Starts a request, or returns why its connection must be closed.
 pub(crate) fn serve(work: Work, meters: &Meters) -> Result<Begun, String> {
     let (at, row, version) = route(&work)?;
     if !row.key.info().versions.contains(version) {

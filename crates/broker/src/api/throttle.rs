@@ -1,5 +1,5 @@
-//! How long a client over its quota is not heard. The response leaves at once and states the time; then the connection is not
-//! read for as long (KIP-219).
+//! Throttles a client over its quota. The response is sent immediately with the throttle time, and the connection is
+//! then muted for that time (KIP-219).
 
 use crate::api::session::ClientSession;
 use crate::cx::Cx;
@@ -9,7 +9,7 @@ use ottla_messages::api::{Api, Request};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
-/// What the handler of a request knows about quotas.
+/// Quota state of one request.
 #[derive(Default)]
 pub(crate) struct Throttle {
     wait_ms: AtomicU64,
@@ -17,19 +17,19 @@ pub(crate) struct Throttle {
 }
 
 impl Throttle {
-    /// The client has to wait because of the bytes that it sends or gets.
+    /// Records a throttle time caused by bytes sent or received.
     pub(crate) fn add(&self, wait: Duration) {
         self.wait_ms.fetch_max(millis(wait), Ordering::Relaxed);
     }
 
-    /// The request comes from a broker, whose work has no quota.
+    /// Exempts a broker's request from quotas.
     pub(crate) fn exempt(&self) {
         self.is_exempt.store(true, Ordering::Relaxed);
     }
 }
 
-/// Charges the time of threads that the connection has used, stops reading it if its client is over a quota, and returns the
-/// milliseconds for the response.
+/// Charges the connection's thread time, and mutes the connection if its client is over a quota. Returns the throttle
+/// time in ms.
 pub(crate) fn settle(
     cx: &Cx,
     session: &ClientSession,

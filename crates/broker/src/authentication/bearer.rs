@@ -1,4 +1,4 @@
-//! OAUTHBEARER on the side of a broker: which tokens of an identity provider count, and whom they name (KIP-255, KIP-768).
+//! Server side of OAUTHBEARER: validates an identity provider's tokens and extracts their subject (KIP-255, KIP-768).
 
 mod keys;
 mod provider;
@@ -23,24 +23,24 @@ const VALIDATORS: [&str; 2] = [
     "org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler",
     "org.apache.kafka.common.security.oauthbearer.secured.OAuthBearerValidatorCallbackHandler",
 ];
-/// Believes every token. For trials.
+/// Accepts unsigned tokens. For testing only.
 const UNSECURED: &str =
     "org.apache.kafka.common.security.oauthbearer.internals.unsecured.OAuthBearerUnsecuredValidatorCallbackHandler";
-/// Setting with the place of a provider's keys.
+/// Setting with the location of a provider's keys.
 const URL: &str = "sasl.oauthbearer.jwks.endpoint.url";
 /// Longest reason in the log. A reason repeats values that the client has chosen.
 const REASON_CHARS_MAX: usize = 500;
-/// Larger files are no key sets.
+/// Maximum size of a key set file.
 const KEYS_BYTES_MAX: u64 = 1 << 20;
 
-/// Which tokens count at a listener.
+/// Validates the tokens of one listener.
 #[derive(Debug)]
 pub(super) struct Validator {
     expected: Expected,
     keys: Keys,
 }
 
-/// Where the keys are by which tokens are checked.
+/// Source of the keys that verify tokens.
 #[derive(Debug)]
 enum Keys {
     /// Nowhere: tokens are not signed.
@@ -102,10 +102,10 @@ impl Validator {
         })
     }
 
-    /// Returns whom a token names.
+    /// Validates a token and returns its bearer.
     ///
     /// # Errors
-    /// Why the token does not count, for the log.
+    /// Why the token is invalid, for the log.
     pub(super) fn check(&self, cx: &Cx, token: &Secret) -> Result<Bearer, String> {
         let keys = match &self.keys {
             Keys::None => Arc::default(),
@@ -160,7 +160,7 @@ impl Keys {
             );
             return Err(wrong(URL, &reason));
         }
-        // As in Kafka, the options of the JAAS string say which certificates the provider is trusted by.
+        // As in Kafka, the JAAS options configure the certificates trusted for the provider.
         let endpoint = HttpEndpoint::new(&url, &|name| module?.option(name).map(str::to_owned));
         let endpoint = endpoint.map_err(|error| wrong(URL, &format!("cannot be used: {error}")))?;
         let time = |name: &'static str| {
@@ -176,7 +176,7 @@ impl Keys {
     }
 }
 
-/// What Kafka expects of unsigned tokens, with the options that it has for them.
+/// Returns Kafka's requirements for unsigned tokens, with their JAAS options.
 fn unsecured(module: Option<&LoginModule>) -> Expected {
     let option = |name| module.and_then(|module| module.option(name));
     let skew_ms = option("unsecuredValidatorAllowableClockSkewMs").and_then(|text| text.parse().ok());

@@ -1,4 +1,4 @@
-//! How the connections of a listener are encrypted, and whom the certificates of its clients name.
+//! TLS for a listener, and principals from client certificates.
 
 use super::Identity;
 use super::error::SecurityError;
@@ -12,7 +12,7 @@ use ottla_metadata::BrokerConfig;
 use ottla_metadata::settings::Listener;
 use std::io;
 
-/// What the settings of a listener say about TLS (`ssl.*`).
+/// TLS configuration of a listener (`ssl.*`).
 #[derive(Debug)]
 pub(crate) struct Encryption {
     server: Renewed<ServerTls>,
@@ -22,7 +22,7 @@ pub(crate) struct Encryption {
 /// Reads the settings of a listener about certificates.
 fn settings(config: &BrokerConfig, listener: &Listener) -> Result<TlsSettings, SecurityError> {
     let find = |name: &str| match name {
-        // As in Kafka, clients that log in show a certificate only where the listener itself demands one.
+        // As in Kafka, a SASL listener requires client certificates only through its listener-specific setting.
         "ssl.client.auth" if listener.protocol.has_sasl() => {
             config.own_of_listener(&listener.name, name).map(str::to_owned)
         }
@@ -35,11 +35,11 @@ fn failed(listener: &Listener, error: TlsError) -> SecurityError {
     SecurityError::Tls { listener: listener.name.clone(), error }
 }
 
-/// Checks that encrypted listeners could go on if the settings changed from `before` to `after`. Blocks while it reads
+/// Checks that TLS listeners would still work if the settings changed from `before` to `after`. Blocks while it reads
 /// certificates.
 ///
 /// # Errors
-/// The first listener that could not, and why.
+/// The first listener that would fail, and why.
 pub(crate) fn check_changed(disk: &dyn Disk, before: &BrokerConfig, after: &BrokerConfig) -> Result<(), SecurityError> {
     for listener in after.listeners.iter().filter(|listener| listener.protocol.has_tls()) {
         let changed = settings(after, listener)?;
@@ -61,7 +61,7 @@ impl Encryption {
         Ok(Encryption { server, names })
     }
 
-    /// Takes changed settings over: they hold for new connections. If they cannot be used, the former ones stay.
+    /// Applies changed settings to new connections. If they are unusable, the previous settings stay.
     pub(crate) fn change(&self, host: &Host, config: &BrokerConfig, listener: &Listener) {
         let change = |settings| self.server.change(host, settings).map_err(|error| failed(listener, error));
         match settings(config, listener).and_then(change) {
@@ -71,7 +71,7 @@ impl Encryption {
         }
     }
 
-    /// Shakes hands with a client.
+    /// Performs the TLS handshake with a client.
     pub(crate) fn accept<'a>(
         &'a self,
         host: &'a Host,
@@ -83,10 +83,10 @@ impl Encryption {
         })
     }
 
-    /// Returns whom the client's certificate names.
+    /// Returns the identity from the client's certificate.
     ///
     /// # Errors
-    /// No rule makes a name of the certificate's subject.
+    /// No mapping rule matches the certificate's subject.
     pub(crate) fn identity(&self, stream: &TlsStream) -> Result<Identity, String> {
         match stream.subject() {
             None => Ok(Identity::ANONYMOUS),

@@ -1,4 +1,4 @@
-//! Why the settings of a listener cannot be kept to.
+//! Errors in a listener's security settings.
 
 use ottla_host::java::JavaError;
 use ottla_host::tls::TlsError;
@@ -7,20 +7,20 @@ use ottla_wire::sasl::jaas::JaasError;
 /// Why a listener with TLS or SASL cannot be served.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum SecurityError {
-    /// Encryption.
+    /// The TLS settings are unusable.
     #[error("listener {listener} cannot be encrypted: {error}")]
     Tls {
         /// Name of the listener.
         listener: String,
-        /// What is wrong.
+        /// The cause.
         error: TlsError,
     },
-    /// The names of clients with certificates.
+    /// The principal mapping rules are invalid.
     #[error("ssl.principal.mapping.rules of listener {listener} cannot be used: {reason}")]
     Names {
         /// Name of the listener.
         listener: String,
-        /// What is wrong.
+        /// The cause.
         reason: String,
     },
     /// A mechanism that is not served.
@@ -34,7 +34,7 @@ pub enum SecurityError {
         /// Name of the mechanism.
         mechanism: String,
     },
-    /// A system property of Java cannot be followed.
+    /// A Java system property cannot be applied.
     #[error(transparent)]
     Java(JavaError),
     /// No mechanism.
@@ -57,7 +57,7 @@ pub enum SecurityError {
     Jaas {
         /// Name of the setting.
         setting: String,
-        /// What is wrong.
+        /// The cause.
         error: JaasError,
     },
     /// Tokens of identity providers could not be checked as they should be.
@@ -75,7 +75,7 @@ pub enum SecurityError {
         setting: String,
         /// Name of the class.
         class: String,
-        /// What the setting may say.
+        /// The allowed values.
         expected: &'static str,
     },
 }

@@ -9,7 +9,7 @@ use ottla_wire::sasl::scram::{Credential, ScramMechanism};
 use ottla_wire::sasl::server::{Bearer, Delegated, Directory};
 use std::sync::OnceLock;
 
-/// Who can log in at a listener.
+/// The users that can log in at a listener.
 pub(super) struct Known<'a> {
     pub(super) cx: &'a Cx,
     pub(super) settings: &'a SaslSettings,

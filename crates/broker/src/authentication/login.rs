@@ -1,4 +1,4 @@
-//! The login of one connection: the exchange that goes on, whom the last one has proven, and how long that holds.
+//! SASL state of one connection: the exchange in progress, the authenticated identity and its expiry.
 
 use super::Identity;
 use super::known::Known;
@@ -18,9 +18,9 @@ pub(crate) struct Login {
     settings: Arc<SaslSettings>,
     /// A leaf lock of one task.
     state: Mutex<State>,
-    /// When the client has to have logged in again, on the monotonic clock; `u64::MAX` for never.
+    /// Reauthentication deadline on the monotonic clock; `u64::MAX` for none.
     expires: AtomicU64,
-    /// Why the client is not let in. The connection ends once the client has its answer.
+    /// Why authentication failed. The connection closes after the response is sent.
     failure: OnceLock<String>,
     /// Why an OAuth token was refused. The exchange fails only one step later (RFC 7628), and many clients close before it.
     refused_token: OnceLock<String>,
@@ -31,15 +31,15 @@ struct State {
     exchange: Option<Exchange>,
     /// Tokens come without a header instead of in SaslAuthenticate requests (SaslHandshake 0).
     is_raw: bool,
-    /// Whom an earlier exchange has proven, and by what.
+    /// Mechanism and identity of the last successful exchange.
     known: Option<(Mechanism, Identity)>,
 }
 
-/// What a client gets for a token.
+/// The response to a SASL token.
 pub(crate) struct Answer {
     /// The next token.
     pub(crate) token: Vec<u8>,
-    /// How long the login holds; zero if it goes on, or holds as long as the connection.
+    /// Session lifetime; zero if the exchange continues or the session never expires.
     pub(crate) lifetime: Duration,
 }
 
@@ -52,7 +52,7 @@ struct Refusal {
 }
 
 impl Login {
-    /// A login that has not begun.
+    /// Returns a login that has not begun.
     pub(crate) fn new(settings: Arc<SaslSettings>) -> Login {
         Login {
             settings,
@@ -63,15 +63,15 @@ impl Login {
         }
     }
 
-    /// What the listener demands.
+    /// Returns the listener's SASL settings.
     pub(crate) fn settings(&self) -> &SaslSettings {
         &self.settings
     }
 
-    /// Why a request of `key` cannot be served now; None if it can.
+    /// Returns why a request of `key` cannot be served now; None if it can.
     ///
-    /// Before the first login and during each, only the requests that belong to it are served. After its time only those that
-    /// begin the next one.
+    /// Before the first login and during any exchange, only authentication requests are served. After the session
+    /// expires, only requests that start reauthentication are served.
     pub(crate) fn refusal(&self, key: i16, now: Monotonic) -> Option<String> {
         let is = |other: ApiKey| key == i16::from(other);
         let state = self.state.lock();
@@ -101,18 +101,18 @@ impl Login {
         enabled.is_some()
     }
 
-    /// Whether the next frame is a token without a header.
+    /// Returns whether the next frame is a token without a header.
     pub(crate) fn takes_raw_tokens(&self) -> bool {
         let state = self.state.lock();
         state.is_raw && state.exchange.is_some()
     }
 
-    /// Whom the client has proven to be.
+    /// Returns the authenticated identity.
     pub(crate) fn identity(&self) -> Option<Identity> {
         self.state.lock().known.as_ref().map(|(_, identity)| identity.clone())
     }
 
-    /// Why the client is not let in, for the log.
+    /// Returns why authentication failed, for the log.
     pub(crate) fn failure(&self) -> Option<&str> {
         self.failure.get().map(String::as_str)
     }
@@ -141,7 +141,7 @@ impl Login {
         cx.sleep_until(cx.monotonic() + self.settings.failure_delay).await;
     }
 
-    /// Takes a token of the client.
+    /// Processes a token from the client.
     ///
     /// # Errors
     /// The text that the client gets. It has failed to log in, and its connection ends.
@@ -212,7 +212,7 @@ impl Login {
 }
 
 impl Refusal {
-    /// A reason that the client may read.
+    /// Builds a refusal whose reason the client may see.
     fn open(text: String) -> Refusal {
         Refusal { told: text.clone(), logged: text }
     }

@@ -1,4 +1,4 @@
-//! Who connects: what a listener demands, the exchange by which a client proves itself, and whom it has proven to be.
+//! Authentication: a listener's requirements, the exchange with the client, and the resulting identity.
 
 mod bearer;
 mod encryption;
@@ -16,20 +16,20 @@ pub(crate) use java::add_system_properties;
 pub(crate) use login::{Answer, Login};
 pub(crate) use settings::Demand;
 
-/// Whom authentication has found at the other end.
+/// The authenticated identity of a peer.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Identity {
-    /// Whose rights count.
+    /// The principal used for authorization.
     pub(crate) principal: Principal,
-    /// It was proven by a delegation token, which must not beget others (KIP-48).
+    /// The client authenticated with a delegation token, so it must not create more tokens (KIP-48).
     pub(crate) is_by_token: bool,
 }
 
 impl Identity {
-    /// A client that did not have to prove who it is.
+    /// Identity of an unauthenticated client.
     pub(crate) const ANONYMOUS: Identity = Identity { principal: Principal::ANONYMOUS, is_by_token: false };
 
-    /// A user by name.
+    /// Returns a user by name.
     fn user(name: &str, is_by_token: bool) -> Identity {
         Identity { principal: Principal::user(name), is_by_token }
     }

@@ -1,10 +1,10 @@
-//! Names that clients get by their certificates (`ssl.principal.mapping.rules`).
+//! Maps client certificates to principal names (`ssl.principal.mapping.rules`).
 
 mod pattern;
 
 use pattern::Pattern;
 
-/// Rules that make a short name of a certificate's subject. The first whose pattern fits counts.
+/// Rules that map a certificate's subject to a short name. The first matching rule applies.
 #[derive(Debug)]
 pub(super) struct NameRules(Vec<Rule>);
 
@@ -77,7 +77,7 @@ impl NameRules {
     }
 }
 
-/// Reads `pattern/replacement/[LU]` and what follows the comma behind it.
+/// Parses `pattern/replacement/[LU]`. Returns the rule and the text after the following comma.
 fn replace(text: &str) -> Result<(Rule, &str), String> {
     let invalid = || format!("Invalid rule: `RULE:{text}`");
     let (pattern, rest) = until_slash(text).ok_or_else(invalid)?;

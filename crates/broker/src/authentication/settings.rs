@@ -1,5 +1,4 @@
-//! What the settings of a listener demand, and what they say about SASL (`sasl.*`,
-//! `listener.name.<listener>.<mechanism>.*`).
+//! A listener's security requirements and SASL settings (`sasl.*`, `listener.name.<listener>.<mechanism>.*`).
 
 use super::Encryption;
 use super::bearer::{Provider, Validator};
@@ -13,15 +12,15 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Begins the options of Kafka's PlainLoginModule that name the users a server knows.
+/// Prefix of the PlainLoginModule options that define a server's users.
 const PLAIN_USER: &str = "user_";
 
-/// What a listener demands of its clients before it serves them.
+/// Security requirements of a listener.
 #[derive(Clone, Default, Debug)]
 pub(crate) struct Demand {
-    /// Their connections are encrypted.
+    /// Set if connections use TLS.
     pub(crate) tls: Option<Arc<Encryption>>,
-    /// They have to log in by SASL.
+    /// Set if clients must authenticate with SASL.
     pub(crate) sasl: Option<Arc<SaslSettings>>,
 }
 
@@ -55,7 +54,7 @@ pub(crate) struct SaslSettings {
     mechanisms: BTreeMap<Mechanism, Option<Duration>>,
     /// Users of PLAIN and their passwords.
     pub(super) users: BTreeMap<String, Secret>,
-    /// Which tokens of identity providers count; None without OAUTHBEARER.
+    /// Token validator; None without OAUTHBEARER.
     pub(super) bearer: Option<Validator>,
     /// `sasl.server.max.receive.size`.
     pub(crate) receive_bytes_max: usize,
@@ -71,7 +70,7 @@ struct Read<'a> {
 }
 
 impl Read<'_> {
-    /// Name of a setting under the prefix of listener and mechanism.
+    /// Returns the name of a setting under the prefix of listener and mechanism.
     fn name(&self, setting: &str) -> String {
         let (listener, mechanism) = (self.listener.to_ascii_lowercase(), self.mechanism.name().to_ascii_lowercase());
         format!("listener.name.{listener}.{mechanism}.{setting}")
@@ -82,7 +81,7 @@ impl Read<'_> {
         self.config.for_listener(self.listener, &named)
     }
 
-    /// The JAAS string of the mechanism, which has to name the class that Kafka has for it.
+    /// Returns the JAAS string of the mechanism, which has to name the class that Kafka has for it.
     fn module(&self) -> Result<Option<LoginModule>, SecurityError> {
         const JAAS: &str = "sasl.jaas.config";
         let Some(text) = self.own(JAAS) else { return Ok(None) };
@@ -101,7 +100,7 @@ impl Read<'_> {
         text.parse().ok().filter(|ms| *ms > 0).map(Duration::from_millis)
     }
 
-    /// A call-back handler is code that decides who gets in: it must not be left out silently.
+    /// Checks the callback handler class. A handler controls access, so it must not be ignored silently.
     fn check_handler(&self) -> Result<(), SecurityError> {
         const HANDLER: &str = "sasl.server.callback.handler.class";
         match self.own(HANDLER).or_else(|| self.config.for_listener(self.listener, HANDLER)) {
@@ -153,17 +152,17 @@ impl SaslSettings {
         })
     }
 
-    /// Names of the mechanisms that clients may use.
+    /// Returns the names of the mechanisms that clients may use.
     pub(crate) fn names(&self) -> impl Iterator<Item = &'static str> {
         self.mechanisms.keys().map(|mechanism| mechanism.name())
     }
 
-    /// The mechanism of this name, if clients may use it.
+    /// Returns the mechanism of this name, if clients may use it.
     pub(super) fn enabled(&self, name: &str) -> Option<Mechanism> {
         Mechanism::of_name(name).filter(|mechanism| self.mechanisms.contains_key(mechanism))
     }
 
-    /// How long a login by `mechanism` holds at most; None for as long as the connection.
+    /// Returns the maximum session lifetime for `mechanism`, or None if sessions never expire.
     pub(super) fn reauthentication(&self, mechanism: Mechanism) -> Option<Duration> {
         self.mechanisms.get(&mechanism).copied().flatten()
     }

@@ -1,4 +1,4 @@
-//! Listeners from the moment on when they take connections.
+//! Starts the accept loops of the listeners.
 
 use super::Broker;
 use crate::authentication::Encryption;
@@ -9,7 +9,7 @@ use ottla_host::metric::Scrape;
 use std::sync::Arc;
 
 impl Broker {
-    /// From here on connections are taken.
+    /// Starts accepting connections on the bound sockets.
     pub(super) fn accept(&mut self, sockets: Vec<Bound>) {
         for bound in sockets {
             let Bound { name, kind, share, demand, socket, .. } = bound;
@@ -26,7 +26,7 @@ impl Broker {
         }
     }
 
-    /// Has a listener's certificates follow the settings, and metrics show when they end.
+    /// Reloads a listener's certificates when the settings change, and exports their expiry time as a metric.
     fn follow_certificates(&self, name: &Arc<str>, tls: &Arc<Encryption>) {
         let (host, name, shown) = (self.server.host.clone(), name.clone(), tls.clone());
         let listener = self.server.cx.config().listeners.iter().find(|listener| *listener.name == *name).cloned();

@@ -1,4 +1,4 @@
-//! Bounds on connections, as the settings have them now.
+//! Connection limits from the current settings.
 
 use super::StartError;
 use crate::net::bind::limits_by_address;
@@ -13,7 +13,7 @@ use std::str::FromStr;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The bounds that a start begins with. A host that cannot be found stops it.
+/// Returns the initial limits. Startup fails if a host name cannot be resolved.
 pub(super) async fn at_start(host: &Host, config: &BrokerConfig) -> Result<Bounds, StartError> {
     let by_address = limits_by_address(host, config).await.map_err(StartError::Overrides)?;
     Ok(bounds(config, by_address))
@@ -35,7 +35,7 @@ fn bounds(config: &BrokerConfig, per_ip_overrides: BTreeMap<IpAddr, usize>) -> B
     }
 }
 
-/// The listeners that have a value of their own for a limit.
+/// Returns the per-listener overrides of a limit.
 fn by_listener<T: FromStr>(config: &BrokerConfig, name: &str) -> BTreeMap<String, T> {
     let own = config.listeners.iter().filter_map(|listener| {
         let value = config.own_of_listener(&listener.name, name)?;
@@ -44,8 +44,8 @@ fn by_listener<T: FromStr>(config: &BrokerConfig, name: &str) -> BTreeMap<String
     own.collect()
 }
 
-/// Has the bounds follow the settings while the broker runs. Hosts are looked up aside, because a name service that does not
-/// answer must not hold up the cluster's metadata; until then the former limits of single addresses hold.
+/// Updates the limits when the settings change. Host names are resolved in the background, because slow DNS must not
+/// block metadata updates. Until then, the previous per-address limits apply.
 pub(super) fn follow(host: &Host, storage: &Storage, limits: &Arc<Limits>) {
     let (host, limits) = (host.clone(), limits.clone());
     let known = Mutex::new(storage.settings().network.connections_per_ip_overrides.clone());

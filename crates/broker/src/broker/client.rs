@@ -26,7 +26,7 @@ pub(super) struct Client {
     received: BytesMut,
 }
 
-/// What a fetch of one partition got.
+/// Result of fetching one partition.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct Fetched {
     pub(super) code: i16,
@@ -41,7 +41,7 @@ impl Client {
         Client { host: host.clone(), stream, received: BytesMut::with_capacity(64 << 10) }
     }
 
-    /// Sends a frame and waits for its answer; the answer and how long that took.
+    /// Sends a frame. Returns the response and its latency.
     async fn ask(&mut self, frame: &[u8]) -> (Vec<u8>, Duration) {
         let begun = self.host.clock.monotonic();
         let mut left = frame;
@@ -63,7 +63,7 @@ impl Client {
         }
     }
 
-    /// Produces a record; the error code and how long it took.
+    /// Produces a record. Returns the error code and the latency.
     pub(super) async fn produce(&mut self, partition: i32) -> (i16, Duration) {
         let mut builder = BatchBuilder::new(Offset(0));
         let now = self.host.clock.wall().0;
@@ -84,7 +84,7 @@ impl Client {
         (code, took)
     }
 
-    /// Fetches from `offset`, waiting for a byte for so long.
+    /// Fetches from `offset`, waiting up to `wait` for data.
     pub(super) async fn fetch(&mut self, partition: i32, offset: i64, wait: Duration) -> Fetched {
         let partition =
             FetchPartition { partition, fetch_offset: offset, partition_max_bytes: 4096, ..FetchPartition::default() };
@@ -103,7 +103,7 @@ impl Client {
         fetched
     }
 
-    /// Error code and first offset of a partition.
+    /// Returns the error code and first offset of a partition.
     pub(super) async fn first_offset(&mut self, partition: i32) -> (i16, i64) {
         let partition =
             ListOffsetsPartition { partition_index: partition, current_leader_epoch: -1, timestamp: EARLIEST };
@@ -119,7 +119,7 @@ impl Client {
         found
     }
 
-    /// Asks for all topics, of which there is one; how long it took.
+    /// Requests the metadata of all topics, of which there is one. Returns the latency.
     pub(super) async fn metadata(&mut self) -> Duration {
         let request = MetadataRequest { topics: None, ..MetadataRequest::default() };
         let sent = frame(ApiKey::Metadata, 9, 1, |out, version| request.encode(out, version));

@@ -1,4 +1,4 @@
-//! Metadata under crashes, in the simulated world: what was answered is there again, and no producer id is given twice.
+//! Simulated crashes: acknowledged metadata survives, and no producer id is issued twice.
 
 use super::Broker;
 use ottla_metadata::BrokerConfig;
@@ -17,7 +17,7 @@ use std::time::Duration;
 const DIR: &str = "/data";
 const ROUNDS: usize = 4;
 
-/// What was answered before a crash.
+/// Results acknowledged before a crash.
 #[derive(Default)]
 struct Answered {
     topics: BTreeMap<String, Uuid>,
@@ -63,7 +63,8 @@ pub(super) fn format_dirs(node: &Node, dirs: &[&str], metadata_dir: &str) {
     format(&*host.disk, &*host.chance, host.clock.wall(), &plan).expect("the disk can be formatted");
 }
 
-/// Creates topics and draws producer ids until the node dies, and checks first that all that was answered is there.
+/// Checks that all acknowledged results survived, then creates topics and allocates producer ids until the node
+/// crashes.
 async fn live(node: Node, answered: Arc<Mutex<Answered>>, round: usize) {
     let broker = Broker::start(node.host(), config())
         .await

@@ -1,4 +1,4 @@
-//! Opening the log directories of a start: one that fails is left out as long as another works, as Kafka does.
+//! Opens the log directories at startup. As in Kafka, a failed directory is skipped if another one works.
 
 use super::StartError;
 use ottla_host::Host;
@@ -9,12 +9,12 @@ use ottla_metadata::BrokerConfig;
 use std::path::Path;
 use std::sync::Arc;
 
-/// Files of logs kept open in all.
+/// Maximum number of open log files in total.
 const FILES_MAX: usize = 4096;
 
 /// The directories that work.
 pub(super) struct Opened {
-    /// Those of `log.dirs`, in its order.
+    /// The online directories of `log.dirs`, in the configured order.
     pub(super) dirs: Vec<Arc<LogDir>>,
     /// Whether one of `log.dirs` does not work.
     pub(super) has_failed: bool,
@@ -22,8 +22,8 @@ pub(super) struct Opened {
     pub(super) metadata: Arc<LogDir>,
 }
 
-/// Opens every directory. A directory that another process uses, or whose `meta.properties` is wrong, stops the start;
-/// so does the failure of all, and of the one with the metadata log.
+/// Opens every directory. Startup fails if another process uses a directory, or if its `meta.properties` is wrong. It
+/// also fails if all directories fail, or the one with the metadata log.
 pub(super) fn open(host: &Host, config: &BrokerConfig) -> Result<Opened, StartError> {
     let mut dirs = Vec::with_capacity(config.log_dirs.len());
     let mut last_failure = None;

@@ -21,13 +21,13 @@ fn leader() -> Fixture {
     with_partitions(Fixture::start(&[]), vec![partition])
 }
 
-/// What a follower was answered.
+/// The response to a follower's fetch.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 struct Answer {
     code: i16,
     watermark: i64,
     records: bool,
-    /// Epoch and end where the logs part.
+    /// Epoch and end offset where the logs diverge.
     diverging: Option<(i32, i64)>,
 }
 
@@ -76,14 +76,14 @@ fn a_batch_with_acks_all_is_answered_once_the_follower_fetches_behind_it() {
         let request = produce_request(-1, 0, records);
         writer.send(ApiKey::Produce, 9, id, |out, version| request.encode(out, version));
     }
-    // It is in the log, and not committed, as long as the follower does not have it.
+    // The record is in the log, but stays uncommitted until the follower has it.
     let mut seen = follow(&mut follower, 2, EPOCH, (0, -1));
     while !seen.records {
         seen = follow(&mut follower, 2, EPOCH, (0, -1));
     }
     assert_eq!(seen.watermark, 0);
     for (id, behind) in [(1, 1), (2, 2)] {
-        // The answer has the watermark that the request itself has moved.
+        // The response has the watermark that the request itself has moved.
         let mut seen = follow(&mut follower, 2, EPOCH, (behind, EPOCH));
         while seen.code == OFFSET_OUT_OF_RANGE {
             seen = follow(&mut follower, 2, EPOCH, (behind, EPOCH));
@@ -111,7 +111,7 @@ fn a_fetch_that_does_not_fit_the_leader_is_refused_by_the_rule_it_breaks() {
     assert_eq!((parted.code, parted.diverging), (0, Some((EPOCH, 0))), "the leader's log ends before");
 }
 
-/// A registered broker that is reached where the fixture listens.
+/// Returns a registered broker that is reached where the fixture listens.
 fn registered(id: i32, fixture: &Fixture) -> MetadataRecord<'static> {
     let endpoint = BrokerEndpoint {
         name: "PLAINTEXT".into(),
@@ -127,7 +127,7 @@ fn registered(id: i32, fixture: &Fixture) -> MetadataRecord<'static> {
     })
 }
 
-/// The batches of the partition, as a broker has them on its disk.
+/// Returns the batches of the partition, as a broker has them on its disk.
 fn log_of(fixture: &Fixture) -> Vec<u8> {
     let host = fixture.runtime.as_ref().expect("running").host();
     let read = host.disk.read(&fixture.dir.path().join("t-0/00000000000000000000.log"), 1 << 20);

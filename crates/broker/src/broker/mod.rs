@@ -42,15 +42,15 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-/// Longest time that a clean stop waits for answers in flight.
+/// Maximum time that a clean shutdown waits for responses in flight.
 const STOP_MAX: Duration = Duration::from_secs(10);
-/// Time without a leader of the quorum after which a start says what it waits for, and between two such lines.
+/// Interval between log messages while startup waits for a quorum leader, and the delay before the first one.
 const PATIENCE: Duration = Duration::from_secs(15);
 /// Connections to the HTTP port that may wait to be accepted.
 const HTTP_BACKLOG: u32 = 128;
 
-/// Longest time that a start waits for all partitions before connections are taken: clients of a quick start never see one
-/// that is not open.
+/// Maximum time that startup waits for all partitions before it accepts connections. After a quick startup, clients
+/// therefore never see an unopened partition.
 const OPENING_MAX: Duration = Duration::from_millis(100);
 
 /// Why a broker did not start.
@@ -61,9 +61,9 @@ pub enum StartError {
     Listen {
         /// Name, as `listeners` has it.
         name: String,
-        /// Address asked for.
+        /// The configured address.
         address: String,
-        /// What the system says.
+        /// The operating system's error.
         error: io::Error,
     },
     /// A listener cannot protect its connections as the settings demand.
@@ -72,7 +72,7 @@ pub enum StartError {
     /// This node could not log in to others.
     #[error(transparent)]
     Outgoing(#[from] OutgoingError),
-    /// A host that has a connection limit of its own is not known.
+    /// A host with a connection limit override cannot be resolved.
     #[error("max.connections.per.ip.overrides cannot be applied: {0}")]
     Overrides(io::Error),
     /// A log directory cannot be used.
@@ -104,15 +104,15 @@ pub struct Broker {
     http_address: Option<SocketAddr>,
     addresses: Vec<(Arc<str>, SocketAddr)>,
     following: Following,
-    /// None without the broker's role, and before the quorum has a leader.
+    /// None without the broker role, and before the quorum has a leader.
     registration: OnceLock<Arc<Registration>>,
-    /// Directory of the metadata log where that is none of `log.dirs`.
+    /// Directory of the metadata log, if it is not one of `log.dirs`.
     metadata_dir: Option<Arc<LogDir>>,
 }
 
 impl Broker {
-    /// Opens log directories and the metadata log, joins the cluster, opens the listeners, and serves. Partitions may still
-    /// be being opened when it is done: each is served as soon as it is open, and until then clients are told to come again.
+    /// Opens the log directories and the metadata log, joins the cluster and starts the listeners. Partitions may still
+    /// be loading on return. Each partition is served as soon as it is open; until then, clients get a retriable error.
     ///
     /// Listeners of the controller serve from the moment the quorum runs: other nodes may need this one to find a leader.
     pub async fn start(host: Host, mut config: BrokerConfig) -> Result<Broker, StartError> {
@@ -177,7 +177,7 @@ impl Broker {
         Ok(broker)
     }
 
-    /// Waits until the quorum has a leader, and says from time to time what it waits for.
+    /// Waits until the quorum has a leader, and periodically logs the reason for the wait.
     async fn until_led(&self) -> Result<(), MetadataError> {
         let host = &self.server.host;
         let mut following = self.following.clone();
@@ -201,12 +201,12 @@ impl Broker {
         }
     }
 
-    /// Takes the part in the cluster that the roles ask for. Afterwards clients may come.
+    /// Joins the cluster in the configured roles. Afterwards the node is ready for clients.
     async fn join(&self, home: Home, hosting: HostOrder) -> Result<(), MetadataError> {
         let (host, cx) = (&self.server.host, &self.server.cx);
         let config = cx.config();
         self.until_led().await?;
-        // The controller of a node that is the whole cluster has nobody to introduce itself to.
+        // A sole controller has no other controller to register with.
         let has_others = cx.control().quorum().is_some_and(|quorum| quorum.status().voters.len() > 1);
         if config.roles.controller && has_others {
             let endpoints = told(config, &self.addresses, ListenerKind::Controller);
@@ -242,20 +242,20 @@ impl Broker {
         let is_shown = |image: &Image| image.broker(config.node_id).is_some_and(|own| own.epoch >= epoch);
         cx.control().until_shown(|| is_shown(&cx.image())).await;
         if cx.is_alone() {
-            // Nobody else leads meanwhile.
+            // No other broker leads the partitions meanwhile.
             self.serve(&registration).await;
             hosting.give().await?;
             self.until_open_or_late().await;
         } else {
             hosting.give().await?;
-            // Nobody can have stopped the broker yet.
+            // Shutdown cannot have begun yet.
             let _ = self.storage.until_open().await;
             self.serve(&registration).await;
         }
         Ok(())
     }
 
-    /// Watches over the vote of this node's controller.
+    /// Starts the task that keeps this node's controller in the voter set.
     fn join_quorum(&self, home: &Home) {
         let (host, cx) = (&self.server.host, &self.server.cx);
         let config = cx.config();
@@ -270,7 +270,7 @@ impl Broker {
         host.tasks.spawn("vote of this controller", Box::pin(joining.run()));
     }
 
-    /// Has the fence lifted, and waits until this broker has heard of that.
+    /// Requests unfencing, and waits until this broker's image reflects it.
     async fn serve(&self, registration: &Registration) {
         let cx = &self.server.cx;
         registration.set_ready();
@@ -279,19 +279,19 @@ impl Broker {
         cx.control().until_shown(|| is_unfenced(&cx.image())).await;
     }
 
-    /// Waits for the partitions to open, but not long: what is open is served then, and the others as they come.
+    /// Waits briefly for the partitions to open. Any remaining partitions are served as they open.
     async fn until_open_or_late(&self) {
         let host = &self.server.host;
         let late = host.tasks.sleep_until(host.clock.monotonic() + OPENING_MAX);
         tokio::select! {
             biased;
-            // Nobody can have stopped the broker yet.
+            // Shutdown cannot have begun yet.
             _ = self.storage.until_open() => {}
             () = late => tracing::info!("partitions are still being opened: each is served as soon as it is open"),
         }
     }
 
-    /// Ends when the broker cannot go on, with the reason: the process has to end then.
+    /// Waits for a fatal error and returns it. The process must then exit.
     pub async fn failed(&self) -> MetadataError {
         let following = self.following.clone();
         let Some(quorum) = self.server.cx.control().quorum() else { return following.failed().await };
@@ -309,19 +309,19 @@ impl Broker {
         }
     }
 
-    /// Id of the cluster.
+    /// Returns the id of the cluster.
     #[must_use]
     pub fn cluster_id(&self) -> &str {
         self.server.cx.control().cluster_id()
     }
 
-    /// The cluster's metadata as clients of this broker see it. It is replaced whenever it changes.
+    /// Returns the cluster's metadata as clients of this broker see it. It is replaced whenever it changes.
     #[must_use]
     pub fn metadata(&self) -> Arc<ArcSwap<Image>> {
         self.server.cx.image_cell().clone()
     }
 
-    /// Follows a newer image: partitions first, then clients see it.
+    /// Applies a newer image to the partitions, then publishes it to clients.
     #[cfg(test)]
     pub(crate) async fn apply(&self, image: Image, delta: &Delta) {
         self.storage.apply(&image, delta).await.expect("a test applies while the broker runs");
@@ -361,7 +361,7 @@ impl Broker {
         Ok(())
     }
 
-    /// Has every scrape find out how far groups are behind, and which transactions hang.
+    /// Makes every scrape compute consumer lag and find hanging transactions.
     fn show_what_is_behind(&self) {
         let behind = Arc::new((Lags::default(), Late::default()));
         let (cx, shown) = (self.server.cx.clone(), behind.clone());
@@ -379,19 +379,19 @@ impl Broker {
         }));
     }
 
-    /// Address of the HTTP port, if it is open.
+    /// Returns the address of the HTTP port, if it is open.
     #[must_use]
     pub fn http_address(&self) -> Option<SocketAddr> {
         self.http_address
     }
 
-    /// Names and addresses of the listeners.
+    /// Returns the names and addresses of the listeners.
     #[must_use]
     pub fn addresses(&self) -> &[(Arc<str>, SocketAddr)] {
         &self.addresses
     }
 
-    /// Has others take over what this broker leads, if there are others and a controller.
+    /// Hands over this broker's leaderships, if there are other brokers and a controller.
     async fn leave(&self) {
         let Some(registration) = self.registration.get() else { return };
         if !self.server.cx.is_alone() && !registration.leave().await {
@@ -400,7 +400,7 @@ impl Broker {
         registration.end();
     }
 
-    /// Hands over what it leads, takes no further request, answers those in flight, and ends within a bound.
+    /// Hands over leaderships, stops accepting requests, completes those in flight, and returns within a bounded time.
     pub async fn stop(self) {
         self.leave().await;
         let server = self.server;

@@ -1,4 +1,4 @@
-//! Starts whose logs are not all open yet, or cannot be opened, in the simulated world.
+//! Simulated startups in which logs open slowly or cannot be opened.
 
 use super::client::Client;
 use super::crashes::format_dirs;
@@ -20,7 +20,7 @@ const NOT_LEADER_OR_FOLLOWER: i16 = 6;
 const KAFKA_STORAGE_ERROR: i16 = 56;
 /// The threads that open logs of the slow directory while the broker serves.
 const OPENING_LANES: &str = "log-dir /slow open";
-/// As long as no log of the slow directory is opened.
+/// Time for which no log of the slow directory opens.
 const STALL: Duration = Duration::from_secs(60);
 /// Records of each partition, and how many of them are deleted.
 const RECORDS: i64 = 3;
@@ -96,7 +96,7 @@ impl World {
         bytes.map(|bytes| String::from_utf8(bytes.to_vec()).expect("checkpoints are text"))
     }
 
-    /// What a checkpoint says of the partition of `t` in a directory.
+    /// Returns the checkpoint entry for the partition of `t` in a directory.
     fn entry(&self, dir: &str, checkpoint: &str) -> Option<i64> {
         let text = self.read(dir, checkpoint).unwrap_or_else(|| "0\n0\n".to_owned());
         let offsets: Offsets = read_offsets(&text).expect("the file is a checkpoint");
@@ -111,7 +111,7 @@ impl World {
         assert_eq!(self.entry(SLOW, LOG_START), Some(DELETED), "deleted records would come back");
     }
 
-    /// Everything is there that was not deleted, and nothing else.
+    /// Asserts that exactly the undeleted records are served.
     async fn assert_served(&self, partition: i32) {
         let mut client = self.connect().await;
         assert_eq!(client.first_offset(partition).await, (0, DELETED));
@@ -120,7 +120,7 @@ impl World {
         assert!(fetched.bytes > 300, "a record of 300 bytes is left");
     }
 
-    /// Makes the log of the slow partition one that cannot be opened, or such a one whole again.
+    /// Breaks the slow partition's log so that it cannot be opened, or repairs it.
     fn set_broken(&self, is_broken: bool) {
         let disk = self.node.host().disk;
         let dir = Path::new(SLOW).join(format!("t-{}", self.slow));

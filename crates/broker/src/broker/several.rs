@@ -1,4 +1,4 @@
-//! Three nodes that are broker and controller, in the simulated world: clients ask any of them while controllers die.
+//! Three simulated nodes, each broker and controller. Clients send requests to any node while controllers crash.
 
 mod administered;
 mod coordinated;
@@ -40,7 +40,7 @@ const LOGIN: &str = "org.apache.kafka.common.security.plain.PlainLoginModule req
 const ROUNDS: usize = 4;
 const SECOND: Duration = Duration::from_secs(1);
 
-/// Topics that a client was told exist, with the id it was told.
+/// Topics acknowledged to a client, with their ids.
 type Answered = Arc<Mutex<BTreeMap<String, Uuid>>>;
 
 fn config(id: usize, further: &[(&str, &str)]) -> BrokerConfig {
@@ -113,8 +113,8 @@ async fn ask(sim: &Sim, client: &Node, broker: &str) -> Option<Connection> {
     Connection::open(&client.host(), (broker, 9092), &identity, sim.now() + SECOND).await.ok()
 }
 
-/// Creates one topic after the other at any broker. A topic that exists although this client has made up its name was created by
-/// a former attempt of the broker that forwards.
+/// Creates topics in sequence at random brokers. If a fresh name already exists, an earlier attempt of the forwarding
+/// broker created it.
 async fn create(sim: Sim, client: Node, answered: Answered, own: usize) {
     let mut random = sim.random(&format!("client {own}"));
     for number in 0.. {

@@ -1,4 +1,4 @@
-//! A disk that stops answering, in the simulated world: who does not need it does not notice.
+//! A simulated disk stalls. Requests that do not need the disk are unaffected.
 
 use super::Broker;
 use super::client::Client;
@@ -16,7 +16,7 @@ use std::time::Duration;
 pub(super) const SLOW: &str = "/slow";
 pub(super) const FAST: &str = "/fast";
 const STALL: Duration = Duration::from_secs(1);
-/// What a request that does not need the disk may take longer for it.
+/// Maximum extra latency of a request that does not need the disk.
 const DELAY_MAX: Duration = Duration::from_millis(5);
 
 pub(super) fn config(durable: bool) -> BrokerConfig {
@@ -62,7 +62,7 @@ impl Longest {
     }
 }
 
-/// Starts a broker with a topic of one partition in each directory; the partition in the slow one.
+/// Starts a broker with a topic that has one partition in each directory. Returns the partition in the slow directory.
 async fn start(sim: &Sim, node: &Node, durable: bool) -> i32 {
     format_dirs(node, &[SLOW, FAST], FAST);
     let started: Arc<Mutex<Option<i32>>> = Arc::default();

@@ -137,7 +137,7 @@ fn a_topic_deleted_under_a_waiting_fetch_is_told() {
     let holders = Arc::strong_count(&partition);
     let request = fetch_request(1, 20_000);
     reader.send(ApiKey::Fetch, 11, 1, |out, version| request.encode(out, version));
-    // A request that waits holds the partition twice: to look at it, and to hear of changes.
+    // A waiting request holds two references to the partition: one to read it and one to watch it.
     while Arc::strong_count(&partition) < holders + 2 {
         std::thread::yield_now();
     }

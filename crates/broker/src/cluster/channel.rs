@@ -1,4 +1,4 @@
-//! The way to whoever is the active controller now: another node over its own connection, or this one without a socket.
+//! Channel to the active controller: over a connection for another node, or in process for this node.
 
 use super::control::Control;
 use crate::outgoing::Toward;
@@ -17,28 +17,28 @@ use parking_lot::Mutex;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-/// Longest time that a connection may take to open (`socket.connection.setup.timeout.ms` of Kafka's clients).
+/// Maximum time that a connection may take to open (`socket.connection.setup.timeout.ms` of Kafka's clients).
 const CONNECT_MAX: Duration = Duration::from_secs(10);
 /// Time after which a voter that accepts no connection counts as down.
 const PROBE_MAX: Duration = Duration::from_secs(1);
-/// How long a former controller may still answer what it was asked before.
+/// Time that a former controller gets to respond to requests already sent.
 const PARTING_MAX: Duration = Duration::from_secs(1);
-/// First and longest pause before a request is sent again. A new leader ends the pause.
+/// Initial and maximum backoff before a request is sent again. A new leader ends the pause.
 const PAUSE: (Duration, Duration) = (Duration::from_millis(20), Duration::from_secs(1));
 
 /// Serves requests to the controller of this process as its listener does.
 pub(crate) trait Handlers: Send + Sync {
-    /// Serves a frame without its length, and returns one without. None if the connection would be closed.
+    /// Serves a frame without its length prefix, and returns one without. None if the connection would be closed.
     fn serve(&self, frame: Bytes) -> BoxFuture<'static, Option<Bytes>>;
 }
 
-/// Why a request to the active controller has no answer.
+/// Why a request to the active controller has no response.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub(crate) enum NoAnswer {
     /// The deadline passed. A controller may have carried out the request.
     #[error("no active controller answered in time: {last}")]
     TimedOut {
-        /// What became of the last attempt.
+        /// Outcome of the last attempt.
         last: String,
     },
     /// The active controller does not serve the API in a version known here.
@@ -49,17 +49,18 @@ pub(crate) enum NoAnswer {
     Encode(#[from] EncodeError),
 }
 
-/// A channel to the active controller. Requests of one channel are answered in order: what must not wait has its own.
+/// A channel to the active controller. Responses on one channel arrive in order, so urgent requests need a separate
+/// channel.
 pub(crate) struct ActiveController {
     way: Arc<Way>,
     identity: Identity,
     /// Held while a connection is opened, so that others wait for it.
     opening: tokio::sync::Mutex<()>,
-    /// Lock order: behind `opening`, before those of the connection.
+    /// Lock order: after `opening`, before the connection's locks.
     line: Mutex<Option<Line>>,
 }
 
-/// What all channels of a node share.
+/// State shared by all channels of a node.
 struct Way {
     host: Host,
     node: BrokerId,
@@ -71,14 +72,14 @@ struct Way {
     handlers: OnceLock<Arc<dyn Handlers>>,
 }
 
-/// A connection and whom it leads to.
+/// A connection and its target node.
 #[derive(Clone)]
 struct Line {
     leader: BrokerId,
     connection: Arc<Connection>,
 }
 
-/// What became of one attempt.
+/// Outcome of one attempt.
 enum Attempt<A> {
     Answered(Reply<A>),
     Again(String),
@@ -86,7 +87,7 @@ enum Attempt<A> {
 }
 
 impl ActiveController {
-    /// A channel of this node. `purpose` is a part of the `client.id` that controllers see.
+    /// Returns a channel of this node. `purpose` is a part of the `client.id` that controllers see.
     pub(crate) fn new(host: Host, config: &BrokerConfig, control: Arc<Control>, purpose: &str) -> ActiveController {
         let listener = config.quorum.listener.clone();
         let Identity { security, .. } = control.outgoing().identity(Toward::Controllers, "");
@@ -94,7 +95,7 @@ impl ActiveController {
         ActiveController::on(Arc::new(way), purpose)
     }
 
-    /// A further channel, with a connection of its own.
+    /// Returns a further channel, with a connection of its own.
     pub(crate) fn another(&self, purpose: &str) -> ActiveController {
         ActiveController::on(self.way.clone(), purpose)
     }
@@ -104,13 +105,13 @@ impl ActiveController {
         ActiveController { way, identity, opening: tokio::sync::Mutex::default(), line: Mutex::default() }
     }
 
-    /// Says who serves requests while this node is the active controller. Once, for all channels of the node.
+    /// Sets the handlers used while this node is the active controller. Call it once for all channels of the node.
     pub(crate) fn serve_here_with(&self, handlers: Arc<dyn Handlers>) {
         let first = self.way.handlers.set(handlers).is_ok();
         debug_assert!(first, "a node has one controller");
     }
 
-    /// Whether this node is the active controller.
+    /// Returns whether this node is the active controller.
     pub(crate) fn is_here(&self) -> bool {
         self.way.leader() == Some(self.way.node)
     }
@@ -122,16 +123,17 @@ impl ActiveController {
         2 * reached.iter().filter(|is_reached| **is_reached).count() > reached.len()
     }
 
-    /// Versions of an API that the active controller serves too. None if that is not known: it is this node, or there is no
-    /// connection yet.
+    /// Returns the versions of an API that the active controller serves too. None if that is not known: it is this
+    /// node, or there is no connection yet.
     pub(crate) fn versions(&self, key: ApiKey) -> Option<Option<VersionRange>> {
         let line = self.line.lock();
         line.as_ref().filter(|_| !self.is_here()).map(|line| line.connection.versions(key))
     }
 
-    /// Asks whoever is the active controller, and asks again after NOT_CONTROLLER or when the connection breaks.
+    /// Sends a request to the active controller, and retries after NOT_CONTROLLER or a broken connection.
     ///
-    /// A request may therefore be carried out twice: it has to say the same both times, as Kafka's do by epochs and ids.
+    /// A request may therefore be executed twice. It must be idempotent, which Kafka's requests achieve through epochs
+    /// and ids.
     pub(crate) async fn call<R: Request + Sync>(
         &self,
         request: &R,
@@ -142,7 +144,8 @@ impl ActiveController {
             biased;
             answer = self.until_answered(request, deadline, &last) => answer,
             () = self.way.host.tasks.sleep_until(deadline) => {
-                // The machine at its other end may be gone. Others still get their answers by it.
+                // The peer machine may be down. Other requests in flight still get their responses on the old
+                // connection.
                 *self.line.lock() = None;
                 Err(NoAnswer::TimedOut { last: last.lock().clone() })
             }
@@ -178,7 +181,7 @@ impl ActiveController {
         }
     }
 
-    /// Asks the controller of this process.
+    /// Sends the request to the controller in this process.
     async fn ask_here<R: Request>(&self, request: &R) -> Attempt<R::Api> {
         let api = <R::Api as Api>::KEY;
         let Some(handlers) = self.way.handlers.get() else {
@@ -198,7 +201,7 @@ impl ActiveController {
         }
     }
 
-    /// Asks another node. A controller that leads no more may still answer for a while.
+    /// Sends the request to another node. A controller that has lost leadership gets a short time to respond.
     async fn ask<R: Request>(&self, leader: BrokerId, request: &R, deadline: Monotonic) -> Attempt<R::Api> {
         // A frozen controller accepts the connection but never completes the handshake.
         let opened = tokio::select! {
@@ -230,7 +233,7 @@ impl ActiveController {
         }
     }
 
-    /// The connection to the leader, opened if there is none.
+    /// Returns the connection to the leader, opened if there is none.
     async fn connection(&self, leader: BrokerId) -> Result<Arc<Connection>, String> {
         let _turn = self.opening.lock().await;
         let line = self.line.lock().clone();
@@ -247,11 +250,11 @@ impl ActiveController {
     }
 }
 
-/// An answer counts unless it says that another node is the controller.
+/// Accepts a response unless it contains NOT_CONTROLLER.
 fn judged<A: Api>(reply: Reply<A>) -> Attempt<A> {
     match reply.body().map(|body| A::has_error(&body, ErrorCode::NOT_CONTROLLER)) {
         Ok(true) => Attempt::Again("the node asked is not the controller".to_owned()),
-        // Whoever reads the body finds out that it cannot be read.
+        // The caller gets any decode error when it reads the body.
         Ok(false) | Err(_) => Attempt::Answered(reply),
     }
 }
@@ -274,7 +277,7 @@ impl Way {
         }
     }
 
-    /// Where the controller of a voter is reached.
+    /// Returns the controller address of a voter.
     fn address(&self, leader: BrokerId) -> Option<(String, u16)> {
         let status = self.quorum()?.status();
         let endpoints = &status.voters.get(leader)?.endpoints;

@@ -1,5 +1,5 @@
-//! The controller of this node: while it leads the quorum, commands are decided one after another, committed, and answered
-//! once this broker itself shows what they changed.
+//! The controller of this node. While it leads the quorum, it decides and commits commands in sequence. It responds
+//! once the local broker has applied the change.
 
 use crate::outgoing::Outgoing;
 use crate::watched::Watched;
@@ -20,27 +20,27 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::sync::{Notify, watch};
 
-/// Stands for every offset once nothing is followed any more.
+/// Sentinel above every offset, set when the broker stops applying metadata.
 const ENDED: Offset = Offset(i64::MAX);
 
-/// Longest time that the answer to a client waits until this broker shows the change, if other brokers serve as well.
+/// Maximum time that a response waits for this broker to apply the change, if there are other brokers.
 const SHOWN_MAX: Duration = Duration::from_millis(100);
-/// Longest pause between two looks at the periodic work.
+/// Maximum interval between checks for periodic work.
 const IDLE_MAX: Duration = Duration::from_secs(3_600);
 
-/// What this node knows as the controller.
+/// Controller state of this node.
 enum Draft {
-    /// Another node leads, or none.
+    /// Becomes a follower, because another node or no node leads.
     Follower,
     /// This node leads.
     Leader(Leader),
 }
 
-/// What the active controller knows.
+/// State of the active controller.
 struct Leader {
-    /// The cluster as it is once all that was appended is committed.
+    /// The image including appended records that are not yet committed.
     image: Box<Image>,
-    /// Term of this leader.
+    /// Leader epoch in the quorum.
     epoch: LeaderEpoch,
     /// Offset of the next record.
     next_offset: Offset,
@@ -48,22 +48,22 @@ struct Leader {
     sessions: Sessions,
     /// When the last record was appended.
     wrote_at: Monotonic,
-    /// What is decided from time to time without being asked for.
+    /// Periodic tasks of the controller.
     chores: Box<Duties>,
 }
 
-/// A command on its way.
+/// A command that waits for its commit.
 struct Queued<F> {
     decided: Decided,
     epoch: LeaderEpoch,
-    /// Says when its records are committed; None without any.
+    /// Resolves when the command's records are committed; None if it has no records.
     committed: Option<F>,
 }
 
-/// What a command has come to.
+/// Result of a command.
 struct Decided {
     answer: Answer,
-    /// Offset of the last record that the answer rests on.
+    /// Offset of the last record that the response depends on.
     last: Offset,
     /// No other broker is registered.
     is_alone: bool,
@@ -94,27 +94,27 @@ pub(crate) struct Control {
     /// Taken alone, and never held across a wait.
     draft: Mutex<Draft>,
     quorum: OnceLock<Quorum>,
-    /// How long brokers may be silent.
+    /// Session timeouts of brokers.
     patience: Patience,
     /// `metadata.max.idle.interval.ms`.
     idle_interval: Duration,
-    /// The chores of each term that this node leads in.
+    /// Periodic tasks for each epoch in which this node leads.
     chores: Duties,
     cluster_id: OnceLock<String>,
-    /// The controller that answered last belongs to another cluster.
+    /// The last controller to respond belongs to another cluster.
     is_astray: AtomicBool,
     /// Node that leads the quorum.
     leader: Watched<Option<BrokerId>>,
-    /// Number of the broker in this process.
+    /// Incarnation id of the broker in this process.
     incarnation: OnceLock<Uuid>,
     /// Epoch of this broker's registration; -1 before it has one.
     broker_epoch: AtomicI64,
     committed: Watched<Committed>,
-    /// Last offset whose record this broker shows.
+    /// Last metadata offset that this broker has applied.
     followed: Watched<Offset>,
-    /// A broker that stops waits until this one has reported that it knows of that.
+    /// Triggers a heartbeat. A stopping broker waits until this broker has reported that it saw the shutdown.
     report: Notify,
-    /// Something is to be done earlier than [`Control::next_duty`] has said.
+    /// Signals that work is due earlier than the time returned by [`Control::next_duty`].
     duties: Notify,
 }
 
@@ -144,18 +144,18 @@ impl Control {
         }
     }
 
-    /// Connects it with the quorum. Once.
+    /// Attaches the quorum. Call it only once.
     pub(crate) fn connect(&self, quorum: Quorum, cluster_id: String) {
         let first = self.quorum.set(quorum).is_ok() && self.cluster_id.set(cluster_id).is_ok();
         debug_assert!(first, "a broker has one quorum");
     }
 
-    /// Id of the cluster; empty before the quorum has started.
+    /// Returns the id of the cluster; empty before the quorum has started.
     pub(crate) fn cluster_id(&self) -> &str {
         self.cluster_id.get().map_or("", String::as_str)
     }
 
-    /// Whether the controllers that this node asks belong to another cluster; the log has said so then.
+    /// Returns whether the contacted controllers belong to another cluster. If so, the mismatch has been logged.
     pub(crate) fn is_astray(&self) -> bool {
         self.is_astray.load(Ordering::Relaxed)
     }
@@ -164,12 +164,12 @@ impl Control {
         self.is_astray.store(is_astray, Ordering::Relaxed);
     }
 
-    /// The quorum, once it has started.
+    /// Returns the quorum, once it has started.
     pub(crate) fn quorum(&self) -> Option<&Quorum> {
         self.quorum.get()
     }
 
-    /// Passes on who leads the quorum, for as long as it runs.
+    /// Publishes leader changes while the quorum runs.
     pub(super) async fn watch_leadership(self: Arc<Self>, mut leadership: watch::Receiver<Leadership>) {
         loop {
             let leader = leadership.borrow_and_update().leader;
@@ -185,12 +185,12 @@ impl Control {
         self.leader.until(|leader| leader.is_some() && leader != former).await;
     }
 
-    /// Finalized `kraft.version`: how the quorum keeps its voters.
+    /// Returns the finalized `kraft.version`: how the quorum keeps its voters.
     pub(crate) fn kraft_version(&self) -> i16 {
         self.quorum().map_or(0, |quorum| quorum.status().kraft_version.0)
     }
 
-    /// The rules that the controller decides by.
+    /// Returns the rules that the controller decides by.
     pub(crate) fn rules(&self) -> &Controller {
         &self.rules
     }
@@ -200,11 +200,11 @@ impl Control {
         &self.outgoing
     }
 
-    /// Decides and commits a command, and waits until this broker shows the change: for requests of clients. If other brokers
-    /// serve as well, a slow broker holds the answer up only for [`SHOWN_MAX`].
+    /// Decides and commits a client's command, and waits until this broker has applied the change. If there are other
+    /// brokers, that wait is limited to [`SHOWN_MAX`].
     ///
     /// # Errors
-    /// The refusal of the whole command; refusals of its parts are in the answer.
+    /// The refusal of the whole command; refusals of its parts are in the response.
     pub(crate) async fn submit(&self, command: &Command) -> Result<Answer, Refusal> {
         self.submit_within(command, &|_| true).await
     }
@@ -244,7 +244,7 @@ impl Control {
                     return Err(self.give_up(epoch, &error).await);
                 }
             }
-            // The answer may rest on records that others wait for.
+            // The response may depend on uncommitted records of other commands.
             None => self.until_committed(epoch, decided.last).await?,
         }
         Ok(decided)
@@ -317,7 +317,8 @@ impl Control {
         Ok(Queued { epoch: leader.epoch, decided: decided(leader), committed: Some(last_of(pieces)) })
     }
 
-    /// The draft holds what was not committed: this node steps down, and begins anew from what was when it leads again.
+    /// Resigns, because the draft contains uncommitted records. If this node leads again, it starts from the committed
+    /// state.
     async fn give_up(&self, epoch: LeaderEpoch, error: &AppendError) -> Refusal {
         let is_leading = match &mut *self.draft.lock() {
             Draft::Leader(leader) => leader.epoch == epoch,
@@ -339,27 +340,27 @@ impl Control {
         Refusal::new(code, error.to_string())
     }
 
-    /// Last offset whose record this broker shows; -1 for none.
+    /// Returns the last metadata offset that this broker has applied, or -1.
     pub(crate) fn followed(&self) -> Offset {
         self.followed.get()
     }
 
-    /// Whether this broker shows all that is committed. Without a quorum there is nothing to show.
+    /// Returns whether this broker has applied all committed metadata. Returns true without a quorum.
     pub(crate) fn has_caught_up(&self) -> bool {
         let Some(quorum) = self.quorum() else { return true };
         let status = quorum.status();
         status.leader.is_some() && status.high_watermark.is_some_and(|end| self.followed().plus(1) >= end)
     }
 
-    /// Waits until `is_shown` holds of the image that this broker shows, or until that changes no more.
+    /// Waits until `is_shown` is true for this broker's published image, or until metadata updates end.
     pub(crate) async fn until_shown(&self, is_shown: impl Fn() -> bool) {
         self.followed.until(|now| now == ENDED || is_shown()).await;
     }
 
-    /// Waits until this broker shows the record at `offset`.
+    /// Waits until this broker has applied the record at `offset`.
     ///
     /// # Errors
-    /// That it never will, since it cannot follow the metadata any more.
+    /// The broker has stopped applying metadata.
     async fn until_followed(&self, offset: Offset) -> Result<(), Refusal> {
         if self.followed.until(|reached| reached >= offset).await == ENDED {
             let text = "committed, but this broker cannot follow the metadata any more";
@@ -368,45 +369,45 @@ impl Control {
         Ok(())
     }
 
-    /// Epoch of this broker's registration; None before it has one.
+    /// Returns the epoch of this broker's registration; None before it has one.
     pub(crate) fn broker_epoch(&self) -> Option<i64> {
         Some(self.broker_epoch.load(Ordering::SeqCst)).filter(|epoch| *epoch >= 0)
     }
 
-    /// Whether a broker with this number runs in this process.
+    /// Returns whether the broker in this process has this incarnation id.
     pub(crate) fn is_own(&self, incarnation: Uuid) -> bool {
         self.incarnation.get() == Some(&incarnation)
     }
 
-    /// Remembers the number of the broker in this process. Once.
+    /// Stores the incarnation id of the broker in this process. Call it only once.
     pub(super) fn set_incarnation(&self, incarnation: Uuid) {
         let is_first = self.incarnation.set(incarnation).is_ok();
         debug_assert!(is_first, "a process has one broker");
     }
 
-    /// Waits until the controller waits to hear how far this broker has followed the metadata.
+    /// Waits until the controller needs a heartbeat with this broker's metadata offset.
     pub(super) async fn report_wanted(&self) {
         self.report.notified().await;
     }
 
-    /// Has this broker report at once.
+    /// Triggers an immediate heartbeat.
     pub(super) fn want_report(&self) {
         self.report.notify_one();
     }
 
-    /// Remembers how this broker is registered.
+    /// Stores the broker epoch of this broker's registration.
     pub(super) fn take_seat(&self, epoch: i64) {
         self.broker_epoch.store(epoch, Ordering::SeqCst);
     }
 
-    /// This broker follows no further: whoever waits for it is told so.
+    /// Records that this broker has stopped applying metadata, and wakes all waiters.
     pub(super) fn end_following(&self) {
         self.followed.change(|_| ENDED);
         self.duties.notify_one();
     }
 
-    /// This node leads from `image` on; the next record gets `next_offset`. `bootstrap` is appended first when the cluster
-    /// is new. A decision that the former controller did not finish is taken back.
+    /// Becomes the active controller, starting from `image`; the next record gets `next_offset`. In a new cluster,
+    /// `bootstrap` is appended first. An unfinished metadata transaction of the former controller is aborted.
     pub(super) fn lead(
         &self,
         image: &Image,
@@ -424,7 +425,7 @@ impl Control {
                 tracing::error!(%fault, "the records that a controller begins with do not fit the cluster");
             }
             next_offset = next_offset.plus(first.len() as i64);
-            // Whether it was committed shows in the feed, or in the failure of what is appended behind it.
+            // The result is not needed: a commit appears in the feed, and a failure also fails later appends.
             drop(quorum.append(epoch, first));
         }
         let now = self.host.clock.monotonic();
@@ -441,38 +442,38 @@ impl Control {
         self.duties.notify_one();
     }
 
-    /// Another node leads, or none.
+    /// Becomes a follower, because another node or no node leads.
     pub(super) fn stop_leading(&self) {
         *self.draft.lock() = Draft::Follower;
         self.committed.change(|committed| Committed { epoch: None, ..committed });
     }
 
-    /// Everything up to `last` is committed.
+    /// Records that all records up to `last` are committed.
     pub(super) fn has_committed(&self, last: Offset) {
         if let Draft::Leader(leader) = &mut *self.draft.lock() {
-            // Records of the quorum itself lie between those of the controller.
+            // The quorum's control records are interleaved with the controller's records.
             leader.next_offset = leader.next_offset.max(last.plus(1));
         }
         self.committed.change(|committed| Committed { last, ..committed });
     }
 
-    /// This broker shows everything up to `last`.
+    /// Records that this broker has applied all records up to `last`.
     pub(super) fn has_followed(&self, last: Offset) {
         self.followed.change(|reached| reached.max(last));
     }
 
-    /// When the active controller has something to do by itself; None while another node is that.
+    /// Returns when the next periodic task is due; None unless this node is the active controller.
     pub(super) fn next_duty(&self) -> Option<Monotonic> {
         let Draft::Leader(leader) = &*self.draft.lock() else { return None };
         let sign = leader.sign_of_life(self.idle_interval);
-        // An idle controller of one broker looks again from time to time.
+        // An idle controller with one broker still checks periodically.
         let later = self.host.clock.monotonic() + IDLE_MAX;
-        // One broker has nothing to share with others.
+        // A single broker needs no rebalancing.
         let chore = (leader.image.brokers().count() > 1).then(|| leader.chores.next());
         Some([leader.sessions.next_end(), sign, chore].into_iter().flatten().fold(later, Monotonic::min))
     }
 
-    /// Whether nothing is followed any more.
+    /// Returns whether this broker has stopped applying metadata.
     pub(super) fn has_ended(&self) -> bool {
         self.followed.get() == ENDED
     }
@@ -482,29 +483,29 @@ impl Control {
         self.duties.notified().await;
     }
 
-    /// Returns a broker that was silent too long, as [`Sessions::expire`] does. The only broker is left in peace: fencing it
-    /// would help nobody.
+    /// Returns a broker whose session has expired, as [`Sessions::expire`] does. A sole broker is never returned,
+    /// because no other broker could take over.
     pub(super) fn next_silent(&self) -> Option<(BrokerId, i64)> {
         let Draft::Leader(leader) = &mut *self.draft.lock() else { return None };
         let silent = leader.sessions.expire(self.host.clock.monotonic());
         silent.filter(|_| leader.image.brokers().count() > 1)
     }
 
-    /// Returns a command that nobody has asked for and that is due.
+    /// Returns the next periodic command that is due.
     pub(super) fn next_chore(&self) -> Option<Command> {
         let Draft::Leader(leader) = &mut *self.draft.lock() else { return None };
         leader.chores.due(&self.rules, &leader.image, (self.host.clock.monotonic(), &*self.host.chance))
     }
 
-    /// A node has fetched metadata: its process runs.
+    /// Records that a node has fetched metadata, which proves that its process is running.
     pub(crate) fn has_fetched(&self, node: BrokerId) {
         if let Draft::Leader(leader) = &mut *self.draft.lock() {
             leader.sessions.fetched(node, self.host.clock.monotonic());
         }
     }
 
-    /// The process of a broker has probably ended: its connection is closed, or its node refuses connections. If nothing
-    /// else is heard of it, it is fenced soon.
+    /// Records that a broker's process has probably ended, because its connection closed or its node refuses
+    /// connections. Without further contact, the broker is fenced soon.
     pub(crate) fn has_disconnected(&self, broker: BrokerId) {
         let Draft::Leader(leader) = &mut *self.draft.lock() else { return };
         if let Some(epoch) = leader.image.broker(broker).map(|broker| broker.epoch) {
@@ -513,8 +514,7 @@ impl Control {
         }
     }
 
-    /// Writes a record that says nothing if none was written for a while and other nodes wait to hear how fresh their
-    /// metadata is.
+    /// Appends a no-op record if the log has been idle and other nodes need to measure how fresh their metadata is.
     pub(super) fn give_sign_of_life(&self) {
         let now = self.host.clock.monotonic();
         let mut draft = self.draft.lock();
@@ -523,7 +523,7 @@ impl Control {
             leader.wrote_at = now;
             leader.next_offset = leader.next_offset.plus(1);
             let record = VersionedRecord::new(MetadataRecord::NoOp(NoOpRecord {}), 0);
-            // If it is not committed, neither is what follows, and that is noticed.
+            // If this append fails, later appends fail too, and their results are checked.
             drop(quorum.append(leader.epoch, vec![record]));
         }
     }

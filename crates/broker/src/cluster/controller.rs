@@ -1,5 +1,5 @@
-//! Reading the metadata log as a controller: committed records become an image, which the controller decides by when this
-//! node leads, which snapshots are written from, and which the broker takes when it is ready.
+//! Replays committed metadata records into an image. The image is used by the controller while this node leads, for
+//! snapshots, and by the broker when it is ready.
 
 mod clocks;
 
@@ -26,14 +26,14 @@ struct Reader {
     image: Image,
     /// Offset of the last record in `image`.
     last: Offset,
-    /// What the directory was formatted with.
+    /// Bootstrap records written when the directory was formatted.
     bootstrap: Vec<VersionedRecord>,
     progress: watch::Sender<Progress>,
     host: Host,
     clocks: Clocks,
 }
 
-/// Begins to read; images are put on the newsstand for the broker.
+/// Starts the reader, which passes images to the broker through the `Newsstand`.
 pub(super) fn read(
     host: &Host,
     (control, node): (&Arc<Control>, BrokerId),

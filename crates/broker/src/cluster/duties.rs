@@ -1,5 +1,6 @@
-//! What the active controller does without being asked: it fences brokers that were silent too long, spreads leaderships and
-//! replicas of internal topics, and writes records that say nothing, so that others see how fresh their metadata is.
+//! Periodic tasks of the active controller. It fences brokers with expired sessions, and balances leaders and the
+//! replicas of internal topics. It also writes no-op records, so that other nodes can measure how fresh their metadata
+//! is.
 
 use super::control::Control;
 use ottla_host::Host;
@@ -7,10 +8,10 @@ use ottla_metadata::controller::Command;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Pause after something could not be done.
+/// Backoff after a failure.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// Does what is due for as long as the node runs.
+/// Runs due tasks until the node stops.
 pub(super) async fn see_to(host: Host, control: Arc<Control>) {
     while !control.has_ended() {
         match control.next_duty() {
@@ -32,7 +33,7 @@ pub(super) async fn see_to(host: Host, control: Arc<Control>) {
     }
 }
 
-/// Fences one silent broker after the other, so that each election sees the one before. Whether all were.
+/// Fences expired brokers one at a time, so that each election sees the previous one. Returns whether all were fenced.
 async fn fence_silent(control: &Control) -> bool {
     while let Some((id, epoch)) = control.next_silent() {
         match control.commit(&Command::FenceBroker { id, epoch }).await {
@@ -48,7 +49,7 @@ async fn fence_silent(control: &Control) -> bool {
     true
 }
 
-/// Decides the chores that are due. Whether all were.
+/// Commits the periodic commands that are due. Returns whether all succeeded.
 async fn do_chores(control: &Control) -> bool {
     while let Some(command) = control.next_chore() {
         if let Err(refusal) = control.commit(&command).await {

@@ -1,5 +1,5 @@
-//! Requests of clients that only the active controller can decide: they travel there as they came, in an envelope that says
-//! who sent them (KIP-590).
+//! Forwards client requests that only the active controller can decide. They are sent unchanged, in an envelope that
+//! identifies the client (KIP-590).
 
 use super::channel::{ActiveController, NoAnswer};
 use bytes::Bytes;
@@ -17,27 +17,27 @@ const PRINCIPAL_VERSION: ApiVersion = ApiVersion(DefaultPrincipalData::VERSIONS.
 pub(crate) struct Forwarded<'a> {
     /// Header and body.
     pub(crate) frame: &'a [u8],
-    /// Whom the client's connection speaks for.
+    /// Principal of the client's connection.
     pub(crate) principal: DefaultPrincipalData<'a>,
-    /// Where the client is.
+    /// Address of the client.
     pub(crate) address: IpAddr,
 }
 
-/// Why a forwarded request has no answer.
+/// Why a forwarded request has no response.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Unforwarded {
     #[error(transparent)]
     NoAnswer(#[from] NoAnswer),
-    /// The controller does not open the envelope.
+    /// The controller rejected the envelope.
     #[error("the active controller refuses the envelope: {0}")]
     Refused(ErrorCode),
-    /// The answer cannot be read.
+    /// The response cannot be read.
     #[error("the answer of the active controller cannot be read: {0}")]
     Unreadable(#[from] DecodeError),
 }
 
 impl Forwarded<'_> {
-    /// The request in its envelope.
+    /// Returns the request in its envelope.
     pub(crate) fn envelope(&self) -> Result<EnvelopeRequest<'_>, EncodeError> {
         let mut principal = Encoder::new();
         principal.i16(PRINCIPAL_VERSION.0);
@@ -55,7 +55,7 @@ impl Forwarded<'_> {
 }
 
 impl ActiveController {
-    /// Has the active controller serve a client's request. Returns header and body of the response.
+    /// Forwards a client's request to the active controller. Returns the header and body of the response.
     pub(crate) async fn forward(&self, request: &Forwarded<'_>, deadline: Monotonic) -> Result<Bytes, Unforwarded> {
         let envelope = request.envelope().map_err(NoAnswer::from)?;
         let reply = self.call(&envelope, deadline).await?;

@@ -1,4 +1,4 @@
-//! A controller says where it is reached and what it works with, so that every node can tell its clients (KIP-919).
+//! Registers a controller's endpoints and supported features, so that every node can report them to clients (KIP-919).
 
 use super::channel::ActiveController;
 use ottla_host::Host;
@@ -9,9 +9,9 @@ use ottla_wire::ids::BrokerId;
 use ottla_wire::{ErrorCode, Uuid};
 use std::time::Duration;
 
-/// Time that the active controller has for an answer.
+/// Time that the active controller has for a response.
 const ANSWER_MAX: Duration = Duration::from_secs(5);
-/// First and longest pause after an attempt without success, as in Kafka.
+/// Initial and maximum backoff after an attempt without success, as in Kafka.
 const PAUSE: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(120));
 
 /// Registers the controller of this process with the active one; tries until that has succeeded.
@@ -24,7 +24,7 @@ pub(crate) async fn introduce(host: Host, node: BrokerId, controller: ActiveCont
         port: one.port,
         security_protocol: one.security_protocol,
     };
-    // A controller keeps the records of features that the broker's role does not serve.
+    // A controller keeps the records of features that the broker role does not serve.
     let features = FEATURES.iter().map(|feature| Feature {
         name: feature.name.into(),
         min_supported_version: feature.min,

@@ -1,4 +1,4 @@
-//! Reading the metadata as a broker: partitions follow each new image, then clients see it.
+//! Applies each new metadata image to the broker's partitions, then publishes it to clients.
 
 use super::control::Control;
 use super::news::{News, Newsstand};
@@ -12,10 +12,10 @@ use ottla_wire::ids::BrokerId;
 use std::sync::Arc;
 use tokio::sync::oneshot;
 
-/// Who follows the image before clients see it.
+/// Components that apply an image before clients see it.
 #[derive(Clone)]
 pub(crate) struct Followers {
-    /// Where images are shown.
+    /// The published image.
     pub(crate) shown: Arc<ArcSwap<Image>>,
     /// The partitions of this broker.
     pub(crate) storage: Arc<Storage>,
@@ -32,20 +32,21 @@ struct Follower {
     stage: Stage,
 }
 
-/// What becomes of a new image.
+/// How a new image is handled.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Stage {
-    /// It is shown: the broker has not got its partitions yet.
+    /// The image is only published, because the broker does not host its partitions yet.
     Starting,
-    /// It is shown, and its settings are applied: this node has no broker's role.
+    /// The image is published and its settings are applied. This node has no broker role.
     Showing,
-    /// The partitions follow it before it is shown.
+    /// The image is applied to the partitions, then published.
     Hosting,
 }
 
 type Done = oneshot::Sender<Result<(), MetadataError>>;
 
-/// Begins to follow. Until the partitions are hosted, images are shown as they come: nobody but controllers asks then.
+/// Starts applying images. Until the partitions are hosted, images are published immediately, because only controllers
+/// send requests then.
 pub(super) fn follow(
     host: &Host,
     control: &Arc<Control>,
@@ -59,15 +60,16 @@ pub(super) fn follow(
     HostOrder(order)
 }
 
-/// Has the partitions hosted, once. They get the leaders and terms that the image has then. A node without the broker's role
-/// drops it.
+/// One-time trigger to host the partitions, with the leaders and leader epochs of the image at that time. A node
+/// without the broker role drops it.
 pub(crate) struct HostOrder(oneshot::Sender<Done>);
 
 impl HostOrder {
-    /// Waits until every partition of this broker is shown and those of internal topics are open; the others follow.
+    /// Waits until every partition of this broker is published and those of internal topics are open. The others open
+    /// later.
     ///
     /// # Errors
-    /// The cluster holds what this release does not know, or the metadata cannot be followed any more.
+    /// The metadata contains something unknown to this release, or metadata updates have ended.
     pub(crate) async fn give(self) -> Result<(), MetadataError> {
         let (done, opened) = oneshot::channel();
         let ended = || MetadataError::Quorum("it has stopped".into());
@@ -84,7 +86,7 @@ impl Follower {
                 biased;
                 order = &mut hosting, if self.stage == Stage::Starting => match order {
                     Ok(done) => {
-                        // Who asked may have gone.
+                        // The receiver may have been dropped.
                         let _ = done.send(self.begin_hosting().await);
                     }
                     Err(_) => {
@@ -120,7 +122,7 @@ impl Follower {
         Ok(())
     }
 
-    /// Lets the partitions follow what has changed, and shows the result.
+    /// Applies the delta to the partitions, and publishes the image.
     async fn take(&mut self, News { image, delta, last }: News) -> Result<(), Abandoned> {
         self.image = image;
         if !delta.is_empty() {

@@ -40,10 +40,10 @@ pub enum MetadataError {
     Fault {
         /// Last offset of the batch.
         offset: Offset,
-        /// What does not fit.
+        /// The inconsistency.
         fault: ImageFault,
     },
-    /// The cluster holds what this release cannot do.
+    /// The metadata requires something that this release does not support.
     #[error("{0}")]
     Unusable(String),
     /// The quorum ended.
@@ -61,7 +61,7 @@ pub enum MetadataError {
          before say why"
     )]
     Unregistered(u64),
-    /// Others cannot take over what lies in a failed log directory.
+    /// Other brokers cannot take over the partitions of a failed log directory.
     #[error(
         "a log directory has failed, and no controller could be told for {0} ms (log.dir.failure.timeout.ms): the broker \
          stops, so that others take over"
@@ -69,18 +69,18 @@ pub enum MetadataError {
     CutOff(u64),
 }
 
-/// How far the reader of the quorum has come.
+/// State of the quorum reader.
 #[derive(Clone, PartialEq, Eq, Debug)]
 enum Progress {
     /// No leader of the quorum is known.
     Loading,
-    /// There was a leader. If it is this node, all that was committed before is here and commands are taken.
+    /// A leader was elected. If it is this node, all earlier committed records are replayed and commands are accepted.
     Led,
-    /// It cannot go on.
+    /// The reader has failed.
     Failed(Arc<str>),
 }
 
-/// Says when the quorum has a leader, and when its metadata cannot be read any more.
+/// Signals when the quorum has a leader, and when the metadata reader fails.
 #[derive(Clone)]
 pub(crate) struct Following {
     progress: watch::Receiver<Progress>,
@@ -104,7 +104,7 @@ impl Following {
     /// Waits until the quorum has a leader.
     ///
     /// # Errors
-    /// Why that will not be.
+    /// The metadata reader has failed.
     pub(crate) async fn until_led(&mut self) -> Result<(), MetadataError> {
         loop {
             match self.progress.borrow_and_update().clone() {
@@ -116,7 +116,7 @@ impl Following {
         }
     }
 
-    /// Ends when the metadata of this node cannot be followed any more: the process has to end.
+    /// Waits until the metadata reader fails. The process must then exit.
     pub(crate) async fn failed(mut self) -> MetadataError {
         loop {
             if let Progress::Failed(reason) = self.progress.borrow_and_update().clone() {
@@ -134,7 +134,7 @@ impl Following {
     }
 }
 
-/// Others may have written what this release does not know: better no service than a wrong one.
+/// Fails if other nodes wrote metadata unknown to this release, because serving it could give wrong results.
 fn refuse_unknown(image: &Image) -> Result<(), MetadataError> {
     let fatal = concerns::look(image).fatal;
     if fatal.is_empty() { Ok(()) } else { Err(MetadataError::Unusable(fatal.join("; "))) }

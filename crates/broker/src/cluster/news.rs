@@ -1,5 +1,5 @@
-//! Committed metadata on its way from the reader of the quorum to the broker: the newest image, and what has changed since
-//! the broker took the last one. The reader never waits, however long the broker takes.
+//! Passes committed metadata from the quorum reader to the broker: the latest image, and the delta since the broker
+//! took the last one. A slow broker never blocks the reader.
 
 use ottla_metadata::{Delta, Image};
 use ottla_wire::ids::Offset;
@@ -7,11 +7,11 @@ use parking_lot::Mutex;
 use std::sync::Arc;
 use tokio::sync::Notify;
 
-/// What the broker takes at once.
+/// One metadata update for the broker.
 pub(super) struct News {
     /// The cluster as of `last`.
     pub(super) image: Image,
-    /// What has changed since the broker took the last image.
+    /// Changes since the broker took the last image.
     pub(super) delta: Delta,
     /// Offset of the last record in the image.
     pub(super) last: Offset,
@@ -20,11 +20,11 @@ pub(super) struct News {
 #[derive(Default)]
 struct State {
     waiting: Option<News>,
-    /// Why no more will come.
+    /// Reason why updates have ended.
     ended: Option<Arc<str>>,
 }
 
-/// The place between the two. It has one reader.
+/// Mailbox between the quorum reader and the broker. It has one consumer.
 #[derive(Default)]
 pub(super) struct Newsstand {
     /// Lock order: a leaf.
@@ -33,7 +33,7 @@ pub(super) struct Newsstand {
 }
 
 impl Newsstand {
-    /// Puts a newer image in the place of the one that waits.
+    /// Replaces the pending image and merges the deltas.
     pub(super) fn put(&self, image: &Image, delta: Delta, last: Offset) {
         let mut state = self.state.lock();
         match &mut state.waiting {
@@ -48,16 +48,16 @@ impl Newsstand {
         self.changed.notify_one();
     }
 
-    /// Says that no more will come, and why.
+    /// Ends the updates with a reason.
     pub(super) fn end(&self, reason: &Arc<str>) {
         self.state.lock().ended.get_or_insert_with(|| reason.clone());
         self.changed.notify_one();
     }
 
-    /// Waits for something new.
+    /// Waits for the next update.
     ///
     /// # Errors
-    /// Why nothing will come any more.
+    /// The reason why updates have ended.
     pub(super) async fn next(&self) -> Result<News, Arc<str>> {
         loop {
             {

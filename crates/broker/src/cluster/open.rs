@@ -1,4 +1,4 @@
-//! Opening the quorum of this node: whose directories these are, and its metadata log in them.
+//! Validates the ownership of the log directories, and opens the metadata log and the quorum.
 
 use super::MetadataError;
 use super::control::Control;
@@ -19,7 +19,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Directory ids below this mean something else (KIP-858).
+/// Directory ids below this value are reserved (KIP-858).
 const RESERVED_IDS: u8 = 100;
 
 /// Why the directories are not those of this node.
@@ -31,7 +31,7 @@ pub enum HomeError {
          storage format`"
     )]
     NotFormatted(PathBuf),
-    /// Another node's.
+    /// The directory belongs to another node.
     #[error("{path} belongs to node {found}, node.id is {node}: correct node.id or log.dirs")]
     OtherNode {
         /// The directory.
@@ -41,7 +41,7 @@ pub enum HomeError {
         /// `node.id`.
         node: i32,
     },
-    /// Another cluster's.
+    /// The directory belongs to another cluster.
     #[error("{path} belongs to the cluster {found}, the other log directories to {cluster}: correct log.dirs")]
     OtherCluster {
         /// The directory.
@@ -59,12 +59,12 @@ pub enum HomeError {
     Io {
         /// The file.
         path: PathBuf,
-        /// What the system says.
+        /// The operating system's error.
         error: io::Error,
     },
 }
 
-/// Whose the log directories are.
+/// Identity of the log directories.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Home {
     pub(crate) cluster_id: String,
@@ -72,12 +72,12 @@ pub(crate) struct Home {
     pub(crate) directories: Vec<Uuid>,
     /// Id of the directory with the metadata log.
     pub(crate) metadata_directory: Uuid,
-    /// Epoch that the last clean stop left in all of them; -1 after any other end.
+    /// Broker epoch that the last clean shutdown wrote to all directories; -1 otherwise.
     pub(crate) previous_epoch: i64,
 }
 
 impl Home {
-    /// Reads and compares what the directories say. One from before directory ids gets one (KIP-858).
+    /// Reads and compares the directories' `meta.properties`. A directory without an id gets one (KIP-858).
     pub(crate) fn of(
         host: &Host,
         config: &BrokerConfig,
@@ -204,14 +204,14 @@ fn settings(config: &BrokerConfig, home: &Home, controllers: Vec<Endpoint>) -> Q
         },
         snapshot_bytes: quorum.snapshot_bytes,
         snapshot_interval: Duration::from_millis(quorum.snapshot_interval_ms),
-        // The active controller writes records that say nothing itself: it counts the offsets of what it appends.
+        // The active controller writes no-op records itself, because it tracks the offsets of its appends.
         idle_interval: Duration::ZERO,
         retention: Retention { bytes: quorum.retention_bytes, ms: quorum.retention_ms },
         ..base
     }
 }
 
-/// The directory at `path` among those that are open.
+/// Returns the directory at `path` among those that are open.
 pub(crate) fn find<'a>(dirs: &'a [Arc<LogDir>], path: &Path) -> Option<&'a Arc<LogDir>> {
     dirs.iter().find(|dir| dir.path() == path)
 }

@@ -8,7 +8,7 @@ use ottla_wire::ids::{BrokerId, ProducerId};
 use std::ops::Range;
 use std::time::Duration;
 
-/// Time that the controller has for a block. Clients ask again after COORDINATOR_LOAD_IN_PROGRESS.
+/// Timeout for allocating a block. Clients retry after COORDINATOR_LOAD_IN_PROGRESS.
 const ALLOCATE_MAX: Duration = Duration::from_secs(5);
 
 /// The block in use.
@@ -19,10 +19,10 @@ pub(crate) struct ProducerIds {
 }
 
 impl ProducerIds {
-    /// A producer id that nobody has had; a new block is fetched when the former one is used up.
+    /// Returns an unused producer id. Fetches a new block when the current one is exhausted.
     ///
     /// # Errors
-    /// Why there is none at the moment.
+    /// No producer id is currently available.
     pub(crate) async fn next(
         &self,
         host: &Host,

@@ -1,5 +1,5 @@
-//! The broker's place in the cluster: it registers, reports, gets its fence lifted, and leaves in order. The requests are
-//! those that any broker sends to the active controller, wherever that is.
+//! Broker lifecycle: registration, heartbeats, unfencing and controlled shutdown. The requests are the same whether the
+//! active controller is local or remote.
 
 mod untold;
 
@@ -24,18 +24,18 @@ use untold::Untold;
 
 /// Time between two log lines about the same trouble.
 const TROUBLE_INTERVAL: Duration = Duration::from_secs(30);
-/// Silence of the controller after which a stopping broker checks whether the quorum can still elect one.
+/// Time without a controller response after which a stopping broker checks whether the quorum can still elect one.
 const SILENCE: Duration = Duration::from_millis(1_500);
-/// Longest time that a stop waits for the hand-over, unless the timeouts of the quorum need more.
+/// Maximum time that shutdown waits for the hand-over, unless the timeouts of the quorum need more.
 const LEAVE_MAX: Duration = Duration::from_secs(10);
 
-/// What this broker says about itself when it joins.
+/// Registration data of this broker.
 pub(crate) struct Introduction {
-    /// Where it is reached.
+    /// The broker's endpoints.
     pub(crate) endpoints: Vec<NodeEndpoint>,
     /// Its log directories.
     pub(crate) directories: Vec<Uuid>,
-    /// Epoch that its last clean stop left behind; -1 after an unclean one.
+    /// Broker epoch of the last clean shutdown; -1 after an unclean one.
     pub(crate) previous_epoch: i64,
     /// Those of its log directories that have failed by now.
     pub(crate) failed_directories: Box<dyn Fn() -> Vec<Uuid> + Send + Sync>,
@@ -50,19 +50,19 @@ pub(crate) struct Registration {
     control: Arc<Control>,
     controller: ActiveController,
     own: Introduction,
-    /// Number of this process.
+    /// Incarnation id of this process.
     incarnation: Uuid,
     /// Lock order: a leaf.
     lifecycle: Mutex<Lifecycle>,
-    /// The broker wants something else than before.
+    /// Signals that the broker's target state has changed.
     wished: Notify,
-    /// How far the broker has come as the controller sees it, and its epoch; -1 before it has one.
+    /// The broker's phase as the controller sees it, and the broker epoch (-1 before registration).
     standing: Watched<(Phase, i64)>,
-    /// When a controller last answered. Lock order: a leaf.
+    /// Time of the last controller response. Lock order: a leaf.
     heard: Mutex<Monotonic>,
     /// Lock order: a leaf.
     untold: Mutex<Untold>,
-    /// A log directory has failed, and no controller can be told.
+    /// A log directory has failed, and the failure cannot be reported to a controller.
     is_cut_off: Watched<bool>,
     /// Why the last request had no success, and when that was logged. Lock order: a leaf.
     trouble: Mutex<Option<(String, Monotonic)>>,
@@ -70,7 +70,7 @@ pub(crate) struct Registration {
 }
 
 impl Registration {
-    /// Begins to register, and goes on until the broker has left.
+    /// Starts the registration task, which runs until the broker has left.
     pub(crate) fn begin(
         host: &Host,
         config: &Arc<BrokerConfig>,
@@ -104,24 +104,25 @@ impl Registration {
         registration
     }
 
-    /// Waits until the controller has registered the broker; its epoch.
+    /// Waits until the controller has registered the broker, and returns the broker epoch.
     pub(crate) async fn until_registered(&self) -> i64 {
         self.standing.until(|(_, epoch)| epoch >= 0).await.1
     }
 
-    /// Waits until the controller knows that the broker has come so far.
+    /// Waits until the controller has confirmed `phase`.
     pub(crate) async fn until(&self, phase: Phase) {
         self.standing.until(|(reached, _)| reached >= phase).await;
     }
 
-    /// Has the fence lifted: the logs are open.
+    /// Requests unfencing, because the logs are open.
     pub(crate) fn set_ready(&self) {
         self.lifecycle.lock().set_ready();
         self.wished.notify_one();
     }
 
-    /// Hands over what this broker leads, and waits until it may end. The wait outlasts the election of a new controller.
-    /// Returns false if the time is up, or if too few voters run for an election, as when all nodes stop together.
+    /// Hands over this broker's leaderships, and waits until the broker may stop. The wait outlasts the election of a
+    /// new controller. Returns false if the time is up, or if too few voters run for an election, as when all nodes
+    /// stop together.
     pub(crate) async fn leave(&self) -> bool {
         self.lifecycle.lock().leave();
         self.wished.notify_one();
@@ -147,8 +148,8 @@ impl Registration {
         }
     }
 
-    /// Waits until a log directory has failed and the controller could not be told for `log.dir.failure.timeout.ms`; returns
-    /// that time.
+    /// Waits until a log directory failure has stayed unreported for `log.dir.failure.timeout.ms`, and returns that
+    /// time.
     pub(crate) async fn cut_off(&self) -> u64 {
         self.is_cut_off.until(|is_cut_off| is_cut_off).await;
         self.failure_timeout_ms()
@@ -158,7 +159,7 @@ impl Registration {
         u64::try_from(self.config.number("log.dir.failure.timeout.ms")).unwrap_or(u64::MAX)
     }
 
-    /// Sends nothing any more.
+    /// Stops sending requests.
     pub(crate) fn end(&self) {
         if let Some(task) = self.task.get() {
             task.abort();
@@ -190,12 +191,12 @@ impl Registration {
         }
     }
 
-    /// A controller that takes longer is asked again.
+    /// Returns the deadline after which a request is retried.
     fn deadline(&self) -> Monotonic {
         self.host.clock.monotonic() + Duration::from_millis(self.config.quorum.session_timeout_ms / 2)
     }
 
-    /// Epoch of the quorum: a higher one than before means another controller.
+    /// Returns the epoch of the quorum: a higher one than before means another controller.
     fn term(&self) -> LeaderEpoch {
         self.control.quorum().map(|quorum| quorum.status().epoch).unwrap_or_default()
     }
@@ -251,7 +252,7 @@ impl Registration {
         }
     }
 
-    /// What the user can do about a refusal.
+    /// Returns advice for the operator about an error code.
     fn remedy(&self, code: ErrorCode) -> String {
         let node = self.config.node_id;
         match code {
@@ -326,7 +327,7 @@ impl Registration {
         }
     }
 
-    /// Logs a new trouble at once, and one that goes on from time to time.
+    /// Logs a new problem immediately, and a persistent one periodically.
     fn tell(&self, text: String) {
         let now = self.host.clock.monotonic();
         let mut trouble = self.trouble.lock();

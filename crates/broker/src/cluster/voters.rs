@@ -21,10 +21,10 @@ use ottla_wire::ids::{BrokerId, Uuid};
 use ottla_wire::{DecodeError, ErrorCode};
 use std::time::Duration;
 
-/// How long a new voter may take to say what it supports, Kafka's `controller.quorum.request.timeout.ms`.
+/// Timeout for querying a new voter's supported versions, Kafka's `controller.quorum.request.timeout.ms`.
 const TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Why a node that is to become a voter was not asked in vain.
+/// Why a prospective voter could not be queried.
 #[derive(Debug, thiserror::Error)]
 enum Unreached {
     #[error(transparent)]
@@ -35,7 +35,7 @@ enum Unreached {
     Decode(#[from] DecodeError),
 }
 
-/// Gives a replica a vote that follows the metadata already.
+/// Adds a replica that already fetches the metadata log to the voter set.
 pub(crate) async fn add(
     (host, control): (&Host, &Control),
     config: &BrokerConfig,
@@ -68,15 +68,15 @@ pub(crate) async fn add(
     submit(control, change, request.ack_when_committed).await
 }
 
-/// Takes the vote from a replica.
+/// Removes a replica from the voter set.
 pub(crate) async fn remove(control: &Control, request: &RemoveRaftVoterRequest<'_>) -> Result<(), Refusal> {
     check_cluster(control, request.cluster_id.as_deref())?;
     let key = key(request.voter_id, request.voter_directory_id)?;
     submit(control, VoterChange::Remove(key), true).await
 }
 
-/// Raises `kraft.version` to 1: records say who votes from then on, no longer `controller.quorum.voters`. A trial only says
-/// whether that can be done.
+/// Raises `kraft.version` to 1, so that records define the voters instead of `controller.quorum.voters`. With
+/// `is_trial`, only validates the change.
 pub(crate) async fn record(control: &Control, is_trial: bool) -> Result<(), Refusal> {
     let quorum = control.quorum().ok_or_else(|| Refusal::from(ErrorCode::NOT_CONTROLLER))?;
     let outcome = if is_trial {
@@ -134,7 +134,7 @@ fn code_of(error: &ChangeError) -> ErrorCode {
     }
 }
 
-/// Range of `kraft.version` that a node supports. Without a statement it is 0 alone.
+/// Returns the range of `kraft.version` that a node supports. A node that reports none supports only 0.
 async fn kraft_versions(host: &Host, at: &Endpoint, own: &Identity) -> Result<(i16, i16), Unreached> {
     let deadline = host.clock.monotonic() + TIMEOUT;
     let connection = Connection::open(host, (&at.host, at.port), own, deadline).await?;

@@ -1,4 +1,4 @@
-//! How the coordinators of groups run: their topic, their settings, and what they learn of the cluster.
+//! Runtime setup of the group coordinators: their topic, settings and metadata updates.
 
 use super::shards::Kind;
 use ottla_coordinator::group::settings::{ConsumerSettings, Migration, OffsetSettings, Range};
@@ -70,7 +70,7 @@ fn range(range: DurationRange) -> Range {
     Range { min: range.min, max: range.max }
 }
 
-/// Says which of these groups have settings that the broker's bounds no longer allow: the nearest bound holds instead.
+/// Warns about groups whose settings are outside the broker's current bounds. The nearest bound applies instead.
 pub(crate) fn warn_of_bounds<'a>(
     layers: &Layers<'_>,
     image: &Image,

@@ -31,7 +31,7 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Shortest and longest pause before a marker is written again to a partition that is not available.
+/// Initial and maximum backoff before a marker is written again to a partition that is not available.
 const BACKOFF: (Duration, Duration) = (Duration::from_millis(10), Duration::from_secs(1));
 
 /// Writes markers to partitions.
@@ -55,7 +55,8 @@ impl MarkerWriter {
         MarkerWriter { host: host.clone(), node: config.node_id, registry, groups, brokers }
     }
 
-    /// Ends a producer's transaction in partitions that this broker leads. The outcomes stand in the order of `partitions`.
+    /// Ends a producer's transaction in partitions that this broker leads. The outcomes are in the order of
+    /// `partitions`.
     pub(super) async fn write_here(
         &self,
         end: &TransactionEnd,
@@ -81,7 +82,7 @@ impl MarkerWriter {
         outcomes
     }
 
-    /// Has the coordinator of groups write the marker in its turn, so that its state is that of its log.
+    /// Writes the marker through the group coordinator's queue, so that its state matches its log.
     async fn end_in_groups(shard: &Shard<Groups>, end: &TransactionEnd) -> Result<(), Unmarked> {
         let marker = Marker {
             producer_id: end.producer_id,
@@ -138,7 +139,7 @@ pub(super) async fn drive(writer: Arc<MarkerWriter>, shard: Shard<Transactions>)
                 for one in markers {
                     let id = one.transactional_id.clone();
                     let former = writing.remove(&id);
-                    // Each in a task of its own: a partition that is not available holds up its own transactions only.
+                    // Each transaction gets its own task, so an unavailable partition blocks only its own transactions.
                     let task = replace(former, writer.clone(), shard.clone(), one);
                     writing.insert(id, writer.host.tasks.spawn("transaction markers", Box::pin(task)));
                 }
@@ -149,9 +150,9 @@ pub(super) async fn drive(writer: Arc<MarkerWriter>, shard: Shard<Transactions>)
     }
 }
 
-/// Writes markers once the former task of the transactional id has ended. The coordinator gives out markers again after it
-/// was loaded anew. If two tasks wrote them, the second copy might come late, and end the next transaction of a producer
-/// whose epoch stays the same.
+/// Writes markers once the former task of the transactional id has ended. The coordinator gives out markers again after
+/// it was loaded again. If two tasks wrote them, the second copy might come late, and end the next transaction of a
+/// producer whose epoch stays the same.
 async fn replace(
     former: Option<Arc<dyn TaskHandle>>,
     writer: Arc<MarkerWriter>,
@@ -230,7 +231,7 @@ async fn attempt(
     ControlFlow::Continue(Missing { partitions: rest, backoff: (backoff * 2).min(BACKOFF.1) })
 }
 
-/// What has become of a marker.
+/// Outcome of a marker write.
 enum Found {
     /// The transaction has ended in the partition.
     Ended,
@@ -258,7 +259,7 @@ fn found(outcome: Result<(), Unmarked>) -> Found {
     }
 }
 
-/// Reports partitions that have their marker. Returns whether the transaction coordinator has heard it.
+/// Reports partitions that have their marker. Returns whether the transaction coordinator received the report.
 async fn report(
     writer: &MarkerWriter,
     shard: &Shard<Transactions>,

@@ -1,4 +1,4 @@
-//! The coordinators of this broker: machines whose state is the records of an internal topic.
+//! The coordinators of this broker: state machines backed by the records of an internal topic.
 
 mod groups;
 mod markers;
@@ -27,7 +27,7 @@ pub(crate) struct Coordinators {
     pub(crate) transactions: Shards<Transactions>,
     host: Host,
     markers: Arc<MarkerWriter>,
-    /// For questions that must not wait behind markers.
+    /// Connections for requests that must not wait behind markers.
     brokers: Brokers,
 }
 
@@ -49,12 +49,13 @@ impl Coordinators {
         }
     }
 
-    /// Connections to coordinators on other brokers.
+    /// Returns the connections to coordinators on other brokers.
     pub(crate) fn brokers(&self) -> &Brokers {
         &self.brokers
     }
 
-    /// Follows a newer image, whose partitions are open already: machines begin and end with this broker's leadership.
+    /// Applies a newer image, whose partitions are already open. Coordinators start and stop with this broker's
+    /// leadership.
     pub(crate) fn apply(&self, image: &Arc<Image>) {
         self.markers.brokers.follow(image);
         self.brokers.follow(image);
@@ -64,8 +65,8 @@ impl Coordinators {
         }
     }
 
-    /// Ends a producer's transaction in partitions that this broker leads, given as topic and index; the outcomes stand in
-    /// their order.
+    /// Ends a producer's transaction in partitions that this broker leads, given as topic and index; the outcomes are
+    /// in their order.
     pub(crate) async fn write_markers(
         &self,
         end: &TransactionEnd,
@@ -74,7 +75,7 @@ impl Coordinators {
         self.markers.write_here(end, partitions).await
     }
 
-    /// Has every machine finish what it has decided, and waits for that within a bound.
+    /// Waits a bounded time for every coordinator to commit its pending writes.
     pub(crate) async fn finish(&self) {
         tokio::join!(self.transactions.finish(), self.groups.finish());
     }

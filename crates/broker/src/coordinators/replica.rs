@@ -1,4 +1,4 @@
-//! A partition of this broker as the replica under a coordinator, for one term of its leader.
+//! Adapts a local partition as a coordinator's replica, for one leader epoch.
 
 use crate::partitions::Registry;
 use bytes::Bytes;
@@ -12,14 +12,14 @@ use ottla_wire::batch::{SharedBatch, ValidBatch};
 use ottla_wire::ids::{LeaderEpoch, Offset};
 use std::sync::Arc;
 
-/// A partition that this broker leads in the term `epoch`.
+/// A partition that this broker leads in leader epoch `epoch`.
 pub(super) struct Led {
     host: Host,
     partition: Arc<Partition>,
     epoch: LeaderEpoch,
     /// Has the current settings of the topic.
     registry: Arc<Registry>,
-    /// Rings when the watermark moves or the partition goes away, as long as `_ringing` lives.
+    /// Notified when the high watermark moves or the partition is removed, while `_ringing` is alive.
     bell: Arc<Bell>,
     _ringing: Watching,
 }
@@ -31,7 +31,7 @@ impl Led {
         Led { host, partition, epoch, registry, bell, _ringing: ringing }
     }
 
-    /// Whether the partition is led by this broker, in this term.
+    /// Checks that this broker still leads the partition in this leader epoch.
     fn check(&self) -> Result<(), ReplicaError> {
         let leads = self.partition.leads().is_ok() && self.partition.leader_epoch() == self.epoch;
         if leads { Ok(()) } else { Err(ReplicaError::NotLeader) }
@@ -52,7 +52,7 @@ impl Led {
         self.partition.drive();
         match ticket.await {
             Ok(Ok(written)) if written.leader_epoch == self.epoch => Ok(written.next_offset),
-            // The log goes on in another term.
+            // The log has moved to another leader epoch.
             Ok(Ok(_)) | Err(_) => Err(ReplicaError::NotLeader),
             Ok(Err(AppendError::Unavailable(why))) => Err(unavailable(why)),
             Ok(Err(AppendError::Refused(Refusal::InvalidProducerEpoch { .. }))) => {
@@ -81,7 +81,7 @@ impl Led {
         if slice.is_valid() { Ok(bytes) } else { Err(ReplicaError::NotLeader) }
     }
 
-    /// Has what is not in memory read on the thread of its log directory.
+    /// Loads uncached data into the page cache on the log directory's thread.
     async fn bring_in(&self, slice: &Slice) {
         let Some(file) = slice.file.clone().filter(|_| slice.length > 0) else { return };
         let (at, length) = (slice.position, u64::from(slice.length));

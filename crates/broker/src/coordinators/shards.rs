@@ -1,4 +1,4 @@
-//! The coordinators of one kind: a machine for each partition of their topic that this broker leads.
+//! The coordinators of one kind: a state machine for each partition of their topic that this broker leads.
 
 use super::replica::Led;
 use crate::partitions::{Hosted, Registry};
@@ -18,47 +18,47 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::sync::watch;
 
-/// Longest time that a clean stop waits for what was decided to be committed.
+/// Maximum time that a clean shutdown waits for pending writes to commit.
 const FINISH_MAX: Duration = Duration::from_secs(5);
 
-/// How this broker runs machines of one kind.
+/// How this broker runs state machines of one kind.
 pub(crate) trait Kind:
     Machine<Command: Clone + Send + Sync, Answer: Send, Refusal: Send, Change: Send> + Send + Sized + 'static
 {
-    /// What all machines of the kind share.
+    /// Settings shared by all state machines of the kind.
     type Settings: Send + Sync;
 
-    /// The topic whose records are the state of the machines.
+    /// Returns the topic that stores the state.
     fn topic() -> &'static InternalTopic;
 
-    /// Returns the settings that the configuration gives the machines.
+    /// Returns the state machines' settings from the configuration.
     fn settings(config: &BrokerConfig) -> Self::Settings;
 
     /// Returns the settings of their runtimes.
     fn runtime(config: &BrokerConfig) -> RuntimeSettings;
 
-    /// Returns how many bytes of the log are read at once when a machine is loaded.
+    /// Returns how many bytes of the log are read at once when a state machine is loaded.
     fn load_bytes(config: &BrokerConfig) -> usize;
 
-    /// Returns the command that tells a machine of the cluster's metadata.
+    /// Returns the command that passes cluster metadata to a state machine.
     fn news(image: &Arc<Image>) -> Self::Command;
 
-    /// Returns whether the machines have to be told `next` after they were told `last`.
+    /// Returns whether `next` must be sent to state machines that have received `last`.
     fn is_news(last: &Self::Command, next: &Self::Command) -> bool;
 
-    /// Returns an empty machine for a partition whose leader epoch is `epoch`; `news` is the latest that [`Kind::news`]
-    /// has returned.
+    /// Returns an empty state machine for a partition in leader epoch `epoch`. `news` is the latest result of
+    /// [`Kind::news`].
     fn fresh(settings: &Arc<Self::Settings>, news: &Self::Command, epoch: LeaderEpoch) -> Self;
 }
 
-/// A machine that runs.
+/// A running state machine.
 struct Running<M: Machine> {
     shard: Shard<M>,
-    /// The topic, which may have been made anew, and the term of the partition's leader that it is for.
+    /// Topic id (the topic may have been recreated) and leader epoch that the state machine runs for.
     term: (Uuid, LeaderEpoch),
     orders: watch::Sender<Order>,
-    /// The cluster as the machine is told it. Each machine has a channel of its own, because a channel wakes several
-    /// receivers in random order, and a simulated run could not be repeated.
+    /// Metadata updates for the state machine. Each has its own channel, because a channel wakes several receivers in
+    /// random order, which would make simulations nondeterministic.
     news: watch::Sender<M::Command>,
 }
 
@@ -68,16 +68,16 @@ impl<M: Kind> Clone for Running<M> {
     }
 }
 
-/// The machines of one kind on this broker, found without a lock. Only the follower of the metadata starts and ends them.
+/// The state machines of one kind on this broker. Lookups take no lock. Only the metadata task starts and stops them.
 pub(crate) struct Shards<M: Kind> {
     host: Host,
     registry: Arc<Registry>,
     settings: Arc<M::Settings>,
     config: Arc<BrokerConfig>,
     running: ArcSwap<BTreeMap<i32, Running<M>>>,
-    /// The cluster as every machine was told it last. Lock order: a leaf.
+    /// Latest metadata sent to all state machines. Lock order: a leaf.
     told: Mutex<M::Command>,
-    /// The broker stops: no machine begins any more.
+    /// Set at shutdown, after which no state machine starts.
     finished: AtomicBool,
 }
 
@@ -94,18 +94,18 @@ impl<M: Kind> Shards<M> {
         }
     }
 
-    /// The machine of partition `index`, if it is here.
+    /// Returns the state machine of partition `index`, if it runs on this broker.
     pub(crate) fn shard(&self, index: i32) -> Option<Shard<M>> {
         self.running.load().get(&index).map(|running| running.shard.clone())
     }
 
-    /// Every machine that is here, by partition.
+    /// Returns every local state machine with its partition.
     pub(crate) fn all(&self) -> Vec<(i32, Shard<M>)> {
         self.running.load().iter().map(|(index, running)| (*index, running.shard.clone())).collect()
     }
 
-    /// Follows a newer image, whose partitions are open already: machines begin and end with this broker's leadership.
-    /// Returns those that begin.
+    /// Applies a newer image, whose partitions are already open. State machines start and stop with this broker's
+    /// leadership. Returns the newly started ones.
     pub(super) fn apply(&self, image: &Arc<Image>) -> Vec<Shard<M>> {
         let mut begun = Vec::new();
         if self.finished.load(Ordering::SeqCst) {
@@ -178,8 +178,8 @@ impl<M: Kind> Shards<M> {
         Some(Running { shard, term: (hosted.id, epoch), orders, news: news_sender })
     }
 
-    /// Has every machine finish what it has decided, and waits for that within a bound. Who still waits for an answer
-    /// is told to look for another coordinator.
+    /// Waits a bounded time for every state machine to commit its pending writes. Requests still waiting get an error
+    /// that makes the client find another coordinator.
     pub(super) async fn finish(&self) {
         self.finished.store(true, Ordering::SeqCst);
         let running = self.running.swap(Arc::default());

@@ -1,4 +1,4 @@
-//! How the coordinators of transactions run: their topic, their settings, and what they learn of the cluster.
+//! Runtime setup of the transaction coordinators: their topic, settings and metadata updates.
 
 use super::shards::Kind;
 use ottla_coordinator::runtime::RuntimeSettings;

@@ -1,4 +1,4 @@
-//! Topics that this broker has created because its clients need them: by the active controller, as clients would.
+//! Creates topics that this broker's clients need, by sending CreateTopics to the active controller.
 
 use super::Cx;
 use crate::cluster::Forwarded;
@@ -14,7 +14,7 @@ use std::fmt::Display;
 use std::net::IpAddr;
 use std::time::Duration;
 
-/// Longest time that an answer waits until this broker shows the new topics.
+/// Maximum time that a response waits for the new topics to appear in this broker's image.
 const SHOWN_MAX: Duration = Duration::from_millis(500);
 
 /// A topic by name, and whether it was created.
@@ -22,19 +22,19 @@ pub(crate) type Created = (String, Result<(), Refusal>);
 
 /// A client that needs a topic.
 pub(crate) struct Asking<'a> {
-    /// Who it is.
+    /// Principal of the client.
     pub(crate) principal: DefaultPrincipalData<'a>,
-    /// Where it is.
+    /// Address of the client.
     pub(crate) address: IpAddr,
-    /// Name that it has given itself.
+    /// The client's `client.id`.
     pub(crate) client_id: &'a str,
 }
 
 impl Cx {
-    /// Has topics created, and waits until this broker shows them. Answers the outcome of each.
+    /// Creates topics and waits until they are in this broker's image. Returns the outcome for each topic.
     ///
     /// # Errors
-    /// No controller has answered in time.
+    /// No controller responded in time.
     pub(crate) async fn create_topics(&self, topics: &[NewTopic], timeout: Duration) -> Result<Vec<Created>, Refusal> {
         let deadline = self.monotonic() + timeout;
         let request = request(topics, timeout);
@@ -67,7 +67,7 @@ impl Cx {
         Ok(self.created(response, deadline).await)
     }
 
-    /// Waits until this broker shows the topics that were created. Returns the outcome of each.
+    /// Waits until the created topics are in this broker's image. Returns the outcome for each topic.
     async fn created(&self, response: CreateTopicsResponse<'_>, deadline: Monotonic) -> Vec<Created> {
         let mut ids = Vec::new();
         let mut outcomes = Vec::with_capacity(response.topics.len());
@@ -85,7 +85,7 @@ impl Cx {
         outcomes
     }
 
-    /// Waits until this broker shows topics, at most until `deadline`.
+    /// Waits until the topics are in this broker's image, or until `deadline`.
     pub(crate) async fn until_shown(&self, ids: &[Uuid], deadline: Monotonic) {
         let is_shown = || ids.iter().all(|id| self.image().topic_by_id(id).is_some());
         tokio::select! {

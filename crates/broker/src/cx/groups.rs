@@ -1,4 +1,4 @@
-//! Groups as handlers reach them: by id, through the coordinator of their partition.
+//! Routes commands by group id to the coordinator of the group's partition.
 
 use super::Cx;
 use crate::coordinators::partition_of;
@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 impl Cx {
-    /// Asks the coordinator of `group`.
+    /// Sends a command to the coordinator of `group`.
     ///
     /// # Errors
     /// The coordinator's refusal; NOT_COORDINATOR where another broker coordinates the group.
@@ -20,8 +20,8 @@ impl Cx {
         self.group_partition(index, command).await
     }
 
-    /// Asks the coordinators of several groups, each once, with the command that `command` makes for its groups; what
-    /// they answer comes with those groups.
+    /// Sends each affected coordinator one command, which `command` builds from that coordinator's groups. Returns each
+    /// result with its groups.
     pub(crate) async fn groups(
         &self,
         groups: impl IntoIterator<Item = Arc<str>>,
@@ -43,7 +43,7 @@ impl Cx {
         answers
     }
 
-    /// Asks every coordinator of groups on this broker.
+    /// Sends a command to every group coordinator on this broker.
     pub(crate) async fn all_groups(&self, command: impl Fn() -> Command) -> Vec<Result<Answer, Fault>> {
         let mut answers = Vec::new();
         for (_, shard) in self.coordinators.groups.all() {

@@ -9,12 +9,12 @@ use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// Longest time that a request waits for a topic to be created.
+/// Maximum time that a request waits for a topic to be created.
 const CREATE_MAX: Duration = Duration::from_secs(5);
 /// Time between two warnings that the same topic cannot be created.
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
-/// What is known of the creation of internal topics.
+/// State of internal topic creation.
 #[derive(Default)]
 pub(super) struct Creating {
     /// Held while a topic is created: other requests that need it wait and then find it.
@@ -56,13 +56,13 @@ impl Cx {
                  give {}",
                 lowered.join(" and ")
             ),
-            // Somebody else was quicker.
+            // Another request created the topic first.
             Err(refusal) if refusal.code == ErrorCode::TOPIC_ALREADY_EXISTS => {}
             Err(refusal) => self.warn_of(topic, &refusal),
         }
     }
 
-    /// Whether this node is the only voter and the only broker.
+    /// Returns whether this node is the only voter and the only broker.
     pub(crate) fn is_alone(&self) -> bool {
         let voters = self.control().quorum().map_or(0, |quorum| quorum.status().voters.len());
         voters == 1 && self.image().brokers().count() == 1

@@ -1,4 +1,4 @@
-//! What the log directories of this broker hold, for those who ask (KIP-113, KIP-827).
+//! Reports the contents of this broker's log directories (KIP-113, KIP-827).
 
 use super::Cx;
 use ottla_host::disk::Space;
@@ -12,13 +12,13 @@ pub(crate) struct DirReport {
     pub(crate) path: String,
     /// Whether it takes no new replicas (KIP-1066).
     pub(crate) is_cordoned: bool,
-    /// What it holds; None if it does not work.
+    /// The directory's contents; None if it is offline.
     pub(crate) content: Option<DirContent>,
 }
 
-/// What a working directory holds.
+/// Contents of an online directory.
 pub(crate) struct DirContent {
-    /// Room of its file system.
+    /// Disk space of its file system.
     pub(crate) space: Space,
     /// Replicas by topic.
     pub(crate) topics: BTreeMap<Arc<str>, Vec<ReplicaReport>>,
@@ -50,7 +50,7 @@ impl Cx {
             let space = match dir {
                 Some(dir) => {
                     let (disk, place) = (dir.host().disk.clone(), dir.path().to_owned());
-                    // A file system that does not answer holds up its own thread alone.
+                    // A stalled file system blocks only its own thread.
                     self.on_lane(dir, move || disk.space(&place)).await.map_err(|error| {
                         tracing::warn!(dir = path, %error, "the file system does not tell how much room there is");
                     })

@@ -1,4 +1,4 @@
-//! All that a handler may touch.
+//! The context available to request handlers.
 
 pub(crate) mod create;
 pub(crate) mod groups;
@@ -37,7 +37,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
-/// A log of so few bytes is taken to be in memory.
+/// A log smaller than this is assumed to be in the page cache.
 const WARM_BYTES: u64 = 32 << 20;
 
 /// Why a written batch was not committed.
@@ -45,7 +45,7 @@ const WARM_BYTES: u64 = 32 << 20;
 pub(crate) enum Uncommitted {
     /// The partition does not serve any more.
     Unavailable(Unavailable),
-    /// The time was over.
+    /// The timeout expired.
     TimedOut,
 }
 
@@ -70,7 +70,7 @@ pub(crate) struct Cx {
 }
 
 impl Cx {
-    /// A broker with the partitions that its storage holds.
+    /// Creates the context of a broker with the partitions in `storage`.
     pub(crate) fn new(host: Host, config: Arc<BrokerConfig>, storage: Arc<Storage>) -> Cx {
         let control = Arc::new(Control::new(host.clone(), &config));
         let controller = ActiveController::new(host.clone(), &config, control.clone(), "changes");
@@ -94,71 +94,71 @@ impl Cx {
         }
     }
 
-    /// The cluster as last committed.
+    /// Returns the latest committed metadata image.
     pub(crate) fn image(&self) -> arc_swap::Guard<Arc<Image>> {
         self.image.load()
     }
 
-    /// Where newer images are published.
+    /// Returns the cell in which new images are published.
     pub(crate) fn image_cell(&self) -> &Arc<ArcSwap<Image>> {
         &self.image
     }
 
-    /// The controller of this node.
+    /// Returns the controller of this node.
     pub(crate) fn control(&self) -> &Arc<Control> {
         &self.control
     }
 
-    /// The way to the active controller for requests of this node.
+    /// Returns the controller channel for this node's own requests.
     pub(crate) fn controller(&self) -> &ActiveController {
         &self.controller
     }
 
-    /// The way to the active controller for requests of clients.
+    /// Returns the controller channel for forwarded client requests.
     pub(crate) fn forwarding(&self) -> &ActiveController {
         &self.forwarding
     }
 
-    /// A producer id that nobody has had.
+    /// Returns an unused producer id.
     ///
     /// # Errors
-    /// Why there is none at the moment.
+    /// No producer id is currently available.
     pub(crate) async fn producer_id(&self) -> Result<ProducerId, ErrorCode> {
         let broker = (self.config.node_id, self.control.broker_epoch());
         self.producer_ids.next(&self.host, &self.controller, broker).await
     }
 
-    /// The configuration.
+    /// Returns the configuration.
     pub(crate) fn config(&self) -> &Arc<BrokerConfig> {
         &self.config
     }
 
-    /// The partitions of this broker.
+    /// Returns the partitions of this broker.
     pub(crate) fn registry(&self) -> &Registry {
         self.storage.registry()
     }
 
-    /// The log directories of this broker.
+    /// Returns the log directories of this broker.
     pub(crate) fn storage(&self) -> &Arc<Storage> {
         &self.storage
     }
 
-    /// The coordinators of this broker.
+    /// Returns the coordinators of this broker.
     pub(crate) fn coordinators(&self) -> &Arc<Coordinators> {
         &self.coordinators
     }
 
-    /// A topic of which this broker has partitions.
+    /// Returns a topic of which this broker has partitions.
     pub(crate) fn topic(&self, name: &str) -> Option<Arc<Hosted>> {
         self.registry().by_name(name)
     }
 
-    /// A topic of which this broker has partitions.
+    /// Returns a topic of which this broker has partitions.
     pub(crate) fn topic_by_id(&self, id: Uuid) -> Option<Arc<Hosted>> {
         self.registry().by_id(id)
     }
 
-    /// Who leads a partition, as the image has it.
+    /// Returns a partition's leader and leader epoch from the image.
     pub(crate) fn leader_of(&self, name: &str, id: Uuid, index: i32) -> Option<(BrokerId, LeaderEpoch)> {
         let image = self.image();
         let topic = if id.is_zero() { image.topic(name) } else { image.topic_by_id(&id) }?;
@@ -166,27 +166,27 @@ impl Cx {
         Some((partition.leader, partition.leader_epoch))
     }
 
-    /// Files that settings name.
+    /// Returns the disk, for reading files named in settings.
     pub(crate) fn disk(&self) -> &dyn Disk {
         &*self.host.disk
     }
 
-    /// Levels of the log.
+    /// Returns the log level controls.
     pub(crate) fn loggers(&self) -> &dyn Loggers {
         &*self.host.loggers
     }
 
-    /// Now, for records.
+    /// Returns the wall clock time, for records.
     pub(crate) fn wall(&self) -> WallClock {
         self.host.clock.wall()
     }
 
-    /// Now, for deadlines.
+    /// Returns the monotonic time, for deadlines.
     pub(crate) fn monotonic(&self) -> Monotonic {
         self.host.clock.monotonic()
     }
 
-    /// Ends at `deadline`.
+    /// Sleeps until `deadline`.
     pub(crate) fn sleep_until(&self, deadline: Monotonic) -> BoxFuture<'static, ()> {
         self.host.tasks.sleep_until(deadline)
     }
@@ -196,29 +196,29 @@ impl Cx {
         self.connections.fetch_add(1, Ordering::Relaxed) + 1
     }
 
-    /// Whether waiting requests shall be answered with what there is.
+    /// Returns whether the broker is stopping, so that waiting requests must complete with the available data.
     pub(crate) fn is_stopping(&self) -> bool {
         self.stopping.load(Ordering::SeqCst)
     }
 
-    /// Answers waiting requests with what there is.
+    /// Wakes waiting requests, so that they complete with the available data.
     pub(crate) fn begin_stop(&self) {
         self.stopping.store(true, Ordering::SeqCst);
         self.registry().each(|_, partition| partition.ring());
     }
 
-    /// Fetch sessions.
+    /// Returns the fetch sessions.
     pub(crate) fn sessions(&self) -> &Sessions {
         &self.sessions
     }
 
-    /// A number for a new fetch session.
+    /// Returns a random id for a new fetch session.
     pub(crate) fn fresh_session_id(&self) -> i32 {
         let id = self.host.chance.below("fetch session", i32::MAX as u64 - 1);
         i32::try_from(id + 1).unwrap_or(1)
     }
 
-    /// A UUID of chance as Java prints it, for the ids of members.
+    /// Returns a random UUID in Java's format, for member ids.
     pub(crate) fn fresh_uuid_text(&self) -> String {
         let mut bytes = [0; 16];
         self.host.chance.fill("member id", &mut bytes);
@@ -270,17 +270,18 @@ impl Cx {
         on_lane(&self.host, dir.lane(), work).await
     }
 
-    /// Does work that may take long, and that no log has to do with, on a thread of its own, one piece after the other.
+    /// Runs slow work unrelated to any log on a dedicated thread, one job at a time.
     pub(crate) async fn aside<R: Send + 'static>(&self, work: impl FnOnce() -> R + Send + 'static) -> R {
         on_lane(&self.host, "aside", work).await
     }
 
-    /// Has a slice that is not in memory read on the thread of its log directory.
+    /// Loads an uncached slice into the page cache on the log directory's thread.
     pub(crate) async fn read_ahead(&self, partition: &Partition, slice: &Slice) {
         let Some(file) = slice.file.clone().filter(|_| slice.length > 0) else { return };
         let (at, length) = (slice.position, u64::from(slice.length));
         let view = partition.view();
-        // What lies in between was read or written with one of its ends, and pages are dropped from the older end on.
+        // Checking both ends is enough: the middle was read or written with one of them, and older pages are evicted
+        // first.
         if view.size() < WARM_BYTES || (file.is_cached(at, 1) && file.is_cached(at + length - 1, 1)) {
             return;
         }
@@ -297,10 +298,10 @@ fn is_committed(partition: &Partition, written: &Written) -> Result<bool, Uncomm
     partition.is_committed(written.next_offset, written.leader_epoch).map_err(Uncommitted::Unavailable)
 }
 
-/// Record data of so few bytes is copied into the answer: cheaper than system calls of its own.
+/// Record data up to this size is copied into the response, which is cheaper than separate system calls.
 const COPIED_BYTES_MAX: u32 = 8 << 10;
 
-/// Record data that an answer names.
+/// Record data that a response names.
 pub(crate) enum Region {
     /// A copy.
     Bytes(Vec<u8>),
@@ -315,12 +316,12 @@ pub(crate) struct FileRegion {
 }
 
 impl Region {
-    /// The slice as a region; None when it is empty.
+    /// Returns the slice as a region; None when it is empty.
     pub(crate) fn of(slice: &Slice) -> Option<Region> {
         let file = slice.file.clone().filter(|_| slice.length > 0)?;
         if slice.length <= COPIED_BYTES_MAX {
             let mut bytes = vec![0; slice.length as usize];
-            // What cannot be read, or was cut meanwhile, is found out when it is sent from the file.
+            // A read error or a concurrent truncation is detected when the region is sent from the file.
             if read_exact_at(&*file, &mut bytes, slice.position).is_ok() && slice.is_valid() {
                 return Some(Region::Bytes(bytes));
             }
@@ -338,7 +339,7 @@ impl FileRegion {
         self.slice.position
     }
 
-    /// Whether the file still holds what was read from its log there; asked after sending.
+    /// Returns whether the file still holds the data of the slice. Checked after sending.
     pub(crate) fn is_current(&self) -> bool {
         self.slice.is_valid()
     }

@@ -1,4 +1,4 @@
-//! What clients have used lately of their quotas.
+//! Tracks recent quota usage of clients.
 
 use crate::cx::Cx;
 use crate::cx::rights::Caller;
@@ -9,13 +9,13 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
-/// Clients whose use is remembered. Client ids are the clients' choice and must not fill the memory.
+/// Maximum number of tracked clients. Clients choose their ids, and must not be able to exhaust memory.
 const SHARERS_MAX: usize = 10_000;
 
-/// Who shares a quota: the user and the client id, each only if the quota is their own.
+/// Key of a shared quota. It includes the user and the client id only if the quota is specific to them.
 type Sharer = (Limited, Option<Box<str>>, Option<Box<str>>);
 
-/// Use by sharer. Lock order: each is a leaf.
+/// Usage by quota key. Lock order: each is a leaf.
 #[derive(Default)]
 pub(super) struct Quotas {
     rates: Mutex<BTreeMap<Sharer, Rate>>,
@@ -23,33 +23,33 @@ pub(super) struct Quotas {
     connections: Mutex<BTreeMap<IpAddr, Rate>>,
 }
 
-/// What becomes of a change of partitions.
+/// Quota decision for a partition mutation.
 pub(crate) enum Mutation {
-    /// It is allowed, and the client waits for as long afterwards.
+    /// The mutation is allowed, and the client is then throttled for this time.
     Allowed(Duration),
-    /// It is refused, and the client waits for as long before it tries again.
+    /// The mutation is rejected, and the client waits this long before it retries.
     Refused(Duration),
 }
 
 impl Cx {
-    /// Whether any client may have a quota.
+    /// Returns whether any client may have a quota.
     pub(crate) fn has_quotas(&self) -> bool {
         self.image().quota_count() > 0
     }
 
-    /// Adds `amount` to what the caller's client has used, and returns how long it has to wait.
+    /// Adds `amount` to the client's usage, and returns the throttle time.
     pub(crate) fn charge(&self, caller: &impl Caller, client: &str, limited: Limited, amount: f64) -> Duration {
         let Some((limit, sharer)) = self.limit(caller, client, limited) else { return Duration::ZERO };
         let (windows, now) = (self.config.quota_windows, self.monotonic());
         let mut rates = self.quotas.rates.lock();
         let rate = slot(&mut rates, sharer, |rate| rate.is_idle(windows, now));
         let wait = rate.record(windows, now, (amount, limit.per_second));
-        // Kafka does not stop a client for longer than a sample because of the time that its requests take.
+        // Kafka caps the throttle time of the request quota at one sample window.
         if limited == Limited::RequestTime { wait.min(windows.length) } else { wait }
     }
 
-    /// Returns how long the caller's client has to wait before it gets `bytes`, or None if it gets them now: then they are
-    /// added to what it has used.
+    /// Returns the throttle time before the client may fetch `bytes`. Returns None, and charges the bytes, if it may
+    /// fetch them now.
     pub(crate) fn hold_fetch(&self, caller: &impl Caller, client: &str, bytes: usize) -> Option<Duration> {
         let (limit, sharer) = self.limit(caller, client, Limited::Fetch)?;
         let (windows, now) = (self.config.quota_windows, self.monotonic());
@@ -93,8 +93,8 @@ impl Cx {
         }
     }
 
-    /// Counts a connection from an address. If the address has opened too many lately, returns how long it stays unserved before
-    /// it is closed (KIP-612).
+    /// Counts a connection from an address. If the address has opened too many recently, returns how long it stays
+    /// unserved before it is closed (KIP-612).
     pub(crate) fn hold_connection(&self, address: IpAddr) -> Option<Duration> {
         if !self.has_quotas() {
             return None;
@@ -106,7 +106,7 @@ impl Cx {
         Some(rate.hold(windows, now, (1.0, per_second))?.min(windows.length))
     }
 
-    /// The limit of the caller's client, and who shares it.
+    /// Returns the client's limit and its quota key.
     fn limit(&self, caller: &impl Caller, client: &str, limited: Limited) -> Option<(Limit, Sharer)> {
         let user = caller.principal().name();
         let limit = find(&self.image(), limited, user, client)?;
@@ -115,7 +115,7 @@ impl Cx {
     }
 }
 
-/// The use of one sharer. If too many are known, those without use are forgotten first.
+/// Returns the usage entry for a key. If the map is full, idle entries are evicted first.
 fn slot<K: Ord, T: Default>(known: &mut BTreeMap<K, T>, sharer: K, mut is_idle: impl FnMut(&mut T) -> bool) -> &mut T {
     if known.len() >= SHARERS_MAX && !known.contains_key(&sharer) {
         known.retain(|_, used| !is_idle(used));

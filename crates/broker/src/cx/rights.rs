@@ -1,4 +1,4 @@
-//! Whom a request comes from, and what they may do.
+//! Authorization of requests.
 
 mod denials;
 
@@ -12,15 +12,16 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// Whoever a request comes from.
+/// The sender of a request.
 pub(crate) trait Caller {
-    /// Who they are.
+    /// Returns the caller's principal.
     fn principal(&self) -> &Principal;
 
-    /// Where they are.
+    /// Returns the caller's address.
     fn ip(&self) -> IpAddr;
 
-    /// Whether this node asks itself, which needs no rights. No connection can claim it.
+    /// Returns whether the request is internal to this node and needs no authorization. Never true for a network
+    /// connection.
     fn is_this_node(&self) -> bool;
 }
 
@@ -38,7 +39,7 @@ impl<T: Caller> Caller for Arc<T> {
     }
 }
 
-/// What checks of rights remember.
+/// State of the authorization checks.
 #[derive(Default)]
 pub(super) struct Rights {
     /// Whether this node has seen all ACLs that there were when it joined. Never false again.
@@ -48,7 +49,8 @@ pub(super) struct Rights {
 }
 
 impl Cx {
-    /// Whether `caller` may do `operation` on `resource`; all may where no authorizer is configured. A denial is logged.
+    /// Returns whether `caller` may do `operation` on `resource`; all may where no authorizer is configured. A denial
+    /// is logged.
     pub(crate) fn allows(&self, caller: &impl Caller, operation: Operation, resource: Resource<'_>) -> bool {
         let Some(authorizer) = &self.config.authorizer else { return true };
         let denial = self.check(authorizer, caller, operation, resource);
@@ -58,14 +60,14 @@ impl Cx {
         denial.is_ok()
     }
 
-    /// Whether `caller` may see `resource`, or has one of several rights that would do: as [`Cx::allows`], but a no is no
-    /// denial of a request and is not logged.
+    /// Like [`Cx::allows`], but does not log a denial. Use it to filter listings, or when one of several permissions is
+    /// enough.
     pub(crate) fn shows(&self, caller: &impl Caller, operation: Operation, resource: Resource<'_>) -> bool {
         let Some(authorizer) = &self.config.authorizer else { return true };
         self.check(authorizer, caller, operation, resource).is_ok()
     }
 
-    /// Whether `caller` may write to some topic that there is or could be (KIP-679).
+    /// Returns whether `caller` may write to any topic, existing or not (KIP-679).
     pub(crate) fn may_write_some_topic(&self, caller: &impl Caller) -> bool {
         let Some(authorizer) = &self.config.authorizer else { return true };
         let asker = asker(caller);
@@ -75,8 +77,8 @@ impl Cx {
                 && authorizer.allows_some(self.image().acls(), &asker, Operation::Write, ResourceType::Topic))
     }
 
-    /// Why a request about the cluster is refused. Before the ACLs are loaded nobody can know whether it will be allowed:
-    /// brokers and controllers have to try again then, and not to give up.
+    /// Returns the error code for a denied cluster request. Until the ACLs are loaded the decision is unknown, so
+    /// brokers and controllers get a code that makes them retry.
     pub(crate) fn cluster_denial(&self) -> ErrorCode {
         match self.has_loaded_acls() {
             true => ErrorCode::CLUSTER_AUTHORIZATION_FAILED,
@@ -106,7 +108,7 @@ impl Cx {
         }
     }
 
-    /// Whether the ACLs are known. Listeners for clients open later, those for other controllers earlier.
+    /// Returns whether the ACLs are known. Listeners for clients open later, those for other controllers earlier.
     fn has_loaded_acls(&self) -> bool {
         let is_loaded = &self.rights.is_loaded;
         if !is_loaded.load(Ordering::Relaxed) && self.control.has_caught_up() {

@@ -1,5 +1,5 @@
-//! Fetch sessions (KIP-227): what a client fetches is kept here, so that it sends only what changes. Partitions report to
-//! their sessions, so that a fetch costs what has changed, not what its session holds.
+//! Fetch sessions (KIP-227) cache a client's partitions, so that it sends only changes. Partitions notify their
+//! sessions, so the cost of a fetch depends on the changes and not on the session's size.
 
 mod ready;
 mod session;
@@ -23,7 +23,7 @@ const INITIAL: i32 = 0;
 const FINAL: i32 = -1;
 /// No session.
 pub(crate) const NO_SESSION: i32 = 0;
-/// A session unused for this long gives its slot to any other; one that is older than this, to a larger one.
+/// Any session may evict one that has been idle this long. A larger session may evict one that is older than this.
 const EVICT_AFTER: Duration = Duration::from_secs(120);
 
 /// A partition that a client fetches.
@@ -54,25 +54,25 @@ impl Spec {
 /// A partition to read, and the topic as the client names it.
 #[derive(Clone, Debug)]
 pub(crate) struct Wanted {
-    /// None where the client names topics by id.
+    /// None if the client names topics by id.
     pub(crate) topic: Option<Arc<str>>,
     pub(crate) topic_id: Uuid,
     pub(crate) spec: Spec,
 }
 
 impl Wanted {
-    /// Name of the topic, empty where the client names topics by id.
+    /// Returns the name of the topic, empty where the client names topics by id.
     pub(crate) fn name(&self) -> &str {
         self.topic.as_deref().unwrap_or_default()
     }
 
-    /// Whether both are of one topic.
+    /// Returns whether both are of one topic.
     pub(crate) fn is_of_topic(&self, other: &Wanted) -> bool {
         self.topic_id == other.topic_id && self.topic == other.topic
     }
 }
 
-/// What the client was told last of a partition.
+/// Offsets of a partition last sent to the client.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(crate) struct Told {
     pub(crate) watermark: i64,
@@ -89,7 +89,7 @@ struct Open {
     used: Monotonic,
 }
 
-/// How much a session is worth: those of followers more than those of consumers, then by their partitions.
+/// Eviction priority: follower sessions rank above consumer sessions, then by partition count.
 type Worth = (bool, usize);
 
 impl Open {
@@ -115,18 +115,18 @@ impl Sessions {
         Sessions { slots, open: Mutex::default(), evicted: AtomicU64::new(0) }
     }
 
-    /// Sessions open now, and partitions in them.
+    /// Returns the numbers of open sessions and of their partitions.
     pub(crate) fn count(&self) -> (usize, usize) {
         let open = self.open.lock();
         (open.len(), open.values().map(|open| open.session.len()).sum())
     }
 
-    /// Sessions that had to give their slots to others.
+    /// Returns the number of evicted sessions.
     pub(crate) fn evicted(&self) -> u64 {
         self.evicted.load(Ordering::Relaxed)
     }
 
-    /// Takes a request in.
+    /// Starts a request in its session.
     pub(crate) fn begin(
         &self,
         request: &FetchRequest<'_>,
@@ -158,11 +158,11 @@ impl Sessions {
 
     fn close(&self, id: i32) {
         let closed = self.open.lock().remove(&id);
-        // Its partitions are told after the lock is free.
+        // Dropping the session unregisters it from its partitions, so the lock is released first.
         drop(closed);
     }
 
-    /// Keeps what a request wants in a new session, if it wants one and there is a slot.
+    /// Caches the request's partitions in a new session, if the client wants one and a slot is available.
     pub(crate) fn keep(
         &self,
         turn: &mut Turn,
@@ -195,9 +195,9 @@ impl Sessions {
     }
 }
 
-/// The session that gives its slot to a new one of this worth, by Kafka's rules (`FetchSessionCacheShard#tryEvict`): one that
-/// is not used any more, else the one worth least, if that is less than the new one. Consumers' sessions give way to
-/// followers' at any age, others only when they are old.
+/// Returns the session to evict, by Kafka's rules (`FetchSessionCacheShard#tryEvict`). An idle session goes first, else
+/// the lowest-ranked one if it ranks below the new session. A follower evicts a consumer session of any age; other
+/// sessions must be old.
 fn victim(open: &BTreeMap<i32, Open>, newcomer: Worth, now: Monotonic) -> Option<i32> {
     let (id, oldest) = open.iter().min_by_key(|(_, open)| open.used)?;
     if now.since(oldest.used) > EVICT_AFTER {
@@ -212,12 +212,12 @@ fn victim(open: &BTreeMap<i32, Open>, newcomer: Worth, now: Monotonic) -> Option
     (least.worth() < newcomer).then_some(*id)
 }
 
-/// The epoch after `epoch`; it never comes back to the initial one.
+/// Returns the epoch after `epoch`; it never comes back to the initial one.
 fn next_epoch(epoch: i32) -> i32 {
     if epoch == i32::MAX { 1 } else { epoch + 1 }
 }
 
-/// The partitions that a request names, in its order.
+/// Returns the partitions that a request names, in its order.
 fn listed(request: &FetchRequest<'_>) -> impl Iterator<Item = Wanted> {
     request.topics.iter().flat_map(|topic| {
         let name: Option<Arc<str>> = (!topic.topic.is_empty()).then(|| Arc::from(&*topic.topic));

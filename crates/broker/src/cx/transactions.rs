@@ -1,4 +1,4 @@
-//! Transactional ids as handlers reach them: through the coordinator of their partition.
+//! Routes commands by transactional id to the coordinator of the id's partition.
 
 mod elsewhere;
 
@@ -13,11 +13,11 @@ use ottla_metadata::internal::TRANSACTIONS;
 use ottla_wire::ids::{BrokerId, PartitionIndex};
 use std::time::Duration;
 
-/// First pause before a coordinator is asked again that still ends the transaction before: markers take about as long.
+/// Initial backoff while the coordinator completes the previous transaction. Writing markers takes about this long.
 const FIRST_PAUSE: Duration = Duration::from_millis(1);
 
 impl Cx {
-    /// Sends a command to the coordinator of a transactional id and waits for its answer.
+    /// Sends a command to the coordinator of a transactional id and waits for its response.
     ///
     /// # Errors
     /// The coordinator's refusal; NOT_COORDINATOR where another broker coordinates the transactional id.
@@ -41,7 +41,7 @@ impl Cx {
             let verifies = self.storage().settings().transactions.verifies_partitions;
             return if verifies { self.verify_in_transaction(add).await } else { Ok(()) };
         }
-        // The previous transaction may lack its last markers. Its client has been told that it has ended, so that this
+        // The previous transaction may lack its last markers. Its client already has the EndTxn response, so this
         // request waits for them.
         let deadline = self.monotonic() + settings.add_backoff_max;
         let mut pause = FIRST_PAUSE.min(settings.add_backoff);
@@ -74,7 +74,7 @@ impl Cx {
         }
     }
 
-    /// The broker that coordinates a transactional id, if it is another one.
+    /// Returns the broker that coordinates a transactional id, if it is another one.
     fn coordinator_elsewhere(&self, transactional_id: &str) -> Option<BrokerId> {
         let image = self.image();
         let index = partition_of(&image, &TRANSACTIONS, transactional_id)?;

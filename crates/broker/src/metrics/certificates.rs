@@ -1,4 +1,4 @@
-//! When the certificates of encrypted listeners end.
+//! Expiry times of the certificates of TLS listeners.
 
 use crate::authentication::Encryption;
 use ottla_host::Host;
@@ -11,7 +11,7 @@ const EXPIRES: Metric = Metric::gauge(
 )
 .with_labels(&["listener"]);
 
-/// Puts the time for one listener. A certificate whose file has changed is read before.
+/// Exports the expiry time for one listener. A changed certificate file is reloaded first.
 pub(crate) fn collect(host: &Host, listener: &str, encryption: &Encryption, scrape: &mut Scrape<'_>) {
     if let Some(expires) = encryption.expires(host) {
         scrape.put(&EXPIRES, &[listener], (expires.0 / 1000) as f64);

@@ -1,6 +1,8 @@
-//! How far groups are behind, by kafka_exporter's names: committed offsets from the coordinators, ends and times from the logs.
+//! Consumer lag under kafka_exporter's metric names. Committed offsets come from the coordinators; end offsets and
+//! timestamps come from the logs.
 //!
-//! A group is told of by its coordinator alone and a partition's lag by the partition's leader, so that sums over brokers are right.
+//! Only the coordinator reports a group, and only the leader reports a partition's lag, so that sums over brokers are
+//! correct.
 
 use crate::cx::Cx;
 use crate::cx::groups::{Answer, Command, Surveyed};
@@ -14,17 +16,17 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Offsets shown at one scrape; groups beyond are left out, and a line of the log says so.
+/// Maximum offsets per scrape. Further groups are omitted, and the omission is logged.
 const OFFSETS_MAX: usize = 100_000;
-/// Records looked up at one scrape; the others show their seconds at one of the next.
+/// Maximum timestamp lookups per scrape. The remaining offsets get their time lag in a later scrape.
 const LOOKS_MAX: usize = 2000;
 /// Time that one scrape takes for look-ups.
 const LOOKS_TIME_MAX: Duration = Duration::from_secs(1);
-/// Time that all of it takes: whoever scrapes does not wait for a coordinator that waits for a disk.
+/// Time limit of a refresh, so that a coordinator with a stalled disk cannot block the scrape.
 const REFRESH_TIME_MAX: Duration = Duration::from_secs(3);
 /// Bytes of a log that are read for one look-up, unless the batch is larger.
 const LOOK_BYTES: u32 = 4096;
-/// Most bytes that a compressed batch may unfold to for the time of one record; of a larger one the first record's time counts.
+/// Maximum decompressed batch size for a timestamp lookup. For a larger batch, the first record's timestamp is used.
 const UNFOLDED_BYTES_MAX: usize = 1 << 20;
 
 const fn of_partition(name: &'static str, unit: Unit, doc: &'static str) -> Metric {
@@ -54,7 +56,7 @@ const MEMBERS: Metric =
 /// A partition of which a group has an offset.
 type Place = (Arc<str>, i32);
 
-/// Lag as it was found last.
+/// Consumer lag from the last refresh.
 #[derive(Default)]
 pub(crate) struct Lags {
     /// Lock order: a leaf.
@@ -78,14 +80,14 @@ struct Group {
 struct Behind {
     place: Place,
     offset: i64,
-    /// None where another broker leads the partition.
+    /// None if another broker leads the partition.
     lag: Option<i64>,
-    /// None where it has not been looked up yet.
+    /// None if it has not been looked up yet.
     lag_ms: Option<i64>,
 }
 
 impl Lags {
-    /// Finds out anew how far groups are behind. Where that takes too long, what was found last is shown.
+    /// Recomputes consumer lag. On timeout, the previous values are kept.
     pub(crate) async fn refresh(&self, cx: &Cx) {
         tokio::select! {
             biased;
@@ -132,7 +134,7 @@ impl Lags {
         *self.found.lock() = Arc::new(found);
     }
 
-    /// Puts what was found.
+    /// Exports the results of the last refresh.
     pub(crate) fn collect(&self, scrape: &mut Scrape<'_>) {
         let found = self.found.lock().clone();
         for group in &found.groups {
@@ -161,13 +163,13 @@ impl Lags {
     }
 }
 
-/// What the groups coordinated here have committed, page by page.
+/// Collects the committed offsets of locally coordinated groups, page by page.
 async fn survey(cx: &Cx) -> Vec<Group> {
     let mut groups = Vec::new();
     let mut left = OFFSETS_MAX;
     for (_, shard) in cx.coordinators().groups.all() {
         let mut after = None;
-        // A coordinator that is still loading, or no longer here, tells nothing at this scrape.
+        // A coordinator that is loading or has moved is skipped in this scrape.
         while let Ok(Answer::Surveyed(page)) = shard.ask(Command::Survey(after.take())).await {
             after = page.groups.last().map(|last| last.group.clone());
             for surveyed in page.groups {
@@ -186,7 +188,7 @@ async fn survey(cx: &Cx) -> Vec<Group> {
     groups
 }
 
-/// A group's series; None for one without members and offsets.
+/// Returns a group's series; None for one without members and offsets.
 fn shown(surveyed: Surveyed) -> Option<Group> {
     if surveyed.offsets.is_empty() && surveyed.members == 0 {
         return None;
@@ -197,7 +199,7 @@ fn shown(surveyed: Surveyed) -> Option<Group> {
     Some(Group { id: surveyed.group, members: surveyed.members, offsets })
 }
 
-/// Time of the first record at or behind `offset`, ms since 1970; None where it cannot be read.
+/// Returns the timestamp of the first record at or after `offset` in ms since 1970, or None if it cannot be read.
 async fn time_at(cx: &Cx, partition: &Arc<Partition>, offset: Offset) -> Option<i64> {
     let reading = Reading { from: offset, max_bytes: LOOK_BYTES, at_least_one: true, upto: Upto::Watermark };
     let slice = partition.read(reading).ok()?;

@@ -1,5 +1,5 @@
-//! Transactions that are open for longer than any coordinator allows: they hang, and hold back readers of committed records
-//! (KIP-664). `ottla transactions find-hanging` tells more of them, and `abort` ends them.
+//! Transactions open for longer than any coordinator allows. They hang and block `read_committed` consumers (KIP-664).
+//! `ottla transactions find-hanging` lists their details, and `abort` ends them.
 
 use crate::cx::Cx;
 use ottla_host::metric::{Metric, Scrape, Unit};
@@ -29,7 +29,7 @@ struct Hanging {
     start: i64,
 }
 
-/// Late transactions as they were found last.
+/// Late transactions from the last refresh.
 #[derive(Default)]
 pub(crate) struct Late {
     /// Lock order: a leaf.
@@ -63,7 +63,7 @@ impl Late {
         *self.found.lock() = found;
     }
 
-    /// Puts what was found.
+    /// Exports the results of the last refresh.
     pub(crate) fn collect(&self, scrape: &mut Scrape<'_>) {
         let found = self.found.lock();
         let mut partitions: Vec<_> = found.iter().map(|one| (&one.topic, one.partition)).collect();

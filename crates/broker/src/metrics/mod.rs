@@ -1,4 +1,4 @@
-//! What topics, partitions and the broker show, gathered when it is asked for (names as Kafka's JMX exporter spells them).
+//! Topic, partition and broker metrics, collected at each scrape and named as by Kafka's JMX exporter.
 
 pub(crate) mod certificates;
 pub(crate) mod lag;
@@ -116,7 +116,7 @@ const SESSIONS_EVICTED: Metric = Metric::counter(
     "Fetch sessions that gave their slots to others",
 );
 
-/// What the broker is at, by Kafka's numbers.
+/// Broker state, with Kafka's numeric values.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum State {
     /// Partitions are being opened.
@@ -135,7 +135,7 @@ impl State {
     }
 }
 
-/// Puts what the broker knows of itself and of what it holds.
+/// Exports the metrics of the broker and its partitions.
 pub(crate) fn collect(cx: &Cx, state: State, scrape: &mut Scrape<'_>) {
     let mut sums = [0_u64; TOPIC.len()];
     cx.registry().each_topic(|topic| {

@@ -1,7 +1,7 @@
 //! Brokers, topics and partitions by kafka_exporter's names.
 //!
-//! A partition is told of by its leader alone, and one without a leader by its first replica, so that sums over brokers are
-//! right.
+//! Only the leader reports a partition, or the first replica if there is no leader, so that sums over brokers are
+//! correct.
 
 use crate::cx::Cx;
 use ottla_host::metric::{Metric, Scrape, Unit};
@@ -26,7 +26,7 @@ const IN_SYNC: Metric = of_partition("kafka_topic_partition_in_sync_replica", "R
 const UNDER_REPLICATED: Metric =
     of_partition("kafka_topic_partition_under_replicated_partition", "1 if a replica is not in sync");
 
-/// Puts what this broker tells of the cluster.
+/// Exports this broker's share of the cluster metrics.
 pub(super) fn collect(cx: &Cx, scrape: &mut Scrape<'_>) {
     let (image, own) = (cx.image(), cx.config().node_id);
     scrape.put(&BROKERS, &[], image.brokers().filter(|broker| !broker.fenced).count() as f64);
@@ -57,7 +57,7 @@ fn collect_self(cx: &Cx, image: &Image, scrape: &mut Scrape<'_>) {
     scrape.put(&BROKER, &[&config.node_id.to_string(), &address], 1.0);
 }
 
-/// The broker that tells of a partition.
+/// Returns the broker that reports a partition.
 fn teller(partition: &Partition) -> Option<BrokerId> {
     Some(partition.leader).filter(|leader| *leader != NO_LEADER).or(partition.replicas.as_slice().first().copied())
 }

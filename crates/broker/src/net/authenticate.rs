@@ -1,4 +1,4 @@
-//! The phase of a connection before its requests: the client proves who it is, and nothing else is served.
+//! The authentication phase of a connection, in which no other requests are served.
 
 use crate::api::call::{Outcome, Work};
 use crate::api::session::ClientSession;
@@ -14,9 +14,9 @@ use std::io::IoSlice;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Room that is made for each read.
+/// Buffer space reserved for each read.
 const READ_BYTES: usize = 4 << 10;
-/// Bytes before a frame that say how long it is.
+/// Size of a frame's length prefix.
 const LENGTH_BYTES: usize = 4;
 
 /// Runs a step that comes before the requests of a connection. It ends early if the broker stops, or after `max`.
@@ -55,7 +55,7 @@ pub(crate) struct Entry<'a> {
 }
 
 impl Entry<'_> {
-    /// Serves the client's login. Returns the bytes that it has sent behind it.
+    /// Authenticates the client. Returns any bytes received after the exchange.
     ///
     /// # Errors
     /// Why the connection ends: the client could not log in, took too long, or is gone.
@@ -83,7 +83,7 @@ impl Entry<'_> {
         Ok(())
     }
 
-    /// Answers a token without a header by another. If it is wrong the connection ends without an answer.
+    /// Responds to a raw SASL token with the next token. An invalid token closes the connection without a response.
     async fn take_token(&mut self, login: &Login, token: &[u8]) -> Result<(), End> {
         let cx = &self.server.cx;
         let Ok(answer) = login.step(cx, token) else {
@@ -111,7 +111,7 @@ impl Entry<'_> {
         }
     }
 
-    /// The next frame, without its length. Memory for it is taken as its bytes arrive.
+    /// Returns the next frame, without its length prefix. Memory for it is taken as its bytes arrive.
     async fn frame(&mut self, bytes_max: usize) -> Result<Bytes, End> {
         loop {
             if let Some(length) = self.received.first_chunk::<LENGTH_BYTES>() {

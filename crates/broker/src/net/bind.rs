@@ -1,4 +1,4 @@
-//! Listeners on their way from the settings to sockets, and what others are told about them.
+//! Binds the configured listeners and determines their advertised addresses.
 
 use crate::api::session::ListenerKind;
 use crate::authentication::Demand;
@@ -17,9 +17,9 @@ use std::sync::Arc;
 pub(crate) struct BindError {
     /// Name, as `listeners` has it.
     pub(crate) name: String,
-    /// Address asked for.
+    /// The configured address.
     pub(crate) address: String,
-    /// What the system says.
+    /// The operating system's error.
     pub(crate) error: io::Error,
 }
 
@@ -33,7 +33,8 @@ pub(crate) struct Bound {
     pub(crate) socket: Box<dyn ottla_host::net::Listener>,
 }
 
-/// Binds every listener, so that a taken port is told before anything is written. `demands` has one for each.
+/// Binds every listener, so that a port conflict is reported before anything is written. `demands` has one entry per
+/// listener.
 pub(crate) async fn bind_all(
     host: &Host,
     config: &BrokerConfig,
@@ -58,14 +59,14 @@ pub(crate) async fn bind(host: &Host, at: &Endpoint, backlog: u32) -> io::Result
     })
 }
 
-/// The name is that of another machine or of a proxy, as in many container setups.
+/// Builds the error for a host name that belongs to another machine or a proxy, as in many container setups.
 fn foreign(at: &Endpoint, error: &io::Error) -> io::Error {
     let (host, port) = (&at.host, at.port);
     let remedy = format!("Leave the host of the listener empty (://:{port}) and name {host} in advertised.listeners");
     io::Error::new(error.kind(), format!("{error}. {remedy}"))
 }
 
-/// What each listener is told to others as: the address that the settings name, else where it listens.
+/// Returns each listener's advertised address: the configured one, else the bound one.
 pub(crate) fn told(
     config: &BrokerConfig,
     addresses: &[(Arc<str>, SocketAddr)],

@@ -1,11 +1,12 @@
-//! One connection: takes every whole request that was read, lets them append together, answers in order at once.
+//! One connection: starts every complete request that was read, batches their appends, and sends the responses together
+//! in order.
 //!
-//! A turn is: send what is ready, read once, begin the requests that may begin, write the touched partitions (one
-//! vectored write each, whatever number of requests it serves), look at the requests again, queue the ready answers.
+//! Each turn sends ready responses, reads once and starts the eligible requests. It then writes the affected partitions
+//! (one vectored write each, for any number of requests), polls the requests again and queues ready responses.
 //!
-//! Between putting batches into their partitions' queues and writing them, the other connections of the thread that have
-//! something to read get a turn, and put theirs into the same queues: the first that goes on writes for all. A connection
-//! that is alone, or has read a large request, goes on at once.
+//! Between queueing batches and writing them, the connection yields, so that other readable connections of the thread
+//! can add their batches. The first connection to resume writes for all. A connection that is alone, or has read a
+//! large request, does not yield.
 
 use crate::api::call::{Outcome, Work};
 use crate::api::session::{ClientSession, REQUESTS_MAX, Stage};
@@ -25,24 +26,24 @@ use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
-/// Turns after which other tasks of the thread get theirs.
+/// Number of turns after which the connection yields to other tasks.
 const TURNS_MAX: usize = 32;
-/// Batches of a request from this size on are written at once: one more call costs less than bytes that leave the processor's
-/// cache while the others have their turns.
+/// Requests of at least this size are written immediately. An extra system call costs less than losing the bytes from
+/// the CPU cache while other connections run.
 const LARGE_REQUEST: usize = 32 << 10;
-/// Longest time that a connection of a stopping broker waits for the other end to close.
+/// Maximum time that a connection of a stopping broker waits for the other end to close.
 const PARTING_MAX: Duration = Duration::from_millis(200);
 /// Bytes dropped at once while it waits.
 const PARTING_READ: usize = 16 << 10;
-/// Unsent answers in bytes (regions of files included) beyond which no further request is begun.
+/// Unsent responses in bytes (regions of files included) beyond which no further request is begun.
 const OUTBOX_BYTES_MAX: usize = 64 << 20;
 
-/// A request that has no answer yet, or whose answer waits for its turn.
+/// A request that is still running, or whose response waits for earlier ones.
 struct Flight {
     state: State,
     slot: usize,
     bytes: usize,
-    /// Row of the table; None for what is refused.
+    /// Row of the API table; None for a rejected request.
     row: Option<usize>,
     /// When its last bytes were read.
     arrived: Monotonic,
@@ -70,20 +71,20 @@ pub(crate) struct Connection {
     outbox: Outbox,
     flights: VecDeque<Flight>,
     next_slot: usize,
-    /// Bytes of the frame at the front of the inbox are taken from the global bound.
+    /// Bytes reserved from the global limit for the first frame in the inbox.
     front_counted: usize,
     bytes_wait: Option<BytesWait>,
-    /// Ends when the client's wait for its quota may be over.
+    /// Timer for the end of the client's throttle time.
     pause: Option<BoxFuture<'static, ()>>,
-    /// Others had their turn since batches were put into queues that are not written yet.
+    /// The connection has yielded since it queued batches that are still unwritten.
     has_gathered: bool,
-    /// No request is taken any more; the connection ends once the ones in flight are answered.
+    /// Set when no more requests are accepted. The connection closes once those in flight are complete.
     ending: Option<End>,
-    /// Our direction is closed because the broker stops; ends when the other end has had its time to close too.
+    /// Set once the write side is closed at shutdown. Expires when the peer has had time to close too.
     parting: Option<BoxFuture<'static, ()>>,
     stop: Pin<Box<tokio::sync::futures::OwnedNotified>>,
-    /// The waker that `stop` and `idle` know; they are looked at again only for another one, or when nothing else was
-    /// what woke the task.
+    /// The waker registered with `stop` and `idle`. They are polled again only if the waker changes, or if nothing else
+    /// woke the task.
     known: Option<Waker>,
     last_read: Monotonic,
     idle: Option<BoxFuture<'static, ()>>,
@@ -92,7 +93,7 @@ pub(crate) struct Connection {
 }
 
 impl Connection {
-    /// Serves the requests of `peer`, of which `received` has come already.
+    /// Serves the requests of `peer`. `received` holds the bytes already read.
     pub(crate) fn new(
         server: Arc<Server>,
         stream: Box<dyn Stream>,
@@ -125,7 +126,7 @@ impl Connection {
     }
 
     fn turn(&mut self, task: &mut Context<'_>) -> Turn {
-        // Before anything that may end the connection: what is queued is written, whether somebody waits for it or not.
+        // Write queued batches before anything can close the connection, even if no request waits for them.
         if std::mem::take(&mut self.has_gathered) {
             self.serve(task);
             return Turn::Again;
@@ -159,8 +160,8 @@ impl Connection {
         if read || served || ended { Turn::Again } else { Turn::Wait }
     }
 
-    /// All is answered: closes our direction, then reads and drops what still comes until the other end closes too. Bytes left
-    /// unread would make the system reset the connection, and the last answers would be lost with it.
+    /// Closes the write side after the last response, then discards input until the peer closes too. Unread bytes would
+    /// make the kernel reset the connection, which would lose the last responses.
     fn part(&mut self, task: &mut Context<'_>) -> Turn {
         self.ending = Some(End::Stopping);
         if self.parting.is_none() {
@@ -184,7 +185,7 @@ impl Connection {
         }
     }
 
-    /// Reads once if requests may be taken; whether bytes came.
+    /// Reads once if more requests are allowed. Returns whether bytes arrived.
     fn read(&mut self, task: &mut Context<'_>) -> Result<bool, End> {
         if self.ending.is_some() || self.flights.len() >= REQUESTS_MAX || self.outbox.bytes() > OUTBOX_BYTES_MAX {
             return Ok(false);
@@ -214,7 +215,7 @@ impl Connection {
         }
     }
 
-    /// Whether the client is over a quota and is not heard now (KIP-219).
+    /// Returns whether the connection is muted because its client exceeds a quota (KIP-219).
     fn is_paused(&mut self, task: &mut Context<'_>) -> bool {
         while let Some(end) = self.peer.pause.end() {
             if self.server.host.clock.monotonic() >= end {
@@ -233,7 +234,7 @@ impl Connection {
         false
     }
 
-    /// A turn whose time counts for the client's quota, if there are quotas.
+    /// Runs a turn and charges its time to the client's quota, if there are quotas.
     fn counted_turn(&mut self, task: &mut Context<'_>) -> Turn {
         let begin = self.peer.cx.has_quotas().then(|| self.server.host.clock.monotonic());
         let turn = self.turn(task);
@@ -243,7 +244,7 @@ impl Connection {
         turn
     }
 
-    /// Takes the bytes of the frame at the front from the global bound; false while they are not free.
+    /// Reserves the first frame's bytes from the global limit. Returns false while they are unavailable.
     fn count_front(&mut self, front: Front, task: &mut Context<'_>) -> bool {
         let (Front::Part { length } | Front::Whole { length, .. }) = front else { return true };
         if self.front_counted > 0 || self.server.limits.take_bytes(length) {
@@ -266,8 +267,8 @@ impl Connection {
         }
     }
 
-    /// Writes partitions and looks at the requests in flight, and begins others, until nothing further can begin.
-    /// Whether answers were queued.
+    /// Writes partitions, polls requests in flight and starts new ones until no more can start. Returns whether
+    /// responses were queued.
     fn serve(&mut self, task: &mut Context<'_>) -> bool {
         let mut answered = false;
         loop {
@@ -309,7 +310,7 @@ impl Connection {
         begun
     }
 
-    /// Whether the stages of the requests in flight let a request of `key` begin.
+    /// Returns whether the stages of the requests in flight let a request of `key` begin.
     fn may_begin(&self, key: i16) -> bool {
         let least = if table::is_produce(key) { Stage::Submitted } else { Stage::Settled };
         self.flights.iter().all(|flight| match flight.state {
@@ -318,8 +319,8 @@ impl Connection {
         })
     }
 
-    /// Makes the request's future and polls it once, which puts the batches of a produce request into their queues.
-    /// The waker is an idle one: each future is looked at again after the partitions are written.
+    /// Creates the request's future and polls it once, which queues the batches of a produce request. A no-op waker is
+    /// enough, because each future is polled again after the partitions are written.
     fn begin(&mut self, frame: Bytes) {
         let slot = self.next_slot;
         self.next_slot = (slot + 1) % REQUESTS_MAX;
@@ -341,13 +342,13 @@ impl Connection {
         self.flights.push_back(Flight { state, slot, bytes, row, arrived: self.last_read });
     }
 
-    /// Why a request is not served: its client has to log in again first.
+    /// Returns why a request is not served: its client has to log in again first.
     fn refusal(&self, frame: &Bytes) -> Option<String> {
         let (login, (key, _)) = (self.peer.login.as_ref()?, frame.split_first_chunk::<2>()?);
         login.refusal(i16::from_be_bytes(*key), self.last_read)
     }
 
-    /// Moves the answers that are next in order to the outbox.
+    /// Moves the responses that are next in order to the outbox.
     fn queue_answers(&mut self) -> bool {
         let Some(Flight { state: State::Ended(_), .. }) = self.flights.front() else { return false };
         let now = self.server.host.clock.monotonic();
@@ -388,7 +389,7 @@ impl Connection {
         }
     }
 
-    /// Ends the connection when it has been silent for too long; asks for a look at the right time otherwise.
+    /// Ends the connection if it has been idle too long, and otherwise arms the idle timer.
     fn check_idle(&mut self, task: &mut Context<'_>) -> Option<End> {
         let idle_max = self.server.limits.bounds().idle_max?;
         loop {
@@ -429,7 +430,7 @@ impl Future for Connection {
             let end = match this.counted_turn(task) {
                 Turn::Again => continue,
                 Turn::Gather => {
-                    // Its next turn comes behind those of all that are ready by now.
+                    // Requeue this task behind the tasks that are already ready.
                     task.waker().wake_by_ref();
                     return Poll::Pending;
                 }

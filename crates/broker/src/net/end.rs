@@ -30,7 +30,7 @@ pub(crate) enum End {
 }
 
 impl End {
-    /// The end of a connection whose TLS handshake failed. A probe that only connects is no failure.
+    /// Returns the end of a connection whose TLS handshake failed. A probe that only connects is no failure.
     pub(super) fn of_handshake(error: io::Error) -> End {
         match error.kind() {
             io::ErrorKind::InvalidData => End::Handshake(error),
@@ -44,7 +44,7 @@ impl End {
         login.and_then(Login::refused_token).map_or(self, |error| End::Unauthenticated(error.to_string()))
     }
 
-    /// Whether the client was turned away. Anybody who reaches the port can cause that at will.
+    /// Returns whether the client was rejected. Any client that reaches the port can cause this at will.
     pub(crate) fn is_refusal(&self) -> bool {
         match self {
             End::Closed | End::Idle | End::Stopping | End::Socket(_) => false,

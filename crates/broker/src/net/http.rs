@@ -1,4 +1,4 @@
-//! The HTTP port: `/metrics` for Prometheus, `/live` and `/ready` for whoever restarts or routes.
+//! The HTTP port: `/metrics` for Prometheus, `/live` and `/ready` for orchestrators and load balancers.
 
 use ottla_host::http::{Handler, Method, Request, Response, Server, StatusCode, response};
 use ottla_host::net::Listener;
@@ -6,13 +6,13 @@ use ottla_host::{BoxFuture, Host, metric};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
-/// What the port shows.
+/// State exposed on the HTTP port.
 pub(crate) struct Shown {
     pub(crate) metrics: metric::Registry,
     /// Whether the broker takes connections of clients.
     pub(crate) accepting: AtomicBool,
     is_open: IsOpen,
-    /// Gathers what collectors cannot ask for without waiting.
+    /// Gathers the data that collectors cannot get synchronously.
     pub(crate) prepare: OnceLock<Prepare>,
 }
 
@@ -27,7 +27,7 @@ impl Shown {
         Shown { metrics: metric::Registry::new(), accepting: AtomicBool::new(false), is_open, prepare: OnceLock::new() }
     }
 
-    /// Whether every partition is served.
+    /// Returns whether every partition is served.
     pub(crate) fn is_ready(&self) -> bool {
         self.accepting.load(Ordering::SeqCst) && (self.is_open)()
     }

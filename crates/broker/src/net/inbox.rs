@@ -1,19 +1,19 @@
-//! Bytes that have arrived on a connection, cut into whole frames that share the buffer.
+//! Splits the bytes received on a connection into frames that share the buffer.
 
 use bytes::{Buf, Bytes, BytesMut};
 
 /// Size of a fresh read buffer.
 pub(crate) const READ_BYTES: usize = 64 << 10;
-/// Room below which a buffer is extended before reading on.
+/// Free space below which a buffer is extended before the next read.
 const ROOM_MIN: usize = 4 << 10;
-/// A connection whose last frame was at least this large gets buffers that end where a frame does, if the next ones are like
-/// the last: what does not fit of a frame would have to be moved to the next buffer.
+/// After a frame of at least this size, buffers are sized to a multiple of that frame. If the next frames are the same
+/// size, no partial frame has to be copied to the next buffer.
 const LARGE_FRAME: usize = 8 << 10;
-/// Most bytes that a frame is expected to have, before its length is known and counted.
+/// Maximum bytes that a frame is expected to have, before its length is known and counted.
 const EXPECTED_MAX: usize = 512 << 10;
 /// A larger frame gets its memory by doubling while its bytes really arrive.
 const RESERVE_MAX: usize = 1 << 20;
-/// Bytes before a frame that say how long it is.
+/// Size of a frame's length prefix.
 const LENGTH_BYTES: usize = 4;
 
 /// Why the bytes are not a sequence of frames.
@@ -28,7 +28,7 @@ pub(crate) enum FrameError {
 }
 
 impl FrameError {
-    /// Names a client that begins a TLS handshake, whose first bytes would be an enormous length.
+    /// Returns the error for an invalid length. Recognizes a TLS handshake, whose first bytes look like a huge length.
     pub(crate) fn of_length(length: i32, limit: usize) -> FrameError {
         match length.to_be_bytes() {
             [0x16, 3, ..] => FrameError::Tls,
@@ -37,10 +37,10 @@ impl FrameError {
     }
 }
 
-/// What stands at the front of the buffer.
+/// State of the first frame in the buffer.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Front {
-    /// Not enough to say how long the next frame is.
+    /// The length prefix is incomplete.
     Nothing,
     /// A frame of `length` bytes that is not complete.
     Part { length: usize },
@@ -57,12 +57,12 @@ pub(crate) struct Inbox {
 }
 
 impl Inbox {
-    /// An inbox that begins with bytes that were read before.
+    /// Returns an inbox that begins with bytes that were read before.
     pub(crate) fn of(received: BytesMut) -> Inbox {
         Inbox { buffer: received, last: 0 }
     }
 
-    /// What stands at the front; frames over `limit` bytes are refused here, before any memory is taken for them.
+    /// Inspects the first frame. Frames over `limit` bytes are rejected before memory is allocated for them.
     pub(crate) fn front(&self, limit: usize) -> Result<Front, FrameError> {
         let Some((head, rest)) = self.buffer.split_first_chunk::<LENGTH_BYTES>() else {
             return Ok(Front::Nothing);
@@ -84,14 +84,14 @@ impl Inbox {
         }
     }
 
-    /// Takes the whole frame of `length` bytes that `front` has found, without its length.
+    /// Takes the whole frame of `length` bytes that `front` has found, without its length prefix.
     pub(crate) fn take(&mut self, length: usize) -> Bytes {
         self.last = LENGTH_BYTES + length;
         self.buffer.advance(LENGTH_BYTES);
         self.buffer.split_to(length).freeze()
     }
 
-    /// The buffer with room to read into: for what is missing of the frame at the front, or for further ones.
+    /// Returns the buffer with space for the rest of the first frame, or for further frames.
     pub(crate) fn room(&mut self, front: Front, pool: &Pool) -> &mut BytesMut {
         let frame = match front {
             Front::Part { length } => LENGTH_BYTES + length,
@@ -175,7 +175,8 @@ mod tests {
         assert_eq!(inbox(b"\0\0\0\x07").front(100), Err(FrameError::TooShort { length: 7 }));
     }
 
-    /// Reads `frames` equal frames from a socket that always fills the room; answers the bytes moved between buffers.
+    /// Reads `frames` equal frames from a socket that always fills the buffer. Returns the bytes copied between
+    /// buffers.
     fn moved(length: usize, frames: usize) -> usize {
         let frame = [&(length as u32).to_be_bytes()[..], &vec![7; length]].concat();
         let stream = frame.repeat(frames);

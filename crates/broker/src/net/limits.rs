@@ -1,4 +1,4 @@
-//! How much the connections of a broker may hold: their number, their rate, the bytes of their requests.
+//! Limits on the number of connections, their creation rate and the bytes of their requests.
 
 use arc_swap::{ArcSwap, Guard};
 use ottla_host::Monotonic;
@@ -26,16 +26,16 @@ pub struct Bounds {
     pub connections_per_ip_max: usize,
     /// Connections of named addresses (`max.connections.per.ip.overrides`).
     pub per_ip_overrides: BTreeMap<IpAddr, usize>,
-    /// New connections a second (`max.connection.creation.rate`).
+    /// New connections per second (`max.connection.creation.rate`).
     pub creation_rate_max: u32,
     /// The same for the listeners that have a value of their own.
     pub creation_rates: BTreeMap<String, u32>,
-    /// Longest silence of a connection (`connections.max.idle.ms`); None for ever.
+    /// Maximum idle time of a connection (`connections.max.idle.ms`); None for no limit.
     pub idle_max: Option<Duration>,
 }
 
 impl Bounds {
-    /// One request always fits.
+    /// Raises the in-flight limit so that one request always fits.
     fn with_room(mut self) -> Bounds {
         self.in_flight_bytes_max = self.in_flight_bytes_max.max(self.request_bytes_max);
         self
@@ -61,36 +61,36 @@ impl Default for Bounds {
 /// Why a connection is not served now.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 pub(crate) enum Refused {
-    /// It has to wait until another ends.
+    /// The total limit is reached, so the connection waits until another one closes.
     #[error("max.connections ({0}) is reached")]
     Total(usize),
-    /// The same for one listener.
+    /// The listener's limit is reached, so the connection waits likewise.
     #[error("max.connections ({0}) of the listener is reached")]
     OfListener(usize),
-    /// It is closed.
+    /// The per-address limit is reached, so the connection is closed.
     #[error("max.connections.per.ip ({0}) is reached")]
     PerIp(usize),
 }
 
-/// Whose connections a listener's are counted with, as in Kafka.
+/// The connection limit that a listener counts against, as in Kafka.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Share {
     /// Clients: they wait at `max.connections`.
     Clients,
-    /// The listener for other brokers: its connections count among the clients' but never wait, so that a crowd of clients
-    /// cannot cut a broker off from its cluster.
+    /// The inter-broker listener. Its connections count against the client limit but never wait, so that clients cannot
+    /// isolate a broker from its cluster.
     Brokers,
     /// The controller's listeners, which have the whole bound for themselves.
     Controllers,
 }
 
-/// Counts what the bounds are about. Lock order: `open` is a leaf, held for a few instructions.
+/// Tracks usage against the limits. Lock order: `open` is a leaf, held for a few instructions.
 pub(crate) struct Limits {
     bounds: ArcSwap<Bounds>,
     in_flight_bytes: AtomicUsize,
     waiting_for_bytes: AtomicUsize,
     bytes_freed: Arc<Notify>,
-    /// Told whenever a connection has ended.
+    /// Notified whenever a connection closes.
     closed: Notify,
     open: Mutex<Open>,
 }
@@ -143,20 +143,20 @@ impl Limits {
         self.bounds.load()
     }
 
-    /// Other bounds hold from now on; connections that are open stay.
+    /// Replaces the limits. Open connections stay open.
     pub(crate) fn set_bounds(&self, bounds: Bounds) {
         self.bounds.store(Arc::new(bounds.with_room()));
-        // There may be room for those that wait.
+        // Waiting connections may fit under the new limits.
         self.closed.notify_waiters();
     }
 
-    /// Other limits of single addresses hold from now on.
+    /// Replaces the per-address limits.
     pub(crate) fn set_overrides(&self, per_ip_overrides: &BTreeMap<IpAddr, usize>) {
         let per_ip_overrides = || per_ip_overrides.clone();
         self.bounds.rcu(|bounds| Bounds { per_ip_overrides: per_ip_overrides(), ..Bounds::clone(bounds) });
     }
 
-    /// Counts a connection from `address` to a listener, or says which bound forbids it.
+    /// Counts a connection from `address` to a listener, or returns the limit that forbids it.
     pub(crate) fn open(
         self: &Arc<Self>,
         address: IpAddr,
@@ -189,24 +189,24 @@ impl Limits {
         Ok(Permit { limits: self.clone(), address, listener: listener.clone(), share })
     }
 
-    /// Ends when a connection has ended. Enable it before the look at what is open, so that no end is missed.
+    /// Resolves when a connection closes. Enable it before checking the counts, so that no close is missed.
     pub(crate) fn closed(&self) -> Notified<'_> {
         self.closed.notified()
     }
 
-    /// Connections open now.
+    /// Returns the number of open connections.
     pub(crate) fn connections(&self) -> usize {
         let open = self.open.lock();
         open.total + open.controllers
     }
 
-    /// Bytes of requests that are not answered.
+    /// Returns the bytes of requests in flight.
     pub(crate) fn in_flight_bytes(&self) -> usize {
         self.in_flight_bytes.load(Ordering::Relaxed)
     }
 
-    /// How long a listener has to wait before it takes a further connection, by `max.connection.creation.rate`. The listener for
-    /// brokers has no limit but its own.
+    /// Returns how long a listener has to wait before it takes a further connection, by `max.connection.creation.rate`.
+    /// The listener for brokers has no limit but its own.
     pub(crate) fn creation_pause(&self, listener: &str, share: Share, now: Monotonic) -> Duration {
         let second = now.0 / 1_000_000_000;
         let bounds = self.bounds();
@@ -233,7 +233,7 @@ impl Limits {
         true
     }
 
-    /// Gives the bytes of an answered request back.
+    /// Releases the bytes of a completed request.
     pub(crate) fn give_bytes(&self, bytes: usize) {
         self.in_flight_bytes.fetch_sub(bytes, Ordering::SeqCst);
         if self.waiting_for_bytes.load(Ordering::SeqCst) > 0 {
@@ -241,7 +241,8 @@ impl Limits {
         }
     }
 
-    /// A wait for freed bytes: made before the last try to take them, so that no freeing is missed.
+    /// Registers a waiter for freed bytes. Call it before the last attempt to reserve them, so that no release is
+    /// missed.
     pub(crate) fn wait_for_bytes(self: &Arc<Self>) -> BytesWait {
         self.waiting_for_bytes.fetch_add(1, Ordering::SeqCst);
         BytesWait { freed: Box::pin(self.bytes_freed.clone().notified_owned()), limits: self.clone() }

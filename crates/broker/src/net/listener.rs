@@ -1,4 +1,4 @@
-//! A listening socket: takes connections while the bounds allow.
+//! A listening socket that accepts connections within the limits.
 
 use crate::api::session::{ClientSession, ListenerKind};
 use crate::authentication::{Demand, Identity, Login};
@@ -15,9 +15,9 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Pause after the system refuses to hand out a connection (it is out of descriptors or memory).
+/// Backoff after `accept` fails for lack of file descriptors or memory.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
-/// Longest time that a TLS handshake may take.
+/// Maximum time that a TLS handshake may take.
 const HANDSHAKE_MAX: Duration = Duration::from_secs(30);
 
 /// A listener of a broker.
@@ -30,7 +30,7 @@ pub(crate) struct Endpoint {
     pub(crate) demand: Demand,
 }
 
-/// Takes connections until the broker stops.
+/// Accepts connections until the broker stops.
 pub(crate) async fn accept_all(server: Arc<Server>, endpoint: Endpoint, mut socket: Box<dyn Listener>) {
     let stop = server.stop.clone();
     let stop = stop.notified();
@@ -66,7 +66,7 @@ async fn start(server: &Arc<Server>, endpoint: &Endpoint, stream: Box<dyn Stream
     }
 }
 
-/// Keeps a connection of an address that opens too many, so that its client does not come again at once, and closes it.
+/// Delays closing a connection from an address over its rate limit, so that the client does not reconnect immediately.
 async fn close_after(server: Arc<Server>, wait: Duration, stream: Box<dyn Stream>) {
     tokio::select! {
         biased;
@@ -126,16 +126,16 @@ async fn try_start(server: &Arc<Server>, endpoint: &Endpoint, stream: Box<dyn St
     Ok(())
 }
 
-/// A connection that nobody has looked at.
+/// A newly accepted connection, before TLS and authentication.
 struct Arrival {
     server: Arc<Server>,
     endpoint: Endpoint,
-    /// The other end and our own.
+    /// Peer address and local address.
     ends: (SocketAddr, SocketAddr),
 }
 
 impl Arrival {
-    /// Has the client prove who it is, if the listener demands that.
+    /// Authenticates the client if the listener requires it.
     async fn admit(self, stream: Box<dyn Stream>) -> Result<Connection, End> {
         let (mut stream, certified) = self.encrypt(stream).await?;
         let Some(sasl) = &self.endpoint.demand.sasl else {
@@ -151,14 +151,14 @@ impl Arrival {
         Ok(Connection::new(self.server, stream, peer, received))
     }
 
-    /// Encrypts the connection, if the listener demands that. Returns whom the client's certificate names.
+    /// Performs the TLS handshake if the listener requires it. Returns the identity from the client's certificate.
     async fn encrypt(&self, stream: Box<dyn Stream>) -> Result<(Box<dyn Stream>, Identity), End> {
         let Demand { tls, sasl } = &self.endpoint.demand;
         let Some(tls) = tls else { return Ok((stream, Identity::ANONYMOUS)) };
         let handshake = tls.accept(&self.server.host, stream);
         let handshake = async { handshake.await.map_err(End::of_handshake) };
         let stream = before_requests(&self.server, Some(HANDSHAKE_MAX), handshake).await?;
-        // A client that logs in has its name from there.
+        // With SASL, the principal comes from the login and not from the certificate.
         let is_named = sasl.is_none();
         let identity = if is_named { tls.identity(&stream) } else { Ok(Identity::ANONYMOUS) };
         Ok((Box::new(stream), identity.map_err(End::Unauthenticated)?))

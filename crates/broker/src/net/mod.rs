@@ -1,4 +1,4 @@
-//! Connections: bytes into requests, answers into bytes, in order and within bounds.
+//! Connections: decode requests and send responses, in order and within limits.
 
 mod authenticate;
 pub(crate) mod bind;

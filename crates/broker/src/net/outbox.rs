@@ -1,4 +1,4 @@
-//! Answers on their way out: many in one vectored write, record data straight from its file.
+//! Outgoing responses. Several share one vectored write, and record data is sent directly from its file.
 
 use crate::api::call::Answer;
 use crate::cx::{FileRegion, Region};
@@ -7,21 +7,21 @@ use std::collections::VecDeque;
 use std::io::{self, IoSlice};
 use std::task::{Context, Poll, ready};
 
-/// Most pieces of one vectored write.
+/// Maximum pieces of one vectored write.
 const SLICES_MAX: usize = 64;
-/// Reply buffers kept for later answers of the connection.
+/// Reply buffers kept for later responses of the connection.
 const SPARE_MAX: usize = 4;
 /// A larger reply buffer is freed after use.
 const SPARE_BYTES_MAX: usize = 16 << 10;
 
-/// A piece of an answer.
+/// A piece of a response.
 enum Part<'a> {
     Bytes(&'a [u8]),
     Region(&'a FileRegion, usize),
 }
 
 impl Answer {
-    /// Bytes that the answer takes on the wire.
+    /// Returns the bytes that the response takes on the wire.
     pub(crate) fn total(&self) -> usize {
         self.bytes.len() + self.cuts.iter().map(|cut| cut.length as usize).sum::<usize>()
     }
@@ -30,7 +30,7 @@ impl Answer {
         self.regions.iter().any(|region| matches!(region, Region::File(_)))
     }
 
-    /// Piece `at`: own bytes at even places, regions at odd ones.
+    /// Returns piece `at`. Even indexes are encoded bytes, and odd indexes are regions.
     fn part(&self, at: usize) -> Option<Part<'_>> {
         let cut = at / 2;
         if at % 2 == 1 {
@@ -46,38 +46,38 @@ impl Answer {
     }
 }
 
-/// Answers that are not sent yet, in order.
+/// Responses that are not sent yet, in order.
 #[derive(Default)]
 pub(crate) struct Outbox {
     answers: VecDeque<Answer>,
-    /// Piece of the first answer that goes next.
+    /// Piece of the first response that goes next.
     part: usize,
     /// Bytes of that piece that are sent.
     sent: usize,
     /// Whether small packets are held back, until all is sent.
     holding: bool,
-    /// Bytes of all answers held.
+    /// Bytes of all responses held.
     bytes: usize,
     spare: Vec<Vec<u8>>,
 }
 
 impl Outbox {
-    /// Whether everything is sent.
+    /// Returns whether everything is sent.
     pub(crate) fn is_empty(&self) -> bool {
         self.answers.is_empty()
     }
 
-    /// Bytes of answers that are not sent whole.
+    /// Returns the bytes of responses that are not sent whole.
     pub(crate) fn bytes(&self) -> usize {
         self.bytes
     }
 
-    /// An empty buffer for an answer.
+    /// Returns an empty buffer for a response.
     pub(crate) fn buffer(&mut self) -> Vec<u8> {
         self.spare.pop().unwrap_or_default()
     }
 
-    /// Adds an answer behind the others.
+    /// Appends a response to the queue.
     pub(crate) fn push(&mut self, answer: Answer) {
         self.bytes += answer.total();
         self.answers.push_back(answer);
@@ -86,7 +86,7 @@ impl Outbox {
     /// Sends as much as the connection takes; ready when all is sent.
     pub(crate) fn poll_flush(&mut self, stream: &mut dyn Stream, task: &mut Context<'_>) -> Poll<io::Result<()>> {
         while let Some(first) = self.answers.front() {
-            // Header, record data and what follows them leave in as few packets as they fit into.
+            // Send the header, the record data and the following bytes in as few packets as possible.
             if !self.holding && first.has_files() {
                 stream.hold_back(true);
                 self.holding = true;
@@ -114,7 +114,8 @@ impl Outbox {
     ) -> Poll<io::Result<usize>> {
         let at = region.position() + self.sent as u64;
         let sent = ready!(stream.poll_send_file(task, region.file(), at, length - self.sent))?;
-        // Asked after sending: what was sent while the log was cut may be foreign, and the client must not believe it.
+        // Check after sending: bytes sent during a truncation may belong to other records, and the client must not
+        // accept them.
         if !region.is_current() {
             return Poll::Ready(Err(io::Error::other("the log was truncated under an answer")));
         }
@@ -150,7 +151,7 @@ impl Outbox {
         }
     }
 
-    /// Moves over `written` bytes, and over answers and pieces that are done.
+    /// Advances by `written` bytes, past completed pieces and responses.
     fn advance(&mut self, mut written: usize) {
         while let Some(first) = self.answers.front() {
             let length = match first.part(self.part) {

@@ -5,10 +5,10 @@ use std::time::Duration;
 
 /// Time over which lines are counted.
 const WINDOW: Duration = Duration::from_secs(10);
-/// Most lines within that time.
+/// Maximum lines within that time.
 const LINES_MAX: u64 = 20;
 
-/// Clients that were turned away lately.
+/// Recently rejected clients.
 #[derive(Default)]
 pub(super) struct Refusals {
     begun: Monotonic,
@@ -16,7 +16,8 @@ pub(super) struct Refusals {
 }
 
 impl Refusals {
-    /// Notes another one. Returns None if it gets no line, else how many had none in the time before.
+    /// Counts a rejection. Returns None if it must not be logged, else the number of lines suppressed in the previous
+    /// window.
     pub(super) fn note(&mut self, now: Monotonic) -> Option<u64> {
         if now.since(self.begun) >= WINDOW {
             let untold = self.count.saturating_sub(LINES_MAX);

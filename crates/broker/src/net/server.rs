@@ -1,4 +1,4 @@
-//! What all connections of a broker share, and how they are told to end.
+//! State shared by all connections of a broker, and their shutdown signal.
 
 use crate::api::meters::Meters;
 use crate::cx::Cx;
@@ -15,7 +15,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use tokio::sync::Notify;
 
-/// What all connections of a broker share.
+/// State shared by all connections of a broker.
 pub(crate) struct Server {
     pub(crate) host: Host,
     pub(crate) cx: Arc<Cx>,
@@ -23,12 +23,12 @@ pub(crate) struct Server {
     pub(crate) buffers: Pool,
     pub(crate) meters: Meters,
     stopping: AtomicBool,
-    /// Told once, when connections shall end.
+    /// Notified once, at shutdown.
     pub(crate) stop: Arc<Notify>,
-    /// Told whenever a connection has ended.
+    /// Notified whenever a connection closes.
     ended: Notify,
     next_id: AtomicU64,
-    /// Running connections, for the end. A leaf lock.
+    /// Running connections, tracked for shutdown. A leaf lock.
     running: Mutex<BTreeMap<u64, Option<Arc<dyn TaskHandle>>>>,
     /// A leaf lock.
     refusals: Mutex<Refusals>,
@@ -51,18 +51,18 @@ impl Server {
         }
     }
 
-    /// Whether connections shall take no further request.
+    /// Returns whether connections must stop accepting requests.
     pub(crate) fn is_stopping(&self) -> bool {
         self.stopping.load(Ordering::SeqCst)
     }
 
-    /// Asks listeners and connections to end: no further request is taken, the ones in flight are answered.
+    /// Signals listeners and connections to stop. No new request is accepted, and those in flight are completed.
     pub(crate) fn begin_stop(&self) {
         self.stopping.store(true, Ordering::SeqCst);
         self.stop.notify_waiters();
     }
 
-    /// Ends when no connection runs.
+    /// Waits until all connections have closed.
     pub(crate) async fn connections_ended(&self) {
         loop {
             let ended = self.ended.notified();
@@ -80,7 +80,7 @@ impl Server {
         }
     }
 
-    /// Logs why the connection to `peer` ends. Clients that are turned away get few lines a second, however many they are.
+    /// Logs why the connection to `peer` ends. Messages about rejected clients are rate-limited.
     pub(crate) fn log_end(&self, end: &End, peer: SocketAddr) {
         if end.is_refusal() {
             self.meters.refused.add(1);
@@ -94,7 +94,7 @@ impl Server {
         end.log(peer);
     }
 
-    /// Runs `connection` as a task that the end of the broker knows about.
+    /// Spawns `connection` as a task that is tracked for shutdown.
     pub(crate) fn run(self: &Arc<Self>, connection: impl Future<Output = ()> + Send + 'static) {
         let id = self.next_id.fetch_add(1, Ordering::Relaxed);
         self.running.lock().insert(id, None);
@@ -110,7 +110,7 @@ impl Server {
     }
 }
 
-/// A running connection; its end is told however it comes.
+/// Guard of a running connection, which signals the connection's end when dropped.
 struct Running {
     server: Arc<Server>,
     id: u64,

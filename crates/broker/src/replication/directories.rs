@@ -1,5 +1,6 @@
-//! Tells the controller in which log directories replicas are, where it thinks otherwise (AssignReplicasToDirs,
-//! `AssignmentsManager`), and which of them others have to take over for want of room. One request is in flight.
+//! Reports replicas whose log directory differs from the controller's record (AssignReplicasToDirs,
+//! `AssignmentsManager`). Also reports replicas that other brokers must take over because the disk is full. At most one
+//! request is in flight.
 
 use super::Around;
 use crate::cluster::ActiveController;
@@ -13,17 +14,17 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Most replicas of one request, as in Kafka.
+/// Maximum replicas of one request, as in Kafka.
 const REPLICAS_MAX: usize = 2_250;
-/// How long an answer may take.
+/// How long a response may take.
 const TIMEOUT: Duration = Duration::from_secs(30);
-/// First and longest pause while the image does not have what was told.
+/// Initial and maximum backoff while the image lacks a reported assignment.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(10));
 
-/// Time between two looks at the space of the log directories.
+/// Interval between free space checks of the log directories.
 const ROOM_LOOK_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Reports for as long as the broker runs. What was told is told again until the image has it.
+/// Reports assignments while the broker runs. Each is resent until the image contains it.
 pub(super) async fn report(around: Arc<Around>, storage: Arc<Storage>, controller: ActiveController) {
     let mut pause = PAUSES.0;
     loop {

@@ -1,4 +1,5 @@
-//! Copies partitions from one leader over one connection: carries out what [`ottla_replica::fetch::Fetcher`] decides.
+//! Replicates partitions from one leader over one connection, by executing the effects of
+//! [`ottla_replica::fetch::Fetcher`].
 
 use super::request::{self, EARLIEST, LATEST};
 use super::works::Works;
@@ -26,13 +27,13 @@ const PAUSE_MIN: Duration = Duration::from_millis(20);
 /// Shortest time that a fetch lets the leader wait for records.
 const WAIT_MIN: Duration = Duration::from_millis(10);
 
-/// A change of what a fetcher copies.
+/// A change to the set of partitions that a fetcher replicates.
 pub(super) enum Order {
     Follow(Arc<Partition>, LeaderEpoch),
     Leave(PartitionId),
 }
 
-/// Orders that a fetcher has not taken yet. At most two for each decision of the controller wait here.
+/// Pending changes for a fetcher. Each controller decision adds at most two.
 #[derive(Default)]
 pub(super) struct Inbox {
     /// Lock order: a leaf.
@@ -51,7 +52,7 @@ pub(super) fn id_of(partition: &Partition) -> PartitionId {
     PartitionId { topic: partition.topic_id(), index: partition.index() }
 }
 
-/// Failures in a row after which a leader that has not ended counts as out of reach.
+/// Consecutive failures after which a leader that has not stopped counts as unreachable.
 const UNREACHABLE_FAILURES: u32 = 10;
 
 struct Copied {
@@ -59,7 +60,7 @@ struct Copied {
     epoch: LeaderEpoch,
 }
 
-/// What came of a piece of work in a leader epoch.
+/// Result of a partition operation in a leader epoch.
 #[derive(Clone, Copy)]
 struct Done {
     id: PartitionId,
@@ -67,7 +68,7 @@ struct Done {
     event: Event,
 }
 
-/// Why an exchange with the leader came to nothing.
+/// Why an exchange with the leader failed.
 #[derive(Debug, thiserror::Error)]
 enum Failure {
     #[error("its address is not known")]
@@ -96,13 +97,13 @@ pub(super) struct Fetcher {
     connection: Option<Arc<Connection>>,
     /// Epoch of the leader's registration when the connection was opened.
     registered: Option<i64>,
-    /// Failures since the last answer.
+    /// Failures since the last response.
     failures: u32,
     /// When the latest partition was added.
     added_at: Monotonic,
 }
 
-/// What a fetcher attends to while it waits for its leader.
+/// Events that a fetcher handles while it waits for its leader.
 enum Next<T> {
     Answered(T),
     Done(Done),
@@ -126,7 +127,7 @@ impl Fetcher {
         }
     }
 
-    /// Copies for as long as the broker runs.
+    /// Replicates until the broker stops.
     pub(super) async fn run(mut self) {
         loop {
             self.take_orders();
@@ -171,7 +172,7 @@ impl Fetcher {
         }
     }
 
-    /// Waits for work that was begun, but not long.
+    /// Waits briefly for operations in progress.
     async fn finish_works(&mut self) {
         let since = self.now();
         while let Some(done) = self.works.next_in_time(&self.around.host, since).await {
@@ -197,7 +198,7 @@ impl Fetcher {
         done.into_iter().for_each(|done| self.take(done));
     }
 
-    /// Takes in what came of work, unless the partition is copied otherwise by now.
+    /// Applies an operation's result, unless the partition was removed or its leader epoch has changed.
     fn take(&mut self, done: Done) {
         if self.copied.get(&done.id).is_some_and(|copied| copied.epoch == done.epoch) {
             let effect = self.core.step(self.now(), done.id, done.event);
@@ -205,7 +206,7 @@ impl Fetcher {
         }
     }
 
-    /// Begins to carry out an effect; `data` is the leader's answer if there is a new one.
+    /// Begins to carry out an effect; `data` is the leader's response if there is a new one.
     fn begin(&mut self, id: PartitionId, effect: Option<Effect>, data: Option<FetchedRecords>) {
         let (Some(effect), Some(copied)) = (effect, self.copied.get(&id)) else { return };
         let partition = copied.partition.clone();
@@ -272,11 +273,11 @@ impl Fetcher {
         }
     }
 
-    /// Waits for the leader. Work that ends late goes on meanwhile, and orders are taken.
+    /// Waits for the leader's response. Meanwhile, slow operations continue and partition changes are applied.
     ///
     /// # Errors
-    /// The process that was asked has ended, and no answer will come. A machine that has lost its power does not close its
-    /// connections: only metadata tells.
+    /// The leader's process has ended, so no response will come. After a power loss the connection stays open, and only
+    /// the metadata reveals the failure.
     async fn attend<T>(&mut self, answer: impl Future<Output = T>) -> Result<T, Failure> {
         tokio::pin!(answer);
         loop {
@@ -307,7 +308,7 @@ impl Fetcher {
             return Ok(connection);
         }
         self.registered = registered;
-        // The leader's session has gone with the connection's process, or will be closed by the next request.
+        // The old fetch session ended with the leader's process, or the next request will close it.
         let endpoint = self.around.address(self.leader).ok_or(Failure::Unknown)?;
         let deadline = self.now() + self.around.settings.timeout;
         let address = (endpoint.0.as_str(), endpoint.1);
@@ -318,7 +319,7 @@ impl Fetcher {
         Ok(opened)
     }
 
-    /// Begins a new session, and rests before that if the leader cannot be reached.
+    /// Starts a new fetch session, after a backoff if the leader is unreachable.
     async fn fail(&mut self, failure: &Failure) {
         let error = match failure {
             Failure::Refused(code) => SessionError::Refused(*code),
@@ -345,7 +346,7 @@ impl Fetcher {
         let pause = PAUSE_MIN * 2_u32.saturating_pow(self.failures.min(10));
         self.failures += 1;
         let until = self.now() + pause.min(self.around.settings.backoff.max(PAUSE_MIN));
-        // Orders wait until then: they would need the same leader, or only take partitions away.
+        // Partition changes can wait, because they either need the same leader or only remove partitions.
         self.around.host.tasks.sleep_until(until).await;
     }
 
@@ -356,7 +357,7 @@ impl Fetcher {
     }
 }
 
-/// Whether a request was refused because of its session: the next one begins another.
+/// Returns whether the code is a fetch session error, after which the next request starts a new session.
 fn is_of_session(code: ErrorCode) -> bool {
     matches!(
         code,
@@ -377,7 +378,7 @@ fn found(data: &PartitionData<'_>) -> Found {
     }
 }
 
-/// The records of an answer, as a part of its frame.
+/// Returns the records of a response, as a part of its frame.
 fn batches(data: &PartitionData<'_>, frame: &Bytes) -> Bytes {
     match data.records {
         Some(Records::Bytes(bytes)) if !bytes.is_empty() => frame.slice_ref(bytes),
@@ -385,7 +386,7 @@ fn batches(data: &PartitionData<'_>, frame: &Bytes) -> Bytes {
     }
 }
 
-/// Finds out where a partition stands that begins to follow.
+/// Reads the log position of a partition that becomes a follower.
 async fn follow(partition: Arc<Partition>, epoch: LeaderEpoch) -> Done {
     let id = id_of(&partition);
     let event = match partition.promised().await {
@@ -396,7 +397,7 @@ async fn follow(partition: Arc<Partition>, epoch: LeaderEpoch) -> Done {
     Done { id, epoch, event }
 }
 
-/// Does what a leader's answer demands of a partition.
+/// Applies the effect of a leader's response to a partition.
 async fn carry_out(
     around: Arc<Around>,
     partition: Arc<Partition>,
@@ -417,7 +418,7 @@ async fn carry_out(
         (Effect::TruncateFor { epoch, leader }, _) => partition.truncate_for(epoch, leader).await,
         (Effect::Truncate { epoch, to }, _) => partition.truncate_to(epoch, to).await,
         (Effect::Restart { epoch, at }, _) => partition.restart_at(epoch, at).await,
-        // Bounds are asked for over a connection; without one the partition begins again.
+        // Querying the leader's offsets needs a connection. Without one, the partition starts over.
         (Effect::Append { .. } | Effect::AskBounds { .. } | Effect::Stop, _) => Err(CopyError::Changed),
     };
     let event = match (done, partition.promised().await) {
@@ -433,7 +434,7 @@ async fn carry_out(
     Done { id, epoch, event }
 }
 
-/// Asks the leader where its log starts and ends.
+/// Queries the leader's log start and end offsets.
 async fn ask_bounds(
     around: Arc<Around>,
     connection: Arc<Connection>,

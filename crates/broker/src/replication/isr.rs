@@ -1,7 +1,7 @@
-//! Proposals of new ISRs on their way to the controller (AlterPartition, `AlterPartitionManager`).
+//! Sends proposed ISR changes to the controller (AlterPartition, `AlterPartitionManager`).
 //!
 //! One request is in flight. A partition repeats its proposal until the controller or newer metadata has settled it, so
-//! nothing is kept here once an answer was passed on.
+//! nothing is kept here once a response was passed on.
 
 use super::Around;
 use super::fetcher::id_of;
@@ -24,7 +24,7 @@ use tokio::sync::Notify;
 
 /// Pause after a request that the controller did not settle, as in Kafka.
 const PAUSE: Duration = Duration::from_millis(50);
-/// Longest time that one request may take.
+/// Maximum time that one request may take.
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// Partitions in one request.
 const PARTITIONS_MAX: usize = 10_000;
@@ -42,13 +42,13 @@ pub(super) struct IsrChanges {
 }
 
 impl IsrChanges {
-    /// Takes a proposal, which replaces one of the same partition that was not sent yet.
+    /// Queues a proposal, replacing any unsent proposal of the same partition.
     pub(super) fn put(&self, partition: &Arc<Partition>, proposal: Proposal) {
         self.waiting.lock().insert(id_of(partition), (partition.clone(), proposal));
         self.arrived.notify_one();
     }
 
-    /// ISRs that have become smaller, and larger.
+    /// Returns the numbers of ISR shrinks and expansions.
     pub(super) fn counts(&self) -> (u64, u64) {
         (self.shrinks.load(Ordering::Relaxed), self.expansions.load(Ordering::Relaxed))
     }
@@ -118,7 +118,7 @@ fn request(around: &Around, proposed: &BTreeMap<PartitionId, Proposed>) -> Alter
     AlterPartitionRequest { broker_id: around.node.0, broker_epoch: around.epoch(), topics }
 }
 
-/// What the controller has answered for each partition.
+/// Returns the controller's result for each partition.
 fn outcomes(response: &AlterPartitionResponse) -> BTreeMap<PartitionId, IsrOutcome> {
     let mut outcomes = BTreeMap::new();
     for topic in &response.topics {

@@ -1,4 +1,4 @@
-//! What replication shows, by the names of Kafka's metrics.
+//! Replication metrics, under Kafka's names.
 
 use super::Lags;
 use super::isr::IsrChanges;
@@ -21,7 +21,7 @@ const LAG: Metric = Metric::gauge(
 )
 .with_labels(&["clientId"]);
 
-/// Puts how far this broker is behind, and how its ISRs have changed.
+/// Exports this broker's replication lag and its ISR changes.
 pub(super) fn collect(isr_changes: &IsrChanges, lags: &Lags, scrape: &mut Scrape<'_>) {
     let (shrinks, expansions) = isr_changes.counts();
     scrape.put(&SHRINKS, &[], shrinks as f64);

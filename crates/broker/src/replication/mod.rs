@@ -1,4 +1,4 @@
-//! Replication as a broker drives it: followers fetch from their leaders, leaders tell the controller who is in sync.
+//! The broker's replication driver: followers fetch from their leaders, and leaders send ISR changes to the controller.
 
 mod directories;
 mod fetcher;
@@ -30,7 +30,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-/// Time after which a throttled partition looks again whether it may go on.
+/// Interval at which a throttled partition checks whether it may continue.
 const THROTTLE_LOOK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// How followers fetch.
@@ -59,17 +59,17 @@ impl FetchSettings {
             response_bytes_max: int("replica.fetch.response.max.bytes"),
             partition_bytes_max: int("replica.fetch.max.bytes"),
             backoff: time("replica.fetch.backoff.ms"),
-            // An answer may wait for data first.
+            // A response may wait for data first.
             timeout: time("replica.socket.timeout.ms") + time("replica.fetch.wait.max.ms"),
         }
     }
 }
 
-/// What all fetchers of a broker know.
+/// Context shared by all fetchers of a broker.
 struct Around {
     host: Host,
     node: BrokerId,
-    /// How fetchers present themselves.
+    /// Client id and security settings of the fetchers.
     identity: Identity,
     settings: FetchSettings,
     /// Listener that brokers use among each other.
@@ -80,18 +80,18 @@ struct Around {
 }
 
 impl Around {
-    /// Epoch of this broker's registration.
+    /// Returns the epoch of this broker's registration.
     fn epoch(&self) -> i64 {
         self.control.broker_epoch().unwrap_or(-1)
     }
 
-    /// Epoch of another broker's registration, which each of its processes has anew.
+    /// Returns another broker's epoch, which changes with each restart.
     fn registered(&self, broker: BrokerId) -> Option<i64> {
         self.image.load().broker(broker).map(|broker| broker.epoch)
     }
 
-    /// Lets a partition rest that is out of sync and has copied more than it may, or whose disk is nearly full. Others go on
-    /// meanwhile.
+    /// Pauses a partition that is out of sync and over its replication quota, or whose disk is nearly full. Other
+    /// partitions continue.
     async fn throttle(&self, partition: &Partition, bytes: usize) {
         let lacks_room = || partition.view().log_dir().lacks_room();
         let mut rest = self.throttles.received(partition, self.host.clock.monotonic(), bytes);
@@ -110,13 +110,13 @@ impl Around {
         image.partition(partition.topic(), partition.index()).is_some_and(|fact| fact.isr.contains(self.node))
     }
 
-    /// Host and port of another broker.
+    /// Returns the host and port of another broker.
     fn address(&self, broker: BrokerId) -> Option<(String, u16)> {
         brokers::address(&self.image.load(), broker, &self.listener)
     }
 }
 
-/// By how many records partitions are behind their leaders' high watermarks; those that are not behind are left out.
+/// Lag in records behind each leader's high watermark. Partitions without lag are omitted.
 #[derive(Default)]
 pub(crate) struct Lags(Mutex<BTreeMap<PartitionId, i64>>);
 
@@ -134,21 +134,21 @@ impl Lags {
         self.0.lock().remove(&partition);
     }
 
-    /// The largest.
+    /// Returns the largest lag.
     pub(crate) fn max(&self) -> i64 {
         self.0.lock().values().copied().max().unwrap_or(0)
     }
 }
 
-/// Whom a partition is copied from, over which of the connections to that leader.
+/// The leader that a partition is fetched from, and the number of the connection to that leader.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 struct Source {
     leader: BrokerId,
     number: u64,
 }
 
-/// The replication of a broker: every partition that follows is copied from its leader, and the controller learns whom the
-/// leaders find in sync.
+/// Replicates every follower partition from its leader, and sends the ISR changes of leader partitions to the
+/// controller.
 pub(crate) struct Replicator {
     around: Arc<Around>,
     /// `num.replica.fetchers`.
@@ -162,14 +162,14 @@ pub(crate) struct Replicator {
 struct State {
     /// Fetchers run for as long as the broker: there are as many as other brokers, and idle ones cost nothing.
     inboxes: BTreeMap<Source, Arc<Inbox>>,
-    /// Where partitions are copied from now.
+    /// Current source of each follower partition.
     copied: BTreeMap<PartitionId, (Source, LeaderEpoch)>,
     tasks: Vec<Arc<dyn TaskHandle>>,
     is_stopped: bool,
 }
 
 impl Replicator {
-    /// Begins to pass on proposals. `controller` is a channel of its own.
+    /// Starts sending ISR proposals. `controller` is a dedicated channel.
     pub(crate) fn start(
         host: &Host,
         config: &BrokerConfig,
@@ -199,7 +199,7 @@ impl Replicator {
         })
     }
 
-    /// Begins to tell the controller in which log directories replicas are. `controller` is a channel of its own.
+    /// Starts reporting the replicas' log directories to the controller. `controller` is a dedicated channel.
     pub(crate) fn report_directories(&self, storage: &Arc<Storage>, controller: ActiveController) {
         let report = directories::report(self.around.clone(), storage.clone(), controller);
         let task = self.around.host.tasks.spawn("directories of replicas", Box::pin(report));
@@ -228,7 +228,7 @@ impl Replicator {
         inbox.put(order);
     }
 
-    /// Copies the partition from a leader in an epoch, or not at all.
+    /// Replicates the partition from a leader in an epoch. None stops its replication.
     fn copy(&self, partition: &Arc<Partition>, from: Option<(Source, LeaderEpoch)>) {
         let id = id_of(partition);
         let mut state = self.state.lock();

@@ -1,4 +1,4 @@
-//! What a fetcher asks its leader, as messages.
+//! Builds the requests that a fetcher sends to its leader.
 
 use super::Around;
 use ottla_messages::fetch;
@@ -13,7 +13,7 @@ use ottla_wire::ids::LeaderEpoch;
 pub(super) const LATEST: i64 = -1;
 pub(super) const EARLIEST: i64 = -2;
 
-/// The request in a version that names topics by id.
+/// Returns the request in a version that names topics by id.
 pub(super) fn fetch(
     around: &Around,
     request: &Request,
@@ -66,7 +66,7 @@ pub(super) fn fetch(
     message
 }
 
-/// Asks for an end of the leader's log.
+/// Builds a request for the start or end offset of the leader's log.
 pub(super) fn list_offsets(
     around: &Around,
     partition: &Partition,

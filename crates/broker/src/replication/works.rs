@@ -4,17 +4,17 @@ use ottla_host::{BoxFuture, Host, Monotonic};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-/// How long a fetcher waits for its partitions before it goes on without those that are not ready. It is long enough for a
-/// journal, so that these partitions need not leave the session and come back.
+/// Time that a fetcher waits for its partitions before it continues without the slow ones. It covers a journal write,
+/// so that such partitions need not leave and rejoin the session.
 const PATIENCE: Duration = Duration::from_millis(100);
 
 struct Work<T> {
     future: BoxFuture<'static, T>,
-    /// The fetcher goes on without it.
+    /// The fetcher no longer waits for this operation.
     is_late: bool,
 }
 
-/// What is being done, each piece by itself: a disk that stands still holds up its own partitions only.
+/// Operations in progress. They run independently, so a stalled disk blocks only its own partitions.
 pub(super) struct Works<T>(Vec<Work<T>>);
 
 impl<T> Works<T> {
@@ -36,12 +36,12 @@ impl<T> Works<T> {
         Poll::Pending
     }
 
-    /// Waits for the next piece that is done; for ever if nothing is being done.
+    /// Waits for the next operation to finish. Never returns if there is none.
     pub(super) async fn next(&mut self) -> T {
         std::future::poll_fn(|task| self.poll(task)).await
     }
 
-    /// Waits for the next piece that is done, as long as a fetcher waits: None once all others are late.
+    /// Waits a limited time for the next operation to finish. Returns None once all remaining operations are late.
     pub(super) async fn next_in_time(&mut self, host: &Host, since: Monotonic) -> Option<T> {
         let mut late = None;
         std::future::poll_fn(|task| {

@@ -1,4 +1,4 @@
-//! What the workers of log compaction know of each other, and what they show (`LogCleaner` and `LogCleanerManager` in Kafka).
+//! Shared state and metrics of the compaction workers (`LogCleaner` and `LogCleanerManager` in Kafka).
 
 use super::Storage;
 use ottla_host::Monotonic;
@@ -58,14 +58,14 @@ const DELAY: Metric = gauge(
 const DEAD_THREADS: Metric =
     gauge("kafka_log_logcleaner_deadthreadcount", Unit::Count, "Threads of log compaction that have died");
 
-/// A partition of a topic that may be deleted and made again.
+/// Identifies a partition by topic id, because a topic may be deleted and recreated.
 type Id = (Uuid, i32);
 
 fn id_of(partition: &Partition) -> Id {
     (partition.topic_id(), partition.index().0)
 }
 
-/// What a look at all logs has found.
+/// Result of a scan of all logs.
 #[derive(Default)]
 pub(crate) struct Look {
     dirty_ppm: u32,
@@ -82,17 +82,17 @@ impl Look {
 #[derive(Default)]
 struct State {
     taken: BTreeSet<Id>,
-    /// With their directories and the bytes that were to be compacted.
+    /// Uncleanable partitions, with their directories and dirty bytes.
     uncleanable: BTreeMap<Id, (String, u64)>,
     look: Look,
     looked: Monotonic,
     last: (Stats, Duration),
 }
 
-/// Log compaction as a whole.
+/// State shared by all compaction workers.
 #[derive(Default)]
 pub(crate) struct Cleaner {
-    /// A leaf of the lock order.
+    /// Lock order: a leaf.
     state: Mutex<State>,
 }
 
@@ -110,25 +110,25 @@ impl Drop for Taken {
 }
 
 impl Taken {
-    /// Says what the compaction has done.
+    /// Records the statistics of a finished compaction.
     pub(crate) fn done(&self, stats: Stats, took: Duration) {
         self.cleaner.state.lock().last = (stats, took);
     }
 
-    /// Says that the log can never be compacted.
+    /// Marks the log as uncleanable.
     pub(crate) fn is_uncleanable(&self, dirty_bytes: u64) {
         self.cleaner.state.lock().uncleanable.insert(self.id, (self.dir.clone(), dirty_bytes));
     }
 }
 
 impl Cleaner {
-    /// Whether a partition is neither being compacted nor uncleanable.
+    /// Returns whether a partition is neither being compacted nor uncleanable.
     pub(crate) fn is_free(&self, partition: &Partition) -> bool {
         let (state, id) = (self.state.lock(), id_of(partition));
         !state.taken.contains(&id) && !state.uncleanable.contains_key(&id)
     }
 
-    /// Takes a partition; None if another worker has it.
+    /// Claims a partition. Returns None if another worker has claimed it.
     pub(crate) fn take(self: &Arc<Cleaner>, partition: &Partition) -> Option<Taken> {
         let id = id_of(partition);
         let is_first = self.state.lock().taken.insert(id);
@@ -147,7 +147,7 @@ impl Cleaner {
         self.state.lock().uncleanable.remove(&id_of(partition));
     }
 
-    /// Partitions of a log directory that cannot be compacted, and their bytes.
+    /// Returns the number of uncleanable partitions in a log directory, and their dirty bytes.
     fn uncleanable_in(&self, dir: &str) -> (usize, u64) {
         let state = self.state.lock();
         let here = || state.uncleanable.values().filter(|(of, _)| of == dir);
@@ -163,13 +163,13 @@ impl Cleaner {
         scrape.put(&RECOPIED, &[], (100 * stats.bytes_written / stats.bytes_read.max(1)) as f64);
         scrape.put(&CLEAN_TIME, &[], took.as_secs() as f64);
         scrape.put(&DELAY, &[], (state.look.overdue_ms / 1000) as f64);
-        // A worker that panicked would take the process with it.
+        // Always zero, because a panic in a worker ends the process.
         scrape.put(&DEAD_THREADS, &[], 0.0);
     }
 }
 
 impl Storage {
-    /// Takes a deleted partition out of the checkpoint of compaction.
+    /// Removes a deleted partition from the cleaner checkpoint.
     pub(super) async fn forget_cleaned(&self, dir: &Arc<LogDir>, name: PartitionName) {
         let own = dir.clone();
         let work = move || {
@@ -180,7 +180,7 @@ impl Storage {
         self.host.tasks.offload(dir.lane(), Box::new(work)).await;
     }
 
-    /// Puts what log compaction has to tell.
+    /// Exports the compaction metrics.
     pub(crate) fn collect_cleaner(&self, scrape: &mut Scrape<'_>) {
         for dir in self.dirs() {
             let path = dir.path().display().to_string();

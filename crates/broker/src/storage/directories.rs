@@ -1,5 +1,5 @@
-//! In which log directory a replica lies (KIP-858). The image has what the controller thinks, the disk has where it is: the
-//! broker reports the difference.
+//! Assigns replicas to log directories (KIP-858). If the directory in the image differs from the one on disk, the
+//! broker reports it to the controller.
 
 use super::Storage;
 use crate::partitions::Held;
@@ -16,7 +16,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use tokio::sync::Notify;
 
-/// Where a partition's log is to be opened or made.
+/// Where a partition's log is to be opened or created.
 pub(super) struct Place {
     /// The log directory.
     pub(super) at: usize,
@@ -27,7 +27,7 @@ pub(super) struct Place {
 /// A replica with the directory that it is in.
 pub(crate) type Placement = (Uuid, PartitionIndex, Uuid);
 
-/// Replicas of which the image has another directory than the disk.
+/// Replicas whose directory in the image differs from the one on disk.
 #[derive(Default)]
 pub(super) struct Misplaced {
     /// Whether the cluster's records name directories.
@@ -37,7 +37,7 @@ pub(super) struct Misplaced {
 }
 
 impl Storage {
-    /// Where a partition's log is to be opened or made, or what is held of a partition without one.
+    /// Returns where to open or create a partition's log, or the partition's state if it gets no log.
     pub(super) fn place(&self, topic: &Topic, index: PartitionIndex, fact: &Fact) -> Result<Place, Held> {
         let name = PartitionName::new(&topic.name, index);
         if self.broken.lock().contains(&name) {
@@ -53,8 +53,8 @@ impl Storage {
         Ok(place)
     }
 
-    /// The directory that the controller has chosen, else the one that a user has, else the one with the fewest partitions.
-    /// None if the log may lie in a directory that does not work: a new one in its place would make its records count as lost.
+    /// Returns the directory chosen by the controller, else by a user, else the one with the fewest partitions. Returns
+    /// None if the log may be in a failed directory, because a new log would make its records appear lost.
     fn choose_dir(&self, name: &PartitionName, fact: &Fact) -> Option<usize> {
         let dirs = self.dirs.lock();
         let online = || dirs.iter().enumerate().filter(|(_, dir)| !dir.dir.is_offline());
@@ -78,19 +78,19 @@ impl Storage {
         chosen.map(|(at, _)| at)
     }
 
-    /// A partition has left a directory.
+    /// Decrements a directory's partition count.
     pub(super) fn release_place(&self, dir: &Arc<LogDir>) {
         if let Some(entry) = self.dirs.lock().iter_mut().find(|entry| Arc::ptr_eq(&entry.dir, dir)) {
             entry.partitions = entry.partitions.saturating_sub(1);
         }
     }
 
-    /// Notes whether the controller has to hear where a replica is. `told` is what the image has of it; None where the
-    /// cluster's records name no directories.
+    /// Records whether a replica's directory must be reported to the controller. `told` is the directory in the image,
+    /// or None if the cluster's records have no directories.
     pub(super) fn compare_directory(&self, partition: &Partition, told: Option<Uuid>) {
         let key = (partition.topic_id(), partition.index());
         let dir = partition.view().log_dir();
-        // Others have taken over until there is room.
+        // Other brokers have taken over until disk space is free.
         let is_given_up = told == Some(DIRECTORY_LOST) && dir.lacks_room();
         let is_in = id_of(dir).filter(|_| !is_given_up);
         self.misplaced.are_told.store(told.is_some(), Ordering::Relaxed);
@@ -104,26 +104,26 @@ impl Storage {
         }
     }
 
-    /// Notes that the controller has to hear of this directory.
+    /// Queues a directory assignment for the controller.
     pub(super) fn tell_directory(&self, partition: &Partition, directory: Uuid) {
         self.misplaced.replicas.lock().insert((partition.topic_id(), partition.index()), directory);
         self.misplaced.more.notify_one();
     }
 
-    /// Notes that the controller has to hear where a replica is by now.
+    /// Queues a moved replica's new directory for the controller.
     pub(super) fn tell_moved(&self, partition: &Partition) {
         let told = self.misplaced.are_told.load(Ordering::Relaxed).then_some(DIRECTORY_MIGRATING);
         self.compare_directory(partition, told);
     }
 
-    /// At most `max` replicas that the controller has to hear of (AssignReplicasToDirs). They stay until the image has them
-    /// where they are, or until they are gone.
+    /// Returns at most `max` replicas to report (AssignReplicasToDirs). They stay queued until the image is correct or
+    /// they are removed.
     pub(crate) fn misplaced(&self, max: usize) -> Vec<Placement> {
         let replicas = self.misplaced.replicas.lock();
         replicas.iter().take(max).map(|((topic, index), dir)| (*topic, *index, *dir)).collect()
     }
 
-    /// Waits until there may be more of them.
+    /// Waits until there may be more replicas to report.
     pub(crate) async fn more_misplaced(&self) {
         self.misplaced.more.notified().await;
     }
@@ -137,7 +137,7 @@ impl Storage {
         })
     }
 
-    /// Ids of the log directories that have failed, for heartbeats.
+    /// Returns the ids of the log directories that have failed, for heartbeats.
     pub(crate) fn failed_directories(&self) -> Vec<Uuid> {
         self.dirs.lock().iter().filter(|dir| dir.dir.is_offline()).filter_map(|dir| id_of(&dir.dir)).collect()
     }

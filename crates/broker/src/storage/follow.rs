@@ -1,4 +1,4 @@
-//! Following the image: what is hosted of a topic, and how it changes. A change touches only the partitions that it names.
+//! Applies image changes to the hosted topics. A change touches only the partitions that it names.
 
 use super::Storage;
 use super::directories::Place;
@@ -18,10 +18,10 @@ use ottla_wire::ids::PartitionIndex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 
-/// What of a topic a change concerns.
+/// The part of a topic that a change affects.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) enum Concern {
-    /// Everything: it is new, or its settings have changed.
+    /// The whole topic, because it is new or its settings have changed.
     Topic,
     /// These partitions.
     Partitions(BTreeSet<PartitionIndex>),
@@ -37,11 +37,11 @@ impl Concern {
 }
 
 impl Storage {
-    /// Follows a change of the image; afterwards the image may be shown to clients. A change that concerns topics waits
-    /// until all logs of the start are open: it never meets a topic that is half open.
+    /// Applies a delta, after which the image may be published to clients. A change to topics waits until startup has
+    /// opened all logs, so it never sees a partly opened topic.
     ///
     /// # Errors
-    /// The broker stops, and the change is not followed.
+    /// The broker is stopping, and the change is not applied.
     pub(crate) async fn apply(self: &Arc<Self>, image: &Image, delta: &Delta) -> Result<(), Abandoned> {
         if delta.configs.iter().any(|resource| resource.kind == ConfigResource::BROKER) {
             self.take_settings(image);
@@ -81,7 +81,7 @@ impl Storage {
         Ok(())
     }
 
-    /// Takes over which brokers may be in sync, and has leaders look whom they wait for.
+    /// Updates the brokers eligible for the ISR, and makes leaders recheck which followers they wait for.
     pub(super) fn follow_brokers(&self, image: &Image) {
         let eligible = image.brokers().filter(|broker| broker.is_active());
         self.context.set_eligible(eligible.map(|broker| (broker.id, broker.epoch)).collect());
@@ -92,8 +92,8 @@ impl Storage {
         });
     }
 
-    /// Takes over what is new of partitions that stay where they are, which is all that most changes are. False, with nothing
-    /// done, if one has come or gone, or if more has changed.
+    /// Updates partitions that stay on this broker, which covers most changes. Returns false, without side effects, if
+    /// a partition was added or removed or anything else changed.
     async fn assign_open(&self, topic: &Topic, concern: &Concern) -> bool {
         let Concern::Partitions(indexes) = concern else { return false };
         let hosted = self.registry.by_id(topic.id);
@@ -122,8 +122,8 @@ impl Storage {
         self.compare_directory(partition, fact.directory_of(self.config.node_id));
     }
 
-    /// A topic as the image has it, with what is open of it. What has to be opened for it is added to `pending`; None when
-    /// nothing of it is here.
+    /// Builds a hosted topic from the image and its open logs, and adds the logs to open to `pending`. Returns None if
+    /// the topic has no local replica.
     pub(super) async fn host_topic(
         &self,
         image: &Image,
@@ -206,7 +206,7 @@ impl Storage {
         let now = self.host.clock.wall();
         self.moves.forget(partition.view().name());
         let was_compacted = partition.cleaned().is_some();
-        // The log may have moved until this thread has it, and does not afterwards.
+        // The log can move to another directory until this thread acquires it, but not afterwards.
         let deleted = partition.when_free(|log| (log.view().log_dir().clone(), log.delete(&unique, now)));
         let (dir, deleted) = deleted.await;
         match deleted {
@@ -220,7 +220,7 @@ impl Storage {
     }
 }
 
-/// What a change concerns of each topic that still exists.
+/// Returns the affected parts of each topic that still exists.
 fn concerns(image: &Image, delta: &Delta) -> BTreeMap<Uuid, Concern> {
     let mut concerns = BTreeMap::new();
     for (topic, index) in &delta.partitions {
@@ -239,7 +239,7 @@ fn concerns(image: &Image, delta: &Delta) -> BTreeMap<Uuid, Concern> {
     concerns
 }
 
-/// Partitions that were open, and that the image has on other brokers by now.
+/// Returns the open partitions that the image no longer assigns to this broker.
 fn gone(former: &Hosted, topic: &Topic, node: ottla_wire::ids::BrokerId) -> Vec<Arc<Partition>> {
     let is_gone = |partition: &&Arc<Partition>| {
         topic.partitions.get(&partition.index()).is_none_or(|fact| !fact.replicas.contains(node))

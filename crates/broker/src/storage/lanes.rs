@@ -1,4 +1,4 @@
-//! Opening logs side by side, on threads of their directories.
+//! Opens logs in parallel on their directories' threads.
 
 use super::open::{Pending, open_log};
 use super::{LogDir, Storage};
@@ -8,18 +8,18 @@ use parking_lot::Mutex;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-/// Threads that open logs of one directory at most.
+/// Maximum number of threads that open the logs of one directory.
 const LANES_MAX: usize = 16;
 
-/// Logs to be opened or made, by directory.
+/// Logs to be opened or created, by directory.
 pub(crate) type ByDir = BTreeMap<usize, VecDeque<Pending>>;
 
 /// Which threads open logs.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Lanes {
-    /// The directory's own is one of them.
+    /// The directory's main thread takes part.
     Own,
-    /// The directory's own stays free for what requests need of it.
+    /// The directory's main thread stays free for requests.
     Apart,
 }
 
@@ -33,7 +33,7 @@ impl Lanes {
 }
 
 impl Storage {
-    /// Opens and makes logs; each is in its slot the moment it is open.
+    /// Opens or creates logs, and puts each into its slot as soon as it is open.
     pub(super) async fn open_on(self: &Arc<Self>, by_dir: ByDir, lanes: Lanes) {
         let mut work = Vec::new();
         for (at, pending) in by_dir {
@@ -83,7 +83,8 @@ impl Storage {
         pending.hosted.put(pending.index, Held::Open(partition.clone()));
         self.tell_assigned(&partition, &pending.assignment);
         self.compare_directory(&partition, pending.told);
-        // Not before it is in its slot: a checkpoint has either the offset of the open log or the one found at the start.
+        // Remove the entry only after the slot is filled. A checkpoint then has either the open log's offset or the one
+        // found at startup.
         self.found.lock().remove(&name);
     }
 }

@@ -1,7 +1,7 @@
-//! The log directories of this broker: partitions are opened, made, reassigned and removed as the image says.
+//! The log directories of this broker. Partitions are opened, created, reassigned and removed according to the image.
 //!
-//! Long work runs on the threads of the directory it touches. Only one change of the image is applied at a time, and none
-//! before the logs of the start are open.
+//! Slow work runs on the threads of the affected directory. Image changes are applied one at a time, and only after
+//! startup has opened the logs.
 
 pub(crate) mod cleaner;
 mod directories;
@@ -40,7 +40,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use throttles::Throttles;
 
-/// Is told of changed settings.
+/// Callback for changed settings.
 pub(crate) type SettingsFollower = Box<dyn Fn(&Arc<BrokerConfig>) + Send + Sync>;
 
 /// A log directory and how many partitions it holds.
@@ -49,39 +49,39 @@ struct Dir {
     partitions: usize,
 }
 
-/// A log as the start has found it.
+/// A log found at startup.
 struct Found {
     /// Its directory, as an index of [`Storage::dirs`].
     at: usize,
     /// Name of its own directory there.
     dir_name: String,
-    /// Whether the image has a place for it.
+    /// Whether the image assigns the log to this broker.
     is_wanted: bool,
 }
 
 /// The partitions of this broker on their disks.
 pub(crate) struct Storage {
     host: Host,
-    /// As the broker was started.
+    /// The settings at startup.
     config: Arc<BrokerConfig>,
-    /// With what was changed since.
+    /// The settings including dynamic changes.
     running: ArcSwap<BrokerConfig>,
-    /// Told of each change of the settings; a leaf of the lock order.
+    /// Callbacks for each change of the settings. Lock order: a leaf.
     followers: Mutex<Vec<SettingsFollower>>,
     registry: Arc<Registry>,
-    /// What the partitions share.
+    /// Context shared by the partitions.
     context: Arc<BrokerContext>,
-    /// Logs found at the start that are not open: of their offsets, only what the checkpoints of their directories said
-    /// at the start is known. Lock order: a leaf, as the others here.
+    /// Logs found at startup that are not open. Their offsets are known only from the checkpoints read at startup. Lock
+    /// order: a leaf, like the other locks here.
     found: Mutex<BTreeMap<PartitionName, Found>>,
-    /// How far the start has come with them.
+    /// Progress of opening these logs.
     opening: Opening,
     dirs: Mutex<Vec<Dir>>,
     /// Partitions whose logs could not be opened: they stay offline, and nothing is made in their place.
     broken: Mutex<BTreeSet<PartitionName>>,
-    /// A log directory did not work at the start: what is not found may lie there.
+    /// A log directory failed at startup, so a missing log may be in that directory.
     lacks_dirs: bool,
-    /// Files and directories to be removed at their time.
+    /// Files and directories scheduled for deletion.
     doomed: Mutex<Vec<(Arc<LogDir>, Doomed)>>,
     /// Settings that many topics share.
     default_config: Arc<LogConfig>,
@@ -94,26 +94,27 @@ pub(crate) struct Storage {
     throttles: Arc<Throttles>,
 }
 
-/// Copies partitions from their leaders, and passes on which followers of led ones are in sync.
+/// Replicates follower partitions, and reports the ISR changes of leader partitions.
 pub(crate) trait Replication: Proposals {
-    /// An open partition has taken a decision of the controller. It may lead or follow, and may have done so before.
+    /// Called after an open partition has applied an assignment. The partition may be leader or follower, and its role
+    /// may be unchanged.
     fn assigned(&self, partition: &Arc<Partition>, assignment: &Assignment);
 
-    /// A partition is not on this broker any more.
+    /// Called after a partition is removed from this broker.
     fn removed(&self, partition: &Arc<Partition>);
 
-    /// Takes over changed settings.
+    /// Applies changed settings.
     fn configure(&self, config: &BrokerConfig);
 
-    /// Nothing is copied any more: the logs are about to be closed.
+    /// Stops replication before the logs are closed.
     fn stop(&self);
 
-    /// Shows how far this broker is behind.
+    /// Exports the replication metrics.
     fn collect(&self, scrape: &mut Scrape<'_>);
 }
 
 impl Storage {
-    /// Lists what the directories hold; nothing is opened. The flag says that there are others, which do not work.
+    /// Lists the logs in the directories without opening them. `lacks_dirs` means that other directories have failed.
     pub(crate) fn new(
         host: Host,
         config: Arc<BrokerConfig>,
@@ -136,7 +137,7 @@ impl Storage {
                             found.insert(partition.name, log);
                         }
                         Some(other) => {
-                            // Neither is set aside: a person has to say which one has the records.
+                            // Neither log is marked stray, because the operator must decide which one has the records.
                             other.is_wanted = true;
                             let (one, other) = (dirs[other.at].path().display(), dir.path().display());
                             tracing::error!(
@@ -151,7 +152,7 @@ impl Storage {
                         let paths = vec![dir.path().join(partition.dir_name)];
                         doomed.push((dir.clone(), Doomed { paths, due: host.clock.wall() }));
                         if partition.kind == DirKind::Future {
-                            // The copy begins anew.
+                            // The copy begins again.
                             moves.want(partition.name, dir);
                         }
                     }
@@ -189,27 +190,27 @@ impl Storage {
         })
     }
 
-    /// The seams to the outside.
+    /// Returns the interfaces to the operating system.
     pub(crate) fn host(&self) -> &Host {
         &self.host
     }
 
-    /// 32 hexadecimal digits that no other directory of a partition has.
+    /// Returns 32 hexadecimal digits that make a partition's directory name unique.
     pub(crate) fn unique(&self) -> String {
         unique(&self.host)
     }
 
-    /// The partitions.
+    /// Returns the partitions.
     pub(crate) fn registry(&self) -> &Arc<Registry> {
         &self.registry
     }
 
-    /// Log compaction.
+    /// Returns the shared compaction state.
     pub(crate) fn cleaner(&self) -> &Arc<Cleaner> {
         &self.cleaner
     }
 
-    /// Has partitions copied from their leaders. To be called before any partition is hosted.
+    /// Enables replication. Call it before any partition is hosted.
     pub(crate) fn replicate_with(&self, replication: Arc<dyn Replication>) {
         self.context.propose_to(replication.clone());
         let configured = replication.clone();
@@ -218,12 +219,12 @@ impl Storage {
         assert!(is_first, "one broker has one replication");
     }
 
-    /// Nothing is copied any more.
+    /// Stops replication.
     pub(crate) fn stop_replication(&self) {
         self.replication.get().iter().for_each(|replication| replication.stop());
     }
 
-    /// Shows how far this broker is behind.
+    /// Exports the replication metrics.
     pub(crate) fn collect_replication(&self, scrape: &mut Scrape<'_>) {
         self.replication.get().iter().for_each(|replication| replication.collect(scrape));
     }
@@ -236,18 +237,18 @@ impl Storage {
         self.replication.get().iter().for_each(|replication| replication.removed(partition));
     }
 
-    /// Settings as they hold now (KIP-226).
+    /// Returns the current settings, including dynamic changes (KIP-226).
     pub(crate) fn settings(&self) -> Arc<BrokerConfig> {
         self.running.load_full()
     }
 
-    /// Has `follower` told of the settings now and whenever they change.
+    /// Calls `follower` with the settings now and after every change.
     pub(crate) fn follow_settings(&self, follower: SettingsFollower) {
         follower(&self.settings());
         self.followers.lock().push(follower);
     }
 
-    /// Takes the changes of the image over. Contradictory ones are left out: the broker goes on with the former settings.
+    /// Applies the dynamic settings of the image. If they conflict, the broker keeps its previous settings.
     pub(crate) fn take_settings(&self, image: &Image) {
         let own = image.configs(&ConfigResource::broker(self.config.node_id));
         let cluster = image.configs(&ConfigResource::all_brokers());
@@ -264,12 +265,12 @@ impl Storage {
         }
     }
 
-    /// The log directories.
+    /// Returns the log directories.
     pub(crate) fn dirs(&self) -> Vec<Arc<LogDir>> {
         self.dirs.lock().iter().map(|dir| dir.dir.clone()).collect()
     }
 
-    /// Logs of a directory that were found at the start and are not open.
+    /// Returns the logs of a directory that were found at startup and are not open.
     pub(crate) fn unopened(&self, dir: &Arc<LogDir>) -> Vec<PartitionName> {
         let at = self.dirs.lock().iter().position(|entry| Arc::ptr_eq(&entry.dir, dir));
         let found = self.found.lock();
@@ -277,23 +278,23 @@ impl Storage {
         of_dir.map(|(name, _)| name.clone()).collect()
     }
 
-    /// Keeps what is to be removed until its time.
+    /// Schedules files for delayed deletion.
     pub(crate) fn doom(&self, dir: &Arc<LogDir>, doomed: Doomed) {
         if !doomed.is_empty() {
             self.doomed.lock().push((dir.clone(), doomed));
         }
     }
 
-    /// Takes what is due for removal.
+    /// Takes the deletions that are due.
     pub(crate) fn take_due(&self) -> Vec<(Arc<LogDir>, Doomed)> {
         let now = self.host.clock.wall();
         self.doomed.lock().extract_if(.., |(_, doomed)| doomed.due <= now).collect()
     }
 }
 
-/// Has everybody who waits for a partition in a failed directory look at it again.
+/// Returns a callback that wakes all waiters on partitions in a failed directory.
 fn tell_readers(registry: &Arc<Registry>) -> Box<dyn Fn() + Send + Sync> {
-    // The directory belongs to logs that the registry holds.
+    // A weak reference avoids a cycle: the registry holds the logs, which hold the directory.
     let registry = Arc::downgrade(registry);
     Box::new(move || {
         let Some(registry) = registry.upgrade() else { return };

@@ -1,5 +1,5 @@
-//! Where replicas of this broker are to lie (AlterReplicaLogDirs, KIP-113). A replica that lies elsewhere is copied by the
-//! task of `crate::tasks::mover`, one at a time.
+//! Requested log directories of this broker's replicas (AlterReplicaLogDirs, KIP-113). The task in
+//! `crate::tasks::mover` copies replicas there, one at a time.
 
 use super::Storage;
 use super::throttles::given;
@@ -17,7 +17,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::sync::Notify;
 
-/// Bytes that moves copy in a second. Kafka has it among the dynamic settings only.
+/// Limit of bytes per second for moves. In Kafka it is only a dynamic setting.
 const LIMIT: &str = "replica.alter.log.dirs.io.max.bytes.per.second";
 /// Longest name of a directory.
 const NAME_MAX: usize = 255;
@@ -28,36 +28,36 @@ const UNIQUE: &str = "00000000000000000000000000000000";
 #[derive(Clone)]
 pub(crate) struct Wanted {
     pub(crate) to: Arc<LogDir>,
-    /// How far the copy has come; None before it is begun.
+    /// Progress of the copy; None before it starts.
     pub(crate) copy: Option<Copied>,
-    /// No attempt is made before.
+    /// Earliest time of the next attempt.
     due: Monotonic,
 }
 
-/// How far the copy of a replica has come.
+/// Progress of a replica's copy.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Copied {
     pub(crate) bytes: u64,
     pub(crate) end: Offset,
 }
 
-/// The moves that were asked for.
+/// The requested moves.
 #[derive(Default)]
 pub(crate) struct Moves {
-    /// A leaf of the lock order.
+    /// Lock order: a leaf.
     wanted: Mutex<BTreeMap<PartitionName, Wanted>>,
     more: Notify,
-    /// Bytes a second; 0 for no limit.
+    /// Bytes per second; 0 for no limit.
     limit: AtomicU64,
 }
 
 impl Moves {
-    /// The directory in which a replica is to be made.
+    /// Returns the directory in which a replica is to be made.
     pub(super) fn preferred(&self, name: &PartitionName) -> Option<Arc<LogDir>> {
         self.wanted.lock().get(name).map(|wanted| wanted.to.clone())
     }
 
-    /// Asks for a replica to lie in a directory. A copy to another one is given up.
+    /// Requests a move to a directory, and cancels any copy to another one.
     pub(super) fn want(&self, name: PartitionName, to: &Arc<LogDir>) {
         let mut wanted = self.wanted.lock();
         if wanted.get(&name).is_none_or(|wanted| !Arc::ptr_eq(&wanted.to, to)) {
@@ -66,17 +66,17 @@ impl Moves {
         }
     }
 
-    /// Nothing moves the replica any more.
+    /// Cancels the replica's move.
     pub(crate) fn forget(&self, name: &PartitionName) {
         self.wanted.lock().remove(name);
     }
 
-    /// The move of a replica, if one was asked for.
+    /// Returns the move of a replica, if one was asked for.
     pub(crate) fn of(&self, name: &PartitionName) -> Option<Wanted> {
         self.wanted.lock().get(name).cloned()
     }
 
-    /// Whether a replica is still to move to this directory; if so, notes how far it has come.
+    /// Returns whether the move to this directory is still requested, and if so records its progress.
     pub(crate) fn goes_on(&self, name: &PartitionName, to: &Arc<LogDir>, copy: Copied) -> bool {
         match self.wanted.lock().get_mut(name).filter(|wanted| Arc::ptr_eq(&wanted.to, to)) {
             Some(wanted) => {
@@ -87,39 +87,40 @@ impl Moves {
         }
     }
 
-    /// Puts a move off.
+    /// Postpones a move.
     pub(crate) fn put_off(&self, name: &PartitionName, to: &Arc<LogDir>, due: Monotonic) {
         if let Some(wanted) = self.wanted.lock().get_mut(name).filter(|wanted| Arc::ptr_eq(&wanted.to, to)) {
             (wanted.copy, wanted.due) = (None, due);
         }
     }
 
-    /// All moves, each with the time before which it is not begun.
+    /// Returns all moves with their earliest start times.
     pub(crate) fn all(&self) -> Vec<(PartitionName, Monotonic)> {
         self.wanted.lock().iter().map(|(name, wanted)| (name.clone(), wanted.due)).collect()
     }
 
-    /// Waits until more is asked for.
+    /// Waits until another move is requested.
     pub(crate) async fn more(&self) {
         self.more.notified().await;
     }
 
-    /// Bytes that moves may copy in a second.
+    /// Returns the bytes that moves may copy in a second.
     pub(crate) fn limit(&self) -> Option<u64> {
         Some(self.limit.load(Ordering::Relaxed)).filter(|limit| *limit > 0)
     }
 }
 
 impl Storage {
-    /// The moves between log directories.
+    /// Returns the moves between log directories.
     pub(crate) fn moves(&self) -> &Moves {
         &self.moves
     }
 
-    /// Has a replica moved to the log directory with this absolute path. One that is not here yet will be made there.
+    /// Requests a replica's move to the log directory with this absolute path. A replica that does not exist yet will
+    /// be created there.
     ///
     /// # Errors
-    /// As Kafka has them.
+    /// The same error codes as in Kafka.
     pub(crate) fn place_in(&self, image: &Image, (topic, index): (&str, i32), path: &str) -> Result<(), ErrorCode> {
         let name = PartitionName::new(topic, PartitionIndex(index));
         if name.dir_name(DirKind::Future, UNIQUE).len() > NAME_MAX {
@@ -159,7 +160,7 @@ impl Storage {
         Ok(())
     }
 
-    /// A replica has moved: its former directory is removed, and the controller hears where it is.
+    /// Completes a move: schedules the old directory for deletion and reports the new one to the controller.
     pub(crate) fn has_moved(&self, partition: &Partition, from: &Arc<LogDir>, doomed: Doomed) {
         let to = partition.view().log_dir();
         self.moves.forget(partition.view().name());

@@ -1,4 +1,4 @@
-//! Opening one log, and setting one aside that no partition of the cluster owns.
+//! Opens one log, or marks a log as stray if no partition of the cluster owns it.
 
 use crate::partitions::Hosted;
 use ottla_host::Host;
@@ -11,7 +11,7 @@ use ottla_wire::ids::PartitionIndex;
 use std::io;
 use std::sync::Arc;
 
-/// What is known of a partition's log before it is opened or made.
+/// Parameters of a log that is yet to be opened or created.
 pub(crate) struct Pending {
     /// The topic, with an empty slot for the partition.
     pub(super) hosted: Arc<Hosted>,
@@ -43,7 +43,7 @@ pub(super) fn open_log(dir: &Arc<LogDir>, pending: &Pending, host: &Host) -> Res
     let opened = Log::open(dir, (&name, dir_name), opening, pending.config.clone(), now);
     let mut log = opened.map_err(|error| error.to_string())?;
     match log.topic_id() {
-        // A topic of the same name that is gone.
+        // The log belongs to a deleted topic of the same name.
         Some(id) if id != topic_id => {
             drop(log);
             set_aside(host, dir, &name, dir_name).map_err(|error| error.to_string())?;
@@ -62,7 +62,7 @@ pub(super) fn set_aside(host: &Host, dir: &LogDir, name: &PartitionName, dir_nam
     host.disk.rename(&dir.path().join(dir_name), &dir.path().join(to))
 }
 
-/// 32 hexadecimal digits that no other directory has.
+/// Returns 32 hexadecimal digits that make a directory name unique.
 pub(super) fn unique(host: &Host) -> String {
     let mut bytes = [0; 16];
     host.chance.fill("directory name", &mut bytes);

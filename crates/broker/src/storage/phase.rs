@@ -1,4 +1,4 @@
-//! How far a start has come with the logs, and who waits for it.
+//! Progress of opening the logs at startup, which tasks can wait for.
 
 use crate::watched::Watched;
 
@@ -10,11 +10,11 @@ use crate::watched::Watched;
 enum Phase {
     /// Logs are being opened.
     Running,
-    /// The broker stops: those that are being opened are the last.
+    /// The broker is stopping. Opens in progress finish, and no more start.
     Leaving,
-    /// The broker stops, and no thread is at it any more.
+    /// The broker is stopping, and no thread is opening logs.
     Abandoned,
-    /// Every log is open, but for those that cannot be.
+    /// Every log is open or has failed to open.
     Open,
 }
 
@@ -22,7 +22,7 @@ enum Phase {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Abandoned;
 
-/// The opening of the logs that a start has found.
+/// Progress of opening the logs found at startup.
 pub(super) struct Opening(Watched<Phase>);
 
 impl Default for Opening {
@@ -32,17 +32,17 @@ impl Default for Opening {
 }
 
 impl Opening {
-    /// Whether every log is open, but for those that cannot be.
+    /// Returns whether every log is open or has failed to open.
     pub(super) fn is_done(&self) -> bool {
         self.0.get() == Phase::Open
     }
 
-    /// Whether no further log shall be opened.
+    /// Returns whether shutdown has stopped the opening of logs.
     pub(super) fn is_abandoned(&self) -> bool {
         matches!(self.0.get(), Phase::Leaving | Phase::Abandoned)
     }
 
-    /// The broker stops: no further log is opened, unless all are.
+    /// Stops opening logs at shutdown. Has no effect if all are open.
     pub(super) fn abandon(&self) {
         self.0.change(|phase| match phase {
             Phase::Running => Phase::Leaving,
@@ -50,7 +50,7 @@ impl Opening {
         });
     }
 
-    /// Says that no thread opens logs any more.
+    /// Records that no thread is opening logs any more.
     pub(super) fn end(&self) {
         self.0.change(|phase| match phase {
             Phase::Running | Phase::Open => Phase::Open,

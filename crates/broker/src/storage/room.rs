@@ -1,8 +1,8 @@
-//! A log directory without room: other brokers take over what this one leads there, until there is room again.
+//! Handles a full log directory: other brokers take over its leaderships until space is free again.
 //!
-//! The controller is told that the replica lies in no directory (`DirectoryId.LOST`), in the request that every broker sends
-//! when it has moved a replica (AssignReplicasToDirs, KIP-858). Controllers of Apache Kafka then elect another leader, too. The
-//! replica keeps its log, and copies from the new leader as soon as there is room.
+//! The broker reports the replica's directory as `DirectoryId.LOST`, in the request used for moved replicas
+//! (AssignReplicasToDirs, KIP-858). Controllers of Apache Kafka then elect another leader, too. The replica keeps its
+//! log, and fetches from the new leader as soon as space is free.
 
 use super::Storage;
 use super::directories::id_of;
@@ -12,12 +12,12 @@ use ottla_metadata::image::{NO_LEADER, Partition as Fact};
 use ottla_wire::ids::BrokerId;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// Whether replicas are given up, or were at the last look.
+/// Whether any replica is reported as lost, or was at the last check.
 #[derive(Default)]
 pub(super) struct GivenUp(AtomicBool);
 
 impl Storage {
-    /// Looks at the space of the log directories, and notes of which replicas the controller has to hear.
+    /// Checks the free space of the log directories, and queues the replicas to report to the controller.
     pub(crate) async fn look_for_room(&self, image: &Image) {
         for dir in self.dirs() {
             let (lane, own) = (dir.lane().to_owned(), dir.clone());
@@ -45,7 +45,7 @@ impl Storage {
             let news = match (dir.lacks_room(), is_given_up) {
                 (true, false) if can_be_spared(image, fact, me) => Some(DIRECTORY_LOST),
                 (false, true) => id_of(dir),
-                // All others have gone since: a leader that takes no records is better than none.
+                // All other replicas have since gone offline. A leader that rejects writes is better than none.
                 (true, true) if fact.leader == NO_LEADER => id_of(dir),
                 (true | false, true | false) => None,
             };
@@ -57,7 +57,7 @@ impl Storage {
     }
 }
 
-/// Whether this broker leads and another one could: it is alive and in sync.
+/// Returns whether this broker leads and another active, in-sync broker could take over.
 fn can_be_spared(image: &Image, fact: &Fact, me: BrokerId) -> bool {
     let is_alive = |id: &BrokerId| *id != me && image.broker(*id).is_some_and(|broker| broker.is_active());
     fact.leader == me && fact.isr.as_slice().iter().any(is_alive)

@@ -22,8 +22,8 @@ impl Storage {
     }
 }
 
-/// Resolves the references in passwords by the providers among the same settings (KIP-421). Other values stay as they are:
-/// errors repeat them, and would show this machine's files to a client.
+/// Resolves references in passwords with the config providers in the same settings (KIP-421). Other values stay
+/// unresolved, because error messages quote them and would expose local files to a client.
 fn with_passwords(own: &Configs) -> Result<Configs, Fault> {
     let allowed = SystemProperties::of_environment().check_providers(|name| own.get(name).map(String::as_str));
     allowed.map_err(|error| Fault(error.to_string()))?;

@@ -1,4 +1,5 @@
-//! What is hosted from the start on: internal topics before anything is served, every other log as soon as it is open.
+//! Opens logs at startup. Internal topics open before anything is served; every other log is served as soon as it is
+//! open.
 
 use super::follow::Concern;
 use super::lanes::{ByDir, Lanes};
@@ -14,8 +15,8 @@ use ottla_metadata::{Image, Topic};
 use std::sync::Arc;
 
 impl Storage {
-    /// Publishes every topic of the image that this broker has a replica of, and opens the logs of the internal ones;
-    /// what is missing is made. Answers what [`Storage::open_rest`] is to open: until then its slots are empty.
+    /// Publishes every topic with a local replica, and opens or creates the logs of internal topics. Returns the logs
+    /// for [`Storage::open_rest`], whose slots stay empty until then.
     pub(crate) async fn begin(self: &Arc<Self>, image: &Image) -> ByDir {
         self.take_settings(image);
         self.follow_brokers(image);
@@ -32,12 +33,12 @@ impl Storage {
         rest
     }
 
-    /// Opens no log: this node has no broker's role. What lies in its directories stays as it is.
+    /// Opens no logs, because this node has no broker role. Its directories stay unchanged.
     pub(crate) fn host_nothing(&self) {
         self.opening.end();
     }
 
-    /// Opens what is left; afterwards all is open, unless the broker stops before.
+    /// Opens the remaining logs, unless the broker stops first.
     pub(crate) async fn open_rest(self: Arc<Self>, rest: ByDir) {
         self.open_on(rest, Lanes::Apart).await;
         if !self.opening.is_abandoned() {
@@ -48,7 +49,7 @@ impl Storage {
         self.opening.end();
     }
 
-    /// Whether every partition is open, but for those that cannot be.
+    /// Returns whether every partition is open or has failed to open.
     pub(crate) fn is_open(&self) -> bool {
         self.opening.is_done()
     }
@@ -56,17 +57,17 @@ impl Storage {
     /// Waits until every partition is open.
     ///
     /// # Errors
-    /// The broker stops before.
+    /// The broker stops first.
     pub(crate) async fn until_open(&self) -> Result<(), Abandoned> {
         self.opening.done().await
     }
 
-    /// The broker stops: no further log is opened.
+    /// Stops opening logs at shutdown.
     pub(crate) fn abandon_opening(&self) {
         self.opening.abandon();
     }
 
-    /// Waits until no thread opens logs any more, at most until `deadline`; whether that is so.
+    /// Waits until no thread is opening logs. Returns false if `deadline` passes first.
     pub(crate) async fn opening_ended(&self, deadline: Monotonic) -> bool {
         tokio::select! {
             biased;
@@ -75,7 +76,8 @@ impl Storage {
         }
     }
 
-    /// Where a directory does not work, what the others lack is not made anew: it lies there, with its records.
+    /// If a directory has failed, prevents missing logs from being recreated, because their records are in that
+    /// directory.
     fn note_missing(&self, topics: &[Arc<Topic>]) {
         if !self.lacks_dirs {
             return;
@@ -89,7 +91,7 @@ impl Storage {
         tracing::error!(partitions = broken.len(), "partitions are offline: a log directory does not work");
     }
 
-    /// Sets aside what the image has no place for, and notes that all of the directory was checked.
+    /// Marks logs that the image does not assign here as stray, and records that the whole directory was validated.
     fn settle(&self, at: usize, dir: &Arc<LogDir>) -> BoxFuture<'static, ()> {
         let strays: Vec<_> = {
             let mut found = self.found.lock();
@@ -103,8 +105,8 @@ impl Storage {
                     dir.fail("set a stray log aside", &error);
                 }
             }
-            // After a failed sync everything is checked again until the machine is started anew, and so is what could not be
-            // opened: the next start may trust a log only once this one has checked it.
+            // After a failed fsync, every startup validates all logs until the machine reboots. Logs that could not be
+            // opened are validated again too: the next startup may trust only logs that this one has validated.
             if is_all_open
                 && dir.last_end() == LastEnd::Lost
                 && !dir.is_offline()

@@ -1,5 +1,5 @@
-//! How fast replicas that are out of sync may be copied, so that a reassignment leaves room for clients (KIP-73). Replicas in
-//! sync are copied at any speed: they would leave the ISR otherwise.
+//! Throttles the replication of out-of-sync replicas, so that a reassignment leaves bandwidth for clients (KIP-73).
+//! In-sync replicas are never throttled, because they would leave the ISR.
 
 use super::Storage;
 use crate::partitions::{Hosted, Registry};
@@ -14,16 +14,16 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-/// Bytes a second that leaders send, and that followers take, of throttled replicas. Kafka has both among the dynamic settings
-/// only.
+/// Bytes per second that leaders send and followers fetch for throttled replicas. In Kafka both are only dynamic
+/// settings.
 const RATES: [&str; 2] = ["leader.replication.throttled.rate", "follower.replication.throttled.rate"];
 
-/// One direction.
+/// The throttle for one direction.
 struct Throttle {
     windows: Windows,
-    /// Bytes a second; `u64::MAX` for no limit.
+    /// Bytes per second; `u64::MAX` for no limit.
     limit: AtomicU64,
-    /// What was copied lately. Lock order: a leaf.
+    /// Recent replication rate. Lock order: a leaf.
     rate: Mutex<Rate>,
 }
 
@@ -36,10 +36,11 @@ impl Throttle {
         Some(self.limit.load(Ordering::Relaxed)).filter(|limit| *limit != u64::MAX)
     }
 
-    /// Adds what was copied, and returns how long it takes until more may be.
+    /// Records replicated bytes and returns the throttle time.
     fn record(&self, now: Monotonic, bytes: usize) -> Duration {
         let Some(limit) = self.limit() else { return Duration::ZERO };
-        // Kafka takes 0 for nothing at all. A byte a second comes to the same, and has an end.
+        // In Kafka a limit of 0 stops all traffic. One byte per second has the same effect, with a finite throttle
+        // time.
         self.rate.lock().record(self.windows, now, (bytes as f64, limit.max(1) as f64))
     }
 }
@@ -65,21 +66,21 @@ impl Throttles {
         }
     }
 
-    /// Whether a follower that is out of sync gets no records of this partition at the moment.
+    /// Returns whether a follower that is out of sync gets no records of this partition at the moment.
     pub(crate) fn holds_back(&self, hosted: &Hosted, index: i32, now: Monotonic) -> bool {
         self.leader.limit().is_some()
             && hosted.throttled.as_leader.has(index, self.node)
             && self.leader.record(now, 0) > Duration::ZERO
     }
 
-    /// Notes what followers were sent of a partition.
+    /// Records bytes of a partition sent to followers.
     pub(crate) fn sent(&self, hosted: &Hosted, index: i32, now: Monotonic, bytes: usize) {
         if hosted.throttled.as_leader.has(index, self.node) {
             self.leader.record(now, bytes);
         }
     }
 
-    /// Notes what this broker has copied of a partition, and returns how long the partition has to rest, if it is out of sync.
+    /// Records bytes fetched for a partition. Returns the throttle time that applies if the partition is out of sync.
     pub(crate) fn received(&self, partition: &Partition, now: Monotonic, bytes: usize) -> Duration {
         let is_throttled = || {
             let hosted = self.registry.by_id(partition.topic_id());
@@ -92,14 +93,14 @@ impl Throttles {
     }
 }
 
-/// A number among the dynamic settings of this broker, or of all.
+/// Returns a numeric dynamic setting of this broker, else the cluster-wide default.
 pub(super) fn given(image: &Image, node: BrokerId, name: &str) -> Option<u64> {
     let resources = [ConfigResource::broker(node), ConfigResource::all_brokers()];
     resources.iter().find_map(|resource| image.configs(resource)?.get(name)?.trim().parse().ok())
 }
 
 impl Storage {
-    /// The throttles of replication.
+    /// Returns the throttles of replication.
     pub(crate) fn throttles(&self) -> &Arc<Throttles> {
         &self.throttles
     }

@@ -1,11 +1,11 @@
 //! The checkpoints of a log directory: every partition has its entry, whether or not its log is open.
 //!
-//! A checkpoint is written as a whole. Of a log that is not open (still being opened, or broken) the offset that the
-//! file had at the start is kept: without it the next start would give back deleted records, or forget what was committed.
+//! A checkpoint is written as a whole. A log that is still being opened, or is broken, keeps the offset read at
+//! startup. Otherwise the next startup would restore deleted records or lose the high watermark.
 //!
-//! The partitions are looked up, and their offsets read, on the thread that writes them. A truncation lowers offsets in a
-//! file on the same thread, and a partition that moves here from another directory gets its entries there. No older ones are
-//! written over them.
+//! The thread that writes a checkpoint also looks up the partitions and reads their offsets. Truncations and partitions
+//! moving into the directory update the file on that same thread. Stale offsets therefore never overwrite their
+//! entries.
 
 use super::facts::{InDir, in_dir};
 use crate::cx::on_lane;
@@ -19,9 +19,9 @@ use std::sync::Arc;
 /// A kind of checkpoint.
 pub(super) struct Checkpoint {
     file: &'static str,
-    /// What the file said at the start.
+    /// Returns the offset that the file had at startup.
     at_start: fn(&LogDir, &PartitionName) -> Option<Offset>,
-    /// What it is to say of an open log; None for no entry.
+    /// Returns the offset to write for an open log, or None for no entry.
     now: fn(&Partition) -> Option<Offset>,
 }
 

@@ -1,5 +1,5 @@
-//! Log compaction beside the requests: each worker takes the log with the largest share of records that were not compacted
-//! yet, and compacts it on a thread of its directory that nothing else uses. Then it deletes old segments of compacted logs.
+//! Background log compaction. Each worker takes the log with the highest dirty ratio, and compacts it on a dedicated
+//! thread of its directory. Then it deletes old segments of compacted logs.
 
 use super::checkpoints::{self, CLEANED, RECOVERY_POINTS};
 use super::facts::{InDir, by_dir};
@@ -18,11 +18,11 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Notify;
 
-/// Bytes that a thread compacts between two looks at the clock and at the partition.
+/// Bytes that a thread compacts between checks of the clock and the partition.
 const TURN_BYTES: u64 = 8 << 20;
-/// Turns in a second where the speed is limited.
+/// Steps per second when throttled.
 const TURNS_A_SECOND: u64 = 10;
-/// Time between two looks at whether the journal has taken in a swap.
+/// Interval between checks whether the journal has recorded a segment swap.
 const ANNOUNCED_INTERVAL: Duration = Duration::from_millis(1);
 
 /// One of `log.cleaner.threads`.
@@ -40,9 +40,9 @@ struct Candidate {
     plan: Plan,
 }
 
-/// Why a compaction ended before its time.
+/// Why a compaction ended early.
 enum Ended {
-    /// The partition is gone, or its log was truncated. Whatever is there is compacted another time.
+    /// The partition was removed, or its log was truncated. Any remaining data is compacted later.
     Changed,
     Failed(CompactError),
 }
@@ -87,7 +87,7 @@ impl Worker {
     async fn compact_dirtiest(&self) -> bool {
         let Some((candidate, taken)) = self.choose().await else { return false };
         let Candidate { of_dir, partition, plan } = candidate;
-        // A start after a loss of power drops records behind a gap, unless it knows that they were synced.
+        // Recovery after a power loss drops records after an offset gap, unless the recovery point covers them.
         checkpoints::write(&self.storage, &of_dir.dir, &RECOVERY_POINTS).await;
         let begun = self.host.clock.monotonic();
         let ended = self.compact(&partition, plan).await;
@@ -104,7 +104,8 @@ impl Worker {
                 tracing::info!(partition = %name, "the log has changed, its compaction begins anew");
                 false
             }
-            // A full disk is no fault of the directory: what was written is removed, and the next turn may find more room.
+            // A full disk does not fail the directory. The partial output is removed, and the next attempt may find
+            // more space.
             Err(Ended::Failed(CompactError::Io(error))) => {
                 of_dir.dir.fail_unless_full("compact a log", &error);
                 false
@@ -118,7 +119,7 @@ impl Worker {
         }
     }
 
-    /// The log that is most worth it, taken from the other workers.
+    /// Claims the log that most needs compaction.
     async fn choose(&self) -> Option<(Candidate, Taken)> {
         let mut found: Vec<Candidate> = Vec::new();
         let mut look = Look::default();
@@ -207,7 +208,7 @@ impl Worker {
         ended
     }
 
-    /// Puts compacted segments in the place of their originals.
+    /// Replaces the original segments with the compacted ones.
     async fn swap(&self, partition: &Arc<Partition>, mut group: Group) -> Result<(), Ended> {
         if !partition.when_free(|log| log.announce(&mut group)).await {
             return Err(Ended::Changed);
@@ -238,7 +239,7 @@ fn bytes_of(compaction: &Compaction) -> u64 {
     stats.bytes_indexed + stats.bytes_read + stats.bytes_written
 }
 
-/// Does so many bytes of the work, or less if there is something to do for somebody else.
+/// Compacts about `bytes` bytes, or fewer if the caller has to act first.
 fn turn(mut compaction: Compaction, bytes: u64) -> (Compaction, Result<Progress, CompactError>) {
     let upto = bytes_of(&compaction) + bytes;
     loop {

@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 use std::sync::Arc;
 use tokio::sync::Notify;
 
-/// Most workers, whatever the setting is.
+/// Maximum workers, whatever the setting is.
 const WORKERS_MAX: usize = 1024;
 
 /// All workers as one task. A surplus worker finishes its compaction and stays idle.

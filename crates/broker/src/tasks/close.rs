@@ -1,4 +1,4 @@
-//! The end: logs are closed, checkpoints written, directories marked clean.
+//! Shutdown: closes the logs, writes the checkpoints and marks the directories clean.
 
 use super::checkpoints::{self, CLEANED, LOG_STARTS, RECOVERY_POINTS, WATERMARKS};
 use super::facts::{InDir, by_dir};
@@ -12,19 +12,19 @@ use ottla_replica::Partition;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Longest time that a stop waits for the logs that are being opened.
+/// Maximum time that shutdown waits for the logs that are being opened.
 const LAST_OPENED_MAX: Duration = Duration::from_secs(5);
-/// Longest time for the logs of a directory whose logs were not all opened: its device may be what does not answer.
+/// Time limit for closing a directory whose logs were not all opened, because its device may be stalled.
 const CLOSE_MAX: Duration = Duration::from_secs(5);
 
-/// Closes every log, writes the checkpoints and marks the directories clean. A stop while logs are being opened ends within
-/// its bounds and marks none, as Kafka does: the next start takes it for a kill.
+/// Closes every log, writes the checkpoints and marks the directories clean. If logs are still being opened, shutdown
+/// keeps its time limits and marks no directory, as in Kafka. The next startup treats that as an unclean shutdown.
 pub(crate) async fn close(storage: &Arc<Storage>, broker_epoch: i64) {
     storage.stop_replication();
     let host = storage.host().clone();
     let after = |time| host.clock.monotonic() + time;
     let has_ended = storage.opening_ended(after(LAST_OPENED_MAX)).await;
-    // Asked before the partitions are looked up: what is opened later is not closed.
+    // Check this before listing the partitions, because logs opened later are not closed.
     let is_open = storage.is_open();
     if is_open {
         // No replica moves before all logs are open.
@@ -66,7 +66,7 @@ async fn close_dir(storage: &Arc<Storage>, of_dir: &InDir) {
     }
 }
 
-/// Marks a directory clean, unless a log in it has not been checked since an end that was not.
+/// Marks a directory clean, unless one of its logs has not been validated since an unclean shutdown.
 fn mark_clean(of_dir: &InDir, broker_epoch: i64) {
     let InDir { dir, unopened, .. } = of_dir;
     if !unopened.is_empty() && dir.last_end() != LastEnd::Clean {
@@ -78,7 +78,7 @@ fn mark_clean(of_dir: &InDir, broker_epoch: i64) {
     }
 }
 
-/// Closes logs and syncs their file system with one call: a call for each file takes the device one flush each.
+/// Closes logs and syncs their file system with one call, because an fsync per file costs one device flush each.
 async fn close_together(host: &Host, dir: &Arc<LogDir>, partitions: Vec<Arc<Partition>>) {
     let (own, clock) = (dir.clone(), host.clock.clone());
     let work = move || {

@@ -1,4 +1,5 @@
-//! What runs beside the requests: one row a task, each a plan over a snapshot of facts and one effect that may be repeated.
+//! Background tasks, one per table row. Each plans from a snapshot of the state, and applies one effect that is safe to
+//! repeat.
 
 mod checkpoints;
 mod cleaner;
@@ -102,7 +103,7 @@ async fn repeat(host: Host, storage: Arc<Storage>, row: &'static Row, interval: 
     }
 }
 
-/// Has leaders propose ISRs without the followers that lag.
+/// Makes leaders propose ISRs without their lagging followers.
 fn look_at_followers(storage: &Storage) {
     storage.registry().each(|_, partition| {
         if partition.leads().is_ok() {
@@ -125,7 +126,7 @@ async fn remove_doomed(storage: &Storage) {
     }
 }
 
-/// Syncs what `flush.messages`, `flush.ms` and closed segments ask for.
+/// Syncs the logs that are due because of `flush.messages`, `flush.ms` or closed segments.
 async fn flush_due(storage: &Storage) {
     let host = storage.host();
     for InDir { dir, partitions, .. } in by_dir(storage) {
@@ -141,10 +142,10 @@ async fn flush_due(storage: &Storage) {
     }
 }
 
-/// Syncs partitions of a directory, including their active segments where the flag says so.
+/// Syncs partitions of a directory, including the active segment of each one whose flag is set.
 async fn sync(host: &Host, dir: &Arc<LogDir>, group: &[(Arc<Partition>, bool)]) {
     let (own, group) = (dir.clone(), group.to_vec());
-    // It opens and writes small files, which a worker must not wait for.
+    // Preparing a flush opens and writes small files, which must not block an async worker.
     let prepare = move || {
         let mut flushes = Vec::with_capacity(group.len());
         for (partition, active) in group {
@@ -160,7 +161,7 @@ async fn sync(host: &Host, dir: &Arc<LogDir>, group: &[(Arc<Partition>, bool)]) 
     sync_flushes(host, dir, flushes).await;
 }
 
-/// Syncs what logs have given out, and tells them.
+/// Runs the prepared flushes and reports their completion to the logs.
 async fn sync_flushes(host: &Host, dir: &Arc<LogDir>, flushes: Vec<(Arc<Partition>, Flush)>) {
     let (partitions, mut flushes): (Vec<_>, Vec<_>) = flushes.into_iter().unzip();
     let through: Vec<_> = flushes.iter().map(|flush| flush.through).collect();

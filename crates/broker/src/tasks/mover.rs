@@ -1,5 +1,5 @@
-//! Moves replicas between the log directories of this broker, one at a time: the log is copied while it is in use, and then
-//! goes on in the copy.
+//! Moves replicas between this broker's log directories, one at a time. The log is copied while in use, and then
+//! switches to the copy.
 
 use crate::cx::on_lane;
 use crate::storage::Storage;
@@ -11,15 +11,15 @@ use ottla_replica::Partition;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Bytes that are copied between two looks at whether the move is still wanted.
+/// Bytes copied between checks whether the move is still requested.
 const TURN_BYTES: u64 = 8 << 20;
-/// Turns in a second where the speed is limited.
+/// Steps per second when throttled.
 const TURNS_A_SECOND: u64 = 10;
-/// Bytes that are copied while the log takes no records.
+/// Maximum bytes copied while appends are blocked.
 const LAST_BYTES_MAX: u64 = 1 << 20;
-/// Time until a move is tried again that could not be made now, if it is still wanted.
+/// Retry delay for a move that is temporarily impossible and still requested.
 const SOON: Duration = Duration::from_millis(100);
-/// Time until a move is tried again for which there was no room.
+/// Retry delay for a move that lacked disk space.
 const LATER: Duration = Duration::from_secs(30);
 
 struct Mover {
@@ -44,8 +44,8 @@ pub(super) async fn work(storage: Arc<Storage>) {
     }
 }
 
-/// Waits for what a move still does after the task was aborted, and empties unfinished copies: Kafka would take one in a
-/// directory that is marked clean for whole up to its end. The empty directory has the next start move the replica.
+/// Waits for I/O left by the aborted task, and empties unfinished copies. In a directory marked clean, Kafka would
+/// trust such a copy up to its end. The empty directory makes the next startup restart the move.
 pub(super) async fn stop(storage: &Storage) {
     let dirs = storage.dirs();
     for dir in dirs.iter().filter(|_| dirs.len() > 1) {
@@ -57,13 +57,13 @@ pub(super) async fn stop(storage: &Storage) {
     }
 }
 
-/// The thread that copies to a directory. The directory's own one is free for records meanwhile.
+/// Returns the name of the thread that copies to a directory. The directory's main thread stays free for records.
 fn lane(to: &LogDir) -> String {
     format!("{} mover", to.lane())
 }
 
 impl Mover {
-    /// A move that can begin, or when to look again.
+    /// Returns a move that can start, or the time to check again.
     fn next(&self, now: Monotonic) -> Result<(Arc<Partition>, Wanted), Monotonic> {
         let mut until = now + LATER;
         for (name, due) in self.storage.moves().all() {
@@ -86,7 +86,7 @@ impl Mover {
 
     async fn make(&self, partition: &Arc<Partition>, wanted: &Wanted) {
         let (name, from, to) = (partition.view().name(), partition.view().log_dir().clone(), &wanted.to);
-        // A compaction would put other segments in the place of those that are copied.
+        // Block compaction, which would replace the segments being copied.
         let ended = match self.storage.cleaner().take(partition) {
             Some(_taken) => self.copy(partition, to).await,
             None => Ok(false),
@@ -112,7 +112,7 @@ impl Mover {
         }
     }
 
-    /// Copies the log and has it go on in the copy. Returns false if that cannot be now, or is not wanted any more.
+    /// Copies the log and switches to the copy. Returns false if that is currently impossible or no longer requested.
     async fn copy(&self, partition: &Arc<Partition>, to: &Arc<LogDir>) -> Result<bool, MoveError> {
         let (name, lane) = (partition.view().name(), lane(to));
         let (view, dir, unique) = (partition.view().clone(), to.clone(), self.storage.unique());
@@ -154,7 +154,7 @@ impl Mover {
         ended
     }
 
-    /// Has the log go on in the copy. Most of it is synced before, because the log takes no records during the last step.
+    /// Switches the log to the copy. Most data is synced first, because appends are blocked during the last step.
     async fn finish(
         &self,
         partition: &Arc<Partition>,

@@ -18,14 +18,14 @@ pub(super) async fn delete_uncompacted(storage: &Arc<Storage>) {
     }
 }
 
-/// Deletes old segments of compacted logs, and those of compacted logs before their start. A log that is being compacted is
-/// left for later, because its compaction would have to begin anew.
+/// Deletes segments of compacted logs that are past retention or below the log start offset. A log being compacted is
+/// skipped, because its compaction would have to restart.
 pub(super) async fn delete_compacted(storage: &Arc<Storage>, of_dir: InDir, lane: &str) {
     let cleaner = storage.cleaner().clone();
     delete(storage, of_dir, lane, move |partition, log| log.config().compact && cleaner.is_free(partition)).await;
 }
 
-/// Deletes old segments of a directory's logs on the thread `lane`, where `is_due` says so.
+/// Deletes old segments on the thread `lane`, in each log for which `is_due` returns true.
 async fn delete(
     storage: &Arc<Storage>,
     InDir { partitions, .. }: InDir,

@@ -1,4 +1,4 @@
-//! AlterConfigs: a resource gets these settings and no others, as clients did it before KIP-339.
+//! AlterConfigs: replaces all settings of a resource, as clients did before KIP-339.
 
 use super::config_changes::{Outcomes, check_own, check_right, submit, told};
 use crate::api::call::Call;
@@ -11,7 +11,7 @@ use ottla_metadata::ConfigResource;
 use ottla_metadata::controller::{ConfigChange, ConfigOperation, Refusal};
 use ottla_wire::ErrorCode;
 
-/// Answers resource by resource, in the order of the request.
+/// Returns one result per resource, in the order of the request.
 pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, AlterConfigsRequest<'a>>) -> AlterConfigsResponse<'a> {
     let asked = &call.request.resources;
     let (mut changes, mut outcomes) = (Vec::new(), Outcomes::new());
@@ -42,7 +42,7 @@ fn key(resource: &AlterConfigsResource<'_>) -> ConfigResource {
 
 fn change(cx: &Cx, kind: ListenerKind, resource: &AlterConfigsResource<'_>) -> Result<ConfigChange, Refusal> {
     let key = key(resource);
-    // Log levels are not stored: "these and no others" would mean nothing.
+    // Log levels are not stored, so there is no set of values to replace.
     if key.kind == ConfigResource::LOGGER {
         return Err(Refusal::new(ErrorCode::INVALID_REQUEST, format!("Unknown resource type {}", key.kind)));
     }

@@ -1,4 +1,4 @@
-//! AlterReplicaLogDirs: in which log directory a replica of this broker is to lie (KIP-113).
+//! AlterReplicaLogDirs: moves replicas between this broker's log directories (KIP-113).
 
 use crate::api::call::Call;
 use crate::cx::Cx;
@@ -10,12 +10,12 @@ use ottla_messages::alter_replica_log_dirs::{
 use ottla_wire::ErrorCode;
 use std::collections::BTreeMap;
 
-/// Notes where replicas are to lie. They are moved after the answer; DescribeLogDirs shows how far they are.
+/// Records the target directories. Replicas move after the response, and DescribeLogDirs reports the progress.
 pub(crate) async fn handle<'a>(
     cx: &Cx,
     call: Call<'a, AlterReplicaLogDirsRequest<'a>>,
 ) -> AlterReplicaLogDirsResponse<'a> {
-    // The last directory holds if a partition is named for several.
+    // If a partition is listed under several directories, the last one wins.
     let mut asked: BTreeMap<&str, BTreeMap<i32, &str>> = BTreeMap::new();
     for dir in &call.request.dirs {
         for topic in &dir.topics {

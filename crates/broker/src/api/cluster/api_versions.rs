@@ -1,4 +1,4 @@
-//! ApiVersions: what this broker serves, from the table; features (KIP-35, KIP-511, KIP-584, KIP-1242).
+//! ApiVersions: the APIs in the table, and the features (KIP-35, KIP-511, KIP-584, KIP-1242).
 
 use crate::api::call::{Call, Opened, Outcome, Work, answer};
 use crate::api::session::ListenerKind;
@@ -12,7 +12,7 @@ use ottla_messages::header::RequestHeader;
 use ottla_metadata::features;
 use ottla_wire::{ApiVersion, Cursor, ErrorCode};
 
-/// Answers what is served on the listener.
+/// Returns the APIs served on the listener.
 pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, ApiVersionsRequest<'a>>) -> ApiVersionsResponse<'a> {
     if call.peer.login.as_ref().is_some_and(|login| login.interrupt()) {
         return ApiVersionsResponse {
@@ -37,7 +37,7 @@ pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, ApiVersionsRequest<'a>>) 
     response
 }
 
-/// A client that says whom it means has to have reached that one (KIP-1242).
+/// Returns whether the client expected a different cluster or node (KIP-1242).
 fn is_meant_for_another(cx: &Cx, request: &ApiVersionsRequest<'_>) -> bool {
     let own = cx.control().cluster_id();
     request.cluster_id.as_deref().is_some_and(|id| id != own || request.node_id != cx.config().node_id.0)
@@ -74,7 +74,7 @@ fn describe_features(cx: &Cx, version: ApiVersion, response: &mut ApiVersionsRes
 /// First version in which a client names its software.
 const FIRST_WITH_NAMES: i16 = 3;
 
-/// Letters, digits, dots and dashes, with a letter or digit at both ends (KIP-511).
+/// Returns whether the name has only letters, digits, dots and dashes, with a letter or digit at both ends (KIP-511).
 fn is_client_name(name: &str) -> bool {
     let bytes = name.as_bytes();
     let ends = [bytes.first(), bytes.last()];
@@ -93,12 +93,12 @@ fn served(cx: &Cx, kind: ListenerKind) -> ApiVersionsResponse<'static> {
     ApiVersionsResponse { api_keys: api_keys.collect(), ..ApiVersionsResponse::default() }
 }
 
-/// Versions of a forwarded API that the active controller serves too, as far as that is known.
+/// Returns the versions of a forwarded API that the active controller serves too, as far as that is known.
 fn decidable(cx: &Cx, key: ApiKey, own: VersionRange) -> Option<VersionRange> {
     cx.forwarding().versions(key).unwrap_or(Some(own))
 }
 
-/// Answers a version that is not served in the layout of version 0, naming the versions that are (KIP-511).
+/// Responds to an unsupported version in the layout of version 0, listing the supported versions (KIP-511).
 pub(crate) fn refuse_version(work: &Work) -> Outcome {
     let info = ApiKey::ApiVersions.info();
     let mut fixed = Cursor::new(&work.frame);

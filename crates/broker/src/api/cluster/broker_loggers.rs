@@ -1,4 +1,4 @@
-//! Levels of this broker's log as settings of its loggers (KIP-412). They are not stored: the next start has its own.
+//! This broker's log levels as logger settings (KIP-412). Changes are not stored, and are lost at restart.
 
 use super::config_changes::Refused;
 use crate::cx::Cx;
@@ -10,7 +10,7 @@ fn invalid(text: impl Into<String>) -> Refusal {
     Refusal::new(ErrorCode::INVALID_REQUEST, text)
 }
 
-/// Every logger with its level.
+/// Returns every logger with its level.
 pub(super) fn describe(cx: &Cx, name: &str) -> Result<Vec<(String, LogLevel)>, Refused> {
     let own = cx.config().node_id.0;
     let wrong = |text: String| Err((ErrorCode::INVALID_REQUEST, Some(text)));

@@ -1,4 +1,5 @@
-//! What both requests that change settings have in common: who may, which broker is meant, and the way to the controller.
+//! Code shared by AlterConfigs and IncrementalAlterConfigs: authorization, target broker checks and submission to the
+//! controller.
 
 use crate::api::call::Call;
 use crate::api::session::ListenerKind;
@@ -32,8 +33,8 @@ pub(super) fn check_right<R>(cx: &Cx, call: &Call<'_, R>, resource: &ConfigResou
     if call.may(cx, asked) { Ok(()) } else { Err(denied.into()) }
 }
 
-/// Checks what this node alone can: that a change of one node's settings means this node, and that it could run with the
-/// result. A broker does so before it forwards the request, because the controller has neither its file nor its certificates.
+/// Checks that a per-node change targets this node, and that the node could run with the result. A broker checks before
+/// forwarding, because the controller has neither its configuration file nor its certificates.
 pub(super) fn check_own(cx: &Cx, kind: ListenerKind, change: &ConfigChange) -> Result<(), Refusal> {
     check_own_id(cx, kind, &change.resource)?;
     let (cluster, own) = (ConfigResource::all_brokers(), ConfigResource::broker(cx.config().node_id));
@@ -88,8 +89,8 @@ fn check_own_id(cx: &Cx, kind: ListenerKind, resource: &ConfigResource) -> Resul
     }
 }
 
-/// Whether a request changes settings that this broker alone judges: levels of its log, and those of one broker when
-/// another is meant. Clients send such changes by themselves.
+/// Returns whether this broker handles the request without the controller: it changes log levels, or wrongly targets
+/// another broker. Clients send such changes in separate requests.
 pub(crate) fn are_for_this_broker(cx: &Cx, frame: &[u8]) -> bool {
     let own = cx.config().node_id.0;
     has_resource(frame, |kind, name| {
@@ -98,7 +99,7 @@ pub(crate) fn are_for_this_broker(cx: &Cx, frame: &[u8]) -> bool {
     })
 }
 
-/// Has the controller decide, and waits until this broker shows what changed.
+/// Submits the changes to the controller, and waits until this broker has applied them.
 pub(super) async fn submit(cx: &Cx, changes: Vec<ConfigChange>, validate_only: bool) -> Outcomes {
     if changes.is_empty() {
         return Outcomes::new();
@@ -112,7 +113,7 @@ pub(super) async fn submit(cx: &Cx, changes: Vec<ConfigChange>, validate_only: b
     }
 }
 
-/// Code and text of an outcome.
+/// Returns the code and text of an outcome.
 pub(super) fn told(outcome: Option<&Result<(), Refusal>>) -> (i16, Option<String>) {
     match outcome {
         Some(Ok(())) => (ErrorCode::NONE.code(), None),

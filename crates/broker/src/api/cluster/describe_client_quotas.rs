@@ -11,7 +11,7 @@ use ottla_metadata::image::QuotaEntity;
 use ottla_wire::ErrorCode;
 use std::collections::BTreeMap;
 
-/// What an entity must have of one type.
+/// Filter condition for one entity type.
 #[derive(PartialEq)]
 enum Match<'a> {
     /// This name; None for the default entity.
@@ -22,7 +22,7 @@ enum Match<'a> {
 
 type Filter<'a> = BTreeMap<&'a str, Match<'a>>;
 
-/// Answers the entities that the filter lets through, each with its quotas.
+/// Returns the entities that match the filter, with their quotas.
 pub(crate) async fn handle<'a>(
     cx: &Cx,
     call: Call<'a, DescribeClientQuotasRequest<'a>>,
@@ -66,7 +66,7 @@ fn shown<'a>((entity, values): (&QuotaEntity, Vec<ValueData<'a>>)) -> EntryData<
     EntryData { entity: entity.iter().map(part).collect(), values }
 }
 
-/// A strict filter lets only entities through that have no further part.
+/// Returns whether an entity matches. A strict filter rejects entities with additional components.
 fn passes(filter: &Filter<'_>, entity: &QuotaEntity, strict: bool) -> bool {
     let has = |(kind, wanted): (&&str, &Match<'_>)| {
         let name = entity.iter().find(|(own, _)| own == kind).map(|(_, name)| name.as_deref());

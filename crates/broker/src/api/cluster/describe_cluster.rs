@@ -12,7 +12,7 @@ use ottla_wire::ErrorCode;
 const BROKERS: i8 = 1;
 const CONTROLLERS: i8 = 2;
 
-/// Answers the nodes of the kind that the listener is for.
+/// Returns the nodes of the kind that the listener is for.
 pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, DescribeClusterRequest>) -> DescribeClusterResponse<'a> {
     let kind = match call.peer.kind {
         ListenerKind::Broker => BROKERS,

@@ -19,14 +19,14 @@ use ottla_wire::ErrorCode;
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 
-/// What was asked to be told with each setting.
+/// Optional details requested for each setting.
 #[derive(Clone, Copy)]
 struct Wishes {
     synonyms: bool,
     documentation: bool,
 }
 
-/// Answers resource by resource.
+/// Returns one result per resource.
 pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, DescribeConfigsRequest<'a>>) -> DescribeConfigsResponse<'a> {
     let request = &call.request;
     let wishes = Wishes { synonyms: request.include_synonyms, documentation: request.include_documentation };
@@ -87,7 +87,7 @@ fn describe(
     }
 }
 
-/// A kind of resource that Kafka does not have.
+/// Returns the error for a resource type that Kafka does not have.
 fn unsupported() -> Refused {
     (ErrorCode::INVALID_REQUEST, Some(ErrorCode::INVALID_REQUEST.text().to_owned()))
 }
@@ -135,12 +135,12 @@ fn describe_group(cx: &Cx, name: &str) -> Result<Vec<Described>, Refused> {
     let layers = cx.control().rules().layers(&image);
     let own = image.configs(&ConfigResource::group(name)).map(|configs| &**configs);
     let described = group::ROWS.iter().map(|row| (row.setting.internal, layers.describe_group(row, own)));
-    // Kafka shows its internal settings where somebody has set them.
+    // Kafka lists internal settings only if they are set explicitly.
     let shown = described.filter(|(is_internal, config)| !is_internal || config.source != Source::Default);
     Ok(shown.map(|(_, config)| config).collect())
 }
 
-/// This broker by its number, or what was changed for all brokers under the empty name.
+/// Describes this broker by its id, or the cluster-wide dynamic defaults for the empty name.
 fn describe_broker(cx: &Cx, name: &str) -> Result<Vec<Described>, Refused> {
     let image = cx.image();
     let layers = cx.control().rules().layers(&image);
@@ -167,7 +167,7 @@ fn describe_broker(cx: &Cx, name: &str) -> Result<Vec<Described>, Refused> {
     }
 }
 
-/// What is true of all brokers does not speak of this one's file.
+/// Keeps only cluster-wide values, omitting those from this broker's file.
 fn of_cluster_alone(mut config: Described) -> Described {
     config.synonyms.retain(|synonym| synonym.source == Source::DynamicDefaultBroker);
     if let Some(first) = config.synonyms.first() {

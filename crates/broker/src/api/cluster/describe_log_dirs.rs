@@ -1,4 +1,4 @@
-//! DescribeLogDirs: what each log directory of this broker holds, and how much room it has (KIP-113, KIP-827).
+//! DescribeLogDirs: the replicas and disk space of each log directory of this broker (KIP-113, KIP-827).
 
 use crate::api::call::Call;
 use crate::cx::Cx;
@@ -11,7 +11,7 @@ use ottla_messages::describe_log_dirs::{
 use ottla_wire::ErrorCode;
 use std::collections::BTreeSet;
 
-/// Answers directory by directory, the failed ones included.
+/// Returns one result per directory, the failed ones included.
 pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, DescribeLogDirsRequest<'a>>) -> DescribeLogDirsResponse<'a> {
     if !call.may(cx, Resource::Cluster) {
         let error_code = ErrorCode::CLUSTER_AUTHORIZATION_FAILED.code();

@@ -1,5 +1,5 @@
-//! IncrementalAlterConfigs: settings of topics, groups and brokers are set, deleted, appended to or subtracted from (KIP-339,
-//! KIP-848), answered once this broker shows them.
+//! IncrementalAlterConfigs: sets, deletes, appends to or subtracts from settings of topics, groups and brokers
+//! (KIP-339, KIP-848). Responds once this broker has applied the changes.
 
 use super::broker_loggers;
 use super::config_changes::{Outcomes, check_own, check_right, submit, told};
@@ -13,7 +13,7 @@ use ottla_metadata::ConfigResource;
 use ottla_metadata::controller::{ConfigChange, ConfigOperation, Refusal};
 use ottla_wire::ErrorCode;
 
-/// Answers resource by resource, in the order of the request.
+/// Returns one result per resource, in the order of the request.
 pub(crate) async fn handle<'a>(
     cx: &Cx,
     call: Call<'a, IncrementalAlterConfigsRequest<'a>>,
@@ -53,7 +53,7 @@ fn key(resource: &AlterConfigsResource<'_>) -> ConfigResource {
     ConfigResource { kind: resource.resource_type, name: resource.resource_name.as_ref().into() }
 }
 
-/// Log levels are this broker's alone: the controller has no part in them.
+/// Changes log levels locally, without the controller.
 fn alter_loggers(
     cx: &Cx,
     call: &Call<'_, IncrementalAlterConfigsRequest<'_>>,

@@ -1,4 +1,5 @@
-//! ListConfigResources: what has settings, or may have them (KIP-1142); groups are those with settings of their own.
+//! ListConfigResources: resources that have or can have settings (KIP-1142). Groups are listed only if they have their
+//! own settings.
 
 use crate::api::call::Call;
 use crate::cx::Cx;
@@ -9,7 +10,7 @@ use ottla_messages::list_config_resources::{
 use ottla_metadata::{ConfigResource, Image};
 use ottla_wire::ErrorCode;
 
-/// What may be asked for; version 0 knows the metrics of clients alone.
+/// Supported resource types. Version 0 supports only client metrics.
 const KINDS: [i8; 5] = [
     ConfigResource::GROUP,
     ConfigResource::CLIENT_METRICS,
@@ -18,7 +19,7 @@ const KINDS: [i8; 5] = [
     ConfigResource::TOPIC,
 ];
 
-/// Answers names, kind by kind.
+/// Returns the resource names of each type.
 pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, ListConfigResourcesRequest>) -> ListConfigResourcesResponse<'a> {
     let refused = |code: ErrorCode| ListConfigResourcesResponse {
         error_code: code.code(),

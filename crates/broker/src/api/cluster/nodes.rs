@@ -1,4 +1,4 @@
-//! Where the brokers are reached, as a client on some listener is told.
+//! Broker addresses as advertised to the clients of a listener.
 
 use crate::api::session::ClientSession;
 use crate::cx::Cx;
@@ -13,7 +13,7 @@ pub(crate) struct Address {
     pub(crate) port: u16,
 }
 
-/// What a client on `peer`'s listener is told about `broker`; None when the broker has no such listener.
+/// Returns the address of `broker` on `peer`'s listener, or None if the broker has no such listener.
 pub(crate) fn address(cx: &Cx, peer: &ClientSession, broker: &Broker) -> Option<Address> {
     let endpoint = broker.endpoint(&peer.listener)?;
     if broker.id == cx.config().node_id {
@@ -22,8 +22,8 @@ pub(crate) fn address(cx: &Cx, peer: &ClientSession, broker: &Broker) -> Option<
     Some(Address { host: endpoint.host.clone(), port: endpoint.port })
 }
 
-/// Returns the address that the settings name for the listener of `peer`. If they name no host, it is the address that
-/// the client has connected to: others of its kind reach this node there too.
+/// Returns the advertised address of `peer`'s listener. Without a configured host, returns the address that the client
+/// connected to, which similar clients can reach too.
 pub(crate) fn own_address(cx: &Cx, peer: &ClientSession) -> Address {
     let own = cx.config().listeners.iter().find(|listener| *listener.name == *peer.listener);
     match own.and_then(|listener| listener.advertised.as_ref()) {
@@ -34,7 +34,7 @@ pub(crate) fn own_address(cx: &Cx, peer: &ClientSession) -> Address {
     }
 }
 
-/// The brokers that serve on one listener, as a partition's answer needs them.
+/// The brokers available on one listener, for describing partitions.
 pub(crate) struct Serving<'a> {
     image: &'a Image,
     listener: &'a str,
@@ -45,12 +45,12 @@ impl<'a> Serving<'a> {
         Serving { image, listener }
     }
 
-    /// Whether the broker serves on the listener.
+    /// Returns whether the broker serves on the listener.
     pub(crate) fn has(&self, id: BrokerId) -> bool {
         self.image.broker(id).is_some_and(|broker| !broker.fenced && broker.endpoint(self.listener).is_some())
     }
 
-    /// Whether the broker is registered at all.
+    /// Returns whether the broker is registered at all.
     pub(crate) fn knows(&self, id: BrokerId) -> bool {
         self.image.broker(id).is_some()
     }

@@ -1,23 +1,23 @@
-//! Which operations a caller may do, as one number: a bit per operation (KIP-430).
+//! A caller's authorized operations as a bit field (KIP-430).
 
 use crate::api::session::ClientSession;
 use crate::cx::Cx;
 use crate::cx::rights::{Operation, Resource};
 
-/// What an answer says that was not asked for the operations.
+/// Value returned if the client did not request the authorized operations.
 pub(crate) const NOT_ASKED: i32 = i32::MIN;
 
-/// What `peer` may do with a group.
+/// Returns the authorized operations of `peer` on a group.
 pub(crate) fn on_group(cx: &Cx, peer: &ClientSession, id: &str) -> i32 {
     allowed(cx, peer, Resource::Group(id))
 }
 
-/// What `peer` may do with a topic.
+/// Returns the authorized operations of `peer` on a topic.
 pub(crate) fn on_topic(cx: &Cx, peer: &ClientSession, name: &str) -> i32 {
     allowed(cx, peer, Resource::Topic(name))
 }
 
-/// What `peer` may do with the cluster.
+/// Returns the authorized operations of `peer` on the cluster.
 pub(crate) fn on_cluster(cx: &Cx, peer: &ClientSession) -> i32 {
     if !cx.shows(peer, Operation::Describe, Resource::Cluster) {
         return 0;

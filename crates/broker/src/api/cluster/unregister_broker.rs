@@ -1,4 +1,4 @@
-//! UnregisterBroker: a broker that is gone for good is forgotten.
+//! UnregisterBroker: removes the registration of a decommissioned broker.
 
 use crate::api::call::Call;
 use crate::cx::Cx;
@@ -8,7 +8,7 @@ use ottla_metadata::controller::{Command, Refusal};
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::BrokerId;
 
-/// Answers once this broker has forgotten it.
+/// Responds once this broker has applied the removal.
 pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, UnregisterBrokerRequest>) -> UnregisterBrokerResponse<'a> {
     let outcome = if call.may(cx, Resource::Cluster) {
         let id = BrokerId(call.request.broker_id);

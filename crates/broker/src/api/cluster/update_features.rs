@@ -1,4 +1,4 @@
-//! UpdateFeatures: finalized features go up and down, all or none (KIP-584, KIP-1022).
+//! UpdateFeatures: upgrades and downgrades finalized features atomically (KIP-584, KIP-1022).
 
 use crate::api::call::Call;
 use crate::cluster::voters;
@@ -11,7 +11,7 @@ use ottla_metadata::controller::{Command, FeatureStep, FeatureUpdate, Refusal};
 use ottla_metadata::features::KRAFT_VERSION;
 use ottla_wire::ErrorCode;
 
-/// Answers once this broker shows the new levels.
+/// Responds once this broker has applied the new levels.
 pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, UpdateFeaturesRequest<'a>>) -> UpdateFeaturesResponse<'a> {
     let request = &call.request;
     let outcome = if call.may(cx, Resource::Cluster) {
@@ -33,8 +33,8 @@ pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, UpdateFeaturesRequest<'a>
     }
 }
 
-/// Levels of `kraft.version` are records of the quorum. It writes a higher one only if the other updates are valid, and they
-/// are written only if it does.
+/// Applies the updates. The quorum stores `kraft.version` itself, and raises it only if the other updates are valid.
+/// Those updates are written only if the raise succeeds.
 async fn change(cx: &Cx, updates: Vec<FeatureUpdate>, validate_only: bool) -> Result<(), Refusal> {
     let control = cx.control();
     let level = control.kraft_version();

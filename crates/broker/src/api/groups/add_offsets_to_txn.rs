@@ -16,7 +16,7 @@ type Asking<'a> = Call<'a, AddOffsetsToTxnRequest<'a>>;
 /// Adds the group's partition of `__consumer_offsets` to the transaction.
 pub(crate) async fn handle(cx: &Cx, call: Asking<'_>) -> AddOffsetsToTxnResponse {
     let code = match add(cx, &call).await {
-        // Clients of before KIP-588 know only the older code.
+        // Clients older than KIP-588 know only INVALID_PRODUCER_EPOCH.
         Err(ErrorCode::PRODUCER_FENCED) if !call.version.can(add_offsets_to_txn::PRODUCER_FENCED) => {
             ErrorCode::INVALID_PRODUCER_EPOCH
         }

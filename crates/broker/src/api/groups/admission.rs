@@ -1,4 +1,4 @@
-//! What every request of a group's member begins with: may they, and who are they.
+//! Authorization and member identity, shared by the requests of group members.
 
 use crate::api::call::Call;
 use crate::cx::Cx;
@@ -10,7 +10,7 @@ use std::fmt::Write;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-/// Whether the caller may do with the group `id` what the table says, and the id is one.
+/// Checks that the caller is authorized for the group `id`, and that the id is not empty.
 pub(crate) fn admit<R>(cx: &Cx, call: &Call<'_, R>, id: &str) -> Result<(), ErrorCode> {
     if !call.may(cx, Resource::Group(id)) {
         return Err(ErrorCode::GROUP_AUTHORIZATION_FAILED);
@@ -18,17 +18,17 @@ pub(crate) fn admit<R>(cx: &Cx, call: &Call<'_, R>, id: &str) -> Result<(), Erro
     if id.is_empty() { Err(ErrorCode::INVALID_GROUP_ID) } else { Ok(()) }
 }
 
-/// Who calls, as groups remember it.
+/// Returns the caller's client id and host, as groups store them.
 pub(crate) fn client<R>(call: &Call<'_, R>) -> Client {
     Client { id: Arc::from(call.client_id), host: host(call.peer.address.ip().to_canonical()).into() }
 }
 
-/// How a member names itself.
+/// Builds a member's identity.
 pub(crate) fn identity(member_id: &str, instance_id: Option<&str>) -> Identity {
     Identity { member_id: Arc::from(member_id), instance_id: instance_id.map(Arc::from) }
 }
 
-/// An address as Java prints it: a slash first, IPv6 in full.
+/// Returns an address as Java prints it: a slash first, IPv6 in full.
 fn host(address: IpAddr) -> String {
     match address {
         IpAddr::V4(address) => format!("/{address}"),

@@ -1,4 +1,4 @@
-//! What OffsetCommit and TxnOffsetCommit share: which of the topics and partitions may be committed, and their codes.
+//! Code shared by OffsetCommit and TxnOffsetCommit: validation of topics and partitions, and their error codes.
 
 use crate::api::session::ClientSession;
 use crate::cx::Cx;
@@ -10,7 +10,7 @@ use ottla_wire::ids::PartitionIndex;
 use ottla_wire::{ErrorCode, Uuid};
 use std::sync::Arc;
 
-/// What became of the topics and partitions of a request, in its order.
+/// Error codes by topic and partition, in request order.
 pub(super) type Codes = Vec<Vec<ErrorCode>>;
 
 /// A topic as a request names it: by its id or by its name.
@@ -23,12 +23,12 @@ pub(super) enum Named<'a> {
 #[derive(Default)]
 pub(super) struct Commits {
     codes: Codes,
-    /// For the coordinator. The codes of these partitions are still NONE.
+    /// Offsets to pass to the coordinator. The codes of these partitions are still NONE.
     pub(super) topics: Vec<CommitTopic>,
 }
 
 impl Commits {
-    /// Takes in a topic of the request with its partitions.
+    /// Adds a topic of the request with its partitions.
     pub(super) fn add(
         &mut self,
         (cx, peer, image): (&Cx, &ClientSession, &Image),
@@ -55,7 +55,7 @@ impl Commits {
         }
     }
 
-    /// Returns the codes once the coordinator has answered for [`Commits::topics`].
+    /// Returns the codes, including the coordinator's results for [`Commits::topics`].
     pub(super) fn codes(mut self, answer: Result<groups::Answer, Fault>) -> Codes {
         let outcomes = match answer {
             Ok(groups::Answer::Offsets(Answer::Committed(outcomes))) => outcomes,
@@ -83,7 +83,7 @@ impl Commits {
     }
 }
 
-/// The topic that is meant, if there is one that the caller may read.
+/// Returns the topic, if it exists and the caller may read it.
 fn find(cx: &Cx, peer: &ClientSession, image: &Image, topic: &Named<'_>) -> Result<(Arc<str>, Uuid), ErrorCode> {
     let (found, name) = match topic {
         Named::Id(id) => {

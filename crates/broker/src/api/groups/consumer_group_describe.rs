@@ -1,4 +1,4 @@
-//! ConsumerGroupDescribe: KIP-848 groups, their members, what these have and what they shall have (KIP-848, KIP-1099).
+//! ConsumerGroupDescribe: consumer groups and their members, with current and target assignments (KIP-848, KIP-1099).
 
 use super::consumer_group_heartbeat::is_served;
 use crate::api::call::Call;
@@ -18,7 +18,7 @@ use std::sync::Arc;
 const CLASSIC: i8 = 0;
 const CONSUMER: i8 = 1;
 
-/// Answers group by group, those that the caller may not see first.
+/// Returns one result per group, with unauthorized groups first.
 pub(crate) async fn handle<'a>(
     cx: &Cx,
     call: Call<'a, ConsumerGroupDescribeRequest<'a>>,

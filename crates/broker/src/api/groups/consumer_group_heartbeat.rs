@@ -1,4 +1,5 @@
-//! ConsumerGroupHeartbeat: members of KIP-848 groups join, follow their assignment and leave by it alone (KIP-848, KIP-1082).
+//! ConsumerGroupHeartbeat: the single request with which members join, reconcile their assignment and leave (KIP-848,
+//! KIP-1082).
 
 use super::admission::client;
 use crate::api::call::Call;
@@ -16,12 +17,12 @@ use std::sync::Arc;
 /// The feature that a cluster has finalized once all its brokers know KIP-848.
 const FEATURE: &str = "group.version";
 
-/// Whether the cluster has finalized KIP-848, and this broker's settings leave it on.
+/// Returns whether the cluster has finalized KIP-848, and this broker's settings leave it on.
 pub(crate) fn is_served(cx: &Cx) -> bool {
     cx.config().groups.consumer_protocol && cx.image().feature(FEATURE) > 0
 }
 
-/// Answers the member's epoch, and its partitions where they have changed.
+/// Returns the member's epoch, and its partitions where they have changed.
 pub(crate) async fn handle<'a>(
     cx: &Cx,
     call: Call<'a, ConsumerGroupHeartbeatRequest<'a>>,
@@ -59,8 +60,8 @@ async fn beat(cx: &Cx, call: &Call<'_, ConsumerGroupHeartbeatRequest<'_>>, group
     Ok(beat)
 }
 
-/// Looks up patterns as this caller may see topics; what is found counts from the next heartbeat on. Patterns times topics
-/// may be many, so that no worker waits for it.
+/// Resolves patterns against the topics that the caller may see. The result applies from the next heartbeat. Matching
+/// can be expensive, so it runs off the async workers.
 async fn look_up(
     cx: &Cx,
     call: &Call<'_, ConsumerGroupHeartbeatRequest<'_>>,
@@ -75,9 +76,9 @@ async fn look_up(
             patterns::resolve(patterns, image.topics().map(|topic| &topic.name), may_see)
         })
         .await;
-    // The version tells Kafka which of its own images was looked through; 0 is older than any.
+    // Kafka uses the version to identify the image that was searched; 0 is older than any image.
     let looked = Looked { group: Arc::clone(group), topics, version: 0, timestamp };
-    // Whoever beats next asks again if this is lost.
+    // If this result is lost, the next heartbeat triggers another lookup.
     let _ = cx.group(group, Command::Consumer(consumer::Command::Resolved(Box::new(looked)))).await;
 }
 

@@ -1,4 +1,4 @@
-//! DeleteGroups: groups without members go, and their offsets with them (KIP-229).
+//! DeleteGroups: deletes empty groups and their offsets (KIP-229).
 
 use crate::api::call::Call;
 use crate::cx::Cx;
@@ -10,7 +10,7 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// Answers group by group, each named once, those that the caller may not delete last.
+/// Returns one result per distinct group, with unauthorized groups last.
 pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, DeleteGroupsRequest<'a>>) -> DeleteGroupsResponse<'a> {
     let mut seen = BTreeSet::new();
     let names = call.request.groups_names.iter().filter(|name| seen.insert(&***name));

@@ -12,10 +12,10 @@ use ottla_messages::describe_groups::{
 use ottla_wire::ErrorCode;
 use std::sync::Arc;
 
-/// State of a group that there is not.
+/// State reported for a group that does not exist.
 const DEAD: &str = "Dead";
 
-/// Answers group by group, those that the caller may not see first.
+/// Returns one result per group, with unauthorized groups first.
 pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, DescribeGroupsRequest<'a>>) -> DescribeGroupsResponse<'a> {
     let mut groups = Vec::with_capacity(call.request.groups.len());
     let mut allowed: Vec<Arc<str>> = Vec::new();

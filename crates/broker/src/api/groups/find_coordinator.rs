@@ -12,7 +12,7 @@ use ottla_wire::ErrorCode;
 use ottla_wire::ids::PartitionIndex;
 use std::borrow::Cow;
 
-/// Kafka's numbers of what a coordinator is for.
+/// Kafka's coordinator key types.
 const GROUP: i8 = 0;
 const TRANSACTION: i8 = 1;
 const SHARE: i8 = 2;
@@ -21,10 +21,10 @@ const NOBODY: (i32, &str, i32) = (-1, "", -1);
 
 type Asking<'a> = Call<'a, FindCoordinatorRequest<'a>>;
 
-/// A broker and where it is reached.
+/// A broker's id, host and port.
 type Place = (i32, String, i32);
 
-/// Answers each key.
+/// Returns one result per key.
 pub(crate) async fn handle<'a>(cx: &Cx, mut call: Asking<'a>) -> FindCoordinatorResponse<'a> {
     if call.version.can(find_coordinator::BATCHED) {
         let keys = std::mem::take(&mut call.request.coordinator_keys);
@@ -59,7 +59,7 @@ async fn find(cx: &Cx, call: &Asking<'_>, key: &str) -> Result<Place, ErrorCode>
         TRANSACTION => leader(cx, call, &TRANSACTIONS, key).await,
         SHARE if !call.version.can(find_coordinator::SHARE_GROUPS) => Err(ErrorCode::INVALID_REQUEST),
         SHARE if !call.may(cx, Resource::Cluster) => Err(ErrorCode::CLUSTER_AUTHORIZATION_FAILED),
-        // Nobody coordinates share groups here.
+        // Share groups have no coordinator here.
         SHARE => Err(ErrorCode::COORDINATOR_NOT_AVAILABLE),
         _ => Err(ErrorCode::INVALID_REQUEST),
     }

@@ -8,7 +8,7 @@ use ottla_messages::heartbeat::{HeartbeatRequest, HeartbeatResponse};
 use ottla_wire::ErrorCode;
 use std::sync::Arc;
 
-/// Answers REBALANCE_IN_PROGRESS while members join.
+/// Returns REBALANCE_IN_PROGRESS while members join.
 pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, HeartbeatRequest<'a>>) -> HeartbeatResponse {
     let code = match heard(cx, &call).await {
         // The sessions of a group that is being loaded have not begun.

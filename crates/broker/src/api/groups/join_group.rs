@@ -1,4 +1,5 @@
-//! JoinGroup: answered once the rebalance has its members (KIP-62, KIP-345, KIP-394, KIP-559, KIP-800, KIP-814).
+//! JoinGroup: responds once all members have joined the rebalance (KIP-62, KIP-345, KIP-394, KIP-559, KIP-800,
+//! KIP-814).
 
 use super::admission::{admit, client, identity};
 use crate::api::call::Call;
@@ -12,10 +13,10 @@ use ottla_wire::ErrorCode;
 use std::borrow::Cow;
 use std::sync::Arc;
 
-/// What stands for a reason that is not given.
+/// Placeholder for a missing reason.
 const NO_REASON: &str = "not provided";
 
-/// Answers the member, and its leader with all members.
+/// Returns the join result. The group leader's response lists all members.
 pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, JoinGroupRequest<'a>>) -> JoinGroupResponse<'a> {
     let mut response = match admit(cx, &call, &call.request.group_id) {
         Err(code) => refused(call.request.member_id.clone(), code),
@@ -48,7 +49,7 @@ fn join(cx: &Cx, call: &Call<'_, JoinGroupRequest<'_>>) -> Join {
         },
         client: client(call),
         session_timeout_ms: request.session_timeout_ms,
-        // The oldest version has no time of its own.
+        // The oldest version has no rebalance timeout.
         rebalance_timeout_ms: if rebalance == -1 { request.session_timeout_ms } else { rebalance },
         protocol_type: Arc::from(&*request.protocol_type),
         protocols: request.protocols.iter().map(protocol).collect(),

@@ -9,7 +9,7 @@ use ottla_messages::leave_group::{self, LeaveGroupRequest, LeaveGroupResponse, M
 use ottla_wire::ErrorCode;
 use std::sync::Arc;
 
-/// Answers member by member; in versions of one member, for that one.
+/// Returns one result per member, or a single result in versions without batching.
 pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, LeaveGroupRequest<'a>>) -> LeaveGroupResponse<'a> {
     match left(cx, &call).await {
         Ok(members) if call.version.can(leave_group::BATCHED) => {

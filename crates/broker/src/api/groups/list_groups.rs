@@ -10,7 +10,7 @@ use ottla_wire::ErrorCode;
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 
-/// Answers the groups that the caller may see; who may look at the cluster sees all.
+/// Returns the groups that the caller may describe, or all groups if it may describe the cluster.
 pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, ListGroupsRequest<'a>>) -> ListGroupsResponse<'a> {
     let states = lower_case(&call.request.states_filter);
     let types = lower_case(&call.request.types_filter);

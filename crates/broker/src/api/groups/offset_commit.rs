@@ -1,4 +1,4 @@
-//! OffsetCommit: what a group has read, kept for it (KIP-211, KIP-320, KIP-345, KIP-848).
+//! OffsetCommit: stores a group's offsets (KIP-211, KIP-320, KIP-345, KIP-848).
 
 use super::admission::identity;
 use super::commits::{Codes, Commits, Named};
@@ -16,7 +16,7 @@ use std::sync::Arc;
 
 type Asking<'a> = Call<'a, OffsetCommitRequest<'a>>;
 
-/// Answers partition by partition. What is wrong with the whole request is told of each.
+/// Returns one result per partition. A request-level error is repeated for each.
 pub(crate) async fn handle<'a>(cx: &Cx, mut call: Asking<'a>) -> OffsetCommitResponse<'a> {
     let codes = commit(cx, &call).await;
     let topics = std::mem::take(&mut call.request.topics);

@@ -1,4 +1,4 @@
-//! OffsetDelete: offsets of a group taken back, of topics that it does not subscribe to (KIP-496).
+//! OffsetDelete: deletes a group's offsets for topics that it does not subscribe to (KIP-496).
 
 use crate::api::call::Call;
 use crate::cx::Cx;
@@ -16,7 +16,7 @@ use std::sync::Arc;
 
 type Asking<'a> = Call<'a, OffsetDeleteRequest<'a>>;
 
-/// Answers partition by partition, unless the whole request is refused.
+/// Returns one result per partition, unless the whole request is refused.
 pub(crate) async fn handle<'a>(cx: &Cx, mut call: Asking<'a>) -> OffsetDeleteResponse<'a> {
     let codes = match delete(cx, &call).await {
         Ok(codes) => codes,
@@ -65,7 +65,7 @@ async fn delete(cx: &Cx, call: &Asking<'_>) -> Result<Vec<Vec<ErrorCode>>, Error
     Ok(codes)
 }
 
-/// A code for each partition of a topic; those that exist and that the caller may read have none yet.
+/// Returns a code for each partition of a topic; those that exist and that the caller may read have none yet.
 fn looked_at(cx: &Cx, call: &Asking<'_>, image: &Image, topic: &OffsetDeleteRequestTopic<'_>) -> Vec<ErrorCode> {
     let may = cx.allows(call.peer, Operation::Read, Resource::Topic(&topic.name));
     let code = |index: i32| match image.partition(&topic.name, PartitionIndex(index)) {

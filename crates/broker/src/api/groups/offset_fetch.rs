@@ -1,4 +1,4 @@
-//! OffsetFetch: what groups have committed, several at once since KIP-709 (KIP-88, KIP-447, KIP-848).
+//! OffsetFetch: committed offsets of groups, batched since KIP-709 (KIP-88, KIP-447, KIP-848).
 
 use crate::api::call::Call;
 use crate::cx::Cx;
@@ -22,10 +22,10 @@ struct Wanted {
     refused: Vec<(FetchTopic, ErrorCode)>,
 }
 
-/// A topic by name and id, with what is told of its partitions.
+/// A topic's name and id, with the results for its partitions.
 type Told = (Arc<str>, Uuid, Vec<(Fetched, ErrorCode)>);
 
-/// Answers group by group.
+/// Returns one result per group.
 pub(crate) async fn handle<'a>(cx: &Cx, call: Asking<'a>) -> OffsetFetchResponse<'a> {
     if !call.version.can(offset_fetch::BATCHED) {
         return one(cx, &call).await;
@@ -52,7 +52,7 @@ pub(crate) async fn handle<'a>(cx: &Cx, call: Asking<'a>) -> OffsetFetchResponse
     OffsetFetchResponse { groups, ..OffsetFetchResponse::default() }
 }
 
-/// The older versions are about one group.
+/// Handles the older versions, which have a single group.
 async fn one<'a>(cx: &Cx, call: &Asking<'a>) -> OffsetFetchResponse<'a> {
     let request = &call.request;
     let topics = request.topics.as_ref().map(|topics| {
@@ -69,7 +69,7 @@ async fn one<'a>(cx: &Cx, call: &Asking<'a>) -> OffsetFetchResponse<'a> {
         Err(code) if call.version.can(offset_fetch::ALL_TOPICS) => {
             OffsetFetchResponse { error_code: code.code(), ..OffsetFetchResponse::default() }
         }
-        // The oldest version has no code of its own: each partition carries it.
+        // The oldest version has no top-level error code, so each partition carries the error.
         Err(code) => {
             let asked = request.topics.iter().flatten();
             let topics = asked.map(|topic| {
@@ -82,7 +82,7 @@ async fn one<'a>(cx: &Cx, call: &Asking<'a>) -> OffsetFetchResponse<'a> {
     }
 }
 
-/// The topic that is meant, and why the caller is not told of it.
+/// Resolves a topic, and returns it with an error code if it cannot be served.
 fn named(cx: &Cx, call: &Asking<'_>, name: &str, id: Uuid, partitions: &[i32]) -> (FetchTopic, Option<ErrorCode>) {
     let by_id = call.version.can(offset_fetch::TOPIC_IDS);
     let found = if by_id { cx.image().topic_by_id(&id).map(|topic| topic.name.clone()) } else { None };
@@ -95,7 +95,7 @@ fn named(cx: &Cx, call: &Asking<'_>, name: &str, id: Uuid, partitions: &[i32]) -
 
 fn wanted(cx: &Cx, call: &Asking<'_>, group: &str, topics: Option<Vec<(FetchTopic, Option<ErrorCode>)>>) -> Wanted {
     let mut refused = Vec::new();
-    // Whoever may not see the group learns nothing of its topics.
+    // A caller that may not describe the group learns nothing about its topics.
     let topics = topics.filter(|_| call.may(cx, Resource::Group(group))).map(|topics| {
         let mut allowed = Vec::with_capacity(topics.len());
         for (topic, code) in topics {
@@ -131,8 +131,8 @@ async fn told(cx: &Cx, call: &Asking<'_>, wanted: Wanted) -> Result<Vec<Told>, E
     Ok(told)
 }
 
-/// Consumers before 3.9 end when they are told COORDINATOR_NOT_AVAILABLE here; all of them look for the coordinator again
-/// when they are told NOT_COORDINATOR.
+/// Maps COORDINATOR_NOT_AVAILABLE, which is fatal here for consumers before 3.9, to NOT_COORDINATOR. All consumers then
+/// look up the coordinator again.
 fn code_of(fault: &Fault) -> ErrorCode {
     match fault.code() {
         ErrorCode::COORDINATOR_NOT_AVAILABLE => ErrorCode::NOT_COORDINATOR,
@@ -140,7 +140,8 @@ fn code_of(fault: &Fault) -> ErrorCode {
     }
 }
 
-/// A topic as it is told; None where all were asked for and the caller may not see it, or where it has no id to be told by.
+/// Returns a topic's result. Returns None if all topics were requested and this one is unauthorized, or if it lacks a
+/// required id.
 fn of_topic(cx: &Cx, call: &Asking<'_>, topic: FetchedTopic, all: bool) -> Option<Told> {
     let FetchedTopic { name, mut id, partitions } = topic;
     if all {

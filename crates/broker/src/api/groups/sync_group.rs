@@ -1,4 +1,4 @@
-//! SyncGroup: the leader brings the assignment, each member takes its own (KIP-345, KIP-559).
+//! SyncGroup: the leader sends the assignment, and each member receives its part (KIP-345, KIP-559).
 
 use super::admission::{admit, identity};
 use crate::api::call::Call;
@@ -9,7 +9,7 @@ use ottla_messages::sync_group::{self, SyncGroupRequest, SyncGroupResponse};
 use ottla_wire::ErrorCode;
 use std::sync::Arc;
 
-/// Answers once the leader has assigned.
+/// Responds once the leader has assigned.
 pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, SyncGroupRequest<'a>>) -> SyncGroupResponse<'a> {
     match assignment(cx, &call).await {
         Ok(synced) => shown(&synced),

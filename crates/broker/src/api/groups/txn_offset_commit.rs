@@ -19,7 +19,7 @@ use std::sync::Arc;
 
 type Asking<'a> = Call<'a, TxnOffsetCommitRequest<'a>>;
 
-/// Answers partition by partition. A refusal of the whole request is told of each.
+/// Returns one result per partition. A request-level error is repeated for each.
 pub(crate) async fn handle<'a>(cx: &Cx, mut call: Asking<'a>) -> TxnOffsetCommitResponse<'a> {
     let codes = commit(cx, &call).await;
     let topics = std::mem::take(&mut call.request.topics);
@@ -65,8 +65,8 @@ async fn commit(cx: &Cx, call: &Asking<'_>) -> Codes {
     }
 }
 
-/// Has the group coordinator write the offsets, once the transaction coordinator has confirmed that the group's partition is
-/// in the ongoing transaction. Otherwise no marker would ever end what is written (KIP-890).
+/// Writes the offsets through the group coordinator, once the transaction coordinator has confirmed that the group's
+/// partition is in the ongoing transaction. Otherwise no marker would ever complete these offsets (KIP-890).
 async fn commit_in_transaction(
     cx: &Cx,
     call: &Asking<'_>,
@@ -76,7 +76,7 @@ async fn commit_in_transaction(
     let group = Arc::<str>::from(&*request.group_id);
     let index = partition_of(&cx.image(), &OFFSETS, &group).ok_or(ErrorCode::NOT_COORDINATOR)?;
     let producer = Producer { id: ProducerId(request.producer_id), epoch: ProducerEpoch(request.producer_epoch) };
-    // The claim is older than the confirmation. If the transaction ends in between, the coordinator refuses the commit.
+    // Take the claim before the confirmation. If the transaction ends in between, the coordinator rejects the commit.
     let command = offsets::Command::Claim(group.clone(), producer.id);
     let claim = match cx.group(&group, Command::Offsets(command)).await {
         Ok(Answer::Offsets(offsets::Answer::Claimed(claim))) => claim,
@@ -114,8 +114,8 @@ fn partition(partition: &TxnOffsetCommitRequestPartition<'_>) -> CommitPartition
     }
 }
 
-/// The code for a refusal of the transaction coordinator. The client only knows the group coordinator here: it must not
-/// take the codes of the other one for that one's.
+/// Maps an error of the transaction coordinator, so that the client does not mistake it for one of the group
+/// coordinator.
 fn code_of(call: &Asking<'_>, fault: TransactionFault) -> ErrorCode {
     match fault {
         TransactionFault::Refused(Refused::NotCoordinator | Refused::Unavailable) => {
@@ -129,7 +129,8 @@ fn code_of(call: &Asking<'_>, fault: TransactionFault) -> ErrorCode {
     }
 }
 
-/// Producers before 2.0 end when a coordinator is loading (KAFKA-7296); versions from 2 on are of newer ones.
+/// Maps COORDINATOR_LOAD_IN_PROGRESS, which is fatal for producers before 2.0 (KAFKA-7296). Only newer producers send
+/// version 2 or later.
 fn told(call: &Asking<'_>, code: ErrorCode) -> ErrorCode {
     let knows_loading = call.version.can(txn_offset_commit::LOADING);
     if code == ErrorCode::COORDINATOR_LOAD_IN_PROGRESS && !knows_loading {

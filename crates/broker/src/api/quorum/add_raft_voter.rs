@@ -1,4 +1,4 @@
-//! AddRaftVoter: a controller gets a vote in the metadata quorum (KIP-853).
+//! AddRaftVoter: adds a controller to the voters of the metadata quorum (KIP-853).
 
 use crate::api::call::Call;
 use crate::cluster::voters;
@@ -7,7 +7,7 @@ use crate::cx::rights::Resource;
 use ottla_messages::add_raft_voter::{AddRaftVoterRequest, AddRaftVoterResponse};
 use ottla_metadata::controller::Refusal;
 
-/// Answers once the change is committed, or written if the request says so.
+/// Responds once the change is committed, or once it is written if the request specifies that.
 pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, AddRaftVoterRequest<'a>>) -> AddRaftVoterResponse<'a> {
     let outcome = if call.may(cx, Resource::Cluster) {
         voters::add((cx.storage().host(), cx.control()), cx.config(), &call.request).await

@@ -8,7 +8,7 @@ use ottla_metadata::controller::{Answer, Command, PRODUCER_ID_BLOCK};
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::BrokerId;
 
-/// Answers a block that no broker has had, once that is committed.
+/// Returns an unused block once its allocation is committed.
 pub(crate) async fn handle(cx: &Cx, call: Call<'_, AllocateProducerIdsRequest>) -> AllocateProducerIdsResponse {
     let refused = |code: ErrorCode| AllocateProducerIdsResponse { error_code: code.code(), ..Default::default() };
     if !call.may(cx, Resource::Cluster) {

@@ -1,4 +1,4 @@
-//! AlterPartition: leaders propose who is in sync (KIP-497).
+//! AlterPartition: leaders propose ISR changes (KIP-497).
 
 use crate::api::call::Call;
 use crate::cx::Cx;
@@ -10,7 +10,7 @@ use ottla_metadata::controller::{AcceptedIsr, Answer, Command, Proposal};
 use ottla_wire::ids::{BrokerId, LeaderEpoch, PartitionIndex};
 use ottla_wire::{ErrorCode, Uuid};
 
-/// Answers once the accepted proposals are committed.
+/// Responds once the accepted proposals are committed.
 pub(crate) async fn handle(cx: &Cx, call: Call<'_, AlterPartitionRequest>) -> AlterPartitionResponse {
     let refused =
         |code: ErrorCode| AlterPartitionResponse { error_code: code.code(), ..AlterPartitionResponse::default() };

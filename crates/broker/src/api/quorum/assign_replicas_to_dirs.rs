@@ -1,4 +1,4 @@
-//! AssignReplicasToDirs: a broker says in which log directories its replicas are (KIP-858).
+//! AssignReplicasToDirs: a broker reports the log directories of its replicas (KIP-858).
 
 use crate::api::call::Call;
 use crate::cx::Cx;
@@ -11,7 +11,7 @@ use ottla_metadata::controller::{Answer, Command};
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::{BrokerId, PartitionIndex};
 
-/// Answers once the assignments are committed.
+/// Responds once the assignments are committed.
 pub(crate) async fn handle(cx: &Cx, call: Call<'_, AssignReplicasToDirsRequest>) -> AssignReplicasToDirsResponse {
     let refused = |code: ErrorCode| AssignReplicasToDirsResponse {
         error_code: code.code(),

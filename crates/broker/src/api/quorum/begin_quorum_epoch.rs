@@ -5,7 +5,7 @@ use crate::cluster::peers::begin_quorum_epoch;
 use crate::cx::Cx;
 use ottla_messages::begin_quorum_epoch::{BeginQuorumEpochRequest, BeginQuorumEpochResponse};
 
-/// Answers as the quorum of this node decides.
+/// Passes the request to the local quorum and returns its response.
 pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, BeginQuorumEpochRequest<'a>>) -> BeginQuorumEpochResponse<'a> {
     let request = begin_quorum_epoch::asked(&call.request);
     match super::ask(cx, &call, call.request.cluster_id.as_deref(), request).await {

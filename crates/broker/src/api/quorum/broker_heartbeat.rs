@@ -1,4 +1,5 @@
-//! BrokerHeartbeat: a broker reports, and hears whether it may serve or end (KIP-631, KIP-858, KIP-1066).
+//! BrokerHeartbeat: a broker reports its state and learns whether it is unfenced or may shut down (KIP-631, KIP-858,
+//! KIP-1066).
 
 use crate::api::call::Call;
 use crate::cx::Cx;
@@ -8,7 +9,7 @@ use ottla_metadata::controller::{Answer, Command, Heartbeat};
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::BrokerId;
 
-/// Answers once what the heartbeat has changed is committed.
+/// Responds once the heartbeat's changes are committed.
 pub(crate) async fn handle(cx: &Cx, call: Call<'_, BrokerHeartbeatRequest>) -> BrokerHeartbeatResponse {
     let refused = |code: ErrorCode| BrokerHeartbeatResponse { error_code: code.code(), ..Default::default() };
     if !call.may(cx, Resource::Cluster) {

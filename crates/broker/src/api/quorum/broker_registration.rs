@@ -9,12 +9,12 @@ use ottla_metadata::controller::{Answer, Command, Refusal, Registration};
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::BrokerId;
 
-/// Answers the epoch of the registration once it is committed.
+/// Returns the epoch of the registration once it is committed.
 pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, BrokerRegistrationRequest<'a>>) -> BrokerRegistrationResponse {
     match register(cx, &call).await {
         Ok(broker_epoch) => BrokerRegistrationResponse { broker_epoch, ..BrokerRegistrationResponse::default() },
         Err(refusal) => {
-            // A broker that starts again before its former session has ended asks on, and says so itself.
+            // A broker that restarts before its old session expires keeps retrying, and logs that itself.
             if !matches!(refusal.code, ErrorCode::NOT_CONTROLLER | ErrorCode::DUPLICATE_BROKER_REGISTRATION) {
                 tracing::warn!(broker = call.request.broker_id, peer = %call.peer.address, %refusal, "broker not registered");
             }

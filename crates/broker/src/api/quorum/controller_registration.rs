@@ -1,4 +1,4 @@
-//! ControllerRegistration: a controller says where it is reached and what it works with (KIP-919).
+//! ControllerRegistration: a controller reports its endpoints and supported features (KIP-919).
 
 use super::{endpoint, levels};
 use crate::api::call::Call;
@@ -8,7 +8,7 @@ use ottla_messages::controller_registration::{ControllerRegistrationRequest, Con
 use ottla_metadata::controller::{Command, ControllerRegistration, Refusal};
 use ottla_wire::ids::BrokerId;
 
-/// Answers once the registration is committed.
+/// Responds once the registration is committed.
 pub(crate) async fn handle<'a>(
     cx: &Cx,
     call: Call<'a, ControllerRegistrationRequest<'a>>,

@@ -1,4 +1,4 @@
-//! DescribeQuorum: who leads the metadata quorum, and how far each voter has come (KIP-595, KIP-853).
+//! DescribeQuorum: the leader of the metadata quorum and the progress of each voter (KIP-595, KIP-853).
 
 use crate::api::call::Call;
 use crate::cluster::peers::{Description, ReplicaStatus, TOPIC};
@@ -10,7 +10,7 @@ use ottla_messages::describe_quorum::{
 };
 use ottla_wire::{ErrorCode, Uuid};
 
-/// Answers for the metadata log; this broker hosts no other quorum.
+/// Describes the quorum of the metadata log, the only one that this broker hosts.
 pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, DescribeQuorumRequest<'a>>) -> DescribeQuorumResponse<'a> {
     if !call.may(cx, Resource::Cluster) {
         return DescribeQuorumResponse {

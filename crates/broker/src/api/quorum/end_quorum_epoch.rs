@@ -5,7 +5,7 @@ use crate::cluster::peers::end_quorum_epoch;
 use crate::cx::Cx;
 use ottla_messages::end_quorum_epoch::{EndQuorumEpochRequest, EndQuorumEpochResponse};
 
-/// Answers as the quorum of this node decides.
+/// Passes the request to the local quorum and returns its response.
 pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, EndQuorumEpochRequest<'a>>) -> EndQuorumEpochResponse<'a> {
     let request = end_quorum_epoch::asked(&call.request);
     match super::ask(cx, &call, call.request.cluster_id.as_deref(), request).await {

@@ -15,7 +15,7 @@ use ottla_wire::{ApiVersion, Cursor, ErrorCode};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 
-/// Answers with the response to the request in the envelope, or says why the envelope is not opened.
+/// Returns the response to the enclosed request, or the reason why the envelope is rejected.
 pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, EnvelopeRequest<'a>>) -> EnvelopeResponse<'a> {
     match open(cx, &call).await {
         Ok(response) => {
@@ -60,7 +60,7 @@ fn check(frame: &[u8]) -> Result<(), ErrorCode> {
     if is_served { Ok(()) } else { Err(ErrorCode::UNSUPPORTED_VERSION) }
 }
 
-/// Reads a principal as Kafka's default builder writes it: behind its version.
+/// Decodes a principal in the format of Kafka's default builder, which has a version prefix.
 fn identity(bytes: &[u8]) -> Option<Identity> {
     let mut cursor = Cursor::new(bytes);
     let version = ApiVersion(cursor.i16().ok()?);

@@ -6,7 +6,7 @@ use crate::cx::Cx;
 use ottla_messages::fetch::{self as messages, FetchRequest, FetchResponse, FetchableTopicResponse, PartitionData};
 use ottla_wire::ErrorCode;
 
-/// Answers as the quorum of this node decides.
+/// Passes the request to the local quorum and returns its response.
 pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, FetchRequest<'a>>) -> FetchResponse<'a> {
     let request = fetch::asked(&call.request, call.version);
     if let Ok(Request::Fetch { replica, .. }) = &request {

@@ -5,7 +5,7 @@ use crate::cluster::peers::fetch_snapshot;
 use crate::cx::Cx;
 use ottla_messages::fetch_snapshot::{FetchSnapshotRequest, FetchSnapshotResponse};
 
-/// Answers as the quorum of this node decides.
+/// Passes the request to the local quorum and returns its response.
 pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, FetchSnapshotRequest<'a>>) -> FetchSnapshotResponse<'a> {
     let request = fetch_snapshot::asked(&call.request);
     match super::ask(cx, &call, call.request.cluster_id.as_deref(), request).await {

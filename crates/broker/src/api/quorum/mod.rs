@@ -1,4 +1,4 @@
-//! APIs of the metadata quorum: what its replicas ask each other, and what clients want to know of it.
+//! APIs of the metadata quorum, for its replicas and for clients.
 
 pub(crate) mod add_raft_voter;
 pub(crate) mod allocate_producer_ids;
@@ -27,8 +27,8 @@ use ottla_metadata::features::SupportedLevels;
 use ottla_metadata::image::NodeEndpoint;
 use ottla_wire::{ErrorCode, Records};
 
-/// Has the quorum of this node answer a request of another replica. A request with another cluster's id is refused, one
-/// without an id is served, as in Kafka.
+/// Passes another replica's request to the local quorum. As in Kafka, a wrong cluster id is rejected and a missing one
+/// is accepted.
 async fn ask<R>(
     cx: &Cx,
     call: &Call<'_, R>,
@@ -53,7 +53,7 @@ async fn ask<R>(
     quorum.request(request?).await.map_err(|_| ErrorCode::BROKER_NOT_AVAILABLE)
 }
 
-/// Puts bytes into an answer without borrowing them.
+/// Puts bytes into a response without borrowing them.
 fn lend<R>(call: &Call<'_, R>, bytes: Bytes) -> Records<'static> {
     if bytes.is_empty() {
         return Records::Bytes(&[]);
@@ -65,12 +65,12 @@ fn lend<R>(call: &Call<'_, R>, bytes: Bytes) -> Records<'static> {
     Records::Elsewhere { id, length }
 }
 
-/// Where a node that registers is reached on one of its listeners.
+/// Builds the endpoint of a registering node for one listener.
 fn endpoint(listener: &str, host: &str, port: u16, security_protocol: i16) -> NodeEndpoint {
     NodeEndpoint { listener: listener.to_owned(), host: host.to_owned(), port, security_protocol }
 }
 
-/// Levels of a feature that a node which registers works with.
+/// Builds the supported levels of one feature of a registering node.
 fn levels(name: &str, min: i16, max: i16) -> (String, SupportedLevels) {
     (name.to_owned(), SupportedLevels { min, max })
 }

@@ -1,4 +1,4 @@
-//! RemoveRaftVoter: a controller loses its vote in the metadata quorum (KIP-853).
+//! RemoveRaftVoter: removes a controller from the voters of the metadata quorum (KIP-853).
 
 use crate::api::call::Call;
 use crate::cluster::voters;
@@ -7,7 +7,7 @@ use crate::cx::rights::Resource;
 use ottla_messages::remove_raft_voter::{RemoveRaftVoterRequest, RemoveRaftVoterResponse};
 use ottla_metadata::controller::Refusal;
 
-/// Answers once the change is committed.
+/// Responds once the change is committed.
 pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, RemoveRaftVoterRequest<'a>>) -> RemoveRaftVoterResponse<'a> {
     let outcome = if call.may(cx, Resource::Cluster) {
         voters::remove(cx.control(), &call.request).await

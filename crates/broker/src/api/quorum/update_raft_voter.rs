@@ -1,11 +1,11 @@
-//! UpdateRaftVoter: a voter of the metadata quorum says where it listens (KIP-853).
+//! UpdateRaftVoter: a voter of the metadata quorum reports its endpoints (KIP-853).
 
 use crate::api::call::Call;
 use crate::cluster::peers::update_raft_voter;
 use crate::cx::Cx;
 use ottla_messages::update_raft_voter::{UpdateRaftVoterRequest, UpdateRaftVoterResponse};
 
-/// Answers as the quorum of this node decides.
+/// Passes the request to the local quorum and returns its response.
 pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, UpdateRaftVoterRequest<'a>>) -> UpdateRaftVoterResponse<'a> {
     let request = update_raft_voter::asked(&call.request);
     match super::ask(cx, &call, call.request.cluster_id.as_deref(), request).await {

@@ -5,7 +5,7 @@ use crate::cluster::peers::vote;
 use crate::cx::Cx;
 use ottla_messages::vote::{VoteRequest, VoteResponse};
 
-/// Answers as the quorum of this node decides.
+/// Passes the request to the local quorum and returns its response.
 pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, VoteRequest<'a>>) -> VoteResponse<'a> {
     let request = vote::asked(&call.request);
     match super::ask(cx, &call, call.request.cluster_id.as_deref(), request).await {

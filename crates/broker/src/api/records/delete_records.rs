@@ -1,7 +1,7 @@
 //! DeleteRecords: raises the log start on every replica; disk space is freed by retention (KIP-107).
 //!
-//! A partition is answered once no replica on a living broker has the records any more, so that they do not come back when
-//! another replica leads.
+//! A partition completes once no replica on a live broker has the records, so that they cannot return after a leader
+//! change.
 
 use crate::api::call::Call;
 use crate::api::records::{led, outcome};
@@ -24,12 +24,12 @@ const WATERMARK: i64 = -1;
 struct Raised {
     partition: Arc<Partition>,
     to: Offset,
-    /// Places in the response.
+    /// Indexes into the response.
     topic: usize,
     at: usize,
 }
 
-/// Answers each partition by itself. The followers of all partitions remove their records side by side.
+/// Returns one result per partition. The followers of all partitions delete their records concurrently.
 pub(crate) async fn handle<'a>(cx: &Cx, mut call: Call<'a, DeleteRecordsRequest<'a>>) -> DeleteRecordsResponse<'a> {
     let topics = std::mem::take(&mut call.request.topics);
     let deadline = cx.monotonic() + Duration::from_millis(u64::try_from(call.request.timeout_ms).unwrap_or(0));

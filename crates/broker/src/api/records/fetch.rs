@@ -1,5 +1,6 @@
-//! Fetch: slices of partitions, waiting for data (KIP-74 sizes, KIP-227 sessions, KIP-320 epochs, KIP-516 topic ids,
-//! KIP-392 replicas near by, KIP-595 divergence, KIP-951 new leaders). Record data goes from its file to the socket and is not looked at.
+//! Fetch: reads slices of partitions and waits for data (KIP-74 sizes, KIP-227 sessions, KIP-320 epochs, KIP-516 topic
+//! ids, KIP-392 closest replica, KIP-595 divergence, KIP-951 new leaders). Record data goes from its file to the socket
+//! without being parsed.
 
 mod look;
 mod withheld;
@@ -30,7 +31,7 @@ struct Limits {
     min_bytes: usize,
 }
 
-/// Reads, or waits until there is enough to read, and answers.
+/// Reads the partitions, waiting for enough data if necessary, and returns the response.
 pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, FetchRequest<'a>>) -> FetchResponse<'a> {
     let follower = follower(&call.request);
     let audience = if follower.is_some() { Audience::Followers } else { Audience::Consumers };
@@ -58,7 +59,7 @@ pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, FetchRequest<'a>>) -> Fet
     respond(cx, &call, turn.id(), looked)
 }
 
-/// Notes what followers are sent of partitions whose copying is throttled.
+/// Records the bytes sent to followers for throttled partitions.
 fn note_sent(cx: &Cx, looked: &[Looked]) {
     for one in looked.iter().filter(|one| one.look.size() > 0) {
         if let Ok(place) = &one.place {
@@ -68,8 +69,8 @@ fn note_sent(cx: &Cx, looked: &[Looked]) {
     }
 }
 
-/// Returns how long the client has to wait for what was found, if that is more than its quota allows now. It gets an empty
-/// answer then, and comes again (KIP-219).
+/// Returns the throttle time if the data exceeds the client's quota. The client then gets an empty response and retries
+/// (KIP-219).
 fn hold(cx: &Cx, call: &Call<'_, FetchRequest<'_>>, looked: &[Looked]) -> Option<Duration> {
     if !cx.has_quotas() {
         return None;
@@ -78,7 +79,7 @@ fn hold(cx: &Cx, call: &Call<'_, FetchRequest<'_>>, looked: &[Looked]) -> Option
     if bytes == 0 { None } else { cx.hold_fetch(call.peer, call.client_id, bytes) }
 }
 
-/// The broker that fetches as a follower, if one does.
+/// Returns the broker that fetches as a follower, if one does.
 fn follower(request: &FetchRequest<'_>) -> Option<Follower> {
     let state = &request.replica_state;
     let (id, epoch) =
@@ -86,7 +87,7 @@ fn follower(request: &FetchRequest<'_>) -> Option<Follower> {
     (id >= 0).then_some(Follower { id: BrokerId(id), epoch })
 }
 
-/// Finds the partitions that the request has to look at.
+/// Finds the partitions that the request must read.
 async fn take(cx: &Cx, call: &Call<'_, FetchRequest<'_>>, turn: &Turn) -> Vec<Looked> {
     let items = turn.take();
     let mut looked: Vec<Looked> = Vec::with_capacity(items.len());
@@ -114,7 +115,7 @@ fn locate(cx: &Cx, call: &Call<'_, FetchRequest<'_>>, wanted: &Wanted) -> Result
     topic(cx, wanted.name(), wanted.topic_id, |name| may_read(cx, call, name))
 }
 
-/// Whether the caller may read a topic; brokers may read all.
+/// Returns whether the caller may read a topic; brokers may read all.
 fn may_read(cx: &Cx, call: &Call<'_, FetchRequest<'_>>, topic: &str) -> bool {
     match follower(&call.request) {
         Some(_) => cx.allows(call.peer, Operation::ClusterAction, Resource::Cluster),
@@ -122,7 +123,7 @@ fn may_read(cx: &Cx, call: &Call<'_, FetchRequest<'_>>, topic: &str) -> bool {
     }
 }
 
-/// Looks at partitions until there is enough to answer or the client's time is over.
+/// Reads partitions until there is enough data or the client's maximum wait has passed.
 async fn look_or_wait(
     cx: &Cx,
     call: &Call<'_, FetchRequest<'_>>,
@@ -159,7 +160,7 @@ async fn look_or_wait(
     }
     let mut timer = cx.sleep_until(cx.monotonic() + max_wait);
     loop {
-        // A partition that is watched from now on may have changed before.
+        // A newly watched partition may have changed before the watch began.
         let is_late = !turn.rest(&looked, Looked::seen)
             && tokio::select! {
                 biased;
@@ -176,8 +177,8 @@ async fn look_or_wait(
     }
 }
 
-/// Notes how far a follower is in all partitions, and then lets each commit what that allows: producers that wait are
-/// answered, and this answer has the new high watermarks.
+/// Records a follower's position in all partitions, then advances their high watermarks. This completes waiting produce
+/// requests, and this response carries the new high watermarks.
 fn note_all(looked: &mut [Looked], follower: Follower) {
     for one in looked.iter_mut() {
         let noted = one.place.as_ref().map(|place| note_progress(&place.partition, &one.item.wanted.spec, follower));
@@ -210,7 +211,7 @@ fn look_all(limits: &Limits, looked: &mut [Looked]) {
     }
 }
 
-/// Lets the directory's own thread read what is not in memory, so that sending never waits for the disk.
+/// Loads uncached data on the directory's thread, so that sending never waits for the disk.
 async fn read_cold_ahead(cx: &Cx, looked: &[Looked]) {
     for one in looked {
         if let (Ok(place), Some(slice)) = (&one.place, &one.look.slice) {
@@ -272,7 +273,7 @@ fn partition_data<'a>(
     look: Look,
     (regions, leaders): (&mut Vec<Region>, &mut Leaders<'_>),
 ) -> PartitionData<'a> {
-    // Clients of before KIP-112 know no storage errors: they look for another leader.
+    // Clients older than KIP-112 do not know storage errors, so they are sent to find another leader.
     let code = match look.code {
         ErrorCode::KAFKA_STORAGE_ERROR if !call.version.can(fetch::STORAGE_ERROR) => ErrorCode::NOT_LEADER_OR_FOLLOWER,
         code => code,

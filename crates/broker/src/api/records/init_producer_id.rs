@@ -1,5 +1,5 @@
-//! InitProducerId: who a producer is (KIP-98, KIP-360). Without a transactional id it gets an id that no producer has had;
-//! with one, its coordinator fences the producer that used the transactional id before.
+//! InitProducerId: assigns a producer id and epoch (KIP-98, KIP-360). Without a transactional id, the producer gets an
+//! unused id. With one, the coordinator fences the previous producer of that transactional id.
 
 use crate::api::call::Call;
 use crate::api::transactions::fresh_id;
@@ -21,7 +21,7 @@ pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, InitProducerIdRequest<'a>
         Ok(Producer { id, epoch }) => {
             InitProducerIdResponse { producer_id: id.0, producer_epoch: epoch.0, ..InitProducerIdResponse::default() }
         }
-        // Clients of before KIP-588 know only the older code.
+        // Clients older than KIP-588 know only INVALID_PRODUCER_EPOCH.
         Err(ErrorCode::PRODUCER_FENCED) if !call.version.can(init_producer_id::PRODUCER_FENCED) => {
             refused(ErrorCode::INVALID_PRODUCER_EPOCH)
         }
@@ -65,7 +65,7 @@ async fn transactional(cx: &Cx, call: &Call<'_, InitProducerIdRequest<'_>>, id: 
     fresh_id::producer_of(cx, id, command).await
 }
 
-/// The producer that the client believes to be; None for one that starts.
+/// Returns the producer id and epoch that the client sent, or None for a new producer.
 fn expected(request: &InitProducerIdRequest<'_>) -> Result<Option<Producer>, ErrorCode> {
     match (request.producer_id, request.producer_epoch) {
         (-1, -1) => Ok(None),

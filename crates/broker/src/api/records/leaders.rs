@@ -1,4 +1,4 @@
-//! Names the leaders to turn to instead, so that clients need no metadata request (KIP-951).
+//! Adds the current leaders to responses, so that clients need no metadata request (KIP-951).
 
 use crate::api::cluster::nodes::{self, Address};
 use crate::api::session::ClientSession;
@@ -6,7 +6,7 @@ use crate::cx::Cx;
 use ottla_wire::Uuid;
 use std::collections::BTreeMap;
 
-/// A leader that an answer names.
+/// A leader that a response names.
 pub(super) struct Node {
     pub(super) id: i32,
     pub(super) host: String,
@@ -14,7 +14,7 @@ pub(super) struct Node {
     pub(super) rack: Option<String>,
 }
 
-/// The leaders that an answer names, with their addresses for the client who asks.
+/// The leaders in a response, with their addresses for the requesting client.
 pub(super) struct Leaders<'c> {
     cx: &'c Cx,
     peer: &'c ClientSession,
@@ -26,7 +26,7 @@ impl<'c> Leaders<'c> {
         Leaders { cx, peer, named: BTreeMap::new() }
     }
 
-    /// Id and epoch of a partition's leader; the topic is named by its id or, if that is zero, by its name.
+    /// Returns the id and epoch of a partition's leader; the topic is named by its id or, if that is zero, by its name.
     pub(super) fn of(&mut self, topic: &str, topic_id: Uuid, index: i32) -> Option<(i32, i32)> {
         let (leader, epoch) = self.cx.leader_of(topic, topic_id, index)?;
         if !self.named.contains_key(&leader.0)
@@ -39,7 +39,7 @@ impl<'c> Leaders<'c> {
         Some((leader.0, epoch.0))
     }
 
-    /// Where they are reached.
+    /// Returns the leaders' addresses.
     pub(super) fn nodes(self) -> impl Iterator<Item = Node> {
         self.named.into_values()
     }

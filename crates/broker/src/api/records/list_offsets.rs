@@ -1,4 +1,5 @@
-//! ListOffsets: offsets for times and for marks of the log (KIP-79, KIP-207, KIP-405, KIP-734, KIP-1005, KIP-1023).
+//! ListOffsets: offsets for timestamps and for special log positions (KIP-79, KIP-207, KIP-405, KIP-734, KIP-1005,
+//! KIP-1023).
 
 use crate::api::call::Call;
 use crate::api::records::{led, outcome};
@@ -13,20 +14,20 @@ use ottla_wire::version::Capability;
 use ottla_wire::{ApiVersion, ErrorCode};
 use std::collections::BTreeSet;
 
-/// What a timestamp asks for.
+/// The log position that a timestamp selects.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Mark {
     Latest,
     Earliest,
     MaxTimestamp,
     EarliestLocal,
-    /// Of what is in a tier; nothing is.
+    /// A position in tiered storage, which holds no data here.
     Tiered,
     At(i64),
 }
 
 impl Mark {
-    /// None for a mark that the version does not have.
+    /// Returns None for a special timestamp that the version does not support.
     fn of(timestamp: i64, version: ApiVersion) -> Option<Mark> {
         let since = |capability: Capability, mark| version.can(capability).then_some(mark);
         match timestamp {
@@ -41,7 +42,7 @@ impl Mark {
     }
 }
 
-/// Answers each partition by itself.
+/// Returns one result per partition.
 pub(crate) async fn handle<'a>(cx: &Cx, mut call: Call<'a, ListOffsetsRequest<'a>>) -> ListOffsetsResponse<'a> {
     let topics = std::mem::take(&mut call.request.topics);
     let mut response =
@@ -90,9 +91,9 @@ async fn look(
 ) -> Result<Option<TimestampOffset>, ErrorCode> {
     let mark = Mark::of(asked.timestamp, call.version).ok_or(ErrorCode::UNSUPPORTED_VERSION)?;
     let partition = led(cx, hosted, name, asked.partition_index, asked.current_leader_epoch)?;
-    // This comes before the end is read: the watermark may rise in between.
+    // Check this before reading the end offset, because the high watermark may rise in between.
     let is_known = is_end_known(call, &partition);
-    // Followers see the whole log, clients what is committed to them.
+    // Followers see the whole log. Clients see up to the high watermark or the last stable offset.
     let end = match (call.request.replica_id >= 0, call.request.isolation_level) {
         (true, _) => partition.view().end(),
         (false, 1) => partition.stable(),
@@ -118,8 +119,8 @@ async fn look(
     })
 }
 
-/// Whether clients may be told where the partition ends. The watermark of a new leader may be behind what the former one had
-/// committed, and nobody shall see the end go back (KIP-207).
+/// Checks that the end offset may be returned to clients. A new leader's high watermark may be below the former
+/// leader's, and clients must never see it decrease (KIP-207).
 fn is_end_known(call: &Call<'_, ListOffsetsRequest<'_>>, partition: &Partition) -> Result<(), ErrorCode> {
     if call.request.replica_id >= 0 || partition.knows_committed() {
         Ok(())

@@ -14,8 +14,8 @@ use crate::cx::{Cx, Hosted, Partition};
 use ottla_wire::{ErrorCode, Uuid};
 use std::sync::Arc;
 
-/// The topic that a request names, if `may` lets the caller use it. Whoever may not learns nothing about its existence by
-/// name. A topic may exist of which other brokers have all replicas.
+/// Returns the requested topic if `may` authorizes the caller. An unauthorized caller cannot learn whether a name
+/// exists. A topic may exist without a replica on this broker.
 pub(crate) fn topic(cx: &Cx, name: &str, id: Uuid, may: impl Fn(&str) -> bool) -> Result<Arc<Hosted>, ErrorCode> {
     if id.is_zero() {
         if !may(name) {
@@ -37,7 +37,7 @@ pub(crate) fn topic(cx: &Cx, name: &str, id: Uuid, may: impl Fn(&str) -> bool) -
     })
 }
 
-/// The partition `index` of a topic that the caller may use, if this broker leads it in the term `epoch` (-1: any).
+/// Returns partition `index` of an authorized topic, if this broker leads it in leader epoch `epoch` (-1 for any).
 pub(crate) fn led(
     cx: &Cx,
     hosted: Option<&Hosted>,

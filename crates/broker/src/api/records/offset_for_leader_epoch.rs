@@ -1,4 +1,4 @@
-//! OffsetForLeaderEpoch: where a leader's term ends in this log (KIP-101, KIP-320).
+//! OffsetForLeaderEpoch: the end offset of a leader epoch in this log (KIP-101, KIP-320).
 
 use crate::api::call::Call;
 use crate::api::records::led;
@@ -10,13 +10,13 @@ use ottla_messages::offset_for_leader_epoch::{
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::LeaderEpoch;
 
-/// Answers each partition by itself.
+/// Returns one result per partition.
 pub(crate) async fn handle<'a>(
     cx: &Cx,
     mut call: Call<'a, OffsetForLeaderEpochRequest<'a>>,
 ) -> OffsetForLeaderEpochResponse<'a> {
     let topics = std::mem::take(&mut call.request.topics);
-    // Followers ask as well as consumers (KIP-320).
+    // Both followers and consumers send this request (KIP-320).
     let is_broker = cx.shows(call.peer, Operation::ClusterAction, Resource::Cluster);
     let answered = topics.into_iter().map(|topic| {
         let may = is_broker || call.may(cx, Resource::Topic(&topic.topic));

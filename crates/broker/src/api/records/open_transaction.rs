@@ -1,9 +1,9 @@
 //! The first batch of a transaction in a partition: appended once the coordinator has confirmed that the partition belongs
 //! to the ongoing transaction (KIP-890).
 //!
-//! A batch is first submitted like any other. Only where no transaction of its producer is open does the log refuse it as
-//! unverified, and only then is the coordinator asked: once per transaction and partition. Clients of
-//! `transaction.version` 2 never add partitions themselves, so the question adds them.
+//! A batch is first submitted like any other. If its producer has no open transaction, the log rejects it as
+//! unverified. Only then is the coordinator contacted, once per transaction and partition. Clients of
+//! `transaction.version` 2 never add partitions themselves, so this request adds them.
 
 use super::produce::{Opening, Rejected};
 use crate::api::call::Call;
@@ -14,15 +14,15 @@ use ottla_wire::ErrorCode;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// What the log or the coordinator says of each batch: how it may be appended, or why not.
+/// For each batch, how it may be appended, or why the log or the coordinator rejected it.
 type Confirmed = Vec<Result<Origin, Rejected>>;
 
-/// Has the coordinator confirm that these batches may open a transaction in their partitions.
+/// Verifies with the coordinator that these batches may open a transaction in their partitions.
 pub(super) async fn confirm(cx: &Cx, call: &Call<'_, ProduceRequest<'_>>, openings: &[&Opening]) -> Confirmed {
     if !call.version.can(produce::TRANSACTION_V2) && !cx.storage().settings().transactions.verifies_partitions {
         return openings.iter().map(|_| Ok(Origin::Verified(Guard::NOT_NEEDED))).collect();
     }
-    // A guard is older than the confirmation that holds under it. So a marker that is written meanwhile makes it void.
+    // Create the guards before the confirmation, so that a marker written in between invalidates them.
     let mut confirmed = begin_all(cx, call, openings).await;
     let Some(add) = question(call, openings, &confirmed) else { return confirmed };
     if let Err(fault) = cx.confirm_in_transaction(add).await {
@@ -56,7 +56,7 @@ async fn begin_all(cx: &Cx, call: &Call<'_, ProduceRequest<'_>>, openings: &[&Op
     confirmed
 }
 
-/// The partitions that have a guard; None if there is none.
+/// Builds the coordinator request for the partitions that have a guard. Returns None if there are none.
 fn question(call: &Call<'_, ProduceRequest<'_>>, openings: &[&Opening], begun: &Confirmed) -> Option<Add> {
     let waiting = openings.iter().zip(begun).filter(|(_, begun)| matches!(begun, Ok(Origin::Verified(_))));
     let producer = openings.first()?.producer();
@@ -67,9 +67,9 @@ fn question(call: &Call<'_, ProduceRequest<'_>>, openings: &[&Opening], begun: &
     (!partitions.is_empty()).then_some(Add { transactional_id, producer, partitions, client_version, connection })
 }
 
-/// The coordinator's refusal as producers of this version understand it.
+/// Maps the coordinator's error to one that producers of this version understand.
 fn rejected(fault: Fault, call: &Call<'_, ProduceRequest<'_>>) -> Rejected {
-    // Older clients do not repeat a produce request for the codes of a coordinator. This one makes them repeat it.
+    // Older clients do not retry a produce request after coordinator errors, but they do after NOT_ENOUGH_REPLICAS.
     let again = |code: ErrorCode| {
         let text = format!(
             "Unable to verify the partition has been added to the transaction. Underlying error: {}",

@@ -1,9 +1,9 @@
-//! The one place where what a partition says becomes Kafka's error code.
+//! The only mapping from partition errors to Kafka's error codes.
 
 use crate::cx::{AppendError, FetchError, ReadError, Refusal, Unavailable, Uncommitted};
 use ottla_wire::ErrorCode;
 
-/// Code of a partition that does not serve.
+/// Returns the code of a partition that does not serve.
 pub(crate) fn unavailable(why: Unavailable) -> ErrorCode {
     match why {
         Unavailable::NotLeader => ErrorCode::NOT_LEADER_OR_FOLLOWER,
@@ -12,7 +12,7 @@ pub(crate) fn unavailable(why: Unavailable) -> ErrorCode {
     }
 }
 
-/// Code of a batch that was not committed.
+/// Returns the code of a batch that was not committed.
 pub(crate) fn uncommitted(why: Uncommitted) -> ErrorCode {
     match why {
         Uncommitted::Unavailable(why) => unavailable(why),
@@ -20,7 +20,7 @@ pub(crate) fn uncommitted(why: Uncommitted) -> ErrorCode {
     }
 }
 
-/// Code of a batch that was not appended.
+/// Returns the code of a batch that was not appended.
 pub(crate) fn append(error: AppendError) -> ErrorCode {
     match error {
         AppendError::Unavailable(why) => unavailable(why),
@@ -43,7 +43,7 @@ fn refused(refusal: Refusal) -> ErrorCode {
     }
 }
 
-/// Code of a slice that was not read.
+/// Returns the code of a slice that was not read.
 pub(crate) fn fetch(error: &FetchError) -> ErrorCode {
     match error {
         FetchError::Unavailable(why) => unavailable(*why),
@@ -51,7 +51,7 @@ pub(crate) fn fetch(error: &FetchError) -> ErrorCode {
     }
 }
 
-/// Code of a read that the log refuses.
+/// Returns the code of a read that the log refuses.
 pub(crate) fn read(error: &ReadError) -> ErrorCode {
     match error {
         ReadError::OutOfRange { .. } => ErrorCode::OFFSET_OUT_OF_RANGE,

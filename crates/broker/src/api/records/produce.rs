@@ -1,8 +1,8 @@
 //! Produce: batches into partitions (KIP-98, KIP-467 record errors, KIP-516 topic ids, KIP-951 new leaders).
 //!
-//! One batch a partition. Everything is submitted before anything is waited for, so that the connection writes the
-//! batches of all requests it has read with one call a partition. A request with transactional batches is alone: until they
-//! are in the log, no later one of its connection begins (KIP-890).
+//! A request has one batch per partition. All batches are submitted before any wait, so the connection writes all
+//! requests it has read with one call per partition. A request with transactional batches blocks later requests of its
+//! connection until those batches are in the log (KIP-890).
 
 use crate::api::call::{Call, Outcome};
 use crate::api::records::leaders::{Leaders, Node};
@@ -31,20 +31,20 @@ use std::time::Duration;
 struct Batch {
     partition: Arc<Partition>,
     progress: Progress,
-    /// Places in the response.
+    /// Indexes into the response.
     topic: usize,
     at: usize,
 }
 
 /// How far a batch has come.
 enum Progress {
-    /// It is in its partition's queue.
+    /// The batch is in its partition's queue.
     Submitted(Ticket),
-    /// It is in the log; the answer may have to wait.
+    /// The batch is in the log; the response may still have to wait.
     Written(Written),
-    /// It would open a transaction that its coordinator has to confirm first.
+    /// The batch would open a transaction that its coordinator must confirm first.
     Unverified,
-    /// It is not in the log; the response says why.
+    /// The batch was rejected; the response has the reason.
     Refused,
 }
 
@@ -53,7 +53,7 @@ pub(super) struct Opening {
     pub(super) partition: Arc<Partition>,
     batch: SharedBatch,
     promise: Promise,
-    /// Place among the batches of the request.
+    /// Index among the batches of the request.
     at: usize,
 }
 
@@ -74,7 +74,7 @@ impl Opening {
     }
 }
 
-/// A request on its way through its partitions.
+/// State of a produce request in progress.
 struct Request<'a> {
     response: ProduceResponse<'a>,
     batches: Vec<Batch>,
@@ -89,7 +89,7 @@ pub(super) enum Rejected {
     Refused(AppendError),
 }
 
-/// Appends, waits as `acks` says, and answers; no answer for `acks=0`.
+/// Appends the batches, waits according to `acks`, and responds. There is no response for `acks=0`.
 pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, ProduceRequest<'a>>) -> Result<ProduceResponse<'a>, Outcome> {
     let acks = call.request.acks;
     let topics = call.request.topic_data.len();
@@ -118,7 +118,7 @@ pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, ProduceRequest<'a>>) -> R
     if acks == 0 { Err(silence(&response)) } else { Ok(response) }
 }
 
-/// A client that wants no answers learns of an error by the end of its connection.
+/// Closes the connection on an error, because a client with `acks=0` gets no response.
 fn silence(response: &ProduceResponse<'_>) -> Outcome {
     let partitions = response.responses.iter().flat_map(|topic| &topic.partition_responses);
     match partitions.map(|partition| partition.error_code).find(|code| *code != 0) {
@@ -169,7 +169,7 @@ async fn submit_topic<'a>(
     });
 }
 
-/// The topic, if there is one that the caller may write to. Whoever may not learns nothing about its existence.
+/// Returns the topic if the caller may write to it. An unauthorized caller cannot learn whether it exists.
 fn admit_topic(
     cx: &Cx,
     call: &Call<'_, ProduceRequest<'_>>,
@@ -193,7 +193,7 @@ struct Admitted<'t> {
     promise: Promise,
 }
 
-/// Lets the batch for one partition through, or counts that it is rejected.
+/// Validates the batch for one partition, and counts it if it is rejected.
 fn admit<'t>(
     cx: &Cx,
     call: &Call<'_, ProduceRequest<'_>>,
@@ -232,14 +232,14 @@ fn check<'t>(
     Ok(Admitted { partition, batch: shared, promise })
 }
 
-/// Whoever writes in a transaction must name its transactional id, and must be allowed to use it.
+/// Checks that a transactional write has a transactional id that the caller is authorized for.
 fn check_transactional_id(cx: &Cx, call: &Call<'_, ProduceRequest<'_>>) -> Result<(), ErrorCode> {
     let id = call.request.transactional_id.as_deref();
     let may = |id: &str| cx.allows(call.peer, Operation::Write, Resource::TransactionalId(id));
     if id.is_some_and(may) { Ok(()) } else { Err(ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED) }
 }
 
-/// The batch as a topic with a codec of its own stores it.
+/// Recompresses the batch with the topic's codec.
 fn recompressed(batch: &ValidBatch<'_>, to: Compression, rules: &DoorRules) -> Result<SharedBatch, BatchError> {
     let bytes = Bytes::from(batch.recompressed(to, rules.inflated_bytes_max)?);
     if bytes.len() > rules.message_bytes_max {
@@ -279,7 +279,7 @@ async fn await_appends(response: &mut ProduceResponse<'_>, batches: &mut [Batch]
         let Progress::Submitted(ticket) = progress else { continue };
         let appended = ticket.await;
         let answer = &mut response.responses[*topic].partition_responses[*at];
-        // The writer answers every ticket; one that is dropped died with its partition.
+        // The writer completes every ticket, so a dropped ticket means that the partition is gone.
         *progress = match appended.unwrap_or(Err(Unavailable::NotLeader.into())) {
             Ok(written) => {
                 answer.base_offset = written.base_offset.0;
@@ -358,7 +358,7 @@ async fn await_commits(
         let wait = cx.committed(partition, written, &mut deadline, timeout);
         let failed = match wait.await {
             Err(why) => outcome::uncommitted(why),
-            // Every replica that was in sync holds the batch, and there are fewer than the topic demands by now.
+            // Every in-sync replica has the batch, but the ISR has shrunk below `min.insync.replicas`.
             Ok(()) if is_all && partition.lacks_replicas() => ErrorCode::NOT_ENOUGH_REPLICAS_AFTER_APPEND,
             Ok(()) => continue,
         };
@@ -368,7 +368,7 @@ async fn await_commits(
     }
 }
 
-/// Names the leader to turn to instead, so that clients need no metadata request (KIP-951).
+/// Adds the current leaders to the response, so that clients need no metadata request (KIP-951).
 fn add_leaders(cx: &Cx, call: &Call<'_, ProduceRequest<'_>>, response: &mut ProduceResponse<'_>) {
     if !call.version.can(produce::NEW_LEADER_HINT) {
         return;

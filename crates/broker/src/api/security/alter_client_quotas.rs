@@ -10,7 +10,7 @@ use ottla_messages::alter_client_quotas::{
 use ottla_metadata::controller::{Answer, Command, QuotaChange, Refusal};
 use ottla_wire::ErrorCode;
 
-/// Answers entity by entity, in the order of the request.
+/// Returns one result per entity, in the order of the request.
 pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, AlterClientQuotasRequest<'a>>) -> AlterClientQuotasResponse<'a> {
     let entries = &call.request.entries;
     let outcomes = if call.may(cx, Resource::Cluster) {

@@ -12,7 +12,7 @@ use ottla_wire::ErrorCode;
 use ottla_wire::sasl::scram::{Credential, ScramMechanism};
 use std::collections::BTreeSet;
 
-/// Answers user by user.
+/// Returns one result per user.
 pub(crate) async fn handle<'a>(
     cx: &Cx,
     call: Call<'a, AlterUserScramCredentialsRequest<'a>>,
@@ -45,7 +45,7 @@ pub(crate) async fn handle<'a>(
     }
 }
 
-/// Turns salted passwords into what is stored of them, so that nothing behind this line knows them.
+/// Derives the stored credentials from the salted passwords, so that no later code sees them.
 fn changes(request: &AlterUserScramCredentialsRequest<'_>) -> Vec<CredentialChange> {
     let deletions = request.deletions.iter().map(|deletion| CredentialChange {
         user: deletion.name.clone().into_owned(),

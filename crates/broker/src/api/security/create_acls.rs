@@ -1,4 +1,4 @@
-//! CreateAcls: access control lists are added (KIP-140), answered once this broker goes by them.
+//! CreateAcls: adds ACLs (KIP-140), and responds once this broker enforces them.
 
 use super::{NO_AUTHORIZER, UNKNOWN};
 use crate::api::call::{Call, Outcome};
@@ -8,7 +8,7 @@ use ottla_messages::create_acls::{AclCreation, AclCreationResult, CreateAclsRequ
 use ottla_metadata::controller::{Answer, Command, NewAcl, Refusal};
 use ottla_wire::ErrorCode;
 
-/// Answers ACL by ACL, in the order of the request.
+/// Returns one result per ACL, in the order of the request.
 pub(crate) async fn handle<'a>(
     cx: &Cx,
     call: Call<'a, CreateAclsRequest<'a>>,

@@ -1,4 +1,4 @@
-//! CreateDelegationToken: a short-lived login for somebody who shall not know the password (KIP-48, KIP-373).
+//! CreateDelegationToken: a short-lived credential for a client that must not know the password (KIP-48, KIP-373).
 
 use super::token_requests::{NO_TIME, REQUESTERS, are_allowed};
 use crate::api::call::Call;
@@ -10,7 +10,7 @@ use ottla_metadata::controller::{Answer, Command, NewToken, Refusal};
 use ottla_wire::ErrorCode;
 use ottla_wire::sasl::token::TokenHmac;
 
-/// Answers with the token and its HMAC, by which clients log in.
+/// Returns the token and its HMAC, by which clients log in.
 pub(crate) async fn handle<'a>(
     cx: &Cx,
     call: Call<'a, CreateDelegationTokenRequest<'a>>,
@@ -44,7 +44,7 @@ pub(crate) async fn handle<'a>(
     }
 }
 
-/// Whom the token shall speak for, if not for its requester.
+/// Returns the token's owner, if the request names one in place of the requester.
 fn owner(request: &CreateDelegationTokenRequest<'_>) -> Option<Principal> {
     let name = request.owner_principal_name.as_deref().filter(|name| !name.is_empty())?;
     Some(Principal::new(request.owner_principal_type.as_deref().unwrap_or("User"), name))

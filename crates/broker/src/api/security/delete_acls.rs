@@ -1,4 +1,4 @@
-//! DeleteAcls: access control lists are removed (KIP-140), answered once this broker goes by it.
+//! DeleteAcls: removes ACLs (KIP-140), and responds once this broker has applied the removal.
 
 use super::{NO_AUTHORIZER, UNKNOWN};
 use crate::api::call::{Call, Outcome};
@@ -11,7 +11,7 @@ use ottla_metadata::acl::{Acl, Filter, FilterFault};
 use ottla_metadata::controller::{Answer, Command, Refusal};
 use ottla_wire::ErrorCode;
 
-/// Answers filter by filter, in the order of the request, with the ACLs that each has removed.
+/// Returns one result per filter, in the order of the request, with the ACLs that each has removed.
 pub(crate) async fn handle<'a>(
     cx: &Cx,
     call: Call<'a, DeleteAclsRequest<'a>>,

@@ -1,4 +1,4 @@
-//! DescribeAcls: the access control lists that a filter means (KIP-140).
+//! DescribeAcls: the ACLs that match a filter (KIP-140).
 
 use super::UNKNOWN;
 use crate::api::call::{Call, Outcome};
@@ -9,7 +9,7 @@ use ottla_metadata::acl::{Acl, Filter};
 use ottla_wire::ErrorCode;
 use std::collections::BTreeMap;
 
-/// Answers the ACLs by the resources that they are about.
+/// Returns the ACLs grouped by resource.
 pub(crate) async fn handle<'a>(
     cx: &Cx,
     call: Call<'a, DescribeAclsRequest<'a>>,
@@ -27,7 +27,7 @@ pub(crate) async fn handle<'a>(
         return Ok(refused(ErrorCode::SECURITY_DISABLED, "No Authorizer is configured on the broker"));
     }
     let texts = [&request.resource_name_filter, &request.principal_filter, &request.host_filter];
-    // No ACL has a number that this release does not know.
+    // A filter with an enum value unknown to this release matches no ACL.
     let filter = Filter::new(numbers, texts.map(|text| text.as_deref())).ok();
     let image = cx.image();
     let mut by_resource: BTreeMap<_, Vec<AclDescription<'a>>> = BTreeMap::new();

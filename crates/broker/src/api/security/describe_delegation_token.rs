@@ -13,7 +13,7 @@ use ottla_metadata::controller::has_expired;
 use ottla_wire::sasl::token::TokenKey;
 use ottla_wire::{ApiVersion, ErrorCode};
 
-/// Answers with the tokens of the named owners, or of all if none are named.
+/// Returns the tokens of the named owners, or of all if none are named.
 pub(crate) async fn handle<'a>(
     cx: &Cx,
     call: Call<'a, DescribeDelegationTokenRequest<'a>>,

@@ -10,7 +10,7 @@ use ottla_messages::describe_user_scram_credentials::{
 use ottla_wire::ErrorCode;
 use std::collections::BTreeMap;
 
-/// Answers user by user; all of them if none is named.
+/// Returns one result per user, for all users if none is named.
 pub(crate) async fn handle<'a>(
     cx: &Cx,
     call: Call<'a, DescribeUserScramCredentialsRequest<'a>>,

@@ -1,4 +1,4 @@
-//! ExpireDelegationToken: a delegation token ends earlier, or at once (KIP-48).
+//! ExpireDelegationToken: makes a delegation token expire earlier or immediately (KIP-48).
 
 use super::token_requests::change;
 use crate::api::call::Call;
@@ -6,7 +6,7 @@ use crate::cx::Cx;
 use ottla_messages::expire_delegation_token::{ExpireDelegationTokenRequest, ExpireDelegationTokenResponse};
 use ottla_metadata::controller::TokenEnd;
 
-/// Answers with the new end of the token.
+/// Returns the token's new expiry time.
 pub(crate) async fn handle<'a>(
     cx: &Cx,
     call: Call<'a, ExpireDelegationTokenRequest<'a>>,

@@ -1,4 +1,4 @@
-//! APIs about who may connect, and what they may do.
+//! APIs for authentication, authorization and quotas.
 
 pub(crate) mod alter_client_quotas;
 pub(crate) mod alter_user_scram_credentials;
@@ -14,7 +14,7 @@ pub(crate) mod sasl_authenticate;
 pub(crate) mod sasl_handshake;
 mod token_requests;
 
-/// What ACLs cannot be changed or shown without.
+/// Error text for ACL requests when no authorizer is configured.
 const NO_AUTHORIZER: &str = "No Authorizer is configured.";
-/// Number of no value in every part of an ACL. Kafka closes the connection of a client that sends it.
+/// The UNKNOWN value of every ACL enum. Kafka closes the connection of a client that sends it.
 const UNKNOWN: i8 = 0;

@@ -1,4 +1,4 @@
-//! RenewDelegationToken: a delegation token holds for longer (KIP-48).
+//! RenewDelegationToken: extends a delegation token's lifetime (KIP-48).
 
 use super::token_requests::change;
 use crate::api::call::Call;
@@ -6,7 +6,7 @@ use crate::cx::Cx;
 use ottla_messages::renew_delegation_token::{RenewDelegationTokenRequest, RenewDelegationTokenResponse};
 use ottla_metadata::controller::TokenEnd;
 
-/// Answers with the new end of the token.
+/// Returns the token's new expiry time.
 pub(crate) async fn handle<'a>(
     cx: &Cx,
     call: Call<'a, RenewDelegationTokenRequest<'a>>,

@@ -1,4 +1,4 @@
-//! SaslAuthenticate: carries the tokens of a login (KIP-152) and the time for which it holds (KIP-368).
+//! SaslAuthenticate: carries SASL tokens (KIP-152) and the session lifetime (KIP-368).
 
 use crate::api::call::Call;
 use crate::authentication::Answer;
@@ -6,7 +6,8 @@ use crate::cx::Cx;
 use ottla_messages::sasl_authenticate::{SaslAuthenticateRequest, SaslAuthenticateResponse};
 use ottla_wire::ErrorCode;
 
-/// Answers a token with the next one. After a wrong one the client waits, gets the reason, and its connection ends.
+/// Responds to a token with the next one. After an invalid token, sends the reason with a delay and closes the
+/// connection.
 pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, SaslAuthenticateRequest<'a>>) -> SaslAuthenticateResponse<'a> {
     let refused = |code: ErrorCode, text: String| SaslAuthenticateResponse {
         error_code: code.code(),

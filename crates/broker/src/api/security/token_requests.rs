@@ -1,4 +1,4 @@
-//! What requests about delegation tokens have in common.
+//! Code shared by the delegation token requests.
 
 use crate::api::call::Call;
 use crate::cx::Cx;
@@ -7,18 +7,19 @@ use ottla_wire::ErrorCode;
 use ottla_wire::sasl::token::TokenHmac;
 use ottla_wire::version::Capability;
 
-/// Responses say who has asked for a token (KIP-373).
+/// Responses include the token's requester (KIP-373).
 pub(super) const REQUESTERS: Capability = Capability { since: 3 };
 /// Stands for a time in responses that have none.
 pub(super) const NO_TIME: i64 = -1;
 
-/// Whether the client may ask for tokens: it has to have proven who it is, and not by a token, which must not beget others.
+/// Returns whether the client may send token requests. It must be authenticated, and not by a token, because tokens
+/// must not create more tokens.
 pub(super) fn are_allowed<R>(call: &Call<'_, R>) -> bool {
     let identity = &call.peer.identity;
     !identity.is_by_token && identity.principal != crate::cx::rights::Principal::ANONYMOUS
 }
 
-/// Moves the end of a token. Returns the code and the new end for the response.
+/// Changes a token's expiry time. Returns the error code and the new expiry time.
 pub(super) async fn change<R: Sync>(cx: &Cx, call: &Call<'_, R>, (hmac, end): (&[u8], TokenEnd)) -> (ErrorCode, i64) {
     if !are_allowed(call) {
         return (ErrorCode::DELEGATION_TOKEN_REQUEST_NOT_ALLOWED, NO_TIME);

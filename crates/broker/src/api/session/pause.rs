@@ -12,7 +12,7 @@ pub(crate) struct Pause {
 }
 
 impl Pause {
-    /// The connection is not read before `end`.
+    /// Mutes the connection until `end`.
     pub(crate) fn until(&self, end: Monotonic) {
         self.until.fetch_max(end.0, Ordering::Relaxed);
     }
@@ -22,12 +22,12 @@ impl Pause {
         Some(self.until.load(Ordering::Relaxed)).filter(|end| *end > 0).map(Monotonic)
     }
 
-    /// The connection is read again, unless it was paused anew after `end`.
+    /// Unmutes the connection, unless the pause was extended beyond `end`.
     pub(crate) fn clear(&self, end: Monotonic) {
         let _ = self.until.compare_exchange(end.0, 0, Ordering::Relaxed, Ordering::Relaxed);
     }
 
-    /// Notes time of a thread that the connection has used.
+    /// Records thread time that the connection has used.
     pub(crate) fn has_worked(&self, time: Duration) {
         self.worked.fetch_add(u64::try_from(time.as_nanos()).unwrap_or(0), Ordering::Relaxed);
     }

@@ -1,11 +1,11 @@
-//! How far each request of a connection has come.
+//! The stage of each request of a connection.
 
 use std::sync::atomic::{AtomicU8, Ordering};
 
-/// Unanswered requests of one connection, beyond which it is not read.
+/// Maximum requests in flight on a connection. At this limit the connection is not read.
 pub(crate) const REQUESTS_MAX: usize = 16;
 
-/// How far a request has come; decides when the next one of its connection may begin.
+/// Progress of a request, which determines when the connection's next request may start.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 #[repr(u8)]
 pub(crate) enum Stage {
@@ -22,12 +22,12 @@ pub(crate) enum Stage {
 pub(crate) struct Pipeline([AtomicU8; REQUESTS_MAX]);
 
 impl Pipeline {
-    /// Notes how far the request in `slot` has come.
+    /// Sets the stage of the request in `slot`.
     pub(crate) fn set_stage(&self, slot: usize, stage: Stage) {
         self.0[slot % REQUESTS_MAX].store(stage as u8, Ordering::Relaxed);
     }
 
-    /// Returns how far the request in `slot` has come.
+    /// Returns the stage of the request in `slot`.
     pub(crate) fn stage(&self, slot: usize) -> Stage {
         match self.0[slot % REQUESTS_MAX].load(Ordering::Relaxed) {
             0 => Stage::Working,

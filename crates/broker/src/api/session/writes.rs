@@ -17,12 +17,12 @@ impl PendingWrites {
         }
     }
 
-    /// Whether no partition has a batch to be written.
+    /// Returns whether no partition has a batch to be written.
     pub(crate) fn is_empty(&self) -> bool {
         self.0.lock().is_empty()
     }
 
-    /// Writes what waits in the partitions.
+    /// Writes the partitions' queued batches.
     pub(crate) fn drive(&self) {
         loop {
             let next = self.0.lock().pop();

@@ -1,4 +1,4 @@
-//! The table's order, and every row called in every version by somebody without rights.
+//! Tests the table's order, and calls every row in every version as an unauthorized client.
 
 mod questions;
 
@@ -28,7 +28,7 @@ fn rows_are_sorted_and_on_listeners_that_the_definition_names() {
     }
 }
 
-/// Codes that say who lacks a right, and for what.
+/// Error codes of failed authorization.
 const DENIALS: [ErrorCode; 5] = [
     ErrorCode::DELEGATION_TOKEN_REQUEST_NOT_ALLOWED,
     ErrorCode::TOPIC_AUTHORIZATION_FAILED,
@@ -37,14 +37,14 @@ const DENIALS: [ErrorCode; 5] = [
     ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
 ];
 
-/// What Kafka answers to somebody without rights; None where everybody is answered, with nothing that is hidden from them.
+/// Returns Kafka's error for an unauthorized client, or None if any client gets a response that omits protected data.
 fn expected(row: &Row, version: ApiVersion) -> Option<ErrorCode> {
     if row.on == On::Controller {
         return Some(ErrorCode::CLUSTER_AUTHORIZATION_FAILED);
     }
     Some(match row.key {
         ApiKey::ApiVersions | ApiKey::DescribeCluster | ApiKey::ListGroups | ApiKey::ListTransactions => return None,
-        // These come before there are rights.
+        // These requests precede authorization.
         ApiKey::SaslHandshake | ApiKey::SaslAuthenticate => return None,
         // Older versions have no place for a code: the list of directories is empty.
         ApiKey::DescribeLogDirs if version.0 < 3 => return None,
@@ -89,7 +89,7 @@ fn expected(row: &Row, version: ApiVersion) -> Option<ErrorCode> {
     })
 }
 
-/// Has a listener answer somebody who sends no credentials.
+/// Sends a request to a listener as an anonymous client.
 fn answer(runtime: &Runtime, cx: &Arc<Cx>, row: &Row, question: &Question) -> Result<Vec<u8>, String> {
     let kind = if row.on == On::Controller { ListenerKind::Controller } else { ListenerKind::Broker };
     let address = "127.0.0.1:9".parse().expect("an address");
@@ -108,7 +108,7 @@ fn contains(bytes: &[u8], what: &[u8]) -> bool {
     bytes.windows(what.len()).any(|window| window == what)
 }
 
-/// A broker without directories and quorum, whose ACLs are those of its image.
+/// Returns a broker without directories and quorum, whose ACLs are those of its image.
 pub(in crate::api) fn cx(runtime: &Runtime) -> Arc<Cx> {
     let texts = [
         ("process.roles", "broker,controller"),

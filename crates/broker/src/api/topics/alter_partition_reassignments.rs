@@ -1,4 +1,4 @@
-//! AlterPartitionReassignments: partitions move to other brokers, or stay after all (KIP-455, KIP-860).
+//! AlterPartitionReassignments: starts or cancels partition reassignments (KIP-455, KIP-860).
 
 use super::within;
 use crate::api::call::Call;
@@ -11,7 +11,7 @@ use ottla_messages::alter_partition_reassignments::{
 use ottla_metadata::controller::{Answer, Command, Refusal, TopicOutcomes, TopicReassignment};
 use ottla_wire::ErrorCode;
 
-/// Answers partition by partition, once the reassignments have begun.
+/// Returns one result per partition, once the reassignments have begun.
 pub(crate) async fn handle<'a>(
     cx: &Cx,
     call: Call<'a, AlterPartitionReassignmentsRequest<'a>>,

@@ -1,4 +1,4 @@
-//! CreatePartitions: more partitions for topics, answered once this broker serves them (KIP-195).
+//! CreatePartitions: adds partitions to topics, and responds once this broker serves them (KIP-195).
 
 use super::within;
 use crate::api::call::Call;
@@ -10,7 +10,7 @@ use ottla_messages::create_partitions::{
 use ottla_metadata::controller::{Answer, Command, MorePartitions, Refusal};
 use ottla_wire::ErrorCode;
 
-/// Answers topic by topic.
+/// Returns one result per topic.
 pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, CreatePartitionsRequest<'a>>) -> CreatePartitionsResponse<'a> {
     let request = &call.request;
     let (allowed, refused): (Vec<_>, Vec<_>) =

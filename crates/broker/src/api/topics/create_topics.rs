@@ -1,4 +1,5 @@
-//! CreateTopics: new topics in one atomic batch, answered once this broker serves them (KIP-4, KIP-464, KIP-525, KIP-516).
+//! CreateTopics: creates topics in one atomic batch, and responds once this broker serves them (KIP-4, KIP-464,
+//! KIP-525, KIP-516).
 
 use super::within;
 use crate::api::call::Call;
@@ -13,7 +14,7 @@ use ottla_metadata::settings::{Layers, topic};
 use ottla_wire::ErrorCode;
 use std::collections::BTreeSet;
 
-/// Answers topic by topic.
+/// Returns one result per topic.
 pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, CreateTopicsRequest<'a>>) -> CreateTopicsResponse<'a> {
     let request = &call.request;
     let (allowed, refused): (Vec<_>, Vec<_>) =
@@ -93,7 +94,7 @@ fn result<'a>(
     }
 }
 
-/// Every setting that the new topic has, by name.
+/// Returns every setting that the new topic has, by name.
 fn configs<'a>(cx: &Cx, created: &CreatedTopic) -> Vec<CreatableTopicConfigs<'a>> {
     let image = cx.image();
     let layers = Layers { topic: Some(&created.configs), ..cx.control().rules().layers(&image) };

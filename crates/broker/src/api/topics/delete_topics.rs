@@ -8,7 +8,7 @@ use ottla_messages::delete_topics::{self, DeletableTopicResult, DeleteTopicsRequ
 use ottla_metadata::controller::{Answer, Command, DeletedTopic, Refusal, TopicChoice};
 use ottla_wire::{ErrorCode, Uuid};
 
-/// Answers topic by topic.
+/// Returns one result per topic.
 pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, DeleteTopicsRequest<'a>>) -> DeleteTopicsResponse<'a> {
     let request = &call.request;
     let by_name = request.topic_names.iter().map(|name| (Some(name.clone().into_owned()), Uuid::ZERO));
@@ -34,8 +34,8 @@ pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, DeleteTopicsRequest<'a>>)
     DeleteTopicsResponse { responses: outcomes.into_iter().map(shown).collect(), ..DeleteTopicsResponse::default() }
 }
 
-/// Returns the topic if the caller may delete it, else as an error. The controller says of those let through whether they
-/// exist, so that a caller who may not even see a topic by this name is refused before.
+/// Returns the topic as `Ok` if the caller may delete it, else as `Err`. The controller reveals whether a topic exists,
+/// so a caller that may not describe the name is rejected here.
 fn admit(cx: &Cx, call: &Call<'_, DeleteTopicsRequest<'_>>, choice: TopicChoice) -> Result<TopicChoice, TopicChoice> {
     if cx.shows(call.peer, Operation::Delete, Resource::Cluster) {
         return Ok(choice);
@@ -46,7 +46,7 @@ fn admit(cx: &Cx, call: &Call<'_, DeleteTopicsRequest<'_>>, choice: TopicChoice)
         (Some(name), _) if image.topic(name).is_none() && sees(name) => Ok(choice),
         (Some(name), _) if call.may(cx, Resource::Topic(name)) => Ok(choice),
         (Some(_), _) => Err(choice),
-        // Ids tell nothing, and are no secret.
+        // Topic ids reveal nothing and are not secret.
         (None, None) => Ok(choice),
         (None, Some(topic)) if call.may(cx, Resource::Topic(&topic.name)) => Ok(choice),
         (None, Some(topic)) => Err(TopicChoice { name: sees(&topic.name).then(|| topic.name.to_string()), ..choice }),

@@ -21,7 +21,7 @@ type Request<'a> = DescribeTopicPartitionsRequest<'a>;
 type Response<'a> = DescribeTopicPartitionsResponse<'a>;
 type ResponseTopic<'a> = DescribeTopicPartitionsResponseTopic<'a>;
 
-/// Answers topics in the order of their names, from the cursor on, as many partitions as fit.
+/// Returns topics in the order of their names, from the cursor on, as many partitions as fit.
 pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, Request<'a>>) -> Response<'a> {
     let image = cx.image();
     let request = &call.request;
@@ -54,7 +54,7 @@ pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, Request<'a>>) -> Response
                 continue;
             }
         } else if !call.may(cx, Resource::Topic(name)) {
-            // Whether such a topic exists is not told.
+            // The response must not reveal whether the topic exists.
             let error = error_topic(name, ErrorCode::TOPIC_AUTHORIZATION_FAILED);
             hidden.push(ResponseTopic { is_internal: false, ..error });
             continue;
@@ -68,7 +68,7 @@ pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, Request<'a>>) -> Response
     response
 }
 
-/// The protocol has no code for the whole answer: each topic carries it.
+/// Rejects the request. The protocol has no top-level error code, so each topic carries the error.
 fn invalid<'a>(request: &Request<'_>) -> Response<'a> {
     let topics = request.topics.iter().map(|topic| error_topic(&topic.name, ErrorCode::INVALID_REQUEST));
     Response { topics: topics.collect(), ..Response::default() }

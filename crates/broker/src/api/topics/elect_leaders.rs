@@ -10,7 +10,7 @@ use ottla_messages::elect_leaders::{
 use ottla_metadata::controller::{Answer, Command, ElectionKind, Refusal, TopicOutcomes};
 use ottla_wire::ErrorCode;
 
-/// Answers partition by partition.
+/// Returns one result per partition.
 pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, ElectLeadersRequest<'a>>) -> ElectLeadersResponse<'a> {
     let request = &call.request;
     let kind = match request.election_type {

@@ -1,4 +1,4 @@
-//! ListPartitionReassignments: partitions on their way to other brokers (KIP-455).
+//! ListPartitionReassignments: reassignments in progress (KIP-455).
 
 use crate::api::call::Call;
 use crate::cx::Cx;
@@ -12,7 +12,7 @@ use ottla_metadata::image::Partition;
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::PartitionIndex;
 
-/// Answers the topics that have some.
+/// Returns the topics with reassignments in progress.
 pub(crate) async fn handle<'a>(
     cx: &Cx,
     call: Call<'a, ListPartitionReassignmentsRequest<'a>>,
@@ -41,7 +41,7 @@ pub(crate) async fn handle<'a>(
     ListPartitionReassignmentsResponse { error_message: None, topics, ..ListPartitionReassignmentsResponse::default() }
 }
 
-/// Those of the partitions that are being reassigned; None if there are none.
+/// Returns the partitions being reassigned, or None if there are none.
 fn moving<'a, 'b>(
     topic: &Topic,
     partitions: impl Iterator<Item = (&'b PartitionIndex, &'b Partition)>,

@@ -1,4 +1,4 @@
-//! Metadata: brokers, topics, partitions and who leads them; missing topics are made when both sides want that
+//! Metadata: brokers, topics, partitions and leaders. Missing topics are created if both client and broker allow it
 //! (KIP-4, KIP-78, KIP-112, KIP-320, KIP-430, KIP-516).
 
 use crate::api::call::Call;
@@ -21,13 +21,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Time that a request for a missing topic may take to make it.
+/// Time limit for creating a missing topic.
 const AUTO_CREATE_MAX: Duration = Duration::from_secs(10);
 
 type Asking<'a> = Call<'a, MetadataRequest<'a>>;
 type ResponseTopic<'a> = MetadataResponseTopic<'a>;
 
-/// Answers the topics asked for, or all.
+/// Returns the topics asked for, or all.
 pub(crate) async fn handle<'a>(cx: &Cx, call: Asking<'a>) -> MetadataResponse<'a> {
     let request = &call.request;
     let topics = match wanted(&call) {
@@ -50,7 +50,7 @@ pub(crate) async fn handle<'a>(cx: &Cx, call: Asking<'a>) -> MetadataResponse<'a
     }
 }
 
-/// What a request asks for.
+/// The requested topics.
 enum Wanted<'a> {
     All,
     Named(BTreeSet<&'a str>),
@@ -76,7 +76,7 @@ fn wanted<'a>(call: &'a Asking<'_>) -> Wanted<'a> {
     if ids.is_empty() { Wanted::Named(names) } else { Wanted::Identified(ids) }
 }
 
-/// Refuses the whole request. Most versions have no code of their own for that, so that each topic carries it.
+/// Rejects the whole request. Most versions have no top-level error code, so each topic carries the error.
 fn invalid<'a>(request: &MetadataRequest<'_>, code: ErrorCode) -> MetadataResponse<'a> {
     let topics = request.topics.iter().flatten();
     let named = topics.map(|topic| (topic.name.clone().unwrap_or_default().into_owned(), topic.topic_id));
@@ -134,10 +134,10 @@ fn why_missing(name: &str) -> ErrorCode {
     }
 }
 
-/// Makes missing topics where client and broker want that; answers why some were not made.
+/// Creates missing topics if client and broker allow it. Returns the errors of topics that were not created.
 async fn create(cx: &Cx, call: &Asking<'_>, missing: &[&str]) -> BTreeMap<String, ErrorCode> {
     let mut refused = BTreeMap::new();
-    // Versions without the choice always want it.
+    // Versions without the flag always allow creation.
     if !cx.config().topics.auto_create || !call.request.allow_auto_topic_creation {
         return refused;
     }
@@ -165,11 +165,11 @@ async fn create(cx: &Cx, call: &Asking<'_>, missing: &[&str]) -> BTreeMap<String
     for (name, outcome) in outcomes {
         match outcome {
             Ok(_) => tracing::info!(topic = name, "topic created since a client asked for it"),
-            // Another request was quicker: the topic is coming.
+            // Another request created the topic first, and it will appear soon.
             Err(refusal) if refusal.code == ErrorCode::TOPIC_ALREADY_EXISTS => {
                 refused.insert(name, ErrorCode::LEADER_NOT_AVAILABLE);
             }
-            // As in Kafka, a client over its quota asks again until the topic is there.
+            // As in Kafka, a client over its quota retries until the topic exists.
             Err(refusal) if refusal.code == ErrorCode::THROTTLING_QUOTA_EXCEEDED => {
                 refused.insert(name, ErrorCode::UNKNOWN_TOPIC_OR_PARTITION);
             }
@@ -248,7 +248,7 @@ fn shown_partition(
     } else {
         ErrorCode::LEADER_NOT_AVAILABLE
     };
-    // The oldest version wants an error for brokers that it is not told about.
+    // The oldest version expects an error if unavailable brokers are omitted.
     if !call.version.can(metadata::UNAVAILABLE_BROKERS_LEFT_OUT) {
         let before = replica_nodes.len() + isr_nodes.len();
         replica_nodes.retain(|id| serving.has(ottla_wire::ids::BrokerId(*id)));

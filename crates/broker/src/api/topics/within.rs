@@ -1,4 +1,4 @@
-//! Commands to the controller within the time and the quota that their client has.
+//! Submits controller commands within the client's timeout and quota.
 
 use crate::api::call::Call;
 use crate::cx::Cx;
@@ -8,13 +8,13 @@ use ottla_wire::ErrorCode;
 use ottla_wire::version::Capability;
 use std::time::Duration;
 
-/// Submits a command. It goes on when the time is over; the client only does not wait for it any longer.
+/// Submits a command. After the timeout the command continues, but the client no longer waits for it.
 pub(super) async fn submit(cx: &Cx, command: Command, timeout_ms: i32) -> Result<Answer, Refusal> {
     submit_within(cx, command, (timeout_ms, &|_| true)).await
 }
 
-/// Like [`submit`], for a command that creates or deletes partitions. Clients that know `throttling` are refused what is over
-/// their quota, others have to wait afterwards (KIP-599).
+/// Like [`submit`], for a command that creates or deletes partitions. If the client supports `throttling`, mutations
+/// over its quota are rejected. Other clients are throttled afterwards (KIP-599).
 pub(super) async fn submit_charged<R: Sync>(
     cx: &Cx,
     call: &Call<'_, R>,

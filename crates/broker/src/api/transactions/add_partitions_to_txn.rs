@@ -34,7 +34,7 @@ pub(crate) async fn handle<'a>(
         let error_code = ErrorCode::CLUSTER_AUTHORIZATION_FAILED.code();
         return AddPartitionsToTxnResponse { error_code, ..AddPartitionsToTxnResponse::default() };
     }
-    // Another broker asks for producers that do not wait for each other.
+    // Another broker sends these requests for independent producers, so the next request need not wait.
     call.set_stage(Stage::Settled);
     let mut response = AddPartitionsToTxnResponse::default();
     for transaction in &call.request.transactions {
@@ -89,7 +89,7 @@ async fn of_client<'a>(
     };
     let mut results = results(topics, &codes);
     if !call.version.can(add_partitions_to_txn::PRODUCER_FENCED) {
-        // Clients of before KIP-588 know only the older code.
+        // Clients older than KIP-588 know only INVALID_PRODUCER_EPOCH.
         for result in results.iter_mut().flat_map(|topic| &mut topic.results_by_partition) {
             if result.partition_error_code == ErrorCode::PRODUCER_FENCED.code() {
                 result.partition_error_code = ErrorCode::INVALID_PRODUCER_EPOCH.code();
@@ -106,7 +106,7 @@ fn partitions<'r>(topics: &'r [AddPartitionsToTxnTopic<'_>]) -> impl Iterator<It
     })
 }
 
-/// The codes if the client may not write to some of the topics; only brokers write to internal ones.
+/// Returns the codes if the client may not write to some of the topics; only brokers write to internal ones.
 fn forbidden(cx: &Cx, call: &Call<'_, AddPartitionsToTxnRequest<'_>>, add: &Add) -> Option<Codes> {
     let may = |(topic, _): &TopicPartition| {
         !is_internal_topic(topic) && cx.allows(call.peer, Operation::Write, Resource::Topic(topic))
@@ -114,7 +114,7 @@ fn forbidden(cx: &Cx, call: &Call<'_, AddPartitionsToTxnRequest<'_>>, add: &Add)
     failed(cx, add, may)
 }
 
-/// The codes if some of the partitions do not exist.
+/// Returns the codes if some of the partitions do not exist.
 fn missing(cx: &Cx, add: &Add) -> Option<Codes> {
     failed(cx, add, |_| true)
 }
@@ -156,7 +156,7 @@ async fn verify(cx: &Cx, add: Add) -> Codes {
     }
 }
 
-/// The codes in the order of the request.
+/// Returns the codes in the order of the request.
 fn results<'a>(topics: &[AddPartitionsToTxnTopic<'a>], codes: &Codes) -> Vec<AddPartitionsToTxnTopicResult<'a>> {
     let topic = |topic: &AddPartitionsToTxnTopic<'a>| {
         let name = Arc::<str>::from(&*topic.name);

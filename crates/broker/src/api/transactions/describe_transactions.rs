@@ -42,7 +42,7 @@ async fn describe(cx: &Cx, id: &str) -> Result<Description, ErrorCode> {
     }
 }
 
-/// The description with the topics alone that the caller may see.
+/// Returns the description with only the topics that the caller may see.
 fn shown<'a>(
     cx: &Cx,
     call: &Call<'a, DescribeTransactionsRequest<'a>>,

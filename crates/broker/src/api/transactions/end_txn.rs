@@ -1,5 +1,5 @@
-//! EndTxn: commits or aborts the ongoing transaction (KIP-98). From version 5 on the client gets the next epoch with the
-//! answer, so that an epoch names one transaction (KIP-890).
+//! EndTxn: commits or aborts the ongoing transaction (KIP-98). From version 5 on the client gets the next epoch with
+//! the response, so that an epoch names one transaction (KIP-890).
 
 use super::fresh_id;
 use crate::api::call::Call;
@@ -11,7 +11,7 @@ use ottla_wire::ErrorCode;
 use ottla_wire::ids::{ProducerEpoch, ProducerId};
 use std::sync::Arc;
 
-/// Has the coordinator decide the end; the markers follow after the answer.
+/// Passes the commit or abort to the coordinator. The markers are written after the response.
 pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, EndTxnRequest<'a>>) -> EndTxnResponse {
     let refused = |code: ErrorCode| EndTxnResponse { error_code: code.code(), ..EndTxnResponse::default() };
     let request = &call.request;
@@ -33,7 +33,7 @@ pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, EndTxnRequest<'a>>) -> En
         Ok(producer) => {
             EndTxnResponse { producer_id: producer.id.0, producer_epoch: producer.epoch.0, ..EndTxnResponse::default() }
         }
-        // Clients of before KIP-588 know only the older code.
+        // Clients older than KIP-588 know only INVALID_PRODUCER_EPOCH.
         Err(ErrorCode::PRODUCER_FENCED) if !call.version.can(end_txn::PRODUCER_FENCED) => {
             refused(ErrorCode::INVALID_PRODUCER_EPOCH)
         }

@@ -1,4 +1,4 @@
-//! Commands that may need a producer id which nobody has used.
+//! Commands that may need an unused producer id.
 
 use crate::cx::Cx;
 use crate::cx::transactions::{Answer, Command, Producer};

@@ -1,4 +1,5 @@
-//! ListTransactions: what this broker coordinates, by state, producer id, duration and pattern (KIP-664, KIP-994, KIP-1152).
+//! ListTransactions: transactions that this broker coordinates, filtered by state, producer id, duration and pattern
+//! (KIP-664, KIP-994, KIP-1152).
 
 use crate::api::call::Call;
 use crate::cx::Cx;
@@ -67,10 +68,10 @@ pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, ListTransactionsRequest<'
     }
 }
 
-/// The pattern, to match whole ids.
+/// Compiles the pattern to match whole ids.
 fn compile(pattern: &str) -> Result<Regex, regex::Error> {
     let build = |pattern: &str| RegexBuilder::new(pattern).size_limit(PATTERN_BYTES_MAX).build();
-    // What does not stand alone, such as `a)(b`, must not be completed by what is put around it.
+    // Compile the pattern alone first, because the wrapping group would make an invalid one such as `a)(b` valid.
     build(pattern)?;
     build(&format!(r"\A(?:{pattern})\z"))
 }

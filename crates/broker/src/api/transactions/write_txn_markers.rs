@@ -15,12 +15,12 @@ use ottla_wire::ErrorCode;
 use ottla_wire::ids::{ProducerEpoch, ProducerId};
 use std::sync::Arc;
 
-/// Most transactions of one request that are ended concurrently. It bounds the memory that a request can claim.
+/// Maximum transactions of one request that are ended concurrently. It bounds the memory that a request can claim.
 const CONCURRENT_MAX: usize = 10_000;
 
 /// Appends the markers of all transactions without waiting for each other's commits. Each partition has an error code of its own.
 pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, WriteTxnMarkersRequest<'a>>) -> WriteTxnMarkersResponse<'a> {
-    // No transaction waits for another one, whose markers another broker has sent before on the same connection.
+    // A transaction must not wait for the markers of another one sent earlier on the same connection.
     call.set_stage(Stage::Settled);
     let may = cx.shows(call.peer, Operation::Alter, Resource::Cluster) || call.may(cx, Resource::Cluster);
     let mut response = WriteTxnMarkersResponse::default();
@@ -39,7 +39,7 @@ fn denied(marker: &WritableTxnMarker<'_>) -> Vec<ErrorCode> {
     partitions.map(|_| ErrorCode::CLUSTER_AUTHORIZATION_FAILED).collect()
 }
 
-/// Writes the markers of one transaction; the codes stand in the order of its partitions.
+/// Writes the markers of one transaction; the codes are in the order of its partitions.
 async fn write(cx: &Cx, marker: &WritableTxnMarker<'_>) -> Vec<ErrorCode> {
     let end = TransactionEnd {
         producer_id: ProducerId(marker.producer_id),

@@ -53,7 +53,7 @@ const ALGORITHMS: [(&str, Algorithm); 10] = [
     ("EdDSA", Algorithm::Curve("Ed25519", &signature::ED25519)),
 ];
 
-/// A key as the set has it.
+/// A key in its JSON form.
 #[derive(Deserialize)]
 struct Written {
     kty: String,
@@ -82,12 +82,12 @@ impl KeySet {
         Ok(KeySet(signing.filter_map(Key::read).collect()))
     }
 
-    /// Whether there is no key at all.
+    /// Returns whether there is no key at all.
     pub(super) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// Whether there is a key with this id.
+    /// Returns whether there is a key with this id.
     pub(super) fn has(&self, id: &str) -> bool {
         self.0.iter().any(|key| key.id.as_deref() == Some(id))
     }

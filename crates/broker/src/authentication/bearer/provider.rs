@@ -1,5 +1,5 @@
-//! The keys of an identity provider that has them at a URL. They are fetched before clients come, from time to time, and
-//! when a token names one that is not there; the former keys count while the provider is down.
+//! Fetches an identity provider's keys from a URL: at startup, periodically, and when a token names an unknown key. The
+//! previous keys stay valid while the provider is down.
 
 use super::keys::KeySet;
 use arc_swap::ArcSwapOption;
@@ -11,8 +11,8 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Notify;
 
-/// Shortest time between two fetches because of unknown keys. Clients choose which key their tokens name, and must not have
-/// the broker call the provider as often as they like.
+/// Minimum interval between fetches for unknown keys. Clients choose the key id, and must not be able to trigger
+/// unlimited calls to the provider.
 const HURRIED_EVERY: Duration = Duration::from_secs(10);
 
 /// When keys are fetched.
@@ -43,9 +43,9 @@ pub(crate) struct Provider {
     pace: Pace,
     /// None until the first fetch that has succeeded.
     keys: ArcSwapOption<KeySet>,
-    /// Told when an unknown key shall be looked for.
+    /// Notified to trigger a fetch for an unknown key.
     wanted: Notify,
-    /// When that was last done. A leaf lock.
+    /// Time of the last such trigger. A leaf lock.
     hurried: Mutex<Option<Monotonic>>,
 }
 
@@ -57,12 +57,12 @@ impl Provider {
     /// Returns the keys that were fetched last.
     ///
     /// # Errors
-    /// There were none yet.
+    /// No fetch has succeeded yet.
     pub(super) fn keys(&self) -> Result<Arc<KeySet>, String> {
         self.keys.load_full().ok_or_else(|| format!("{} has not given any keys yet", self.url))
     }
 
-    /// Has the keys fetched soon, because a token names an unknown one: the provider may have a new key.
+    /// Triggers an early fetch, because a token names an unknown key that may be new.
     pub(super) fn look_for_new(&self, now: Monotonic) {
         let mut hurried = self.hurried.lock();
         if hurried.is_none_or(|last| now.since(last) >= HURRIED_EVERY) {
@@ -76,7 +76,7 @@ impl Provider {
         self.refresh(host, 0).await;
     }
 
-    /// Fetches the keys anew, for as long as the broker runs.
+    /// Fetches the keys again, for as long as the broker runs.
     pub(crate) async fn follow(self: Arc<Self>, host: Host) {
         let mut failures = u32::from(self.keys.load().is_none());
         loop {
@@ -90,7 +90,7 @@ impl Provider {
         }
     }
 
-    /// Fetches the keys after so many failures in a row, and returns how many there are now. An outage has one line in the log.
+    /// Fetches the keys and returns the updated count of consecutive failures. An outage is logged once.
     async fn refresh(&self, host: &Host, failures: u32) -> u32 {
         match self.fetch(host).await {
             Ok(()) => {

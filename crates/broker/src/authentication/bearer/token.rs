@@ -1,4 +1,4 @@
-//! JSON Web Tokens (RFC 7519): what is signed, by whom, and the claims that a server expects.
+//! Validates the signature and claims of JSON Web Tokens (RFC 7519).
 
 use super::keys::KeySet;
 use base64::Engine;
@@ -8,15 +8,15 @@ use ottla_wire::sasl::server::Bearer;
 use serde_json::{Map, Value};
 use std::fmt::Display;
 
-/// What a token has to say to count.
+/// Requirements for a valid token.
 #[derive(Debug)]
 pub(super) struct Expected {
     pub(super) signature: Signature,
-    /// Services, one of which the token has to be for; empty for any.
+    /// Accepted audiences, of which the token must name one; empty accepts any.
     pub(super) audiences: Vec<String>,
-    /// Provider that has to have made the token; None for any.
+    /// Required issuer; None accepts any.
     pub(super) issuer: Option<String>,
-    /// How far the clocks of both may be apart.
+    /// Allowed clock skew between broker and provider.
     pub(super) skew_ms: i64,
     /// Claim with the name of the user.
     pub(super) subject: String,
@@ -25,13 +25,13 @@ pub(super) struct Expected {
 /// Whether tokens are signed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Signature {
-    /// By a key of the provider.
+    /// Tokens must be signed with a key of the provider.
     Needed,
-    /// Not at all: anybody can make one.
+    /// Tokens are unsigned, so any client can create one.
     Absent,
 }
 
-/// Returns whom a token names, or why it does not count.
+/// Returns a token's bearer, or why the token is invalid.
 pub(super) fn check(token: &str, keys: &KeySet, expected: &Expected, now: WallClock) -> Result<Bearer, String> {
     let parts: Vec<&str> = token.split('.').collect();
     let [header, claims, signature] = parts[..] else { return Err("it does not have three parts".to_owned()) };
@@ -53,7 +53,7 @@ pub(super) fn check(token: &str, keys: &KeySet, expected: &Expected, now: WallCl
     check_claims(&object(claims, "payload")?, expected, now)
 }
 
-/// Returns the id of the key that a token says it is signed by.
+/// Returns the signing key id from a token's header.
 pub(super) fn key_id(token: &str) -> Option<String> {
     let header = object(token.split('.').next()?, "header").ok()?;
     header.get("kid")?.as_str().map(str::to_owned)
@@ -102,7 +102,7 @@ fn wrong(claims: &Map<String, Value>, name: &str, expected: impl Display) -> Str
     format!("claim {name}: expected {expected}, found {found}")
 }
 
-/// A time in milliseconds since the epoch; tokens have seconds, possibly with a fraction.
+/// Returns a time in milliseconds since the epoch; tokens have seconds, possibly with a fraction.
 fn time(claims: &Map<String, Value>, name: &str) -> Result<Option<i64>, String> {
     let Some(value) = claims.get(name) else { return Ok(None) };
     let seconds = value.as_f64().filter(|seconds| *seconds >= 0.0);

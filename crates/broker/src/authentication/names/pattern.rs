@@ -44,7 +44,7 @@ impl Pattern {
         self.whole.is_match(text).map_err(|error| error.to_string())
     }
 
-    /// Replaces every match. Unlike the library, Java also replaces an empty match directly behind another match.
+    /// Replaces every match. Unlike the library, Java also replaces an empty match directly after another match.
     pub(super) fn replace_all(&self, text: &str, replacement: &str) -> Result<String, String> {
         let (mut out, mut copied, mut from) = (String::new(), 0, 0);
         while from <= text.len()
@@ -87,7 +87,7 @@ fn has_unicode_flag(group: &str) -> bool {
         .is_some_and(|flags| flags.chars().take_while(char::is_ascii_alphabetic).any(|flag| flag == 'U'))
 }
 
-/// Translates the escape behind a backslash.
+/// Translates the escape after a backslash.
 fn escape(rest: &mut &str) -> Option<String> {
     let char = take(rest)?;
     let not = if char.is_ascii_uppercase() { "^" } else { "" };

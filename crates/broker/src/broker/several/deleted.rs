@@ -12,14 +12,14 @@ const RECORDS: i32 = 20;
 const KEPT_FROM: i64 = 15;
 const EARLIEST: i64 = -2;
 
-/// The broker that leads partition 0, as any of the others says, and a connection to it.
+/// Returns the leader of partition 0 according to the broker `asked`, and a connection to that leader.
 async fn leader(sim: &Sim, client: &Node, asked: &str) -> Option<(usize, Connection)> {
     let any = ask(sim, client, asked).await?;
     let (leader, _) = *partitions(sim, &any).await?.first()?;
     Some((leader, ask(sim, client, NAMES.get(leader.checked_sub(1)?)?).await?))
 }
 
-/// Error code and low watermark.
+/// Returns the error code and low watermark.
 async fn delete(sim: &Sim, leader: &Connection) -> (i16, i64) {
     let partition = DeleteRecordsPartition { partition_index: 0, offset: KEPT_FROM };
     let topic = DeleteRecordsTopic { name: "t".into(), partitions: vec![partition] };
@@ -48,7 +48,7 @@ fn deleted_records_stay_deleted_when_another_broker_leads() {
             for sequence in 0..RECORDS {
                 produce(&sim, &connection, 0, id, sequence).await.expect("all is well");
             }
-            // The followers wait for news when the request comes.
+            // The followers' fetches are waiting for data when the request arrives.
             sim.sleep(Duration::from_millis(sim.random("pause").below(600))).await;
             assert_eq!(delete(&sim, &connection).await, (0, KEPT_FROM));
             nodes[former - 1].crash(Crash::Process);

@@ -1,4 +1,4 @@
-//! A broker whose disk is full hands over what it leads, and takes part again when there is room.
+//! A broker with a full disk hands over its leaderships, and rejoins when space is free.
 
 use super::replicated::{partitions, produce, producer_id, until_whole, whole_cluster};
 use super::{DIR, NAMES, SECOND, ask};
@@ -7,11 +7,11 @@ use ottla_sim::{Node, Sim, seeds};
 use std::path::Path;
 
 const PLENTY: u64 = 1 << 40;
-/// What else lies on the disk, and how much is free beside it: less than a hundredth, and enough for the metadata log.
+/// Bytes of other files on the disk, and free bytes: less than 1%, but enough for the metadata log.
 const OTHER_BYTES: usize = 64 << 20;
 const FREE_BYTES: u64 = 500 << 10;
 
-/// Others have nearly filled the disk.
+/// Nearly fills the disk with an unrelated file.
 fn fill(node: &Node) {
     let disk = node.host().disk;
     let file = disk.open(Path::new("/other"), Open::Create).expect("a disk that works");
@@ -20,7 +20,7 @@ fn fill(node: &Node) {
     node.disk().set_capacity(space.total - space.free + FREE_BYTES);
 }
 
-/// Who leads partition 0, as a broker says.
+/// Returns the leader of partition 0 according to a broker.
 async fn leader(sim: &Sim, client: &Node, asked: usize) -> Option<usize> {
     let any = ask(sim, client, NAMES[asked]).await?;
     partitions(sim, &any).await?.first()?.0.checked_sub(1)

@@ -1,4 +1,4 @@
-//! What the nodes of a simulated run warn of. A run stays on the thread of its test, so that each thread keeps its own lines.
+//! Captures the warnings of simulated nodes. A run stays on its test's thread, so each thread keeps its own lines.
 
 use std::cell::RefCell;
 use std::fmt::{self, Write};
@@ -20,7 +20,7 @@ pub(super) fn listen() {
     LINES.set(Some(Vec::new()));
 }
 
-/// The lines since `listen` in which `part` occurs.
+/// Returns the lines since `listen` in which `part` occurs.
 pub(super) fn lines(part: &str) -> Vec<String> {
     let of = |lines: &Vec<String>| lines.iter().filter(|line| line.contains(part)).cloned().collect();
     LINES.with_borrow(|lines| lines.as_ref().map(of).unwrap_or_default())

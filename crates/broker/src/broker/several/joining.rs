@@ -1,4 +1,4 @@
-//! Controllers that get their votes by themselves, also one that comes back with an empty disk.
+//! Controllers join the voter set automatically, even after returning with an empty disk.
 
 use super::{DIR, NAMES, SECOND, ask, format_for, start_with};
 use ottla_messages::describe_quorum::{DescribeQuorumRequest, RequestPartitionData, RequestTopicData};
@@ -18,7 +18,7 @@ fn begin(node: &Node, id: usize) {
     start_with(node, id, settings);
 }
 
-/// Ids of the voters with their directories, as a broker says.
+/// Returns the voter ids and directories according to a broker.
 pub(super) async fn voters(sim: &Sim, client: &Node, broker: &str) -> BTreeMap<i32, Uuid> {
     let Some(connection) = ask(sim, client, broker).await else { return BTreeMap::new() };
     let partition = RequestPartitionData { partition_index: 0 };

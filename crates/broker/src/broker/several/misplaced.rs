@@ -1,5 +1,5 @@
-//! Nodes that were set up wrongly or have lost something: the log says in one sentence what is wrong and what helps, the
-//! cluster goes on, and no acknowledged record is lost.
+//! Nodes that are misconfigured or have lost data. One log line names the problem and the remedy, the cluster keeps
+//! running, and no acknowledged record is lost.
 
 use super::heard::{lines, listen};
 use super::replicated::{create, log_of, partitions, produce, producer_id, until_whole};
@@ -38,7 +38,7 @@ impl Cluster {
         cluster
     }
 
-    /// The broker that leads partition 0, as the one with the index `asked` says.
+    /// Returns the leader of partition 0 according to the broker with index `asked`.
     async fn leader(&self, sim: &Sim, asked: usize) -> Option<usize> {
         let any = ask(sim, &self.client, NAMES[asked]).await?;
         partitions(sim, &any).await?.first()?.0.checked_sub(1)
@@ -73,7 +73,7 @@ impl Cluster {
     }
 }
 
-/// A fourth node, which has only the broker's role.
+/// Starts a fourth node, which has only the broker role.
 fn start_fourth(node: &Node, advertised: &'static str) {
     let further = vec![
         ("node.id", "4"),

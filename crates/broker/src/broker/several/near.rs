@@ -11,12 +11,12 @@ use ottla_wire::batch::Batches;
 const RACKS: [&str; 3] = ["r1", "r2", "r3"];
 const SELECTOR: &str = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
 
-/// What a consumer was answered about partition 0.
+/// A consumer's fetch result for partition 0.
 #[derive(PartialEq, Eq, Debug)]
 struct Fetched {
     code: ErrorCode,
     preferred: i32,
-    /// Offset after the last record; where it was asked for if none came.
+    /// Offset after the last record, or the fetch offset if no record came.
     end: i64,
 }
 
@@ -71,7 +71,7 @@ fn a_consumer_reads_from_the_replica_in_its_rack_only_what_is_committed() {
             assert_eq!(fetch(&sim, &to_leader, 0, RACKS[leader]).await, all());
             assert_eq!(fetch(&sim, &to_leader, 0, "elsewhere").await, all());
             assert_eq!(fetch(&sim, &to_near, 0, RACKS[near]).await, all());
-            // One follower is cut off: the other one has the next record, and nobody may see it.
+            // One follower is partitioned away. The other one has the next record, but must hide it from consumers.
             sim.network().block(&nodes[far], &nodes[leader]);
             assert_eq!(produce(&sim, &to_leader, 0, id, 5).await, None, "it is not committed in time");
             assert_eq!(fetch(&sim, &to_near, 0, RACKS[near]).await, all(), "seed {seed}");

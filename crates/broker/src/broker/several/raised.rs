@@ -1,4 +1,4 @@
-//! A quorum whose voters stand in the settings of its nodes gets them into its log, and then takes in another one.
+//! A static quorum moves its voter set into the log, and then adds a voter.
 
 use super::joining::voters;
 use super::replicated::{until_whole, whole_cluster};
@@ -8,7 +8,7 @@ use ottla_raft::format::Quorum;
 use ottla_sim::{Crash, Node, Sim, seeds};
 use ottla_wire::ErrorCode;
 
-/// Raises `kraft.version`, or only asks whether that can be done; what a broker answers.
+/// Raises `kraft.version`, or only validates the change. Returns the broker's response.
 async fn raise(sim: &Sim, client: &Node, validate_only: bool) -> (ErrorCode, String) {
     let any = ask(sim, client, NAMES[0]).await.expect("all is well");
     let update = FeatureUpdateKey {
@@ -55,7 +55,7 @@ fn voters_of_the_settings_get_into_the_log_and_another_one_joins() {
                 sim.sleep(SECOND).await;
             }
 
-            // What the log says counts after a restart too, though the settings still name three voters.
+            // The voter set in the log also applies after a restart, although the settings still name three voters.
             for (node, id) in nodes.iter().zip(1..) {
                 node.crash(Crash::Power);
                 node.restart();

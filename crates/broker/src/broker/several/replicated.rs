@@ -1,5 +1,5 @@
-//! Records on three simulated nodes: brokers are killed, lose power and are cut off while producers with acks=all go on.
-//! What was acknowledged is there once and in order, and all replicas end with the same bytes.
+//! Replication on three simulated nodes. Brokers are killed, lose power and are partitioned while producers write with
+//! acks=all. Acknowledged records appear once and in order, and all replicas end with the same bytes.
 
 use super::{DIR, NAMES, SECOND, ask, format_disk, start};
 use ottla_client::Connection;
@@ -21,7 +21,7 @@ const ROUNDS: usize = 4;
 /// The newest versions that name topics.
 pub(super) const BY_NAME: Option<ApiVersion> = Some(ApiVersion(12));
 
-/// Leader and number of replicas in sync of each partition, as a broker says.
+/// Returns the leader and ISR size of each partition according to a broker.
 pub(super) async fn partitions(sim: &Sim, connection: &Connection) -> Option<Vec<(usize, usize)>> {
     let topic = MetadataRequestTopic { name: Some("t".into()), ..MetadataRequestTopic::default() };
     let request = MetadataRequest { topics: Some(vec![topic]), ..MetadataRequest::default() };
@@ -73,7 +73,7 @@ pub(super) async fn producer_id(sim: &Sim, client: &Node) -> ProducerId {
     }
 }
 
-/// Sends the record with this sequence number once; its offset if it was acknowledged.
+/// Sends the record with this sequence number once. Returns its offset if it was acknowledged.
 pub(super) async fn produce(sim: &Sim, leader: &Connection, index: i32, id: ProducerId, sequence: i32) -> Option<i64> {
     let producer = Producer { id, epoch: ProducerEpoch(0), base_sequence: sequence };
     let mut builder = BatchBuilder::new(Offset(0)).producer(producer);
@@ -127,8 +127,8 @@ pub(super) async fn whole_cluster(sim: &Sim) -> ([Node; NAMES.len()], Node) {
     (nodes, client)
 }
 
-/// Waits until every node says that every partition has all replicas in sync. The others may not have heard yet that one has
-/// ended; a node that was restarted knows better, since it takes clients only after the controller has registered it anew.
+/// Waits until every node reports a full ISR for every partition. Other nodes may not have noticed a crash yet. A
+/// restarted node is up to date, because it accepts clients only after it has registered again.
 pub(super) async fn until_whole(sim: &Sim, client: &Node) {
     let deadline = sim.now() + 30 * SECOND;
     for name in NAMES {

@@ -17,7 +17,7 @@ use std::time::Duration;
 const RECORD_BYTES: usize = 60_000;
 /// In all 3 MB.
 const RECORDS: usize = 50;
-/// Bytes a second. What Kafka's 11 samples of a second allow at once comes on top.
+/// Bytes per second. Kafka's 11 one-second samples allow an additional burst.
 const RATE: &str = "100000";
 
 async fn produce(sim: &Sim, leader: &Connection) {
@@ -54,7 +54,7 @@ pub(super) async fn set(
     assert_eq!(reply.body().expect("an answer is whole").responses[0].error_code, 0);
 }
 
-/// How long a broker takes that comes back to 3 MB that it lacks.
+/// Returns how long a returning broker takes to replicate 3 MB.
 async fn catch_up(sim: &Sim, nodes: &[Node; 3], client: &Node, is_throttled: bool) -> Duration {
     let any = ask(sim, client, NAMES[0]).await.expect("all is well");
     if is_throttled {

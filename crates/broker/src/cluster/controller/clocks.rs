@@ -1,14 +1,14 @@
-//! Whether the clock of this machine goes with that of the active controller, which stamps every batch of metadata.
+//! Detects clock skew against the active controller, which timestamps every metadata batch.
 
 use ottla_host::{Monotonic, WallClock};
 use std::time::Duration;
 
-/// Difference that harms nobody, in ms. Batches take a moment to get here.
+/// Tolerated skew in ms. It also covers the transit time of batches.
 const HARMLESS_MS: u64 = 30_000;
-/// Batches of the past, which a start reads, are older than this without a wrong clock; they are read in less time.
+/// Time that skew must persist. Old batches replayed at startup look skewed too, but their replay takes less time.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// What was seen of the two clocks.
+/// Observed skew between the two clocks.
 #[derive(Debug, Default)]
 pub(super) struct Clocks {
     /// Since when they have differed without a break.
@@ -17,8 +17,7 @@ pub(super) struct Clocks {
 }
 
 impl Clocks {
-    /// Takes in a batch with the time at which it was appended. Returns by how many ms this clock is ahead, once for each time
-    /// that it goes wrong.
+    /// Records a batch's append time. Returns how many ms this clock is ahead, once per period of skew.
     pub(super) fn note(&mut self, now: Monotonic, wall: WallClock, appended_ms: i64) -> Option<i64> {
         let ahead = wall.0.saturating_sub(appended_ms);
         if ahead.unsigned_abs() < HARMLESS_MS {

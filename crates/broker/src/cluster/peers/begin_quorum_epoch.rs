@@ -44,7 +44,7 @@ pub(super) fn heard(edge: &Edge, response: &BeginQuorumEpochResponse<'_>) -> Res
     lead.answer(endpoint, Body::BeginEpoch)
 }
 
-/// Reads a request of another replica.
+/// Decodes a request from another replica.
 pub(crate) fn asked(request: &BeginQuorumEpochRequest<'_>) -> Result<Request, ErrorCode> {
     let topic = only(&request.topics).filter(|topic| topic.topic_name == TOPIC);
     let partition = topic.and_then(|topic| only(&topic.partitions)).filter(|partition| partition.partition_index == 0);
@@ -63,7 +63,7 @@ pub(crate) fn asked(request: &BeginQuorumEpochRequest<'_>) -> Result<Request, Er
     })
 }
 
-/// Writes the answer to a request that came by `listener`.
+/// Builds the response to a request received on `listener`.
 pub(crate) fn answer<'a>(answer: &Answer, listener: &str, version: ApiVersion) -> BeginQuorumEpochResponse<'a> {
     let Lead { code, leader, epoch } = Lead::of(answer);
     let partition =

@@ -17,7 +17,7 @@ pub(super) fn ask<'a>(
     endpoints: &'a [Endpoint],
 ) -> EndQuorumEpochRequest<'a> {
     let candidate = |key: &ReplicaKey| ReplicaInfo { candidate_id: key.id.0, candidate_directory_id: directory(*key) };
-    // Each version takes the list that it knows.
+    // Each version encodes only one of the two lists.
     let partition = RequestPartitionData {
         partition_index: 0,
         leader_id: leader.0,
@@ -46,7 +46,7 @@ pub(super) fn heard(edge: &Edge, response: &EndQuorumEpochResponse<'_>) -> Resul
     lead.answer(endpoint, Body::EndEpoch)
 }
 
-/// Reads a request of another replica.
+/// Decodes a request from another replica.
 pub(crate) fn asked(request: &EndQuorumEpochRequest<'_>) -> Result<Request, ErrorCode> {
     let topic = only(&request.topics).filter(|topic| topic.topic_name == TOPIC);
     let partition = topic.and_then(|topic| only(&topic.partitions)).filter(|partition| partition.partition_index == 0);
@@ -67,7 +67,7 @@ pub(crate) fn asked(request: &EndQuorumEpochRequest<'_>) -> Result<Request, Erro
     })
 }
 
-/// Writes the answer to a request that came by `listener`.
+/// Builds the response to a request received on `listener`.
 pub(crate) fn answer<'a>(answer: &Answer, listener: &str, version: ApiVersion) -> EndQuorumEpochResponse<'a> {
     let Lead { code, leader, epoch } = Lead::of(answer);
     let partition =

@@ -46,7 +46,8 @@ pub(super) fn ask(edge: &Edge, place: Place) -> FetchRequest<'_> {
     }
 }
 
-/// Reads the answer to a fetch from offset `from`. The response borrows from `frame`: records are kept without a copy.
+/// Reads the response to a fetch from offset `from`. The response borrows from `frame`: records are kept without a
+/// copy.
 pub(super) fn heard(edge: &Edge, from: Offset, response: &FetchResponse<'_>, frame: &Bytes) -> Result<Reply, Unheard> {
     no_error(response.error_code)?;
     let partition = only(&response.responses).and_then(|topic| only(&topic.partitions)).ok_or(Unheard::NoPartition)?;
@@ -70,7 +71,7 @@ pub(super) fn heard(edge: &Edge, from: Offset, response: &FetchResponse<'_>, fra
     Ok(Reply { answer, bytes: frame.slice_ref(records) })
 }
 
-/// Reads a request of another replica.
+/// Decodes a request from another replica.
 pub(crate) fn asked(request: &FetchRequest<'_>, version: ApiVersion) -> Result<Request, ErrorCode> {
     let topic = only(&request.topics).filter(|topic| topic.topic_id == Uuid::METADATA_TOPIC || topic.topic == TOPIC);
     let partition = topic.and_then(|topic| only(&topic.partitions)).filter(|partition| partition.partition == 0);
@@ -90,7 +91,7 @@ pub(crate) fn asked(request: &FetchRequest<'_>, version: ApiVersion) -> Result<R
     })
 }
 
-/// Writes the answer to a request that came by `listener`. `records` stand for the reply's bytes.
+/// Builds the response to a request received on `listener`. `records` represents the reply's bytes.
 pub(crate) fn answer<'a>(
     answer: &Answer,
     records: Records<'a>,

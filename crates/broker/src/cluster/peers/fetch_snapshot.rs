@@ -58,7 +58,7 @@ pub(super) fn heard(edge: &Edge, response: &FetchSnapshotResponse<'_>, frame: &B
     Ok(Reply { answer: lead.answer(endpoint, body)?, bytes })
 }
 
-/// Reads a request of another replica.
+/// Decodes a request from another replica.
 pub(crate) fn asked(request: &FetchSnapshotRequest<'_>) -> Result<Request, ErrorCode> {
     let topic = only(&request.topics).ok_or(ErrorCode::INVALID_REQUEST)?;
     let partition = only(&topic.partitions).ok_or(ErrorCode::INVALID_REQUEST)?;
@@ -70,13 +70,13 @@ pub(crate) fn asked(request: &FetchSnapshotRequest<'_>) -> Result<Request, Error
         replica: ReplicaKey::new(BrokerId(request.replica_id), partition.replica_directory_id),
         epoch: LeaderEpoch(partition.current_leader_epoch),
         snapshot: OffsetAndEpoch { epoch: LeaderEpoch(epoch), offset: Offset(end_offset) },
-        // A position below zero lies outside of every snapshot, as does this one.
+        // A negative position is outside every snapshot, and so is `u64::MAX`.
         position: u64::try_from(partition.position).unwrap_or(u64::MAX),
         bytes_max: u32::try_from(request.max_bytes).unwrap_or(0),
     })
 }
 
-/// Writes the answer to a request that came by `listener`. `piece` stands for the reply's bytes.
+/// Builds the response to a request received on `listener`. `piece` represents the reply's bytes.
 pub(crate) fn answer<'a>(
     answer: &Answer,
     piece: Records<'a>,

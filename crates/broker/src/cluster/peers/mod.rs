@@ -1,5 +1,5 @@
-//! Raft's values as Kafka's messages and back: what replicas of the metadata quorum say to each other. One file for each
-//! API; [`network`] carries the messages.
+//! Converts between raft's types and the Kafka messages that quorum replicas exchange. Each API has one file;
+//! [`network`] transports the messages.
 
 pub(crate) mod begin_quorum_epoch;
 pub(crate) mod end_quorum_epoch;
@@ -23,7 +23,7 @@ use ottla_wire::{DecodeError, ErrorCode};
 /// Topic of the metadata log; its partition is 0.
 pub(crate) const TOPIC: &str = "__cluster_metadata";
 
-/// What each message of this node states, and each one to it is held against.
+/// Values written into outgoing messages and checked in incoming ones.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Edge {
     /// Id of the cluster.
@@ -38,13 +38,13 @@ impl Edge {
     }
 }
 
-/// Why an answer of another replica says nothing about the quorum.
+/// Why a response from another replica is unusable.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 pub(crate) enum Unheard {
     /// It cannot be decoded.
     #[error("an answer that cannot be read: {0}")]
     Decode(#[from] DecodeError),
-    /// The replica does not deal with the request.
+    /// The replica rejected the request.
     #[error("{0}")]
     Code(ErrorCode),
     /// It is about something else than the metadata log.
@@ -52,7 +52,7 @@ pub(crate) enum Unheard {
     NoPartition,
 }
 
-/// Leader and epoch as every answer has them.
+/// Leader and epoch as every response has them.
 #[derive(Clone, Copy)]
 struct Lead {
     code: i16,
@@ -65,7 +65,7 @@ impl Lead {
         Lead { code: code_of(answer.refusal).code(), leader: node_number(answer.leader), epoch: answer.epoch.0 }
     }
 
-    /// The answer that a replica gave. `endpoint` is where it says that the leader listens.
+    /// Builds a replica's answer. `endpoint` is the leader's address according to that replica.
     fn answer(self, endpoint: Option<Endpoint>, body: Body) -> Result<Answer, Unheard> {
         Ok(Answer {
             refusal: refusal_of(self.code)?,
@@ -85,7 +85,7 @@ fn directory(key: ReplicaKey) -> Uuid {
     key.directory.unwrap_or(Uuid::ZERO)
 }
 
-/// The leader's node, host and port on `listener`, for answers in versions that have room for it.
+/// Returns the leader's id, host and port on `listener`, if the response version has these fields.
 fn leader_address<'a>(answer: &'a Answer, listener: &str, has_room: bool) -> Option<(i32, &'a str, u16)> {
     let leader = answer.leader.filter(|_| has_room)?;
     let endpoint = answer.endpoints.iter().find(|endpoint| endpoint.listener == listener)?;
@@ -128,12 +128,12 @@ fn refusal_of(code: i16) -> Result<Option<Refusal>, Unheard> {
     Ok(Some(refusal))
 }
 
-/// An error of the whole answer.
+/// Checks the top-level error code.
 fn no_error(code: i16) -> Result<(), Unheard> {
     if code == ErrorCode::NONE.code() { Ok(()) } else { Err(Unheard::Code(ErrorCode::from_code(code))) }
 }
 
-/// The one element of a list with one element.
+/// Returns the one element of a list with one element.
 fn only<T>(list: &[T]) -> Option<&T> {
     if let [one] = list { Some(one) } else { None }
 }

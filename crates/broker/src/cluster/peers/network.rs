@@ -1,5 +1,5 @@
-//! Carries raft's requests to other nodes. Each has a connection to itself while it waits, so that a vote never waits
-//! behind a fetch; connections are kept for the next one.
+//! Sends raft's requests to other nodes. Each request in flight has its own connection, so a vote never waits behind a
+//! fetch. Connections are reused.
 
 use super::super::control::Control;
 use super::vote::Ballot;
@@ -20,7 +20,7 @@ use std::time::Duration;
 /// Connections to one node that are kept for the next request.
 const IDLE_MAX: usize = 2;
 
-/// The way to the other replicas of the quorum.
+/// Transport to the other replicas of the quorum.
 pub(crate) struct Network(Arc<Shared>);
 
 struct Shared {
@@ -29,13 +29,13 @@ struct Shared {
     identity: Identity,
     /// `controller.quorum.request.timeout.ms`.
     timeout: Duration,
-    /// Hears of nodes whose process has ended.
+    /// Notified when a node's process has ended.
     control: Arc<Control>,
     /// A leaf lock, never held across a wait.
     lines: Mutex<BTreeMap<BrokerId, Line>>,
 }
 
-/// What is known of the way to one node.
+/// Connection state for one node.
 #[derive(Default)]
 struct Line {
     idle: Vec<Connection>,
@@ -47,10 +47,10 @@ struct Line {
     is_foreign: bool,
 }
 
-/// Nodes that start or stop together miss each other for a while; only after this time it is worth a warning.
+/// Delay before a warning, because nodes that start or stop together are briefly unreachable.
 const PATIENCE: Duration = Duration::from_secs(5);
 
-/// Why a request got no answer.
+/// Why a request got no response.
 #[derive(Debug, thiserror::Error)]
 enum Failure {
     #[error("nobody has said where it listens")]
@@ -72,12 +72,12 @@ impl From<DecodeError> for Failure {
 }
 
 impl Failure {
-    /// Whether nobody listens at the node's address.
+    /// Returns whether the connection was refused.
     fn is_refused(&self) -> bool {
         matches!(self, Failure::Open(OpenError::Connect { error, .. }) if error.kind() == io::ErrorKind::ConnectionRefused)
     }
 
-    /// Whether the node knows no version of the request that could carry it.
+    /// Returns whether the node knows no version of the request that could carry it.
     fn is_unsupported(&self) -> bool {
         matches!(self, Failure::Call(CallError::Unsupported { .. } | CallError::Encode(_)))
     }
@@ -137,7 +137,7 @@ impl Shared {
             self.keep(to.id, connection);
         }
         match (outcome, request) {
-            // A node from before KIP-996 gets a real vote, one from before KIP-853 wants no report.
+            // A node without KIP-996 gets a regular vote request instead. A node without KIP-853 needs no voter update.
             (Err(failure), Request::Vote { epoch, pre_vote: true, .. }) if failure.is_unsupported() => {
                 Ok(unsupported(*epoch, Body::Vote { granted: false }))
             }
@@ -199,7 +199,7 @@ impl Shared {
         Ok(Reply { answer, bytes: Bytes::new() })
     }
 
-    /// A connection that is open and leads to `address`; others to the node are closed.
+    /// Returns a connection that is open and leads to `address`; others to the node are closed.
     fn take(&self, node: BrokerId, address: (&str, u16)) -> Option<Connection> {
         let peer = format!("{}:{}", address.0, address.1);
         let mut lines = self.lines.lock();
@@ -235,7 +235,7 @@ impl Shared {
             self.control.set_astray(true);
         }
         let mut lines = self.lines.lock();
-        // All controllers of the other cluster answer the same: one line is enough.
+        // All controllers of the other cluster return the same error, so one log line is enough.
         let is_known = is_foreign && lines.values().any(|line| line.is_foreign);
         let line = lines.entry(to.id).or_default();
         let since = *line.failing.get_or_insert(now);
@@ -265,13 +265,13 @@ impl Shared {
     }
 }
 
-/// What a node would answer that does not know the version of a request.
+/// Builds the reply of a node that does not support the request's version.
 fn unsupported(epoch: LeaderEpoch, body: Body) -> Reply {
     let refusal = Some(Refusal::UnsupportedVersion);
     Reply { answer: Answer { refusal, epoch, leader: None, endpoints: Vec::new(), body }, bytes: Bytes::new() }
 }
 
-/// Names a node for the log. That of a bootstrap server is not known, only its address.
+/// Formats a node for the log. A bootstrap server has only an address and no known id.
 fn name(to: &Destination) -> String {
     let address = to.endpoints.first().map(|endpoint| format!("{}:{}", endpoint.host, endpoint.port));
     match (address, to.id.0 >= 0) {

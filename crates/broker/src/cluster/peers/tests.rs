@@ -1,4 +1,4 @@
-//! Every request and answer of raft survives the way through Kafka's messages, in each version that Kafka 3.9 to 4.4 uses.
+//! Every raft request and response round-trips through Kafka's messages, in each version that Kafka 3.9 to 4.4 uses.
 
 use super::vote::Ballot;
 use super::{Edge, begin_quorum_epoch, end_quorum_epoch, fetch, fetch_snapshot, update_raft_voter, vote};
@@ -45,7 +45,7 @@ fn answers(body: &Body) -> [Answer; 2] {
     [answer, refused]
 }
 
-/// The answer as a version carries it.
+/// Returns the response as a version carries it.
 fn told(answer: &Answer, has_endpoints: bool) -> Answer {
     let endpoints = if has_endpoints { answer.endpoints.clone() } else { Vec::new() };
     Answer { endpoints, ..answer.clone() }
@@ -71,7 +71,7 @@ fn votes_survive_the_wire() {
         let edge = edge();
         let request = sent!(VoteRequest, vote::ask(&edge, ballot), version, frame);
         assert_eq!(request.cluster_id.as_deref(), Some("a cluster"));
-        // Version 0 knows neither directories nor who is meant.
+        // Version 0 has neither directory ids nor the target voter.
         let known = |key: ReplicaKey| if version.0 >= 1 { key } else { ReplicaKey { directory: None, ..key } };
         let voter = Some(key(2)).filter(|_| version.0 >= 1);
         let expected =
@@ -136,7 +136,7 @@ fn fetches_survive_the_wire() {
                 bytes_max: 1 << 20,
             };
             let request = sent!(FetchRequest, fetch::ask(&edge, wanted), version, frame);
-            // A peer that cannot tell its high watermark is not to be woken for it.
+            // A peer that cannot send its high watermark must not be woken when the high watermark changes.
             let high_watermark = if version.0 >= 18 { known } else { Some(Offset(i64::MAX)) };
             let expected = Request::Fetch {
                 replica: wanted.replica,

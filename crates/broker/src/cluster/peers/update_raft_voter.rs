@@ -1,4 +1,4 @@
-//! UpdateRaftVoter: a voter tells its leader where it listens and what it supports (KIP-853).
+//! UpdateRaftVoter: a voter reports its endpoints and supported versions to the leader (KIP-853).
 
 use super::{Edge, Lead, Unheard, directory};
 use ottla_messages::update_raft_voter::{
@@ -35,7 +35,7 @@ pub(super) fn heard(edge: &Edge, response: &UpdateRaftVoterResponse<'_>) -> Resu
     lead.answer(port.map(|port| edge.endpoint(host, port)), Body::UpdateVoter)
 }
 
-/// Reads a request of another replica.
+/// Decodes a request from another replica.
 pub(crate) fn asked(request: &UpdateRaftVoterRequest<'_>) -> Result<Request, ErrorCode> {
     let key = ReplicaKey::new(BrokerId(request.voter_id), request.voter_directory_id);
     if key.id.0 < 0 || key.directory.is_none() || request.listeners.is_empty() {
@@ -55,7 +55,7 @@ pub(crate) fn asked(request: &UpdateRaftVoterRequest<'_>) -> Result<Request, Err
     Ok(Request::UpdateVoter { epoch: LeaderEpoch(request.current_leader_epoch), voter })
 }
 
-/// Writes the answer to a request that came by `listener`.
+/// Builds the response to a request received on `listener`.
 pub(crate) fn answer<'a>(answer: &Answer, listener: &str) -> UpdateRaftVoterResponse<'a> {
     let Lead { code, leader, epoch } = Lead::of(answer);
     let address = super::leader_address(answer, listener, true);

@@ -1,20 +1,21 @@
-//! Failed log directories of which no controller has heard: others cannot take over what lies there.
+//! Tracks failed log directories not yet reported to a controller. Other brokers cannot take over their partitions
+//! until then.
 
 use ottla_host::Monotonic;
 use ottla_wire::Uuid;
 use std::time::Duration;
 
-/// What the controller knows of failed directories.
+/// Reporting state of failed directories.
 #[derive(Debug, Default)]
 pub(super) struct Untold {
     told: Vec<Uuid>,
-    /// Since when one has failed that is not among them.
+    /// Time since which a failure has been unreported.
     since: Option<Monotonic>,
 }
 
 impl Untold {
-    /// Takes in a heartbeat that has named the directories `failed`, and whether it was answered. Returns for how long the
-    /// controller lacks one of them.
+    /// Records a heartbeat that listed the directories `failed`, and whether it got a response. Returns how long a
+    /// failure has been unreported.
     pub(super) fn note(&mut self, now: Monotonic, failed: Vec<Uuid>, is_answered: bool) -> Duration {
         if is_answered {
             self.told = failed;

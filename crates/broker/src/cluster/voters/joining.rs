@@ -1,7 +1,7 @@
-//! A controller without a vote gets one by itself (`controller.quorum.auto.join.enable`, KIP-853).
+//! Adds this controller to the voter set automatically (`controller.quorum.auto.join.enable`, KIP-853).
 //!
-//! The entry that the node had with a former directory goes first: its log is gone, and it would count as a voter that never
-//! answers.
+//! An entry with the node's former directory id is removed first. Its log is gone, so it would count as a voter that
+//! never responds.
 
 use super::super::Control;
 use super::super::channel::ActiveController;
@@ -28,16 +28,16 @@ pub(crate) struct Joining {
     pub(crate) interval: Duration,
 }
 
-/// What the voters lack.
+/// The next change to the voter set.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Step {
-    /// The node has a vote with another directory.
+    /// The node is a voter under another directory id.
     Remove(ReplicaKey),
     Add,
 }
 
 impl Joining {
-    /// Watches over the vote for as long as the node runs.
+    /// Keeps this controller in the voter set while the node runs.
     pub(crate) async fn run(self) {
         loop {
             self.host.tasks.sleep_until(self.host.clock.monotonic() + self.interval).await;

@@ -10,11 +10,11 @@ use ottla_wire::ids::BrokerId;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// Longest time that a broker may take for markers: a little more than it waits for them to be committed.
+/// Maximum time that a broker may take for markers: a little more than it waits for them to be committed.
 const ANSWER_MAX: Duration = Duration::from_secs(35);
 
-/// Has `broker` end a producer's transaction in partitions that it leads. The outcomes stand in the order of `partitions`.
-/// A marker without an answer may have been written; it can be repeated.
+/// Sends markers to `broker` for partitions that it leads. The outcomes are in the order of `partitions`. A marker
+/// without a response may have been written, and can be retried.
 pub(super) async fn write(
     host: &Host,
     brokers: &Brokers,
@@ -33,7 +33,7 @@ pub(super) async fn write(
     partitions.iter().map(outcome).collect()
 }
 
-/// The error code of each partition that the broker has answered for.
+/// Returns the error code of each partition in the broker's response.
 async fn ask<'p>(
     host: &Host,
     brokers: &Brokers,

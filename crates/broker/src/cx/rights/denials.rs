@@ -1,4 +1,4 @@
-//! Which denials were logged lately: a client without a right tries again and again, and must not fill the log.
+//! Deduplicates logged denials, so that a client that keeps retrying cannot flood the log.
 
 use ottla_host::Monotonic;
 use std::collections::BTreeSet;
@@ -8,7 +8,7 @@ use std::time::Duration;
 const QUIET: Duration = Duration::from_secs(600);
 /// Different denials that are logged within [`QUIET`].
 const DENIALS_MAX: usize = 1_000;
-/// Bytes by which two denials are told apart.
+/// Length of the prefix by which denials are compared.
 const BYTES_MAX: usize = 512;
 
 /// The denials logged since `since`.
@@ -19,7 +19,7 @@ pub(super) struct Denials {
 }
 
 impl Denials {
-    /// Whether `denial` is to be logged now.
+    /// Returns whether `denial` is to be logged now.
     pub(super) fn is_news(&mut self, now: Monotonic, denial: &str) -> bool {
         if self.since.is_none_or(|since| now >= since + QUIET) {
             *self = Denials { since: Some(now), logged: BTreeSet::new() };

@@ -1,14 +1,15 @@
-//! The partitions of a session that a fetch has to look at: partitions report themselves, at rest they cost nothing.
+//! The partitions of a session that a fetch must read. Partitions add themselves when they change, so idle ones cost
+//! nothing.
 
 use ottla_replica::{Change, Watcher};
 use parking_lot::Mutex;
 use std::collections::VecDeque;
 use tokio::sync::Notify;
 
-/// Whose changes a session is about.
+/// The kind of reader that a session serves.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Audience {
-    /// Reads what is committed.
+    /// Reads up to the high watermark.
     Consumers,
     /// Reads to the log's end.
     Followers,
@@ -61,7 +62,7 @@ impl Ready {
         slots.for_each(|slot| queue.push(slot));
     }
 
-    /// Puts slots back that had no turn, in their order, before all others.
+    /// Puts unserved slots back at the front, in their order.
     pub(super) fn put_first(&self, slots: &[u32]) {
         let mut queue = self.queue.lock();
         for slot in slots.iter().rev() {
@@ -82,7 +83,8 @@ impl Ready {
         slots
     }
 
-    /// Waits for a change that is worth an answer. Each ends one wait: a fetch that finds too little waits again.
+    /// Waits for a change that may complete the fetch. Each change ends one wait; a fetch that finds too little data
+    /// waits again.
     pub(super) async fn rung(&self) {
         loop {
             {

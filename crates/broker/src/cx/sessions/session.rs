@@ -1,4 +1,4 @@
-//! One fetch session: its partitions, what the client was told of each, and which a fetch has to look at.
+//! One fetch session: its partitions, the offsets last sent for each, and the partitions that a fetch must read.
 
 use super::ready::{Audience, Ready};
 use super::{NO_SESSION, Told, Wanted, listed};
@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-/// What a client that was told nothing knows: whatever the offsets are, they are news.
+/// Initial state, which differs from all real offsets, so that they are always sent.
 const NOTHING: Told = Told { watermark: -1, log_start: -1 };
 
 /// A partition as a fetch takes it from its session.
@@ -20,10 +20,10 @@ pub(crate) struct Item {
     pub(crate) wanted: Wanted,
 }
 
-/// What a look at a partition has shown.
+/// Result of reading a partition.
 pub(crate) struct Seen<'a> {
     pub(crate) item: &'a Item,
-    /// None for an error or a divergence, which is told each time.
+    /// None for an error or a divergence, which is sent every time.
     pub(crate) told: Option<Told>,
     pub(crate) has_data: bool,
     /// Whether the client has everything that it may read.
@@ -34,7 +34,7 @@ pub(crate) struct Seen<'a> {
 struct Kept {
     wanted: Wanted,
     told: Told,
-    /// The watch that lets the partition rest.
+    /// Change subscription that lets fetches skip the idle partition.
     watching: Option<Watching>,
 }
 
@@ -43,7 +43,8 @@ impl Kept {
         Kept { wanted, told: NOTHING, watching: None }
     }
 
-    /// Has the partition report its changes. Returns whether it did not before: it may have changed since it was looked at.
+    /// Subscribes to the partition's changes. Returns true if there was no subscription, because the partition may have
+    /// changed since it was read.
     fn watch(&mut self, slot: u32, partition: Option<&Arc<Partition>>, ready: &Arc<Ready>) -> bool {
         let Some(partition) = partition else { return true };
         if self.watching.as_ref().is_some_and(|watching| Arc::ptr_eq(watching.partition(), partition)) {
@@ -65,8 +66,8 @@ struct List {
     places: BTreeMap<Place, u32>,
 }
 
-/// A partition rests as long as it is watched, has nothing to read, and nothing has changed since the client was told of it.
-/// All others are in the list of ready partitions, or in the hands of a fetch that puts them back.
+/// A partition is idle while it is watched, has no data to read, and is unchanged since the last response. Every other
+/// partition is in the ready list, or held by a fetch that puts it back.
 pub(super) struct Session {
     /// Lock order: before the locks of partitions' watchers, and before that of `ready`.
     list: Mutex<List>,
@@ -82,12 +83,12 @@ impl Session {
         Session { list: Mutex::new(list), ready: Arc::new(Ready::new(audience)), partitions }
     }
 
-    /// Number of partitions.
+    /// Returns the number of partitions.
     pub(super) fn len(&self) -> usize {
         self.partitions.load(Ordering::Relaxed)
     }
 
-    /// Gets ready for further requests, which name partitions by their places.
+    /// Indexes the partitions by topic and partition number, for later incremental requests.
     pub(super) fn index(&self) {
         let mut list = self.list.lock();
         let List { slots, free, places } = &mut *list;
@@ -101,7 +102,7 @@ impl Session {
         self.partitions.store(places.len(), Ordering::Relaxed);
     }
 
-    /// Takes in what a request changes.
+    /// Applies the changes of an incremental request.
     pub(super) fn take_in(&self, request: &FetchRequest<'_>) {
         let mut list = self.list.lock();
         let mut named = Vec::new();
@@ -120,7 +121,7 @@ impl Session {
 }
 
 impl List {
-    /// Adds a partition, or changes what is wanted of it. Returns its slot.
+    /// Adds a partition or updates its fetch parameters. Returns its slot.
     fn name(&mut self, wanted: Wanted) -> u32 {
         let place = wanted.place();
         if let Some(slot) = self.places.get(&place)
@@ -150,7 +151,7 @@ impl List {
         Some(Item { slot, wanted: kept.wanted.clone() })
     }
 
-    /// What is kept of the partition that was looked at, unless it was forgotten meanwhile.
+    /// Returns the entry of the partition that was read, unless it has been removed meanwhile.
     fn seen(&mut self, item: &Item) -> Option<&mut Kept> {
         let kept = self.slots.get_mut(item.slot as usize)?.as_mut()?;
         kept.wanted.is_of(&item.wanted).then_some(kept)
@@ -162,29 +163,29 @@ pub(crate) struct Turn {
     pub(super) session: Arc<Session>,
     /// Id of the session; [`NO_SESSION`] if it ends with the request.
     pub(super) id: i32,
-    /// Whether all partitions are answered, not only those with news.
+    /// Whether the response includes all partitions, not only changed ones.
     pub(super) is_full: bool,
     /// Whether the client wants the session to outlive the request.
     pub(super) opens: bool,
 }
 
 impl Turn {
-    /// Id of the session for the answer.
+    /// Returns the id of the session for the response.
     pub(crate) fn id(&self) -> i32 {
         self.id
     }
 
-    /// Whether only partitions with news are looked at and answered.
+    /// Returns whether only changed partitions are read and returned.
     pub(crate) fn is_incremental(&self) -> bool {
         !self.is_full
     }
 
-    /// Whether there is nothing to wait for.
+    /// Returns whether there is nothing to wait for.
     pub(crate) fn is_empty(&self) -> bool {
         self.session.len() == 0
     }
 
-    /// Takes the partitions that the request has to look at.
+    /// Takes the partitions that the request must read.
     pub(crate) fn take(&self) -> Vec<Item> {
         let list = self.session.list.lock();
         if self.is_full {
@@ -195,8 +196,8 @@ impl Turn {
         ready.into_iter().filter_map(|slot| list.take(slot)).collect()
     }
 
-    /// Puts partitions back before a wait; those without news come to rest. Returns whether one of them was not watched
-    /// before, and has to be looked at again before the wait.
+    /// Puts partitions back before a wait; unchanged ones become idle. Returns true if one was not watched before and
+    /// must be read again before the wait.
     pub(crate) fn rest<T>(&self, looked: &[T], seen: impl Fn(&T) -> Seen<'_>) -> bool {
         let mut list = self.session.list.lock();
         let (mut any_new, mut awake) = (false, Vec::new());
@@ -214,12 +215,12 @@ impl Turn {
         any_new
     }
 
-    /// Waits for a change that is worth an answer.
+    /// Waits for a change that may complete the fetch.
     pub(crate) async fn changed(&self) {
         self.session.ready.rung().await;
     }
 
-    /// Notes what the client is told now, and takes out of `looked` what is no news to it.
+    /// Records the offsets sent to the client, and removes unchanged partitions from `looked`.
     pub(crate) fn settle<T>(&self, looked: &mut Vec<T>, seen: impl Fn(&T) -> Seen<'_>) {
         if self.id == NO_SESSION {
             return;
@@ -230,7 +231,7 @@ impl Turn {
             let seen = seen(one);
             let Some(kept) = list.seen(seen.item) else { return self.is_full };
             let is_news = seen.has_data || seen.told != Some(kept.told);
-            // After an error the next answer without one is news, whatever it says.
+            // After an error, the next successful result is always sent.
             kept.told = seen.told.unwrap_or(NOTHING);
             let slot = seen.item.slot;
             if seen.has_data || seen.told.is_none() {
@@ -240,7 +241,7 @@ impl Turn {
             }
             is_news || self.is_full
         });
-        // Partitions take turns: those that had one go to the end.
+        // For fairness, served partitions move to the end.
         self.session.ready.put_first(&unserved);
         self.session.ready.add(served.into_iter());
     }

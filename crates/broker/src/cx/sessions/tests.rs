@@ -65,13 +65,13 @@ async fn append(partition: &Partition) {
     ticket.await.expect("an answer").expect("it is written");
 }
 
-/// What a look shows.
+/// Result of a read.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Shows {
     Nothing,
     Error,
     Data,
-    /// The answer has no room for it.
+    /// The response has no room for it.
     Unsent,
 }
 
@@ -94,7 +94,7 @@ impl Shown {
     }
 }
 
-/// Looks at what the turn has to look at.
+/// Reads the partitions of a request.
 fn look(turn: &Turn, partitions: &[Arc<Partition>], shows: impl Fn(i32) -> Shows) -> Vec<Shown> {
     let shown = |item: Item| {
         let index = item.wanted.spec.index;
@@ -107,7 +107,7 @@ fn indexes(shown: &[Shown]) -> Vec<i32> {
     shown.iter().map(|one| one.item.wanted.spec.index).collect()
 }
 
-/// Looks and answers; the partitions in the answer.
+/// Reads and completes a request. Returns the partitions in the response.
 fn answer(turn: &Turn, partitions: &[Arc<Partition>], shows: impl Fn(i32) -> Shows) -> Vec<i32> {
     let mut shown = look(turn, partitions, shows);
     turn.settle(&mut shown, Shown::seen);
@@ -124,7 +124,7 @@ fn open(sessions: &Sessions, wanted: &[i32], kind: (bool, Audience), now: Monoto
     turn
 }
 
-/// A session over `partitions` in which all are at rest.
+/// Opens a session in which all `partitions` are idle.
 fn at_rest(sessions: &Sessions, partitions: &[Arc<Partition>], kind: (bool, Audience)) -> i32 {
     let wanted: Vec<i32> = (0..partitions.len() as i32).collect();
     let turn = open(sessions, &wanted, kind, NOW);
@@ -174,7 +174,7 @@ fn a_partition_with_data_goes_to_the_end_of_the_turn_order() {
             append(partition).await;
         }
         let turn = sessions.begin(&request(id, 2, &[]), CONSUMER, NOW).expect("next");
-        // The answer has room for the first alone.
+        // The response has room for the first alone.
         let first = |index| if index == 0 { Shows::Data } else { Shows::Unsent };
         let mut shown = look(&turn, &partitions, first);
         assert_eq!(indexes(&shown), [0, 1, 2]);
@@ -223,7 +223,7 @@ fn a_change_ends_one_wait_also_without_a_session() {
         let turn = Sessions::new(10).begin(&request(0, -1, &[0]), CONSUMER, NOW).expect("a fetch needs no session");
         assert!(turn.rest(&look(&turn, &partitions, quiet), Shown::seen), "it is watched from now on");
         tokio::join!(biased; turn.changed(), append(&partitions[0]));
-        // What came is too little for an answer.
+        // The new data is too little for a response.
         assert!(!turn.rest(&look(&turn, &partitions, quiet), Shown::seen));
         tokio::select! {
             biased;
@@ -241,7 +241,7 @@ fn a_partition_that_was_not_watched_is_looked_at_again_before_a_wait() {
         let turn = open(&sessions, &[0], CONSUMER, NOW);
         let turn = sessions.begin(&request(turn.id(), 1, &[0]), CONSUMER, NOW).expect("next");
         let shown = look(&turn, &partitions, quiet);
-        // Nobody hears of this record, since it comes between the look and the watch.
+        // This append triggers no notification, because it happens between the read and the subscription.
         append(&partitions[0]).await;
         assert!(turn.rest(&shown, Shown::seen));
         assert_eq!(indexes(&look(&turn, &partitions, quiet)), [0]);

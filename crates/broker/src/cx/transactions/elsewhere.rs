@@ -1,4 +1,4 @@
-//! Asks a transaction coordinator on another broker to take partitions into a transaction (AddPartitionsToTxn, KIP-890).
+//! Adds partitions to a transaction through a coordinator on another broker (AddPartitionsToTxn, KIP-890).
 
 use super::{Add, Fault, Refused};
 use crate::cx::Cx;
@@ -9,7 +9,7 @@ use ottla_wire::ErrorCode;
 use ottla_wire::ids::BrokerId;
 use std::time::Duration;
 
-/// Longest time that a coordinator may take.
+/// Maximum time that a coordinator may take.
 const ANSWER_MAX: Duration = Duration::from_secs(30);
 
 /// Adds the partitions to the ongoing transaction, or only verifies that they belong to it.
@@ -24,7 +24,7 @@ pub(super) async fn add(cx: &Cx, coordinator: BrokerId, add: &Add, verify_only: 
     if code == ErrorCode::NONE { Ok(()) } else { Err(Fault::of_code(code)) }
 }
 
-/// The first error of the answer, if there is one.
+/// Returns the first error of the response, if there is one.
 async fn ask(cx: &Cx, coordinator: BrokerId, request: &AddPartitionsToTxnRequest<'_>) -> Result<ErrorCode, String> {
     let connection = cx.coordinators().brokers().connection(coordinator).await?;
     let answer = connection.call(request, None, cx.monotonic() + ANSWER_MAX).await;

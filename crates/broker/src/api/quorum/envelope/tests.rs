@@ -1,4 +1,4 @@
-//! What an envelope carries runs with the client's rights, and what does not belong into one is refused.
+//! An enclosed request runs with the client's permissions, and requests that cannot be forwarded are rejected.
 
 use crate::api::own;
 use crate::api::session::{ClientSession, ListenerKind};
@@ -62,7 +62,7 @@ fn create_topics() -> Vec<u8> {
     frame(&head, |out| request.encode(out, CREATE).expect("a body can be written"))
 }
 
-/// Has a controller open an envelope.
+/// Sends an envelope to a controller.
 fn opened(runtime: &Runtime, cx: &Arc<Cx>, envelope: &EnvelopeRequest<'_>) -> EnvelopeResponse<'static> {
     let version = ApiVersion(0);
     let head = Head { api: ApiKey::Envelope, version, correlation_id: 7, client_id: None };
@@ -93,7 +93,7 @@ fn request_in_an_envelope_runs_with_the_rights_of_its_client() {
         let forwarded = Forwarded { frame: &request, principal, address };
         opened(&runtime, &cx, &forwarded.envelope().expect("it fits"))
     };
-    // Nobody leads here: only a request that is allowed gets as far as that.
+    // The quorum has no leader here. Only an authorized request gets as far as NOT_CONTROLLER.
     assert_eq!(send("alice", "10.1.2.3").error_code, ErrorCode::NOT_CONTROLLER.code());
     for (name, address) in [("alice", "fe80::7"), ("alice", "10.0.0.2"), ("ANONYMOUS", "10.0.0.2")] {
         let response = send(name, address);

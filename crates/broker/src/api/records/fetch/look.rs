@@ -1,4 +1,4 @@
-//! A look at one partition: what a reader may have of it now, and how far a follower is.
+//! Reads one partition for a fetch, and tracks a follower's position.
 
 use super::withheld::Withheld;
 use crate::api::records::outcome;
@@ -15,16 +15,16 @@ use std::sync::Arc;
 #[derive(Clone, Copy)]
 pub(super) struct Follower {
     pub(super) id: BrokerId,
-    /// Epoch of its registration; -1 if it does not say.
+    /// Broker epoch; -1 if the request has none.
     pub(super) epoch: i64,
 }
 
-/// Which replicas answer a reader.
+/// Which replicas may serve a reader.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Replicas {
-    /// The leader alone: followers have to copy from it, and old consumers know of nothing else.
+    /// Only the leader. Followers must fetch from it, and old consumers support nothing else.
     Leader,
-    /// Any, up to the high watermark that it knows (KIP-392).
+    /// Any replica, up to its own high watermark (KIP-392).
     All,
 }
 
@@ -34,17 +34,17 @@ pub(super) struct Place {
     pub(super) partition: Arc<Partition>,
 }
 
-/// A partition of the request with what the last look at it gave.
+/// A partition of the request with its latest read result.
 pub(super) struct Looked {
     pub(super) item: Item,
-    /// Where it is, or why it is not read.
+    /// The local partition, or the reason why it is not read.
     pub(super) place: Result<Place, ErrorCode>,
     pub(super) withheld: Option<Withheld>,
     pub(super) look: Look,
 }
 
 impl Looked {
-    /// What the session has to know of it.
+    /// Returns the part of the result that the fetch session needs.
     pub(super) fn seen(&self) -> Seen<'_> {
         let look = &self.look;
         Seen {
@@ -56,8 +56,8 @@ impl Looked {
         }
     }
 
-    /// Bytes that the client may have, as far as they count towards `fetch.min.bytes`: at most what it wants, since no
-    /// answer has more, and always enough if they lie in several segments, as in Kafka.
+    /// Returns the bytes that count towards `fetch.min.bytes`. They are capped at the partition's limit, because no
+    /// response has more. As in Kafka, data that spans several segments is always enough.
     pub(super) fn available(&self) -> usize {
         let max_bytes = usize::try_from(self.item.wanted.spec.max_bytes).unwrap_or(0);
         match self.look.slice.as_ref().map_or(Rest::None, |slice| slice.rest) {
@@ -68,7 +68,7 @@ impl Looked {
     }
 }
 
-/// What a look at a partition gave.
+/// Result of reading a partition.
 pub(super) struct Look {
     pub(super) code: ErrorCode,
     pub(super) told: Told,
@@ -90,13 +90,13 @@ impl Look {
         self.slice.as_ref().map_or(0, |slice| slice.length as usize)
     }
 
-    /// Whether the client should hear of it without waiting for more.
+    /// Returns whether the result must be sent without waiting for more data.
     pub(super) fn is_urgent(&self) -> bool {
         self.code != ErrorCode::NONE || self.diverging.is_some() || self.preferred.is_some()
     }
 }
 
-/// Looks at a partition as `spec` says.
+/// Reads a partition according to `spec`.
 pub(super) fn look(
     partition: &Partition,
     spec: &Spec,
@@ -141,7 +141,7 @@ pub(crate) fn check_epoch(partition: &Partition, current: i32) -> Result<(), Err
     }
 }
 
-/// Where the client's log and ours part, if they do (KIP-595).
+/// Returns where the client's log diverges from the local one, if it does (KIP-595).
 fn divergence(partition: &Partition, spec: &Spec) -> Result<Option<EpochEndOffset>, ErrorCode> {
     if spec.last_fetched_epoch < 0 {
         return Ok(None);
@@ -159,14 +159,14 @@ fn compare(partition: &Partition, spec: &Spec) -> Found {
     leader_finds(&view.epochs(), (view.start(), view.end()), position(spec))
 }
 
-/// The reader's log.
+/// Returns the position of the reader's log.
 fn position(spec: &Spec) -> Position {
     let last_epoch = Some(LeaderEpoch(spec.last_fetched_epoch)).filter(|epoch| epoch.0 >= 0);
     Position { start: Offset(spec.log_start), end: Offset(spec.offset), last_epoch }
 }
 
-/// Notes how far a follower is: it holds everything before the offset that it asks for. An offset that its log has and ours
-/// lacks says nothing about that.
+/// Records a follower's progress: it has all records below its fetch offset. An offset that exists only in the
+/// follower's log does not count.
 pub(super) fn note_progress(partition: &Partition, spec: &Spec, follower: Follower) -> Result<(), ErrorCode> {
     partition.leads().map_err(outcome::unavailable)?;
     let epoch = partition.leader_epoch();
@@ -181,7 +181,7 @@ pub(super) fn note_progress(partition: &Partition, spec: &Spec, follower: Follow
     })
 }
 
-/// Transactions in the slice that were aborted. All of its transactions had ended, and stood in the index, when it was read.
+/// Returns the aborted transactions in the slice. All of its transactions were complete and indexed when it was read.
 fn aborted(partition: &Partition, slice: &Slice) -> Result<Vec<AbortedTransaction>, ErrorCode> {
     if slice.is_empty() {
         return Ok(Vec::new());
@@ -195,7 +195,7 @@ fn aborted(partition: &Partition, slice: &Slice) -> Result<Vec<AbortedTransactio
     Ok(found.iter().map(told).collect())
 }
 
-/// A reading of `spec` with at most `left` bytes.
+/// Returns the read parameters for `spec`, limited to `left` bytes.
 pub(super) fn reading(spec: &Spec, upto: Upto, left: usize, at_least_one: bool) -> Reading {
     let limit = usize::try_from(spec.max_bytes).unwrap_or(0).min(left);
     let max_bytes = u32::try_from(limit).unwrap_or(u32::MAX);

@@ -15,11 +15,11 @@ use std::sync::Arc;
 pub(super) enum Withheld {
     /// This replica is in the consumer's rack (KIP-392).
     Nearer(BrokerId),
-    /// The follower is out of sync, and such ones have been sent more than they may be (KIP-73).
+    /// The follower is out of sync, and the replication quota for such followers is exceeded (KIP-73).
     Throttled,
 }
 
-/// Notes from which partitions the caller gets nothing here.
+/// Marks the partitions whose records are withheld from the caller.
 pub(super) async fn find(cx: &Cx, call: &Call<'_, FetchRequest<'_>>, looked: &mut [Looked]) {
     match follower(&call.request) {
         Some(follower) => hold_back(cx, follower, looked),

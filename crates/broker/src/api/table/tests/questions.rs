@@ -25,10 +25,10 @@ use ottla_messages::{
 };
 use ottla_wire::{ApiVersion, Cursor, Encoder, ErrorCode, Uuid};
 
-/// A request, and how its answer is read.
+/// A request, and how its response is read.
 pub(super) struct Question {
     pub(super) frame: Bytes,
-    /// Whether the answer has an error code, as a whole or in any part.
+    /// Whether the response has an error code, as a whole or in any part.
     pub(super) has_error: fn(&[u8], ApiVersion, ErrorCode) -> bool,
 }
 
@@ -53,7 +53,7 @@ fn has_error<A: Api>(answer: &[u8], version: ApiVersion, code: ErrorCode) -> boo
     A::has_error(&A::decode(&mut c, version).expect("a response"), code)
 }
 
-/// Asks about a topic, group or transactional id of this name; versions that know topics by their ids use `id`.
+/// Builds a request for the topic, group or transactional id `name`. Versions with topic ids use `id`.
 pub(super) fn about(key: ApiKey, version: ApiVersion, name: &'static str, id: Uuid) -> Question {
     let name = || name.into();
     let since = |first: i16| version.0 >= first;
