@@ -2,11 +2,13 @@
 
 use ottla_client::{Client, NewRecord, Start};
 use ottla_host::Runtime;
+use ottla_streams::{CalendarWindows, Suppressed, Timer};
 use ottla_streams::{
     Forward, Header, JoinWindows, KeyValueStore, Optimize, Processor, Record, Schedule, SessionWindows, StateStore,
     Streams, StreamsBuilder, TestDriver, TimeWindows, TopologyError, Windowed,
 };
 use ottla_testing::Broker;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 fn window(key: &str, start: i64) -> Windowed<String> {
@@ -197,4 +199,87 @@ fn a_commit_that_a_processor_asks_for_does_not_wait_for_the_interval() {
         while reader.next().await.unwrap().unwrap().value::<String>().unwrap() != "now" {}
     });
     running.close().unwrap();
+}
+
+#[test]
+fn a_prefix_scan_returns_the_keys_that_begin_with_the_bytes() {
+    let builder = StreamsBuilder::new();
+    let store = builder.store::<Vec<u8>, i64>("rows");
+    let found = builder.stream::<Vec<u8>, i64>("keys").process_values(&store, |record, mut rows, out| {
+        rows.put(record.key, *record.value);
+        out.forward(rows.prefix_scan(record.key).iter().map(|(_, value)| value).sum::<i64>());
+    });
+    found.to("sums");
+    let mut driver = TestDriver::new(builder.build().unwrap());
+    let steps: [(&[u8], i64, i64); 6] =
+        [(&[2], 1, 1), (&[1, 255, 7], 2, 2), (&[1, 255], 4, 6), (&[255, 0], 8, 8), (&[255], 16, 24), (&[], 32, 63)];
+    for (key, value, sum) in steps {
+        driver.send("keys", key, value);
+        assert_eq!(driver.read::<(), i64>("sums"), [((), sum)], "{key:?}");
+    }
+}
+
+/// Reports each key once that has been silent for ten seconds.
+#[derive(Default)]
+struct Watchdog {
+    schedule: Schedule,
+    timers: BTreeMap<String, Timer>,
+}
+
+impl Processor<String, (), ()> for Watchdog {
+    type Key = String;
+    type Value = ();
+
+    fn init(&mut self, schedule: &mut Schedule) {
+        self.schedule = schedule.clone();
+    }
+
+    fn process(&mut self, record: Record<'_, String, ()>, (): (), _: &mut Forward<String, ()>) {
+        let timer = self.schedule.wall_clock_timer(Duration::from_secs(10));
+        if let Some(older) = self.timers.insert(record.key.clone(), timer) {
+            older.cancel();
+        }
+    }
+
+    fn on_timer(&mut self, timer: &Timer, _: i64, (): (), out: &mut Forward<String, ()>) {
+        timer.cancel();
+        let (key, _) = self.timers.iter().find(|(_, known)| *known == timer).expect("cancelled timers do not run");
+        out.forward(key.clone(), ());
+    }
+}
+
+#[test]
+fn a_running_processor_starts_and_cancels_timers() {
+    let builder = StreamsBuilder::new();
+    builder.stream::<String, ()>("beats").process_with(&(), Watchdog::default).to("silent");
+    let mut driver = TestDriver::new(builder.build().unwrap());
+    driver.send("beats", "a", ());
+    driver.send("beats", "b", ());
+    driver.advance(Duration::from_secs(6)).send("beats", "a", ());
+    for (seconds, expected) in [(3, ""), (1, "b"), (5, ""), (1, "a"), (100, "")] {
+        let silent = driver.advance(Duration::from_secs(seconds)).read::<String, ()>("silent");
+        assert_eq!(silent.into_iter().map(|(key, ())| key).collect::<String>(), expected);
+    }
+}
+
+#[test]
+fn a_day_of_25_hours_is_one_window_that_closes_after_its_grace() {
+    /// Midnight before 27 October 2024 in Zurich.
+    const MIDNIGHT: i64 = 1_729_980_000_000;
+    const HOUR: i64 = 3_600_000;
+    let days = CalendarWindows::days("Europe/Zurich").unwrap().grace(Duration::from_hours(1));
+    let builder = StreamsBuilder::new();
+    let sales = builder.stream::<String, i64>("sales").group_by_key().windowed_by(days);
+    let held = sales.count().suppress(Suppressed::until_close());
+    for (topic, counts) in [("final", sales.count().emit_final()), ("held", held)] {
+        counts.to_stream().map(|day, count| ((day.end - day.start) / HOUR, *count)).to(topic);
+    }
+    let mut driver = TestDriver::new(builder.build().unwrap());
+    let steps =
+        [(0, None), (25, None), (24, None), (1 << 40, None), (26, Some((25, 2))), (3, None), (50, Some((24, 2)))];
+    for (hour, closed) in steps {
+        driver.advance(Duration::from_secs(2)).at(MIDNIGHT + hour * HOUR).send("sales", "shop", 1i64);
+        assert_eq!(driver.read::<i64, i64>("final"), Vec::from_iter(closed), "hour {hour}");
+        assert_eq!(driver.read::<i64, i64>("held"), Vec::from_iter(closed), "hour {hour}");
+    }
 }

@@ -1,6 +1,6 @@
 //! What operators may use beside their stores: the record at hand, the clocks, and the way out.
 
-use super::{Cause, Decision, Fault, Headers, ProcessError, RawRecord, Silence};
+use super::{Cause, Decision, Fault, Headers, ProcessError, Punctuator, RawRecord, Silence};
 use bytes::Bytes;
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -87,6 +87,8 @@ pub(crate) struct Cx {
     pub(crate) has_closed: Cell<bool>,
     /// Whether a processor wants a commit now.
     pub(crate) asks_for_commit: Cell<bool>,
+    /// New punctuators for the task, each with the wall-clock time at which it was scheduled.
+    pub(crate) scheduled: RefCell<Vec<(Punctuator, i64)>>,
     join_times: RefCell<BTreeMap<usize, JoinTimes>>,
     source: RefCell<Rc<RawRecord>>,
     output: RefCell<Box<dyn Output>>,
@@ -107,11 +109,16 @@ impl Cx {
             closed: RefCell::default(),
             has_closed: Cell::new(false),
             asks_for_commit: Cell::new(false),
+            scheduled: RefCell::default(),
             join_times: RefCell::default(),
             source: RefCell::new(Rc::new(nothing(partition, -1))),
             output: RefCell::new(output),
             handler,
         }
+    }
+
+    pub(crate) fn schedule(&self, punctuator: Punctuator) {
+        self.scheduled.borrow_mut().push((punctuator, self.wall_clock.get()));
     }
 
     /// Returns the input record at hand.

@@ -1,5 +1,6 @@
 //! What flows through a task: records, changes of tables, the operators that hand them on, and what they all may use.
 
+mod calendar;
 mod cx;
 mod fault;
 mod flow;
@@ -9,12 +10,15 @@ mod record;
 mod silence;
 mod windows;
 
+pub(crate) use calendar::WindowSize;
+pub use calendar::{CalendarWindows, UnknownZone};
 pub(crate) use cx::{Cx, Handler, JoinTimes, Outgoing, Output, To};
 pub(crate) use fault::Fault;
 pub use fault::{Cause, Decision, Failure, ProcessError};
 pub(crate) use flow::{Act, Change, Changes, Child, Flow, Node, Outputs, Port, Values};
 pub use kinds::{JoinWindows, SessionWindows, SlidingWindows, TimeWindows, UnlimitedWindows};
-pub(crate) use punctuator::Punctuator;
+pub use punctuator::Timer;
+pub(crate) use punctuator::{Punctuator, Rhythm};
 pub(crate) use record::At;
 pub use record::{Header, Headers, RawRecord, Record};
 pub(crate) use silence::{IdleClose, Silence};

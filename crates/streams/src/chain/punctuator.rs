@@ -2,35 +2,72 @@
 
 use super::{Cx, Fault};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 type Run = Box<dyn Fn(&Cx, i64) -> Result<(), Fault>>;
+
+/// One schedule of a processor, like Kafka's `Cancellable`. Clones are equal. The schedule goes on if this handle is dropped.
+#[derive(Clone, Debug)]
+pub struct Timer {
+    is_cancelled: Arc<AtomicBool>,
+}
+
+impl Timer {
+    pub(crate) fn new() -> Timer {
+        Timer { is_cancelled: Arc::default() }
+    }
+
+    /// Ends the schedule. The processor is not called for it again.
+    pub fn cancel(&self) {
+        self.is_cancelled.store(true, Ordering::Relaxed);
+    }
+
+    pub(crate) fn is_cancelled(&self) -> bool {
+        self.is_cancelled.load(Ordering::Relaxed)
+    }
+}
+
+impl PartialEq for Timer {
+    fn eq(&self, other: &Timer) -> bool {
+        Arc::ptr_eq(&self.is_cancelled, &other.is_cancelled)
+    }
+}
+
+impl Eq for Timer {}
+
+/// When a punctuator runs.
+#[derive(Debug)]
+pub(crate) struct Rhythm {
+    pub(crate) every_ms: i64,
+    /// Whether the time is that of the wall clock instead of stream time.
+    pub(crate) by_clock: bool,
+    pub(crate) timer: Timer,
+}
 
 /// A closure of an operator, and its rhythm.
 pub(crate) struct Punctuator {
     operator: Arc<str>,
-    every_ms: i64,
-    pub(crate) by_clock: bool,
+    pub(crate) rhythm: Rhythm,
     run: Run,
 }
 
 impl Punctuator {
     pub(crate) fn new(
         operator: Arc<str>,
-        every_ms: i64,
-        by_clock: bool,
+        rhythm: Rhythm,
         run: impl Fn(&Cx, i64) -> Result<(), Fault> + 'static,
     ) -> Punctuator {
-        Punctuator { operator, every_ms, by_clock, run: Box::new(run) }
+        Punctuator { operator, rhythm, run: Box::new(run) }
     }
 
     /// Returns the time at which it is due first. Stream time counts from 0, so that the first record is also the first time.
     pub(crate) fn first(&self, clock: i64) -> i64 {
-        if self.by_clock { clock.saturating_add(self.every_ms) } else { 0 }
+        if self.rhythm.by_clock { clock.saturating_add(self.rhythm.every_ms) } else { 0 }
     }
 
     /// Returns the time at which it is due after it has run, however often its time has passed.
     pub(crate) fn following(&self, due: i64, now: i64) -> i64 {
-        following(due, self.every_ms, now)
+        following(due, self.rhythm.every_ms, now)
     }
 
     pub(crate) fn run(&self, cx: &Cx, now: i64) -> Result<(), Fault> {

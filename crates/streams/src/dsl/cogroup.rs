@@ -2,7 +2,7 @@
 
 use super::handle::Handle;
 use super::{KGroupedStream, KTable};
-use crate::chain::{Data, Failure, Session, SessionWindows, SlidingWindows, TimeWindows, Windowed};
+use crate::chain::{CalendarWindows, Data, Failure, Session, SessionWindows, SlidingWindows, TimeWindows, Windowed};
 use crate::operators::{
     aggregate, aggregate_sessions, aggregate_sliding, aggregate_windows, merge_aggregates, shuffle, stored,
 };
@@ -16,6 +16,7 @@ type Merge<K, A> = Arc<dyn Fn(&K, A, A) -> A + Send + Sync>;
 enum Cut<K, A> {
     Whole,
     Time(TimeWindows),
+    Calendar(CalendarWindows),
     Sliding(SlidingWindows),
     Session(SessionWindows, Merge<K, A>),
 }
@@ -68,6 +69,7 @@ impl<K: Data, A: Data> CogroupedKStream<K, A> {
             match cut {
                 Cut::Whole => aggregate::<K, V, A, _>(id, update),
                 Cut::Time(windows) => aggregate_windows::<K, V, A, _>(id, *windows, update),
+                Cut::Calendar(windows) => aggregate_windows::<K, V, A, _>(id, *windows, update),
                 Cut::Sliding(windows) => aggregate_sliding::<K, V, A, _>(id, *windows, update),
                 Cut::Session(windows, merge) => {
                     let merge = merge.clone();
@@ -115,6 +117,14 @@ impl CogroupWindows for TimeWindows {
 
     fn cut<K: Data, A: Data>(self, groups: CogroupedKStream<K, A>) -> TimeWindowedCogroupedKStream<K, A> {
         TimeWindowedCogroupedKStream { groups, cut: Cut::Time(self), windows: Windowing::time(self) }
+    }
+}
+
+impl CogroupWindows for CalendarWindows {
+    type Cogrouped<K: Data, A: Data> = TimeWindowedCogroupedKStream<K, A>;
+
+    fn cut<K: Data, A: Data>(self, groups: CogroupedKStream<K, A>) -> TimeWindowedCogroupedKStream<K, A> {
+        TimeWindowedCogroupedKStream { groups, cut: Cut::Calendar(self), windows: Windowing::calendar(self) }
     }
 }
 

@@ -3,7 +3,8 @@
 use super::KTable;
 use super::handle::Handle;
 use crate::chain::{
-    Closes, Data, Failure, Session, SessionWindows, SlidingWindows, TimeWindows, UnlimitedWindows, Windowed,
+    CalendarWindows, Closes, Data, Failure, Session, SessionWindows, SlidingWindows, TimeWindows, UnlimitedWindows,
+    Windowed,
 };
 use crate::operators::{aggregate_sessions, aggregate_sliding, aggregate_windows, from_first, shuffle, stored};
 use crate::plan::{Maker, Operation, StepId, Windowing};
@@ -27,6 +28,14 @@ impl Windows for TimeWindows {
 
     fn cut<K: Data, V: Data>(self, group: Cut) -> TimeWindowedKStream<K, V> {
         TimeWindowedKStream { handle: group.0, windows: Time::Fixed(self), types: PhantomData }
+    }
+}
+
+impl Windows for CalendarWindows {
+    type Grouped<K: Data, V: Data> = TimeWindowedKStream<K, V>;
+
+    fn cut<K: Data, V: Data>(self, group: Cut) -> TimeWindowedKStream<K, V> {
+        TimeWindowedKStream { handle: group.0, windows: Time::Calendar(self), types: PhantomData }
     }
 }
 
@@ -57,6 +66,7 @@ impl Windows for SessionWindows {
 #[derive(Clone, Copy)]
 enum Time {
     Fixed(TimeWindows),
+    Calendar(CalendarWindows),
     Sliding(SlidingWindows),
 }
 
@@ -118,6 +128,9 @@ impl<K: Data, V: Data> TimeWindowedKStream<K, V> {
     ) -> KTable<Windowed<K>, A> {
         match self.windows {
             Time::Fixed(windows) => table::<K, V, _, A>(&self.handle, prefix, Windowing::time(windows), |id| {
+                aggregate_windows::<K, V, A, _>(id, windows, update)
+            }),
+            Time::Calendar(windows) => table::<K, V, _, A>(&self.handle, prefix, Windowing::calendar(windows), |id| {
                 aggregate_windows::<K, V, A, _>(id, windows, update)
             }),
             Time::Sliding(windows) => table::<K, V, _, A>(&self.handle, prefix, Windowing::sliding(windows), |id| {

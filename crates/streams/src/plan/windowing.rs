@@ -1,6 +1,6 @@
 //! What the plan has to know about the windows of an aggregate.
 
-use crate::chain::{SessionWindows, SlidingWindows, TimeWindows};
+use crate::chain::{CalendarWindows, SessionWindows, SlidingWindows, TimeWindows, WindowSize};
 use crate::stores::{Kept, StoreKind};
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -14,8 +14,8 @@ enum Shape {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Windowing {
     shape: Shape,
-    /// Milliseconds from the start to the end of each window, if all have the same size.
-    pub(super) size_ms: Option<i64>,
+    /// None for sessions, whose keys hold their end.
+    pub(super) size: Option<WindowSize>,
     /// Stream time that passes between the end of a window and its last change.
     pub(super) grace_ms: i64,
     /// For how long the aggregate itself needs the rows.
@@ -29,22 +29,34 @@ impl Windowing {
         let TimeWindows { size_ms, grace_ms, .. } = windows;
         Windowing {
             shape: Shape::Time,
-            size_ms: Some(size_ms),
+            size: Some(WindowSize::Fixed(size_ms)),
             grace_ms,
             needed_ms: size_ms.saturating_add(grace_ms),
             idle_ms: None,
         }
     }
 
+    pub(crate) fn calendar(windows: CalendarWindows) -> Windowing {
+        let (size, grace_ms) = (Some(WindowSize::Calendar(windows)), windows.grace_ms);
+        let needed_ms = windows.longest_ms().saturating_add(grace_ms);
+        Windowing { shape: Shape::Time, size, grace_ms, needed_ms, idle_ms: None }
+    }
+
     pub(crate) fn sliding(windows: SlidingWindows) -> Windowing {
         let SlidingWindows { within_ms, grace_ms } = windows;
         let needed_ms = within_ms.saturating_mul(2).saturating_add(grace_ms);
-        Windowing { shape: Shape::Sliding, size_ms: Some(within_ms), grace_ms, needed_ms, idle_ms: None }
+        Windowing {
+            shape: Shape::Sliding,
+            size: Some(WindowSize::Fixed(within_ms)),
+            grace_ms,
+            needed_ms,
+            idle_ms: None,
+        }
     }
 
     pub(crate) fn session(windows: SessionWindows) -> Windowing {
         let needed_ms = windows.gap_ms.saturating_add(windows.grace_ms);
-        Windowing { shape: Shape::Session, size_ms: None, grace_ms: needed_ms, needed_ms, idle_ms: None }
+        Windowing { shape: Shape::Session, size: None, grace_ms: needed_ms, needed_ms, idle_ms: None }
     }
 
     /// Returns the kind of the aggregate's store.

@@ -178,6 +178,8 @@ fn other_threads_read_the_newest_rows_and_the_committed_ones() {
     wait_until(&Some(1), || counts.get(&"c".to_owned()));
     let rows = |from: &str| -> Result<Vec<(String, i64)>, QueryError> { counts.range(from.to_owned()..)?.collect() };
     wait_until(&vec![("b".to_owned(), 1), ("c".to_owned(), 1), ("first".to_owned(), 1)], || rows("b"));
+    wait_until(&vec![("b".to_owned(), 1)], || counts.prefix_scan("b")?.collect());
+    wait_until(&vec![("first".to_owned(), 1)], || counts.prefix_scan("fi")?.collect());
     assert_eq!(counts.clone().committed().all().unwrap().count(), 0);
     assert_eq!(counts.get(&"d".to_owned()).unwrap(), None);
     assert!(running.store::<String, i64>("lost").err().unwrap().to_string().contains("counts"));

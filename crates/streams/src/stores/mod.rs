@@ -12,6 +12,7 @@ mod usage;
 mod versions;
 mod withheld;
 
+use crate::chain::WindowSize;
 pub use base::StateError;
 pub(crate) use base::{Bases, Changelog, Lease, Place, StateDir, TopicId};
 pub(crate) use cache::CacheMemory;
@@ -19,7 +20,7 @@ pub(crate) use rows::{Flushed, Row, Store};
 pub(crate) use spans::{
     key_bytes, session_key, session_rows, session_times, window_rows, window_start, with_number, with_start,
 };
-pub(crate) use table::{Table, as_row, stored_key};
+pub(crate) use table::{Table, as_row, prefix_bounds, stored_key};
 pub(crate) use unmatched::{add_unmatched, split_unmatched, unmatched_key, unmatched_values};
 pub(crate) use usage::Rates;
 pub(crate) use versions::Put;
@@ -113,7 +114,7 @@ pub(crate) struct StoreSpec {
     /// Whether committed rows are in memory, even if the application has a state directory.
     pub(crate) in_memory: bool,
     /// Size of the windows in the keys, if they have any.
-    pub(crate) window_ms: Option<i64>,
+    pub(crate) window_size: Option<WindowSize>,
     /// The step that declared the store. Two steps cannot declare the same name.
     pub(crate) owner: usize,
     /// Source topic that serves as the changelog, if the topology is optimized.

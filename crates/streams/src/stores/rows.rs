@@ -90,11 +90,12 @@ impl Store {
     /// Splits a key into that of the records and its window.
     pub(crate) fn split<'a>(&self, key: &'a [u8]) -> (&'a [u8], Option<(i64, i64)>) {
         let before = |length: usize| &key[..key.len().saturating_sub(length)];
-        let ended = |start: i64| Some((start, start.saturating_add(self.spec.window_ms.unwrap_or(0))));
+        let ended =
+            |start: i64| Some((start, start.saturating_add(self.spec.window_size.map_or(0, |size| size.ms(start)))));
         match self.spec.kind {
             StoreKind::Sessions(_) => (before(16), Some(session_times(key))),
             StoreKind::Windows(_) => (before(12), ended(window_start(key))),
-            StoreKind::Rows if self.spec.window_ms.is_some() => (before(8), ended(number_before_end(key, 8))),
+            StoreKind::Rows if self.spec.window_size.is_some() => (before(8), ended(number_before_end(key, 8))),
             StoreKind::Rows
             | StoreKind::Versioned(_)
             | StoreKind::Records(_)

@@ -1,11 +1,12 @@
 //! A store of typed rows.
 
 use super::rows::{Row, Store};
-use super::spans::SEQUENCE;
+use super::spans::{SEQUENCE, number_before_end};
 use super::{Put, StoreKind};
 use crate::chain::{At, Cx, Data, Fault};
 use ottla_client::{DataError, Decode, Encode, Encoded, Place};
 use std::marker::PhantomData;
+use std::ops::Bound;
 use std::rc::Rc;
 
 /// A store whose keys and values have types.
@@ -76,5 +77,13 @@ pub(crate) fn as_row<V: Encode>(value: V) -> Option<V> {
 pub(crate) fn stored_key<K: for<'a> Decode<'a>>(store: &Store, bytes: &[u8]) -> Result<K, DataError> {
     let is_windowed = matches!(store.spec.kind, StoreKind::Windows(_));
     let bytes = if is_windowed { bytes.strip_suffix(&SEQUENCE).unwrap_or(bytes) } else { bytes };
-    K::decode(&Place::key(&store.topic).with_windows(store.spec.window_ms), Some(bytes))
+    let window_ms = store.spec.window_size.map(|size| size.ms(number_before_end(bytes, 8)));
+    K::decode(&Place::key(&store.topic).with_windows(window_ms), Some(bytes))
+}
+
+/// Returns the range of the keys that begin with some bytes.
+pub(crate) fn prefix_bounds(prefix: Vec<u8>) -> (Bound<Vec<u8>>, Bound<Vec<u8>>) {
+    let last = prefix.iter().rposition(|byte| *byte < u8::MAX);
+    let behind = last.map(|last| [&prefix[..last], &[prefix[last] + 1]].concat());
+    (Bound::Included(prefix), behind.map_or(Bound::Unbounded, Bound::Excluded))
 }

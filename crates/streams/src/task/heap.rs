@@ -1,10 +1,15 @@
 //! A queue by time. It orders equal times as Java's `PriorityQueue` does, because results of Kafka Streams depend on that.
 
-/// A binary heap of numbers, each with a time.
-#[derive(Default)]
-pub(super) struct TimeHeap(Vec<(i64, usize)>);
+/// A binary heap of items, each with a time.
+pub(super) struct TimeHeap<T>(Vec<(i64, T)>);
 
-impl TimeHeap {
+impl<T> Default for TimeHeap<T> {
+    fn default() -> Self {
+        TimeHeap(Vec::new())
+    }
+}
+
+impl<T> TimeHeap<T> {
     pub(super) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
@@ -14,7 +19,7 @@ impl TimeHeap {
         self.0.first().map(|(time, _)| *time)
     }
 
-    pub(super) fn push(&mut self, time: i64, item: usize) {
+    pub(super) fn push(&mut self, time: i64, item: T) {
         let heap = &mut self.0;
         heap.push((time, item));
         let mut at = heap.len() - 1;
@@ -28,8 +33,8 @@ impl TimeHeap {
         }
     }
 
-    /// Takes out the number with the earliest time.
-    pub(super) fn pop(&mut self) -> Option<usize> {
+    /// Takes out the item with the earliest time.
+    pub(super) fn pop(&mut self) -> Option<T> {
         let heap = &mut self.0;
         let last = heap.len().checked_sub(1)?;
         heap.swap(0, last);

@@ -97,9 +97,8 @@ impl Task {
             debug_assert!(matches!(node.kind, Kind::Inner | Kind::Sink(_)) != node.parents.is_empty());
         }
         let punctuators: Vec<Punctuator> = punctuators.into_inner();
-        let (by_clock, by_stream) = punctuators.into_iter().rev().partition(|punctuator| punctuator.by_clock);
-        let clock = cx.wall_clock.get();
-        let (by_stream, by_clock) = (Punctuation::new(by_stream, clock), Punctuation::new(by_clock, clock));
+        punctuators.into_iter().rev().for_each(|punctuator| cx.schedule(punctuator));
+        let (by_stream, by_clock) = Default::default();
         let mut idle_closes: Vec<IdleClose> = idle_closes.into_inner();
         idle_closes.reverse();
         Task { cx, entries: entries.into_iter().collect(), stores, by_stream, by_clock, idle_closes }
@@ -154,6 +153,10 @@ impl Task {
     /// Runs the closures whose time has come: by stream time after each record, or by the wall clock.
     pub(crate) fn punctuate(&self, by_clock: bool) -> Result<(), Fault> {
         let cx = &self.cx;
+        // Timers that a punctuator starts wait for the next call, so this call ends even if each timer starts another.
+        for (punctuator, clock) in cx.scheduled.take() {
+            if punctuator.rhythm.by_clock { &self.by_clock } else { &self.by_stream }.add(punctuator, clock);
+        }
         if by_clock { self.by_clock.run(cx, cx.wall_clock.get()) } else { self.by_stream.run(cx, cx.stream_time.get()) }
     }
 

@@ -9,7 +9,7 @@ use std::collections::VecDeque;
 pub(crate) struct Queues {
     waiting: Vec<VecDeque<RawRecord>>,
     /// Partitions with records, by the time of their first one.
-    heap: TimeHeap,
+    heap: TimeHeap<usize>,
 }
 
 impl Queues {

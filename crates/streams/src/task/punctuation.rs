@@ -6,38 +6,37 @@ use std::cell::RefCell;
 
 /// The punctuators of a task that follow the same time. They start in the order of their operators, so that one that feeds another
 /// runs before it.
+#[derive(Default)]
 pub(super) struct Punctuation {
-    punctuators: Vec<Punctuator>,
-    due: RefCell<TimeHeap>,
+    due: RefCell<TimeHeap<Punctuator>>,
 }
 
 impl Punctuation {
-    pub(super) fn new(punctuators: Vec<Punctuator>, clock: i64) -> Punctuation {
-        let mut due = TimeHeap::default();
-        for (number, punctuator) in punctuators.iter().enumerate() {
-            due.push(punctuator.first(clock), number);
-        }
-        Punctuation { punctuators, due: RefCell::new(due) }
+    /// Adds a punctuator that was scheduled at a time of the wall clock.
+    pub(super) fn add(&self, punctuator: Punctuator, clock: i64) {
+        self.due.borrow_mut().push(punctuator.first(clock), punctuator);
     }
 
     /// Runs each punctuator whose time has come once.
     pub(super) fn run(&self, cx: &Cx, now: i64) -> Result<(), Fault> {
-        while let Some((time, number)) = self.next(now) {
-            let punctuator = &self.punctuators[number];
+        while let Some((time, punctuator)) = self.next(now) {
+            if punctuator.rhythm.timer.is_cancelled() {
+                continue;
+            }
             let result = punctuator.run(cx, now);
             let following = punctuator.following(time, now);
             // A record may have the last of all times, behind which nothing is due any more.
-            if following > now {
-                self.due.borrow_mut().push(following, number);
+            if following > now && !punctuator.rhythm.timer.is_cancelled() {
+                self.due.borrow_mut().push(following, punctuator);
             }
             result?;
         }
         Ok(())
     }
 
-    fn next(&self, now: i64) -> Option<(i64, usize)> {
+    fn next(&self, now: i64) -> Option<(i64, Punctuator)> {
         let mut due = self.due.borrow_mut();
         let time = due.first_time().filter(|time| *time <= now)?;
-        due.pop().map(|number| (time, number))
+        due.pop().map(|punctuator| (time, punctuator))
     }
 }

@@ -3,9 +3,9 @@
 use super::Hand;
 use crate::chain::{Data, Fault, Session, Windowed, ends};
 use crate::plan::Building;
-use crate::stores::{Put, Row, Store, Table, key_bytes, session_rows, stored_key, window_rows};
-use ottla_client::Place;
+use crate::stores::{Put, Row, Store, Table, key_bytes, prefix_bounds, session_rows, stored_key, window_rows};
 use ottla_client::data::DataFault;
+use ottla_client::{Encode, Place};
 use std::ops::{Bound, Deref, DerefMut, RangeBounds};
 use std::rc::Rc;
 
@@ -71,6 +71,13 @@ impl<K: Data, V: Data> ReadOnlyStore<'_, K, V> {
         };
         let bounds = bound(keys.start_bound()).and_then(|from| Ok((from, bound(keys.end_bound())?)));
         let Some((from, to)) = self.hand.noted(bounds) else { return Vec::new() };
+        self.typed(&self.table.store.page(&from, &to, usize::MAX))
+    }
+
+    /// Returns the rows whose keys begin with the bytes of `prefix`, in the order of their bytes.
+    pub fn prefix_scan(&mut self, prefix: impl Encode) -> Vec<(K, V)> {
+        let prefix = self.hand.noted(key_bytes(&self.table.store, &prefix).map_err(Fault::from));
+        let Some((from, to)) = prefix.map(prefix_bounds) else { return Vec::new() };
         self.typed(&self.table.store.page(&from, &to, usize::MAX))
     }
 

@@ -33,7 +33,7 @@ impl Lowering<'_> {
         let kept = self.steps[id].naming.store.is_some();
         let result = self.own_store(id, "KTABLE-FK-JOIN-OUTPUT-");
         let windows = self.done[table].windows;
-        let result = StoreSpec { window_ms: windows.and_then(|windows| windows.size_ms), ..result };
+        let result = StoreSpec { window_size: windows.and_then(|windows| windows.size), ..result };
 
         let store = StoreSpec { kind: StoreKind::Subscriptions, cached: false, ..self.store_called(id, store) };
         let (rows, foreign_rows) = (self.stores_to_read(table), self.stores_to_read(foreign));

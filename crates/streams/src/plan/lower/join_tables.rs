@@ -27,7 +27,7 @@ impl Lowering<'_> {
         let (left_stores, right_stores) = (self.stores_to_read(left), self.stores_to_read(right));
         let windows = self.done[left].windows;
         let store = self.steps[id].naming.store.clone().map(|name| self.store_called(id, name));
-        let store = store.map(|store| StoreSpec { window_ms: windows.and_then(|windows| windows.size_ms), ..store });
+        let store = store.map(|store| StoreSpec { window_size: windows.and_then(|windows| windows.size), ..store });
         let parents = |side: StepId| Parents::These(vec![self.done[side].name.clone()]);
         let merged = Parents::These(vec![this.clone(), other.clone()]);
         let writes = vec![
@@ -62,8 +62,9 @@ impl Lowering<'_> {
             self.fault.get_or_insert(TopologyError::SuppressedHistory { operator: name.clone() });
         }
         self.send_old(of, true);
-        let window_ms = windows.and_then(|windows| windows.size_ms);
-        let store = StoreSpec { kind: StoreKind::Withheld, in_memory: true, window_ms, ..self.store_called(id, store) };
+        let window_size = windows.and_then(|windows| windows.size);
+        let store =
+            StoreSpec { kind: StoreKind::Withheld, in_memory: true, window_size, ..self.store_called(id, store) };
         let brings = Some(Brings::Store(store.clone()));
         let writes = vec![Write { brings, ..write(&name, Kind::Inner, Parents::Above, make) }];
         let (above, sources) = (self.done[of].node, self.done[of].sources.clone());

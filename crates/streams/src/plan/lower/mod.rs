@@ -202,7 +202,16 @@ impl<'a> Lowering<'a> {
         let naming = &self.steps[id].naming;
         let kind = naming.history_ms.map_or(StoreKind::Rows, StoreKind::Versioned);
         let (logged, cached) = (!naming.unlogged, !naming.uncached && naming.history_ms.is_none());
-        StoreSpec { name, kind, logged, cached, in_memory: naming.in_memory, window_ms: None, owner: id, source: None }
+        StoreSpec {
+            name,
+            kind,
+            logged,
+            cached,
+            in_memory: naming.in_memory,
+            window_size: None,
+            owner: id,
+            source: None,
+        }
     }
 
     /// Makes the node of a repartition topic. Three numbers are used up, whatever its operators are called.

@@ -1,6 +1,7 @@
 //! Topics as streams and tables, and stores for processors.
 
 use super::{Lowered, Lowering, TableKind, TableState, write};
+use crate::chain::WindowSize;
 use crate::plan::graph::{Brings, GraphNode, Parents, ROOT, Write};
 use crate::plan::physical::{Kind, Topic};
 use crate::plan::{Maker, StepId, TopicPattern, TopologyError};
@@ -99,7 +100,12 @@ impl Lowering<'_> {
 
     pub(super) fn store(&mut self, id: StepId, kind: StoreKind, window_ms: Option<i64>) -> Lowered {
         let name = self.steps[id].naming.store.clone().unwrap_or_default();
-        let store = StoreSpec { kind, window_ms, cached: false, ..self.store_called(id, name) };
+        let store = StoreSpec {
+            kind,
+            window_size: window_ms.map(WindowSize::Fixed),
+            cached: false,
+            ..self.store_called(id, name)
+        };
         let node = GraphNode { name: store.name.clone(), store: Some(store.clone()), ..GraphNode::default() };
         let node = self.graph.add(&[ROOT], node);
         let table = TableState::new(TableKind::Aggregate, Some(store), true);

@@ -10,7 +10,7 @@ impl Lowering<'_> {
     pub(super) fn derive(&mut self, id: StepId, of: StepId, prefix: &str, stores: &[StepId], make: &Maker) -> Lowered {
         let windows = self.done[of].windows;
         let store = self.steps[id].naming.store.clone().map(|name| self.store_called(id, name));
-        let store = store.map(|store| StoreSpec { window_ms: windows.and_then(|windows| windows.size_ms), ..store });
+        let store = store.map(|store| StoreSpec { window_size: windows.and_then(|windows| windows.size), ..store });
         let name = self.name(self.processor_name(id).as_deref(), prefix);
         let mut table = TableState::new(TableKind::Derived(of), store.clone(), store.is_some());
         table.has_history = self.has_history(of);

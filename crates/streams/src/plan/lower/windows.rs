@@ -15,7 +15,7 @@ impl Lowering<'_> {
         }
         StoreSpec {
             kind: windows.store(naming.retention_ms, naming.emits_final),
-            window_ms: windows.size_ms,
+            window_size: windows.size,
             cached: store.cached && windows.caches(naming.emits_final),
             ..store
         }

@@ -2,7 +2,8 @@
 
 use super::{Queries, QueryError, Reading, Rows};
 use crate::chain::{Data, Session, Windowed, ends};
-use crate::stores::{Bases, Store, StoreSpec, Table, key_bytes, session_rows, stored_key, window_rows};
+use crate::stores::{Bases, Store, StoreSpec, Table, key_bytes, prefix_bounds, session_rows, stored_key, window_rows};
+use ottla_client::Encode;
 use std::collections::VecDeque;
 use std::marker::PhantomData;
 use std::ops::{Bound, RangeBounds};
@@ -94,6 +95,15 @@ impl<K: Data, V: Data> LocalStore<K, V> {
     /// As [`get`](Self::get), for the first row.
     pub fn all(&self) -> Result<LocalRows<K, V>, QueryError> {
         self.range(..)
+    }
+
+    /// Returns the rows whose keys begin with the bytes of `prefix`, in the order of their bytes.
+    ///
+    /// # Errors
+    /// The prefix cannot be encoded.
+    pub fn prefix_scan(&self, prefix: impl Encode) -> Result<LocalRows<K, V>, QueryError> {
+        let (from, to) = prefix_bounds(key_bytes(&self.table().store, &prefix)?);
+        Ok(LocalRows { store: self.clone(), next: Some(from), to, page: VecDeque::new() })
     }
 
     /// Returns the rows between two keys, in the order of their bytes. They are read in pages while they are used.

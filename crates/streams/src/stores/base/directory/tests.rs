@@ -21,8 +21,16 @@ fn open(path: &Path) -> Result<StateDir, StateError> {
 
 fn store(bases: Bases) -> Store {
     let (name, kind) = (PLACE.store.to_owned(), StoreKind::Rows);
-    let spec =
-        StoreSpec { name, kind, logged: true, cached: true, in_memory: false, window_ms: None, owner: 0, source: None };
+    let spec = StoreSpec {
+        name,
+        kind,
+        logged: true,
+        cached: true,
+        in_memory: false,
+        window_size: None,
+        owner: 0,
+        source: None,
+    };
     Store::new(spec, "changelog".to_owned(), Some(Rc::new(CacheMemory::new(1000))), bases)
 }
 
