@@ -174,7 +174,7 @@ impl TestDriver {
         }
         self.learn(&record)?;
         if let Some(source) = self.task.source(&record.topic)
-            && let Some(timestamp) = self.task.timestamp(source, &record)?
+            && let Some(timestamp) = self.task.timestamp(source, &record, || Ok(record.timestamp))?
         {
             let known = self.inputs.iter().position(|(topic, _)| *topic == record.topic);
             let input = known.unwrap_or(self.inputs.len());

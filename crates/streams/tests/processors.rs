@@ -191,8 +191,12 @@ fn a_commit_that_a_processor_asks_for_does_not_wait_for_the_interval() {
     });
     let state = tempfile::TempDir::new().unwrap();
     let streams = Streams::new("app", builder.build().unwrap()).bootstrap(broker.address()).exactly_once();
-    let running =
-        streams.set("commit.interval.ms", 3_600_000).set("state.dir", state.path().display()).start().unwrap();
+    let running = streams
+        .set("commit.interval.ms", 900_000)
+        .set("transaction.timeout.ms", 900_000)
+        .set("state.dir", state.path().display())
+        .start()
+        .unwrap();
     runtime.block_on(async {
         let reader = client.reader().topics(["out"]).start_at(Start::Earliest);
         let mut reader = reader.set("isolation.level", "read_committed").start().await.unwrap();

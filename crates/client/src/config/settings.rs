@@ -23,6 +23,15 @@ impl Given {
         self.values.insert(name, value);
     }
 
+    /// Whether any kind of client knows a setting, by Kafka's or librdkafka's name.
+    #[must_use]
+    pub fn is_known(name: &str) -> bool {
+        let (name, _) = aliases::translate(name, String::new());
+        let mut rows = client::ROWS.iter().chain(producer::ROWS).chain(consumer::ROWS).chain(admin::ROWS);
+        // With PLAINTEXT, the settings of TLS and SASL have no effect in Kafka either.
+        ["ssl.", "sasl.", PROVIDERS].iter().any(|prefix| name.starts_with(prefix)) || rows.any(|row| row.name == name)
+    }
+
     /// The settings by name.
     pub fn iter(&self) -> impl Iterator<Item = (&str, &str)> {
         self.values.iter().map(|(name, value)| (name.as_str(), value.as_str()))
@@ -171,10 +180,7 @@ impl Settings {
 }
 
 fn warn_of_unknown(name: &str) {
-    let mut known = producer::ROWS.iter().chain(consumer::ROWS).chain(admin::ROWS);
-    // With PLAINTEXT, the settings of TLS and SASL have no effect in Kafka either.
-    let is_of_security = name.starts_with("ssl.") || name.starts_with("sasl.");
-    if !is_of_security && !known.any(|row| row.name == name) {
+    if !Given::is_known(name) {
         tracing::warn!(name, "this client does not know the setting, so that it has no effect");
     }
 }

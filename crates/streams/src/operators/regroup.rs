@@ -121,8 +121,8 @@ pub(crate) fn change_source<K: Data, V: Data>() -> Maker {
 }
 
 impl<K: Data, V: Data> Entry for ChangeSource<K, V> {
-    fn timestamp(&self, record: &RawRecord) -> Result<i64, Fault> {
-        Ok(record.timestamp)
+    fn timestamp(&self, _: &RawRecord) -> Result<Option<i64>, Fault> {
+        Ok(None)
     }
 
     fn process(&self, cx: &Cx, record: &RawRecord) -> Result<(), Fault> {

@@ -30,10 +30,10 @@ impl<K: Data, V: Data> Source<K, V> {
 }
 
 impl<K: Data, V: Data> Entry for Source<K, V> {
-    fn timestamp(&self, record: &RawRecord) -> Result<i64, Fault> {
-        let Some(clock) = &self.clock else { return Ok(record.timestamp) };
+    fn timestamp(&self, record: &RawRecord) -> Result<Option<i64>, Fault> {
+        let Some(clock) = &self.clock else { return Ok(None) };
         let (key, value) = Self::decode(record)?;
-        Ok(clock(&key, &value, record.timestamp))
+        Ok(Some(clock(&key, &value, record.timestamp)))
     }
 
     fn process(&self, cx: &Cx, record: &RawRecord) -> Result<(), Fault> {

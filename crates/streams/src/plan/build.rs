@@ -29,6 +29,7 @@ impl Plan {
             stores,
             groups,
             settled,
+            optimized: wanted,
             together: lowering.together,
             partitions: lowering.partitions,
             resets: lowering.resets,

@@ -12,8 +12,8 @@ use std::sync::Arc;
 
 /// Where records enter a task.
 pub(crate) trait Entry {
-    /// Returns the time of a record, which may come from its contents.
-    fn timestamp(&self, record: &RawRecord) -> Result<i64, Fault>;
+    /// Returns the time of a record if the source has a closure for it.
+    fn timestamp(&self, record: &RawRecord) -> Result<Option<i64>, Fault>;
     /// Decodes a record and hands it to the operators.
     fn process(&self, cx: &Cx, record: &RawRecord) -> Result<(), Fault>;
 }

@@ -47,6 +47,7 @@ pub(crate) struct Plan {
     pub(crate) stores: Vec<StoreSpec>,
     /// Operators of each sub-topology.
     pub(crate) groups: Vec<Vec<usize>>,
+    pub(crate) optimized: Optimize,
     pub(crate) settled: Vec<Settled>,
     /// Sources whose topics need the same number of partitions.
     pub(crate) together: Vec<BTreeSet<String>>,

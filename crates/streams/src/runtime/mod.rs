@@ -9,6 +9,7 @@
 mod engine;
 mod error;
 mod group;
+mod outage;
 mod port;
 mod query;
 mod running;
@@ -21,6 +22,7 @@ mod writer;
 pub use error::StreamsError;
 pub use query::{LocalRows, LocalStore, QueryError};
 pub use running::{KeyHost, Running, State, StoreLag, Uncaught};
+pub use state::{Restore, RestoreStage};
 pub use topics::ShapeError;
 
 use crate::chain::Handler;
@@ -28,14 +30,17 @@ use crate::stores::StateDir;
 use crate::{Decision, ProcessError, Topology};
 use engine::Common;
 use group::Hosts;
-use ottla_client::Client;
 use ottla_host::{Host, Runtime};
+use outage::Outage;
 use query::Queries;
 use running::{Control, Hooks};
-use settings::Given;
+use settings::{Clients, Given, Options, Role};
 use std::fmt::Display;
+use std::fs::Permissions;
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
+use topics::{ByStore, Shape};
 use worker::Shared;
 use writer::Limits;
 
@@ -53,6 +58,7 @@ pub struct Streams {
     topology: Topology,
     files: Vec<PathBuf>,
     given: Given,
+    changelogs: ByStore,
     handler: Option<Handler>,
     hooks: Hooks,
     /// Whether the state directory is emptied first.
@@ -63,7 +69,16 @@ impl Streams {
     /// Names an application (`application.id`): instances of one name share the work, and the name is the prefix of their topics.
     pub fn new(application: &str, topology: Topology) -> Streams {
         let (application, files, given) = (application.to_owned(), Vec::new(), Given::default());
-        Streams { application, topology, files, given, handler: None, hooks: Hooks::default(), is_clean: false }
+        Streams {
+            application,
+            topology,
+            files,
+            given,
+            changelogs: ByStore::new(),
+            handler: None,
+            hooks: Hooks::default(),
+            is_clean: false,
+        }
     }
 
     /// Names brokers to begin with: `host:port,host:port`.
@@ -77,9 +92,15 @@ impl Streams {
         self
     }
 
-    /// Sets a value by the name that Kafka Streams has for it. `consumer.` and `producer.` as prefixes are understood.
+    /// Sets a value by the name that Kafka Streams has for it. Its prefixes, such as `consumer.` and `topic.`, are understood.
     pub fn set(mut self, name: &str, value: impl Display) -> Streams {
         self.given.0.insert(name.to_owned(), value.to_string());
+        self
+    }
+
+    /// Sets a value of one store's changelog topic, like Kafka's `withLoggingEnabled(config)`. It applies when the topic is created.
+    pub fn set_changelog(mut self, store: &str, name: &str, value: impl Display) -> Streams {
+        self.changelogs.entry(store.to_owned()).or_default().insert(name.to_owned(), value.to_string());
         self
     }
 
@@ -116,48 +137,38 @@ impl Streams {
         running.wait()
     }
 
-    /// Starts the application, makes its internal topics, and returns a handle.
+    /// Starts the application, makes its internal topics, and returns a handle. It waits for brokers that are not up yet, without end
+    /// unless `ottla.start.timeout.ms` is set.
     ///
     /// # Errors
-    /// A setting is wrong, the cluster cannot be reached, or the topology does not fit its topics.
+    /// A setting is wrong, the login is refused, or the topology does not fit its topics.
     pub fn start(mut self) -> Result<Running, StreamsError> {
-        let set = std::mem::take(&mut self.given);
-        for path in &self.files {
-            self.given.read(path)?;
-        }
-        self.given.0.extend(set.0);
-        let mut options = self.given.check()?;
+        let mut options = self.options()?;
+        let handler = match self.handler.take() {
+            Some(handler) => handler,
+            None => self.given.handler(&self.topology.0, options.dead_letters.is_some())?,
+        };
         let runtime = Runtime::start(1).map_err(StreamsError::Thread)?;
         let host = runtime.host();
         let mut name = [0; 16];
         host.chance.fill("streams process", &mut name);
         let mut process = format!("{:032x}", u128::from_be_bytes(name));
-        let state = self.state(&host, &options.state_dir)?.map(Arc::new);
+        let state = self.state(&host, &options)?.map(Arc::new);
         if let Some(state) = &state {
             process = state.process(&process)?;
         }
-        let mut config = Client::config().host(host.clone());
-        for (name, value) in self.given.of_clients() {
-            config = config.set(name, value);
-        }
-        let client = runtime.block_on(config.connect())?;
-        if options.is_exactly_once {
-            runtime.block_on(writer::check(&client))?;
-        }
-        let prepared = topics::prepare(&client, &host, &self.topology.0, &self.application, &options);
-        let shape = runtime.block_on(prepared)?;
-        let limits = Limits::of(&client, &self.topology.0, &self.application, &shape, &self.given);
-        let limits = runtime.block_on(limits);
+        let clients = runtime.block_on(Clients::connect(&self.given, &host, options.start_timeout))?;
+        let mut outage = Outage::new(&host, options.start_timeout);
+        let (shape, limits) = runtime.block_on(outage.retry(async || self.prepare(&clients, &host, &options).await))?;
         let socket = port::Socket::open(&host, &mut options)?;
-        let has_letters = options.dead_letters.is_some();
-        let usual: Handler = Arc::new(move |_| if has_letters { Decision::DeadLetter } else { Decision::Fail });
         let common = Arc::new(Common {
             topology: self.topology,
             application: self.application,
             shape,
             cache_bytes_max: options.cache_bytes_max,
             idling: options.idling,
-            handler: self.handler.unwrap_or(usual),
+            extractor: options.extractor,
+            handler,
             dead_letters: options.dead_letters.as_deref().map(Arc::from),
             limits,
         });
@@ -169,7 +180,7 @@ impl Streams {
         let control = Control::new(self.hooks, threads);
         let shared = Arc::new(Shared {
             control,
-            client,
+            clients,
             host,
             common,
             options,
@@ -190,8 +201,41 @@ impl Streams {
 }
 
 impl Streams {
+    /// Reads and checks the settings.
+    fn options(&mut self) -> Result<Options, StreamsError> {
+        let set = std::mem::take(&mut self.given);
+        for path in &self.files {
+            self.given.read(path)?;
+        }
+        self.given.0.extend(set.0);
+        self.given.check_against(&self.application, &self.topology.0)?;
+        let mut options = self.given.check()?;
+        options.topics.by_store = std::mem::take(&mut self.changelogs);
+        options.topics.check(&self.topology.0)?;
+        for (name, reason) in self.given.ignored() {
+            tracing::warn!(name, reason, "the setting has no effect");
+        }
+        Ok(options)
+    }
+
+    /// Checks the cluster and creates the internal topics.
+    async fn prepare(
+        &self,
+        clients: &Clients,
+        host: &Host,
+        options: &Options,
+    ) -> Result<(Shape, Limits), StreamsError> {
+        let (admin, plan) = (clients.of(Role::Admin), &self.topology.0);
+        if options.is_exactly_once {
+            writer::check(admin).await?;
+        }
+        let shape = topics::prepare(admin, host, plan, &self.application, options).await?;
+        let limits = Limits::of(admin, plan, &self.application, &shape, &self.given).await;
+        Ok((shape, limits))
+    }
+
     /// Opens the state directory, if a store needs it.
-    fn state(&self, host: &Host, parent: &Path) -> Result<Option<StateDir>, StreamsError> {
+    fn state(&self, host: &Host, options: &Options) -> Result<Option<StateDir>, StreamsError> {
         if self.topology.0.stores.iter().all(|store| store.in_memory) {
             return Ok(None);
         }
@@ -199,12 +243,23 @@ impl Streams {
         if matches!(&*self.application, "" | "." | "..") || !self.application.chars().all(is_plain) {
             return Err(StreamsError::Application { application: self.application.clone() });
         }
-        let path = parent.join(&self.application);
+        let path = options.state_dir.join(&self.application);
         if self.is_clean {
             StateDir::remove(&*host.disk, &path)?;
         }
-        Ok(Some(StateDir::open(host.disk.clone(), &path)?))
+        let state = StateDir::open(host.disk.clone(), &path)?;
+        if let Err(error) = restrict(&path, options) {
+            tracing::warn!(path = %path.display(), %error, "other users may read the state directory: restrict it with chmod 750");
+        }
+        Ok(Some(state))
     }
+}
+
+/// Closes a state directory to all but its owner and its group. Stricter permissions stay.
+fn restrict(path: &Path, options: &Options) -> std::io::Result<()> {
+    let mode = std::fs::metadata(path)?.permissions().mode();
+    let wanted = (mode & !0o027) | if options.is_group_writable { 0o070 } else { 0 };
+    if wanted == mode { Ok(()) } else { std::fs::set_permissions(path, Permissions::from_mode(wanted)) }
 }
 
 #[cfg(test)]

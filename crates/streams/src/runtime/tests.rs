@@ -1,7 +1,9 @@
 mod handle;
 mod http;
 mod moving;
+mod outages;
 mod refusals;
+mod settings;
 
 use super::{QueryError, Running, Streams, StreamsError};
 use crate::stores::Place;

@@ -26,9 +26,6 @@ pub(crate) use usage::Rates;
 pub(crate) use versions::Put;
 pub(crate) use withheld::Withheld;
 
-/// Time for which a changelog keeps windows and histories longer than their store does, as clocks differ.
-const ADDITIONAL_RETENTION_MS: i64 = 24 * 60 * 60 * 1000;
-
 /// What a store holds, which decides its keys in the changelog and the settings of that topic.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum StoreKind {
@@ -79,25 +76,6 @@ impl StoreKind {
             StoreKind::Withheld => 6,
             StoreKind::Subscriptions => 7,
             StoreKind::Waiting(_) => 8,
-        }
-    }
-
-    /// Returns Kafka's settings of the changelog topic.
-    pub(crate) fn topic_settings(self) -> Vec<(&'static str, String)> {
-        match self {
-            StoreKind::Rows
-            | StoreKind::Unmatched
-            | StoreKind::Withheld
-            | StoreKind::Waiting(_)
-            | StoreKind::Subscriptions => vec![("cleanup.policy", "compact".to_owned())],
-            StoreKind::Versioned(history_ms) => vec![
-                ("cleanup.policy", "compact".to_owned()),
-                ("min.compaction.lag.ms", history_ms.saturating_add(ADDITIONAL_RETENTION_MS).to_string()),
-            ],
-            StoreKind::Windows(kept) | StoreKind::Sessions(kept) | StoreKind::Records(kept) => vec![
-                ("cleanup.policy", "compact,delete".to_owned()),
-                ("retention.ms", kept.retention_ms.saturating_add(ADDITIONAL_RETENTION_MS).to_string()),
-            ],
         }
     }
 }

@@ -109,10 +109,15 @@ impl Task {
         self.entries.iter().position(|(name, _)| name == topic).map(SourceId)
     }
 
-    /// Returns the time of a record, or `None` if it has to be dropped.
-    pub(crate) fn timestamp(&self, source: SourceId, record: &RawRecord) -> Result<Option<i64>, Fault> {
+    /// Returns the time of a record, or `None` if it has to be dropped. `usual` computes it unless the source has a closure for it.
+    pub(crate) fn timestamp(
+        &self,
+        source: SourceId,
+        record: &RawRecord,
+        usual: impl FnOnce() -> Result<i64, Fault>,
+    ) -> Result<Option<i64>, Fault> {
         let Some((name, entry)) = self.entries[source.0].1.first() else { return Ok(None) };
-        let timestamp = entry.timestamp(record).map(Some).or_else(|fault| {
+        let timestamp = entry.timestamp(record).and_then(|own| own.map_or_else(usual, Ok)).map(Some).or_else(|fault| {
             let before = self.cx.set_source(Rc::new(record.clone()));
             let decided = self.cx.decide(name, fault);
             self.cx.set_source(before);
@@ -143,7 +148,7 @@ impl Task {
     /// Takes in a record of a global table, if this is its task.
     pub(crate) fn learn(&self, record: &RawRecord) -> Result<(), Fault> {
         if let Some(source) = self.source(&record.topic)
-            && let Some(timestamp) = self.timestamp(source, record)?
+            && let Some(timestamp) = self.timestamp(source, record, || Ok(record.timestamp))?
         {
             self.process(source, RawRecord { timestamp, ..record.clone() })?;
         }

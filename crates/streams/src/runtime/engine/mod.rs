@@ -5,6 +5,8 @@ mod outbox;
 mod progress;
 mod shown;
 mod state;
+mod time;
+mod turn;
 
 use super::port::Counts;
 use super::query::Shelves;
@@ -24,12 +26,15 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::rc::Rc;
 use std::sync::Arc;
+pub(super) use time::Extractor;
+pub(super) use turn::Turn;
 
 /// A partition that a task reads.
 struct Input {
     topic: Arc<str>,
     partition: i32,
     source: SourceId,
+    extractor: Extractor,
     /// Records behind the one in the queue. They have no time yet: who decides about a record without one may write a dead
     /// letter, which belongs into the same commit as the position behind the record.
     waiting: VecDeque<RawRecord>,
@@ -47,10 +52,10 @@ struct Input {
 }
 
 impl Input {
-    fn new(topic: &str, partition: i32, source: SourceId) -> Input {
+    fn new(topic: &str, partition: i32, source: SourceId, extractor: Extractor) -> Input {
         let (topic, waiting, is_queued, next, time) = (Arc::from(topic), VecDeque::new(), false, None, None);
         let (is_changed, processed, drained) = (false, 0, Drained::default());
-        Input { topic, partition, source, waiting, is_queued, next, time, is_changed, processed, drained }
+        Input { topic, partition, source, extractor, waiting, is_queued, next, time, is_changed, processed, drained }
     }
 
     /// The record at an offset is done with.
@@ -90,7 +95,8 @@ impl Running {
         while !input.is_queued
             && let Some(record) = input.waiting.pop_front()
         {
-            match self.task.timestamp(input.source, &record)? {
+            let usual = || input.extractor.extract(record.timestamp, input.time, self.task.cx.wall_clock.get());
+            match self.task.timestamp(input.source, &record, usual)? {
                 Some(timestamp) => {
                     self.queues.push(index, RawRecord { timestamp, ..record });
                     input.is_queued = true;
@@ -99,33 +105,6 @@ impl Running {
             }
         }
         Ok(())
-    }
-
-    /// Processes up to `max` records, unless the task waits. It stops early if the caches are full, or if a partition has no record
-    /// left, for which it may have to wait. Returns how many there were.
-    fn run(
-        &mut self,
-        max: usize,
-        (idling, memory): (Idling, &CacheMemory),
-        has_more: &dyn Fn(&str, i32) -> bool,
-    ) -> Result<usize, Fault> {
-        if self.waits(idling, has_more) {
-            return Ok(0);
-        }
-        for done in 0..max {
-            let Some((index, record)) = self.queues.pop() else { return Ok(done) };
-            let (offset, timestamp) = (record.offset, record.timestamp);
-            self.task.process(self.inputs[index].source, record)?;
-            self.task.punctuate(false)?;
-            let input = &mut self.inputs[index];
-            input.pass(offset);
-            (input.is_queued, input.time) = (false, input.time.max(Some(timestamp)));
-            self.advance(index)?;
-            if memory.is_full() || !self.inputs[index].is_queued {
-                return Ok(done + 1);
-            }
-        }
-        Ok(max)
     }
 }
 
@@ -137,9 +116,18 @@ pub(super) struct Common {
     /// Memory of the caches of one worker; with 0, each change is handed on at once.
     pub(super) cache_bytes_max: usize,
     pub(super) idling: Idling,
+    pub(super) extractor: Extractor,
     pub(super) handler: Handler,
     pub(super) dead_letters: Option<Arc<str>>,
     pub(super) limits: Limits,
+}
+
+impl Common {
+    /// Records of repartition topics keep the time that they got at their first source.
+    fn extractor_of(&self, topic: &str) -> Extractor {
+        let is_internal = self.shape.internal.iter().any(|internal| internal.name == topic);
+        if is_internal { Extractor::SkipInvalid } else { self.extractor }
+    }
 }
 
 /// The tasks of one worker.
@@ -153,6 +141,8 @@ pub(super) struct Engine {
     outbox: Rc<RefCell<Outbox>>,
     memory: Rc<CacheMemory>,
     wall_clock: i64,
+    /// The task that was running when the time was up. The next run begins behind it.
+    interrupted: Option<TaskId>,
     /// Of tasks that have ended.
     ended: Counts,
 }
@@ -167,7 +157,8 @@ impl Engine {
     pub(super) fn new(common: Arc<Common>, state: Option<Arc<StateDir>>, shelves: Arc<Shelves>) -> Engine {
         let (outbox, memory) = (Rc::default(), Rc::new(CacheMemory::new(common.cache_bytes_max)));
         let (globals, tasks, ended) = (Vec::new(), BTreeMap::new(), Counts::default());
-        let mut engine = Engine { common, globals, tasks, state, shelves, outbox, memory, wall_clock: 0, ended };
+        let mut engine =
+            Engine { common, globals, tasks, state, shelves, outbox, memory, wall_clock: 0, interrupted: None, ended };
         let groups = 0..engine.common.topology.0.groups.len();
         let global: Vec<usize> = groups
             .filter(|group| engine.common.topology.0.is_global(&engine.common.topology.0.groups[*group]))
@@ -217,7 +208,9 @@ impl Engine {
             changelog: TopicPartition::new(store.topic.clone(), id.partition),
         };
         let restoring = logged.map(restoring).collect();
-        let input = |(topic, partition)| Some(Input::new(topic, partition, task.source(topic)?));
+        let input = |(topic, partition)| {
+            Some(Input::new(topic, partition, task.source(topic)?, self.common.extractor_of(topic)))
+        };
         let inputs = self.common.shape.inputs(id).filter_map(input).collect();
         self.tasks.insert(id, Running { task, queues: Queues::default(), inputs, _lease: lease.flatten() });
         Ok(Some(restoring))
@@ -300,34 +293,6 @@ impl Engine {
         let inputs = id.and_then(|id| self.tasks.get(&id)).map(|running| &running.inputs);
         let input = inputs.into_iter().flatten().find(|input| *input.topic == *place.topic);
         input.map_or(0, |input| input.waiting.len() + usize::from(input.is_queued))
-    }
-
-    /// Processes up to `max` records of each task that can go on. Returns the largest number.
-    pub(super) fn run(&mut self, max: usize, has_more: &dyn Fn(&str, i32) -> bool) -> Result<usize, Fault> {
-        let mut most = 0;
-        for running in self.tasks.values_mut() {
-            let rules = (self.common.idling, &*self.memory);
-            most = most.max(running.caught(|running| running.run(max, rules, has_more))?);
-            running.task.cx.put_down();
-        }
-        self.relieve()?;
-        Ok(most)
-    }
-
-    /// Hands changes on before the next commit if the caches are full: all that wait in the store that has most of them. Kafka Streams
-    /// does the same with all changes of a store as soon as the oldest one has to leave the cache.
-    fn relieve(&self) -> Result<(), Fault> {
-        while self.memory.is_full() {
-            let stores = self
-                .tasks
-                .values()
-                .flat_map(|running| running.task.stores.iter().map(|store| (store.waiting(), store, &running.task.cx)));
-            match stores.max_by_key(|(waiting, ..)| *waiting) {
-                Some((1.., store, cx)) => cx.catch(|| store.flush(cx))?,
-                Some(_) | None => return Ok(()),
-            }
-        }
-        Ok(())
     }
 
     /// Runs what is due by the clock.

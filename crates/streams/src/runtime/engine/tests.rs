@@ -1,4 +1,4 @@
-use super::{Chosen, Common, Engine, Idling, Limits, Outbox, Produced, Progress};
+use super::{Chosen, Common, Engine, Extractor, Idling, Limits, Outbox, Produced, Progress, Turn};
 use crate::chain::{Decision, Fault, Headers, RawRecord};
 use crate::runtime::topics::{Shape, TaskId};
 use crate::{StreamsBuilder, Suppressed, TimeWindows, Topology};
@@ -24,6 +24,7 @@ fn idling_engine(topology: Topology, idling: Idling) -> Engine {
             shape,
             cache_bytes_max: CACHE_BYTES,
             idling,
+            extractor: Extractor::SkipInvalid,
             handler,
             dead_letters: None,
             limits: Limits::default(),
@@ -31,6 +32,10 @@ fn idling_engine(topology: Topology, idling: Idling) -> Engine {
         None,
         Arc::default(),
     )
+}
+
+fn turn(records: usize, has_more: &dyn Fn(&str, i32) -> bool) -> Turn<'_> {
+    Turn { records, has_more, is_over: &|| false }
 }
 
 fn counts() -> Topology {
@@ -74,8 +79,8 @@ fn nothing_remains_of_a_run_in_which_a_closure_panics() {
     engine.open(TASK).unwrap();
     push(&mut engine, record("words", 5, 30, "a"));
     push(&mut engine, record("words", 6, 30, "b"));
-    assert_eq!(engine.run(1, &|_, _| false).unwrap(), 1);
-    assert!(matches!(engine.run(1, &|_, _| false), Err(Fault::Again(error)) if error.offset == 6));
+    assert_eq!(engine.run(turn(1, &|_, _| false)).unwrap(), 1);
+    assert!(matches!(engine.run(turn(1, &|_, _| false)), Err(Fault::Again(error)) if error.offset == 6));
     let produced = engine.take();
     let topics: Vec<&str> = produced.iter().map(|produced| &**produced.topic).collect();
     assert_eq!(topics, ["first", "second"]);
@@ -87,7 +92,7 @@ fn a_cached_row_is_handed_on_once_for_each_commit_and_positions_follow_the_recor
     assert_eq!(engine.open(TASK).unwrap().unwrap().len(), 1);
     push(&mut engine, record("words", 5, 30, "a"));
     push(&mut engine, record("words", 6, 20, "a"));
-    while engine.run(1, &|_, _| false).unwrap() > 0 {}
+    while engine.run(turn(1, &|_, _| false)).unwrap() > 0 {}
     assert!(written(&engine).is_empty());
     engine.flush().unwrap();
     assert_eq!(written(&engine), ["app-counts-changelog Partition(1) 2", "out ByKey 2"]);
@@ -110,7 +115,7 @@ fn positions_pass_ends_of_transactions_but_no_record_that_waits() {
     push(&mut engine, record("words", 5, 30, "a"));
     push(&mut engine, record("words", 6, 30, "a"));
     for expected in [6, 8] {
-        assert!(engine.run(1, &|_, _| false).unwrap() > 0);
+        assert!(engine.run(turn(1, &|_, _| false)).unwrap() > 0);
         engine.pass(&|_| Some(8));
         assert_eq!(next(&engine), Some(expected));
     }
@@ -128,7 +133,7 @@ fn a_task_goes_on_from_its_changelog() {
     assert_eq!(restoring.changelog, TopicPartition::new("app-counts-changelog", 1));
     restoring.store.restore(Some(b"a"), Some(&41i64.to_be_bytes()), 10);
     push(&mut engine, record("words", 0, 0, "a"));
-    assert!(engine.run(1, &|_, _| false).unwrap() > 0);
+    assert!(engine.run(turn(1, &|_, _| false)).unwrap() > 0);
     engine.flush().unwrap();
     assert_eq!(written(&engine).last().unwrap(), "out ByKey 42");
 }
@@ -142,9 +147,9 @@ fn a_task_waits_for_a_partition_of_which_the_broker_has_more() {
     let mut engine = engine(builder.build().unwrap());
     engine.open(TASK).unwrap();
     push(&mut engine, record("stream", 0, 20, "a"));
-    assert_eq!(engine.run(1, &|topic, _| topic == "table").unwrap(), 0);
+    assert_eq!(engine.run(turn(1, &|topic, _| topic == "table")).unwrap(), 0);
     push(&mut engine, record("table", 0, 10, "a"));
-    while engine.run(1, &|_, _| false).unwrap() > 0 {}
+    while engine.run(turn(1, &|_, _| false)).unwrap() > 0 {}
     let produced = engine.take();
     let last = produced.iter().last().unwrap();
     assert_eq!((last.chosen, last.value), (Chosen::ByKey, Some(&b"xx"[..])));
@@ -171,7 +176,7 @@ fn max_task_idle_ms_sets_how_long_a_task_waits_for_an_input_without_records() {
         push(&mut engine, record("stream", 0, 20, "a"));
         for (has_more, now, expected) in steps {
             engine.set_clock(now);
-            assert_eq!(engine.run(1, &|_, _| has_more).unwrap() > 0, expected, "{ms} ms, at {now}");
+            assert_eq!(engine.run(turn(1, &|_, _| has_more)).unwrap() > 0, expected, "{ms} ms, at {now}");
         }
     }
 }
@@ -188,9 +193,9 @@ fn a_dead_letter_is_written_with_the_position_behind_its_record() {
     push(&mut engine, record("words", 6, -1, "b"));
     assert!(engine.offsets(false).is_empty());
     assert_eq!(engine.waiting(&TopicPartition::new("words", 1)), 2);
-    assert!(engine.run(1, &|_, _| false).unwrap() > 0);
+    assert!(engine.run(turn(1, &|_, _| false)).unwrap() > 0);
     assert_eq!(engine.offsets(false)[&TopicPartition::new("words", 1)].offset, 7);
-    assert_eq!(engine.run(1, &|_, _| false).unwrap(), 0);
+    assert_eq!(engine.run(turn(1, &|_, _| false)).unwrap(), 0);
 }
 
 #[test]
@@ -208,7 +213,7 @@ fn final_windows_are_not_repeated_by_the_next_instance() {
     for (offset, timestamp) in [(0, 1), (1, 15)] {
         first.set_clock(10_000 * (offset + 1));
         push(&mut first, record("words", offset, timestamp, "a"));
-        assert!(first.run(1, &|_, _| false).unwrap() > 0);
+        assert!(first.run(turn(1, &|_, _| false)).unwrap() > 0);
     }
     first.flush().unwrap();
     let produced = first.take();
@@ -221,7 +226,7 @@ fn final_windows_are_not_repeated_by_the_next_instance() {
     second.resume(&place, &committed);
     second.set_clock(90_000);
     push(&mut second, record("words", 2, 16, "a"));
-    assert!(second.run(1, &|_, _| false).unwrap() > 0);
+    assert!(second.run(turn(1, &|_, _| false)).unwrap() > 0);
     assert_eq!(finals(&second.take()), 0);
 }
 
@@ -234,7 +239,7 @@ fn windows_close_by_the_clock_once_the_inputs_are_read_to_their_end() {
     let mut engine = engine(builder.build().unwrap());
     engine.open(TASK).unwrap();
     push(&mut engine, record("words", 5, 0, "a"));
-    while engine.run(1, &|_, _| false).unwrap() > 0 {}
+    while engine.run(turn(1, &|_, _| false)).unwrap() > 0 {}
     engine.flush().unwrap();
     engine.committed();
     drop(engine.take());
@@ -266,7 +271,7 @@ fn windows_that_expire_before_a_commit_are_handed_on() {
     for (offset, timestamp) in [0, 100, 200].into_iter().enumerate() {
         push(&mut engine, record("words", i64::try_from(offset).unwrap(), timestamp, "a"));
     }
-    while engine.run(1, &|_, _| false).unwrap() > 0 {}
+    while engine.run(turn(1, &|_, _| false)).unwrap() > 0 {}
     engine.flush().unwrap();
     assert_eq!(written(&engine).iter().filter(|line| line.starts_with("out ")).count(), 3);
     let stores = engine.tasks.values().flat_map(|running| &running.task.stores);
@@ -282,11 +287,11 @@ fn changes_beyond_the_cache_are_handed_on_before_the_commit_in_the_order_of_thei
     for (offset, key) in keys.iter().chain([&keys[0], &keys[1]]).enumerate() {
         push(&mut engine, record("words", i64::try_from(offset).unwrap(), 0, key));
     }
-    while engine.run(100, &|_, _| false).unwrap() > 0 {}
+    while engine.run(turn(100, &|_, _| false)).unwrap() > 0 {}
     assert!(written(&engine).is_empty());
     push(&mut engine, record("words", 11, 0, "k9"));
     push(&mut engine, record("words", 12, 0, "k2"));
-    while engine.run(100, &|_, _| false).unwrap() > 0 {}
+    while engine.run(turn(100, &|_, _| false)).unwrap() > 0 {}
     let early = engine.take();
     let counts = early.iter().filter(|sent| &**sent.topic == "out").map(|sent| sent.key.unwrap().to_vec());
     assert_eq!(counts.collect::<Vec<_>>(), [b"k2", b"k3", b"k4", b"k5", b"k6", b"k7", b"k8", b"k0", b"k1", b"k9"]);
@@ -305,9 +310,22 @@ fn a_full_cache_leaves_what_a_suppression_withholds_alone() {
     for offset in 0..50 {
         push(&mut engine, record("words", offset, 0, &format!("key {offset}")));
     }
-    while engine.run(100, &|_, _| false).unwrap() > 0 {}
+    while engine.run(turn(100, &|_, _| false)).unwrap() > 0 {}
     let count = |engine: &Engine, topic: &str| engine.take().iter().filter(|sent| &**sent.topic == topic).count();
     assert_eq!(count(&engine, "app-later-changelog"), 0);
     engine.flush().unwrap();
     assert_eq!(count(&engine, "app-later-changelog"), 50);
+}
+
+#[test]
+fn tasks_take_turns_record_by_record_when_the_time_is_up() {
+    let mut engine = engine(counts());
+    for partition in 0..2 {
+        engine.open(TaskId { group: 0, partition }).unwrap();
+        (0..2).for_each(|offset| push(&mut engine, RawRecord { partition, ..record("words", offset, 1, "a") }));
+    }
+    for expected in [[1, 0], [1, 1], [2, 1], [2, 2]] {
+        assert_eq!(engine.run(Turn { is_over: &|| true, ..turn(100, &|_, _| false) }).unwrap(), 1);
+        assert_eq!(engine.offsets(true).values().map(|committed| committed.offset).collect::<Vec<_>>(), expected);
+    }
 }

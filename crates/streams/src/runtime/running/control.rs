@@ -1,9 +1,11 @@
 //! What the handle of an application and its threads tell each other.
 
 use super::standing::{Listener, Standing, State};
-use crate::runtime::worker::Shared;
+use crate::runtime::state::{Restore, RestoreListener};
+use crate::runtime::worker::{Shared, TICK};
 use crate::runtime::{Streams, StreamsError};
 use parking_lot::{Condvar, Mutex};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 /// What happens when an error has ended a thread, as Kafka's `StreamThreadExceptionResponse` names it.
@@ -23,6 +25,7 @@ type Decide = Box<dyn Fn(&StreamsError) -> Uncaught + Send + Sync>;
 #[derive(Default)]
 pub(in crate::runtime) struct Hooks {
     listener: Option<Listener>,
+    restores: Option<RestoreListener>,
     uncaught: Option<Decide>,
 }
 
@@ -30,6 +33,13 @@ impl Streams {
     /// Calls a closure with each new state and the one before.
     pub fn on_state(mut self, listener: impl Fn(State, State) + Send + Sync + 'static) -> Streams {
         self.hooks.listener = Some(Box::new(listener));
+        self
+    }
+
+    /// Calls a closure while the stores of tasks are restored from their changelog topics, like Kafka's `StateRestoreListener`. It runs
+    /// on the thread that restores. Stores that lack nothing, standbys and global tables are not reported.
+    pub fn on_restore(mut self, listener: impl Fn(&Restore) + Send + Sync + 'static) -> Streams {
+        self.hooks.restores = Some(Arc::new(listener));
         self
     }
 
@@ -43,6 +53,7 @@ impl Streams {
 /// What the handle and the threads know of each other.
 pub(in crate::runtime) struct Control {
     pub(in crate::runtime) standing: Standing,
+    pub(in crate::runtime) restores: Option<RestoreListener>,
     uncaught: Option<Decide>,
     /// How many workers there should be. One with this number, or a higher one, ends.
     workers: AtomicUsize,
@@ -64,6 +75,7 @@ impl Control {
         Control {
             standing: Standing::new(hooks.listener),
             uncaught: hooks.uncaught,
+            restores: hooks.restores,
             workers: workers.into(),
             is_paused: false.into(),
             end: Mutex::default(),
@@ -118,6 +130,24 @@ impl Shared {
     /// Whether a worker has to end.
     pub(in crate::runtime) fn ends(&self, worker: usize) -> bool {
         self.stop.load(Ordering::Acquire) || worker >= self.control.workers() || self.hosts.is_stopping()
+    }
+
+    /// Runs a future that may wait for brokers without end. Returns None if the worker has to end first.
+    pub(in crate::runtime) async fn unless_ended<T>(
+        &self,
+        worker: usize,
+        future: impl Future<Output = T>,
+    ) -> Option<T> {
+        let ended = async {
+            while !self.ends(worker) {
+                self.host.tasks.sleep_until(self.host.clock.monotonic() + TICK).await;
+            }
+        };
+        tokio::select! {
+            biased;
+            done = future => Some(done),
+            () = ended => None,
+        }
     }
 
     /// Ends this instance because of an error.

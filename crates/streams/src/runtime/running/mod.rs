@@ -125,9 +125,10 @@ impl Running {
     /// # Errors
     /// The topology has no such store.
     pub fn store<K: Data, V: Data>(&self, name: &str) -> Result<LocalStore<K, V>, QueryError> {
-        let Shared { common, queries, .. } = &*self.shared;
+        let Shared { common, queries, options, .. } = &*self.shared;
         let spec = self.spec(name)?;
-        Ok(LocalStore::new(queries.clone(), spec.clone(), spec.changelog(&common.application)))
+        let store = LocalStore::new(queries.clone(), spec.clone(), spec.changelog(&common.application));
+        Ok(if options.queries_committed { store.committed() } else { store })
     }
 
     fn spec(&self, name: &str) -> Result<&StoreSpec, QueryError> {

@@ -1,11 +1,14 @@
 //! The rows of tasks: they are restored before a task runs, followed while another instance runs it, and deleted when nobody needs
 //! them.
 
+mod listener;
 mod moves;
 mod restore;
 mod standby;
 mod upkeep;
 
+pub(super) use listener::RestoreListener;
+pub use listener::{Restore, RestoreStage};
 pub(super) use moves::Moves;
 pub(super) use restore::{Globals, Open, Restorer, offsets};
 pub(super) use standby::follow;

@@ -1,12 +1,15 @@
 //! Fills stores from their changelogs, and global tables from their topics.
 
+use super::listener::{Reported, Restore, RestoreListener, RestoreStage};
 use crate::runtime::StreamsError;
 use crate::runtime::engine::{Engine, Restoring};
-use crate::runtime::worker::raw;
+use crate::runtime::settings::Role;
+use crate::runtime::worker::{Shared, raw};
 use crate::stores::{Changelog, Place, StateDir, Store, TopicId};
 use ottla_client::admin::{LogOffsets, Topic};
 use ottla_client::{
-    At, Batch, Client, Committed, Consumer, Event, Held, Partitions, RequestError, Start, TopicPartition,
+    At, Batch, Client, Committed, Consumer, ConsumerBuilder, Event, Held, Partitions, RequestError, Start,
+    TopicPartition,
 };
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -19,28 +22,28 @@ const FETCH_WAIT_MS: u64 = 20;
 /// Restored rows of a store that wait in memory until they are written to disk.
 pub(super) const RESTORED_BYTES_MAX: usize = 32 << 20;
 
-/// What a reader does if the log does not have its offset any more, as `auto.offset.reset` names it.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum IfGone {
-    /// It fails, because rows that are built from changes must not miss one.
-    Fail,
-    /// It begins anew.
-    Earliest,
+/// Returns the settings of a reader of changelogs or global tables.
+fn reader(shared: &Shared, role: Role) -> ConsumerBuilder {
+    let reader = shared.clients.of(role).reader();
+    match shared.given.of_client(role, "fetch.max.wait.ms") {
+        Some(_) => reader,
+        None => reader.set("fetch.max.wait.ms", FETCH_WAIT_MS),
+    }
 }
 
-/// Starts a reader at the beginning of partitions.
-pub(super) async fn reader(
-    client: &Client,
-    places: &Partitions,
-    isolation: &str,
-    if_gone: IfGone,
-) -> Result<Consumer, StreamsError> {
-    let reset = match if_gone {
-        IfGone::Fail => "none",
-        IfGone::Earliest => "earliest",
-    };
-    let settings = client.reader().set("isolation.level", isolation).set("fetch.max.wait.ms", FETCH_WAIT_MS);
-    let mut reader = settings.set("auto.offset.reset", reset).start().await?;
+/// Starts a reader of changelogs. It fails if a log has lost its offset, because rows that are built from changes must not miss one.
+pub(super) async fn changelog_reader(shared: &Shared) -> Result<Consumer, StreamsError> {
+    let reader = reader(shared, Role::Restore).set("isolation.level", "read_committed");
+    Ok(reader.set("auto.offset.reset", "none").start().await?)
+}
+
+/// Starts a reader at the beginning of the partitions of global tables.
+async fn global_reader(shared: &Shared, places: &Partitions) -> Result<Consumer, StreamsError> {
+    let mut settings = reader(shared, Role::Global).start_at(Start::Earliest);
+    if shared.options.is_exactly_once {
+        settings = settings.set("isolation.level", "read_committed");
+    }
+    let mut reader = settings.start().await?;
     reader.assign(places, Start::Earliest);
     Ok(reader)
 }
@@ -75,6 +78,7 @@ pub(in crate::runtime) struct Open {
     pub(in crate::runtime) next: i64,
     /// Records that were taken in.
     pub(super) records: u64,
+    reported: Option<Reported>,
 }
 
 impl Open {
@@ -102,6 +106,26 @@ impl Open {
             self.next = record.offset + 1;
             self.records += 1;
         }
+        self.report(RestoreStage::Batch, self.next);
+    }
+
+    /// Reports this restore from now on, if the store lacks records.
+    pub(super) fn report_to(&mut self, listener: Option<&RestoreListener>, changelog: &TopicPartition) {
+        let Some(listener) = listener.filter(|_| self.lag() > 0) else { return };
+        let (stage, store, changelog) = (RestoreStage::Started, self.store.spec.name.clone(), changelog.clone());
+        let restore = Restore { stage, store, changelog, position: self.next, end: self.goal(), records: 0 };
+        self.reported.insert(Reported { listener: listener.clone(), restore }).report(stage);
+    }
+
+    pub(super) fn report_end(&mut self) {
+        self.report(RestoreStage::Ended, self.next.max(self.goal()));
+    }
+
+    fn report(&mut self, stage: RestoreStage, position: i64) {
+        if let Some(reported) = &mut self.reported {
+            (reported.restore.position, reported.restore.records) = (position, self.records);
+            reported.report(stage);
+        }
     }
 
     /// Whether a reader, all of whose records were taken in, has reached the goal.
@@ -112,12 +136,16 @@ impl Open {
 
 /// Fills the stores of tasks before they run.
 pub(in crate::runtime) struct Restorer<'a> {
-    pub(in crate::runtime) client: &'a Client,
-    pub(in crate::runtime) state: Option<&'a StateDir>,
-    pub(in crate::runtime) now_ms: i64,
+    shared: &'a Shared,
+    state: Option<&'a StateDir>,
+    now_ms: i64,
 }
 
-impl Restorer<'_> {
+impl<'a> Restorer<'a> {
+    pub(in crate::runtime) fn new(shared: &'a Shared) -> Restorer<'a> {
+        Restorer { shared, state: shared.state.as_deref(), now_ms: shared.host.clock.wall().0 }
+    }
+
     /// Finds out what stores lack. Those on disk lack only the end of their changelogs, unless something is wrong with them. A topic
     /// that is both input and changelog is read up to its committed offset, because the task reads on from there.
     pub(in crate::runtime) async fn find(
@@ -129,9 +157,10 @@ impl Restorer<'_> {
         if places.is_empty() {
             return Ok(BTreeMap::new());
         }
-        let starts = offsets(self.client, places.clone(), At::Earliest).await?;
-        let ends = offsets(self.client, places.clone(), At::Latest).await?;
-        let topics = ids(self.client, &places).await?;
+        let admin = self.shared.clients.of(Role::Admin);
+        let starts = offsets(admin, places.clone(), At::Earliest).await?;
+        let ends = offsets(admin, places.clone(), At::Latest).await?;
+        let topics = ids(admin, &places).await?;
         let mut open = BTreeMap::new();
         for Restoring { store, changelog } in stores {
             let (start, end) = (starts.get(&changelog).copied(), ends.get(&changelog).copied());
@@ -141,7 +170,7 @@ impl Restorer<'_> {
             let (start, goal) = (start.unwrap_or_default(), goal.unwrap_or_default());
             let log = Changelog { topic, start, goal, now_ms: self.now_ms };
             let next = self.begin(&store, &changelog, &log)?;
-            open.insert(changelog, Open { store, log, next, records: 0 });
+            open.insert(changelog, Open { store, log, next, records: 0, reported: None });
         }
         Ok(open)
     }
@@ -179,9 +208,10 @@ impl Restorer<'_> {
         if open.is_empty() {
             return Ok(0);
         }
-        let mut reader = reader(self.client, &open.keys().cloned().collect(), "read_committed", IfGone::Fail).await?;
-        for (place, Open { next, .. }) in &open {
-            reader.seek(place, Start::Offset(*next));
+        let mut reader = changelog_reader(self.shared).await?;
+        for (place, open) in &mut open {
+            reader.assign(&[place.clone()].into(), Start::Offset(open.next));
+            open.report_to(self.shared.control.restores.as_ref(), place);
         }
         let mut records = 0u64;
         while !open.is_empty() {
@@ -195,8 +225,9 @@ impl Restorer<'_> {
                 held.done();
             }
             let done: Vec<_> = open.extract_if(.., |place, open| open.is_complete(&reader, place)).collect();
-            for (place, open) in done {
+            for (place, mut open) in done {
                 self.settle(&place, &open.store, open.goal())?;
+                open.report_end();
                 records += open.records;
             }
             consumer.progress();
@@ -223,17 +254,12 @@ pub(in crate::runtime) struct Globals(Option<Consumer>);
 
 impl Globals {
     /// Reads the topics of global tables up to their ends.
-    pub(in crate::runtime) async fn load(
-        client: &Client,
-        engine: &Engine,
-        is_exactly_once: bool,
-    ) -> Result<Globals, StreamsError> {
+    pub(in crate::runtime) async fn load(shared: &Shared, engine: &Engine) -> Result<Globals, StreamsError> {
         let open = engine.global_inputs();
         if open.is_empty() {
             return Ok(Globals(None));
         }
-        let isolation = if is_exactly_once { "read_committed" } else { "read_uncommitted" };
-        let mut reader = reader(client, &open, isolation, IfGone::Earliest).await?;
+        let mut reader = global_reader(shared, &open).await?;
         reader.read_to_end(|batch| learn(engine, batch)).await?;
         Ok(Globals(Some(reader)))
     }

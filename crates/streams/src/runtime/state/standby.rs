@@ -1,9 +1,10 @@
 //! Follows the changelogs of tasks that no worker of this process runs yet: those of other instances, so that one of them is at home
 //! here at once if its instance is gone, and those that have just come and are far behind.
 
-use super::restore::{IfGone, Open, RESTORED_BYTES_MAX, Restorer, reader};
+use super::restore::{Open, RESTORED_BYTES_MAX, Restorer, changelog_reader};
 use crate::runtime::StreamsError;
 use crate::runtime::engine::Restoring;
+use crate::runtime::outage::Outage;
 use crate::runtime::query::Published;
 use crate::runtime::topics::TaskId;
 use crate::runtime::worker::Shared;
@@ -43,24 +44,35 @@ struct Follower {
 
 /// Follows the changelogs that the leader of the group chooses, and those that workers wait for, until the application stops.
 pub(in crate::runtime) async fn follow(shared: Arc<Shared>, number: i64) -> Result<(), StreamsError> {
-    let reader = reader(&shared.client, &Partitions::new(), "read_committed", IfGone::Fail).await?;
+    let reader = changelog_reader(&shared).await?;
     let (open, tasks) = (BTreeMap::new(), BTreeMap::new());
     let (settle_at, extend_at, report_at) = Default::default();
     let mut follower = Follower { shared, number, reader, open, tasks, settle_at, extend_at, report_at };
+    // Only workers decide that an outage has lasted too long.
+    let mut outage = Outage::new(&follower.shared.host, Duration::MAX);
     while !follower.shared.stop.load(Ordering::Acquire) {
-        follower.change().await?;
-        follower.extend().await?;
-        let is_busy = follower.read().await?;
-        follower.settle(is_busy)?;
-        follower.finish()?;
+        if let Err(error) = follower.step().await {
+            // A task may be open without its stores.
+            while let Some(task) = follower.tasks.keys().next().copied() {
+                follower.close(task);
+            }
+            outage.endure(error).await?;
+        }
     }
     Ok(follower.reader.close().await?)
 }
 
 impl Follower {
+    async fn step(&mut self) -> Result<(), StreamsError> {
+        self.change().await?;
+        self.extend().await?;
+        let is_busy = self.read().await?;
+        self.settle(is_busy)?;
+        self.finish()
+    }
+
     fn restorer(&self) -> Restorer<'_> {
-        let Shared { client, state, host, .. } = &*self.shared;
-        Restorer { client, state: state.as_deref(), now_ms: host.clock.wall().0 }
+        Restorer::new(&self.shared)
     }
 
     /// Returns the tasks to follow. Each follower has the same ones at any time.
@@ -83,7 +95,10 @@ impl Follower {
             let Some((lease, stores)) = self.stores(task)? else { continue };
             self.tasks.insert(task, lease);
             let committed = self.committed(&stores).await?;
-            for (place, open) in self.restorer().find(stores, &committed).await? {
+            let listener =
+                self.shared.control.restores.as_ref().filter(|_| self.shared.moves.restoring().contains_key(&task));
+            for (place, mut open) in self.restorer().find(stores, &committed).await? {
+                open.report_to(listener, &place);
                 self.reader.assign(&[place.clone()].into(), Start::Offset(open.next));
                 self.open.insert(place, (task, open));
             }
@@ -118,8 +133,8 @@ impl Follower {
         if stores.iter().all(|restoring| restoring.store.spec.source.is_none()) {
             return Ok(BTreeMap::new());
         }
-        let Shared { client, common, state, .. } = &*self.shared;
-        let mut committed = client.admin().describe(Offsets::of(&common.application)).await?;
+        let Shared { common, state, .. } = &*self.shared;
+        let mut committed = self.shared.admin().describe(Offsets::of(&common.application)).await?;
         for Restoring { store, changelog } in stores.iter().filter(|restoring| restoring.store.spec.source.is_some()) {
             let place = Place { store: &store.spec.name, partition: changelog.partition };
             let known = state.as_ref().map(|state| state.checkpoint(place)).transpose()?.flatten();
@@ -140,7 +155,7 @@ impl Follower {
             return Ok(());
         }
         self.extend_at = now + COMMITTED_EVERY;
-        let committed = self.shared.client.admin().describe(Offsets::of(&self.shared.common.application)).await?;
+        let committed = self.shared.admin().describe(Offsets::of(&self.shared.common.application)).await?;
         for (place, (_, open)) in self.open.iter_mut().filter(|(_, (_, open))| open.store.spec.source.is_some()) {
             if committed.get(place).is_some_and(|committed| open.extend(committed.offset)) {
                 // What was read behind the last goal was not taken in.
@@ -234,6 +249,7 @@ impl Follower {
                 self.restorer().settle(place, &open.store, open.next.max(open.goal()))?;
                 self.shared.restored.fetch_add(open.records, Ordering::Relaxed);
             }
+            self.open.values_mut().filter(|(known, _)| *known == task).for_each(|(_, open)| open.report_end());
             self.close(task);
             self.shared.moves.restored(task);
         }

@@ -20,7 +20,7 @@ impl Upkeep {
     /// Deletes the records of repartition topics that are processed and committed, as no other group reads them. It is called
     /// right behind a commit.
     pub(in crate::runtime) fn purge(&mut self, shared: &Shared, engine: &Engine) {
-        let Shared { host, client, common, options, .. } = shared;
+        let Shared { host, common, options, .. } = shared;
         let now = host.clock.monotonic();
         if now < self.purge_at {
             return;
@@ -32,9 +32,9 @@ impl Upkeep {
                 records = Some(records.unwrap_or_else(Records::default).and_before(place, committed.offset));
             }
         }
-        let (Some(records), client) = (records, client.clone()) else { return };
+        let (Some(records), admin) = (records, shared.admin()) else { return };
         let delete = async move {
-            match client.admin().delete(records).await {
+            match admin.delete(records).await {
                 Ok(deleted) => {
                     for (place, error) in deleted.into_iter().filter_map(|(place, result)| Some((place, result.err()?)))
                     {

@@ -17,7 +17,7 @@ impl Bench {
         streams.set("commit.interval.ms", 50).set("state.dir", self.state.path().join("one").display())
     }
 
-    fn create(&self, topic: &str, partitions: i32) {
+    pub(super) fn create(&self, topic: &str, partitions: i32) {
         let topic = Topic::named(topic).partitions(partitions).replicas(1);
         self.runtime.block_on(self.client.admin().create(topic)).unwrap();
     }

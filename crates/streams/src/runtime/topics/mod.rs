@@ -1,6 +1,7 @@
 //! The topics of an application on the cluster: how many partitions the user's have, and the internal ones, which are made here.
 
 mod renamed;
+mod settings;
 mod shape;
 
 use super::error::StreamsError;
@@ -11,6 +12,7 @@ use ottla_host::Host;
 use ottla_messages::create_topics::{CreatableTopic, CreatableTopicConfig, CreateTopicsRequest};
 use ottla_messages::metadata::{MetadataRequest, MetadataRequestTopic, MetadataResponseTopic};
 use ottla_wire::ErrorCode;
+pub(super) use settings::{ByStore, TopicSettings};
 pub use shape::ShapeError;
 pub(super) use shape::{InternalTopic, Shape, TaskId};
 use std::collections::BTreeMap;
@@ -53,7 +55,7 @@ pub(super) async fn prepare(
         if tries == 0 && !options.accepts_change {
             renamed::check(client, application, &shape, &missing).await?;
         }
-        create(client, &missing, options.replication, tries >= TRIES_MAX).await?;
+        create(client, &missing, options, tries >= TRIES_MAX).await?;
         tries += 1;
         host.tasks.sleep_until(host.clock.monotonic() + PAUSE).await;
     }
@@ -99,18 +101,16 @@ async fn partitions<'a>(
 async fn create(
     client: &Client,
     topics: &[&InternalTopic],
-    replication: i16,
+    options: &Options,
     is_last: bool,
 ) -> Result<(), StreamsError> {
-    let setting = |(name, value): &(&'static str, String)| CreatableTopicConfig {
-        name: (*name).into(),
-        value: Some(value.clone().into()),
-    };
+    let setting =
+        |(name, value): (String, String)| CreatableTopicConfig { name: name.into(), value: Some(value.into()) };
     let topic = |topic: &&InternalTopic| CreatableTopic {
         name: topic.name.clone().into(),
         num_partitions: topic.partitions,
-        replication_factor: replication,
-        configs: topic.settings.iter().map(setting).collect(),
+        replication_factor: options.replication,
+        configs: options.topics.of(topic).into_iter().map(setting).collect(),
         ..CreatableTopic::default()
     };
     let request = CreateTopicsRequest { topics: topics.iter().map(topic).collect(), ..CreateTopicsRequest::default() };

@@ -34,7 +34,8 @@ pub(crate) struct Group {
 pub(crate) struct InternalTopic {
     pub(crate) name: String,
     pub(crate) partitions: i32,
-    pub(crate) settings: Vec<(&'static str, String)>,
+    /// The store of a changelog topic; None for a repartition topic.
+    pub(crate) store: Option<StoreSpec>,
 }
 
 /// All tasks and internal topics.
@@ -124,7 +125,8 @@ impl Shape {
             }
             let stores: BTreeSet<&String> = group.iter().flat_map(|id| &plan.processors[*id].stores).collect();
             for store in plan.stores.iter().filter(|store| stores.contains(&store.name) && store.logged) {
-                shape.internal.push(changelog(store, application, tasks));
+                let name = changelog_of(application, &store.name);
+                shape.internal.push(InternalTopic { name, partitions: tasks, store: Some(store.clone()) });
             }
             shape.groups.push(Group { inputs, tasks });
         }
@@ -139,7 +141,8 @@ impl Shape {
             Kind::Pattern(_) | Kind::GlobalSource(_) | Kind::Inner | Kind::Sink(_) => &[],
         });
         for topic in repartitions.filter(|topic| topic.internal) {
-            shape.internal.push(repartition(topic.full_name(application), count(topic)));
+            let name = topic.full_name(application);
+            shape.internal.push(InternalTopic { name, partitions: count(topic), store: None });
         }
         Ok(shape)
     }
@@ -181,25 +184,6 @@ impl Shape {
         let group = self.newest().groups.iter().position(|group| group.inputs.contains_key(topic))?;
         Some(TaskId { group, partition })
     }
-}
-
-/// Kafka's settings of a changelog.
-fn changelog(store: &StoreSpec, application: &str, partitions: i32) -> InternalTopic {
-    let name = changelog_of(application, &store.name);
-    let mut settings = store.kind.topic_settings();
-    settings.push(("message.timestamp.type", "CreateTime".to_owned()));
-    InternalTopic { name, partitions, settings }
-}
-
-/// Kafka's settings of a repartition topic: its records are deleted once they are processed, never by age.
-fn repartition(name: String, partitions: i32) -> InternalTopic {
-    let settings = [
-        ("cleanup.policy", "delete"),
-        ("segment.bytes", "52428800"),
-        ("retention.ms", "-1"),
-        ("message.timestamp.type", "CreateTime"),
-    ];
-    InternalTopic { name, partitions, settings: settings.map(|(key, value)| (key, value.to_owned())).into() }
 }
 
 struct Counting<'a> {

@@ -1,4 +1,4 @@
-//! How tasks begin again at the last commit, because a closure has panicked or another try may succeed.
+//! How tasks begin again at the last commit, because a closure has panicked, brokers were unavailable, or another try may succeed.
 //!
 //! With exactly once, the transaction is aborted, and with it what the other tasks of the worker have done since the last commit: all of
 //! them begin again. With at least once, the others go on, and the task repeats what it has done since then, without the
@@ -53,10 +53,44 @@ impl Worker {
         loop {
             match self.run().await {
                 Err(StreamsError::Unfinished(error)) if !self.shared.ends(self.number) => {
-                    self.begin_task_again(error).await?;
+                    if let Err(error) = self.begin_task_again(error).await {
+                        self.outlast(error).await?;
+                    }
                 }
+                Err(error) if !self.shared.ends(self.number) => self.outlast(error).await?,
                 ended => return ended,
             }
+        }
+    }
+
+    /// Prepares the next attempt after an outage. Returns any other error.
+    ///
+    /// No record is lost: if a result may be missing, all tasks begin again at the committed positions. With at least once, a failed
+    /// commit of positions is only repeated, because all results before them are written.
+    async fn outlast(&mut self, error: StreamsError) -> Result<(), StreamsError> {
+        let may_lack_results = self.shared.options.is_exactly_once || matches!(error, StreamsError::Send(_));
+        self.outage.endure(error).await?;
+        self.consumer.progress();
+        if !may_lack_results {
+            return Ok(());
+        }
+        self.begin_again();
+        let shared = self.shared.clone();
+        shared.control.standing.note(self.number, false);
+        while let Some(Err(error)) = shared.unless_ended(self.number, self.writer.reset()).await {
+            self.outage.endure(error).await?;
+        }
+        Ok(())
+    }
+
+    /// Forgets earlier failures after a commit, unless it was empty while records wait.
+    pub(super) fn note_progress(&mut self) {
+        let is_drained = |place| self.consumer.lag(place) == Some(0) && self.engine.waiting(place) == 0;
+        if !self.engine.offsets(false).is_empty() {
+            self.voids = 0;
+            self.outage.end();
+        } else if self.outage.has_begun() && self.runs_all() && self.assigned.iter().all(is_drained) {
+            self.outage.end();
         }
     }
 

@@ -3,6 +3,7 @@
 use super::{Shared, Worker, stopped};
 use crate::runtime::StreamsError;
 use crate::runtime::port::ThreadReport;
+use crate::runtime::query::Inbox;
 use ottla_client::TopicPartition;
 use ottla_host::Monotonic;
 use std::time::Duration;
@@ -11,6 +12,36 @@ use std::time::Duration;
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 
 impl Worker {
+    pub(super) fn inbox(&self) -> &Inbox {
+        &self.shared.queries.inboxes[self.number]
+    }
+
+    /// Answers questions about rows, once all tasks of this member run.
+    pub(super) fn answer(&mut self) {
+        if !self.is_answering && self.runs_all() {
+            self.inbox().open();
+            self.is_answering = true;
+        } else if self.inbox().has_questions() && !self.runs_all() {
+            // Tasks have come since then.
+            self.stop_answering();
+        }
+        self.inbox().answer(&self.engine);
+    }
+
+    /// Whether all tasks of this member run.
+    pub(super) fn runs_all(&self) -> bool {
+        let runs =
+            |place: &TopicPartition| self.tasks(&[place.clone()].into()).iter().all(|task| self.engine.runs(*task));
+        let is_member = self.open_at.is_none() && self.consumer.committer().is_some();
+        is_member && self.consumer.assignment().iter().all(runs)
+    }
+
+    /// Refuses questions until all tasks run again.
+    pub(super) fn stop_answering(&mut self) {
+        self.inbox().close();
+        self.is_answering = false;
+    }
+
     /// Closes windows by the clock where the inputs are read to their end.
     pub(super) fn close_idle(&self) -> Result<(), StreamsError> {
         let millis = |at: Monotonic| i64::try_from(at.0 / 1_000_000).unwrap_or(i64::MAX);

@@ -5,6 +5,7 @@ use crate::plan::AutoOffsetReset;
 use crate::runtime::StreamsError;
 use crate::runtime::engine::Common;
 use crate::runtime::group::{Instance, TaskAssignor};
+use crate::runtime::settings::Role;
 use ottla_client::group::MemberError;
 use ottla_client::{ConsumeError, Consumer, Start};
 use ottla_host::Monotonic;
@@ -24,18 +25,15 @@ pub(super) async fn join(shared: &Shared, worker: usize) -> Result<Consumer, Str
 
 /// Joins the group with what an instance has to say to all others.
 pub(super) async fn join_as(shared: &Shared, worker: usize, said: Instance) -> Result<Consumer, StreamsError> {
-    let Shared { client, common, given, options, .. } = shared;
+    let Shared { clients, common, given, options, .. } = shared;
     let topics = topics_of(common);
-    let mut consumer = client.consumer(&common.application).topics(topics).start_at(Start::Earliest);
+    let mut consumer = clients.of(Role::Consumer).consumer(&common.application).topics(topics);
     for (topic, reset) in &common.topology.0.resets {
         consumer = consumer.start_topic_at(topic, start(*reset));
     }
-    // As in Kafka Streams.
-    if !given.0.contains_key("max.poll.records") {
-        consumer = consumer.set("max.poll.records", 1000);
-    }
-    for (name, value) in given.with_prefix("consumer.").chain(given.with_prefix("main.consumer.")) {
-        consumer = consumer.set(name, value);
+    // No record of a repartition topic may be skipped, whatever `auto.offset.reset` is.
+    for topic in &common.shape.internal {
+        consumer = consumer.start_topic_at(&topic.name, Some(Start::Earliest));
     }
     if let Some(name) = given.member_name(worker) {
         consumer = consumer.set("group.instance.id", name);
@@ -47,7 +45,7 @@ pub(super) async fn join_as(shared: &Shared, worker: usize, said: Instance) -> R
     let state = shared.state.as_ref().map(Arc::downgrade).unwrap_or_default();
     let assignor = TaskAssignor {
         common: common.clone(),
-        client: client.clone(),
+        client: clients.of(Role::Admin).clone(),
         host: shared.host.clone(),
         hosts: shared.hosts.clone(),
         moves: shared.moves.clone(),

@@ -2,6 +2,7 @@
 
 use super::joining::topics_of;
 use super::{Shared, Worker};
+use crate::runtime::settings::Role;
 use crate::runtime::writer::Ending;
 use crate::runtime::{ShapeError, StreamsError, topics};
 use ottla_host::Monotonic;
@@ -26,7 +27,7 @@ impl Matching {
 }
 
 fn metadata_age(shared: &Shared) -> Duration {
-    let age = shared.given.0.get("metadata.max.age.ms").and_then(|text| text.parse().ok());
+    let age = shared.given.of_client(Role::Consumer, "metadata.max.age.ms").and_then(|text| text.parse().ok());
     Duration::from_millis(age.unwrap_or(METADATA_AGE_MS))
 }
 
@@ -60,7 +61,9 @@ impl Worker {
         self.matching.look_at = now + metadata_age(&shared);
         let common = &shared.common;
         let plan = &common.topology.0;
-        match topics::prepare(&shared.client, &shared.host, plan, &common.application, &shared.options).await {
+        match topics::prepare(shared.clients.of(Role::Admin), &shared.host, plan, &common.application, &shared.options)
+            .await
+        {
             Ok(shape) => {
                 if common.shape.replace(shape) {
                     tracing::info!(topics = ?topics_of(common), "the topics that match have changed: tasks begin again");

@@ -5,15 +5,17 @@ mod between;
 mod joining;
 mod matching;
 mod opening;
+mod pace;
 mod stopping;
 
-use super::engine::{Common, Engine};
+use super::engine::{Common, Engine, Turn};
 use super::error::StreamsError;
 use super::group::Hosts;
+use super::outage::Outage;
 use super::port::ThreadReport;
-use super::query::{Inbox, Queries};
+use super::query::Queries;
 use super::running::Control;
-use super::settings::{Given, Options};
+use super::settings::{Clients, Given, Options, Role};
 use super::state::{Globals, Moves, Upkeep};
 use super::topics::TaskId;
 use super::writer::{Ending, Ends, Writer};
@@ -23,8 +25,10 @@ use crate::{Header, RawRecord};
 use again::Panics;
 use bytes::Bytes;
 use matching::Matching;
-use ottla_client::{Batch, Client, Closing, Consumer, Event, Partitions, TopicPartition};
+use ottla_client::admin::Admin;
+use ottla_client::{Batch, Closing, Consumer, Event, Partitions, TopicPartition};
 use ottla_host::{Host, Monotonic};
+use pace::{Portion, Slice};
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -33,7 +37,7 @@ use std::time::Duration;
 pub(super) use stopping::stop_all;
 
 /// Longest time until a worker looks whether it has to stop.
-const TICK: Duration = Duration::from_millis(100);
+pub(super) const TICK: Duration = Duration::from_millis(100);
 /// Records of a task that are processed one after the other, before it is the turn of the next task.
 const RUN_RECORDS: usize = 100;
 /// Most runs between two looks at clocks and the group.
@@ -47,7 +51,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(5);
 /// What workers have in common.
 pub(super) struct Shared {
     pub(super) control: Control,
-    pub(super) client: Client,
+    pub(super) clients: Clients,
     pub(super) host: Host,
     pub(super) common: Arc<Common>,
     pub(super) options: Options,
@@ -66,6 +70,12 @@ pub(super) struct Shared {
     pub(super) stop: AtomicBool,
     /// Whether the workers leave the group when they stop, if that was chosen.
     pub(super) closing: OnceLock<Closing>,
+}
+
+impl Shared {
+    pub(super) fn admin(&self) -> Admin {
+        self.clients.of(Role::Admin).admin()
+    }
 }
 
 /// A running worker.
@@ -99,15 +109,20 @@ struct Worker {
     /// Commits in a row that have made void what was done.
     voids: u32,
     panics: Panics,
+    slice: Slice,
+    portion: Portion,
+    outage: Outage,
 }
 
 /// Runs tasks until the application stops. `number` tells the workers of a process apart.
 pub(super) async fn work(shared: Arc<Shared>, number: usize) -> Result<(), StreamsError> {
-    let Shared { client, common, options, .. } = &*shared;
+    let Shared { common, options, .. } = &*shared;
     let mut engine = Engine::new(common.clone(), shared.state.clone(), shared.queries.shelves.clone());
     engine.set_clock(shared.host.clock.wall().0);
-    let globals = Globals::load(client, &engine, options.is_exactly_once).await?;
-    let writer = Writer::start(&shared, number).await?;
+    let Some(started) = shared.unless_ended(number, Box::pin(start(&shared, &engine, number))).await else {
+        return Ok(());
+    };
+    let (globals, writer) = started?;
     let matching = Matching::new(&shared);
     let consumer = joining::join(&shared, number).await?;
     let commit_at = shared.host.clock.monotonic() + options.commit_interval;
@@ -115,6 +130,9 @@ pub(super) async fn work(shared: Arc<Shared>, number: usize) -> Result<(), Strea
     let upkeep = Upkeep::new(shared.host.clock.monotonic());
     let mut worker = Worker {
         report_at: Monotonic::default(),
+        slice: Slice::default(),
+        portion: Portion::new(options.stall_max),
+        outage: Outage::new(&shared.host, options.task_timeout),
         commits: 0,
         number,
         shared,
@@ -152,6 +170,13 @@ pub(super) async fn work(shared: Arc<Shared>, number: usize) -> Result<(), Strea
     Ok(worker.consumer.close().await?)
 }
 
+/// Loads the global tables and starts the producer. No task exists yet, so it waits for brokers without end.
+async fn start(shared: &Shared, engine: &Engine, number: usize) -> Result<(Globals, Writer), StreamsError> {
+    let mut outage = Outage::new(&shared.host, Duration::MAX);
+    let globals = outage.retry(async || Globals::load(shared, engine).await).await?;
+    Ok((globals, outage.retry(async || Writer::start(shared, number).await).await?))
+}
+
 impl Worker {
     async fn run(&mut self) -> Result<(), StreamsError> {
         while !self.shared.ends(self.number) {
@@ -159,10 +184,10 @@ impl Worker {
             self.open().await?;
             let is_busy = self.process().await?;
             let now = self.shared.host.clock.monotonic();
-            let is_full = self.engine.uncommitted() >= self.shared.options.uncommitted_max;
+            let is_full = self.engine.uncommitted() >= self.shared.options.uncommitted_max || self.portion.room() == 0;
             if now >= self.commit_at || is_full || self.engine.asks_for_commit() || self.writer.has_failed() {
                 self.commit().await?;
-                self.commit_at = now + self.shared.options.commit_interval;
+                self.commit_at = self.shared.host.clock.monotonic() + self.shared.options.commit_interval;
             }
             self.report(now);
             self.probe(now);
@@ -189,43 +214,15 @@ impl Worker {
         Ok(())
     }
 
-    fn inbox(&self) -> &Inbox {
-        &self.shared.queries.inboxes[self.number]
-    }
-
-    /// Answers questions about rows, once all tasks of this member run.
-    fn answer(&mut self) {
-        if !self.is_answering && self.runs_all() {
-            self.inbox().open();
-            self.is_answering = true;
-        } else if self.inbox().has_questions() && !self.runs_all() {
-            // Tasks have come since then.
-            self.stop_answering();
-        }
-        self.inbox().answer(&self.engine);
-    }
-
-    /// Whether all tasks of this member run.
-    fn runs_all(&self) -> bool {
-        let runs =
-            |place: &TopicPartition| self.tasks(&[place.clone()].into()).iter().all(|task| self.engine.runs(*task));
-        let is_member = self.open_at.is_none() && self.consumer.committer().is_some();
-        is_member && self.consumer.assignment().iter().all(runs)
-    }
-
-    /// Refuses questions until all tasks run again.
-    fn stop_answering(&mut self) {
-        self.inbox().close();
-        self.is_answering = false;
-    }
-
-    /// Processes what waits. Returns whether there was anything.
+    /// Processes waiting records for one time slice. Returns whether there was anything.
     async fn process(&mut self) -> Result<bool, StreamsError> {
+        self.portion.begin_run(self.shared.host.clock.monotonic());
         if self.shared.control.is_paused() {
             return Ok(false);
         }
         self.engine.punctuate().map_err(stopped)?;
         self.close_idle()?;
+        self.slice.begin(&self.shared.host);
         let mut is_busy = false;
         for _ in 0..RUNS_MAX {
             let (consumer, engine) = (&self.consumer, &mut self.engine);
@@ -233,11 +230,14 @@ impl Worker {
             let has_more = |topic: &str, partition: i32| {
                 consumer.lag(&TopicPartition::new(topic, partition)).is_none_or(|lag| lag > 0)
             };
-            if engine.run(RUN_RECORDS, &has_more).map_err(stopped)? == 0 {
+            let (records, is_over) = (RUN_RECORDS.min(self.portion.room()), || self.slice.is_over());
+            let done = engine.run(Turn { records, has_more: &has_more, is_over: &is_over }).map_err(stopped)?;
+            self.portion.add(done);
+            if done == 0 {
                 break;
             }
             is_busy = true;
-            if engine.produced() >= PRODUCED_MAX && !self.write().await? {
+            if self.slice.is_over() || engine.produced() >= PRODUCED_MAX && !self.write().await? {
                 break;
             }
         }
@@ -276,6 +276,7 @@ impl Worker {
                 if let Some(first) = held.records().next() {
                     self.first.entry(place.clone()).or_insert(first.offset);
                 }
+                self.engine.set_clock(self.shared.host.clock.wall().0);
                 self.engine.push((&place.topic, place.partition), raw(&held)).map_err(stopped)?;
                 held.done();
                 if self.engine.waiting(&place) >= self.shared.options.buffered {
@@ -295,10 +296,10 @@ impl Worker {
             }
             Event::Lost(partitions) => {
                 // What the lost tasks have written must not be committed with the work of others.
+                self.forget(&partitions);
                 if self.writer.abort().await? == Ending::Void {
                     self.begin_again();
                 }
-                self.forget(&partitions);
             }
         }
         Ok(())
@@ -332,6 +333,7 @@ impl Worker {
 
     async fn commit(&mut self) -> Result<Ending, StreamsError> {
         self.engine.flush().map_err(stopped)?;
+        self.portion.end(self.shared.host.clock.monotonic());
         if !self.write().await? {
             return Ok(Ending::Void);
         }
@@ -344,7 +346,7 @@ impl Worker {
             Ending::Done => {
                 self.commits += 1;
                 self.engine.settle(&self.ends.take())?;
-                self.voids = if self.engine.offsets(false).is_empty() { self.voids } else { 0 };
+                self.note_progress();
                 self.engine.committed();
                 self.upkeep.purge(&self.shared, &self.engine);
             }

@@ -38,15 +38,13 @@ impl Worker {
             }
         }
         self.stop_answering();
-        let committed = match self.restore(&mut opened, stores).await {
-            Err(StreamsError::Consume(ConsumeError::OutOfRange { place, offset })) => {
-                tracing::warn!(%place, offset, "state is restored anew, because the changelog topic has lost records that were not read yet");
-                // When they are opened again, their rows are found not to fit.
-                opened.iter().for_each(|task| self.engine.close(*task));
-                self.open_at = Some(now + PAUSE);
-                return Ok(());
-            }
-            committed => committed?,
+        let shared = self.shared.clone();
+        let restored = shared.unless_ended(self.number, Box::pin(self.restore(&mut opened, stores))).await;
+        let Some(Ok(committed)) = restored else {
+            // A task must not run with a part of its state.
+            opened.iter().for_each(|task| self.engine.close(*task));
+            self.open_at = Some(now + PAUSE);
+            return restored.and_then(Result::err).map_or(Ok(()), restore_failed);
         };
         self.open_at = (opened != missing).then_some(now + PAUSE);
         self.begin(&opened, &committed);
@@ -72,8 +70,7 @@ impl Worker {
         }
         let committed = self.consumer.committed(&places).await?;
         let shared = self.shared.clone();
-        let now_ms = shared.host.clock.wall().0;
-        let restorer = Restorer { client: &shared.client, state: shared.state.as_deref(), now_ms };
+        let restorer = Restorer::new(&shared);
         let task_of: BTreeMap<TopicPartition, TaskId> =
             stores.iter().map(|(task, restoring)| (restoring.changelog.clone(), *task)).collect();
         let stores = stores.into_iter().map(|(_, restoring)| restoring).collect();
@@ -124,4 +121,11 @@ impl Worker {
         self.consumer.resume(&places);
         self.shared.moves.run(opened.iter().copied());
     }
+}
+
+/// Returns the error, unless a changelog has lost records. The next attempt then finds that the rows do not fit, and deletes them.
+fn restore_failed(error: StreamsError) -> Result<(), StreamsError> {
+    let StreamsError::Consume(ConsumeError::OutOfRange { place, offset }) = error else { return Err(error) };
+    tracing::warn!(%place, offset, "state is restored anew, because the changelog topic has lost records that were not read yet");
+    Ok(())
 }

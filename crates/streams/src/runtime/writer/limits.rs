@@ -3,7 +3,7 @@
 
 use crate::chain::Outgoing;
 use crate::plan::Plan;
-use crate::runtime::settings::Given;
+use crate::runtime::settings::{Given, Role};
 use crate::runtime::topics::Shape;
 use ottla_client::Client;
 use ottla_client::admin::Configs;
@@ -45,10 +45,11 @@ impl Limits {
         shape: &Shape,
         given: &Given,
     ) -> Limits {
-        let request = given.of_producer(MAX_REQUEST_SIZE.name).or(MAX_REQUEST_SIZE.default.text());
+        let request = given.of_client(Role::Producer, MAX_REQUEST_SIZE.name);
+        let request = request.as_deref().or(MAX_REQUEST_SIZE.default.text());
         let request = request.and_then(|size| size.parse().ok()).unwrap_or(usize::MAX);
         let mut limits = Limits { request, ..Limits::default() };
-        if given.of_producer("compression.type").is_some_and(|codec| codec != "none") {
+        if given.of_client(Role::Producer, "compression.type").is_some_and(|codec| codec != "none") {
             return limits;
         }
         let sinks = plan.outputs().map(|topic| topic.full_name(application));

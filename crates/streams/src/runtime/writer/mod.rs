@@ -6,6 +6,7 @@ mod transactions;
 
 use super::engine::{Chosen, Outbox, Produced};
 use super::error::StreamsError;
+use super::settings::Role;
 use super::worker::Shared;
 pub(super) use limits::Limits;
 use ottla_client::{
@@ -14,13 +15,7 @@ use ottla_client::{
 use std::collections::BTreeMap;
 use std::sync::Arc;
 pub(super) use support::check;
-use transactions::{Start, Transactions};
-
-/// After this time the coordinator aborts the transaction of a worker that is gone. Others wait for its tasks until then.
-const TRANSACTION_TIMEOUT_MS: &str = "10000";
-
-/// Settings of the producer if the application has none. Full batches cost less; a commit waits for none.
-const OWN: [(&str, &str); 2] = [("linger.ms", "10"), ("batch.size", "65536")];
+use transactions::Transactions;
 
 /// Offsets of partitions.
 pub(super) type Offsets = BTreeMap<TopicPartition, i64>;
@@ -79,18 +74,24 @@ pub(super) enum Writer {
 impl Writer {
     /// Starts the producer of a worker. `number` tells the workers of a process apart.
     pub(super) async fn start(shared: &Shared, number: usize) -> Result<Writer, StreamsError> {
-        let Shared { client, common, given, process, options, .. } = shared;
-        let own = OWN.into_iter().filter(|(name, _)| !given.0.contains_key(*name));
-        let settings = own.chain(given.with_prefix("producer."));
-        if options.is_exactly_once {
-            let own = [("transaction.timeout.ms", TRANSACTION_TIMEOUT_MS)].into_iter();
-            let settings = own.chain(settings).map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
-            let id = format!("{}-{process}-{number}", common.application);
-            let start = Start { client: client.clone(), id, settings };
-            return Ok(Writer::ExactlyOnce(Transactions::start(start).await?));
+        let client = shared.clients.of(Role::Producer);
+        if shared.options.is_exactly_once {
+            let id = format!("{}-{}-{number}", shared.common.application, shared.process);
+            return Ok(Writer::ExactlyOnce(Transactions::start(client, id).await?));
         }
-        let producer = settings.fold(client.producer(), |producer, (name, value)| producer.set(name, value));
-        Ok(Writer::AtLeastOnce(producer.start().await?))
+        Ok(Writer::AtLeastOnce(client.producer().start().await?))
+    }
+
+    /// Ends all earlier writes after a failure, so that none of them reaches a changelog after its store was restored.
+    pub(super) async fn reset(&mut self) -> Result<(), StreamsError> {
+        match self {
+            Writer::AtLeastOnce(producer) => {
+                // The tasks compute the failed records again.
+                drop(producer.flush().await);
+                Ok(())
+            }
+            Writer::ExactlyOnce(transactions) => transactions.renew().await,
+        }
     }
 
     /// Hands records to the producer, in their order.

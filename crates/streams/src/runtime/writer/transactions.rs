@@ -16,13 +16,6 @@ use crate::runtime::StreamsError;
 use crate::runtime::engine::Outbox;
 use ottla_client::{Client, Consumer, Outcome, Renewing, SendError, TransactionError};
 
-/// How the producer of a worker is started. Its name is that of no other.
-pub(in crate::runtime) struct Start {
-    pub(in crate::runtime) client: Client,
-    pub(in crate::runtime) id: String,
-    pub(in crate::runtime) settings: Vec<(String, String)>,
-}
-
 /// The transactions of a worker, one after the other.
 pub(in crate::runtime) struct Transactions {
     id: String,
@@ -30,11 +23,10 @@ pub(in crate::runtime) struct Transactions {
 }
 
 impl Transactions {
-    /// Starts the producer.
-    pub(in crate::runtime) async fn start(start: Start) -> Result<Transactions, StreamsError> {
-        let config = start.client.transactional(&start.id);
-        let config = start.settings.iter().fold(config, |config, (name, value)| config.set(name, value));
-        Ok(Transactions { id: start.id, producer: Renewing::start(config).await? })
+    /// Starts the producer. No other worker has its id.
+    pub(in crate::runtime) async fn start(client: &Client, id: String) -> Result<Transactions, StreamsError> {
+        let producer = Renewing::start(client.transactional(&id)).await?;
+        Ok(Transactions { id, producer })
     }
 
     pub(in crate::runtime) fn is_open(&self) -> bool {
@@ -85,6 +77,11 @@ impl Transactions {
     /// Ends a transaction about which nothing is known.
     async fn restart(&mut self, error: &TransactionError) -> Result<(), StreamsError> {
         tracing::warn!(%error, id = self.id, "the producer starts anew, and its tasks begin at the last commit");
+        self.renew().await
+    }
+
+    /// Starts the producer anew, which ends any open transaction.
+    pub(in crate::runtime) async fn renew(&mut self) -> Result<(), StreamsError> {
         Ok(self.producer.renew().await?)
     }
 }

@@ -1,10 +1,17 @@
 //! The settings of an application, by Kafka's names.
 
-use super::engine::Idling;
+mod clients;
+mod java;
+
+pub(super) use clients::{Clients, Role};
+
+use super::engine::{Extractor, Idling};
 use super::error::StreamsError;
-use super::topics::TaskId;
+use super::topics::{TaskId, TopicSettings};
+use ottla_client::config::consumer::MAX_POLL_INTERVAL_MS;
+use ottla_client::config::producer::TRANSACTION_TIMEOUT_MS;
 use ottla_host::properties;
-use ottla_host::setting::{Kind, Setting, Valid, Value};
+use ottla_host::setting::{Fault, Kind, Setting, Valid, Value};
 use ottla_host::text::decode_properties;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -78,12 +85,37 @@ const MAX_TASK_IDLE_MS: Setting = Setting::new("max.task.idle.ms", Kind::Long, "
     "Time that a task with several inputs waits for records of one that is read to its end. With 0 it waits only for records that the broker has, with -1 not even for these.",
 );
 
+const TASK_TIMEOUT_MS: Setting = Setting::new("task.timeout.ms", Kind::Long, "300000").valid(Valid::AtLeast(0)).doc(
+    "Time that tasks keep trying after a request has timed out. With exactly_once_v2, they try without end if it is not set.",
+);
+const START_TIMEOUT_MS: Setting = Setting::new("ottla.start.timeout.ms", Kind::Long, "-1")
+    .valid(Valid::AtLeast(-1))
+    .doc("Time that the start waits for brokers that are not up; -1 waits without end.");
+const CACHE_MAX_BYTES_BUFFERING: Setting = Setting::new("cache.max.bytes.buffering", Kind::Long, "10485760")
+    .valid(Valid::AtLeast(0))
+    .doc("Older name of statestore.cache.max.bytes, which wins if both are set.");
+const ADDITIONAL_RETENTION_MS: Setting =
+    Setting::new("windowstore.changelog.additional.retention.ms", Kind::Long, "86400000")
+        .doc("Time for which a changelog topic keeps windows longer than their store does.");
+const GROUP_WRITE_ACCESS: Setting = Setting::new("allow.os.group.write.access", Kind::Boolean, "false")
+    .doc("Whether the group of the state directory may write to it.");
+const QUERY_ISOLATION: Setting =
+    Setting::new("default.interactive.query.isolation.level", Kind::String, "READ_UNCOMMITTED")
+        .valid(Valid::OneOf(&["READ_UNCOMMITTED", "READ_COMMITTED", "read_uncommitted", "read_committed"]))
+        .doc("Whether Running::store returns the newest rows or those of the last commit.");
+
 /// Value of `processing.guarantee`.
 pub(super) const EXACTLY_ONCE: &str = "exactly_once_v2";
 const EXACTLY_ONCE_COMMIT_MS: i64 = 100;
 
 /// Settings that only the application itself has.
 const OWN: &[Setting] = &[
+    TASK_TIMEOUT_MS,
+    START_TIMEOUT_MS,
+    CACHE_MAX_BYTES_BUFFERING,
+    ADDITIONAL_RETENTION_MS,
+    GROUP_WRITE_ACCESS,
+    QUERY_ISOLATION,
     TOPOLOGY_CHANGED,
     ACCEPTABLE_RECOVERY_LAG,
     MAX_WARMUP_REPLICAS,
@@ -105,9 +137,6 @@ const OWN: &[Setting] = &[
     STATE_DIR,
     UNCOMMITTED_MAX_BYTES,
 ];
-/// Prefixes of settings that are for one kind of client.
-const PREFIXES: [&str; 7] =
-    ["consumer.", "main.consumer.", "restore.consumer.", "global.consumer.", "producer.", "admin.", "topic."];
 
 /// Names and values as they were given.
 #[derive(Clone, Default)]
@@ -119,6 +148,16 @@ pub(super) struct Options {
     pub(super) threads: i64,
     pub(super) is_exactly_once: bool,
     pub(super) commit_interval: Duration,
+    /// Time without a commit or a poll after which a worker loses its transaction or its membership.
+    pub(super) stall_max: Duration,
+    /// `Duration::MAX` if tasks wait for brokers without end.
+    pub(super) task_timeout: Duration,
+    /// `Duration::MAX` if the start waits for brokers without end.
+    pub(super) start_timeout: Duration,
+    pub(super) extractor: Extractor,
+    pub(super) topics: TopicSettings,
+    pub(super) is_group_writable: bool,
+    pub(super) queries_committed: bool,
     /// Memory of the caches of one worker.
     pub(super) cache_bytes_max: usize,
     pub(super) idling: Idling,
@@ -162,8 +201,10 @@ impl Given {
 
     pub(super) fn check(&self) -> Result<Options, StreamsError> {
         let is_exactly_once = self.text(&PROCESSING_GUARANTEE)? == EXACTLY_ONCE;
-        let is_quick = is_exactly_once && !self.0.contains_key(COMMIT_INTERVAL_MS.name);
-        let commit_ms = if is_quick { EXACTLY_ONCE_COMMIT_MS } else { self.number(&COMMIT_INTERVAL_MS)? };
+        let transaction_timeout = self.client_ms(Role::Producer, &TRANSACTION_TIMEOUT_MS)?;
+        let poll_interval = self.client_ms(Role::Consumer, &MAX_POLL_INTERVAL_MS)?;
+        let cache = if self.has(&CACHE_MAX_BYTES) { &CACHE_MAX_BYTES } else { &CACHE_MAX_BYTES_BUFFERING };
+        let is_endless = is_exactly_once && !self.has(&TASK_TIMEOUT_MS);
         let threads = self.number(&NUM_STREAM_THREADS)?;
         let millis = |setting| Ok::<_, StreamsError>(Duration::from_millis(self.number(setting)?.unsigned_abs()));
         Ok(Options {
@@ -178,8 +219,19 @@ impl Given {
             state_dir: PathBuf::from(self.text(&STATE_DIR)?),
             uncommitted_max: usize::try_from(self.number(&UNCOMMITTED_MAX_BYTES)? / threads).unwrap_or(usize::MAX),
             is_exactly_once,
-            commit_interval: Duration::from_millis(u64::try_from(commit_ms).unwrap_or_default()),
-            cache_bytes_max: usize::try_from(self.number(&CACHE_MAX_BYTES)? / threads).unwrap_or(usize::MAX),
+            commit_interval: if is_exactly_once {
+                self.transaction_interval(transaction_timeout)?
+            } else {
+                millis(&COMMIT_INTERVAL_MS)?
+            },
+            stall_max: if is_exactly_once { poll_interval.min(transaction_timeout) } else { poll_interval },
+            task_timeout: if is_endless { Duration::MAX } else { millis(&TASK_TIMEOUT_MS)? },
+            start_timeout: u64::try_from(self.number(&START_TIMEOUT_MS)?).map_or(Duration::MAX, Duration::from_millis),
+            extractor: self.extractor()?,
+            topics: self.topics()?,
+            is_group_writable: self.value(&GROUP_WRITE_ACCESS)? == Some(Value::Boolean(true)),
+            queries_committed: self.text(&QUERY_ISOLATION)?.eq_ignore_ascii_case("read_committed"),
+            cache_bytes_max: usize::try_from(self.number(cache)? / threads).unwrap_or(usize::MAX),
             idling: Idling::of_setting(self.number(&MAX_TASK_IDLE_MS)?),
             replication: i16::try_from(self.number(&REPLICATION_FACTOR)?).unwrap_or(-1),
             accepts_change: self.text(&TOPOLOGY_CHANGED)? == ACCEPT,
@@ -188,6 +240,43 @@ impl Given {
             http_token: self.text(&HTTP_TOKEN)?,
             buffered: usize::try_from(self.number(&BUFFERED_RECORDS)?).unwrap_or(usize::MAX),
         })
+    }
+
+    /// Returns the time between two commits with exactly once.
+    fn transaction_interval(&self, timeout: Duration) -> Result<Duration, StreamsError> {
+        let interval_ms =
+            if self.has(&COMMIT_INTERVAL_MS) { self.number(&COMMIT_INTERVAL_MS)? } else { EXACTLY_ONCE_COMMIT_MS };
+        let (interval, timeout_ms) = (Duration::from_millis(interval_ms.unsigned_abs()), timeout.as_millis());
+        if interval > timeout {
+            let text = format!(
+                "commit.interval.ms={interval_ms} is above producer.transaction.timeout.ms={timeout_ms}, so each transaction would time out before its commit: lower the first setting, or raise the second"
+            );
+            return Err(Fault(text).into());
+        }
+        // The last record and the commit itself need time too.
+        Ok(interval.min(timeout / 2))
+    }
+
+    fn topics(&self) -> Result<TopicSettings, StreamsError> {
+        let all = self.0.iter().filter_map(|(name, value)| Some((of_topics(name)?.to_owned(), value.clone())));
+        let additional_retention_ms = self.number(&ADDITIONAL_RETENTION_MS)?;
+        Ok(TopicSettings { all: all.collect(), additional_retention_ms, by_store: BTreeMap::new() })
+    }
+
+    /// Returns the settings without effect, each with the reason. No client gets them, so each causes one warning.
+    pub(super) fn ignored(&self) -> impl Iterator<Item = (&str, &'static str)> {
+        let is_read = |name: &str| {
+            OWN.iter().any(|row| row.name == name)
+                || java::is_read(name)
+                || of_topics(name).is_some()
+                || clients::is_read(name)
+        };
+        let ignored = self.0.keys().filter(move |name| !is_read(name));
+        ignored.map(|name| (name.as_str(), java::why_ignored(name)))
+    }
+
+    fn has(&self, setting: &Setting) -> bool {
+        self.0.contains_key(setting.name)
     }
 
     fn value(&self, setting: &Setting) -> Result<Option<Value>, StreamsError> {
@@ -205,62 +294,12 @@ impl Given {
     fn text(&self, setting: &Setting) -> Result<String, StreamsError> {
         Ok(self.value(setting)?.map(|value| value.to_string()).unwrap_or_default())
     }
+}
 
-    /// Returns the settings that all clients share.
-    pub(super) fn of_clients(&self) -> impl Iterator<Item = (&str, &str)> {
-        let is_shared = |name: &str| {
-            !OWN.iter().any(|row| row.name == name) && !PREFIXES.iter().any(|prefix| name.starts_with(prefix))
-        };
-        let shared = self.0.iter().filter(move |(name, _)| is_shared(name));
-        shared.map(|(name, value)| (name.as_str(), value.as_str()))
-    }
-
-    /// Returns the name of a static member (KIP-345). Each worker of an instance is one, so that its number is part of the name.
-    pub(super) fn member_name(&self, worker: usize) -> Option<String> {
-        let names = ["main.consumer.group.instance.id", "consumer.group.instance.id", "group.instance.id"];
-        let name = names.iter().find_map(|name| self.0.get(*name))?;
-        Some(format!("{name}-{}", worker + 1))
-    }
-
-    /// Returns a setting of the producer, if it is given.
-    pub(super) fn of_producer(&self, name: &str) -> Option<&str> {
-        let own = self.0.get(&format!("producer.{name}"));
-        own.or_else(|| self.0.get(name)).map(String::as_str)
-    }
-
-    /// Returns the settings with a prefix, without it.
-    pub(super) fn with_prefix<'a>(&'a self, prefix: &'a str) -> impl Iterator<Item = (&'a str, &'a str)> {
-        self.0.iter().filter_map(move |(name, value)| Some((name.strip_prefix(prefix)?, value.as_str())))
-    }
+/// Returns the name of a setting for all internal topics, without its prefix. One of librdkafka's client settings begins alike.
+fn of_topics(name: &str) -> Option<&str> {
+    name.strip_prefix("topic.").filter(|_| !clients::is_read(name))
 }
 
 #[cfg(test)]
-mod tests {
-    use super::Given;
-
-    fn given(rows: &[(&str, &str)]) -> Given {
-        Given(rows.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect())
-    }
-
-    #[test]
-    fn prefixed_settings_reach_one_kind_of_client_and_own_ones_none() {
-        let given = given(&[("client.id", "x"), ("num.stream.threads", "2"), ("producer.linger.ms", "9")]);
-        assert_eq!(given.of_clients().collect::<Vec<_>>(), [("client.id", "x")]);
-        assert_eq!(given.with_prefix("producer.").collect::<Vec<_>>(), [("linger.ms", "9")]);
-    }
-
-    #[test]
-    fn each_worker_is_a_static_member_of_its_own() {
-        let given = given(&[("group.instance.id", "x"), ("consumer.group.instance.id", "y")]);
-        assert_eq!(given.member_name(1).as_deref(), Some("y-2"));
-        assert_eq!(Given::default().member_name(0), None);
-    }
-
-    #[test]
-    fn a_wrong_value_is_an_error_that_names_the_setting() {
-        for (name, value) in [("num.stream.threads", "0"), ("processing.guarantee", "exactly_once")] {
-            let error = given(&[(name, value)]).check().unwrap_err().to_string();
-            assert!(error.contains(name), "{error}");
-        }
-    }
-}
+mod tests;
