@@ -92,7 +92,9 @@ impl Given {
 
     /// Returns the name of a static member (KIP-345). Each worker of an instance is one, so that its number is part of the name.
     pub(in crate::runtime) fn member_name(&self, worker: usize) -> Option<String> {
-        Some(format!("{}-{}", self.of_client(Role::Consumer, "group.instance.id")?, worker + 1))
+        let names = ["main.consumer.group.instance.id", "consumer.group.instance.id", "group.instance.id"];
+        let name = names.iter().find_map(|name| self.0.get(*name))?;
+        Some(format!("{name}-{}", worker + 1))
     }
 }
 
