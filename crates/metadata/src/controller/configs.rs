@@ -9,7 +9,7 @@ use ottla_wire::ids::BrokerId;
 
 use super::names::check_topic_name;
 use super::{Answer, Controller, Decision, Refusal, Repeated, Repeats};
-use crate::features::ELR_VERSION;
+use crate::features::{ELR_VERSION, METADATA_VERSION};
 use crate::image::{ConfigResource, Image};
 use crate::settings::config::cordon::CORDONED_LOG_DIRS;
 use crate::settings::describe::Configs;
@@ -132,7 +132,7 @@ fn check_can_cordon(image: &Image) -> Result<(), Refusal> {
         return Ok(());
     }
     Err(wrong(format!(
-        "The {CORDONED_LOG_DIRS} configuration value cannot be set because it requires metadata.version >= 4.3-IV0"
+        "The {CORDONED_LOG_DIRS} configuration value cannot be set because it requires {METADATA_VERSION} >= 4.3-IV0"
     )))
 }
 
