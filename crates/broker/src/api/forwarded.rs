@@ -1,6 +1,8 @@
 //! Client requests that need the active controller. They are served locally if this node is active, and forwarded
 //! otherwise.
 
+mod settings;
+
 use crate::api::call::{Answer, Outcome, Work};
 use crate::api::cluster::config_changes;
 use crate::api::session::ClientSession;
@@ -16,6 +18,7 @@ use ottla_messages::create_topics::CreateTopicsApi;
 use ottla_messages::delete_topics::DeleteTopicsApi;
 use ottla_messages::frame::{Head, read_response};
 use ottla_messages::records::security::DefaultPrincipalData;
+use ottla_wire::frame::PREFIX;
 use ottla_wire::ids::PartitionIndex;
 use ottla_wire::{ApiVersion, ErrorCode, Uuid};
 use std::time::Duration;
@@ -30,21 +33,24 @@ const SHOWN_MAX: Duration = Duration::from_millis(100);
 
 /// Serves a request of a client of this broker.
 pub(crate) fn serve(work: Work, row: &'static Row, version: ApiVersion) -> BoxFuture<'static, Outcome> {
-    let cx = &work.peer.cx;
-    let is_ours = cx.control().quorum().is_none() || config_changes::are_for_this_broker(cx, &work.frame);
-    if is_ours {
+    if work.peer.cx.control().quorum().is_none() {
         return row.serve(work, version);
     }
     Box::pin(async move {
         let copy = || Work { peer: work.peer.clone(), slot: work.slot, frame: work.frame.clone(), buffer: Vec::new() };
-        if work.peer.cx.forwarding().is_here() || config_changes::concern_brokers(&work.frame) {
+        let concerns_brokers = config_changes::concern_brokers(&work.frame);
+        let mut own = None;
+        if work.peer.cx.forwarding().is_here() || concerns_brokers {
             match row.serve(copy(), version).await {
-                // The controller has changed in between.
-                Outcome::Answer(answer) if answer.is_misplaced => {}
+                Outcome::Answer(answer) if answer.is_misplaced => own = concerns_brokers.then_some(answer.bytes),
                 outcome => return outcome,
             }
         }
-        match forward(&work.peer, &work.frame, (row.key, version)).await {
+        let forwarded = match own {
+            Some(own) => forward_remaining(&work, &own[PREFIX..], (row.key, version)).await,
+            None => forward(&work.peer, &work.frame, (row.key, version)).await,
+        };
+        match forwarded {
             Ok(response) => framed(&response, work.buffer),
             Err(Unforwarded::Refused(ErrorCode::UNSUPPORTED_VERSION)) => {
                 Outcome::Close(format!("the active controller does not serve {} in version {}", row.key, version.0))
@@ -56,6 +62,14 @@ pub(crate) fn serve(work: Work, row: &'static Row, version: ApiVersion) -> BoxFu
             }
         }
     })
+}
+
+/// Forwards the changes of settings that this broker's response `own` leaves open, and returns the response to all.
+async fn forward_remaining(work: &Work, own: &[u8], api: (ApiKey, ApiVersion)) -> Result<Bytes, Unforwarded> {
+    const MALFORMED: Unforwarded = Unforwarded::Refused(ErrorCode::UNKNOWN_SERVER_ERROR);
+    let remaining = settings::remaining(&work.frame, own).ok_or(MALFORMED)?;
+    let decided = forward(&work.peer, &remaining, api).await?;
+    settings::merged(&work.frame, own, &decided).ok_or(MALFORMED)
 }
 
 async fn forward(

@@ -59,19 +59,15 @@ pub(super) fn check_own(cx: &Cx, kind: ListenerKind, change: &ConfigChange) -> R
     check_changed(cx.disk(), &present, &wanted).map_err(|error| wrong(Fault(error.to_string())))
 }
 
-/// Returns whether a request changes settings of brokers, which this broker checks before the controller decides.
+/// Returns whether a request changes log levels, or settings of brokers. This broker serves it before the controller does.
 pub(crate) fn concern_brokers(frame: &[u8]) -> bool {
-    has_resource(frame, |kind, _| kind == ConfigResource::BROKER)
-}
-
-/// Returns whether a request changes the settings of a resource whose kind and name are `wanted`.
-fn has_resource(frame: &[u8], wanted: impl Fn(i8, &str) -> bool) -> bool {
+    let wanted = |kind| kind == ConfigResource::BROKER || kind == ConfigResource::LOGGER;
     let Ok((head, mut body)) = Head::read(frame) else { return false };
     match head.api {
         ApiKey::AlterConfigs => AlterConfigsRequest::decode(&mut body, head.version)
-            .is_ok_and(|request| request.resources.iter().any(|one| wanted(one.resource_type, &one.resource_name))),
+            .is_ok_and(|request| request.resources.iter().any(|one| wanted(one.resource_type))),
         ApiKey::IncrementalAlterConfigs => IncrementalAlterConfigsRequest::decode(&mut body, head.version)
-            .is_ok_and(|request| request.resources.iter().any(|one| wanted(one.resource_type, &one.resource_name))),
+            .is_ok_and(|request| request.resources.iter().any(|one| wanted(one.resource_type))),
         _ => false,
     }
 }
@@ -87,16 +83,6 @@ fn check_own_id(cx: &Cx, kind: ListenerKind, resource: &ConfigResource) -> Resul
         Ok(_) => wrong(format!("Unexpected broker id, expected {own}, but received {name}")),
         Err(_) => wrong(format!("Node id must be an integer, but it is: {name}")),
     }
-}
-
-/// Returns whether this broker handles the request without the controller: it changes log levels, or wrongly targets
-/// another broker. Clients send such changes in separate requests.
-pub(crate) fn are_for_this_broker(cx: &Cx, frame: &[u8]) -> bool {
-    let own = cx.config().node_id.0;
-    has_resource(frame, |kind, name| {
-        kind == ConfigResource::LOGGER
-            || (kind == ConfigResource::BROKER && !name.is_empty() && name.parse::<i32>() != Ok(own))
-    })
 }
 
 /// Submits the changes to the controller, and waits until this broker has applied them.

@@ -5,9 +5,11 @@ use super::replicated::{partitions, produce, producer_id};
 use super::separate::Cluster;
 use ottla_client::{Connection, Identity};
 use ottla_messages::controller_registration::ControllerRegistrationRequest;
+use ottla_messages::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
 use ottla_messages::describe_producers::{DescribeProducersRequest, TopicRequest};
 use ottla_messages::list_partition_reassignments::ListPartitionReassignmentsRequest;
 use ottla_messages::unregister_controller::UnregisterControllerRequest;
+use ottla_messages::{alter_configs as whole, incremental_alter_configs as incremental};
 use ottla_metadata::ConfigResource;
 use ottla_sim::{Crash, Sim};
 use ottla_wire::ErrorCode;
@@ -84,4 +86,56 @@ fn reassignments_are_listed_without_a_controller() {
         assert_eq!(reply.body().expect("a whole response").error_code, 0);
         assert!(sim.now().since(begun) < 5 * SECOND);
     });
+}
+
+/// Broker 1 refuses the first two changes. The controller would accept them, and refuses only the last one.
+const CHANGES: [(i8, &str, &str, &str); 4] = [
+    (ConfigResource::BROKER, "1", "log.cleaner.threads", "9"),
+    (ConfigResource::BROKER, "2", "log.cleaner.threads", "2"),
+    (ConfigResource::TOPIC, "t", "retention.ms", "5"),
+    (ConfigResource::TOPIC, "missing", "retention.ms", "5"),
+];
+
+/// Sends changes to broker 1 in one request, and returns their error codes.
+async fn alter(cluster: &Cluster, changes: &[(i8, &str, &str, &str)], is_incremental: bool) -> Vec<i16> {
+    if is_incremental {
+        let resources = changes.iter().map(|&(resource_type, resource, name, value)| {
+            let config =
+                incremental::AlterableConfig { name: name.into(), config_operation: 0, value: Some(value.into()) };
+            incremental::AlterConfigsResource { resource_type, resource_name: resource.into(), configs: vec![config] }
+        });
+        let request =
+            incremental::IncrementalAlterConfigsRequest { resources: resources.collect(), validate_only: false };
+        let reply = cluster.call(1, 1, &request).await;
+        return reply.body().expect("a whole response").responses.iter().map(|one| one.error_code).collect();
+    }
+    let resources = changes.iter().map(|&(resource_type, resource, name, value)| {
+        let config = whole::AlterableConfig { name: name.into(), value: Some(value.into()) };
+        whole::AlterConfigsResource { resource_type, resource_name: resource.into(), configs: vec![config] }
+    });
+    let reply =
+        cluster.call(1, 0, &whole::AlterConfigsRequest { resources: resources.collect(), validate_only: false }).await;
+    reply.body().expect("a whole response").responses.iter().map(|one| one.error_code).collect()
+}
+
+async fn is_stored(cluster: &Cluster, (resource_type, resource, name, value): (i8, &str, &str, &str)) -> bool {
+    let configuration_keys = Some(vec![name.into()]);
+    let resources = vec![DescribeConfigsResource { resource_type, resource_name: resource.into(), configuration_keys }];
+    let reply = cluster.call(1, 4, &DescribeConfigsRequest { resources, ..Default::default() }).await;
+    reply.body().expect("a whole response").results[0].configs[0].value.as_deref() == Some(value)
+}
+
+#[test]
+fn only_changes_that_the_broker_accepts_reach_the_controller() {
+    for is_incremental in [true, false] {
+        Sim::run(1, async move |sim: Sim| {
+            let cluster = Cluster::start(sim, Vec::new()).await;
+            cluster.create("t", &[&[1]]).await;
+            let (invalid, unknown) = (ErrorCode::INVALID_REQUEST.code(), ErrorCode::UNKNOWN_TOPIC_OR_PARTITION.code());
+            assert_eq!(alter(&cluster, &[CHANGES[0], CHANGES[3]], is_incremental).await, [invalid, unknown]);
+            assert_eq!(alter(&cluster, &CHANGES, is_incremental).await, [invalid, invalid, 0, unknown]);
+            cluster.sim.sleep(SECOND).await;
+            assert_eq!([is_stored(&cluster, CHANGES[0]).await, is_stored(&cluster, CHANGES[2]).await], [false, true]);
+        });
+    }
 }
