@@ -14,7 +14,7 @@ use ottla_metadata::{ConfigResource, Delta, Image, Topic, TopicConfig};
 use ottla_replica::Partition;
 use ottla_replica::state::Assignment;
 use ottla_wire::Uuid;
-use ottla_wire::ids::PartitionIndex;
+use ottla_wire::ids::{BrokerId, PartitionIndex};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 
@@ -34,6 +34,12 @@ impl Concern {
             Concern::Partitions(indexes) => indexes.contains(&index),
         }
     }
+}
+
+/// Returns whether another broker leads, and `node` cannot win a clean election before it has caught up. Then no
+/// acknowledged record depends on its replica. The image is recent enough: it contains the registration of this process.
+fn can_refetch(fact: &Fact, node: BrokerId) -> bool {
+    fact.leader != NO_LEADER && !fact.isr.contains(node) && !fact.elr().contains(&node.0)
 }
 
 impl Storage {
@@ -153,8 +159,7 @@ impl Storage {
             match self.place(topic, *index, fact) {
                 Ok(place) => {
                     *slot = OnceLock::new();
-                    let told = fact.directory_of(self.config.node_id);
-                    places.push((*index, place, assignment(fact, min_insync), told));
+                    places.push((*index, place, fact));
                 }
                 Err(held) => *slot = held.into(),
             }
@@ -163,9 +168,10 @@ impl Storage {
             return None;
         }
         let hosted = Arc::new(hosted(&settings, topic, former.as_deref(), slots));
-        for (index, Place { at, dir_name }, assignment, told) in places {
-            let config = config.clone();
-            let one = Pending { hosted: hosted.clone(), index, dir_name, config, assignment, told };
+        for (index, Place { at, dir_name }, fact) in places {
+            let (config, assignment, node) = (config.clone(), assignment(fact, min_insync), self.config.node_id);
+            let (told, can_refetch) = (fact.directory_of(node), can_refetch(fact, node));
+            let one = Pending { hosted: hosted.clone(), index, dir_name, config, assignment, told, can_refetch };
             pending.entry(at).or_default().push_back(one);
         }
         Some(hosted)
@@ -240,7 +246,7 @@ fn concerns(image: &Image, delta: &Delta) -> BTreeMap<Uuid, Concern> {
 }
 
 /// Returns the open partitions that the image no longer assigns to this broker.
-fn gone(former: &Hosted, topic: &Topic, node: ottla_wire::ids::BrokerId) -> Vec<Arc<Partition>> {
+fn gone(former: &Hosted, topic: &Topic, node: BrokerId) -> Vec<Arc<Partition>> {
     let is_gone = |partition: &&Arc<Partition>| {
         topic.partitions.get(&partition.index()).is_none_or(|fact| !fact.replicas.contains(node))
     };

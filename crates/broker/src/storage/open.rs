@@ -22,6 +22,8 @@ pub(crate) struct Pending {
     pub(super) assignment: Assignment,
     /// The log directory that the image has for it.
     pub(super) told: Option<Uuid>,
+    /// See [`Opening::can_refetch`].
+    pub(super) can_refetch: bool,
 }
 
 impl Pending {
@@ -39,7 +41,7 @@ pub(super) fn open_log(dir: &Arc<LogDir>, pending: &Pending, host: &Host) -> Res
             error.to_string()
         });
     };
-    let opening = Opening::of(dir, &name);
+    let opening = Opening { can_refetch: pending.can_refetch, ..Opening::of(dir, &name) };
     let opened = Log::open(dir, (&name, dir_name), opening, pending.config.clone(), now);
     let mut log = opened.map_err(|error| error.to_string())?;
     match log.topic_id() {

@@ -39,6 +39,9 @@ pub struct Opening {
     pub recovery_point: Offset,
     /// First readable offset. If the first segment begins above it, the log starts there.
     pub log_start: Offset,
+    /// Whether a leader has all acknowledged records, and this replica must catch up before it can lead. A damaged end
+    /// is then truncated even after a clean shutdown, so that the records are fetched again.
+    pub can_refetch: bool,
 }
 
 /// Why a log could not be opened.
@@ -72,6 +75,7 @@ impl Opening {
             last_end: dir.last_end(),
             recovery_point: dir.recovery_point(name).unwrap_or(Offset(0)),
             log_start: dir.log_start(name).unwrap_or(Offset(0)),
+            can_refetch: false,
         }
     }
 }
@@ -155,7 +159,7 @@ fn open_stored(
         log.drop_passed(&mut stored, now)?;
     }
     let checked_from = log.load_segments(&stored, opening, now)?;
-    if opening.last_end == LastEnd::Clean && log.end() < opening.recovery_point.0 {
+    if opening.last_end == LastEnd::Clean && !opening.can_refetch && log.end() < opening.recovery_point.0 {
         tracing::warn!(
             partition = %log.view.name(), first_offset = log.end(), last_offset = opening.recovery_point.0 - 1,
             "records are missing since the clean shutdown, and their offsets will be used again; check the disk"
@@ -167,6 +171,8 @@ fn open_stored(
         log.truncate_fully(Offset(start), now)?;
         return Ok(log);
     }
+    // As in Kafka: a log closed without a snapshot has no producers.
+    let has_producers = opening.last_end != LastEnd::Clean || !snapshots.is_empty();
     // Remove producer snapshots above the synced part of the log. A power loss can restore a snapshot that a truncation
     // had removed, and it describes records that no longer exist.
     let last_true = log.end().min(checked_from);
@@ -176,7 +182,7 @@ fn open_stored(
     if log.lacks_epochs()? {
         log.replay_epochs()?;
     }
-    log.restore_memory((opening, checked_from), snapshots, now)?;
+    log.restore_memory(checked_from, has_producers.then_some(snapshots), now)?;
     let end = log.end();
     log.recovery_point = match opening.last_end {
         LastEnd::Clean => end,
@@ -289,7 +295,7 @@ impl Log {
             break;
         }
         if let Some(active) = last {
-            if unsynced < i64::MAX {
+            if unsynced < i64::MAX || active.segment.end() < opening.recovery_point.0 {
                 active.segment.truncate_aborted(self.home(), active.segment.end())?;
             }
             self.install(&segments, active);
@@ -352,13 +358,8 @@ impl Log {
     }
 
     /// Restores producer state and leader epochs from the newest producer snapshot and a replay of the batches after
-    /// it.
-    fn restore_memory(
-        &mut self,
-        (opening, checked_from): (Opening, i64),
-        snapshots: Vec<i64>,
-        now: WallClock,
-    ) -> io::Result<()> {
+    /// it. `snapshots` is None if the log is known to have no producers.
+    fn restore_memory(&mut self, checked_from: i64, snapshots: Option<Vec<i64>>, now: WallClock) -> io::Result<()> {
         // Unsynced segments are replayed completely, so that transaction indexes and leader epochs are complete. The
         // file of leader epochs may be older than a truncation, so its entries for these segments are replaced by those
         // in the batch headers.
@@ -373,11 +374,10 @@ impl Log {
             self.forget_producers();
             return Ok(());
         }
-        if opening.last_end == LastEnd::Clean && snapshots.is_empty() {
-            // As in Kafka: a log closed without a snapshot has no producers.
+        let Some(snapshots) = snapshots else {
             self.snapshot = self.view.local_start().0;
             return Ok(());
-        }
+        };
         let from = self.load_snapshot(snapshots, limit, now)?;
         self.replay(from)?;
         self.update_epochs(|epochs| epochs.truncate_start(start));

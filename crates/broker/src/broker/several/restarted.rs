@@ -1,8 +1,9 @@
 //! A broker hands over its partitions when it stops, and rejoins their ISRs when it starts again.
 
-use super::replicated::{create, partitions, until_whole};
+use super::replicated::{create, log_of, partitions, produce, producer_id, until_whole};
 use super::separate::Cluster;
-use super::{Broker, NAMES, SECOND, config, format_disk};
+use super::{Broker, DIR, NAMES, SECOND, ask, config, format_disk, start};
+use ottla_host::disk::{Open, write_all_at};
 use ottla_sim::{Crash, Node, Sim, seeds};
 use ottla_wire::ids::BrokerId;
 use tokio::sync::oneshot;
@@ -82,4 +83,29 @@ fn empty_partitions_rejoin_their_isrs_together() {
             assert_eq!(partitions(&sim, &cluster.connect(1).await).await, Some(vec![(1, 2); 6]), "seed {seed}");
         });
     }
+}
+
+#[test]
+fn follower_fetches_a_damaged_end_again_after_a_clean_stop() {
+    Sim::run(1, async |sim: Sim| {
+        let (mut voters, writer) = (voters(&sim).await, sim.node("writer"));
+        let any = ask(&sim, &writer, NAMES[0]).await.expect("the broker serves");
+        let (leader, _) = partitions(&sim, &any).await.expect("the broker responds")[0];
+        let leader = ask(&sim, &writer, NAMES[leader - 1]).await.expect("the leader serves");
+        let producer = producer_id(&sim, &writer).await;
+        for sequence in 0..3 {
+            assert_eq!(produce(&sim, &leader, 0, producer, sequence).await, Some(i64::from(sequence)));
+        }
+        let node = voters[2].0.clone();
+        let id = stop(voters.remove(2)).await;
+        node.crash(Crash::Process);
+        node.restart();
+        let (intact, path) = (log_of(&node, 0), format!("{DIR}/t-0/00000000000000000000.log"));
+        let file = node.host().disk.open(path.as_ref(), Open::Write).expect("the partition has a log");
+        let second_magic = intact.len() as u64 / 3 + 16;
+        write_all_at(&*file, b"X", second_magic).expect("a disk that works");
+        start(&node, id.0 as usize);
+        until_whole(&sim, &writer).await;
+        assert_eq!(log_of(&node, 0), intact);
+    });
 }

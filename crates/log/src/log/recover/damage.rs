@@ -3,6 +3,8 @@
 //! The damaged segment is closed as it is, and the log continues at its former end, so no offset is used twice. An
 //! empty file `BASE.damaged-SIZE` marks the segment. Without it, a start after a crash would take the damage for a torn
 //! write and truncate the log there. The mark applies only while the segment has that size.
+//!
+//! A follower that can fetch the records again truncates new damage in its last segment; see [`Opening::can_refetch`].
 
 use super::{Opening, Stored};
 use crate::dir::boot::LastEnd;
@@ -25,8 +27,9 @@ pub(super) fn protect(home: &Home, names: &[String], stored: &mut [Stored], open
     let mut marks: Vec<&String> = names.iter().filter(|name| name.contains(MARK)).collect();
     for segment in stored {
         let is_marked = marks.extract_if(.., |name| **name == mark_name(segment.base, segment.size)).count() > 0;
-        if is_marked || opening.last_end == LastEnd::Clean {
-            let is_last = segment.next_base == i64::MAX;
+        let is_last = segment.next_base == i64::MAX;
+        let is_refetched = is_last && opening.can_refetch;
+        if is_marked || (opening.last_end == LastEnd::Clean && !is_refetched) {
             segment.written_end = Some(if is_last { opening.recovery_point.0 } else { segment.next_base });
         }
     }

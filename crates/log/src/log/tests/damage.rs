@@ -2,13 +2,14 @@
 
 use super::compaction::flush;
 use super::recovery::{again, file};
-use super::world::{NOW, World, append_all, assert_filled, batch, fill, name, records, small};
+use super::world::{NOW, World, append_all, assert_filled, batch, fill, mark, name, of, records, small, transactional};
 use crate::LogConfig;
 use crate::dir::checkpoint::RECOVERY_POINT;
 use crate::log::{Log, Opening, plan_retention};
 use ottla_host::disk::{Open, write_all_at};
 use ottla_host::{Disk as _, File, WallClock};
 use ottla_sim::Crash;
+use ottla_wire::batch::ControlKind;
 use ottla_wire::ids::Offset;
 use std::path::Path;
 use std::sync::Arc;
@@ -82,6 +83,27 @@ fn damaged_log_with_unknown_end_is_not_opened() {
     }
     first(&world, "log").set_len(8 * batch_size()).unwrap();
     assert_filled(&world.open(), 0, 80);
+}
+
+#[test]
+fn transaction_is_open_again_if_its_marker_is_lost_after_a_clean_stop() {
+    for can_refetch in [true, false] {
+        let world = World::new(LogConfig::default());
+        let mut log = world.create();
+        append_all(&mut log, &[transactional(0, 5, of(7, 0))]);
+        let marker_at = log.view().size();
+        mark(&mut log, of(7, -1), ControlKind::Abort);
+        world.close(log);
+        first(&world, "log").set_len(marker_at + if can_refetch { 20 } else { 0 }).unwrap();
+        let dir = world.dir();
+        let opening = Opening { can_refetch, ..Opening::of(&dir, &name()) };
+        let mut log = Log::open(&dir, (&name(), "t-0"), opening, Arc::default(), NOW).unwrap();
+        let aborted = |log: &Log| log.view().aborted_transactions(Offset(0), Offset(6)).unwrap().len();
+        let open: Vec<_> = log.producers().map(|producer| producer.open_transaction).collect();
+        assert_eq!((log.view().end(), open, aborted(&log)), (Offset(5), vec![Some(Offset(0))], 0));
+        mark(&mut log, of(7, -1), ControlKind::Abort);
+        assert_eq!(aborted(&log), 1);
+    }
 }
 
 #[test]
