@@ -83,6 +83,7 @@ async fn broker_without_a_key_makes_no_delegation_token() {
 }
 
 /// An identity provider at a port of this machine: it knows `app` with the password `secret`, and gives tokens to no other.
+/// It is unavailable for the first request.
 #[expect(
     clippy::unwrap_used,
     clippy::disallowed_methods,
@@ -92,6 +93,7 @@ async fn provider() -> String {
     let socket = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}/token", socket.local_addr().unwrap());
     tokio::spawn(async move {
+        let mut is_starting = true;
         loop {
             let mut stream = BufReader::new(socket.accept().await.unwrap().0);
             let mut head = String::new();
@@ -102,6 +104,7 @@ async fn provider() -> String {
             let token = "eyJhbGciOiJub25lIn0.eyJzdWIiOiJhbGljZSIsImV4cCI6NDEwMjQ0NDgwMH0.";
             let is_known = head.contains("Basic YXBwOnNlY3JldA==");
             let (status, body) = match is_known {
+                _ if std::mem::take(&mut is_starting) => ("503 Service Unavailable", String::new()),
                 true => ("200 OK", format!(r#"{{"access_token":"{token}","expires_in":3600}}"#)),
                 false => ("401 Unauthorized", r#"{"error":"invalid_client"}"#.to_owned()),
             };
@@ -113,7 +116,7 @@ async fn provider() -> String {
 }
 
 #[tokio::test]
-async fn client_gets_a_token_from_its_provider_and_logs_in_by_it() {
+async fn client_waits_for_its_provider_and_logs_in_by_its_token() {
     const MODULE: &str = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required;";
     const UNSIGNED: &str = "org.apache.kafka.common.security.oauthbearer.internals.unsecured.\
                             OAuthBearerUnsecuredValidatorCallbackHandler";

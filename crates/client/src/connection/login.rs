@@ -1,6 +1,6 @@
 //! Logging in by SASL, once a connection is open and before anything else is asked (KIP-152, KIP-368).
 
-use super::security::Credentials;
+use super::security::{Credentials, NoToken};
 use super::{CallError, Connection, OpenError};
 use ottla_host::Monotonic;
 use ottla_messages::sasl_authenticate::SaslAuthenticateRequest;
@@ -9,6 +9,7 @@ use ottla_wire::ErrorCode;
 use ottla_wire::sasl::Mechanism;
 use ottla_wire::sasl::client::{Exchange, Login};
 use std::fmt::Write;
+use std::io;
 use std::time::Duration;
 
 /// Bytes of chance in a nonce.
@@ -62,9 +63,10 @@ impl Connection {
         let peer = self.peer.clone();
         tokio::select! {
             biased;
-            login = tokens.login(&self.host) => {
-                login.map_err(|reason| OpenError::Login { peer, mechanism: Mechanism::OauthBearer.name(), reason })
-            }
+            login = tokens.login(&self.host) => login.map_err(|error| match error {
+                NoToken::Unavailable(reason) => OpenError::Connect { peer, error: io::Error::other(reason) },
+                NoToken::Refused(reason) => OpenError::Login { peer, mechanism: Mechanism::OauthBearer.name(), reason },
+            }),
             () = self.host.tasks.sleep_until(deadline) => Err(OpenError::TimedOut { peer }),
         }
     }

@@ -2,6 +2,7 @@
 
 mod bearer;
 
+pub(super) use bearer::NoToken;
 use bearer::Tokens;
 use ottla_host::Host;
 use ottla_host::java::{JavaError, SystemProperties};

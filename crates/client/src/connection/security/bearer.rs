@@ -2,13 +2,14 @@
 //! name and a secret (`sasl.oauthbearer.*`, KIP-768).
 
 use super::{Lookup, SecurityError};
-use ottla_host::http::HttpEndpoint;
+use ottla_host::http::{HttpEndpoint, HttpError};
 use ottla_host::{Host, Monotonic};
 use ottla_wire::sasl::client::Login;
 use ottla_wire::sasl::jaas::LoginModule;
 use ottla_wire::sasl::{ALLOWED_URLS, Secret};
 use parking_lot::Mutex;
 use serde::Deserialize;
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -36,6 +37,14 @@ pub(in crate::connection) struct Provider {
     form: String,
     /// The last token, and until when it is used. A leaf lock.
     last: Mutex<Option<(Secret, Monotonic)>>,
+}
+
+/// Why there is no token.
+pub(in crate::connection) enum NoToken {
+    /// The provider is down or overloaded. Readers and members outlast that, unlike a refusal.
+    Unavailable(String),
+    /// Another try would end in the same way.
+    Refused(String),
 }
 
 /// What a provider answers.
@@ -80,9 +89,9 @@ impl Tokens {
     ///
     /// # Errors
     /// Why there is no token.
-    pub(in crate::connection) async fn login(&self, host: &Host) -> Result<Login, String> {
+    pub(in crate::connection) async fn login(&self, host: &Host) -> Result<Login, NoToken> {
         match self {
-            Tokens::File(path) => from_file(host, path).map(Login::Bearer),
+            Tokens::File(path) => from_file(host, path).map(Login::Bearer).map_err(NoToken::Refused),
             Tokens::Provider(provider) => provider.token(host).await.map(Login::Bearer),
         }
     }
@@ -97,7 +106,7 @@ fn from_file(host: &Host, path: &Path) -> Result<Secret, String> {
 }
 
 impl Provider {
-    async fn token(&self, host: &Host) -> Result<Secret, String> {
+    async fn token(&self, host: &Host) -> Result<Secret, NoToken> {
         let now = host.clock.monotonic();
         let last = self.last.lock().clone();
         if let Some((token, _)) = last.filter(|(_, until)| now < *until) {
@@ -105,14 +114,28 @@ impl Provider {
         }
         let failed = |reason: String| format!("{} gives no token: {reason}", self.url);
         let posted = self.endpoint.post(host, (&self.name, self.secret.reveal()), self.form.clone()).await;
-        let body = posted.map_err(|error| failed(error.to_string()))?;
+        let body = posted.map_err(|error| {
+            let reason = failed(error.to_string());
+            if may_pass(&error) { NoToken::Unavailable(reason) } else { NoToken::Refused(reason) }
+        })?;
         // The error of the parser could repeat a part of the token.
-        let answer: Answer =
-            serde_json::from_slice(&body).map_err(|_| failed("its answer has no access_token".to_owned()))?;
+        let answer: Answer = serde_json::from_slice(&body)
+            .map_err(|_| NoToken::Refused(failed("its answer has no access_token".to_owned())))?;
         let token = Secret::new(answer.access_token);
         let lifetime = Duration::from_secs(answer.expires_in.unwrap_or(0).into()).mul_f64(LIFETIME_USED);
         *self.last.lock() = Some((token.clone(), now + lifetime));
         Ok(token)
+    }
+}
+
+/// Returns whether the same request to a provider may succeed later.
+fn may_pass(error: &HttpError) -> bool {
+    match error {
+        // An untrusted certificate, or a truststore that cannot be read.
+        HttpError::Connect(error) => !matches!(error.kind(), ErrorKind::InvalidData | ErrorKind::Other),
+        HttpError::Refused { status, .. } => matches!(status, 408 | 429 | 500..),
+        HttpError::Broken(_) | HttpError::TimedOut => true,
+        HttpError::TooLong => false,
     }
 }
 
