@@ -4,7 +4,7 @@ mod classes;
 mod dashes;
 
 use crate::output;
-use crate::server::{QuickStart, ServerArguments, StopArguments};
+use crate::server::{QuickStart, ServerArguments, StopArguments, connect};
 use crate::tools::{
     acls, broker_api_versions, client_metrics, cluster, configs, console_consumer, console_producer, consumer_groups,
     consumer_perf_test, delegation_tokens, delete_records, dump_log, e2e_latency, features, get_offsets, groups,
@@ -19,6 +19,8 @@ use std::process::ExitCode;
 
 /// Kafka's script names (with or without `.sh`) and the subcommand that each stands for.
 const SCRIPTS: &[(&str, &str)] = &[
+    ("connect-distributed", "connect-distributed"),
+    ("connect-standalone", "connect-standalone"),
     ("kafka-server-start", "server"),
     ("kafka-server-stop", "server-stop"),
     ("kafka-storage", "storage"),
@@ -82,6 +84,10 @@ pub(crate) enum Command {
     ServerStop(StopArguments),
     /// Make certificates, an administrator and a server.properties for a start with encryption, logins and rights.
     Secure(secure::Arguments),
+    /// Start a Connect worker of a group from Kafka's connect-distributed.properties.
+    ConnectDistributed(connect::WorkerArguments),
+    /// Start a single Connect worker with its connectors from Kafka's connect-standalone.properties.
+    ConnectStandalone(connect::StandaloneArguments),
     /// Format and inspect storage directories.
     Storage(storage::Arguments),
     /// Create, list, describe, alter and delete topics.
@@ -236,7 +242,7 @@ mod tests {
 
     #[test]
     fn a_script_without_a_tool_starts_nothing() {
-        for script in ["kafka-no-such-tool.sh", "/opt/kafka/bin/kafka-jmx.sh --one-time true", "connect-distributed.sh"]
+        for script in ["kafka-no-such-tool.sh", "/opt/kafka/bin/kafka-jmx.sh --one-time true", "connect-plugin-path.sh"]
         {
             assert!(matches!(tried(script), Err(Unparsed::NoTool(_))), "{script}");
         }

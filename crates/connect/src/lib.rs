@@ -5,6 +5,7 @@
 //! and new ones start at the last committed position.
 #![forbid(unsafe_code)]
 
+mod assign;
 mod author;
 #[doc(hidden)]
 pub mod catalogue;
@@ -12,17 +13,24 @@ mod config;
 mod connectors;
 pub mod convert;
 pub mod data;
+mod herd;
+mod options;
 mod plugin;
+mod rest;
+mod store;
 #[doc(hidden)]
 pub mod task;
 pub mod testing;
 mod transform;
+mod worker;
 
 pub use author::context::{background, host, sleep};
 pub use author::sink::{Batch, Sink, Writer};
 pub use author::source::{Reader, Room, Source};
 pub use author::{About, Done, Fault, KAFKA_VERSION, Properties};
 pub use data::{Data, Record, Schema, Value};
+pub use options::Mode;
 pub use ottla_client::TopicPartition;
 pub use ottla_host::setting::{Kind, Setting, Settings, Valid, Width};
 pub use ottla_host::settings;
+pub use worker::{LOGGERS, RunningWorker, Worker, WorkerError};

@@ -14,7 +14,8 @@ const IMPORTS: &[(&str, &str)] = &[
     ("client", "host wire messages"),
     ("registry", "host wire messages client"),
     ("streams", "host wire messages client"),
-    ("connect", "host wire messages client registry"),
+    ("connect", "host wire messages client logging registry"),
+    ("logging", "host"),
     ("log", "host wire messages"),
     ("metadata", "host wire messages"),
     ("raft", "host wire messages log metadata"),
@@ -36,7 +37,9 @@ const PURE: &[&str] = &[
     "replica/state",
     "coordinator/group",
     "coordinator/transaction",
+    "connect/assign",
     "connect/data",
+    "connect/store",
     "connect/transform",
 ];
 

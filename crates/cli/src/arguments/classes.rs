@@ -6,6 +6,8 @@ use std::path::Path;
 /// Kafka's classes and their scripts. Packages are left out, because most classes have moved between releases.
 const CLASSES: &[(&str, &str)] = &[
     ("Kafka", "kafka-server-start"),
+    ("ConnectDistributed", "connect-distributed"),
+    ("ConnectStandalone", "connect-standalone"),
     ("StorageTool", "kafka-storage"),
     ("TopicCommand", "kafka-topics"),
     ("TransactionsCommand", "kafka-transactions"),

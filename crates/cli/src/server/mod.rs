@@ -1,6 +1,7 @@
 //! `ottla` and `ottla server`: a broker in the foreground until a signal stops it.
 
 mod banner;
+pub(crate) mod connect;
 mod daemon;
 mod holder;
 mod logging;

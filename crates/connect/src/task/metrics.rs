@@ -41,31 +41,31 @@ macro_rules! metrics {
 }
 
 metrics! {
-    counter "source_task_metrics_source_record_poll_total" Records SOURCE |it| it.read.get(),
+    counter "source_task_source_record_poll_total" Records SOURCE |it| it.read.get(),
         "Records that a source has polled";
-    counter "source_task_metrics_source_record_write_total" Records SOURCE |it| it.written.get(),
+    counter "source_task_source_record_write_total" Records SOURCE |it| it.written.get(),
         "Records that a source has given to its producer";
-    counter "sink_task_metrics_sink_record_read_total" Records SINK |it| it.read.get(),
+    counter "sink_task_sink_record_read_total" Records SINK |it| it.read.get(),
         "Records that a sink has consumed";
-    counter "sink_task_metrics_sink_record_send_total" Records SINK |it| it.written.get(),
+    counter "sink_task_sink_record_send_total" Records SINK |it| it.written.get(),
         "Records that a sink has given to its writers";
-    counter "sink_task_metrics_offset_commit_completion_total" Count SINK |it| it.commits.get(),
+    counter "sink_task_offset_commit_completion_total" Count SINK |it| it.commits.get(),
         "Commits of a sink's offsets";
-    gauge "sink_task_metrics_partition_count" Count SINK |it| it.partitions.load(Relaxed),
+    gauge "sink_task_partition_count" Count SINK |it| it.partitions.load(Relaxed),
         "Partitions of a sink task";
-    gauge "task_error_metrics_total_record_errors" Records None |it| it.errors.get(), "Bad records";
-    gauge "task_error_metrics_total_record_failures" Count None |it| it.errors.get() + it.retries.get(),
+    gauge "task_error_total_record_errors" Records None |it| it.errors.get(), "Bad records";
+    gauge "task_error_total_record_failures" Count None |it| it.errors.get() + it.retries.get(),
         "Bad records and repeated lookups";
-    gauge "task_error_metrics_total_records_skipped" Records None |it| it.skipped.get(),
+    gauge "task_error_total_records_skipped" Records None |it| it.skipped.get(),
         "Bad records that were skipped";
-    gauge "task_error_metrics_total_errors_logged" Records None |it| it.logged.get(), "Bad records that were logged";
-    gauge "task_error_metrics_total_retries" Count None |it| it.retries.get(), "Repeated lookups of converters";
-    gauge "task_error_metrics_deadletterqueue_produce_requests" Records SINK |it| it.dead_letters.get(),
+    gauge "task_error_total_errors_logged" Records None |it| it.logged.get(), "Bad records that were logged";
+    gauge "task_error_total_retries" Count None |it| it.retries.get(), "Repeated lookups of converters";
+    gauge "task_error_deadletterqueue_produce_requests" Records SINK |it| it.dead_letters.get(),
         "Dead letters";
-    counter "task_error_metrics_rejected_records_total" Records SINK |it| it.rejected.get(),
+    counter "task_error_rejected_records_total" Records SINK |it| it.rejected.get(),
         "Records that the target has rejected";
-    counter "connector_task_metrics_restarts_total" Count None |it| it.restarts.get(), "Restarts after a fault";
-    gauge "sink_task_metrics_seconds_behind" Seconds SINK |it| it.behind_ms.load(Relaxed) / 1000,
+    counter "connector_task_restarts_total" Count None |it| it.restarts.get(), "Restarts after a fault";
+    gauge "sink_task_seconds_behind" Seconds SINK |it| it.behind_ms.load(Relaxed) / 1000,
         "Age of the last batch in the slowest partition that has more, else 0";
 }
 

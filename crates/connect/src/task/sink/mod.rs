@@ -17,7 +17,8 @@ use crate::{Batch, Done, Fault, TopicPartition};
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use inbox::Inbox;
 use lane::Lane;
-use ottla_client::{Batch as Consumed, Committed, Consumer, Event, Partitions, Start};
+use ottla_client::admin::{Group, Members};
+use ottla_client::{Admin, Batch as Consumed, Committed, Consumer, Event, Partitions, RequestError, Start};
 use ottla_host::{BoxFuture, Monotonic};
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
@@ -45,15 +46,20 @@ pub(super) async fn run(attempt: &Attempt<'_>, sink: &dyn AnySink, id: u32) -> D
     let settings: SinkSettings = job.settings()?;
     settings.violations().first().map_or(Ok(()), |violation| Err(Fault::stuck(violation)))?;
     let inbox = Box::pin(Inbox::new(attempt, id, &settings)).await?;
+    let client_id = format!("connector-consumer-{}-{id}", job.common.name);
     let defaults = [
-        ("client.id", format!("connector-consumer-{}-{id}", job.common.name)),
+        ("client.id", client_id.clone()),
         ("auto.offset.reset", "earliest".to_owned()),
         // Sources write in transactions by default, and their aborted records must not reach a target.
         ("isolation.level", "read_committed".to_owned()),
         ("fetch.max.bytes", job.limits.buffer_bytes.to_string()),
     ];
     let client = job.client(Role::Consumer, &defaults).await?;
-    let builder = client.consumer(&job.shared.sink_group(job.config())).manual_commit();
+    let group = job.shared.sink_group(job.config());
+    if let Err(error) = Box::pin(remove_predecessor(&client.admin(), &group, &client_id)).await {
+        tracing::debug!(code = ?error.code(), "no earlier run of the task was removed from its consumer group");
+    }
+    let builder = client.consumer(&group).manual_commit();
     let topics = settings.topics.iter().filter(|topic| !topic.is_empty());
     let builder = if settings.pattern.is_empty() { builder.topics(topics) } else { builder.pattern(&settings.pattern) };
     let consumer = builder.start().await.map_err(Fault::stuck)?;
@@ -62,6 +68,16 @@ pub(super) async fn run(attempt: &Attempt<'_>, sink: &dyn AnySink, id: u32) -> D
     let result = task.work().await;
     job.host().within(job.shared.defaults.grace, Box::pin(task.close())).await;
     result
+}
+
+/// Removes the member that this task had on a killed worker. Its partitions would else wait for the end of its session.
+async fn remove_predecessor(admin: &Admin, group: &str, client_id: &str) -> Result<(), RequestError> {
+    for member in admin.describe(Group::named(group)).await?.members {
+        if member.client == client_id && member.instance.is_none() {
+            admin.delete(Members::of(group).with_id(member.id)).await?;
+        }
+    }
+    Ok(())
 }
 
 impl SinkTask<'_> {

@@ -22,7 +22,11 @@ const OPEN_TIMEOUT: Duration = Duration::from_secs(5);
 const ENTRIES_MAX: usize = 5000;
 
 pub(super) async fn validate(shared: &Arc<Shared>, written: &Properties) -> Result<ConfigInfos, String> {
-    let class = written.get(CLASS.name).ok_or("Connector config contains no connector type")?;
+    let class = written.get(CLASS.name).ok_or_else(|| {
+        // Java repeats all settings here, passwords too.
+        let name = written.get("name").map(|name| format!("name={name}")).unwrap_or_default();
+        format!("Connector config {{{name}}} contains no connector type")
+    })?;
     let connector = shared.catalogue.find(class).map_err(|unknown| unknown.to_string())?;
     let aliases = ["transforms", "predicates", "topic.creation.groups"].map(|list| written.get(list));
     if written.len() + aliases.iter().flatten().map(|list| list.split(',').count()).sum::<usize>() > ENTRIES_MAX {

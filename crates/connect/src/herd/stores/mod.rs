@@ -1,0 +1,189 @@
+//! An image that is kept current from its topic, or that a standalone worker holds by itself.
+
+mod connector_offsets;
+mod topics;
+
+pub(super) use connector_offsets::ConnectorOffsets;
+pub(super) use topics::InternalTopic;
+
+use super::{Failing, Outcome, Refusal};
+use crate::store::offsets::SourceOffsets;
+use crate::store::{Entry, Image, Stamp, offsets_file};
+use ottla_client::{Batch, Client, Following, NewRecord, Producer, Replay, Transactional};
+use ottla_host::Host;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicI64, Ordering};
+use tokio::sync::{Mutex, Notify, oneshot, watch};
+
+const FILE_BYTES_MAX: u64 = 1 << 30;
+
+pub(crate) struct Store<T> {
+    replica: Arc<Replica<T>>,
+    backing: Backing,
+}
+
+#[derive(Default)]
+struct Replica<T> {
+    image: watch::Sender<T>,
+    /// Notified if the topic was deleted and created again.
+    replaced: Notify,
+    /// Numbers the records of a store without a topic.
+    next_offset: AtomicI64,
+}
+
+enum Backing {
+    Memory,
+    /// The mutex puts the writes of the file in order.
+    File {
+        host: Host,
+        path: PathBuf,
+        content: Mutex<SourceOffsets>,
+    },
+    Topic {
+        name: String,
+        following: Following,
+        producer: Producer,
+    },
+}
+
+impl<T: Image> Replay for Replica<T> {
+    fn apply(&self, batch: &Batch) {
+        self.image.send_modify(|image| {
+            for record in batch.records() {
+                let entry = Entry { key: record.key.unwrap_or_default().to_vec(), value: record.value.map(Vec::from) };
+                if image.apply(&entry, Stamp { timestamp: record.timestamp, offset: record.offset }).is_none() {
+                    tracing::warn!(partition = %batch.place(), offset = record.offset, "skipped a record of unknown format");
+                }
+            }
+        });
+    }
+
+    fn reset(&self, _: i32) {
+        self.replaced.notify_one();
+    }
+}
+
+impl Store<SourceOffsets> {
+    pub(super) fn in_file(host: &Host, path: &Path) -> Outcome<Self> {
+        let verb = format!("use {} (offset.storage.file.filename)", path.display());
+        let path = std::path::absolute(path).failed_to(&verb)?;
+        let bytes = host.disk.read(&path, FILE_BYTES_MAX).failed_to(&verb)?.unwrap_or_default();
+        let damaged = "it is damaged or no offsets file. Restore it, or delete it to read all sources from their start";
+        let offsets = offsets_file::decode(&bytes).ok_or(damaged).failed_to(&verb)?;
+        // A file that cannot be written must stop the start, or sources would repeat their records without end.
+        host.disk.replace(&path, &bytes, true).failed_to(&verb)?;
+        let replica = Arc::new(Replica { image: watch::Sender::new(offsets.clone()), ..Replica::default() });
+        Ok(Store { replica, backing: Backing::File { host: host.clone(), path, content: Mutex::new(offsets) } })
+    }
+}
+
+impl<T: Image> Store<T> {
+    pub(super) fn in_memory() -> Self {
+        Store { replica: Arc::default(), backing: Backing::Memory }
+    }
+
+    /// Creates or checks the topic and starts to read it.
+    pub(super) async fn in_topic(host: &Host, client: &Client, topic: InternalTopic) -> Outcome<Self> {
+        topic.prepare(host, &client.admin()).await?;
+        let (name, replica) = (topic.name, Arc::<Replica<T>>::default());
+        let following = client.follow(&name, replica.clone()).await.failed_to(format!("read topic {name}"))?;
+        let producer = client.producer().start().await.failed_to(format!("write to topic {name}"))?;
+        Ok(Store { replica, backing: Backing::Topic { name, following, producer } })
+    }
+
+    /// Returns the image, which cannot change while the result lives.
+    pub(crate) fn image(&self) -> watch::Ref<'_, T> {
+        self.replica.image.borrow()
+    }
+
+    pub(super) fn changes(&self) -> watch::Receiver<T> {
+        self.replica.image.subscribe()
+    }
+
+    /// Returns the name of the topic, which is empty in a standalone worker.
+    pub(super) fn topic(&self) -> &str {
+        match &self.backing {
+            Backing::Topic { name, .. } => name,
+            Backing::Memory | Backing::File { .. } => "",
+        }
+    }
+
+    /// Waits until the image has all that was written before the call, and for the end of transactions that are open.
+    pub(crate) async fn catch_up(&self) -> Outcome {
+        let Backing::Topic { name, following, .. } = &self.backing else { return Ok(()) };
+        following.catch_up().await.failed_to(format!("read topic {name}"))
+    }
+
+    /// Returns when the image can no longer be kept current.
+    pub(super) async fn failed(&self) -> Refusal {
+        let Backing::Topic { name, following, .. } = &self.backing else { return std::future::pending().await };
+        Refusal::Failed(tokio::select! {
+            biased;
+            error = following.failed() => format!("Failed to read topic {name}: {error}"),
+            () = self.replica.replaced.notified() => format!("Topic {name} was deleted. Start the worker again."),
+        })
+    }
+
+    /// Returns when the records are durable. The image may lack them until [`Store::catch_up`].
+    pub(super) async fn write(&self, entries: &[Entry]) -> Outcome {
+        match &self.backing {
+            Backing::Memory => self.apply(entries),
+            Backing::File { host, path, content } => {
+                let mut content = content.lock().await;
+                let mut changed = content.clone();
+                apply_own(&mut changed, entries, Stamp::default);
+                replace_file(host, path, offsets_file::encode(&changed)).await?;
+                *content = changed;
+                self.apply(entries);
+            }
+            Backing::Topic { name, producer, .. } => {
+                let verb = format!("write to topic {name}");
+                let mut deliveries = Vec::new();
+                for entry in entries {
+                    deliveries.push(producer.enqueue(record(name, entry)).await.failed_to(&verb)?);
+                }
+                for delivery in deliveries {
+                    delivery.await.failed_to(&verb)?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Like [`Store::write`], in one transaction.
+    pub(super) async fn commit(&self, producer: &mut Transactional, entries: &[Entry]) -> Outcome {
+        let verb = format!("write to topic {}", self.topic());
+        let transaction = producer.begin().await.failed_to(&verb)?;
+        for entry in entries {
+            drop(transaction.enqueue(record(self.topic(), entry)).await.failed_to(&verb)?);
+        }
+        match transaction.commit().await.failed_to(&verb)? {
+            ottla_client::Outcome::Committed => Ok(()),
+            ottla_client::Outcome::Aborted(reason) => Err(reason).failed_to(&verb),
+        }
+    }
+
+    fn apply(&self, entries: &[Entry]) {
+        let stamp = || Stamp { timestamp: 0, offset: self.replica.next_offset.fetch_add(1, Ordering::Relaxed) };
+        self.replica.image.send_modify(|image| apply_own(image, entries, stamp));
+    }
+}
+
+fn apply_own(image: &mut impl Image, entries: &[Entry], stamp: impl Fn() -> Stamp) {
+    for entry in entries {
+        let applied = image.apply(entry, stamp());
+        debug_assert!(applied.is_some(), "a worker can read the records that it writes");
+    }
+}
+
+fn record<'a>(topic: &'a str, entry: &'a Entry) -> NewRecord<'a, &'a Vec<u8>, &'a Option<Vec<u8>>> {
+    NewRecord::to(topic).key(&entry.key).value(&entry.value)
+}
+
+async fn replace_file(host: &Host, path: &Path, bytes: Vec<u8>) -> Outcome {
+    let verb = format!("write {}", path.display());
+    let (disk, path, (sender, result)) = (host.disk.clone(), path.to_owned(), oneshot::channel());
+    host.tasks.offload("offsets-file", Box::new(move || drop(sender.send(disk.replace(&path, &bytes, true))))).await;
+    result.await.failed_to(&verb)?.failed_to(&verb)
+}

@@ -1,0 +1,61 @@
+//! A request as its handler sees it, and the forms of responses.
+
+use crate::herd::{Herd, Outcome, Refusal};
+use ottla_host::http::header::CONTENT_TYPE;
+use ottla_host::http::{self, Query, Request, Response, StatusCode};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::json;
+use std::sync::Arc;
+
+pub(super) const NO_ROUTE: &str = "HTTP 404 Not Found";
+const JSON: &str = "application/json";
+
+pub(super) struct Call {
+    pub(super) herd: Arc<Herd>,
+    pub(super) request: Request,
+    pub(super) query: Query,
+    /// One for each `*` of the route.
+    pub(super) arguments: Vec<String>,
+}
+
+impl Call {
+    /// Returns the name of the connector, plugin or logger in the path.
+    pub(super) fn name(&self) -> &str {
+        &self.arguments[0]
+    }
+
+    pub(super) fn task(&self) -> Outcome<i32> {
+        self.arguments[1].parse().map_err(|_| Refusal::NotFound(NO_ROUTE.to_owned()))
+    }
+
+    /// Reads the body, which may be a file with a byte-order mark.
+    pub(super) fn body<T: DeserializeOwned>(&self) -> Outcome<T> {
+        let declared =
+            self.request.headers().get(CONTENT_TYPE).map_or(JSON, |value| value.to_str().unwrap_or_default());
+        if !declared.split(';').next().is_some_and(|media| media.trim().eq_ignore_ascii_case(JSON)) {
+            return Err(Refusal::NoJson);
+        }
+        let text =
+            ottla_host::text::decode(self.request.body()).map_err(|error| Refusal::Malformed(error.to_string()))?;
+        serde_json::from_str(&text).map_err(|error| Refusal::Malformed(error.to_string()))
+    }
+}
+
+pub(super) fn ok(body: &impl Serialize) -> Outcome<Response> {
+    Ok(with_json(StatusCode::OK, body))
+}
+
+pub(super) fn with_json(status: StatusCode, body: &impl Serialize) -> Response {
+    http::response(status, JSON, serde_json::to_vec(body).expect("the maps in responses have texts as keys"))
+}
+
+pub(super) fn empty(status: StatusCode) -> Response {
+    let mut response = Response::default();
+    *response.status_mut() = status;
+    response
+}
+
+pub(super) fn error(status: StatusCode, message: &str) -> Response {
+    with_json(status, &json!({ "error_code": status.as_u16(), "message": message }))
+}

@@ -1,0 +1,44 @@
+//! Routes for the offsets of a connector (KIP-875).
+
+use super::call::{Call, ok};
+use crate::herd::{OffsetChange, Outcome, Refusal};
+use ottla_host::http::Response;
+use serde::Deserialize;
+use serde_json::{Map, Value as Json, json};
+
+/// Unknown fields are refused, because a misspelt `offset` would delete the offset.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Offset {
+    partition: Option<Map<String, Json>>,
+    offset: Option<Map<String, Json>>,
+}
+
+#[derive(Deserialize)]
+struct Offsets {
+    offsets: Option<Vec<Offset>>,
+}
+
+pub(super) async fn list(call: &Call) -> Outcome<Response> {
+    let offsets = call.herd.offsets(call.name()).await?.into_iter();
+    let offsets: Json =
+        offsets.map(|(partition, offset)| json!({ "partition": partition, "offset": offset })).collect();
+    ok(&json!({ "offsets": offsets }))
+}
+
+pub(super) async fn alter(call: &Call) -> Outcome<Response> {
+    let offsets = call.body::<Offsets>()?.offsets.unwrap_or_default();
+    if offsets.is_empty() {
+        return Err(Refusal::Invalid(
+            "Partitions / offsets need to be provided for an alter offsets request".to_owned(),
+        ));
+    }
+    let offsets = offsets.into_iter().map(|Offset { partition, offset }| (partition.into(), offset.map(Json::Object)));
+    call.herd.change_offsets(call.name(), OffsetChange::Alter(offsets.collect())).await?;
+    ok(&json!({ "message": "The offsets for this connector have been altered successfully" }))
+}
+
+pub(super) async fn reset(call: &Call) -> Outcome<Response> {
+    call.herd.change_offsets(call.name(), OffsetChange::Reset).await?;
+    ok(&json!({ "message": "The offsets for this connector have been reset successfully" }))
+}

@@ -1,0 +1,156 @@
+//! A worker: in a program of its own, or inside of another.
+
+mod files;
+mod process;
+
+pub use process::LOGGERS;
+
+use crate::catalogue::Catalogue;
+use crate::herd::{Failing, Herd, Outcome, Refusal};
+use crate::options::{Mode, Options};
+use crate::rest::{Access, Listeners};
+use crate::task::{Runner, Setup};
+use crate::{Properties, Sink, Source};
+use ottla_host::Host;
+use ottla_host::http::Origin;
+use ottla_host::properties::providers;
+use std::path::Path;
+use std::sync::Arc;
+use tokio::sync::{oneshot, watch};
+
+/// What `plugin.path` must name for the file connectors to be offered.
+const FILE_PLUGIN: &str = "connect-file";
+
+/// A worker with the built-in connectors and any of your own.
+///
+/// ```no_run
+/// # fn with<Mine: ottla_connect::Source>() -> std::process::ExitCode {
+/// ottla_connect::Worker::new().source::<Mine>().main()
+/// # }
+/// ```
+#[derive(Default)]
+#[must_use = "a worker runs in main(), run() or start()"]
+pub struct Worker {
+    catalogue: Catalogue,
+}
+
+/// A worker that runs in the background. Dropping it stops the worker without waiting.
+pub struct RunningWorker {
+    herd: Arc<Herd>,
+    origins: Vec<Origin>,
+    stop: oneshot::Sender<()>,
+    outcome: watch::Receiver<Option<Outcome>>,
+}
+
+/// Why a worker does not start or cannot go on. The text names the cause and the remedy.
+#[derive(Clone, Debug, thiserror::Error)]
+#[error(transparent)]
+pub struct WorkerError(Refusal);
+
+impl Worker {
+    /// Returns a worker with the built-in connectors.
+    pub fn new() -> Worker {
+        Worker::default()
+    }
+
+    /// Adds a source connector.
+    pub fn source<S: Source>(mut self) -> Worker {
+        self.catalogue.add_source::<S>();
+        self
+    }
+
+    /// Adds a sink connector.
+    pub fn sink<S: Sink>(mut self) -> Worker {
+        self.catalogue.add_sink::<S>();
+        self
+    }
+
+    /// Starts the worker with the settings of Kafka's `connect-distributed.properties` or `connect-standalone.properties`.
+    /// Returns when the REST interface responds.
+    ///
+    /// # Errors
+    /// A setting is wrong, a port is taken, or the brokers or the worker's topics cannot be used.
+    pub async fn start(self, host: Host, mode: Mode, settings: Properties) -> Result<RunningWorker, WorkerError> {
+        let resolved = providers::resolve(&settings).failed_to("read the worker's settings").map_err(WorkerError)?;
+        let hide = |text: String| WorkerError(Refusal::Failed(resolved.hide(&text)));
+        let options = Options::read(mode, resolved.values.clone()).map_err(|fault| hide(fault.0))?;
+        Box::pin(self.open(host, options, settings)).await.map_err(|refusal| hide(refusal.to_string()))
+    }
+
+    async fn open(self, host: Host, options: Options, settings: Properties) -> Outcome<RunningWorker> {
+        let access = Access::read(&host, &options.worker)?;
+        let runner = self.into_runner(&host, &options, settings).await?;
+        let listeners = Listeners::open(&host, &options).await?;
+        let origins = listeners.origins();
+        let advertised = Listeners::advertised(&host, &options, &origins).await?;
+        let herd = Arc::new(Box::pin(Herd::open(host, options, runner, &advertised)).await?);
+        let servers = listeners.serve(&herd, access);
+        tracing::info!("the REST interface is at {advertised}");
+        let ((stop, stopped), (sender, outcome), running) = (oneshot::channel(), watch::channel(None), herd.clone());
+        let work = async move {
+            let outcome = running.run(async { stopped.await.unwrap_or_default() }).await;
+            servers.iter().for_each(|server| server.abort());
+            sender.send_replace(Some(outcome));
+        };
+        herd.host.tasks.spawn("connect worker", Box::pin(work));
+        Ok(RunningWorker { herd, origins, stop, outcome })
+    }
+
+    async fn into_runner(self, host: &Host, options: &Options, mut settings: Properties) -> Outcome<Runner> {
+        let (mut catalogue, plugin_path) = (self.catalogue, &options.worker.plugin_path);
+        // With the file connectors, every user of the REST interface can read and write the worker's files.
+        if options.group().is_none() || plugin_path.iter().any(|path| names_file_plugin(host, path)) {
+            catalogue.add_files();
+        }
+        catalogue.discover(host, plugin_path).await;
+        settings.retain(|name, _| !name.starts_with("admin.listeners"));
+        let group = options.group().map(|group| group.id.clone()).unwrap_or_default();
+        Ok(Runner::new(Setup {
+            host: host.clone(),
+            catalogue,
+            worker: settings,
+            group,
+            exactly_once: options.exactly_once(),
+        })?)
+    }
+}
+
+impl RunningWorker {
+    /// Returns the URLs of `listeners`, then those of `admin.listeners`. A port 0 is replaced by the one in use.
+    #[must_use]
+    pub fn urls(&self) -> Vec<String> {
+        self.origins.iter().map(Origin::to_string).collect()
+    }
+
+    /// Waits until the worker ends by itself, for example because its group refuses it. [`RunningWorker::stop`] has the reason.
+    pub async fn ended(&self) {
+        drop(self.outcome.clone().wait_for(Option::is_some).await);
+    }
+
+    /// Stops all tasks, commits their offsets and leaves the group.
+    ///
+    /// # Errors
+    /// The worker had ended before.
+    pub async fn stop(mut self) -> Result<(), WorkerError> {
+        drop(self.stop);
+        let outcome = self.outcome.wait_for(Option::is_some).await.failed_to("stop the worker");
+        outcome.and_then(|outcome| outcome.clone().unwrap_or(Ok(()))).map_err(WorkerError)
+    }
+}
+
+/// Whether Kafka would find its jar with the file connectors at this path, or in a directory of it.
+fn names_file_plugin(host: &Host, path: &str) -> bool {
+    let list = |path: &Path| host.disk.list(path).unwrap_or_default();
+    let outer = list(Path::new(path));
+    let inner: Vec<_> = outer.iter().flat_map(|entry| list(&Path::new(path).join(&entry.name))).collect();
+    let names = outer.iter().chain(&inner).map(|entry| entry.name.as_str());
+    names.chain(path.trim_end_matches('/').rsplit('/').next()).any(is_file_plugin)
+}
+
+/// Accepts `connect-file` and `connect-file-4.3.1.jar`, but not `connect-file-pulse`.
+fn is_file_plugin(name: &str) -> bool {
+    let version = name.trim_end_matches(".jar").strip_prefix(FILE_PLUGIN);
+    version.is_some_and(|version| {
+        version.trim_start_matches('-').chars().next().is_none_or(|first| first.is_ascii_digit())
+    })
+}
