@@ -130,8 +130,9 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "streams": lambda options, folder, tally: _with_node(
         options, folder, lambda node: streams.run(node, tally) and streams.take_turns(node, tally),
         {"group.initial.rebalance.delay.ms": "0"}) and streams.run_on_kafka(folder / "kafka", tally),
-    "connect": lambda options, folder, tally: _with_node(
-        options, folder, lambda node: connect.run(node, tally), {"group.initial.rebalance.delay.ms": "0"}),
+    "connect": connect.run,
+    "connect-java": connect.run_java,
+    "connect-figures": connect.run_figures,
     "golden": _golden_lane,
     "promises": lambda _options, _folder, tally: promises.run(tally),
     "streams-judge": lambda _options, folder, tally: (
@@ -148,7 +149,7 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
 
 
 # Lanes that look for new differences or measure. They run only if they are named, so that the gate has the same result for the same tree.
-SEARCHES = {"streams-random", "figures"}
+SEARCHES = {"streams-random", "figures", "connect-java", "connect-figures"}
 
 # The lanes of `.ci/run`, the longest first. docs/testing.md has the reasons.
 GATE = ["oracle", "answers", "connect", "java", "librdkafka", "kill9", "promises"]
@@ -161,14 +162,14 @@ def _parse(arguments):
     parser.add_argument("--promise", action="store_true", help="only add today's names to the lists in interop/promises")
     parser.add_argument("--server", choices=SERVERS, default="ottla",
                         help="the server under test; `kafka` proves the lanes themselves")
-    parser.add_argument("--rounds", type=int, default=5, help="kills of the lane kill9, and rounds of streams-random (default 5)")
+    parser.add_argument("--rounds", type=int, default=5, help="kills of the lanes kill9 and connect, and rounds of streams-random (default 5)")
     parser.add_argument("--nodes", help="of the lane cluster, the server of each node, such as ottla,ottla,kafka; "
                                         "ottla:broker or kafka:controller has one role")
     parser.add_argument("--without-transactions", action="store_true", help="in the lane cluster, leave out the transactional copier")
     parser.add_argument("--become", choices=SERVERS, help="in the lane cluster, the server as which each node is restarted")
     parser.add_argument("--network", action="store_true",
                         help="in the lane cluster, also cut links, slow them down and fill a disk; needs root")
-    parser.add_argument("--only", help="of the lanes groups and transactions, only checks whose names hold this; "
+    parser.add_argument("--only", help="of the lanes groups, transactions and connect, only checks whose names hold this; "
                                        "of the lane answers, one file of stories; `identities` of the lane oracle")
     parser.add_argument("--classpath", choices=("broker", "tools", "platform", "streams"),
                         help="only fetch Apache Kafka's jars and print their classpath")

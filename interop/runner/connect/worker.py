@@ -1,0 +1,165 @@
+"""A Connect worker as a process: Ottla's or Apache Kafka's, on the same properties file."""
+import http.client
+import json
+import os
+import pathlib
+import subprocess
+import time
+from collections.abc import Callable
+from typing import Any, NamedTuple
+
+from .. import cache
+from ..servers import Node, free_ports, ottla_binary
+
+PATIENCE_S = 180
+STRINGS = "org.apache.kafka.connect.storage.StringConverter"
+
+Settings = dict[str, str]
+
+
+class Response(NamedTuple):
+    status: int
+    body: Any
+    location: str | None = None
+
+
+class Worker:
+    """One worker of the group `connect-NAME`, on a port of its own. It is killed at the end of a `with` block."""
+
+    def __init__(self, node: Node, name: str, settings: Settings | None = None) -> None:
+        (self.port,) = free_ports(1)
+        self.id = f"127.0.0.1:{self.port}"
+        self.log: pathlib.Path = node.directory / f"{name}-{self.port}.log"
+        self.properties = self.log.with_suffix(".properties")
+        self.process: subprocess.Popen[bytes] | None = None
+        self.environment: Settings = {"OTTLA_LOG": "info"}
+        self.headers: Settings = {}
+        # Both kinds of workers offer the file connectors only if this path names them.
+        plugins = node.directory / "connect-file"
+        plugins.mkdir(exist_ok=True)
+        lines = {
+            "bootstrap.servers": node.address,
+            "group.id": f"connect-{name}",
+            "offset.storage.partitions": "3",
+            "key.converter": STRINGS,
+            "value.converter": STRINGS,
+            "offset.flush.interval.ms": "500",
+            "session.timeout.ms": "10000",
+            "heartbeat.interval.ms": "300",
+            "listeners": f"http://{self.id}",
+            "plugin.discovery": "service_load",
+            "plugin.path": str(plugins),
+        }
+        for store in ("config", "offset", "status"):
+            lines |= {f"{store}.storage.topic": f"{name}-{store}", f"{store}.storage.replication.factor": "1"}
+        write_properties(self.properties, lines | (settings or {}))
+
+    def __enter__(self) -> "Worker":
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.kill()
+
+    def launch(self, kind: str, *connectors: pathlib.Path) -> None:
+        """Starts the process of `ottla` or `kafka`. With files of connectors it is a standalone worker."""
+        mode = "standalone" if connectors else "distributed"
+        if kind == "kafka":
+            command = cache.java("platform", f"org.apache.kafka.connect.cli.Connect{mode.title()}")
+        else:
+            command = [ottla_binary(), f"connect-{mode}"]
+        with self.log.open("ab") as log:
+            self.process = subprocess.Popen([*command, self.properties, *connectors], stdout=log, stderr=log,
+                                            env=os.environ | self.environment)
+
+    def start(self, kind: str = "ottla") -> None:
+        """Starts the worker and returns when it has joined its group."""
+        self.launch(kind)
+        self.wait_until_healthy()
+
+    def wait_until_healthy(self) -> None:
+        def is_healthy() -> bool:
+            if self.running().poll() is not None:
+                raise RuntimeError(f"the worker has ended: {self.log.read_text()[-2000:]}")
+            return self.call("GET", "/health").status == 200
+
+        until("the worker is healthy", is_healthy)
+
+    def running(self) -> "subprocess.Popen[bytes]":
+        assert self.process, "the worker was not started"
+        return self.process
+
+    def stop(self) -> None:
+        self.running().terminate()
+        code = self.running().wait(PATIENCE_S)
+        assert code in (0, 143), f"exit code {code} after SIGTERM"
+
+    def kill(self) -> None:
+        if self.process:
+            self.process.kill()
+            self.process.wait()
+
+    def call(self, method: str, path: str, body: str | None = None, content_type: str = "application/json") -> Response:
+        """Returns the response of the REST interface, with the status 0 if there is none."""
+        connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=PATIENCE_S)
+        try:
+            connection.request(method, path, body.encode() if body else None, {"Content-Type": content_type} | self.headers)
+            response = connection.getresponse()
+            text = response.read().decode()
+        except (OSError, http.client.HTTPException):
+            return Response(0, None)
+        finally:
+            connection.close()
+        is_json = text.startswith(("{", "["))
+        return Response(response.status, json.loads(text) if is_json else text, response.getheader("Location"))
+
+    def configure(self, name: str, settings: Settings) -> None:
+        response = self.call("PUT", f"/connectors/{name}/config", json.dumps(settings))
+        assert response.status in (200, 201), response
+
+    def states(self, name: str) -> list[str]:
+        """Returns the state of a connector, followed by those of its tasks."""
+        status, body, _ = self.call("GET", f"/connectors/{name}/status")
+        return [part["state"] for part in (body["connector"], *body["tasks"])] if status == 200 else []
+
+    def wait_for(self, name: str, *states: str) -> None:
+        until(f"{name} is {states}", lambda: self.states(name) == list(states),
+              lambda: self.call("GET", f"/connectors/{name}/status").body)
+
+
+def source(file: pathlib.Path, topic: str) -> Settings:
+    return {"connector.class": "FileStreamSource", "file": str(file), "topic": topic}
+
+
+def sink(topic: str, file: pathlib.Path) -> Settings:
+    return {"connector.class": "FileStreamSink", "file": str(file), "topics": topic}
+
+
+def write_properties(file: pathlib.Path, settings: Settings) -> None:
+    file.write_text("".join(f"{name}={value}\n" for name, value in settings.items()))
+
+
+def append(file: pathlib.Path, numbers: range) -> None:
+    with file.open("a") as lines:
+        lines.writelines(f"{number}\n" for number in numbers)
+
+
+def size(file: pathlib.Path) -> int:
+    return file.stat().st_size if file.exists() else 0
+
+
+def until(what: str, condition: Callable[[], object], found: Callable[[], object] = str, pause_s: float = 0.05) -> None:
+    deadline = time.monotonic() + PATIENCE_S
+    while not condition():
+        if time.monotonic() > deadline:
+            raise RuntimeError(f"not in time: {what} {found()}")
+        time.sleep(pause_s)
+
+
+def tool(node: Node, name: str, *arguments: str) -> str:
+    """Returns the output of one of Ottla's command-line tools."""
+    return str(cache.output([ottla_binary(), name, "--bootstrap-server", node.address, *arguments], within_s=PATIENCE_S))
+
+
+def wait_for_copy(file: pathlib.Path, expected: str) -> None:
+    until(f"{file.name} is complete", lambda: size(file) >= len(expected), lambda: f"{size(file)} of {len(expected)} bytes")
+    assert file.read_text() == expected, f"{file} has other lines than its source"
