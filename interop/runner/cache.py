@@ -13,6 +13,7 @@ INTEROP = pathlib.Path(__file__).resolve().parent.parent
 PYTHON_CLIENTS = {
     "python": ["kafka-python[crc32c,lz4,snappy,zstd]==3.0.12"],
     "librdkafka": ["confluent-kafka==2.16.1"],
+    "registry": ["confluent-kafka[avro,json,protobuf]==2.16.1"],
     "aiokafka": ["aiokafka==0.14.0"],
 }
 

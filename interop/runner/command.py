@@ -10,7 +10,7 @@ import shutil
 import tempfile
 
 from . import (answers, cache, client, clients, cluster, compaction, connect, corpus, dependency, exchange, figures, groups,
-               members, promises, security, streams, streams_judge, streams_random, tools, transactions, typed)
+               members, promises, registry, registry_figures, security, streams, streams_judge, streams_random, tools, transactions, typed)
 from .bench import bench
 from .servers import Node
 from .tally import Tally
@@ -142,6 +142,8 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "compaction": compaction.run,
     "security": security.run,
     "figures": lambda _options, folder, tally: figures.run(folder, tally),
+    "registry": registry.run,
+    "registry-figures": lambda _options, folder, tally: registry_figures.run(folder, tally),
     "kill9": _kill9_lane,
     "cluster": cluster.run,
     "mixed": _mixed_lane,
@@ -149,10 +151,10 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
 
 
 # Lanes that look for new differences or measure. They run only if they are named, so that the gate has the same result for the same tree.
-SEARCHES = {"streams-random", "figures", "connect-java", "connect-figures"}
+SEARCHES = {"streams-random", "figures", "connect-java", "connect-figures", "registry-figures"}
 
 # The lanes of `.ci/run`, the longest first. docs/testing.md has the reasons.
-GATE = ["oracle", "answers", "connect", "java", "librdkafka", "kill9", "promises"]
+GATE = ["oracle", "answers", "connect", "registry", "java", "librdkafka", "kill9", "promises"]
 
 
 def _parse(arguments):
@@ -162,7 +164,7 @@ def _parse(arguments):
     parser.add_argument("--promise", action="store_true", help="only add today's names to the lists in interop/promises")
     parser.add_argument("--server", choices=SERVERS, default="ottla",
                         help="the server under test; `kafka` proves the lanes themselves")
-    parser.add_argument("--rounds", type=int, default=5, help="kills of the lanes kill9 and connect, and rounds of streams-random (default 5)")
+    parser.add_argument("--rounds", type=int, default=5, help="kills of the lanes kill9, connect and registry, and rounds of streams-random (default 5)")
     parser.add_argument("--nodes", help="of the lane cluster, the server of each node, such as ottla,ottla,kafka; "
                                         "ottla:broker or kafka:controller has one role")
     parser.add_argument("--without-transactions", action="store_true", help="in the lane cluster, leave out the transactional copier")

@@ -4,6 +4,7 @@ mod classes;
 mod dashes;
 
 use crate::output;
+use crate::server::registry::RegistryArguments;
 use crate::server::{QuickStart, ServerArguments, StopArguments, connect};
 use crate::tools::{
     acls, broker_api_versions, client_metrics, cluster, configs, console_consumer, console_producer, consumer_groups,
@@ -24,6 +25,7 @@ const SCRIPTS: &[(&str, &str)] = &[
     ("kafka-server-start", "server"),
     ("kafka-server-stop", "server-stop"),
     ("kafka-storage", "storage"),
+    ("schema-registry-start", "schema-registry"),
     ("kafka-topics", "topics"),
     ("kafka-transactions", "transactions"),
     ("kafka-console-producer", "console-producer"),
@@ -53,7 +55,7 @@ const SCRIPTS: &[(&str, &str)] = &[
 ];
 
 /// How the names of Kafka's scripts begin; a link with such a name never starts a broker by accident.
-const SCRIPT_FAMILIES: [&str; 4] = ["kafka-", "connect-", "zookeeper-", "trogdor"];
+const SCRIPT_FAMILIES: [&str; 5] = ["kafka-", "connect-", "schema-registry-", "zookeeper-", "trogdor"];
 
 /// The version of Apache Kafka whose tools these are; scripts read it as the first word of `--version`.
 const KAFKA_VERSION: &str = "4.4.0";
@@ -88,6 +90,8 @@ pub(crate) enum Command {
     ConnectDistributed(connect::WorkerArguments),
     /// Start a single Connect worker with its connectors from Kafka's connect-standalone.properties.
     ConnectStandalone(connect::StandaloneArguments),
+    /// Start a schema registry from Confluent's schema-registry.properties.
+    SchemaRegistry(RegistryArguments),
     /// Format and inspect storage directories.
     Storage(storage::Arguments),
     /// Create, list, describe, alter and delete topics.

@@ -31,9 +31,13 @@ pub(crate) fn add(settings: &mut BTreeMap<String, String>, overrides: &[String])
 
 /// The configuration that settings make once config providers have given their parts, or all that is wrong with them.
 pub(crate) fn checked(settings: &BTreeMap<String, String>) -> Result<BrokerConfig, Failure> {
+    let Resolved { values, provided, .. } = resolved(settings)?;
+    BrokerConfig::parse_provided(&values, &provided).map_err(|errors| Failure::new(errors.to_string()))
+}
+
+/// Replaces references by the values of the config providers, if Java's options allow those.
+pub(crate) fn resolved(settings: &BTreeMap<String, String>) -> Result<Resolved, Failure> {
     let allowed = SystemProperties::of_environment().check_providers(|name| settings.get(name).map(String::as_str));
     allowed.map_err(|error| Failure::new(error.to_string()))?;
-    let Resolved { values, provided, .. } =
-        providers::resolve(settings).map_err(|error| Failure::new(error.to_string()))?;
-    BrokerConfig::parse_provided(&values, &provided).map_err(|errors| Failure::new(errors.to_string()))
+    providers::resolve(settings).map_err(|error| Failure::new(error.to_string()))
 }

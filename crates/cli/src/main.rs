@@ -49,6 +49,7 @@ fn run(arguments: Arguments) -> Result<(), Failure> {
         Some(Command::Secure(secure)) => tools::secure::run(&secure),
         Some(Command::ConnectDistributed(arguments)) => server::connect::distributed(&arguments),
         Some(Command::ConnectStandalone(arguments)) => server::connect::standalone(&arguments),
+        Some(Command::SchemaRegistry(arguments)) => server::registry::run(&arguments),
         Some(Command::Storage(storage)) => tools::storage::run(&storage),
         Some(Command::Topics(topics)) => tools::topics::run(&topics),
         Some(Command::Transactions(transactions)) => tools::transactions::run(&transactions),

@@ -1,4 +1,10 @@
 //! A schema registry with Confluent's REST interface and records, and the formats that need it.
 #![forbid(unsafe_code)]
 
+mod node;
+mod record;
+mod rest;
 pub mod schema;
+mod store;
+
+pub use node::{Registry, RegistryConfig, RegistryError};

@@ -30,7 +30,10 @@ const TOP: [&str; 3] = ["cli", "sim", "testing"];
 /// Crates, or modules of crates, that neither wait nor look at a clock, a disk, a socket or chance.
 const PURE: &[&str] = &[
     "wire",
+    "registry/record",
+    "registry/rest",
     "registry/schema",
+    "registry/store",
     "messages",
     "metadata",
     "raft/state",

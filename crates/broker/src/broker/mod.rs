@@ -385,6 +385,12 @@ impl Broker {
         self.http_address
     }
 
+    /// Returns whether this node is the whole cluster.
+    #[must_use]
+    pub fn is_alone(&self) -> bool {
+        self.server.cx.is_alone()
+    }
+
     /// Returns the names and addresses of the listeners.
     #[must_use]
     pub fn addresses(&self) -> &[(Arc<str>, SocketAddr)] {

@@ -7,6 +7,7 @@ mod holder;
 mod logging;
 mod nodes;
 mod quick;
+pub(crate) mod registry;
 mod serve;
 mod stop;
 
@@ -91,9 +92,9 @@ pub(crate) fn quick_start(arguments: &QuickStart) -> Result<(), Failure> {
         return nodes::run(arguments, since);
     }
     let loggers = logging::start(arguments.log_format, "warn");
-    let config = configuration::checked(&quick::settings(arguments)?)?;
+    let (config, registry) = registry::split(quick::settings(arguments)?)?;
     let data = Some(arguments.data.clone());
-    serve::serve(config, &serve::Start { since, loggers, format_if_empty: true, data })
+    serve::serve(config, &serve::Start { since, loggers, format_if_empty: true, data, registry })
 }
 
 /// Runs a broker as its file says.
@@ -102,12 +103,15 @@ pub(crate) fn from_file(arguments: &ServerArguments) -> Result<(), Failure> {
     if let Some(parent) = arguments.parent {
         stop_with(parent)?;
     }
-    let config = configuration::load(arguments.file()?, &arguments.overrides)?;
+    let (config, registry) = registry::split(configuration::settings(arguments.file()?, &arguments.overrides)?)?;
     if arguments.daemon {
         return daemon::start(arguments);
     }
     let loggers = logging::start(arguments.log_format, "info");
-    serve::serve(config, &serve::Start { since, loggers, format_if_empty: arguments.format_if_empty, data: None })
+    serve::serve(
+        config,
+        &serve::Start { since, loggers, format_if_empty: arguments.format_if_empty, data: None, registry },
+    )
 }
 
 /// Asks the system for a SIGTERM when the parent process ends, however it ends.

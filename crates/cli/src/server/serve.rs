@@ -2,6 +2,7 @@
 
 use super::banner::Banner;
 use super::holder::holder;
+use super::registry::Embedded;
 use crate::failure::{Failure, While};
 use crate::tools::storage;
 use ottla_broker::{Broker, StartError};
@@ -26,6 +27,8 @@ pub(super) struct Start {
     pub(super) format_if_empty: bool,
     /// The data directory of a quick start, which shows a banner; None for a server with a file, which logs.
     pub(super) data: Option<PathBuf>,
+    /// The schema registry that runs in this process.
+    pub(super) registry: Option<Embedded>,
 }
 
 /// Serves until SIGTERM or Ctrl-C.
@@ -52,13 +55,19 @@ pub(super) fn serve(config: BrokerConfig, start: &Start) -> Result<(), Failure> 
         };
         tell(&broker, start, formatted, durable);
         // A broker that lost its metadata must not go on serving: the process ends, and says why.
-        let ended = tokio::select! {
-            biased;
-            name = &mut signal => {
-                tracing::info!("{name}: stopping");
-                Ok(())
+        let end = async {
+            tokio::select! {
+                biased;
+                name = &mut signal => {
+                    tracing::info!("{name}: stopping");
+                    Ok(())
+                }
+                fault = broker.failed() => Err(Failure::new(format!("the broker cannot go on: {fault}"))),
             }
-            fault = broker.failed() => Err(Failure::new(format!("the broker cannot go on: {fault}"))),
+        };
+        let ended = match &start.registry {
+            Some(registry) => Box::pin(registry.serve(&broker, end)).await,
+            None => end.await,
         };
         broker.stop().await;
         ended

@@ -1,0 +1,146 @@
+//! The topic and the store that follows it.
+//!
+//! An id that a client has received is never lost and never given to another schema:
+//! 1. One write runs at a time. It ends when all in-sync replicas have its records and the store has applied them.
+//! 2. After an election or a failed write, the writer first appends a NOOP and reads it back. All records that the broker
+//!    has taken before, acknowledged or not, are then in the store.
+//! 3. A deposed writer may still append a record with an id that is taken. Every store skips it, so that its client gets an
+//!    error, and the leader overwrites it before compaction keeps it.
+//!
+//! One race remains, as in Confluent's registry. A writer that is paused for a whole session between its decision and its
+//! append may overwrite a newer version of that subject, if its record uses no new id.
+
+use super::{RegistryConfig, RegistryError, topic};
+use crate::record::Record;
+use crate::rest::RestError;
+use crate::store::{Skipped, Store};
+use ottla_client::{Batch, Client, Following, NewRecord, Producer, Replay, SendError};
+use ottla_host::Host;
+use ottla_wire::ErrorCode;
+use parking_lot::RwLock;
+use std::fmt::Display;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::{Mutex, MutexGuard, Notify};
+
+pub(super) struct Log {
+    pub(super) state: Arc<State>,
+    pub(super) following: Following,
+    host: Host,
+    topic: String,
+    timeout: Duration,
+    producer: Producer,
+    /// Whether step 2 is done. Held during a write; lock order: before the store.
+    is_settled: Mutex<bool>,
+}
+
+#[derive(Default)]
+pub(super) struct State {
+    /// Lock order: a leaf.
+    pub(super) store: RwLock<Store>,
+    /// Woken when a record was skipped for its id.
+    pub(super) disputed: Notify,
+}
+
+/// The turn to write.
+pub(super) struct Writer<'a> {
+    log: &'a Log,
+    is_settled: MutexGuard<'a, bool>,
+}
+
+impl Log {
+    /// Returns when the store has the whole topic.
+    pub(super) async fn open(host: &Host, client: &Client, config: &RegistryConfig) -> Result<Log, RegistryError> {
+        topic::prepare(&client.admin(), config).await?;
+        let (state, topic) = (Arc::new(State::default()), config.node.topic.clone());
+        let following = client.follow(&topic, state.clone()).await.map_err(RegistryError::setting)?;
+        following.catch_up().await.map_err(RegistryError::cluster)?;
+        state.store.write().forget_disputes();
+        let producer = client.producer().start().await.map_err(RegistryError::setting)?;
+        let (host, timeout) = (host.clone(), config.node.write_timeout);
+        Ok(Log { state, following, host, topic, timeout, producer, is_settled: Mutex::new(false) })
+    }
+
+    /// Waits for earlier writes to end.
+    pub(super) async fn writer(&self) -> Writer<'_> {
+        Writer { log: self, is_settled: self.is_settled.lock().await }
+    }
+
+    /// Appends a record and waits until the store has applied it.
+    async fn append(&self, record: &Record) -> Result<(), RestError> {
+        let new = NewRecord::to(&self.topic).partition(0).key(&record.key).value(&record.value);
+        let applied = match self.producer.send(new).await.map_err(unsent)?.offset {
+            Some(offset) => self.following.reach(0, offset + 1).await,
+            None => self.following.catch_up().await,
+        };
+        applied.map_err(failed)?;
+        if self.state.store.read().lacks(record) {
+            return Err(failed("another node has written at the same time; repeat the request"));
+        }
+        Ok(())
+    }
+
+    async fn in_time<T>(&self, work: impl Future<Output = T>) -> Result<T, RestError> {
+        self.host.within(self.timeout, work).await.ok_or(RestError::Timeout)
+    }
+}
+
+impl Writer<'_> {
+    /// Notes that other nodes may write from now on.
+    pub(super) fn resign(mut self) {
+        *self.is_settled = false;
+    }
+
+    /// Brings the store to the end of the topic, and repairs what a deposed writer has left.
+    pub(super) async fn prepare(&mut self) -> Result<(), RestError> {
+        if *self.is_settled {
+            // A process that was paused may not know yet that another one has led meanwhile.
+            self.log.in_time(Box::pin(self.log.following.catch_up())).await?.map_err(failed)?;
+        } else {
+            self.write(&[Record::noop()]).await?;
+        }
+        let repairs = self.log.state.store.read().repairs();
+        self.write(&repairs).await
+    }
+
+    /// Writes records one by one, so that a failure leaves no gap among them.
+    pub(super) async fn write(&mut self, records: &[Record]) -> Result<(), RestError> {
+        for record in records {
+            *self.is_settled = false;
+            self.log.in_time(Box::pin(self.log.append(record))).await??;
+            *self.is_settled = true;
+        }
+        Ok(())
+    }
+}
+
+impl Replay for State {
+    fn apply(&self, batch: &Batch) {
+        let mut store = self.store.write();
+        for record in batch.records() {
+            if let Err(reason) = store.apply(record.key.unwrap_or_default(), record.value, record.timestamp) {
+                tracing::warn!(topic = record.topic, offset = record.offset, %reason, "a record is skipped");
+                if matches!(reason, Skipped::IdTaken(_)) {
+                    self.disputed.notify_one();
+                }
+            }
+        }
+    }
+
+    fn reset(&self, _: i32) {
+        tracing::error!(
+            "the topic of the schemas was created again: its former schemas are gone; import them from a backup"
+        );
+        self.store.write().reset();
+    }
+}
+
+fn unsent(error: SendError) -> RestError {
+    let is_too_large =
+        matches!(error, SendError::TooLarge { .. }) || error.code() == Some(ErrorCode::MESSAGE_TOO_LARGE);
+    if is_too_large { RestError::TooLarge } else { failed(error) }
+}
+
+fn failed(error: impl Display) -> RestError {
+    RestError::Store(error.to_string())
+}

@@ -1,0 +1,204 @@
+//! The way of a request: every node serves reads from its store, and writes go to the leader.
+
+use super::election::{Election, Leader};
+use super::gate::Gate;
+use super::log::Log;
+use super::{RegistryConfig, listeners};
+use crate::rest::{Access, Outcome, RestError, Routed, Site};
+use crate::store::Store;
+use ottla_host::Host;
+use ottla_host::http::header::{ACCEPT, HeaderValue};
+use ottla_host::http::{Handler, Head, HeaderMap, HttpError, Method, Request, Response, StatusCode, response};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::oneshot;
+
+/// The first is the default.
+const MEDIA_TYPES: [&str; 3] =
+    ["application/vnd.schemaregistry.v1+json", "application/vnd.schemaregistry+json", "application/json"];
+/// Marks a request from another node, which is not forwarded again.
+const FORWARDED: &str = "x-forward";
+/// Longest wait for the newest records before a node responds with what it has.
+const REFRESH_MAX: Duration = Duration::from_secs(5);
+/// Time for an election, beyond the session of the lost leader.
+const ELECTION_MAX: Duration = Duration::from_secs(5);
+/// Pause between two connections to a leader that is unreachable.
+const RECONNECT_PAUSE: Duration = Duration::from_millis(250);
+
+pub(super) struct Service {
+    pub(super) host: Host,
+    pub(super) config: RegistryConfig,
+    pub(super) site: Arc<Site>,
+    pub(super) gate: Gate,
+    pub(super) log: Log,
+    pub(super) election: Election,
+}
+
+/// The result of one try at a write.
+enum Attempt {
+    Done(Response),
+    /// Nothing was written, and another leader may do it.
+    Again(RestError),
+}
+
+impl Handler for Service {
+    async fn respond(&self, request: Request) -> Response {
+        let response = self.handle(&request).await.unwrap_or_else(|error| failure(request.headers(), &error));
+        self.gate.finish(request.headers(), response)
+    }
+
+    fn refusal(&self, head: &Head) -> Option<Response> {
+        self.gate.admit(head).err().map(|error| self.gate.finish(&head.headers, failure(&head.headers, &error)))
+    }
+}
+
+impl Service {
+    /// Follows the elections until the group or the topic refuses this node, and returns the reason.
+    pub(super) async fn run(&self) -> String {
+        loop {
+            tokio::select! {
+                biased;
+                error = self.log.following.failed() => return error.to_string(),
+                changed = self.election.next() => if let Err(error) = changed {
+                    return error.to_string();
+                },
+                () = self.log.state.disputed.notified() => {}
+            }
+            // The election waits here for the current write, so that the next leader begins after it.
+            let mut writer = self.log.writer().await;
+            if !self.election.leads() {
+                writer.resign();
+            } else if let Err(error) = writer.prepare().await {
+                tracing::warn!(%error, "the leader cannot write to the topic of the schemas; each write tries again");
+            }
+        }
+    }
+
+    async fn handle(&self, request: &Request) -> Result<Response, RestError> {
+        if request.method() == Method::OPTIONS {
+            return Ok(success(request, Outcome::default()));
+        }
+        let routed = Arc::new(Routed::of(request)?);
+        let outcome = match routed.access {
+            Access::Read | Access::Search => Some(self.read(&routed).await?),
+            Access::Register => self.offload(&routed, Routed::registered).await?,
+            Access::Write => None,
+        };
+        match outcome {
+            Some(outcome) => Ok(success(request, outcome)),
+            None => Box::pin(self.write(request, &routed)).await,
+        }
+    }
+
+    /// A consumer may know an id before this node has read it, so a node catches up before it reports a miss.
+    async fn read(&self, routed: &Arc<Routed>) -> Result<Outcome, RestError> {
+        let decided = self.decide(routed).await;
+        if !decided.as_ref().is_err_and(|error| error.status() == StatusCode::NOT_FOUND) {
+            return decided;
+        }
+        let is_current = self.refresh().await;
+        match self.decide(routed).await {
+            // Consumers give a record up if its id is unknown, but retry after a server error.
+            Err(RestError::NoId(id)) if !is_current => {
+                Err(RestError::Store(format!("the topic cannot be read to its end, where schema {id} may be")))
+            }
+            decided => decided,
+        }
+    }
+
+    /// Returns whether the store has reached the end of the topic in time.
+    async fn refresh(&self) -> bool {
+        matches!(self.host.within(REFRESH_MAX, Box::pin(self.log.following.catch_up())).await, Some(Ok(())))
+    }
+
+    async fn decide(&self, routed: &Arc<Routed>) -> Result<Outcome, RestError> {
+        if routed.access == Access::Read {
+            return routed.decide(&self.log.state.store.read(), &self.site);
+        }
+        self.offload(routed, Routed::decide).await?
+    }
+
+    /// Runs work on the thread for parsing. One thread bounds the memory of parsed schemas.
+    async fn offload<T: Send + 'static>(
+        &self,
+        routed: &Arc<Routed>,
+        work: fn(&Routed, &Store, &Site) -> T,
+    ) -> Result<T, RestError> {
+        let (routed, state, site) = (routed.clone(), self.log.state.clone(), self.site.clone());
+        let (sender, result) = oneshot::channel();
+        let job = move || drop(sender.send(work(&routed, &state.store.read(), &site)));
+        self.host.tasks.offload("registry", Box::new(job)).await;
+        result.await.map_err(|_| RestError::Store("this node is stopping".to_owned()))
+    }
+
+    /// Writes here or at the leader. During an election the request waits, because few clients retry for that long.
+    async fn write(&self, request: &Request, routed: &Arc<Routed>) -> Result<Response, RestError> {
+        let deadline = self.host.clock.monotonic() + self.config.node.session + ELECTION_MAX;
+        let mut leaders = self.election.leader.subscribe();
+        loop {
+            let leader = leaders.borrow_and_update().clone();
+            let attempt = match leader {
+                Leader::This => self.write_here(request, routed).await?,
+                Leader::Other(url) => self.forward(request, &url).await?,
+                Leader::Unknown => Attempt::Again(RestError::NoLeader),
+            };
+            match attempt {
+                Attempt::Done(response) => return Ok(response),
+                Attempt::Again(error) if self.host.clock.monotonic() >= deadline => return Err(error),
+                Attempt::Again(_) => drop(self.host.within(RECONNECT_PAUSE, leaders.changed()).await),
+            }
+        }
+    }
+
+    async fn write_here(&self, request: &Request, routed: &Arc<Routed>) -> Result<Attempt, RestError> {
+        let mut writer =
+            self.host.within(self.config.node.forward_timeout, self.log.writer()).await.ok_or(RestError::Timeout)?;
+        if !self.election.leads() {
+            return Ok(Attempt::Again(RestError::NoLeader));
+        }
+        writer.prepare().await?;
+        let outcome = self.decide(routed).await?;
+        writer.write(&outcome.records).await?;
+        Ok(Attempt::Done(success(request, outcome)))
+    }
+
+    async fn forward(&self, request: &Request, url: &str) -> Result<Attempt, RestError> {
+        let mut forwarded = request.clone();
+        if forwarded
+            .headers_mut()
+            .insert(FORWARDED, HeaderValue::from_static("true"))
+            .is_some_and(|mark| mark == "true")
+        {
+            return Err(RestError::NoLeader);
+        }
+        let failed = |reason: String| RestError::Forwarding(url.to_owned(), reason);
+        let leader = listeners::endpoint(&self.config, url).map_err(|error| failed(error.to_string()))?;
+        match leader.call(&self.host, forwarded, self.config.node.forward_timeout).await {
+            Ok(response) if *response.body() == RestError::NoLeader.body() => Ok(Attempt::Again(RestError::NoLeader)),
+            Ok(response) => {
+                // The client's next read at this node shows its write.
+                self.refresh().await;
+                Ok(Attempt::Done(response))
+            }
+            Err(error @ HttpError::Connect(_)) => Ok(Attempt::Again(failed(error.to_string()))),
+            Err(error) => Err(failed(error.to_string())),
+        }
+    }
+}
+
+fn success(request: &Request, outcome: Outcome) -> Response {
+    let status = if outcome.body.is_empty() { StatusCode::NO_CONTENT } else { StatusCode::OK };
+    response(status, media_type(request.headers()), outcome.body)
+}
+
+fn failure(request: &HeaderMap, error: &RestError) -> Response {
+    if error.status().is_server_error() {
+        tracing::warn!(%error, "a request to the schema registry has failed");
+    }
+    response(error.status(), media_type(request), error.body())
+}
+
+fn media_type(request: &HeaderMap) -> &'static str {
+    let accepted = request.get(ACCEPT).and_then(|accepted| accepted.to_str().ok()).unwrap_or_default();
+    MEDIA_TYPES.into_iter().find(|kind| accepted.contains(kind)).unwrap_or(MEDIA_TYPES[0])
+}

@@ -1,0 +1,5 @@
+//! Nodes of the registry with a broker, all in the test's process.
+#![expect(clippy::unwrap_used, reason = "a test fails by unwrap")]
+
+mod nodes;
+mod start;
