@@ -54,10 +54,10 @@ def round_trip(kind: Callable[[Order, Options], Codec], order: Order, options: O
 
 
 def evolve(kind: Callable[[Order, Options], Codec]) -> None:
-    round_trip(kind, {"item": "tea"}, {})
-    round_trip(kind, {"item": "tea", "count": 2}, {"schema.id.serializer": header_schema_id_serializer})
-    round_trip(kind, {"item": "tea"}, {"auto.register.schemas": False})
-    round_trip(kind, {"item": "tea", "count": 2}, {"auto.register.schemas": False, "use.latest.version": True})
+    round_trip(kind, {"item": "green tea"}, {})
+    round_trip(kind, {"item": "green tea", "count": 2}, {"schema.id.serializer": header_schema_id_serializer})
+    round_trip(kind, {"item": "green tea"}, {"auto.register.schemas": False})
+    round_trip(kind, {"item": "green tea", "count": 2}, {"auto.register.schemas": False, "use.latest.version": True})
     try:
         round_trip(kind, {"item": 5}, {})
     except SchemaRegistryError as error:

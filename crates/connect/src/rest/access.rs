@@ -76,7 +76,7 @@ impl Access {
 
 fn read_passwords(host: &Host) -> Outcome<Passwords> {
     let verb = "set up the basic authentication of rest.extension.classes";
-    let section = login_section(&*host.disk, "KAFKA_OPTS", "KafkaConnect").failed_to(verb)?;
+    let section = login_section("KAFKA_OPTS", "KafkaConnect").failed_to(verb)?;
     let module = LoginModule::parse(&section).failed_to(verb)?;
     Passwords::open(&*host.disk, &module.class, module.option("file")).failed_to(verb)
 }

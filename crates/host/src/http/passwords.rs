@@ -1,6 +1,7 @@
 //! Basic authentication against the password file that a JAAS file names, as in Kafka Connect and Confluent's registry.
 
 use crate::disk::Disk;
+use crate::java::{JavaError, SystemProperties};
 use crate::{properties, text};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
@@ -8,7 +9,6 @@ use ctutils::CtEq;
 use hyper::HeaderMap;
 use hyper::header::AUTHORIZATION;
 use md5::{Digest, Md5};
-use regex_lite::Regex;
 use std::collections::BTreeMap;
 use std::path::Path;
 
@@ -28,16 +28,22 @@ pub enum PasswordError {
     /// The environment variable names no JAAS file.
     #[error("basic authentication needs a JAAS file: set {0}={JAAS_OPTION}FILE in the environment")]
     NoJaasFile(String),
+    /// The JAAS file is unreadable.
+    #[error(transparent)]
+    Jaas(#[from] JavaError),
+    /// The JAAS file lacks the section.
+    #[error("basic authentication needs a section {0:?} in the JAAS file")]
+    NoSection(String),
     /// The login module is Java code without a built-in counterpart.
     #[error("the login module {0} cannot run here: use {CONNECT_MODULE} or {jetty}", jetty = JETTY_MODULES[0])]
     Module(String),
     /// The login module names no password file.
     #[error("the login module names no password file: add file=\"PATH\" to it")]
     NoPasswordFile,
-    /// A file is unreadable or has wrong content.
+    /// The password file is unreadable or has wrong content.
     #[error("{path} cannot be used for basic authentication: {reason}")]
     File {
-        /// The JAAS file or the password file.
+        /// Its path.
         path: String,
         /// The fault and its remedy.
         reason: String,
@@ -62,23 +68,14 @@ enum Password {
     Md5(String),
 }
 
-/// Returns the text between the braces of a section of the JAAS file, which Java's option in an environment variable names.
+/// Returns the login modules of a section of the JAAS file. An error suggests `variable` as the place for Java's option.
 ///
 /// # Errors
 /// There is no such file or section.
-pub fn login_section(disk: &dyn Disk, variable: &str, name: &str) -> Result<String, PasswordError> {
-    let options = std::env::var(variable).unwrap_or_default();
-    let path = options.split_whitespace().rev().find_map(|option| option.strip_prefix(JAAS_OPTION));
-    let path = path.ok_or_else(|| PasswordError::NoJaasFile(variable.to_owned()))?.trim_matches(['=', '"', '\'']);
-    let found = read(disk, path).and_then(|text| section(&text, name).ok_or(format!("it has no section {name}")));
-    found.map_err(|reason| PasswordError::File { path: path.to_owned(), reason })
-}
-
-fn section(text: &str, name: &str) -> Option<String> {
-    let pattern = |text| Regex::new(text).expect("the pattern is a constant");
-    let without_comments = pattern(r#"("(?:[^"\\]|\\.)*")|//.*|(?s:/\*.*?\*/)"#).replace_all(text, "$1 ");
-    let sections = pattern(r#""?([^\s{};"]+)"?\s*\{((?:"(?:[^"\\]|\\.)*"|[^"}])*)\}"#);
-    sections.captures_iter(&without_comments).find(|found| &found[1] == name).map(|found| found[2].to_owned())
+pub fn login_section(variable: &str, name: &str) -> Result<String, PasswordError> {
+    let file = SystemProperties::of_environment().jaas_file()?;
+    let file = file.ok_or_else(|| PasswordError::NoJaasFile(variable.to_owned()))?;
+    Ok(file.section(name).ok_or_else(|| PasswordError::NoSection(name.to_owned()))?.concat())
 }
 
 fn read(disk: &dyn Disk, path: &str) -> Result<String, String> {
@@ -168,7 +165,7 @@ fn deobfuscate(text: &str) -> Option<Vec<u8>> {
 
 #[cfg(test)]
 mod tests {
-    use super::{AUTHORIZATION, HeaderMap, Passwords, User, section};
+    use super::{AUTHORIZATION, HeaderMap, Passwords, User};
     use crate::http::basic;
 
     fn roles(passwords: &Passwords, name: &str, password: &str) -> Option<String> {
@@ -200,11 +197,5 @@ mod tests {
         for text in ["# empty", "a: CRYPT:adpexzg3FUZAk", "a: OBF:1", "a:"] {
             assert!(Passwords::parse(text, User::of_jetty).is_err(), "{text}");
         }
-    }
-
-    #[test]
-    fn section_is_found_among_comments_and_quoted_braces() {
-        let text = "// B-1 { no };\nA { m required p=\"}//\"; };\n/* B-1 {\n no }; */ B-1\n{ yes; };";
-        assert_eq!((section(text, "B-1").as_deref(), section(text, "C")), (Some(" yes; "), None));
     }
 }

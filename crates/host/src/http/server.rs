@@ -1,9 +1,9 @@
 //! An HTTP server with limits on its connections, their age, and the size of requests.
 
 use super::{Head, HttpStream, Request, Response, response};
+use crate::Host;
 use crate::net::{Listener, Stream};
 use crate::tls::{Renewed, ServerTls, TlsError, TlsSettings};
-use crate::{BoxFuture, Host};
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full};
 use hyper::StatusCode;
@@ -82,7 +82,7 @@ impl Server {
         let open = watch::Sender::new(());
         loop {
             let Ok(stream) = poll_fn(|task| socket.poll_accept(task)).await else {
-                server.sleep(ACCEPT_PAUSE).await;
+                server.host.sleep(ACCEPT_PAUSE).await;
                 continue;
             };
             if open.receiver_count() < server.connections_max {
@@ -120,7 +120,7 @@ impl Server {
             tokio::select! {
                 biased;
                 served = &mut connection => return served.map_err(io::Error::other),
-                () = self.sleep(limit) => connection.as_mut().graceful_shutdown(),
+                () = self.host.sleep(limit) => connection.as_mut().graceful_shutdown(),
             }
         }
         Err(io::ErrorKind::TimedOut.into())
@@ -129,11 +129,7 @@ impl Server {
     async fn encrypt(&self, stream: Box<dyn Stream>) -> io::Result<Box<dyn Stream>> {
         let Some(tls) = &self.tls else { return Ok(stream) };
         let tls = tls.get(&self.host).map_err(io::Error::other)?;
-        tokio::select! {
-            biased;
-            stream = tls.accept(stream) => Ok(Box::new(stream?)),
-            () = self.sleep(HANDSHAKE_MAX) => Err(io::ErrorKind::TimedOut.into()),
-        }
+        Ok(Box::new(self.host.within(HANDSHAKE_MAX, tls.accept(stream)).await.ok_or(io::ErrorKind::TimedOut)??))
     }
 
     async fn respond<H: Handler>(
@@ -154,10 +150,6 @@ impl Server {
             response(StatusCode::PAYLOAD_TOO_LARGE, "application/json", text)
         };
         Ok(response.map(Full::new))
-    }
-
-    fn sleep(&self, time: Duration) -> BoxFuture<'static, ()> {
-        self.host.tasks.sleep_until(self.host.clock.monotonic() + time)
     }
 }
 

@@ -87,6 +87,6 @@ impl Gate {
 }
 
 fn passwords(host: &Host, realm: &str) -> Result<Passwords, Box<dyn std::error::Error>> {
-    let module = LoginModule::parse(&login_section(&*host.disk, "SCHEMA_REGISTRY_OPTS", realm)?)?;
+    let module = LoginModule::parse(&login_section("SCHEMA_REGISTRY_OPTS", realm)?)?;
     Ok(Passwords::open(&*host.disk, &module.class, module.option("file"))?)
 }
