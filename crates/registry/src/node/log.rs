@@ -20,8 +20,12 @@ use ottla_wire::ErrorCode;
 use parking_lot::RwLock;
 use std::fmt::Display;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::sync::{Mutex, MutexGuard, Notify};
+
+const REPLACED: &str = "the topic of the schemas was deleted, so this node refuses writes and serves what it had. \
+    Save /schemas?deleted=true&subjectPrefix=:*: before a restart, and import it afterwards";
 
 pub(super) struct Log {
     pub(super) state: Arc<State>,
@@ -40,6 +44,8 @@ pub(super) struct State {
     pub(super) store: RwLock<Store>,
     /// Woken when a record was skipped for its id.
     pub(super) disputed: Notify,
+    /// Whether the topic was created again, perhaps by the broker and without compaction. The store may be the last copy.
+    is_replaced: AtomicBool,
 }
 
 /// The turn to write.
@@ -68,12 +74,14 @@ impl Log {
 
     /// Appends a record and waits until the store has applied it.
     async fn append(&self, record: &Record) -> Result<(), RestError> {
+        self.state.check_topic()?;
         let new = NewRecord::to(&self.topic).partition(0).key(&record.key).value(&record.value);
         let applied = match self.producer.send(new).await.map_err(unsent)?.offset {
             Some(offset) => self.following.reach(0, offset + 1).await,
             None => self.following.catch_up().await,
         };
         applied.map_err(failed)?;
+        self.state.check_topic()?;
         if self.state.store.read().lacks(record) {
             return Err(failed("another node has written at the same time; repeat the request"));
         }
@@ -114,8 +122,17 @@ impl Writer<'_> {
     }
 }
 
+impl State {
+    fn check_topic(&self) -> Result<(), RestError> {
+        if self.is_replaced.load(Ordering::SeqCst) { Err(failed(REPLACED)) } else { Ok(()) }
+    }
+}
+
 impl Replay for State {
     fn apply(&self, batch: &Batch) {
+        if self.is_replaced.load(Ordering::SeqCst) {
+            return;
+        }
         let mut store = self.store.write();
         for record in batch.records() {
             if let Err(reason) = store.apply(record.key.unwrap_or_default(), record.value, record.timestamp) {
@@ -128,10 +145,8 @@ impl Replay for State {
     }
 
     fn reset(&self, _: i32) {
-        tracing::error!(
-            "the topic of the schemas was created again: its former schemas are gone; import them from a backup"
-        );
-        self.store.write().reset();
+        tracing::error!("{REPLACED}");
+        self.is_replaced.store(true, Ordering::SeqCst);
     }
 }
 

@@ -108,11 +108,6 @@ impl Store {
         }
     }
 
-    /// Drops everything but the highest ids, because clients still know the old ones.
-    pub(crate) fn reset(&mut self) {
-        *self = Store { versions: self.versions.emptied(), ..Store::default() };
-    }
-
     /// Returns a tombstone for each spelling of a key. A record in a forgotten spelling would return after compaction.
     pub(crate) fn tombstones(&self, key: &Key) -> Vec<Record> {
         let others = self.spellings.get(key).into_iter().flatten().cloned();

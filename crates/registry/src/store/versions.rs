@@ -90,13 +90,6 @@ impl Versions {
         ids.max = ids.max.max(id);
     }
 
-    /// Returns an index without versions in which the same ids are reserved.
-    pub(super) fn emptied(&self) -> Versions {
-        let mut empty = Versions::default();
-        self.by_context.iter().for_each(|(context, ids)| empty.reserve(context, ids.max));
-        empty
-    }
-
     fn numbered(&self, subject: &str, number: i32) -> Option<&Arc<Version>> {
         let list = self.by_subject.get(subject)?;
         list.get(list.binary_search_by_key(&number, |version| version.number).ok()?)

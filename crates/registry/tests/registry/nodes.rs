@@ -1,6 +1,6 @@
 //! Requests to running nodes.
 
-use ottla_client::{Client, NewRecord, Start};
+use ottla_client::{Client, NewRecord, Start, Topic};
 use ottla_host::http::{HttpEndpoint, Request, Response, request};
 use ottla_host::real::host_of_caller;
 use ottla_host::tls::{Authority, Lookup};
@@ -73,6 +73,17 @@ async fn leader_overwrites_the_record_of_a_deposed_writer() {
     let repair = tokio::time::timeout(PATIENCE, reader.next()).await.unwrap().unwrap().unwrap();
     assert_eq!(repair.key::<&str>().unwrap(), key);
     assert!(repair.value::<&str>().unwrap().contains(r#""schema":"\"int\"""#));
+}
+
+#[tokio::test]
+async fn node_keeps_its_schemas_and_refuses_writes_if_the_topic_is_created_again() {
+    let broker = Broker::with(&[("auto.create.topics.enable", "false")]).await;
+    let (node, admin) = (start(&broker, &[]).await, Client::connect(broker.address()).await.unwrap().admin());
+    assert_eq!(register(&node, "int").await, 1);
+    admin.delete(Topic::named("_schemas")).await.unwrap();
+    admin.create(Topic::named("_schemas")).await.unwrap();
+    assert_eq!((register(&node, "long").await, register(&node, "string").await), (50001, 50001));
+    assert_eq!(call(&node, "GET /subjects", Value::Null).await, json!(["int"]));
 }
 
 #[tokio::test]
