@@ -53,7 +53,8 @@ def secrets(node: Node) -> None:
         wrong.launch("ottla")
         assert wrong.running().wait(PATIENCE_S) == 1
         worker.start()
-        worker.configure("secret-in", source(lines, "secret"))
+        worker.configure("secret-in", source(lines, "secret") | {"producer.override.ssl.key.password": "plain"})
+        assert "use a config provider" in worker.log.read_text()
         worker.configure("secret", settings)
         worker.wait_for("secret", "RUNNING", "FAILED")
         shown = [worker.call("GET", path) for path in ("/connectors?expand=status&expand=info", "/connectors/secret/tasks", "/metrics")]

@@ -1,5 +1,6 @@
 //! The settings of a worker. Those that are defaults for tasks are declared with the tasks.
 
+use crate::config::rows::version;
 use ottla_host::setting::{Kind, Setting, Valid};
 use ottla_host::settings;
 use std::path::PathBuf;
@@ -39,6 +40,10 @@ settings! {
         pub(crate) may_reset_topics: bool = Setting::new("topic.tracking.allow.reset", Kind::Boolean, "true")
             .doc("Whether that list may be reset."),
         ;
+        Setting::new("offset.flush.timeout.ms", Kind::Long, "5000").without_effect("the clients' timeouts bound a commit"),
+        version("key.converter.plugin.version"),
+        version("value.converter.plugin.version"),
+        version("header.converter.plugin.version"),
         Setting::new("plugin.discovery", Kind::String, "hybrid_warn").without_effect("no Java classes are loaded"),
         Setting::new("metric.reporters", Kind::List, "").without_effect(SCRAPED),
         Setting::new("metrics.num.samples", Kind::Int, "2").without_effect(SCRAPED),

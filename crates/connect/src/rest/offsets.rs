@@ -1,6 +1,7 @@
 //! Routes for the offsets of a connector (KIP-875).
 
 use super::call::{Call, ok};
+use crate::catalogue::PluginType;
 use crate::herd::{OffsetChange, Outcome, Refusal};
 use ottla_host::http::Response;
 use serde::Deserialize;
@@ -35,10 +36,23 @@ pub(super) async fn alter(call: &Call) -> Outcome<Response> {
     }
     let offsets = offsets.into_iter().map(|Offset { partition, offset }| (partition.into(), offset.map(Json::Object)));
     call.herd.change_offsets(call.name(), OffsetChange::Alter(offsets.collect())).await?;
-    ok(&json!({ "message": "The offsets for this connector have been altered successfully" }))
+    changed(call, "altered")
 }
 
 pub(super) async fn reset(call: &Call) -> Outcome<Response> {
     call.herd.change_offsets(call.name(), OffsetChange::Reset).await?;
-    ok(&json!({ "message": "The offsets for this connector have been reset successfully" }))
+    changed(call, "reset")
+}
+
+/// Offsets that a sink keeps in its target win over those of its group. Kafka's own sinks keep none.
+fn changed(call: &Call, verb: &str) -> Outcome<Response> {
+    let plugin = call.herd.plugin(&call.herd.connector(call.name())?);
+    if plugin.is_some_and(|plugin| plugin.kind == PluginType::Source || plugin.class.starts_with("org.apache.kafka.")) {
+        return ok(&json!({ "message": format!("The offsets for this connector have been {verb} successfully") }));
+    }
+    let message = format!(
+        "The Connect framework-managed offsets for this connector have been {verb} successfully. However, if this connector \
+         manages offsets externally, they will need to be manually {verb} in the system that the connector uses."
+    );
+    ok(&json!({ "message": message }))
 }

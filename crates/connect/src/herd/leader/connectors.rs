@@ -100,7 +100,9 @@ impl Herd {
         let infos = self.validate(&draft).await?;
         let errors: Vec<&str> = infos.errors().collect();
         if errors.is_empty() {
-            return Ok(config::config_entry(&Job::connector(name), &without_nulls(&draft)));
+            let config = without_nulls(&draft);
+            warn_of_plain_passwords(name, &config);
+            return Ok(config::config_entry(&Job::connector(name), &config));
         }
         Err(Refusal::Invalid(format!(
             "Connector configuration is invalid and contains the following {} error(s):\n{}\nYou can also find the above list \
@@ -108,6 +110,19 @@ impl Herd {
             errors.len(),
             errors.join("\n")
         )))
+    }
+}
+
+fn warn_of_plain_passwords(connector: &str, config: &Properties) {
+    for (setting, value) in config {
+        let is_secret = ["password", "secret", "jaas.config"].iter().any(|word| setting.contains(word));
+        if is_secret && !value.is_empty() && !value.contains("${") {
+            tracing::warn!(
+                connector,
+                setting,
+                "the config topic and the REST interface show this value; use a config provider"
+            );
+        }
     }
 }
 
