@@ -503,3 +503,20 @@ async fn batch_that_inflates_beyond_64_mib_is_read_in_portions() {
     }
     assert_eq!(firsts, (0..70).chain([b'7']).collect::<Vec<u8>>());
 }
+
+#[tokio::test]
+async fn idle_fetch_is_held_but_delays_neither_records_nor_a_new_partition() {
+    let (broker, client) = broker(2).await;
+    let fetches = broker.delay(ApiKey::Fetch, Duration::ZERO);
+    fetches.always();
+    let reader = client.reader().set("fetch.max.wait.ms", 1).idle_fetch_wait(10 * PATIENCE);
+    let mut reader = reader.start().await.unwrap();
+    reader.assign(&[TopicPartition::new("numbers", 0)].into(), Start::Earliest);
+    for (partition, value) in [(0, 7), (1, 8)] {
+        assert!(tokio::time::timeout(Duration::from_millis(300), reader.next()).await.is_err());
+        write(&client, "numbers", partition, [value]).await;
+        reader.assign(&[TopicPartition::new("numbers", partition)].into(), Start::Earliest);
+        assert_eq!(read(&mut reader, 1).await, [value]);
+    }
+    assert!((2..20).contains(&fetches.met()), "{} fetches", fetches.met());
+}

@@ -16,6 +16,7 @@ use regex_lite::Regex;
 use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::sync::Arc;
+use std::time::Duration;
 
 impl Client {
     /// Returns a consumer to set up that reads as a member of a group.
@@ -51,6 +52,7 @@ pub struct ConsumerBuilder {
     start: Option<Start>,
     starts: BTreeMap<String, Option<Start>>,
     assignors: Vec<Arc<dyn Assignor>>,
+    idle_wait: Option<Duration>,
     until: Option<BoxFuture<'static, ()>>,
 }
 
@@ -58,7 +60,17 @@ impl ConsumerBuilder {
     fn new(client: Client, group: Option<String>) -> ConsumerBuilder {
         let (subscription, given) = (Ok(Subscription::Nothing), Given::default());
         let (starts, assignors) = (BTreeMap::new(), Vec::new());
-        ConsumerBuilder { client, group, subscription, given, start: None, starts, assignors, until: None }
+        ConsumerBuilder {
+            client,
+            group,
+            subscription,
+            given,
+            start: None,
+            starts,
+            assignors,
+            idle_wait: None,
+            until: None,
+        }
     }
 
     /// Reads these topics.
@@ -104,6 +116,13 @@ impl ConsumerBuilder {
         self
     }
 
+    /// Lets brokers hold a fetch for `wait` after one that has brought nothing, so that an idle consumer costs less CPU.
+    /// Records and new partitions are not delayed. It has no effect if `fetch.min.bytes` is not 1.
+    pub fn idle_fetch_wait(mut self, wait: Duration) -> ConsumerBuilder {
+        self.idle_wait = Some(wait);
+        self
+    }
+
     /// Ends the loop when `future` does, after the records in hand.
     pub fn until(mut self, future: impl Future + Send + 'static) -> ConsumerBuilder {
         self.until = Some(Box::pin(async move { drop(future.await) }));
@@ -119,6 +138,7 @@ impl ConsumerBuilder {
         let mut options = Options::read(&settings)?;
         options.reset = self.start.or(options.reset);
         options.resets = self.starts;
+        options.idle_wait = self.idle_wait.filter(|_| options.fetch_min_bytes == 1);
         let cluster = self.client.cluster().clone();
         let member = self.group.as_deref().map(|group| options::member(&settings, group, self.assignors));
         let member = member.transpose()?;

@@ -26,6 +26,8 @@ pub(super) struct Options {
     pub(super) fetch_max_bytes: i32,
     pub(super) partition_bytes: i32,
     pub(super) fetch_wait: Duration,
+    /// Replaces `fetch_wait` while no records come.
+    pub(super) idle_wait: Option<Duration>,
     pub(super) rack: String,
     pub(super) metadata_age_max: Duration,
     /// `auto.commit.interval.ms`; None without automatic commits.
@@ -48,6 +50,7 @@ impl Options {
             fetch_max_bytes: bytes(&consumer::FETCH_MAX_BYTES),
             partition_bytes: bytes(&consumer::MAX_PARTITION_FETCH_BYTES),
             fetch_wait: settings.ms(&consumer::FETCH_MAX_WAIT_MS),
+            idle_wait: None,
             rack: settings.text(&client::CLIENT_RACK),
             metadata_age_max: settings.ms(&client::METADATA_MAX_AGE_MS),
             commit_interval: commits.then(|| settings.ms(&consumer::AUTO_COMMIT_INTERVAL_MS)),

@@ -36,6 +36,7 @@ const CROWDED_DOUBLINGS_MAX: u32 = 8;
 const NO_REPLICA: i32 = -1;
 
 /// What to fetch now.
+#[derive(PartialEq)]
 struct Plan {
     partitions: BTreeMap<TopicPartition, Wanted>,
     versions: BTreeMap<TopicPartition, u64>,
@@ -52,6 +53,7 @@ pub(in crate::consume) async fn fetch(shared: Arc<Shared>, broker: BrokerId, bel
     let mut session = Session::default();
     let mut connection = None;
     let (mut failures, mut crowded) = (0, 0);
+    let mut last = None;
     loop {
         let plan = plan(&shared, broker);
         if plan.partitions.is_empty() {
@@ -64,10 +66,20 @@ pub(in crate::consume) async fn fetch(shared: Arc<Shared>, broker: BrokerId, bel
             0 => shared.options.fetch_wait,
             rounds => shared.options.fetch_wait.min(CROWDED_WAIT * (1 << (rounds - 1))),
         };
-        match exchange(&shared, broker, (&mut session, &mut connection), &plan, wait).await {
+        // With the same plan, the last fetch has moved no position.
+        let is_idle = last.take().is_some_and(|last: Plan| last == plan) && !plan.is_crowded && plan.due.is_none();
+        let idle_wait = shared.options.idle_wait.filter(|_| is_idle);
+        let answer = tokio::select! {
+            biased;
+            answer = exchange(&shared, broker, (&mut session, &mut connection), &plan, idle_wait.unwrap_or(wait)) => answer,
+            // The connection and its session are dropped with the fetch. Only an answer moves positions, so nothing is lost.
+            () = outdated(&shared, broker, &plan, &bell), if idle_wait.is_some() => continue,
+        };
+        match answer {
             Ok(reply) => {
                 failures = 0;
                 take_in(&shared, &mut session, &plan, &reply);
+                last = Some(plan);
             }
             Err(error) => {
                 tracing::debug!(broker = broker.0, %error, "no records can be fetched");
@@ -77,6 +89,16 @@ pub(in crate::consume) async fn fetch(shared: Arc<Shared>, broker: BrokerId, bel
                 shared.cluster.refresh();
                 shared.cluster.sleep(shared.cluster.pause_after(failures)).await;
             }
+        }
+    }
+}
+
+/// Ends when something else is to be fetched.
+async fn outdated(shared: &Shared, broker: BrokerId, current: &Plan, bell: &Notify) {
+    loop {
+        bell.notified().await;
+        if plan(shared, broker) != *current {
+            return;
         }
     }
 }

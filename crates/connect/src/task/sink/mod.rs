@@ -22,6 +22,10 @@ use ottla_client::{Admin, Batch as Consumed, Committed, Consumer, Event, Partiti
 use ottla_host::{BoxFuture, Monotonic};
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+/// Two empty fetches each second would be most of the CPU time of an idle sink.
+const IDLE_FETCH_WAIT: Duration = Duration::from_secs(10);
 
 struct SinkTask<'a> {
     attempt: &'a Attempt<'a>,
@@ -62,7 +66,7 @@ pub(super) async fn run(attempt: &Attempt<'_>, sink: &dyn AnySink, id: u32) -> D
     let builder = client.consumer(&group).manual_commit();
     let topics = settings.topics.iter().filter(|topic| !topic.is_empty());
     let builder = if settings.pattern.is_empty() { builder.topics(topics) } else { builder.pattern(&settings.pattern) };
-    let consumer = builder.start().await.map_err(Fault::stuck)?;
+    let consumer = builder.idle_fetch_wait(IDLE_FETCH_WAIT).start().await.map_err(Fault::stuck)?;
     let mut task = SinkTask { attempt, sink, consumer, inbox, lanes: BTreeMap::new(), puts: FuturesUnordered::new() };
     attempt.become_running();
     let result = task.work().await;
