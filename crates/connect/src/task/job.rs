@@ -11,7 +11,7 @@ use crate::plugin::{Connector, Opened, PluginType};
 use crate::{Done, Fault, Properties, Settings};
 use ottla_client::{Client, Topic};
 use ottla_host::properties::providers::{Providers, Resolved};
-use ottla_host::{Host, panics};
+use ottla_host::{BoxFuture, Host, panics};
 use ottla_wire::ErrorCode;
 use std::sync::Arc;
 use std::time::Duration;
@@ -187,7 +187,8 @@ impl Job {
         let config = config.set("client.id", format!("connector-{}-{}", role.name(), self.common.name));
         let config = defaults.iter().fold(config, |config, (name, value)| config.set(name, value));
         let config = self.client_settings(role).iter().fold(config, |config, (name, value)| config.set(name, value));
-        Ok(Box::pin(config.connect()).await?)
+        let connecting: BoxFuture<'_, _> = Box::pin(config.connect());
+        Ok(connecting.await?)
     }
 
     /// Creates a topic unless it exists. For an existing topic, the right to describe it is enough.

@@ -8,6 +8,7 @@ use super::{partitions, sink, source};
 use crate::config::rows::{CLASS, Limits, NAME};
 use crate::plugin::Instance;
 use crate::{Done, Fault, Properties, Settings};
+use ottla_host::BoxFuture;
 use std::future::pending;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -162,7 +163,9 @@ impl Supervisor {
             is_stopping: watch::Sender::new(false),
         };
         let commits = attempt.counts().commits.get();
-        let mut work = Box::pin(job.context.run(Box::pin(self.work(&attempt, target))));
+        // The type is erased, because the proof that the nested futures are `Send` exceeds the compiler's depth.
+        let work: BoxFuture<'_, Done> = Box::pin(self.work(&attempt, target));
+        let mut work = Box::pin(job.context.run(work));
         tokio::select! {
             biased;
             _ = orders.changed() => attempt.is_stopping.send_replace(true),
