@@ -3,6 +3,7 @@
 mod header;
 mod json;
 mod primitive;
+mod registry;
 mod string;
 #[cfg(test)]
 pub(crate) mod tests;
@@ -27,6 +28,9 @@ pub const CONVERTER_TYPE: Setting = Setting::new("converter.type", Kind::String,
 
 /// The converters for keys, values and headers.
 pub(crate) static CONVERTERS: &[ConverterClass] = &[
+    registry::AVRO,
+    registry::JSON_SCHEMA,
+    registry::PROTOBUF,
     primitive::class("org.apache.kafka.connect.converters.BooleanConverter", |_| Ok(primitive::of(Type::Boolean))),
     primitive::class("org.apache.kafka.connect.converters.ByteArrayConverter", |_| Ok(primitive::of(Type::Bytes))),
     primitive::class("org.apache.kafka.connect.converters.DoubleConverter", |_| Ok(primitive::of(Type::Float64))),

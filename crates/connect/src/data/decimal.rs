@@ -1,6 +1,6 @@
 //! Exact numbers, with the bytes and the text of Java's `BigDecimal`.
 
-use super::BadRecord;
+use super::{BadRecord, Logical};
 use num_bigint::{BigInt, Sign};
 use std::fmt;
 use std::str::FromStr;
@@ -37,6 +37,21 @@ impl Decimal {
     #[must_use]
     pub fn to_bytes(&self) -> Vec<u8> {
         self.unscaled.to_signed_bytes_be()
+    }
+
+    /// Returns the bytes for a reader that takes the scale from its schema.
+    pub(crate) fn bytes_as(&self, logical: Option<Logical>) -> Result<Vec<u8>, BadRecord> {
+        let Some(Logical::Decimal(scale)) = logical else {
+            return Err(BadRecord("a Decimal needs a schema with a scale".into()));
+        };
+        let too_fine =
+            || BadRecord(format!("a Decimal of scale {} does not fit the schema's scale {scale}", self.scale));
+        Ok(self.with_scale(scale).ok_or_else(too_fine)?.to_bytes())
+    }
+
+    /// Returns the number of digits.
+    pub(crate) fn precision(&self) -> u32 {
+        self.unscaled.magnitude().to_string().len() as u32
     }
 
     /// Returns the number of digits behind the point.

@@ -87,7 +87,7 @@ impl Value {
     }
 
     /// Estimates the bytes that the value takes in memory.
-    pub(super) fn size(&self) -> usize {
+    pub(crate) fn size(&self) -> usize {
         let owned = match self {
             Value::String(text) => text.len(),
             Value::Bytes(bytes) => bytes.len(),

@@ -5,6 +5,8 @@ mod schema;
 pub(crate) mod split;
 mod write;
 
+pub(crate) use write::{list, string};
+
 use super::BadRecord;
 
 /// The choices in reading and writing JSON.
@@ -27,6 +29,6 @@ impl From<serde_json::Error> for BadRecord {
     }
 }
 
-fn in_field(name: &str, error: &BadRecord) -> BadRecord {
+pub(crate) fn in_field(name: &str, error: &BadRecord) -> BadRecord {
     BadRecord(format!("field {name}: {error}"))
 }

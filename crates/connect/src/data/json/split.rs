@@ -9,7 +9,7 @@ use std::borrow::Cow;
 struct Name<'a>(#[serde(borrow)] Cow<'a, str>);
 
 /// Returns the items, or None if the text is no array.
-pub(super) fn items(text: &str) -> Option<Vec<&str>> {
+pub(crate) fn items(text: &str) -> Option<Vec<&str>> {
     separated(text.strip_prefix('[')?.strip_suffix(']')?, |rest| Some(next::<IgnoredAny>(rest)?.1))
 }
 

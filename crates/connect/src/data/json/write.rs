@@ -42,7 +42,7 @@ impl Format {
     }
 
     /// Returns the value or the default that stands for it, if the schema allows it.
-    pub(super) fn checked<'a>(self, schema: &'a Schema, value: &'a Value) -> Result<&'a Value, BadRecord> {
+    pub(crate) fn checked<'a>(self, schema: &'a Schema, value: &'a Value) -> Result<&'a Value, BadRecord> {
         let is_replaced = matches!(value, Value::Null) && (self.uses_defaults || !schema.is_optional);
         match if is_replaced { &schema.default } else { value } {
             Value::Null if schema.is_optional => Ok(value),
@@ -55,10 +55,10 @@ impl Format {
     }
 
     fn decimal(self, schema: Option<&Schema>, number: &Decimal, out: &mut Vec<u8>) -> Written {
-        if let (false, Some(Logical::Decimal(scale))) = (self.has_numeric_decimals, schema.and_then(Schema::logical)) {
-            let too_fine =
-                || BadRecord(format!("a Decimal of scale {} does not fit the schema's scale {scale}", number.scale()));
-            string(&BASE64_STANDARD.encode(number.with_scale(scale).ok_or_else(too_fine)?.to_bytes()), out);
+        if let (false, logical @ Some(Logical::Decimal(_))) =
+            (self.has_numeric_decimals, schema.and_then(Schema::logical))
+        {
+            string(&BASE64_STANDARD.encode(number.bytes_as(logical)?), out);
         } else {
             plain(number, out);
         }
@@ -83,7 +83,7 @@ impl Format {
 }
 
 /// Writes items with commas between them and brackets around them.
-pub(super) fn list<T>(
+pub(crate) fn list<T>(
     [open, close]: [u8; 2],
     items: impl IntoIterator<Item = T>,
     out: &mut Vec<u8>,
@@ -105,7 +105,7 @@ pub(super) fn plain(value: impl Display, out: &mut Vec<u8>) {
 }
 
 /// Writes a string with Jackson's escapes: capital hex digits, and surrogate pairs above U+FFFF.
-pub(super) fn string(text: &str, out: &mut Vec<u8>) {
+pub(crate) fn string(text: &str, out: &mut Vec<u8>) {
     out.push(b'"');
     // Without an early exit, the compiler checks many bytes at once.
     let has_escapes = text.bytes().fold(false, |found, byte| found | matches!(byte, ..0x20 | b'"' | b'\\' | 0xf0..));

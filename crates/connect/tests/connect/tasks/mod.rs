@@ -2,6 +2,7 @@
 
 mod connectors;
 mod faults;
+mod registry;
 mod sinks;
 mod sources;
 mod validation;

@@ -8,7 +8,7 @@ use ottla_host::metric::{Registry, Scrape};
 use ottla_testing::{ApiKey, ErrorCode};
 
 const TABLE: &str = "Table directory=DIR topics=t";
-const DEAD: &str = "errors.tolerance=all errors.deadletterqueue.topic.name=dead \
+pub(super) const DEAD: &str = "errors.tolerance=all errors.deadletterqueue.topic.name=dead \
     errors.deadletterqueue.topic.replication.factor=1 errors.deadletterqueue.context.headers.enable=true";
 
 async fn world_with(values: &str) -> World {

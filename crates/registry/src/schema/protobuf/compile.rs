@@ -45,9 +45,7 @@ fn without_custom_options(file: &File) -> String {
 
 impl FileResolver for Sources {
     fn open_file(&self, path: &str) -> Result<protox::file::File, protox::Error> {
-        GoogleFileResolver::new()
-            .open_file(path)
-            .or_else(|missing| {
+        GoogleFileResolver::new().open_file(path).or_else(|missing| {
             let text = self.0.get(path).cloned().or_else(|| known::file(path).as_ref().map(print));
             protox::file::File::from_source(path, &text.ok_or(missing)?)
         })

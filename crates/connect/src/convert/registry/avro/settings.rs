@@ -1,0 +1,31 @@
+//! The settings of `AvroConverter`, and the names under which Connect's schemas keep what only Avro has.
+
+use crate::convert::registry::mapping::{CACHE, DEFAULT_ONLY, KEEPS_NULLS, SCRUBS, SUM_TYPES};
+use crate::{Kind, Setting, settings};
+
+pub(super) const NAMESPACE: &str = "io.confluent.connect.avro";
+/// The name of a struct that has a field for each branch of a union.
+pub(super) const UNION: &str = "io.confluent.connect.avro.Union";
+/// The parameter with the name of an enum. Each symbol has a parameter below it.
+pub(super) const ENUM: &str = "io.confluent.connect.avro.Enum";
+/// The record for an entry of a map whose keys are not strings.
+pub(super) const MAP_ENTRY: &str = "io.confluent.connect.avro.MapEntry";
+pub(super) const FIXED_SIZE: &str = "connect.fixed.size";
+/// The precision of a decimal that names none.
+pub(super) const PRECISION_DEFAULT: u64 = 64;
+
+settings! { pub(in crate::convert::registry) struct Avro {
+    pub(super) has_metadata: bool = Setting::new("connect.meta.data", Kind::Boolean, "true")
+        .doc("Whether schemas carry Connect's names, versions and parameters as properties."),
+    pub(super) is_enhanced: bool = Setting::new("enhanced.avro.schema.support", Kind::Boolean, "false")
+        .doc("Whether enums are written as enums, and the branches of unions have full names."),
+    pub(super) allows_optional_keys: bool = Setting::new("allow.optional.map.keys", Kind::Boolean, "false")
+        .doc("Whether a map with optional strings as keys is a map of Avro instead of an array of entries."),
+    pub(super) scrubs: bool = SCRUBS,
+    pub(super) keeps_nulls: bool = KEEPS_NULLS,
+    ;
+    SUM_TYPES,
+    CACHE,
+    Setting::new("flatten.singleton.unions", Kind::Boolean, "true").refused(DEFAULT_ONLY),
+    Setting::new("discard.type.doc.default", Kind::Boolean, "false").refused(DEFAULT_ONLY),
+} }

@@ -1,0 +1,126 @@
+//! The part of the three converters that knows the registry: ids in records, lookups, and what is kept of them.
+
+use super::mapping::{Mapping, bad};
+use crate::convert::{ConvertError, Converter, Encoded, Invalid, LookupError, Origin};
+use crate::data::{Data, Schema};
+use crate::{Properties, host};
+use ottla_client::data::Part;
+use ottla_host::BoxFuture;
+use ottla_registry::client::{ClientError, RegistryClient, SchemaId, write_id};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// The most schemas that a task keeps for reading, and for writing to each topic.
+const SCHEMAS_MAX: usize = 1000;
+
+struct RegistryConverter<M: Mapping> {
+    mapping: M,
+    client: RegistryClient,
+    part: Part,
+    /// By topic. The newest schema comes first.
+    writers: BTreeMap<String, Vec<Known<M::Writer>>>,
+    readers: BTreeMap<SchemaId, M::Reader>,
+    missing: Option<Missing>,
+}
+
+struct Known<Writer> {
+    schema: Option<Arc<Schema>>,
+    id: i32,
+    writer: Writer,
+}
+
+#[derive(Clone)]
+enum Missing {
+    Writer { topic: String, schema: Option<Arc<Schema>> },
+    Reader(SchemaId),
+}
+
+pub(super) fn make<M: Mapping>(settings: &Properties) -> Result<Box<dyn Converter>, Invalid> {
+    let part = match settings.get("converter.type").map(String::as_str) {
+        Some("header") => {
+            return Err(Invalid::new("", "headers have no subject in a schema registry; use SimpleHeaderConverter"));
+        }
+        Some("key") => Part::Key,
+        _ => Part::Value,
+    };
+    let (mapping, client) = (M::read(settings)?, RegistryClient::new(settings)?);
+    Ok(Box::new(RegistryConverter {
+        mapping,
+        client,
+        part,
+        writers: BTreeMap::new(),
+        readers: BTreeMap::new(),
+        missing: None,
+    }))
+}
+
+impl<M: Mapping> Converter for RegistryConverter<M> {
+    fn encode(&mut self, topic: &str, data: &Data, out: &mut Vec<u8>) -> Result<Encoded, ConvertError> {
+        if data.is_null() {
+            return Ok(Encoded::Null);
+        }
+        let Some(known) = self.writers.get(topic).and_then(|all| all.iter().find(|known| known.schema == data.schema))
+        else {
+            self.missing = Some(Missing::Writer { topic: topic.to_owned(), schema: data.schema.clone() });
+            return Err(ConvertError::Lookup);
+        };
+        write_id(known.id, out);
+        self.mapping.encode(&known.writer, data, out)?;
+        Ok(Encoded::Bytes)
+    }
+
+    fn decode(&mut self, from: &Origin<'_>, bytes: Option<&[u8]>) -> Result<Data, ConvertError> {
+        let Some(bytes) = bytes else { return Ok(Data::default()) };
+        // The header holds the bytes that otherwise stand before the payload.
+        let name: &[u8] = if self.part == Part::Key { b"__key_schema_id" } else { b"__value_schema_id" };
+        let header = from.headers.and_then(|headers| headers.iter().filter(|header| header.key == name).last()?.value);
+        let joined = header.map(|prefix| [prefix, bytes].concat());
+        let mut bytes = joined.as_deref().unwrap_or(bytes);
+        let id = SchemaId::read(&mut bytes).map_err(bad)?;
+        let Some(reader) = self.readers.get_mut(&id) else {
+            self.missing = Some(Missing::Reader(id));
+            return Err(ConvertError::Lookup);
+        };
+        Ok(self.mapping.decode(reader, bytes)?)
+    }
+
+    fn look_up(&mut self) -> BoxFuture<'_, Result<(), LookupError>> {
+        Box::pin(async move {
+            match self.missing.clone() {
+                Some(Missing::Writer { topic, schema }) => self.add_writer(topic, schema).await,
+                Some(Missing::Reader(id)) => self.add_reader(id).await,
+                None => Ok(()),
+            }
+        })
+    }
+}
+
+impl<M: Mapping> RegistryConverter<M> {
+    async fn add_writer(&mut self, topic: String, schema: Option<Arc<Schema>>) -> Result<(), LookupError> {
+        let own = self.mapping.define(schema.as_deref()).map_err(LookupError::Bad)?;
+        let registered = self.client.schema_to_write(&host(), (&topic, self.part), &own).await?;
+        let writer = self.mapping.writer(registered.schema, &own).map_err(LookupError::Bad)?;
+        let known = self.writers.entry(topic).or_default();
+        known.insert(0, Known { schema, id: registered.id, writer });
+        known.truncate(SCHEMAS_MAX);
+        Ok(())
+    }
+
+    async fn add_reader(&mut self, id: SchemaId) -> Result<(), LookupError> {
+        let schema = self.client.schema_to_read(&host(), id).await?;
+        if self.readers.len() >= SCHEMAS_MAX {
+            self.readers.pop_first();
+        }
+        self.readers.insert(id, self.mapping.reader(schema).map_err(LookupError::Bad)?);
+        Ok(())
+    }
+}
+
+impl From<ClientError> for LookupError {
+    fn from(error: ClientError) -> LookupError {
+        match error {
+            ClientError::Unavailable(_) => LookupError::Unavailable(error.to_string()),
+            ClientError::Refused(why) => LookupError::Bad(bad(why)),
+        }
+    }
+}

@@ -1,0 +1,53 @@
+//! `JsonSchemaConverter`.
+
+mod define;
+mod derive;
+mod payload;
+mod settings;
+
+pub(super) use settings::JsonSchema;
+
+use super::mapping::{Budget, Mapped, Mapping, bad, other_format};
+use crate::data::{Data, Schema};
+use ottla_registry::client::Definition;
+use ottla_registry::schema::{Format, Schema as Registered};
+use std::sync::Arc;
+
+impl Mapping for JsonSchema {
+    type Writer = ();
+    /// None if the schema allows any JSON.
+    type Reader = Option<Arc<Schema>>;
+
+    fn define(&self, schema: Option<&Schema>) -> Mapped<Definition> {
+        let text =
+            schema.map_or_else(|| Ok(serde_json::json!({})), |schema| define::define(self, schema, None))?.to_string();
+        let name = schema.and_then(|schema| schema.name.as_deref()).map(str::to_owned);
+        Ok(Definition { format: Format::Json, text, name, ..Definition::default() })
+    }
+
+    fn writer(&self, registered: Registered, _: &Definition) -> Mapped<()> {
+        if registered.format() == Format::Json { Ok(()) } else { Err(other_format(&registered)) }
+    }
+
+    fn encode(&self, (): &(), data: &Data, out: &mut Vec<u8>) -> Mapped<()> {
+        match &data.schema {
+            Some(schema) => payload::write(self.format(), schema, &data.value, out),
+            None => self.format().write(None, &data.value, out),
+        }
+    }
+
+    fn reader(&self, registered: Registered) -> Mapped<Self::Reader> {
+        let Registered::Json(json) = registered else { return Err(other_format(&registered)) };
+        let schema = derive::derive(self, json.root(), &mut Budget::default())?;
+        Ok((schema.name.as_deref() != Some(settings::ANY_JSON)).then(|| schema.into()))
+    }
+
+    fn decode(&self, schema: &mut Self::Reader, bytes: &[u8]) -> Mapped<Data> {
+        let text = str::from_utf8(bytes).map_err(|error| bad(format!("the JSON is not UTF-8: {error}")))?;
+        let value = match schema {
+            Some(schema) => payload::read(self.format(), schema, text.trim_ascii())?,
+            None => self.format().read(None, text)?,
+        };
+        Ok(Data { schema: schema.clone(), value })
+    }
+}

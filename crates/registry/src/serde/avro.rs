@@ -1,0 +1,71 @@
+//! Types of `apache-avro` with their registered schema.
+
+use super::shared::{self, Failure};
+use crate::client::{Definition, write_id};
+use crate::schema::{Format, Schema};
+use apache_avro::AvroSchema;
+use apache_avro::reader::datum::{GenericDatumReader, SpecificDatumReader};
+use apache_avro::writer::datum::GenericDatumWriter;
+use ottla_client::{DataError, Decode, Encode, Encoded, Place};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+/// A key or value as Confluent's `KafkaAvroSerializer` writes it. Records of older and newer schemas are resolved.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
+pub struct Avro<T>(pub T);
+
+struct Reader<T: AvroSchema> {
+    own: SpecificDatumReader<T>,
+    /// The writer's schema and that of `T`, if they differ.
+    resolution: Option<[apache_avro::Schema; 2]>,
+}
+
+impl<T: AvroSchema + Serialize + 'static> Encode for Avro<T> {
+    fn encode(&self, at: &Place<'_>, out: &mut Vec<u8>) -> Result<Encoded, DataError> {
+        shared::encode::<Self>(at, out, |out| {
+            let writer = shared::writer::<Self, _>(at, definition::<T>, |found| Ok((found.id, parse(&found.schema)?)))?;
+            write_id(writer.0, out);
+            GenericDatumWriter::builder(&writer.1).build()?.write_ser(out, &self.0)?;
+            Ok(())
+        })
+    }
+}
+
+impl<T: AvroSchema + DeserializeOwned + Send + Sync + 'static> Decode<'_> for Avro<T> {
+    fn decode(at: &Place<'_>, bytes: Option<&[u8]>) -> Result<Self, DataError> {
+        shared::decode(at, bytes, |id, payload| {
+            shared::reader::<Self, _>(id, |schema| Reader::new(&schema))?.read(payload).map(Avro)
+        })
+    }
+}
+
+impl<T: AvroSchema + DeserializeOwned> Reader<T> {
+    fn new(written: &Schema) -> Result<Reader<T>, Failure> {
+        let (written, own) = (parse(written)?, T::get_schema());
+        let resolution = (written.canonical_form() != own.canonical_form()).then_some([written, own]);
+        Ok(Reader { own: SpecificDatumReader::builder().build()?, resolution })
+    }
+
+    fn read(&self, mut payload: &[u8]) -> Result<T, Failure> {
+        let Some([written, own]) = &self.resolution else { return Ok(self.own.read(&mut payload)?) };
+        // The library resolves only generic values. They are encoded again, so that `T` is always read in one way.
+        let value = GenericDatumReader::builder(written).reader_schema(own).build()?.read_value(&mut payload)?;
+        let bytes = GenericDatumWriter::builder(own).build()?.write_value_to_vec(value)?;
+        Ok(self.own.read(&mut bytes.as_slice())?)
+    }
+}
+
+fn definition<T: AvroSchema>() -> Result<Definition, Failure> {
+    let schema = T::get_schema();
+    let name = schema.name().map(ToString::to_string);
+    Ok(Definition { format: Format::Avro, text: serde_json::to_string(&schema)?, name, ..Definition::default() })
+}
+
+fn parse(schema: &Schema) -> Result<apache_avro::Schema, Failure> {
+    let text =
+        schema.formatted("resolved").ok_or_else(|| format!("the schema is {}, not AVRO", schema.format().name()))?;
+    if text == "\"bytes\"" {
+        return Err("Confluent's serializers write the schema \"bytes\" without Avro's encoding; use a record".into());
+    }
+    Ok(apache_avro::Schema::parse_str(&text)?)
+}
