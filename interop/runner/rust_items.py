@@ -49,7 +49,8 @@ def _members(head: str, body: str, types: set[str]) -> Iterator[str]:
         required = sorted(re.split(r"[(<]", text)[0] for text, end in methods if end == ";")
         yield f"{head} requires [{', '.join(required)}]"
     elif name in types and " for " in bare:
-        yield bare
+        # No program can call `drop` as a method, so it does not matter which of a type's parts implements it.
+        yield from () if bare.startswith("impl Drop ") else [bare]
     elif name in types:
         yield from (f"{name}: {_signature(text)}" for text in re.findall(f"^    pub ({FUNCTION})", body, re.M))
 

@@ -9,25 +9,22 @@ use ottla_sim::StallingDisk;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The stall, and a delay that shows that nobody waited for it, with room for a machine that runs many tests at once.
 const STALL: Duration = Duration::from_secs(1);
-const PATIENCE: Duration = Duration::from_millis(500);
+/// The stall ends only after the appends, so an append that waits for it exceeds any limit.
+const PATIENCE: Duration = Duration::from_secs(60);
 
 fn file_in(disk: &dyn Disk, dir: &std::path::Path) -> Arc<dyn File> {
     disk.create_dir_all(dir).unwrap();
     disk.open(&dir.join("0.log"), Open::Create).unwrap()
 }
 
-/// Appends to a file for as long as the stall lasts; the longest time that one append took.
-async fn append_until(host: &Host, file: &dyn File, end: Monotonic) -> Duration {
-    let mut slowest = Duration::ZERO;
+/// Appends to a file for as long as the stall lasts.
+async fn append_until(host: &Host, file: &dyn File, end: Monotonic) {
     while host.clock.monotonic() < end {
         let begun = host.clock.monotonic();
         write_all_at(file, b"record", 0).unwrap();
         host.tasks.sleep_until(begun + Duration::from_millis(1)).await;
-        slowest = slowest.max(host.clock.monotonic().since(begun));
     }
-    slowest
 }
 
 #[test]
@@ -48,14 +45,13 @@ fn work_on_the_thread_of_a_stalled_directory_holds_up_no_worker() {
         "append",
         Box::pin(async move {
             let end = story.clock.monotonic() + STALL;
-            let slowest = append_until(&story, &*fast, end).await;
+            append_until(&story, &*fast, end).await;
             let synced = story.disk.sync_all(vec![fast]).await;
-            done.send((slowest, synced)).unwrap();
+            done.send(synced).unwrap();
         }),
     );
-    let (slowest, synced) = answer.recv().unwrap();
+    let synced = answer.recv_timeout(PATIENCE);
     gate.resume();
     runtime.block_on(flushed);
-    assert!(synced[0].is_ok());
-    assert!(slowest < PATIENCE, "an append to the other disk took {slowest:?}");
+    assert!(synced.expect("the other disk works during the stall")[0].is_ok());
 }

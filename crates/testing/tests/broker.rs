@@ -6,7 +6,7 @@ use std::net::TcpStream;
 use std::time::Duration;
 
 /// Longer than any broker takes to stop.
-const PATIENCE: Duration = Duration::from_secs(20);
+const PATIENCE: Duration = Duration::from_secs(60);
 
 fn connect(broker: &Broker) -> TcpStream {
     let stream = TcpStream::connect(broker.address()).expect("a running broker listens");

@@ -22,8 +22,9 @@ use std::time::Duration;
 use witness::{Witness, batch, produce};
 
 const RESIDENT_MAX: u64 = 150 << 20;
-/// Longest time in which the good client's request is answered while others misbehave, on a machine that runs many tests.
-const PATIENCE: Duration = Duration::from_secs(2);
+/// Longest time in which the good client's request is answered while others misbehave. A debug build may share its
+/// machine with anything, so only a release build checks the speed.
+const PATIENCE: Duration = Duration::from_secs(if cfg!(debug_assertions) { 60 } else { 2 });
 const CORRUPT_MESSAGE: i16 = 2;
 const MESSAGE_TOO_LARGE: i16 = 10;
 const INVALID_RECORD: i16 = 87;

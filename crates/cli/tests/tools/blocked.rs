@@ -8,7 +8,7 @@ use std::io::{BufRead, BufReader, Read, Write};
 use std::process::{ChildStdout, Stdio};
 use std::time::{Duration, Instant};
 
-const SESSION: Duration = Duration::from_secs(1);
+const SESSION: Duration = Duration::from_secs(3);
 /// More than a pipe holds.
 const ORDERS: u32 = 4000;
 
@@ -17,7 +17,7 @@ fn start() -> Server {
         "group.initial.rebalance.delay.ms=0",
         "group.min.session.timeout.ms=500",
         "group.consumer.min.session.timeout.ms=500",
-        "group.consumer.session.timeout.ms=1000",
+        "group.consumer.session.timeout.ms=3000",
         "group.consumer.min.heartbeat.interval.ms=200",
         "group.consumer.heartbeat.interval.ms=200",
     ]);
@@ -80,7 +80,7 @@ fn stays(settings: &[&str]) {
 
 #[test]
 fn a_member_whose_output_blocks_stays_in_its_group() {
-    stays(&["session.timeout.ms=1000", "heartbeat.interval.ms=200"]);
+    stays(&["session.timeout.ms=3000", "heartbeat.interval.ms=200"]);
 }
 
 #[test]

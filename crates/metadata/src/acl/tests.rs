@@ -313,6 +313,7 @@ fn many() -> Vec<AccessControlEntryRecord<'static>> {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "it measures a release build")]
 #[expect(clippy::disallowed_methods, reason = "the test measures time")]
 fn a_hundred_thousand_acls_load_in_a_second_and_are_checked_in_two_microseconds() {
     let records = many();
@@ -336,8 +337,6 @@ fn a_hundred_thousand_acls_load_in_a_second_and_are_checked_in_two_microseconds(
     let checked = rounds.min().unwrap();
     println!("{} ACLs load in {loaded:?}, a check takes {checked:?}", rules.len());
     assert!(allowed > 50, "{allowed}");
-    // Unoptimized code on a busy machine shows only that the time does not grow with the number of ACLs.
-    let slack = if cfg!(debug_assertions) { 50 } else { 1 };
-    assert!(loaded <= Duration::from_secs(1) * slack, "{loaded:?}");
-    assert!(checked <= Duration::from_micros(2) * slack, "{checked:?}");
+    assert!(loaded <= Duration::from_secs(1), "{loaded:?}");
+    assert!(checked <= Duration::from_micros(2), "{checked:?}");
 }

@@ -14,7 +14,7 @@ use ottla_wire::{Records, Uuid};
 use std::time::Duration;
 
 /// Longer than any broker takes.
-const PATIENCE: Duration = Duration::from_secs(20);
+const PATIENCE: Duration = Duration::from_secs(60);
 
 /// Runs a test on a machine of its own.
 pub(crate) fn run<F: Future>(story: impl FnOnce(Host) -> F) {

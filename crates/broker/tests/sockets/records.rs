@@ -1,9 +1,6 @@
 //! Records through a broker that real topics were made on: order, offsets, times, sessions, durability, restarts.
 
-#[allow(dead_code, reason = "each test file uses a part of it")]
-#[macro_use]
-mod raw;
-
+use crate::raw::{self, Client, Fixture};
 use ottla_messages::api::ApiKey;
 use ottla_messages::create_topics::{CreatableTopic, CreatableTopicConfig, CreateTopicsRequest, CreateTopicsResponse};
 use ottla_messages::delete_records::{
@@ -20,7 +17,6 @@ use ottla_wire::batch::{BatchBuilder, Batches, NewRecord, Producer, ValidBatch};
 use ottla_wire::codec::Codec;
 use ottla_wire::ids::{Offset, ProducerEpoch, ProducerId};
 use ottla_wire::{Records, Uuid};
-use raw::{Client, Fixture};
 use std::net::Shutdown;
 
 fn create(client: &mut Client, configs: &[(&str, &str)]) -> Uuid {

@@ -1,9 +1,7 @@
 //! Offsets of groups through a broker: committed, fetched, kept over a restart, taken back.
 #![expect(clippy::disallowed_methods, reason = "a test waits for a real broker, and not for ever")]
 
-#[allow(dead_code, unreachable_pub, reason = "each user takes a part of it")]
-mod raw;
-
+use crate::raw::{Client, Fixture};
 use ottla_messages::api::ApiKey;
 use ottla_messages::create_topics::{CreatableTopic, CreateTopicsRequest, CreateTopicsResponse};
 use ottla_messages::delete_topics::{DeleteTopicsRequest, DeleteTopicsResponse};
@@ -12,7 +10,6 @@ use ottla_messages::offset_commit as oc;
 use ottla_messages::offset_delete as od;
 use ottla_messages::offset_fetch as of;
 use ottla_wire::{ErrorCode, Uuid};
-use raw::{Client, Fixture};
 use std::time::{Duration, Instant};
 
 /// The replication factors are absent: the only broker of a cluster creates internal topics with one replica.

@@ -1,11 +1,8 @@
 //! Clients prove who they are before anything else is served.
 
-#[allow(dead_code, reason = "each user takes a part of it")]
-#[macro_use]
-mod raw;
-#[path = "sasl/provider.rs"]
 mod provider;
 
+use crate::raw::{Client, Fixture, frame};
 use ottla_messages::alter_user_scram_credentials::{
     AlterUserScramCredentialsRequest, AlterUserScramCredentialsResponse, ScramCredentialDeletion,
     ScramCredentialUpsertion,
@@ -26,7 +23,6 @@ use ottla_wire::sasl::scram::ScramMechanism;
 use ottla_wire::sasl::token::TokenHmac;
 use ottla_wire::sasl::{Mechanism, Secret};
 use provider::{CLAIMS, Provider, Signer};
-use raw::{Client, Fixture, frame};
 use std::io::{Read, Write};
 use std::time::{Duration, Instant};
 

@@ -2,10 +2,7 @@
 
 #![expect(clippy::disallowed_methods, reason = "a test measures how long a client waits")]
 
-#[allow(dead_code, reason = "each user takes a part of it")]
-#[macro_use]
-mod raw;
-
+use crate::raw::{Client, Fixture};
 use ottla_messages::alter_client_quotas::{
     AlterClientQuotasRequest, AlterClientQuotasResponse, OpData, RequestEntityData, RequestEntryData,
 };
@@ -18,7 +15,6 @@ use ottla_messages::produce::{PartitionProduceData, ProduceRequest, ProduceRespo
 use ottla_wire::batch::{BatchBuilder, NewRecord};
 use ottla_wire::ids::Offset;
 use ottla_wire::{Records, Uuid};
-use raw::{Client, Fixture};
 use std::time::{Duration, Instant};
 
 /// Allows 100,000 bytes at once, as ten seconds are counted.

@@ -8,10 +8,7 @@
 //! its journal records a compaction of `changes-0`. The boot id was replaced, `orders-0` was cut inside its second batch,
 //! and the other active segments were emptied.
 
-#[allow(dead_code, unreachable_pub, reason = "each user takes a part of it")]
-#[macro_use]
-mod raw;
-
+use crate::raw::{self, Client, Fixture};
 use ottla_messages::api::ApiKey;
 use ottla_messages::fetch::{FetchPartition, FetchRequest, FetchResponse, FetchTopic};
 use ottla_messages::metadata::{MetadataRequest, MetadataResponse};
@@ -21,7 +18,6 @@ use ottla_wire::batch::{BatchBuilder, Batches, NewRecord, Producer, ValidBatch};
 use ottla_wire::codec::{Codec, decompress};
 use ottla_wire::ids::{Offset, ProducerEpoch, ProducerId};
 use ottla_wire::{ErrorCode, Records};
-use raw::{Client, Fixture};
 use std::fs::{self, OpenOptions};
 use std::os::unix::fs::FileExt as _;
 use std::path::Path;

@@ -2,10 +2,7 @@
 
 #![expect(clippy::disallowed_methods, reason = "a test looks into directories")]
 
-#[allow(dead_code, reason = "each test file uses a part of it")]
-#[macro_use]
-mod raw;
-
+use crate::raw::{Client, Fixture};
 use ottla_messages::alter_replica_log_dirs::{
     AlterReplicaLogDir, AlterReplicaLogDirTopic, AlterReplicaLogDirsRequest, AlterReplicaLogDirsResponse,
 };
@@ -20,7 +17,6 @@ use ottla_messages::produce::{PartitionProduceData, ProduceRequest, ProduceRespo
 use ottla_wire::batch::{BatchBuilder, NewRecord};
 use ottla_wire::ids::Offset;
 use ottla_wire::{ErrorCode, Records, Uuid};
-use raw::{Client, Fixture};
 use std::path::Path;
 use std::time::{Duration, Instant};
 

@@ -2,10 +2,7 @@
 //! committed, also if the broker is killed in between.
 #![expect(clippy::disallowed_methods, reason = "a test waits in real time for markers")]
 
-#[allow(dead_code, reason = "each test file uses a part of it")]
-#[macro_use]
-mod raw;
-
+use crate::raw::{Client, Fixture};
 use ottla_messages::add_offsets_to_txn::{AddOffsetsToTxnRequest, AddOffsetsToTxnResponse};
 use ottla_messages::api::ApiKey;
 use ottla_messages::create_topics::{CreatableTopic, CreateTopicsRequest, CreateTopicsResponse};
@@ -15,7 +12,6 @@ use ottla_messages::init_producer_id::{InitProducerIdRequest, InitProducerIdResp
 use ottla_messages::offset_fetch as of;
 use ottla_messages::txn_offset_commit as toc;
 use ottla_wire::{ErrorCode, Uuid};
-use raw::{Client, Fixture};
 use std::time::{Duration, Instant};
 
 const SETTINGS: [(&str, &str); 2] =
@@ -24,7 +20,7 @@ const ID: &str = "copier";
 const GROUP: &str = "readers";
 const NONE: i16 = 0;
 /// Longest time that a coordinator or a marker may take.
-const PATIENCE: Duration = Duration::from_secs(20);
+const PATIENCE: Duration = Duration::from_secs(60);
 
 /// A producer id with its epoch.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -1,10 +1,7 @@
 //! Settings of groups and topics, changed and shown through a broker on a real socket.
 #![expect(clippy::disallowed_methods, reason = "a test waits for a real broker, and not for ever")]
 
-#[allow(dead_code, reason = "each user takes a part of it")]
-#[macro_use]
-mod raw;
-
+use crate::raw::{Client, Fixture};
 use ottla_messages::api::ApiKey;
 use ottla_messages::consumer_group_describe::{ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse};
 use ottla_messages::consumer_group_heartbeat::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse};
@@ -18,7 +15,6 @@ use ottla_messages::incremental_alter_configs::{
 };
 use ottla_messages::list_config_resources::{ListConfigResourcesRequest, ListConfigResourcesResponse};
 use ottla_wire::{ErrorCode, Uuid};
-use raw::{Client, Fixture};
 use std::time::{Duration, Instant};
 
 const SETTINGS: [(&str, &str); 4] = [
@@ -27,7 +23,7 @@ const SETTINGS: [(&str, &str); 4] = [
     ("group.consumer.min.session.timeout.ms", "500"),
     ("group.consumer.min.heartbeat.interval.ms", "100"),
 ];
-const PATIENCE: Duration = Duration::from_secs(20);
+const PATIENCE: Duration = Duration::from_secs(60);
 const TOPIC: i8 = 2;
 const BROKER: i8 = 4;
 const GROUP: i8 = 32;

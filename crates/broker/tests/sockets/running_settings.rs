@@ -1,16 +1,12 @@
 //! Settings that are changed while the broker runs have their effect at once, and after a restart.
 
-#[allow(dead_code, reason = "each user takes a part of it")]
-#[macro_use]
-mod raw;
-
+use crate::raw::{Client, Fixture, alter};
 use ottla_host::Host;
 use ottla_host::loggers::{LogLevel, Loggers};
 use ottla_messages::api::ApiKey;
 use ottla_messages::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource, DescribeConfigsResponse};
 use ottla_messages::list_config_resources::{ListConfigResourcesRequest, ListConfigResourcesResponse};
 use ottla_wire::ErrorCode;
-use raw::{Client, Fixture, alter};
 use std::collections::BTreeMap;
 use std::io::Read;
 use std::net::TcpStream;

@@ -2,10 +2,7 @@
 
 #![expect(clippy::disallowed_methods, reason = "a test spoils directories")]
 
-#[allow(dead_code, reason = "each test file uses a part of it")]
-#[macro_use]
-mod raw;
-
+use crate::raw::{Client, Fixture};
 use ottla_host::Host;
 use ottla_log::dir::meta::MetaProperties;
 use ottla_messages::api::ApiKey;
@@ -22,7 +19,6 @@ use ottla_sim::stall::Gate;
 use ottla_wire::batch::{BatchBuilder, NewRecord};
 use ottla_wire::ids::Offset;
 use ottla_wire::{Records, Uuid};
-use raw::{Client, Fixture};
 use std::path::Path;
 use std::sync::Arc;
 use std::thread;

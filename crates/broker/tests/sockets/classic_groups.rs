@@ -1,16 +1,12 @@
 //! A member of a classic group through a broker, in every version: joins, syncs, is alive, is shown, leaves; the group goes.
 
-#[allow(dead_code, unreachable_pub, reason = "each user takes a part of it")]
-#[macro_use]
-mod raw;
-
+use crate::raw::{Client, Fixture};
 use ottla_messages::api::ApiKey;
 use ottla_messages::{
     delete_groups as dg, describe_groups as deg, find_coordinator as fc, heartbeat as hb, join_group as jg,
     leave_group as lg, list_groups as lig, sync_group as sg,
 };
 use ottla_wire::ErrorCode;
-use raw::{Client, Fixture};
 
 const SETTINGS: [(&str, &str); 3] = [
     ("offsets.topic.num.partitions", "4"),

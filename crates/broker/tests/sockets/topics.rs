@@ -1,9 +1,6 @@
 //! Topics from their creation to their deletion, through a broker on a real socket.
 
-#[allow(dead_code, reason = "each user takes a part of it")]
-#[macro_use]
-mod raw;
-
+use crate::raw::{Client, Fixture};
 use ottla_messages::api::ApiKey;
 use ottla_messages::create_partitions::{CreatePartitionsRequest, CreatePartitionsResponse, CreatePartitionsTopic};
 use ottla_messages::create_topics::{CreatableTopic, CreatableTopicConfig, CreateTopicsRequest, CreateTopicsResponse};
@@ -15,7 +12,6 @@ use ottla_messages::describe_topic_partitions::{
 };
 use ottla_messages::metadata::{MetadataRequest, MetadataRequestTopic, MetadataResponse};
 use ottla_wire::{ErrorCode, Uuid};
-use raw::{Client, Fixture};
 
 fn create(client: &mut Client, name: &str, partitions: i32, configs: &[(&str, &str)]) -> CreateTopicsResponse<'static> {
     let configs = configs

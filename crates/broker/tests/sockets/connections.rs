@@ -1,11 +1,8 @@
 //! A broker on a real socket: versions, order, hostile bytes, bounds, stop.
 
-#[allow(dead_code, reason = "each test file uses a part of it")]
-mod raw;
-
+use crate::raw::{Client, Fixture, frame, open};
 use ottla_messages::api::ApiKey;
 use ottla_messages::api_versions::{ApiVersionsRequest, ApiVersionsResponse};
-use raw::{Client, Fixture, frame, open};
 use std::io::{Read, Write};
 use std::time::Duration;
 

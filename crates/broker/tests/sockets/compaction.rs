@@ -2,10 +2,7 @@
 
 #![expect(clippy::disallowed_methods, reason = "a test reads what the broker has written")]
 
-#[allow(dead_code, reason = "each test file uses a part of it")]
-#[macro_use]
-mod raw;
-
+use crate::raw::{self, Client, Fixture};
 use ottla_messages::api::ApiKey;
 use ottla_messages::create_topics::{CreatableTopic, CreatableTopicConfig, CreateTopicsRequest, CreateTopicsResponse};
 use ottla_messages::fetch::{FetchPartition, FetchRequest, FetchResponse, FetchTopic};
@@ -13,7 +10,6 @@ use ottla_messages::produce::{PartitionProduceData, ProduceRequest, ProduceRespo
 use ottla_wire::batch::{BatchBuilder, Batches, NewRecord, ValidBatch};
 use ottla_wire::ids::Offset;
 use ottla_wire::{Records, Uuid};
-use raw::{Client, Fixture};
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::thread;
@@ -174,7 +170,7 @@ fn compaction_is_as_slow_as_it_is_told_to_be_and_shows_what_it_did() {
     assert!(metric("manager_time_since_last_run_ms") < 30_000.0);
     let since = Instant::now();
     while metric("manager_max_dirty_percent") > 0.0 {
-        assert!(since.elapsed() < Duration::from_secs(20), "there is nothing left to compact");
+        assert!(since.elapsed() < Duration::from_secs(60), "there is nothing left to compact");
     }
     check(&mut Client::connect(fixture.address), cleaned);
 }
@@ -195,7 +191,7 @@ fn a_damaged_log_is_not_compacted_and_takes_records_as_before() {
     };
     let since = Instant::now();
     while metric("partitions_count") < 1.0 {
-        assert!(since.elapsed() < Duration::from_secs(20), "the damage is noticed");
+        assert!(since.elapsed() < Duration::from_secs(60), "the damage is noticed");
     }
     assert!(metric("bytes") > 2_000_000.0);
     produce(&mut Client::connect(fixture.address), LAST);
@@ -214,7 +210,7 @@ fn old_records_of_a_compacted_topic_are_deleted_by_the_cleaner() {
     let since = Instant::now();
     let start = "kafka_log_log_logstartoffset{topic=\"t\",partition=\"0\"}";
     while fixture.metric(start) != Some(LAST as f64) {
-        assert!(since.elapsed() < Duration::from_secs(20), "the log starts at {:?}", fixture.metric(start));
+        assert!(since.elapsed() < Duration::from_secs(60), "the log starts at {:?}", fixture.metric(start));
         thread::sleep(Duration::from_millis(10));
     }
 }

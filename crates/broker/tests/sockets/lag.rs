@@ -1,10 +1,7 @@
 //! Lag of groups as a scrape tells it: in offsets and in seconds, while the group has offsets.
 #![expect(clippy::disallowed_methods, reason = "a test waits for a real broker, and not for ever")]
 
-#[allow(dead_code, reason = "each test file uses a part of it")]
-#[macro_use]
-mod raw;
-
+use crate::raw::{Client, Fixture};
 use ottla_messages::api::ApiKey;
 use ottla_messages::create_topics::{CreatableTopic, CreateTopicsRequest, CreateTopicsResponse};
 use ottla_messages::delete_groups::{DeleteGroupsRequest, DeleteGroupsResponse};
@@ -16,7 +13,6 @@ use ottla_messages::produce::{PartitionProduceData, ProduceRequest, ProduceRespo
 use ottla_wire::Records;
 use ottla_wire::batch::{BatchBuilder, NewRecord};
 use ottla_wire::ids::Offset;
-use raw::{Client, Fixture};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 fn start() -> (Fixture, Client) {

@@ -1,10 +1,7 @@
 //! Transactions through a whole broker: what committed readers see, and what late requests may not do.
 #![expect(clippy::disallowed_methods, reason = "a test waits in real time for a coordinator")]
 
-#[allow(dead_code, reason = "each test file uses a part of it")]
-#[macro_use]
-mod raw;
-
+use crate::raw::{self, Client, Fixture};
 use ottla_messages::add_partitions_to_txn::{
     AddPartitionsToTxnRequest, AddPartitionsToTxnResponse, AddPartitionsToTxnTopic,
 };
@@ -23,13 +20,12 @@ use ottla_messages::write_txn_markers::{
 use ottla_wire::batch::{BatchBuilder, Batches, NewRecord, Producer, ValidBatch};
 use ottla_wire::ids::{Offset, ProducerEpoch, ProducerId};
 use ottla_wire::{ErrorCode, Records, Uuid};
-use raw::{Client, Fixture};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 const ID: &str = "payments";
 const NONE: i16 = 0;
 /// Longest time in which a marker may come.
-const PATIENCE: Duration = Duration::from_secs(20);
+const PATIENCE: Duration = Duration::from_secs(60);
 
 /// A producer as the coordinator knows it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -1,9 +1,6 @@
 //! Administrative requests that one node can answer, through a broker on a real socket.
 
-#[allow(dead_code, reason = "each user takes a part of it")]
-#[macro_use]
-mod raw;
-
+use crate::raw::{Client, Fixture};
 use ottla_messages::alter_partition_reassignments::{
     AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse, ReassignablePartition, ReassignableTopic,
 };
@@ -24,7 +21,6 @@ use ottla_messages::metadata::{MetadataRequest, MetadataResponse};
 use ottla_messages::unregister_broker::{UnregisterBrokerRequest, UnregisterBrokerResponse};
 use ottla_messages::update_features::{FeatureUpdateKey, UpdateFeaturesRequest, UpdateFeaturesResponse};
 use ottla_wire::ErrorCode;
-use raw::{Client, Fixture};
 
 fn create(client: &mut Client, name: &str, partitions: i32) {
     let topic =
