@@ -202,7 +202,10 @@ impl SinkTask<'_> {
             if lane.writer.is_none() || self.consumer.lag(place).is_some_and(|lag| lag > 0) {
                 behind_ms = behind_ms.max(lane.age_ms(wall));
             }
+            // While a loss waits to be handled, the position may be that of a new assignment, below what the target has.
+            // The check follows the position, so that it sees each loss before it.
             if let Some(position) = self.consumer.position(place)
+                && self.consumer.committer().is_some()
                 && let Some(writer) = lane.take_if_quiet(now, position.offset)
             {
                 quiet.push(Put {
