@@ -126,7 +126,9 @@ impl Job {
     pub(super) fn new(shared: &Arc<Shared>, written: &Properties) -> Done<Job> {
         let resolved = Arc::new(shared.providers.resolve(written)?);
         let hidden = |text: &str| Fault::Stuck(resolved.hide(text));
-        let common = Common::read(&resolved.values).map_err(|fault| hidden(&fault.0))?;
+        let mut common = Common::read(&resolved.values).map_err(|fault| hidden(&fault.0))?;
+        // The leader fences transactional ids by the name as it is written, neither trimmed nor resolved.
+        common.name = written.get(NAME.name).cloned().unwrap_or(common.name);
         let limits = Limits::read(&resolved.values).map_err(|fault| hidden(&fault.0))?;
         let connector = shared.catalogue.find(&common.class).map_err(|unknown| hidden(&unknown.to_string()))?.clone();
         if let Some(violation) = shared.policy.violations(written).first() {
