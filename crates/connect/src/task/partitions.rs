@@ -9,11 +9,19 @@ use std::collections::BTreeMap;
 const PARTITIONS: &str = "task.partitions";
 /// Each task is a record in the config topic and a consumer.
 const SINK_TASKS_MAX: usize = 10_000;
+/// Each task repeats the config, and every worker holds all tasks in memory.
+const SINK_TASKS_BYTES_MAX: usize = 64 << 20;
 
 /// Returns the configs of a sink's tasks. They are equal, because the consumer group spreads the partitions.
 pub(super) fn sink_tasks(base: Properties, tasks: usize) -> Done<Vec<Properties>> {
     if tasks > SINK_TASKS_MAX {
         return Err(Fault::Stuck(format!("tasks.max={tasks} is too large: a sink has at most {SINK_TASKS_MAX} tasks")));
+    }
+    let bytes: usize = base.iter().map(|(name, value)| size_of::<[String; 2]>() + name.len() + value.len()).sum();
+    if bytes.saturating_mul(tasks) > SINK_TASKS_BYTES_MAX {
+        return Err(Fault::Stuck(format!(
+            "tasks.max={tasks} is too large: the configs of all tasks may have at most {SINK_TASKS_BYTES_MAX} bytes"
+        )));
     }
     Ok(vec![base; tasks])
 }
@@ -67,6 +75,12 @@ mod tests {
         assert_eq!((first.len(), second.len()), (3, 2));
         assert!(first.iter().all(|partition| !second.contains(partition)));
         assert_eq!(spread(&Properties::new(), &listed, 9).len(), 5);
+    }
+
+    #[test]
+    fn large_config_is_not_copied_for_many_tasks() {
+        let base = Properties::from([("topics".to_owned(), "t".repeat(1 << 20))]);
+        assert_eq!([2, 100].map(|tasks| sink_tasks(base.clone(), tasks).is_ok()), [true, false]);
     }
 
     #[test]
