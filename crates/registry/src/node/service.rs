@@ -48,7 +48,13 @@ impl Handler for Service {
     }
 
     fn refusal(&self, head: &Head) -> Option<Response> {
-        self.gate.admit(head).err().map(|error| self.gate.finish(&head.headers, failure(&head.headers, &error)))
+        let response = match self.gate.admit(head) {
+            Err(error) => failure(&head.headers, &error),
+            // A preflight request needs no login, so its body must take no memory.
+            Ok(()) if head.method == Method::OPTIONS => success(&head.headers, Outcome::default()),
+            Ok(()) => return None,
+        };
+        Some(self.gate.finish(&head.headers, response))
     }
 }
 
@@ -75,9 +81,6 @@ impl Service {
     }
 
     async fn handle(&self, request: &Request) -> Result<Response, RestError> {
-        if request.method() == Method::OPTIONS {
-            return Ok(success(request, Outcome::default()));
-        }
         let routed = Arc::new(Routed::of(request)?);
         let outcome = match routed.access {
             Access::Read | Access::Search => Some(self.read(&routed).await?),
@@ -85,7 +88,7 @@ impl Service {
             Access::Write => None,
         };
         match outcome {
-            Some(outcome) => Ok(success(request, outcome)),
+            Some(outcome) => Ok(success(request.headers(), outcome)),
             None => Box::pin(self.write(request, &routed)).await,
         }
     }
@@ -159,7 +162,7 @@ impl Service {
         writer.prepare().await?;
         let outcome = self.decide(routed).await?;
         writer.write(&outcome.records).await?;
-        Ok(Attempt::Done(success(request, outcome)))
+        Ok(Attempt::Done(success(request.headers(), outcome)))
     }
 
     async fn forward(&self, request: &Request, url: &str) -> Result<Attempt, RestError> {
@@ -186,9 +189,9 @@ impl Service {
     }
 }
 
-fn success(request: &Request, outcome: Outcome) -> Response {
+fn success(request: &HeaderMap, outcome: Outcome) -> Response {
     let status = if outcome.body.is_empty() { StatusCode::NO_CONTENT } else { StatusCode::OK };
-    response(status, media_type(request.headers()), outcome.body)
+    response(status, media_type(request), outcome.body)
 }
 
 fn failure(request: &HeaderMap, error: &RestError) -> Response {
