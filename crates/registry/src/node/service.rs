@@ -6,9 +6,9 @@ use super::log::Log;
 use super::{RegistryConfig, listeners};
 use crate::rest::{Access, Outcome, RestError, Routed, Site};
 use crate::store::Store;
-use ottla_host::Host;
 use ottla_host::http::header::{ACCEPT, HeaderValue};
 use ottla_host::http::{Handler, Head, HeaderMap, HttpError, Method, Request, Response, StatusCode, response};
+use ottla_host::{Host, panics};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::oneshot;
@@ -129,9 +129,11 @@ impl Service {
     ) -> Result<T, RestError> {
         let (routed, state, site) = (routed.clone(), self.log.state.clone(), self.site.clone());
         let (sender, result) = oneshot::channel();
-        let job = move || drop(sender.send(work(&routed, &state.store.read(), &site)));
+        // The work only reads the store, so a panic in a parser leaves nothing half changed.
+        let job = move || drop(sender.send(panics::catch(|| work(&routed, &state.store.read(), &site))));
         self.host.tasks.offload("registry", Box::new(job)).await;
-        result.await.map_err(|_| RestError::Store("this node is stopping".to_owned()))
+        let caught = result.await.map_err(|_| RestError::Store("this node is stopping".to_owned()))?;
+        caught.map_err(|panic| RestError::Store(panic.to_string()))
     }
 
     /// Writes here or at the leader. During an election the request waits, because few clients retry for that long.
