@@ -22,6 +22,8 @@ impl Versions {
             let (subject, number) = version.target(reference);
             let missing = || format!("No schema reference found for subject \"{subject}\" and version {number}");
             let target = self.get(&subject, number, selection).ok_or_else(|| InvalidSchema(missing()))?;
+            // A known name counts too, because the references of a schema are walked once for each of its names.
+            bytes += size_of_val(reference) + reference.name.len() + subject.len();
             if names.insert(&reference.name) {
                 bytes += target.schema.len();
                 path.push((Some(reference.name.clone()), target, target.references.iter()));
