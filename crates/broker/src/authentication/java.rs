@@ -66,6 +66,7 @@ mod tests {
     fn setting_wins_over_the_section_of_a_listener_and_that_over_the_common_one() {
         let file = tempfile::NamedTempFile::new().unwrap();
         let sections = format!("KafkaServer {{ {PLAIN} username=all; }}; b.KafkaServer {{ {PLAIN} username=b; }};");
+        #[expect(clippy::disallowed_methods, reason = "the test writes the file that a user would")]
         std::fs::write(&file, sections).unwrap();
         let settings = format!("{BROKER}\nlistener.name.a.plain.sasl.jaas.config={PLAIN} username=a;");
         let mut config = BrokerConfig::parse(&properties::parse(&settings).unwrap()).unwrap();

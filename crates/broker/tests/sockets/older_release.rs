@@ -145,6 +145,7 @@ fn a_directory_with_a_journalled_compaction_opens_whole() {
     assert_eq!(values(&mut client, "orders", 0), [0, 1, 2].map(|at| (at, format!("order {at}"))));
     assert_eq!(values(&mut client, "changes", 0)[0], (1, "new".to_owned()), "the compacted record stays removed");
     assert_eq!(committed(&mut client), [(3, String::new()), (0, String::new())]);
+    #[expect(clippy::disallowed_methods, reason = "the test reads what the broker has written")]
     let active = fs::read(fixture.dir.path().join("changes-0/00000000000000000002.log")).unwrap();
     assert_eq!(ValidBatch::trusted(&active).unwrap().base_offset(), Offset(2));
 }

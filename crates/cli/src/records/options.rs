@@ -28,7 +28,7 @@ const MODERN_ONLY: &[&str] = &["group.remote.assignor"];
 
 impl Options {
     /// Checks all settings, and names those that do nothing here.
-    pub(crate) fn read(settings: BTreeMap<String, String>) -> Result<Options, Failure> {
+    pub(crate) fn read(settings: &BTreeMap<String, String>) -> Result<Options, Failure> {
         let mut translated = config::Given::default();
         settings.iter().for_each(|(name, value)| translated.set(name, value));
         let given =

@@ -89,7 +89,7 @@ impl Sum {
 
 /// Reads the records and prints the rates.
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
-    let mut options = Options::read(arguments.settings()?)?;
+    let mut options = Options::read(&arguments.settings()?)?;
     if !arguments.hide_header {
         let first = if arguments.show_detailed_stats { "time, threadId" } else { "start.time, end.time" };
         output::line(format_args!(

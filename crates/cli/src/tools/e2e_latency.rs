@@ -78,7 +78,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
     let servers = ("bootstrap.servers", test.brokers.as_str());
     let settings = with(&[servers, ("acks", &test.acks), ("linger.ms", "0"), ("batch.size", "1")]);
     let mut producer = Producer::start(Settings::read(test.topic.clone(), settings)?)?;
-    let options = Options::read(with(&[("auto.offset.reset", "latest")]))?;
+    let options = Options::read(&with(&[("auto.offset.reset", "latest")]))?;
     let subscription = Subscription::Topic(test.topic.clone());
     let mut consumer = Consumer::start(&test.brokers, subscription, options, |_| {})?;
     consumer.settle()?;

@@ -73,7 +73,7 @@ struct Range {
 
 /// Reads until the count or a signal ends it.
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
-    let options = Options::read(arguments.settings()?)?;
+    let options = Options::read(&arguments.settings()?)?;
     print("startup_complete", json!({}));
     let subscription = Subscription::Topic(arguments.topic.clone());
     let mut consumer = Consumer::start(&arguments.bootstrap_server, subscription, options, told)?;

@@ -124,7 +124,7 @@ impl Supervisor {
                 )),
             };
             match verdict {
-                Some(Some(wait)) => drop(self.shared.host.within(wait, orders.changed()).await),
+                Some(Some(wait)) => _ = self.shared.host.within(wait, orders.changed()).await,
                 Some(None) => drop(orders.changed().await),
                 None => continue,
             }

@@ -7,8 +7,8 @@
 //! 3. A deposed writer may still append a record with an id that is taken. Every store skips it, so that its client gets an
 //!    error, and the leader overwrites it before compaction keeps it.
 //!
-//! One race remains, as in Confluent's registry. A writer that is paused for a whole session between its decision and its
-//! append may overwrite a newer version of that subject, if its record uses no new id.
+//! One race remains, as in Confluent's registry. A writer that is paused or cut off for a whole session can still append
+//! its record later. Unless its id is taken, that record overwrites a newer version, config or mode of its subject.
 
 use super::{RegistryConfig, RegistryError, topic};
 use crate::record::Record;

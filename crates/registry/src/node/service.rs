@@ -150,7 +150,7 @@ impl Service {
             match attempt {
                 Attempt::Done(response) => return Ok(response),
                 Attempt::Again(error) if self.host.clock.monotonic() >= deadline => return Err(error),
-                Attempt::Again(_) => drop(self.host.within(RECONNECT_PAUSE, leaders.changed()).await),
+                Attempt::Again(_) => _ = self.host.within(RECONNECT_PAUSE, leaders.changed()).await,
             }
         }
     }

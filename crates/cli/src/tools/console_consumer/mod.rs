@@ -23,7 +23,7 @@ const POLL: Duration = Duration::from_millis(500);
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
     arguments.check()?;
     let format = Formatter::new(arguments.formatter.as_deref(), &arguments.formatter()?).map_err(Failure::new)?;
-    let mut options = Options::read(options::settings(arguments)?)?;
+    let mut options = Options::read(&options::settings(arguments)?)?;
     options.connect_timeout = arguments.patience().unwrap_or(Duration::MAX);
     let topic = || arguments.topic.clone().unwrap_or_default();
     let subscription = match (arguments.only()?, &arguments.include) {
