@@ -57,6 +57,8 @@ def _entry_name(entry: Any) -> str | None:
             return f"{kind} {name}"
         case {"definition": {"name": name}} | {"name": name, "importance": _}:
             return str(name)
+        case str() if entry.endswith("Converter"):
+            return entry
     return None
 
 

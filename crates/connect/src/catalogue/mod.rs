@@ -8,7 +8,7 @@ pub use info::{ConfigInfo, ConfigInfos, ConfigKeyInfo, ConfigValueInfo};
 use crate::config::rows;
 use crate::connectors::file_sink::FileSink;
 use crate::connectors::file_source::FileSource;
-use crate::convert::{CONVERTERS, ConverterClass, SIMPLE_HEADER};
+use crate::convert::{CONVERTERS, ConverterClass, SIMPLE_HEADER, WITH_REGISTRY};
 use crate::plugin::class::{Class, is_named};
 use crate::plugin::{Connector, process};
 use crate::transform::{PREDICATES, TRANSFORMS};
@@ -128,7 +128,8 @@ impl Catalogue {
 
     /// Returns the converters for `key`, `value` or `header`.
     pub(crate) fn converters(&self, part: &str) -> impl Iterator<Item = &'static ConverterClass> + Clone {
-        CONVERTERS.iter().chain(self.converters.iter().copied()).chain((part == "header").then_some(&SIMPLE_HEADER))
+        let of_part = if part == "header" { std::slice::from_ref(&SIMPLE_HEADER) } else { WITH_REGISTRY };
+        CONVERTERS.iter().chain(self.converters.iter().copied()).chain(of_part)
     }
 
     fn classes(&self) -> impl Iterator<Item = Entry> {

@@ -28,9 +28,6 @@ pub const CONVERTER_TYPE: Setting = Setting::new("converter.type", Kind::String,
 
 /// The converters for keys, values and headers.
 pub(crate) static CONVERTERS: &[ConverterClass] = &[
-    registry::AVRO,
-    registry::JSON_SCHEMA,
-    registry::PROTOBUF,
     primitive::class("org.apache.kafka.connect.converters.BooleanConverter", |_| Ok(primitive::of(Type::Boolean))),
     primitive::class("org.apache.kafka.connect.converters.ByteArrayConverter", |_| Ok(primitive::of(Type::Bytes))),
     primitive::class("org.apache.kafka.connect.converters.DoubleConverter", |_| Ok(primitive::of(Type::Float64))),
@@ -41,6 +38,9 @@ pub(crate) static CONVERTERS: &[ConverterClass] = &[
     json::CLASS,
     string::CLASS,
 ];
+
+/// The converters for keys and values only, because headers have no subject in a registry.
+pub(crate) static WITH_REGISTRY: &[ConverterClass] = &[registry::AVRO, registry::JSON_SCHEMA, registry::PROTOBUF];
 
 pub(crate) use header::SIMPLE_HEADER;
 

@@ -36,13 +36,7 @@ enum Missing {
 }
 
 pub(super) fn make<M: Mapping>(settings: &Properties) -> Result<Box<dyn Converter>, Invalid> {
-    let part = match settings.get("converter.type").map(String::as_str) {
-        Some("header") => {
-            return Err(Invalid::new("", "headers have no subject in a schema registry; use SimpleHeaderConverter"));
-        }
-        Some("key") => Part::Key,
-        _ => Part::Value,
-    };
+    let part = if settings.get("converter.type").is_some_and(|part| part == "key") { Part::Key } else { Part::Value };
     let (mapping, client) = (M::read(settings)?, RegistryClient::new(settings)?);
     Ok(Box::new(RegistryConverter {
         mapping,

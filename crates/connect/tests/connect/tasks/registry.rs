@@ -16,13 +16,13 @@ fn converter(class: &str, url: &str) -> String {
 async fn records_pass_through_each_format() {
     let world = World::start().await;
     let registry = Registry::local(world.broker.address(), &[]).await.unwrap();
-    world.append("in", "a\nb\n");
     for class in ["Avro", "Protobuf", "JsonSchema"] {
         let converter = converter(class, registry.url());
         let hoist = "transforms=h transforms.h.type=HoistField$Value transforms.h.field=line";
+        world.append(class, "a\nb\n");
         world.topics.create(class, 1).await;
         let _source =
-            world.run(&format!("FileStreamSource name=in{class} file=DIR/in topic={class} {converter} {hoist}"));
+            world.run(&format!("FileStreamSource name=in{class} file=DIR/{class} topic={class} {converter} {hoist}"));
         let _sink = world.run(&format!("Table name=out{class} directory=DIR topics={class} {converter}"));
         assert_eq!(world.lines(&format!("{class}-0"), 2).await, ["0:Struct{line=a}", "1:Struct{line=b}"]);
     }

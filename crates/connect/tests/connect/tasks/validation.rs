@@ -9,7 +9,8 @@ FileStreamSource topic=t flie=x => Unknown configuration "flie". Did you mean "f
 FileStreamSource topic=t batch.size=x => Invalid value x for configuration batch.size: Not a number of type INT
 FileStreamSink topics=t exactly.once.support=required => does not support exactly-once semantics
 FileStreamSink topics.regex=d.* errors.deadletterqueue.topic.name=dead => may not be matched by the regex
-Counter value.converter=Avro => Class Avro could not be found. Available classes are: org.apache.kafka
+Counter value.converter=Avro => Missing required configuration "value.converter.schema.registry.url"
+Counter header.converter=Avro => Class Avro could not be found. Available classes are: org.apache.kafka
 Counter value.converter=Json value.converter.schema.enable=false => Did you mean "value.converter.schemas.enable"?
 Counter value.converter=Json value.converter.schemas.enable=no => configuration value.converter.schemas.enable: Expected
 Counter transforms=t => Missing required configuration "transforms.t.type"
