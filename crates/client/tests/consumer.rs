@@ -446,6 +446,9 @@ async fn table_has_the_newest_committed_value_of_each_key() {
     let transaction = producer.begin().await.unwrap();
     transaction.send(NewRecord::to("numbers").key("a").value(None::<&str>)).await.unwrap();
     assert!(transaction.commit().await.unwrap().is_committed());
+    // A commit returns before its markers are written, but the next transaction begins only after them.
+    let next = producer.begin().await.unwrap();
+    next.send(NewRecord::to("numbers").key("c").value("5")).await.unwrap();
     within(table.catch_up()).await.unwrap();
     assert_eq!(table.rows::<String, String>().unwrap(), [("b".to_owned(), "2".to_owned())]);
 }

@@ -131,14 +131,16 @@ fn a_topic_deleted_under_a_waiting_fetch_is_told() {
     let mut reader = Client::connect(fixture.address);
     let mut client = Client::connect(fixture.address);
     let sent = batch(&[b"x"]);
-    assert_eq!(produce(&mut client, 0, &sent), (0, 0));
     let broker = fixture.broker.as_ref().expect("running");
     let partition = broker.server.cx.topic("t").expect("it is here").partition(0).expect("it is open").clone();
     let holders = Arc::strong_count(&partition);
-    let request = fetch_request(1, 20_000);
+    let request = fetch_request(0, 600_000);
     reader.send(ApiKey::Fetch, 11, 1, |out, version| request.encode(out, version));
     // A waiting request holds two references to the partition: one to read it and one to watch it.
-    while Arc::strong_count(&partition) < holders + 2 {
+    // The wait has an end, because `holders` may include the passing reference of a periodic task.
+    let clock = fixture.runtime.as_ref().expect("running").host().clock;
+    let began = clock.monotonic();
+    while Arc::strong_count(&partition) < holders + 2 && clock.monotonic().since(began).as_secs() < 10 {
         std::thread::yield_now();
     }
     let mut image = Image::default();
