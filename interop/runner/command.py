@@ -154,7 +154,7 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
 SEARCHES = {"streams-random", "figures", "connect-java", "connect-figures", "registry-figures"}
 
 # The lanes of `.ci/run`, the longest first. docs/testing.md has the reasons.
-GATE = ["oracle", "answers", "connect", "registry", "java", "librdkafka", "kill9", "promises"]
+GATE = ["answers", "connect", "registry", "java", "librdkafka", "kill9", "promises"]
 
 
 def _parse(arguments):

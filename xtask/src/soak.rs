@@ -10,6 +10,7 @@ const LINES_KEPT: usize = 40;
 
 /// The title and the shell command of each suite.
 const SUITES: &[(&str, &str)] = &[
+    ("Simulated replication: 10,000 seeds", "OTTLA_SEEDS=10000 cargo test --release -p ottla-replica --test cluster"),
     ("Simulation: 10,000 seeds, and all planted bugs", "OTTLA_SEEDS=10000 cargo test --release -p ottla-sim"),
     (
         "Simulated restarts in a cluster: 100 seeds",

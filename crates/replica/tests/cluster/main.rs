@@ -45,8 +45,8 @@ fn run(seed: u64) -> (u64, Met) {
 
 #[test]
 fn what_is_acknowledged_is_on_every_later_leader_and_all_come_together_again() {
-    let suite = seeds(1_000);
-    let is_whole = suite.end - suite.start >= 1_000;
+    let suite = seeds(300);
+    let is_whole = suite.end - suite.start >= 300;
     let mut met = Met::new();
     for seed in suite {
         let outcome = panic::catch_unwind(|| run(seed));
