@@ -15,6 +15,7 @@ const IMPORTS: &[(&str, &str)] = &[
     ("registry", "host wire messages client"),
     ("streams", "host wire messages client"),
     ("connect", "host wire messages client logging registry"),
+    ("databases", "host connect"),
     ("logging", "host"),
     ("log", "host wire messages"),
     ("metadata", "host wire messages"),
