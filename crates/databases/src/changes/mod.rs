@@ -1,0 +1,17 @@
+//! Changes of databases with Debezium's topics, records and offsets: all that does not depend on the database.
+
+mod config;
+mod database;
+mod snapshot;
+mod table;
+
+pub(crate) use config::Common;
+pub(crate) use config::choices::choices;
+pub(crate) use config::modes::{BinaryMode, DecimalMode, Modes, TimeMode, hex, semantic};
+pub(crate) use config::patterns::{Filter, Patterns};
+pub(crate) use config::rows::OnFailure;
+pub(crate) use database::{
+    Change, Chunk, Database, Event, Flavor, Offset, Operation, Origin, Position, Query, Row, Session, Start, Stream,
+};
+pub(crate) use snapshot::{Seen, Transaction};
+pub(crate) use table::{Column, Table, TableId};
