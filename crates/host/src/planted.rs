@@ -123,10 +123,34 @@ pub enum Bug {
     HastyCommit,
     /// A consumer keeps its position when a topic is created again.
     KeptPosition,
+    /// A share partition confirms an acknowledgement before its state is written.
+    EarlyConfirmation,
+    /// A share partition takes a hole between stored ranges for compaction.
+    SkippedHole,
+    /// A record stays locked after the session of its holder has ended.
+    OrphanedLock,
+    /// A repeated delivery does not raise the delivery count.
+    UncountedDelivery,
+    /// The start of a share partition passes an unfinished record.
+    HastyStart,
+    /// The share coordinator accepts a write of a deposed leader.
+    DeposedWriter,
+    /// A snapshot of a share partition lacks the updates since the last one.
+    BareSnapshot,
+    /// A record is archived before its dead letter is written.
+    EarlyArchive,
+    /// The next record of a key is delivered while the one before waits for its retry.
+    ReleasedKey,
+    /// The next record of a key is delivered before the end of the one before is stored.
+    EarlyKey,
+    /// A member of a streams group is given a task that another has not released.
+    EarlyTask,
+    /// A conversion between a classic group and a streams group loses its offsets.
+    LostOffsets,
 }
 
 /// All of them.
-pub const ALL: [Bug; 55] = [
+pub const ALL: [Bug; 67] = [
     Bug::AckBeforeFlush,
     Bug::SkippedTruncate,
     Bug::LostSnapshot,
@@ -182,6 +206,18 @@ pub const ALL: [Bug; 55] = [
     Bug::ForgottenRewind,
     Bug::HastyCommit,
     Bug::KeptPosition,
+    Bug::EarlyConfirmation,
+    Bug::SkippedHole,
+    Bug::OrphanedLock,
+    Bug::UncountedDelivery,
+    Bug::HastyStart,
+    Bug::DeposedWriter,
+    Bug::BareSnapshot,
+    Bug::EarlyArchive,
+    Bug::ReleasedKey,
+    Bug::EarlyKey,
+    Bug::EarlyTask,
+    Bug::LostOffsets,
 ];
 
 #[cfg(any(debug_assertions, feature = "planted"))]

@@ -181,6 +181,7 @@ const SEEDS_TO_CATCH: u64 = 1000;
 fn world_of(bug: Bug) -> Option<World> {
     Some(match bug {
         Bug::KeptEligible | Bug::HastyLastLeader | Bug::EarlyUnfence => return None,
+        Bug::EarlyTask | Bug::LostOffsets => return None,
         Bug::EarlyFetch | Bug::KeptVoters => return None,
         Bug::UncountedMember
         | Bug::EarlyTakeBack
@@ -189,6 +190,16 @@ fn world_of(bug: Bug) -> Option<World> {
         | Bug::BlindTruncation
         | Bug::EarlyAdoption
         | Bug::LateRecords => return None,
+        Bug::EarlyConfirmation
+        | Bug::SkippedHole
+        | Bug::OrphanedLock
+        | Bug::UncountedDelivery
+        | Bug::HastyStart
+        | Bug::DeposedWriter
+        | Bug::BareSnapshot
+        | Bug::EarlyArchive
+        | Bug::ReleasedKey
+        | Bug::EarlyKey => return None,
         Bug::EarlyWatermark | Bug::LateEpochFence => partition_world,
         Bug::EarlyAnswer
         | Bug::KeptState
