@@ -209,6 +209,12 @@ impl Image {
         self.configs.get(resource)
     }
 
+    /// Returns the settings of a group; None when it has none of its own.
+    #[must_use]
+    pub fn group_configs(&self, name: &str) -> Option<&Configs> {
+        self.configs(&ConfigResource::group(name)).map(|configs| &**configs)
+    }
+
     /// The overrides of a topic; None when it has none.
     #[must_use]
     pub fn topic_configs(&self, name: &str) -> Option<&Arc<Configs>> {

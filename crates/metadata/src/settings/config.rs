@@ -7,6 +7,7 @@ pub mod groups;
 mod provided;
 mod quorum;
 mod quotas;
+pub mod shares;
 mod tokens;
 pub mod transactions;
 
@@ -100,6 +101,8 @@ pub struct BrokerConfig {
     pub mutation_windows: Windows,
     /// Groups and their offsets.
     pub groups: groups::GroupsConfig,
+    /// Share groups.
+    pub shares: shares::SharesConfig,
     /// Transactions.
     pub transactions: transactions::TransactionsConfig,
     /// Log compaction.

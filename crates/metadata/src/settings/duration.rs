@@ -1,12 +1,15 @@
 //! Durations as Java writes them: `PnDTnHnMn.nS`.
 
+use std::time::Duration;
+
 /// Seconds of each unit, with whether it stands behind the `T`.
 const UNITS: [(char, i128, bool); 4] = [('D', 86_400, false), ('H', 3_600, true), ('M', 60, true), ('S', 1, true)];
 const NANOS: i128 = 1_000_000_000;
 
-/// Whether `text` is a duration that is not negative.
-pub(super) fn is_duration(text: &str) -> bool {
-    nanos(&text.to_ascii_uppercase()).is_some_and(|nanos| nanos >= 0)
+/// Returns the duration that `text` stands for, in whole milliseconds, unless it is negative.
+pub(super) fn parse_duration(text: &str) -> Option<Duration> {
+    let nanos = nanos(&text.to_ascii_uppercase()).filter(|nanos| *nanos >= 0)?;
+    Some(Duration::from_millis(i64::try_from(nanos / 1_000_000).unwrap_or(i64::MAX).unsigned_abs()))
 }
 
 fn nanos(text: &str) -> Option<i128> {

@@ -3,7 +3,6 @@
 use ottla_host::setting::{Kind, Setting, Valid};
 
 const INLINE: &str = "partitions are assigned on the task of the group's partition";
-const NO_SHARES: &str = "there are no share groups in this release";
 const NO_STREAMS: &str = "groups of Kafka Streams with tasks assigned by the broker are not served";
 
 /// Broker settings that a group's own value must keep to.
@@ -45,16 +44,16 @@ pub const ROWS: &[GroupSetting] = &[
     row(Setting::new("consumer.heartbeat.interval.ms", Kind::Int, "5000").valid(Valid::AtLeast(1)).doc("Time between two heartbeats of a member of this group."), "group.consumer.heartbeat.interval.ms", Bounds::Between("group.consumer.min.heartbeat.interval.ms", "group.consumer.max.heartbeat.interval.ms")),
     row(Setting::new("consumer.assignment.interval.ms", Kind::Int, "1000").valid(Valid::AtLeast(0)).doc("Least time between two assignments of this group."), "group.consumer.assignment.interval.ms", Bounds::Between("group.consumer.min.assignment.interval.ms", "group.consumer.max.assignment.interval.ms")),
     row(Setting::new("consumer.assignor.offload.enable", Kind::Boolean, "true").internal().without_effect(INLINE), "group.consumer.assignor.offload.enable", Bounds::Free),
-    row(Setting::new("share.session.timeout.ms", Kind::Int, "45000").valid(Valid::AtLeast(1)).without_effect(NO_SHARES), "group.share.session.timeout.ms", Bounds::Between("group.share.min.session.timeout.ms", "group.share.max.session.timeout.ms")),
-    row(Setting::new("share.heartbeat.interval.ms", Kind::Int, "5000").valid(Valid::AtLeast(1)).without_effect(NO_SHARES), "group.share.heartbeat.interval.ms", Bounds::Between("group.share.min.heartbeat.interval.ms", "group.share.max.heartbeat.interval.ms")),
-    row(Setting::new("share.record.lock.duration.ms", Kind::Int, "30000").valid(Valid::AtLeast(1000)).without_effect(NO_SHARES), "group.share.record.lock.duration.ms", Bounds::Between("group.share.min.record.lock.duration.ms", "group.share.max.record.lock.duration.ms")),
-    row(Setting::new("share.delivery.count.limit", Kind::Int, "5").valid(Valid::AtLeast(2)).without_effect(NO_SHARES), "group.share.delivery.count.limit", Bounds::Between("group.share.min.delivery.count.limit", "group.share.max.delivery.count.limit")),
-    row(Setting::new("share.partition.max.record.locks", Kind::Int, "2000").valid(Valid::AtLeast(100)).without_effect(NO_SHARES), "group.share.partition.max.record.locks", Bounds::Between("group.share.min.partition.max.record.locks", "group.share.max.partition.max.record.locks")),
-    own(Setting::new("share.auto.offset.reset", Kind::String, "latest").without_effect(NO_SHARES)),
-    own(Setting::new("share.isolation.level", Kind::String, "read_uncommitted").valid(Valid::OneOf(&["read_committed", "read_uncommitted"])).without_effect(NO_SHARES)),
-    own(Setting::new("share.renew.acknowledge.enable", Kind::Boolean, "true").without_effect(NO_SHARES)),
-    row(Setting::new("share.assignment.interval.ms", Kind::Int, "1000").valid(Valid::AtLeast(0)).without_effect(NO_SHARES), "group.share.assignment.interval.ms", Bounds::Between("group.share.min.assignment.interval.ms", "group.share.max.assignment.interval.ms")),
-    row(Setting::new("share.assignor.offload.enable", Kind::Boolean, "true").internal().without_effect(NO_SHARES), "group.share.assignor.offload.enable", Bounds::Free),
+    row(Setting::new("share.session.timeout.ms", Kind::Int, "45000").valid(Valid::AtLeast(1)).doc("Silence after which a member of this share group counts as gone."), "group.share.session.timeout.ms", Bounds::Between("group.share.min.session.timeout.ms", "group.share.max.session.timeout.ms")),
+    row(Setting::new("share.heartbeat.interval.ms", Kind::Int, "5000").valid(Valid::AtLeast(1)).doc("Time between two heartbeats of a member of this share group."), "group.share.heartbeat.interval.ms", Bounds::Between("group.share.min.heartbeat.interval.ms", "group.share.max.heartbeat.interval.ms")),
+    row(Setting::new("share.record.lock.duration.ms", Kind::Int, "30000").valid(Valid::AtLeast(1000)).doc("How long a member of this share group holds a record before it is delivered again."), "group.share.record.lock.duration.ms", Bounds::Between("group.share.min.record.lock.duration.ms", "group.share.max.record.lock.duration.ms")),
+    row(Setting::new("share.delivery.count.limit", Kind::Int, "5").valid(Valid::AtLeast(2)).doc("Deliveries after which this share group gives up on a record."), "group.share.delivery.count.limit", Bounds::Between("group.share.min.delivery.count.limit", "group.share.max.delivery.count.limit")),
+    row(Setting::new("share.partition.max.record.locks", Kind::Int, "2000").valid(Valid::AtLeast(100)).doc("Most unfinished records that this share group has in flight in one partition."), "group.share.partition.max.record.locks", Bounds::Between("group.share.min.partition.max.record.locks", "group.share.max.partition.max.record.locks")),
+    own(Setting::new("share.auto.offset.reset", Kind::String, "latest").doc("Where this share group starts in a topic that is new to it: latest, earliest or by_duration:PnDTnHnMn.nS.")),
+    own(Setting::new("share.isolation.level", Kind::String, "read_uncommitted").valid(Valid::OneOf(&["read_committed", "read_uncommitted"])).doc("With read_committed this share group skips aborted records and waits for open transactions.")),
+    own(Setting::new("share.renew.acknowledge.enable", Kind::Boolean, "true").doc("Whether members of this share group may renew their locks.")),
+    row(Setting::new("share.assignment.interval.ms", Kind::Int, "1000").valid(Valid::AtLeast(0)).doc("Least time between two assignments of this share group."), "group.share.assignment.interval.ms", Bounds::Between("group.share.min.assignment.interval.ms", "group.share.max.assignment.interval.ms")),
+    row(Setting::new("share.assignor.offload.enable", Kind::Boolean, "true").internal().without_effect("partitions are assigned on the task of the group's partition"), "group.share.assignor.offload.enable", Bounds::Free),
     row(Setting::new("streams.session.timeout.ms", Kind::Int, "45000").valid(Valid::AtLeast(1)).without_effect(NO_STREAMS), "group.streams.session.timeout.ms", Bounds::Between("group.streams.min.session.timeout.ms", "group.streams.max.session.timeout.ms")),
     row(Setting::new("streams.heartbeat.interval.ms", Kind::Int, "5000").valid(Valid::AtLeast(1)).without_effect(NO_STREAMS), "group.streams.heartbeat.interval.ms", Bounds::Between("group.streams.min.heartbeat.interval.ms", "group.streams.max.heartbeat.interval.ms")),
     row(Setting::new("streams.num.standby.replicas", Kind::Int, "0").valid(Valid::AtLeast(0)).without_effect(NO_STREAMS), "group.streams.num.standby.replicas", Bounds::AtMost("group.streams.max.standby.replicas")),
@@ -66,6 +65,10 @@ pub const ROWS: &[GroupSetting] = &[
     row(Setting::new("streams.rack.aware.assignment.tags", Kind::List, "").low().without_effect(NO_STREAMS), "group.streams.rack.aware.assignment.tags", Bounds::Free),
     row(Setting::new("streams.acceptable.recovery.lag", Kind::Long, "10000").valid(Valid::AtLeast(0)).internal().without_effect(NO_STREAMS), "group.streams.acceptable.recovery.lag", Bounds::Free),
     row(Setting::new("streams.assignor.name", Kind::String, "").null().without_effect(NO_STREAMS), "group.streams.assignors", Bounds::Free),
-    own(Setting::new("errors.deadletterqueue.topic.name", Kind::String, "").without_effect(NO_SHARES)),
-    own(Setting::new("errors.deadletterqueue.copy.record.enable", Kind::Boolean, "false").without_effect(NO_SHARES)),
+    own(Setting::new("errors.deadletterqueue.topic.name", Kind::String, "").doc("Topic that gets a dead letter for each record that this share group rejects or gives up on; empty for none.")),
+    own(Setting::new("errors.deadletterqueue.copy.record.enable", Kind::Boolean, "false").doc("Whether dead letters of this share group hold the key and value of their record.")),
+    own(Setting::new("ottla.share.ordering", Kind::String, "none").valid(Valid::OneOf(&["none", "key"])).doc("With key, a record is delivered only when the earlier records of its key in its partition are finished.")),
+    own(Setting::new("ottla.share.retry.backoff.ms", Kind::Int, "0").valid(Valid::AtLeast(0)).doc("Wait before a record is delivered a second time. It doubles with each further delivery.")),
+    own(Setting::new("ottla.share.retry.backoff.max.ms", Kind::Int, "60000").valid(Valid::AtLeast(0)).doc("Longest wait before a record is delivered again.")),
+    own(Setting::new("ottla.share.delay.ms", Kind::Long, "-1").valid(Valid::Between(-1, 315_360_000_000)).doc("A record is delivered once its timestamp plus this time has passed; -1 delivers at once.")),
 ];

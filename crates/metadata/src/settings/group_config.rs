@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use ottla_host::setting::{Effect, Fault, Value};
 
+use super::config::shares::ShareStart;
 use super::describe::{Configs, Layers};
-use super::duration::is_duration;
 use super::group::{Bounds, GroupSetting, ROWS};
 
 /// Session and heartbeat of each kind of group: the first must be longer.
@@ -91,8 +91,7 @@ fn check_tags(overrides: &Configs) -> Result<(), Fault> {
 
 fn check_reset(row: &GroupSetting, text: &str) -> Result<(), Fault> {
     let text = text.trim();
-    let is_known = matches!(text, "earliest" | "latest") || text.strip_prefix("by_duration:").is_some_and(is_duration);
-    if row.setting.name != RESET || is_known {
+    if row.setting.name != RESET || ShareStart::parse(text).is_some() {
         return Ok(());
     }
     Err(Fault(format!(

@@ -58,6 +58,6 @@ pub const ROWS: &[TopicSetting] = &[
     row(Setting::new("remote.copy.lag.ms", Kind::Long, "0").valid(Valid::AtLeast(-1)).without_effect(NO_TIERS), &[("log.remote.copy.lag.ms", Same)]),
     row(Setting::new("remote.copy.lag.bytes", Kind::Long, "-1").valid(Valid::AtLeast(-1)).without_effect(NO_TIERS), &[("log.remote.copy.lag.bytes", Same)]),
     row(Setting::new("remote.log.delete.on.disable", Kind::Boolean, "false").without_effect(NO_TIERS), &[]),
-    row(Setting::new("errors.deadletterqueue.group.enable", Kind::Boolean, "false").without_effect("there are no share groups in this release"), &[]),
+    row(Setting::new("errors.deadletterqueue.group.enable", Kind::Boolean, "false").doc("Whether share groups may write their dead letters to this topic."), &[]),
     row(Setting::new("internal.segment.bytes", Kind::Int, "").null().internal().without_effect("it serves Kafka's own tests"), &[]),
 ];

@@ -67,6 +67,8 @@ pub struct TopicConfig {
     pub follower_throttled: ReplicaSet,
     /// `compression.type` with the level of its codec; None where batches stay as their producers compressed them.
     pub compression: Option<Compression>,
+    /// `errors.deadletterqueue.group.enable`.
+    pub accepts_dead_letters: bool,
     /// `message.timestamp.type`.
     pub timestamp_type: TimestampType,
     /// `message.timestamp.before.max.ms`.
@@ -114,6 +116,7 @@ impl TopicConfig {
             leader_throttled: ReplicaSet::read(&read.list("leader.replication.throttled.replicas")),
             follower_throttled: ReplicaSet::read(&read.list("follower.replication.throttled.replicas")),
             compression: read.compression(),
+            accepts_dead_letters: read.value("errors.deadletterqueue.group.enable") == Value::Boolean(true),
             timestamp_type: match read.value("message.timestamp.type") {
                 Value::Text(text) if text == "LogAppendTime" => TimestampType::LogAppendTime,
                 _ => TimestampType::CreateTime,

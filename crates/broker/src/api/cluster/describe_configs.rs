@@ -133,9 +133,11 @@ fn describe_group(cx: &Cx, name: &str) -> Result<Vec<Described>, Refused> {
     }
     let image = cx.image();
     let layers = cx.control().rules().layers(&image);
-    let own = image.configs(&ConfigResource::group(name)).map(|configs| &**configs);
-    let described = group::ROWS.iter().map(|row| (row.setting.internal, layers.describe_group(row, own)));
-    // Kafka lists internal settings only if they are set explicitly.
+    let own = image.group_configs(name);
+    // Kafka lists internal settings only if they are set explicitly. Ours are treated alike: a tool that copies a group's
+    // settings to Apache Kafka would be refused for their names.
+    let is_internal = |row: &group::GroupSetting| row.setting.internal || row.setting.name.starts_with("ottla.");
+    let described = group::ROWS.iter().map(|row| (is_internal(row), layers.describe_group(row, own)));
     let shown = described.filter(|(is_internal, config)| !is_internal || config.source != Source::Default);
     Ok(shown.map(|(_, config)| config).collect())
 }

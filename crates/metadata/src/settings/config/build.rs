@@ -5,6 +5,7 @@ mod cleaner;
 mod groups;
 mod quorum;
 mod selection;
+mod shares;
 mod transactions;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -130,6 +131,7 @@ pub(super) fn build(given: &Configs, mut warnings: Vec<String>) -> Result<Broker
         replication_windows: windows(read, "replication.quota.window.num", "replication.quota.window.size.seconds"),
         mutation_windows: windows(read, "controller.quota.window.num", "controller.quota.window.size.seconds"),
         groups: groups::groups(read)?,
+        shares: shares::shares(read)?,
         transactions: transactions::transactions(read),
         cleaner: cleaner::cleaner(read),
         log,

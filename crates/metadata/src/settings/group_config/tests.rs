@@ -1,6 +1,6 @@
 use super::{Exceeding, check_overrides, exceeding};
 use crate::settings::describe::{Configs, Layers, Source};
-use crate::settings::duration::is_duration;
+use crate::settings::duration::parse_duration;
 use crate::settings::group::{Bounds, ROWS};
 use crate::settings::{broker, group_config};
 
@@ -75,7 +75,7 @@ fn share_groups_begin_at_a_place_or_a_duration() {
     }
     assert!(fault(&[("share.auto.offset.reset", "none")]).ends_with("'by_duration:<PnDTnHnMn.nS>'."));
     for bad in ["", "P", "PT", "1H", "P1H", "PT1D", "PT1M1H", "-PT1S", "PT-1S", "PT1.5H", "P1DT", "PT1S1S"] {
-        assert!(!is_duration(bad), "{bad}");
+        assert_eq!(parse_duration(bad), None, "{bad}");
     }
 }
 

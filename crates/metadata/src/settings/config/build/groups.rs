@@ -121,20 +121,20 @@ fn assignors(given: &[String]) -> Result<Vec<String>, Fault> {
     Ok(names)
 }
 
+/// Reads the number of the codec of an internal topic.
+pub(super) fn codec(read: &Given<'_>, name: &'static str) -> Result<u8, Fault> {
+    let codec = read.number(name);
+    let known = u8::try_from(codec).ok().filter(|codec| i64::from(*codec) < CODECS);
+    known.ok_or_else(|| Fault(format!("{name}={codec}: the codecs are 0 none, 1 gzip, 2 snappy, 3 lz4, 4 zstd")))
+}
+
 fn offsets(read: &Given<'_>) -> Result<OffsetsConfig, Fault> {
-    let codec = read.number("offsets.topic.compression.codec");
-    let topic_codec = u8::try_from(codec).ok().filter(|codec| i64::from(*codec) < CODECS);
-    let topic_codec = topic_codec.ok_or_else(|| {
-        Fault(format!(
-            "offsets.topic.compression.codec={codec}: the codecs are 0 none, 1 gzip, 2 snappy, 3 lz4, 4 zstd"
-        ))
-    })?;
     Ok(OffsetsConfig {
         metadata_bytes_max: read.size("offset.metadata.max.bytes"),
         retention: Duration::from_secs(60 * read.unsigned("offsets.retention.minutes")),
         check_interval: millis(read, "offsets.retention.check.interval.ms"),
         commit_timeout: millis(read, "offsets.commit.timeout.ms"),
         load_bytes: read.size("offsets.load.buffer.size"),
-        topic_codec,
+        topic_codec: codec(read, "offsets.topic.compression.codec")?,
     })
 }
