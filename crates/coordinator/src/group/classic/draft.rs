@@ -2,11 +2,11 @@
 
 use super::Timer;
 use super::command::{Answer, Identity};
-use super::decide::{Outcome, Scope};
-use super::group::{self, ClassicGroup, Delta, Head, Soft, State, subscribed};
+use super::group::{self, ClassicGroup, Delta, Head, State, VolatileChange, subscribed};
 use super::member::{Member, nothing};
 use crate::group::fault::Fault;
 use crate::group::record::Record;
+use crate::group::{ChangeList, DecisionContext};
 use crate::machine::Ticket;
 use ottla_messages::records::group::{GroupMetadataKey, GroupMetadataValue, MemberMetadata};
 use std::collections::BTreeMap;
@@ -15,7 +15,7 @@ use std::time::Duration;
 
 /// A group during a decision. The cost depends on the size of the change, not on the size of the group.
 pub struct Draft<'a> {
-    pub(super) scope: Scope<'a>,
+    pub(super) context: DecisionContext<'a>,
     base: &'a ClassicGroup,
     /// The new state of the group, without its members.
     pub(super) head: Head,
@@ -24,21 +24,24 @@ pub struct Draft<'a> {
     /// Instance ids whose member has changed; None for a released id.
     instances: BTreeMap<Arc<str>, Option<Arc<str>>>,
     pending: BTreeMap<Arc<str>, bool>,
-    outcome: Outcome,
+    /// They are applied last, after the records and the volatile change.
+    timers: ChangeList<ClassicGroup>,
+    out: ChangeList<ClassicGroup>,
 }
 
 impl<'a> Draft<'a> {
     /// Starts a draft without changes.
     #[must_use]
-    pub fn new(scope: Scope<'a>, base: &'a ClassicGroup) -> Draft<'a> {
+    pub fn new(context: DecisionContext<'a>, base: &'a ClassicGroup) -> Draft<'a> {
         Draft {
-            scope,
+            context,
             base,
             head: base.head.clone(),
             members: BTreeMap::new(),
             instances: BTreeMap::new(),
             pending: BTreeMap::new(),
-            outcome: Outcome::default(),
+            timers: ChangeList::new(context.group),
+            out: ChangeList::new(context.group),
         }
     }
 
@@ -46,13 +49,13 @@ impl<'a> Draft<'a> {
     /// its metadata for the chosen protocol. `empty` is a group without members.
     #[must_use]
     pub fn assemble(
-        scope: Scope<'a>,
+        context: DecisionContext<'a>,
         empty: &'a ClassicGroup,
         generation: i32,
         members: Vec<Member>,
         assign: impl Fn(&Member, &[u8]) -> Arc<[u8]>,
     ) -> Draft<'a> {
-        let mut draft = Draft::new(scope, empty);
+        let mut draft = Draft::new(context, empty);
         draft.head.generation = generation;
         draft.head.protocol_type = Some(Arc::from(super::CONSUMER));
         draft.head.leader = members.iter().map(|member| &member.id).min().cloned();
@@ -72,18 +75,19 @@ impl<'a> Draft<'a> {
         draft
     }
 
-    /// Returns the outcome of the decision.
+    /// Returns the result of the decision.
     #[must_use]
-    pub fn finish(self) -> Outcome {
-        let Draft { base, head, members, pending, mut outcome, .. } = self;
+    pub fn finish(self) -> ChangeList<ClassicGroup> {
+        let Draft { base, head, members, pending, timers, mut out, .. } = self;
         if !members.is_empty() || !pending.is_empty() || head != base.head {
-            outcome.soft = Some(Soft(Box::new(Delta { head, members, pending })));
+            out.note(VolatileChange(Box::new(Delta { head, members, pending })));
         }
-        outcome
+        out.changes.extend(timers.changes);
+        out
     }
 
     pub(super) fn answer(&mut self, ticket: Ticket, answer: Result<Answer, Fault>) {
-        self.outcome.answers.push((ticket, answer));
+        self.out.answers.push((ticket, answer.map(crate::group::Answer::Classic)));
     }
 
     pub(super) fn refuse(&mut self, ticket: Ticket, fault: Fault) {
@@ -91,11 +95,11 @@ impl<'a> Draft<'a> {
     }
 
     pub(super) fn set_timer(&mut self, timer: Timer, after: Duration) {
-        self.outcome.timers.push((timer, Some(self.scope.now.monotonic + after)));
+        self.timers.set_timer(timer, self.context.now.monotonic + after);
     }
 
     pub(super) fn end_timer(&mut self, timer: Timer) {
-        self.outcome.timers.push((timer, None));
+        self.timers.end_timer(timer);
     }
 
     pub(super) fn member(&self, id: &str) -> Option<&Arc<Member>> {
@@ -198,7 +202,7 @@ impl<'a> Draft<'a> {
 
     pub(super) fn become_state(&mut self, state: State) {
         self.head.state = state;
-        self.head.since = Some(self.scope.now.wall);
+        self.head.since = Some(self.context.now.wall);
         self.head.tally.unsynced = match state {
             State::Empty | State::Preparing(_) => 0,
             State::Completing | State::Stable => self.members().filter(|member| self.head.owes(member)).count(),
@@ -223,7 +227,7 @@ impl<'a> Draft<'a> {
             current_state_timestamp: self.head.since.map_or(-1, |since| since.0),
             members: members.iter().map(|member| written(member, protocol.as_deref().unwrap_or_default())).collect(),
         };
-        self.outcome.records.push(Record::Classic(key(self.scope.group), Some(value)));
+        self.out.record(Record::Classic(key(self.context.group), Some(value)));
     }
 }
 

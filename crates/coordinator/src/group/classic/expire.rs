@@ -29,7 +29,7 @@ pub(super) fn session(draft: &mut Draft<'_>, id: &Arc<str>) {
 pub(super) fn join(draft: &mut Draft<'_>) {
     match draft.head.state {
         State::Preparing(Some(Initial { delay, remaining, has_grown: true })) if !remaining.is_zero() => {
-            let next = draft.scope.initial_delay.min(remaining);
+            let next = draft.context.initial_delay().min(remaining);
             let remaining = remaining.saturating_sub(delay);
             draft.head.state = State::Preparing(Some(Initial { delay: next, remaining, has_grown: false }));
             draft.set_timer(Timer::Join, next);

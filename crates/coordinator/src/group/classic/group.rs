@@ -170,7 +170,7 @@ pub struct ClassicGroup {
 
 /// A volatile change of a group. It holds the new values of the changed parts.
 #[derive(Clone, PartialEq, Debug)]
-pub struct Soft(pub(super) Box<Delta>);
+pub struct VolatileChange(pub(super) Box<Delta>);
 
 #[derive(Clone, PartialEq, Debug)]
 pub(super) struct Delta {
@@ -230,7 +230,7 @@ impl ClassicGroup {
     }
 
     /// Applies a change that was decided.
-    pub fn apply(&mut self, soft: Soft) {
+    pub fn apply(&mut self, soft: VolatileChange) {
         let Delta { head, members, pending } = *soft.0;
         self.head = head;
         self.put_all(members);
@@ -359,7 +359,12 @@ impl ClassicGroup {
     }
 
     /// Checks that `who` may commit offsets in `generation`. A client outside the group passes a negative generation.
-    pub fn validate_commit(&self, who: &Identity, generation: i32, is_transactional: bool) -> Result<(), Fault> {
+    pub(super) fn validate_committer(
+        &self,
+        who: &Identity,
+        generation: i32,
+        is_transactional: bool,
+    ) -> Result<(), Fault> {
         if generation < 0 && self.is_empty() {
             return Ok(());
         }
@@ -373,11 +378,6 @@ impl ClassicGroup {
             return Err(Fault::RebalanceInProgress);
         }
         Ok(())
-    }
-
-    /// Checks that single offsets may be deleted. A group of consumers allows it only for topics without a subscriber.
-    pub fn validate_offset_delete(&self, group: &Arc<str>) -> Result<(), Fault> {
-        if self.is_empty() || self.is_consumers() { Ok(()) } else { Err(Fault::NonEmptyGroup(group.clone())) }
     }
 
     pub(super) fn validate_generation(&self, generation: i32) -> Result<(), Fault> {

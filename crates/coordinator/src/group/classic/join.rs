@@ -2,11 +2,12 @@
 
 use super::Timer;
 use super::command::{Answer, Join, Joined};
-use super::decide::{Outcome, Scope};
+use super::decide::answer;
 use super::draft::Draft;
 use super::group::{ClassicGroup, State};
 use super::member::{Member, Timeouts, millis};
 use crate::group::fault::Fault;
+use crate::group::{ChangeList, DecisionContext};
 use crate::machine::Ticket;
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,8 +16,8 @@ use std::time::Duration;
 const NEW_MEMBER_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// Checks the session timeout against the broker's bounds. This check comes first for every type of group.
-pub fn validate(scope: Scope<'_>, join: &Join) -> Result<(), Fault> {
-    let range = scope.settings.classic_session;
+pub fn validate(context: DecisionContext<'_>, join: &Join) -> Result<(), Fault> {
+    let range = context.settings.classic_session;
     let is_allowed = join.session_timeout_ms >= 0 && {
         let timeout = millis(join.session_timeout_ms);
         range.min <= timeout && timeout <= range.max
@@ -24,21 +25,26 @@ pub fn validate(scope: Scope<'_>, join: &Join) -> Result<(), Fault> {
     if is_allowed { Ok(()) } else { Err(Fault::InvalidSessionTimeout(join.session_timeout_ms)) }
 }
 
-pub(super) fn join(scope: Scope<'_>, group: Option<&ClassicGroup>, join: Join, ticket: Ticket) -> Outcome {
+pub(super) fn join(
+    context: DecisionContext<'_>,
+    group: Option<&ClassicGroup>,
+    join: Join,
+    ticket: Ticket,
+) -> ChangeList<ClassicGroup> {
     let Some(group) = group else {
         if !join.who.member_id.is_empty() {
-            return Outcome::answer(ticket, Err(Fault::UnknownMember(join.who.member_id)));
+            return answer(context, ticket, Err(Fault::UnknownMember(join.who.member_id)));
         }
-        let fresh = ClassicGroup::new(Some(scope.now.wall));
-        let mut draft = Draft::new(scope, &fresh);
+        let fresh = ClassicGroup::new(Some(context.now.wall));
+        let mut draft = Draft::new(context, &fresh);
         // This record makes the group known to later coordinators.
         draft.write();
         return match draft.accept(&join, ticket) {
             Ok(()) => draft.finish(),
-            Err(fault) => Outcome::answer(ticket, Err(fault)),
+            Err(fault) => answer(context, ticket, Err(fault)),
         };
     };
-    let mut draft = Draft::new(scope, group);
+    let mut draft = Draft::new(context, group);
     if let Err(fault) = draft.accept(&join, ticket) {
         draft.refuse(ticket, fault);
     }
@@ -53,7 +59,7 @@ impl Draft<'_> {
                 self.remove(id);
                 self.set_pending(id, false);
             }
-            return Err(Fault::GroupMaxSize(self.scope.settings.classic_size_max));
+            return Err(Fault::GroupMaxSize(self.context.settings.classic_size_max));
         }
         if !self.head.supports(&join.protocol_type, &join.protocols) {
             return Err(Fault::InconsistentProtocol);
@@ -63,7 +69,7 @@ impl Draft<'_> {
 
     /// During the join phase only members that have joined count, so the last members to arrive are refused.
     fn has_room(&self, id: &str) -> bool {
-        let max = self.scope.settings.classic_size_max;
+        let max = self.context.settings.classic_size_max;
         let member = self.member(id);
         match self.head.state {
             State::Empty => true,

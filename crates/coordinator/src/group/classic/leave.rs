@@ -1,20 +1,26 @@
 //! LeaveGroup: removes members at once and rebalances the group.
 
 use super::command::{Answer, Identity, Leave, Left, LeftMember};
-use super::decide::{Outcome, Scope};
+use super::decide::answer;
 use super::draft::Draft;
 use super::group::{ClassicGroup, State};
 use crate::group::fault::Fault;
+use crate::group::{ChangeList, DecisionContext};
 use crate::machine::Ticket;
 use std::sync::Arc;
 
-pub(super) fn leave(scope: Scope<'_>, group: Option<&ClassicGroup>, leave: Leave, ticket: Ticket) -> Outcome {
+pub(super) fn leave(
+    context: DecisionContext<'_>,
+    group: Option<&ClassicGroup>,
+    leave: Leave,
+    ticket: Ticket,
+) -> ChangeList<ClassicGroup> {
     let unknown = |who: &Identity| Err(Fault::UnknownMember(who.member_id.clone()));
     let Some(group) = group else {
         let gone = leave.members.into_iter().map(|(who, _)| LeftMember { outcome: unknown(&who), who });
-        return Outcome::answer(ticket, Ok(Answer::Left(Left { members: gone.collect() })));
+        return answer(context, ticket, Ok(Answer::Left(Left { members: gone.collect() })));
     };
-    let mut draft = Draft::new(scope, group);
+    let mut draft = Draft::new(context, group);
     let mut members = Vec::with_capacity(leave.members.len());
     let mut why = None;
     for (who, reason) in leave.members {

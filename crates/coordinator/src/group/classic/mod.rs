@@ -1,7 +1,7 @@
 //! Classic groups: the members choose a leader, and the leader assigns (KIP-62, KIP-345, KIP-394, KIP-559, KIP-800, KIP-814).
 //!
-//! A decision never changes a group. It collects its changes in a [`Draft`] and returns an [`Outcome`]: records,
-//! volatile changes, timers and answers.
+//! A decision never changes a group. It collects its changes in a [`Draft`] and returns records, volatile
+//! changes, timers and answers.
 
 mod command;
 mod decide;
@@ -9,6 +9,7 @@ mod draft;
 mod expire;
 mod group;
 mod join;
+mod kind;
 mod leave;
 mod member;
 mod rebalance;
@@ -21,9 +22,9 @@ mod tests;
 pub use command::{
     Abilities, Answer, Command, Heartbeat, Identity, Join, Joined, JoinedMember, Leave, Left, LeftMember, Sync, Synced,
 };
-pub use decide::{Outcome, Scope, begin, decide, dissolve, due, end, session};
+pub use decide::{decide, due, end, session};
 pub use draft::Draft;
-pub use group::{ClassicGroup, Expiry, Soft, State};
+pub use group::{ClassicGroup, Expiry, State, VolatileChange};
 pub use join::validate as validate_join;
 pub use member::{Member, Protocol, Protocols, Timeouts};
 pub use show::{Description, MemberDescription};

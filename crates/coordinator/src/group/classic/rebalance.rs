@@ -21,7 +21,7 @@ impl Draft<'_> {
 
     /// Has all members join again.
     pub fn prepare_rebalance(&mut self, reason: impl Display) {
-        tracing::info!(group = %self.scope.group, generation = self.head.generation, %reason, "rebalance begins");
+        tracing::info!(group = %self.context.group, generation = self.head.generation, %reason, "rebalance begins");
         if self.head.state == State::Completing {
             self.take_back_assignments();
         }
@@ -40,7 +40,7 @@ impl Draft<'_> {
 
     /// Delays the first rebalance, so that members that start together cause only one.
     fn wait_for_more(&mut self) {
-        let delay = self.scope.initial_delay;
+        let delay = self.context.initial_delay();
         let remaining = self.rebalance_timeout().saturating_sub(delay);
         self.become_state(State::Preparing(Some(Initial { delay, remaining, has_grown: false })));
         self.set_timer(Timer::Join, delay);

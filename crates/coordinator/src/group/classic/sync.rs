@@ -2,25 +2,31 @@
 
 use super::Timer;
 use super::command::{Answer, Sync, Synced};
-use super::decide::{Outcome, Scope};
+use super::decide::answer;
 use super::draft::Draft;
 use super::group::{ClassicGroup, State};
 use super::member::{Member, nothing};
 use crate::group::fault::Fault;
+use crate::group::{ChangeList, DecisionContext};
 use crate::machine::Ticket;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-pub(super) fn sync(scope: Scope<'_>, group: Option<&ClassicGroup>, sync: Sync, ticket: Ticket) -> Outcome {
+pub(super) fn sync(
+    context: DecisionContext<'_>,
+    group: Option<&ClassicGroup>,
+    sync: Sync,
+    ticket: Ticket,
+) -> ChangeList<ClassicGroup> {
     let found = group
         .filter(|group| !group.is_empty())
         .ok_or_else(|| Fault::UnknownMember(sync.who.member_id.clone()))
         .and_then(|group| validate(group, &sync).map(|member| (group, member)));
     let (group, member) = match found {
         Ok(found) => found,
-        Err(fault) => return Outcome::answer(ticket, Err(fault)),
+        Err(fault) => return answer(context, ticket, Err(fault)),
     };
-    let mut draft = Draft::new(scope, group);
+    let mut draft = Draft::new(context, group);
     match group.state() {
         State::Empty | State::Preparing(_) => draft.refuse(ticket, Fault::RebalanceInProgress),
         State::Completing => draft.keep_until_assigned(member, sync, ticket),

@@ -3,6 +3,7 @@
 pub mod assign;
 mod decide;
 mod describe;
+mod kind;
 mod offsets;
 pub mod patterns;
 mod re2;
@@ -10,10 +11,10 @@ mod request;
 mod settings;
 mod state;
 
-pub use decide::{Asked, World, begin, decide, decide_classic, due, upgrade};
+pub use decide::{decide, decide_classic, due, upgrade};
 pub use describe::{Description, MemberDescription};
-pub use offsets::{Commit, Committer};
-pub use request::{Answer, Beat, Command, Heartbeat, Looked, Soft, Timer, Unresolved};
+pub use offsets::OlderCommit;
+pub use request::{Answer, Beat, Command, Heartbeat, Looked, Timer, Unresolved, VolatileChange};
 pub use state::{ClassicMember, ConsumerGroup, Member, MemberState, Owned, Partitions, Standing, group_of};
 
 #[cfg(test)]

@@ -1,26 +1,22 @@
 //! Validation of offset commits and fetches in a KIP-848 group.
 
 use super::state::{ConsumerGroup, Member};
-use crate::group::Fault;
+use crate::group::offsets::Commit;
+use crate::group::{Fault, Validated};
 use ottla_wire::Uuid;
 use std::sync::Arc;
 
-/// The check that each partition of a commit needs.
+/// A commit with an older member epoch. It may name the partitions that were assigned in that epoch or earlier.
 #[derive(Clone, PartialEq, Debug)]
-pub enum Commit {
-    /// Nothing: all may be committed.
-    All,
-    /// A member with an older epoch may commit the partitions assigned in that epoch or earlier ([`Commit::check`]).
-    Older(Arc<Member>, i32),
-}
+pub struct OlderCommit(Arc<Member>, i32);
 
-impl Commit {
+impl OlderCommit {
     /// Whether the partition may be committed.
     ///
     /// # Errors
     /// STALE_MEMBER_EPOCH, ILLEGAL_GENERATION for members of the classic protocol.
     pub fn check(&self, topic: &Uuid, partition: i32) -> Result<(), Fault> {
-        let Commit::Older(member, epoch) = self else { return Ok(()) };
+        let OlderCommit(member, epoch) = self;
         let since = member.assigned.epoch(topic, partition).or_else(|| member.revoking.epoch(topic, partition));
         if since.is_some_and(|since| *epoch >= since) { Ok(()) } else { Err(stale(member, *epoch)) }
     }
@@ -34,39 +30,24 @@ fn stale(member: &Member, request: i32) -> Fault {
     }
 }
 
-/// The sender of a commit.
-#[derive(Clone, Copy, Debug)]
-pub struct Committer<'a> {
-    /// Its member id.
-    pub member: &'a str,
-    /// Its static id.
-    pub instance: Option<&'a str>,
-    /// Its member epoch, or its generation.
-    pub epoch: i32,
-    /// Whether it commits in a transaction (TxnOffsetCommit).
-    pub is_transactional: bool,
-    /// Whether the response can carry STALE_MEMBER_EPOCH (OffsetCommit 9, KIP-848).
-    pub knows_epochs: bool,
-}
-
 impl ConsumerGroup {
     /// Validates a commit (KIP-848, KIP-1251).
     ///
     /// # Errors
     /// UNKNOWN_MEMBER_ID, STALE_MEMBER_EPOCH, ILLEGAL_GENERATION, UNSUPPORTED_VERSION.
-    pub fn validate_commit(&self, group: &Arc<str>, who: Committer<'_>) -> Result<Commit, Fault> {
-        let is_nobody = who.member.is_empty() && who.instance.is_none() && who.epoch == -1;
-        if (who.epoch < 0 && self.is_empty()) || (who.is_transactional && is_nobody) {
-            return Ok(Commit::All);
+    pub(super) fn validate_committer(&self, commit: &Commit) -> Result<Validated, Fault> {
+        let is_transactional = commit.transaction.is_some();
+        if (commit.epoch < 0 && self.is_empty()) || (is_transactional && commit.is_anonymous()) {
+            return Ok(Validated::All);
         }
-        let member = self.known(group, who.member)?;
-        if !who.is_transactional && !member.is_classic() && !who.knows_epochs {
+        let member = self.known(&commit.group, &commit.who.member_id)?;
+        if !is_transactional && !member.is_classic() && !commit.knows_epochs {
             return Err(Fault::Unsupported);
         }
-        match who.epoch {
-            epoch if epoch == member.epoch => Ok(Commit::All),
+        match commit.epoch {
+            epoch if epoch == member.epoch => Ok(Validated::All),
             epoch if epoch > member.epoch => Err(stale(member, epoch)),
-            epoch => Ok(Commit::Older(Arc::clone(member), epoch)),
+            epoch => Ok(Validated::OlderConsumer(OlderCommit(Arc::clone(member), epoch))),
         }
     }
 
@@ -74,7 +55,7 @@ impl ConsumerGroup {
     ///
     /// # Errors
     /// UNKNOWN_MEMBER_ID, STALE_MEMBER_EPOCH, ILLEGAL_GENERATION.
-    pub fn validate_fetch(&self, group: &Arc<str>, member: Option<&str>, epoch: i32) -> Result<(), Fault> {
+    pub(super) fn validate_fetcher(&self, group: &Arc<str>, member: Option<&str>, epoch: i32) -> Result<(), Fault> {
         let member = match member {
             None if epoch < 0 => return Ok(()),
             member => self.known(group, member.unwrap_or_default())?,

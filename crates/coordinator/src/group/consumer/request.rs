@@ -174,7 +174,7 @@ pub struct Unresolved {
 
 /// A volatile change, which is not written to the log.
 #[derive(Clone, PartialEq, Debug)]
-pub enum Soft {
+pub enum VolatileChange {
     /// Extends the session of a member.
     Session {
         /// The member.

@@ -166,3 +166,21 @@ pub enum Answer {
     /// By topic, in the order of the request.
     Deleted(Vec<Vec<Outcome>>),
 }
+
+impl Commit {
+    /// Returns whether the commit names no member, as those of old transactional producers do.
+    #[must_use]
+    pub fn is_anonymous(&self) -> bool {
+        self.who.member_id.is_empty() && self.who.instance_id.is_none() && self.epoch == -1
+    }
+}
+
+#[cfg(test)]
+impl Transaction {
+    /// Returns a transaction for tests that only check the committer.
+    pub(in crate::group) fn for_test() -> Transaction {
+        let producer_id = ProducerId(1);
+        let claim = super::Claims::default().claim(producer_id, ottla_host::Monotonic(0));
+        Transaction { producer_id, producer_epoch: ProducerEpoch(0), claim, connection: 0 }
+    }
+}

@@ -1,9 +1,10 @@
 //! OffsetCommit and TxnOffsetCommit: validation and records.
 
 use super::command::{Answer, Commit, CommitPartition, CommitTopic, Outcome};
-use crate::group::any::{Group, Validated};
+use crate::group::kind::{GroupKind, Validated};
 use crate::group::{Change, Fault, GroupSettings, Record};
 use crate::machine::Now;
+use ottla_host::planted::{self, Bug};
 use ottla_messages::records::group::{OffsetCommitKey, OffsetCommitValue};
 use std::borrow::Cow;
 
@@ -13,7 +14,7 @@ use std::borrow::Cow;
 /// The refusal of the whole request.
 pub(in crate::group) fn commit(
     settings: &GroupSettings,
-    group: Option<&Group>,
+    group: Option<&dyn GroupKind>,
     commit: &Commit,
     now: Now,
 ) -> Result<(Vec<Change>, Answer), Fault> {
@@ -33,7 +34,7 @@ pub(in crate::group) fn commit(
                 continue;
             }
             // One partition that the member has lost meanwhile refuses the whole request (KIP-1251).
-            validated.check(&topic.id, partition.index).map_err(told)?;
+            validated.check(topic, partition.index).map_err(told)?;
             let record = record(commit, topic, partition, now);
             changes.push(match &commit.transaction {
                 None => Change::Record(record),
@@ -46,8 +47,9 @@ pub(in crate::group) fn commit(
     Ok((changes, Answer::Committed(outcomes)))
 }
 
-fn validate(group: Option<&Group>, commit: &Commit) -> Result<Validated, Fault> {
+fn validate(group: Option<&dyn GroupKind>, commit: &Commit) -> Result<Validated, Fault> {
     match group {
+        Some(_) if planted::active(Bug::UncheckedCommit) => Ok(Validated::All),
         Some(group) => group.validate_commit(commit),
         // A client that is no member: the record makes a group that has offsets and nothing else.
         None if commit.epoch < 0 => Ok(Validated::All),

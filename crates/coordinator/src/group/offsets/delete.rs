@@ -2,7 +2,7 @@
 
 use super::command::{Answer, Delete, Outcome};
 use super::store::Offsets;
-use crate::group::any::Group;
+use crate::group::kind::GroupKind;
 use crate::group::{Change, Fault, Record};
 use ottla_messages::records::group::OffsetCommitKey;
 use ottla_metadata::Image;
@@ -15,7 +15,7 @@ use std::collections::BTreeSet;
 /// The refusal of the whole request.
 pub(in crate::group) fn delete(
     offsets: &Offsets,
-    group: Option<&Group>,
+    group: Option<&dyn GroupKind>,
     delete: &Delete,
 ) -> Result<(Vec<Change>, Answer), Fault> {
     let group = group.ok_or_else(|| Fault::GroupNotFound(delete.group.clone()))?;

@@ -3,8 +3,8 @@
 use super::delete::tombstone;
 use super::store::{Committed, Offsets};
 use crate::group::Change;
-use crate::group::any::Group;
 use crate::group::classic::Expiry;
+use crate::group::kind::GroupKind;
 use crate::group::settings::OffsetSettings;
 use ottla_host::WallClock;
 
@@ -20,7 +20,7 @@ pub(in crate::group) struct Expired {
 pub(in crate::group) fn expire(
     settings: &OffsetSettings,
     offsets: &Offsets,
-    (id, group): (&str, &Group),
+    (id, group): (&str, &dyn GroupKind),
     now: WallClock,
 ) -> Expired {
     let expiry = group.expiry();

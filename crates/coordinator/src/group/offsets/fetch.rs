@@ -2,8 +2,8 @@
 
 use super::command::{Answer, Fetch, FetchTopic, Fetched, FetchedTopic};
 use super::store::{Committed, Offsets};
-use crate::group::any::Group;
 use crate::group::fault::Fault;
+use crate::group::kind::GroupKind;
 use ottla_metadata::Image;
 use ottla_wire::Uuid;
 use std::collections::BTreeSet;
@@ -16,7 +16,7 @@ use std::sync::Arc;
 pub(in crate::group) fn fetch(
     image: &Image,
     offsets: &Offsets,
-    group: Option<&Group>,
+    group: Option<&dyn GroupKind>,
     fetch: &Fetch,
 ) -> Result<Answer, Fault> {
     if let Some(group) = group {

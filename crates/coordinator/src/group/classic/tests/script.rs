@@ -5,7 +5,7 @@ use super::super::{
     Abilities, Answer, ClassicGroup, Command, Heartbeat, Identity, Join, Joined, Leave, Protocol, State, Sync, Timer,
 };
 use crate::group::command::{Client, Listing};
-use crate::group::groups::Groups;
+use crate::group::machine::Groups;
 use crate::group::{self, Change, Fault, GroupSettings, Record};
 use crate::machine::{Decision, Machine, Now, Origin, Ticket};
 use ottla_host::{Monotonic, WallClock};
@@ -284,7 +284,7 @@ impl Scene {
     fn commit(&self, words: &Words<'_>, out: &mut String) {
         let generation = words.number("generation").unwrap_or(-1);
         let group = self.group().unwrap();
-        let valid = group.validate_commit(&words.who(), generation, words.has("transactional"));
+        let valid = group.validate_committer(&words.who(), generation, words.has("transactional"));
         writeln!(out, "{}", valid.as_ref().map_or_else(refused, |()| "valid".to_owned())).unwrap();
     }
 

@@ -1,7 +1,7 @@
 //! Random walks of members through a group: whatever they do in whatever order, the group keeps its rules.
 
 use super::super::{Abilities, Answer, Command, Heartbeat, Identity, Join, Leave, Protocol, State, Sync};
-use crate::group::groups::Groups;
+use crate::group::machine::Groups;
 use crate::group::{self, Change, GroupSettings};
 use crate::machine::{Decision, Machine, Now, Origin, Ticket};
 use ottla_host::{Monotonic, WallClock};

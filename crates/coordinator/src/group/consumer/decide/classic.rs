@@ -4,13 +4,13 @@ use super::heartbeat::{Turn, check_not_fenced, check_room, replace};
 use super::migrate::{self, Downgrade, Replacement, classic_session};
 use super::patterns::Pattern;
 use super::target::{self, Followed};
-use super::{Out, World, embedded, leave};
+use super::{embedded, leave};
 use crate::group::classic::{Answer, CONSUMER, Command, Heartbeat, Identity, Join, Joined, Leave, Left, LeftMember};
 use crate::group::classic::{Sync, Synced};
-use crate::group::consumer::request::{Soft, Timer};
+use crate::group::consumer::request::{Timer, VolatileChange};
 use crate::group::consumer::state::{ClassicMember, ConsumerGroup, Member, MemberState};
 use crate::group::settings::Migration;
-use crate::group::{Change, Fault};
+use crate::group::{Change, ChangeList, DecisionContext, Fault};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -18,31 +18,36 @@ use std::time::Duration;
 pub(crate) type ClassicOutcome = (Vec<Change>, Result<Answer, Fault>);
 
 /// Decides a classic request to a KIP-848 group that has members.
-pub fn decide_classic(world: World<'_>, id: &Arc<str>, group: &ConsumerGroup, command: Command) -> ClassicOutcome {
-    let mut out = Out::new(Arc::clone(id));
+pub fn decide_classic(context: DecisionContext<'_>, group: &ConsumerGroup, command: Command) -> ClassicOutcome {
+    let mut out = ChangeList::<ConsumerGroup>::new(context.group);
     let answer = match command {
         Command::Join(request) => {
-            return match join(world, group, &request, &mut out) {
-                Ok(joined) => (out.writer.changes, Ok(Answer::Joined(joined))),
+            return match join(context, group, &request, &mut out) {
+                Ok(joined) => (out.changes, Ok(Answer::Joined(joined))),
                 Err(fault @ Fault::MemberIdRequired(_)) => (Vec::new(), Err(fault)),
                 Err(fault) => (Vec::new(), Err(Fault::OfConsumerGroup(Box::new(fault)))),
             };
         }
-        Command::Sync(request) => sync(world, group, &request, &mut out).map(Answer::Synced),
-        Command::Heartbeat(beat) => heartbeat(world, group, &beat, &mut out).map(|()| Answer::Heard),
-        Command::Leave(request) => Ok(Answer::Left(leave_all(world, group, request, &mut out))),
+        Command::Sync(request) => sync(context, group, &request, &mut out).map(Answer::Synced),
+        Command::Heartbeat(beat) => heartbeat(context, group, &beat, &mut out).map(|()| Answer::Heard),
+        Command::Leave(request) => Ok(Answer::Left(leave_all(context, group, request, &mut out))),
     };
-    (out.writer.changes, answer)
+    (out.changes, answer)
 }
 
-fn join(world: World<'_>, group: &ConsumerGroup, request: &Join, out: &mut Out) -> Result<Joined, Fault> {
-    if world.settings.consumer.migration == Migration::Disabled {
+fn join(
+    context: DecisionContext<'_>,
+    group: &ConsumerGroup,
+    request: &Join,
+    out: &mut ChangeList<ConsumerGroup>,
+) -> Result<Joined, Fault> {
+    if context.settings.consumer.migration == Migration::Disabled {
         return Err(Fault::InconsistentProtocol);
     }
     let is_new = request.who.member_id.is_empty();
     let id = if is_new { &request.fresh_id } else { &request.who.member_id };
     let instance = request.who.instance_id.as_ref();
-    check_room(world, group, id, instance.map(|instance| &**instance))?;
+    check_room(context, group, id, instance.map(|instance| &**instance))?;
     let is_common = |name: &Arc<str>| group.classic_protocols.get(name).copied().unwrap_or(0) == group.classic_members;
     if *request.protocol_type != *CONSUMER || !request.protocols.iter().any(|protocol| is_common(&protocol.name)) {
         return Err(Fault::InconsistentProtocol);
@@ -52,20 +57,20 @@ fn join(world: World<'_>, group: &ConsumerGroup, request: &Join, out: &mut Out) 
     }
     let before = member_before(group, request, id, out)?;
     let first = request.protocols.first().ok_or(Fault::InconsistentProtocol)?;
-    let said = embedded::subscription(&first.metadata, world.image).ok_or(Fault::InconsistentProtocol)?;
+    let said = embedded::subscription(&first.metadata, context.image).ok_or(Fault::InconsistentProtocol)?;
     let after = news(&before, request, &said);
-    let turn = Turn { world, group, before: &before, after };
+    let turn = Turn { context, group, before: &before, after };
     let has_other_names = turn.write_news(out);
     let has_resubscribed = turn.change_pattern(out)?.0 != Pattern::Same || has_other_names;
     let downgraded = instance
         .and_then(|instance| group.static_member(instance))
-        .filter(|existing| migrate::goes_down_with_replaced(world, group, existing));
+        .filter(|existing| migrate::goes_down_with_replaced(context, group, existing));
     let member = match downgraded {
         Some(existing) => go_down(&turn, existing, has_resubscribed, &said.owned, out)?,
         None => {
             let followed = turn.follow(has_resubscribed, out);
             let member = turn.reconcile(&followed, has_resubscribed, Some(&said.owned), out)?;
-            set_classic_timers(world, group, &member, out);
+            set_classic_timers(context, group, &member, out);
             member
         }
     };
@@ -86,7 +91,7 @@ fn go_down(
     existing: &Member,
     has_resubscribed: bool,
     said: &[(ottla_wire::Uuid, Vec<i32>)],
-    out: &mut Out,
+    out: &mut ChangeList<ConsumerGroup>,
 ) -> Result<Arc<Member>, Fault> {
     let group = turn.group;
     let epoch = turn.epoch_after(has_resubscribed, out);
@@ -102,11 +107,16 @@ fn go_down(
         replacement: Some(Replacement { before: existing, after: &member }),
         rebalance: is_behind.then_some("the group has become a classic one before its members had followed it"),
     };
-    downgrade.go(turn.world, group, out);
+    downgrade.go(turn.context, group, out);
     Ok(member)
 }
 
-fn member_before(group: &ConsumerGroup, request: &Join, id: &Arc<str>, out: &mut Out) -> Result<Arc<Member>, Fault> {
+fn member_before(
+    group: &ConsumerGroup,
+    request: &Join,
+    id: &Arc<str>,
+    out: &mut ChangeList<ConsumerGroup>,
+) -> Result<Arc<Member>, Fault> {
     let known_or_new = || group.members.get(id).map_or_else(|| Arc::new(Member::new(Arc::clone(id))), Arc::clone);
     let Some(instance) = &request.who.instance_id else { return Ok(known_or_new()) };
     let existing = group.static_member(instance);
@@ -137,11 +147,16 @@ fn news(before: &Arc<Member>, request: &Join, said: &embedded::Subscription) -> 
 }
 
 /// Sets the timers of a member that has joined and must now send SyncGroup.
-fn set_classic_timers(world: World<'_>, group: &ConsumerGroup, member: &Arc<Member>, out: &mut Out) {
+fn set_classic_timers(
+    context: DecisionContext<'_>,
+    group: &ConsumerGroup,
+    member: &Arc<Member>,
+    out: &mut ChangeList<ConsumerGroup>,
+) {
     out.joined(group, &member.id);
-    out.session(group, &member.id, world, classic_session(member));
+    out.session(group, &member.id, context, classic_session(member));
     let after = Duration::from_millis(u64::try_from(member.rebalance_ms).unwrap_or(0));
-    out.set(Timer::Sync(Arc::clone(&member.id)), after, world);
+    out.set_timer(Timer::Sync(Arc::clone(&member.id)), context.now.monotonic + after);
 }
 
 /// Returns the classic member that sent the request.
@@ -165,7 +180,12 @@ fn check_generation(member: &Member, generation: i32) -> Result<(), Fault> {
     Err(Fault::IllegalGeneration { group: member.epoch, request: generation })
 }
 
-fn sync(world: World<'_>, group: &ConsumerGroup, request: &Sync, out: &mut Out) -> Result<Synced, Fault> {
+fn sync(
+    context: DecisionContext<'_>,
+    group: &ConsumerGroup,
+    request: &Sync,
+    out: &mut ChangeList<ConsumerGroup>,
+) -> Result<Synced, Fault> {
     let member = known(group, &request.who)?;
     check_generation(member, request.generation)?;
     let classic = member.classic.as_deref().and_then(|classic| classic.protocols.first());
@@ -175,34 +195,44 @@ fn sync(world: World<'_>, group: &ConsumerGroup, request: &Sync, out: &mut Out) 
         return Err(Fault::InconsistentProtocol);
     }
     if group.target_epoch > member.epoch && member.state != MemberState::Unrevoked {
-        out.join_soon(world, group, member);
+        out.join_soon(context, group, member);
         return Err(Fault::RebalanceInProgress);
     }
-    out.end(Timer::Sync(Arc::clone(&member.id)));
-    out.session(group, &member.id, world, classic_session(member));
+    out.end_timer(Timer::Sync(Arc::clone(&member.id)));
+    out.session(group, &member.id, context, classic_session(member));
     Ok(Synced {
         protocol_type: request.protocol_type.clone(),
         protocol: request.protocol.clone(),
-        assignment: embedded::owned(&member.assigned, metadata, world.image),
+        assignment: embedded::owned(&member.assigned, metadata, context.image),
     })
 }
 
-fn heartbeat(world: World<'_>, group: &ConsumerGroup, beat: &Heartbeat, out: &mut Out) -> Result<(), Fault> {
+fn heartbeat(
+    context: DecisionContext<'_>,
+    group: &ConsumerGroup,
+    beat: &Heartbeat,
+    out: &mut ChangeList<ConsumerGroup>,
+) -> Result<(), Fault> {
     let member = known(group, &beat.who)?;
     check_generation(member, beat.generation)?;
-    out.session(group, &member.id, world, classic_session(member));
+    out.session(group, &member.id, context, classic_session(member));
     let is_free = || !group.waits_for_others(member);
     let has_to_join = member.epoch < group.target_epoch
         || member.state == MemberState::Unrevoked
         || (member.state == MemberState::Unreleased && is_free());
     if has_to_join {
-        out.join_soon(world, group, member);
+        out.join_soon(context, group, member);
         return Err(Fault::RebalanceInProgress);
     }
     Ok(())
 }
 
-fn leave_all(world: World<'_>, group: &ConsumerGroup, request: Leave, out: &mut Out) -> Left {
+fn leave_all(
+    context: DecisionContext<'_>,
+    group: &ConsumerGroup,
+    request: Leave,
+    out: &mut ChangeList<ConsumerGroup>,
+) -> Left {
     let mut gone: Vec<Arc<Member>> = Vec::new();
     let mut members = Vec::with_capacity(request.members.len());
     for (who, _) in request.members {
@@ -213,7 +243,7 @@ fn leave_all(world: World<'_>, group: &ConsumerGroup, request: Leave, out: &mut 
         });
         members.push(LeftMember { who, outcome });
     }
-    leave::fence(world, group, &gone, out);
+    leave::fence(context, group, &gone, out);
     Left { members }
 }
 
@@ -227,21 +257,21 @@ fn leaver<'g>(group: &'g ConsumerGroup, who: &Identity) -> Result<&'g Arc<Member
     Ok(member)
 }
 
-impl Out {
+impl ChangeList<ConsumerGroup> {
     /// Requires the member to rejoin within its rebalance timeout, counted from the first notification.
-    fn join_soon(&mut self, world: World<'_>, group: &ConsumerGroup, member: &Member) {
+    fn join_soon(&mut self, context: DecisionContext<'_>, group: &ConsumerGroup, member: &Member) {
         if group.sessions.get(&member.id).is_some_and(|session| session.joins.is_some()) {
             return;
         }
         let after = Duration::from_millis(u64::try_from(member.rebalance_ms).unwrap_or(0));
-        self.set(Timer::Join(Arc::clone(&member.id)), after, world);
-        self.note(Soft::JoinBy(Arc::clone(&member.id), Some(world.now.monotonic + after)));
+        self.set_timer(Timer::Join(Arc::clone(&member.id)), context.now.monotonic + after);
+        self.note(VolatileChange::JoinBy(Arc::clone(&member.id), Some(context.now.monotonic + after)));
     }
 
     fn joined(&mut self, group: &ConsumerGroup, member: &Arc<str>) {
         if group.sessions.get(member).is_some_and(|session| session.joins.is_some()) {
-            self.end(Timer::Join(Arc::clone(member)));
-            self.note(Soft::JoinBy(Arc::clone(member), None));
+            self.end_timer(Timer::Join(Arc::clone(member)));
+            self.note(VolatileChange::JoinBy(Arc::clone(member), None));
         }
     }
 }

@@ -1,70 +1,75 @@
 //! ConsumerGroupHeartbeat: updates the member, recomputes an outdated target assignment, and reconciles the member.
 
 use super::patterns::Pattern;
-use super::reconcile::{Said, Step};
+use super::reconcile::{OwnedPartitions, Step};
 use super::target::{Followed, subscribed_ids};
-use super::{Asked, Out, World, leave, target};
-use crate::group::consumer::request::{Answer, Beat, Heartbeat, Soft, Unresolved};
+use super::{leave, target};
+use crate::group::consumer::request::{Answer, Beat, Heartbeat, Unresolved, VolatileChange};
 use crate::group::consumer::settings;
 use crate::group::consumer::state::{
     ConsumerGroup, JOIN_EPOCH, LEAVE_EPOCH, Member, MemberState, STATIC_LEAVE_EPOCH, metadata_hash,
 };
-use crate::group::{Change, Fault};
+use crate::group::{Change, ChangeList, DecisionContext, Fault, Found};
 use std::sync::Arc;
 
 type Decided = Result<(Vec<Change>, Answer), Fault>;
 
-pub(super) fn decide(world: World<'_>, asked: Asked<'_>, beat: &Heartbeat) -> Decided {
-    beat.check_assignor(&world.settings.consumer.assignors)?;
-    let mut out = Out::new(Arc::clone(&beat.group));
+pub(super) fn decide(context: DecisionContext<'_>, found: Found<'_, ConsumerGroup>, beat: &Heartbeat) -> Decided {
+    beat.check_assignor(&context.settings.consumer.assignors)?;
+    let mut out = ChangeList::<ConsumerGroup>::new(context.group);
     if matches!(beat.epoch, LEAVE_EPOCH | STATIC_LEAVE_EPOCH) {
-        let answer = leave::decide(world, asked, beat, &mut out)?;
-        return Ok((out.writer.changes, answer));
+        let answer = leave::decide(context, found, beat, &mut out)?;
+        return Ok((out.changes, answer));
     }
     let fresh;
-    let group = match asked {
-        Asked::Consumer(group) => group,
-        Asked::Nothing if beat.epoch != JOIN_EPOCH => return Err(Fault::NoConsumerGroup(Arc::clone(&beat.group))),
-        Asked::Nothing => {
+    let group = match found {
+        Found::Group(group) => group,
+        Found::Nothing if beat.epoch != JOIN_EPOCH => return Err(Fault::NoConsumerGroup(Arc::clone(&beat.group))),
+        Found::Nothing => {
             fresh = ConsumerGroup::default();
             &fresh
         }
-        Asked::Classic => return Err(Fault::NotConsumerGroup(Arc::clone(&beat.group))),
+        Found::OtherKind => return Err(Fault::NotConsumerGroup(Arc::clone(&beat.group))),
     };
-    let answer = join_or_go_on(world, group, beat, &mut out)?;
-    Ok((out.writer.changes, Answer::Heartbeat(Box::new(answer))))
+    let answer = join_or_go_on(context, group, beat, &mut out)?;
+    Ok((out.changes, Answer::Heartbeat(Box::new(answer))))
 }
 
-fn join_or_go_on(world: World<'_>, group: &ConsumerGroup, beat: &Heartbeat, out: &mut Out) -> Result<Beat, Fault> {
-    check_room(world, group, &beat.member, beat.instance.as_deref())?;
+fn join_or_go_on(
+    context: DecisionContext<'_>,
+    group: &ConsumerGroup,
+    beat: &Heartbeat,
+    out: &mut ChangeList<ConsumerGroup>,
+) -> Result<Beat, Fault> {
+    check_room(context, group, &beat.member, beat.instance.as_deref())?;
     let id = if beat.member.is_empty() { &beat.fresh_id } else { &beat.member };
     let before = match &beat.instance {
         None => known_or_new(group, id, beat)?,
         Some(instance) => known_or_new_static(group, id, instance, beat, out)?,
     };
     let after = news(&before, beat);
-    let turn = Turn { world, group, before: &before, after };
+    let turn = Turn { context, group, before: &before, after };
     let (after, unresolved) = turn.go(beat.owned.as_deref(), out)?;
-    out.session(group, &after.id, world, settings::session(world, &beat.group));
+    out.session(group, &after.id, context, settings::session(context));
     let tells = beat.epoch == JOIN_EPOCH || beat.is_full() || before.assigned != after.assigned;
     Ok(Beat {
         member: Arc::clone(&after.id),
         epoch: after.epoch,
-        interval_ms: settings::heartbeat_ms(world, &beat.group),
+        interval_ms: settings::heartbeat_ms(context),
         assignment: tells.then(|| after.assigned.plain()),
         unresolved: (!unresolved.is_empty())
-            .then(|| Unresolved { patterns: unresolved, image: Arc::clone(world.image) }),
+            .then(|| Unresolved { patterns: unresolved, image: Arc::clone(context.image) }),
     })
 }
 
 /// Refuses a new member if the group is full.
 pub(super) fn check_room(
-    world: World<'_>,
+    context: DecisionContext<'_>,
     group: &ConsumerGroup,
     member: &str,
     instance: Option<&str>,
 ) -> Result<(), Fault> {
-    let most = world.settings.consumer.size_max;
+    let most = context.settings.consumer.size_max;
     let is_known = instance.is_some_and(|instance| group.statics.contains_key(instance))
         || (!member.is_empty() && group.members.contains_key(member));
     if is_known || group.members.len() < most { Ok(()) } else { Err(Fault::ConsumerGroupFull(most)) }
@@ -86,7 +91,7 @@ fn known_or_new_static(
     id: &Arc<str>,
     instance: &Arc<str>,
     beat: &Heartbeat,
-    out: &mut Out,
+    out: &mut ChangeList<ConsumerGroup>,
 ) -> Result<Arc<Member>, Fault> {
     let existing = group.static_member(instance);
     if beat.epoch != JOIN_EPOCH {
@@ -109,15 +114,20 @@ fn known_or_new_static(
 }
 
 /// Transfers the state of a returning static member to its new member id.
-pub(super) fn replace(group: &ConsumerGroup, existing: &Member, id: &Arc<str>, out: &mut Out) -> Arc<Member> {
+pub(super) fn replace(
+    group: &ConsumerGroup,
+    existing: &Member,
+    id: &Arc<str>,
+    out: &mut ChangeList<ConsumerGroup>,
+) -> Arc<Member> {
     let member = Member { id: Arc::clone(id), epoch: 0, previous_epoch: 0, ..existing.clone() };
-    out.writer.no_member(&existing.id);
+    out.no_member(&existing.id);
     if existing.id != *id {
         out.end_timers(&existing.id);
     }
-    out.writer.member(&member);
-    out.writer.target(id, group.target.get(&existing.id).map_or(&Default::default(), |target| target));
-    out.writer.current(&member);
+    out.member(&member);
+    out.target(id, group.target.get(&existing.id).map_or(&Default::default(), |target| target));
+    out.current(&member);
     Arc::new(member)
 }
 
@@ -182,7 +192,7 @@ fn news(before: &Arc<Member>, beat: &Heartbeat) -> Arc<Member> {
 
 /// The processing of one member's request.
 pub(super) struct Turn<'a> {
-    pub(super) world: World<'a>,
+    pub(super) context: DecisionContext<'a>,
     pub(super) group: &'a ConsumerGroup,
     /// The member's previous state, or the state of the static member that it replaces.
     pub(super) before: &'a Arc<Member>,
@@ -192,7 +202,11 @@ pub(super) struct Turn<'a> {
 
 impl Turn<'_> {
     /// Returns the updated member and the patterns to resolve.
-    fn go(self, said: Said<'_>, out: &mut Out) -> Result<(Arc<Member>, Vec<Arc<str>>), Fault> {
+    fn go(
+        self,
+        said: OwnedPartitions<'_>,
+        out: &mut ChangeList<ConsumerGroup>,
+    ) -> Result<(Arc<Member>, Vec<Arc<str>>), Fault> {
         let has_other_names = self.write_news(out);
         let (pattern, unresolved) = self.follow_pattern(out)?;
         let bumps = has_other_names || pattern == Pattern::ChangedAndResolved || self.has_other_assignor();
@@ -203,11 +217,11 @@ impl Turn<'_> {
     }
 
     /// Writes the member's record if it has changed. Returns whether its subscribed topic names have changed.
-    pub(super) fn write_news(&self, out: &mut Out) -> bool {
+    pub(super) fn write_news(&self, out: &mut ChangeList<ConsumerGroup>) -> bool {
         if self.after == *self.before {
             return false;
         }
-        out.writer.member(&self.after);
+        out.member(&self.after);
         self.after.names != self.before.names
     }
 
@@ -215,36 +229,36 @@ impl Turn<'_> {
         if self.after.assignor == self.before.assignor {
             return false;
         }
-        let default = self.world.settings.consumer.assignors.first().map_or("", String::as_str);
+        let default = self.context.settings.consumer.assignors.first().map_or("", String::as_str);
         let before = self.group.preferred_assignor(None, None);
         let after = self.group.preferred_assignor(Some(self.before), Some(&self.after));
         before.as_deref().unwrap_or(default) != after.as_deref().unwrap_or(default)
     }
 
     /// Bumps the group epoch if the member or the topics have changed, and computes the target assignment if it is due.
-    pub(super) fn follow(&self, bumps: bool, out: &mut Out) -> Followed {
+    pub(super) fn follow(&self, bumps: bool, out: &mut ChangeList<ConsumerGroup>) -> Followed {
         let epoch = self.epoch_after(bumps, out);
         target::follow(self, epoch, out)
     }
 
     /// Returns the group epoch after the member's update and possible changes of the topics.
-    pub(super) fn epoch_after(&self, bumps: bool, out: &mut Out) -> i32 {
+    pub(super) fn epoch_after(&self, bumps: bool, out: &mut ChangeList<ConsumerGroup>) -> i32 {
         let is_expired = self.group.looked_at.is_none_or(|looked_at| self.group.epoch < looked_at);
         if bumps || is_expired { self.look_at_topics(bumps, out) } else { self.group.epoch }
     }
 
     /// Checks the subscribed topics for changes, and returns the resulting group epoch.
-    fn look_at_topics(&self, bumps: bool, out: &mut Out) -> i32 {
+    fn look_at_topics(&self, bumps: bool, out: &mut ChangeList<ConsumerGroup>) -> i32 {
         let topics = self.topics();
-        let hash = metadata_hash(topics.keys(), self.world.image);
+        let hash = metadata_hash(topics.keys(), self.context.image);
         let mut epoch = self.group.epoch;
         if bumps || hash != self.group.metadata_hash {
             epoch += 1;
-            out.writer.epoch(epoch, hash);
+            out.epoch(epoch, hash);
         }
-        out.note(Soft::LookedAt(epoch));
+        out.note(VolatileChange::LookedAt(epoch));
         if self.group.has_topics_record {
-            out.writer.no_topics();
+            out.no_topics();
         }
         epoch
     }
@@ -254,8 +268,8 @@ impl Turn<'_> {
         &self,
         followed: &Followed,
         has_resubscribed: bool,
-        said: Said<'_>,
-        out: &mut Out,
+        said: OwnedPartitions<'_>,
+        out: &mut ChangeList<ConsumerGroup>,
     ) -> Result<Arc<Member>, Fault> {
         if !has_resubscribed && self.after.is_reconciled_to(followed.epoch) {
             return Ok(Arc::clone(&self.after));
@@ -264,17 +278,17 @@ impl Turn<'_> {
             target_epoch: followed.epoch,
             target: &followed.target,
             has_resubscribed,
-            subscribed: &subscribed_ids(self.group, &self.after, self.world.image),
+            subscribed: &subscribed_ids(self.group, &self.after, self.context.image),
             is_held: &|topic, partition| self.group.holder_epoch(topic, partition).is_some(),
             said,
         };
         let Some(next) = step.of(&self.after)?.filter(|next| *next != *self.after) else {
             return Ok(Arc::clone(&self.after));
         };
-        out.writer.current(&next);
+        out.current(&next);
         if !next.is_classic() {
             match next.state {
-                MemberState::Unrevoked => out.revoke_by(self.world, &next),
+                MemberState::Unrevoked => out.revoke_by(self.context, &next),
                 MemberState::Stable | MemberState::Unreleased | MemberState::Unknown => out.end_revoke(&next.id),
             }
         }

@@ -2,20 +2,24 @@
 
 use super::heartbeat::check_not_fenced;
 use super::migrate::{self, Downgrade};
-use super::{Asked, Out, World};
-use crate::group::Fault;
 use crate::group::consumer::request::{Answer, Beat, Heartbeat};
 use crate::group::consumer::state::{
     ConsumerGroup, Member, Owned, STATIC_LEAVE_EPOCH, change_subscribers, count_up, metadata_hash,
 };
+use crate::group::{ChangeList, DecisionContext, Fault, Found};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-pub(super) fn decide(world: World<'_>, asked: Asked<'_>, beat: &Heartbeat, out: &mut Out) -> Result<Answer, Fault> {
-    let group = match asked {
-        Asked::Consumer(group) => group,
-        Asked::Nothing => return Err(Fault::GroupNotFound(Arc::clone(&beat.group))),
-        Asked::Classic => return Err(Fault::NotConsumerGroup(Arc::clone(&beat.group))),
+pub(super) fn decide(
+    context: DecisionContext<'_>,
+    found: Found<'_, ConsumerGroup>,
+    beat: &Heartbeat,
+    out: &mut ChangeList<ConsumerGroup>,
+) -> Result<Answer, Fault> {
+    let group = match found {
+        Found::Group(group) => group,
+        Found::Nothing => return Err(Fault::GroupNotFound(Arc::clone(&beat.group))),
+        Found::OtherKind => return Err(Fault::NotConsumerGroup(Arc::clone(&beat.group))),
     };
     let member = match &beat.instance {
         None => group
@@ -35,25 +39,30 @@ pub(super) fn decide(world: World<'_>, asked: Asked<'_>, beat: &Heartbeat, out: 
             revoking: Owned::default(),
             ..Member::clone(member)
         };
-        out.writer.current(&away);
+        out.current(&away);
     } else {
-        fence(world, group, &[Arc::clone(member)], out);
+        fence(context, group, &[Arc::clone(member)], out);
     }
     let answer = Beat { member: Arc::clone(&beat.member), epoch: beat.epoch, ..Beat::default() };
     Ok(Answer::Heartbeat(Box::new(answer)))
 }
 
 /// Removes members. The next heartbeat of another member computes a target assignment without them.
-pub(super) fn fence(world: World<'_>, group: &ConsumerGroup, members: &[Arc<Member>], out: &mut Out) {
+pub(super) fn fence(
+    context: DecisionContext<'_>,
+    group: &ConsumerGroup,
+    members: &[Arc<Member>],
+    out: &mut ChangeList<ConsumerGroup>,
+) {
     if members.is_empty() {
         return;
     }
-    if migrate::goes_down_without(world, group, members) {
+    if migrate::goes_down_without(context, group, members) {
         let rebalance = Some("the last member of the consumer protocol has left");
-        return Downgrade { leaving: members, replacement: None, rebalance }.go(world, group, out);
+        return Downgrade { leaving: members, replacement: None, rebalance }.go(context, group, out);
     }
     for member in members {
-        out.writer.no_member(&member.id);
+        out.no_member(&member.id);
     }
     let mut topics = group.topics.clone();
     let mut patterns = BTreeMap::new();
@@ -67,15 +76,15 @@ pub(super) fn fence(world: World<'_>, group: &ConsumerGroup, members: &[Arc<Memb
         if group.subscribers_of(pattern) != *count {
             continue;
         }
-        out.writer.no_pattern(pattern);
+        out.no_pattern(pattern);
         for topic in group.resolved.get(pattern).into_iter().flat_map(|resolved| &resolved.topics) {
             change_subscribers(&mut topics, topic, |count| count.by_pattern = count.by_pattern.saturating_sub(1));
         }
     }
     let epoch = group.epoch + 1;
-    out.writer.epoch(epoch, metadata_hash(topics.keys(), world.image));
+    out.epoch(epoch, metadata_hash(topics.keys(), context.image));
     if group.members.len() == members.len() {
-        out.writer.target_epoch(epoch, 0);
+        out.target_epoch(epoch, 0);
     }
     for member in members {
         out.end_timers(&member.id);

@@ -1,11 +1,10 @@
 //! Online migration. A group is upgraded when the first KIP-848 member joins, and downgraded when the last one leaves.
 
 use super::embedded::{self, Foreign};
-use super::{Out, World};
-use crate::group::classic::{self, ClassicGroup, Draft, Protocol, Scope, Timeouts};
+use crate::group::classic::{self, ClassicGroup, Draft, Protocol, Timeouts};
 use crate::group::consumer::state::{ClassicMember, ConsumerGroup, Member, Partitions, metadata_hash};
 use crate::group::settings::Migration;
-use crate::group::{Change, Fault};
+use crate::group::{Change, ChangeList, DecisionContext, Fault};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -27,9 +26,9 @@ impl Migration {
 ///
 /// # Errors
 /// GROUP_ID_NOT_FOUND with the reason why the group cannot be converted.
-pub fn upgrade(world: World<'_>, id: &Arc<str>, classic: &ClassicGroup) -> Result<(ConsumerGroup, Vec<Change>), Fault> {
-    let refuse = |reason| Fault::CannotUpgrade { group: Arc::clone(id), reason };
-    let settings = &world.settings.consumer;
+pub fn upgrade(context: DecisionContext<'_>, classic: &ClassicGroup) -> Result<(ConsumerGroup, Vec<Change>), Fault> {
+    let refuse = |reason| Fault::CannotUpgrade { group: Arc::clone(context.group), reason };
+    let settings = &context.settings.consumer;
     if !settings.migration.goes_up() {
         return Err(refuse("online upgrade is disabled"));
     }
@@ -41,30 +40,30 @@ pub fn upgrade(world: World<'_>, id: &Arc<str>, classic: &ClassicGroup) -> Resul
     }
     let mut group = ConsumerGroup::in_epoch(classic.generation());
     for member in classic.members() {
-        let (member, target) = taken_over(world, classic, member).map_err(refuse)?;
+        let (member, target) = taken_over(context, classic, member).map_err(refuse)?;
         group.target.insert(Arc::clone(&member.id), Arc::new(target));
         group.put_member(member);
     }
-    group.metadata_hash = metadata_hash(group.topics.keys(), world.image);
-    let mut out = Out::new(Arc::clone(id));
-    out.writer.group_of(&group);
+    group.metadata_hash = metadata_hash(group.topics.keys(), context.image);
+    let mut out = ChangeList::<ConsumerGroup>::new(context.group);
+    out.group_of(&group);
     for member in group.members.values() {
-        out.session(&group, &member.id, world, classic_session(member));
+        out.session(&group, &member.id, context, classic_session(member));
     }
-    Ok((group, out.writer.changes))
+    Ok((group, out.changes))
 }
 
 fn taken_over(
-    world: World<'_>,
+    context: DecisionContext<'_>,
     group: &ClassicGroup,
     member: &classic::Member,
 ) -> Result<(Member, Partitions), &'static str> {
-    let target = embedded::assignment(&member.assignment, world.image).map_err(|foreign| match foreign {
+    let target = embedded::assignment(&member.assignment, context.image).map_err(|foreign| match foreign {
         Foreign::Malformed => MALFORMED,
         Foreign::UserData => FOREIGN,
     })?;
     let metadata = group.protocol().and_then(|protocol| member.metadata(protocol)).ok_or(MALFORMED)?;
-    let said = embedded::subscription(metadata, world.image).ok_or(MALFORMED)?;
+    let said = embedded::subscription(metadata, context.image).ok_or(MALFORMED)?;
     let protocols = member.protocols.iter().map(|one| (Arc::clone(&one.name), Arc::clone(&one.metadata)));
     let taken = Member {
         epoch: group.generation(),
@@ -91,21 +90,21 @@ pub(super) fn classic_session(member: &Member) -> Duration {
 }
 
 /// Whether only classic members are left once `leaving` are gone, so that the group becomes a classic one.
-pub(super) fn goes_down_without(world: World<'_>, group: &ConsumerGroup, leaving: &[Arc<Member>]) -> bool {
+pub(super) fn goes_down_without(context: DecisionContext<'_>, group: &ConsumerGroup, leaving: &[Arc<Member>]) -> bool {
     let classic = group.classic_members - leaving.iter().filter(|member| member.is_classic()).count();
     let left = group.members.len() - leaving.len();
     left > 0
         && classic == left
-        && world.settings.consumer.migration.goes_down()
-        && left <= world.settings.classic_size_max
+        && context.settings.consumer.migration.goes_down()
+        && left <= context.settings.classic_size_max
 }
 
 /// Whether only classic members are left once `replaced`, a static member of KIP-848, has come back as a classic one.
-pub(super) fn goes_down_with_replaced(world: World<'_>, group: &ConsumerGroup, replaced: &Member) -> bool {
+pub(super) fn goes_down_with_replaced(context: DecisionContext<'_>, group: &ConsumerGroup, replaced: &Member) -> bool {
     !replaced.is_classic()
         && group.classic_members + 1 == group.members.len()
-        && world.settings.consumer.migration.goes_down()
-        && group.members.len() <= world.settings.classic_size_max
+        && context.settings.consumer.migration.goes_down()
+        && group.members.len() <= context.settings.classic_size_max
 }
 
 /// A member that comes in place of another.
@@ -124,38 +123,27 @@ pub(super) struct Downgrade<'a> {
 
 impl Downgrade<'_> {
     /// Converts the group to a classic group whose generation is the group epoch.
-    pub(super) fn go(&self, world: World<'_>, group: &ConsumerGroup, out: &mut Out) {
+    pub(super) fn go(&self, context: DecisionContext<'_>, group: &ConsumerGroup, out: &mut ChangeList<ConsumerGroup>) {
         let renamed = self.replacement.as_ref().map(|one| (&*one.before.id, &*one.after.id));
-        out.writer.no_group(group, renamed);
+        out.no_group(group, renamed);
         for id in group.members.keys() {
             out.end_timers(id);
         }
-        let id = Arc::clone(out.writer.group());
-        let scope = Scope {
-            group: &id,
-            settings: world.settings,
-            initial_delay: world.settings.initial_delay(world.image),
-            now: world.now,
-        };
-        let empty = ClassicGroup::new(Some(world.now.wall));
+        let empty = ClassicGroup::new(Some(context.now.wall));
         let target = |member: &classic::Member, metadata: &[u8]| {
             let holder = self.replacement.as_ref().filter(|one| one.after.id == member.id);
             let holder = holder.map_or(&member.id, |one| &one.before.id);
             let target = group.target.get(holder).cloned().unwrap_or_default();
-            embedded::assigned(&target, metadata, world.image)
+            embedded::assigned(&target, metadata, context.image)
         };
-        let mut draft = Draft::assemble(scope, &empty, group.epoch, self.members(group), target);
+        let mut draft = Draft::assemble(context, &empty, group.epoch, self.members(group), target);
         if let Some(reason) = self.rebalance {
             draft.prepare_rebalance(reason);
         }
-        let outcome = draft.finish();
-        let changes = &mut out.writer.changes;
-        changes.extend(outcome.records.into_iter().map(Change::Record));
-        changes.extend(outcome.soft.map(|soft| Change::Classic(Arc::clone(&id), soft)));
-        let timer = |timer| crate::group::Timer::Classic(Arc::clone(&id), timer);
-        changes.extend(outcome.timers.into_iter().map(|(which, deadline)| Change::Timer(timer(which), deadline)));
-        debug_assert!(outcome.answers.is_empty(), "members of a group that was one of KIP-848 wait for nothing");
-        tracing::info!(group = %id, "the group has become a classic one");
+        let assembled = draft.finish();
+        debug_assert!(assembled.answers.is_empty(), "members of a group that was one of KIP-848 wait for nothing");
+        out.changes.extend(assembled.changes);
+        tracing::info!(group = %context.group, "the group has become a classic one");
     }
 
     fn members(&self, group: &ConsumerGroup) -> Vec<classic::Member> {

@@ -12,45 +12,21 @@ mod target;
 pub use classic::decide_classic;
 pub use migrate::upgrade;
 
-use super::request::{Answer, Command, Soft, Timer};
+use super::request::{Answer, Command, Timer, VolatileChange};
 use super::settings;
-use super::state::{ConsumerGroup, Member, MemberState, Writer};
-use crate::group::{Change, Fault, GroupSettings};
-use crate::machine::Now;
-use ottla_metadata::Image;
+use super::state::{ConsumerGroup, Member, MemberState};
+use crate::group::{Change, ChangeList, DecisionContext, Fault, Found};
 use std::sync::Arc;
 use std::time::Duration;
-
-/// The context of a decision.
-#[derive(Clone, Copy)]
-pub struct World<'a> {
-    /// Settings.
-    pub settings: &'a GroupSettings,
-    /// The cluster.
-    pub image: &'a Arc<Image>,
-    /// The time.
-    pub now: Now,
-}
-
-/// The group that a command's group id refers to.
-#[derive(Clone, Copy)]
-pub enum Asked<'a> {
-    /// Nothing.
-    Nothing,
-    /// A classic group that is not converted.
-    Classic,
-    /// A KIP-848 group.
-    Consumer(&'a ConsumerGroup),
-}
 
 /// The changes and the caller's answer.
 pub(crate) type Outcome = (Vec<Change>, Result<Answer, Fault>);
 
 /// Decides a command.
-pub fn decide(world: World<'_>, asked: Asked<'_>, command: Command) -> Outcome {
+pub fn decide(context: DecisionContext<'_>, found: Found<'_, ConsumerGroup>, command: Command) -> Outcome {
     let decided = match command {
-        Command::Heartbeat(beat) => heartbeat::decide(world, asked, &beat),
-        Command::Resolved(looked) => patterns::resolved(world, asked, &looked),
+        Command::Heartbeat(beat) => heartbeat::decide(context, found, &beat),
+        Command::Resolved(looked) => patterns::resolved(context, found, &looked),
     };
     match decided {
         Ok((changes, answer)) => (changes, Ok(answer)),
@@ -60,19 +36,22 @@ pub fn decide(world: World<'_>, asked: Asked<'_>, command: Command) -> Outcome {
 
 /// Decides an expired timer, which is then cancelled or postponed.
 #[must_use]
-pub fn due(world: World<'_>, id: &Arc<str>, group: Option<&ConsumerGroup>, timer: Timer) -> Vec<Change> {
+pub fn due(context: DecisionContext<'_>, group: Option<&ConsumerGroup>, timer: Timer) -> Vec<Change> {
+    let mut out = ChangeList::new(context.group);
     let member = group.and_then(|group| group.members.get(timer.member()));
     let (Some(group), Some(member)) = (group, member) else {
-        return vec![Change::Timer(crate::group::Timer::Consumer(Arc::clone(id), timer), None)];
+        out.end_timer(timer);
+        return out.changes;
     };
-    let now = world.now.monotonic;
+    let now = context.now.monotonic;
     let is_over = match &timer {
         Timer::Session(member) => {
             let ends = group.sessions.get(member).map_or(now, |session| session.ends);
             if ends > now {
-                let soft = Soft::Session { member: Arc::clone(member), ends, rings: Some(ends) };
-                let put_off = crate::group::Timer::Consumer(Arc::clone(id), timer);
-                return vec![Change::Timer(put_off, Some(ends)), Change::Consumer(Arc::clone(id), soft)];
+                let change = VolatileChange::Session { member: Arc::clone(member), ends, rings: Some(ends) };
+                out.set_timer(timer, ends);
+                out.note(change);
+                return out.changes;
             }
             true
         }
@@ -81,85 +60,60 @@ pub fn due(world: World<'_>, id: &Arc<str>, group: Option<&ConsumerGroup>, timer
         Timer::Revoke(_) => member.state == MemberState::Unrevoked && member.epoch >= 0,
         Timer::Join(_) | Timer::Sync(_) => true,
     };
-    let mut out = Out::new(Arc::clone(id));
     if is_over {
-        leave::fence(world, group, &[Arc::clone(member)], &mut out);
+        leave::fence(context, group, &[Arc::clone(member)], &mut out);
     } else {
-        out.end(timer);
+        out.end_timer(timer);
     }
-    out.writer.changes
+    out.changes
 }
 
 /// Restarts the session and revocation timers after the group was loaded.
-#[must_use]
-pub fn begin(world: World<'_>, id: &Arc<str>, group: &ConsumerGroup) -> Vec<Change> {
-    let mut out = Out::new(Arc::clone(id));
-    let session = settings::session(world, id);
+pub(super) fn begin(context: DecisionContext<'_>, group: &ConsumerGroup) -> Vec<Change> {
+    let mut out = ChangeList::<ConsumerGroup>::new(context.group);
+    let session = settings::session(context);
     for member in group.members.values() {
-        out.session(group, &member.id, world, session);
+        out.session(group, &member.id, context, session);
         if member.state == MemberState::Unrevoked {
-            out.revoke_by(world, member);
+            out.revoke_by(context, member);
         }
     }
-    out.writer.changes
+    out.changes
 }
 
-/// The records and volatile changes of one decision.
-pub(super) struct Out {
-    pub(super) writer: Writer,
-}
-
-impl Out {
-    pub(super) fn new(group: Arc<str>) -> Out {
-        Out { writer: Writer::new(group) }
-    }
-
-    fn group(&self) -> Arc<str> {
-        Arc::clone(self.writer.group())
-    }
-
-    pub(super) fn note(&mut self, soft: Soft) {
-        let group = self.group();
-        self.writer.changes.push(Change::Consumer(group, soft));
-    }
-
-    fn set(&mut self, timer: Timer, after: Duration, world: World<'_>) {
-        let deadline = world.now.monotonic + after;
-        let timer = crate::group::Timer::Consumer(self.group(), timer);
-        self.writer.changes.push(Change::Timer(timer, Some(deadline)));
-    }
-
-    fn end(&mut self, timer: Timer) {
-        let timer = crate::group::Timer::Consumer(self.group(), timer);
-        self.writer.changes.push(Change::Timer(timer, None));
-    }
-
+impl ChangeList<ConsumerGroup> {
     /// Extends a member's session. The timer is moved only when it fires, so it fires early at most once per session
     /// timeout.
-    pub(super) fn session(&mut self, group: &ConsumerGroup, member: &Arc<str>, world: World<'_>, session: Duration) {
-        let ends = world.now.monotonic + session;
+    pub(super) fn session(
+        &mut self,
+        group: &ConsumerGroup,
+        member: &Arc<str>,
+        context: DecisionContext<'_>,
+        session: Duration,
+    ) {
+        let ends = context.now.monotonic + session;
         let rings = group.sessions.get(member).map(|session| session.rings).filter(|rings| rings.0 > 0);
         let is_anew = rings.is_none_or(|rings| rings > ends);
         if is_anew {
-            self.set(Timer::Session(Arc::clone(member)), session, world);
+            self.set_timer(Timer::Session(Arc::clone(member)), context.now.monotonic + session);
         }
-        self.note(Soft::Session { member: Arc::clone(member), ends, rings: is_anew.then_some(ends) });
+        self.note(VolatileChange::Session { member: Arc::clone(member), ends, rings: is_anew.then_some(ends) });
     }
 
     /// Requires the member to revoke partitions within its rebalance timeout.
-    pub(super) fn revoke_by(&mut self, world: World<'_>, member: &Member) {
+    pub(super) fn revoke_by(&mut self, context: DecisionContext<'_>, member: &Member) {
         let after = Duration::from_millis(u64::try_from(member.rebalance_ms).unwrap_or(0));
-        self.set(Timer::Revoke(Arc::clone(&member.id)), after, world);
+        self.set_timer(Timer::Revoke(Arc::clone(&member.id)), context.now.monotonic + after);
     }
 
     /// Cancels the revocation timer of a member.
     pub(super) fn end_revoke(&mut self, member: &Arc<str>) {
-        self.end(Timer::Revoke(Arc::clone(member)));
+        self.end_timer(Timer::Revoke(Arc::clone(member)));
     }
 
     pub(super) fn end_timers(&mut self, member: &Arc<str>) {
         for timer in [Timer::Session, Timer::Revoke, Timer::Join, Timer::Sync] {
-            self.end(timer(Arc::clone(member)));
+            self.end_timer(timer(Arc::clone(member)));
         }
     }
 }

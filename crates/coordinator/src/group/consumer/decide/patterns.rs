@@ -1,11 +1,11 @@
 //! Subscription patterns: when they are resolved, and how the result is applied.
 
 use super::heartbeat::Turn;
-use super::{Asked, Out, World};
+use crate::group::consumer::ConsumerGroup;
 use crate::group::consumer::patterns;
-use crate::group::consumer::request::{Answer, Looked, Soft};
+use crate::group::consumer::request::{Answer, Looked, VolatileChange};
 use crate::group::consumer::state::{Resolved, change_subscribers, metadata_hash};
-use crate::group::{Change, Fault};
+use crate::group::{Change, ChangeList, DecisionContext, Fault, Found};
 use ottla_host::Monotonic;
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,12 +28,15 @@ pub(super) enum Pattern {
 
 impl Turn<'_> {
     /// Returns how the member's pattern has changed, and which patterns must be resolved.
-    pub(super) fn follow_pattern(&self, out: &mut Out) -> Result<(Pattern, Vec<Arc<str>>), Fault> {
+    pub(super) fn follow_pattern(
+        &self,
+        out: &mut ChangeList<ConsumerGroup>,
+    ) -> Result<(Pattern, Vec<Arc<str>>), Fault> {
         let (pattern, is_new) = self.change_pattern(out)?;
         if !is_new && self.group.patterns.is_empty() {
             return Ok((pattern, Vec::new()));
         }
-        let now = self.world.now;
+        let now = self.context.now;
         let last = self.group.resolved.values().next();
         // A timestamp in the future means that the clock was set back, so the age is unknown.
         let age_ms = last.map(|last| now.wall.0.saturating_sub(last.timestamp)).filter(|age_ms| *age_ms >= 0);
@@ -42,7 +45,7 @@ impl Turn<'_> {
             return Ok((pattern, Vec::new()));
         }
         let patterns = self.patterns();
-        let refresh_ms = i64::try_from(self.world.settings.consumer.regex_refresh.as_millis()).unwrap_or(i64::MAX);
+        let refresh_ms = i64::try_from(self.context.settings.consumer.regex_refresh.as_millis()).unwrap_or(i64::MAX);
         // The client whose request had to do the look-up may have disconnected first.
         let is_lost = self.group.resolving > Monotonic(0);
         let is_due = is_new
@@ -53,18 +56,18 @@ impl Turn<'_> {
         if !is_due || patterns.is_empty() {
             return Ok((pattern, Vec::new()));
         }
-        out.note(Soft::Resolving(now.monotonic + LOOKUP_MAX));
+        out.note(VolatileChange::Resolving(now.monotonic + LOOKUP_MAX));
         Ok((pattern, patterns.into_keys().collect()))
     }
 
     /// Returns whether the pattern has changed, and whether it is new to the group.
-    pub(super) fn change_pattern(&self, out: &mut Out) -> Result<(Pattern, bool), Fault> {
+    pub(super) fn change_pattern(&self, out: &mut ChangeList<ConsumerGroup>) -> Result<(Pattern, bool), Fault> {
         let (before, after) = (self.before.pattern(), self.after.pattern());
         if before == after {
             return Ok((Pattern::Same, false));
         }
         if let Some(before) = before.filter(|before| self.group.subscribers_of(before) == 1) {
-            out.writer.no_pattern(before);
+            out.no_pattern(before);
         }
         match after {
             None => Ok((Pattern::ChangedAndResolved, false)),
@@ -79,10 +82,14 @@ impl Turn<'_> {
 }
 
 /// Stores the matching topics of the patterns that are still in use.
-pub(super) fn resolved(world: World<'_>, asked: Asked<'_>, looked: &Looked) -> Result<(Vec<Change>, Answer), Fault> {
-    let mut out = Out::new(Arc::clone(&looked.group));
+pub(super) fn resolved(
+    context: DecisionContext<'_>,
+    found: Found<'_, ConsumerGroup>,
+    looked: &Looked,
+) -> Result<(Vec<Change>, Answer), Fault> {
+    let mut out = ChangeList::<ConsumerGroup>::new(context.group);
     let done = Answer::Heartbeat(Box::default());
-    let Asked::Consumer(group) = asked else { return Ok((Vec::new(), done)) };
+    let Found::Group(group) = found else { return Ok((Vec::new(), done)) };
     let mut topics = group.topics.clone();
     let mut bumps = false;
     for (pattern, found) in looked.topics.iter().filter(|(pattern, _)| group.subscribers_of(pattern) > 0) {
@@ -99,13 +106,13 @@ pub(super) fn resolved(world: World<'_>, asked: Asked<'_>, looked: &Looked) -> R
             }
         }
         let resolved = Resolved { topics: found.clone(), version: looked.version, timestamp: looked.timestamp };
-        out.writer.pattern(pattern, &resolved);
+        out.pattern(pattern, &resolved);
     }
-    let hash = metadata_hash(topics.keys(), world.image);
+    let hash = metadata_hash(topics.keys(), context.image);
     if bumps || hash != group.metadata_hash {
-        out.writer.epoch(group.epoch + 1, hash);
-        out.note(Soft::LookedAt(group.epoch + 1));
+        out.epoch(group.epoch + 1, hash);
+        out.note(VolatileChange::LookedAt(group.epoch + 1));
     }
-    out.note(Soft::Resolved);
-    Ok((out.writer.changes, done))
+    out.note(VolatileChange::Resolved);
+    Ok((out.changes, done))
 }

@@ -8,7 +8,7 @@ use ottla_wire::Uuid;
 use std::collections::BTreeSet;
 
 /// The partitions that a member reports as owned; None if the request omits them.
-pub(super) type Said<'a> = Option<&'a [(Uuid, Vec<i32>)]>;
+pub(super) type OwnedPartitions<'a> = Option<&'a [(Uuid, Vec<i32>)]>;
 
 /// The inputs of a reconciliation step, apart from the member.
 pub(super) struct Step<'a> {
@@ -23,7 +23,7 @@ pub(super) struct Step<'a> {
     /// Whether a partition is held by a member, this one or another.
     pub(super) is_held: &'a dyn Fn(&Uuid, i32) -> bool,
     /// The partitions that the member reports as owned.
-    pub(super) said: Said<'a>,
+    pub(super) said: OwnedPartitions<'a>,
 }
 
 impl Step<'_> {

@@ -1,11 +1,11 @@
 //! The target assignment, which is recomputed when the group epoch is ahead of it.
 
 use super::heartbeat::Turn;
-use super::{Out, World};
 use crate::group::consumer::assign::{Assignor, Spec, Subscriber};
 use crate::group::consumer::settings;
 use crate::group::consumer::state::{ConsumerGroup, Member, Partitions, count_down, count_up};
 use crate::group::consumer::state::{Subscribers, change_subscribers};
+use crate::group::{ChangeList, DecisionContext};
 use ottla_metadata::Image;
 use ottla_wire::Uuid;
 use std::collections::{BTreeMap, BTreeSet};
@@ -29,12 +29,12 @@ pub(in crate::group::consumer) fn subscribed_ids(
 }
 
 /// Computes the target of `epoch`, unless there is one or it is too soon for another.
-pub(super) fn follow(turn: &Turn<'_>, epoch: i32, out: &mut Out) -> Followed {
+pub(super) fn follow(turn: &Turn<'_>, epoch: i32, out: &mut ChangeList<ConsumerGroup>) -> Followed {
     let group = turn.group;
-    if group.target_epoch >= epoch || !is_due(turn.world, group, out.writer.group()) {
+    if group.target_epoch >= epoch || !is_due(turn.context, group) {
         return Followed { epoch: group.target_epoch, target: last(group, &turn.after) };
     }
-    let default = turn.world.settings.consumer.assignors.first().map_or("", String::as_str);
+    let default = turn.context.settings.consumer.assignors.first().map_or("", String::as_str);
     let preferred = group.preferred_assignor(Some(turn.before), Some(&turn.after));
     let assignor = Assignor::of_name(preferred.as_deref().unwrap_or(default)).unwrap_or(Assignor::Uniform);
     let spec = turn.spec();
@@ -43,20 +43,20 @@ pub(super) fn follow(turn: &Turn<'_>, epoch: i32, out: &mut Out) -> Followed {
     for (member, target) in spec.members.iter().zip(targets) {
         let before = group.target.get(&member.id);
         if before.is_none_or(|before| !Arc::ptr_eq(before, &target) && **before != *target) {
-            out.writer.target(&member.id, &target);
+            out.target(&member.id, &target);
         }
         if member.id == turn.after.id {
             mine = target;
         }
     }
-    out.writer.target_epoch(epoch, turn.world.now.wall.0);
+    out.target_epoch(epoch, turn.context.now.wall.0);
     Followed { epoch, target: mine }
 }
 
 /// Returns whether the assignment interval has passed. The interval lets many joins share one computation. A timestamp
 /// in the future means that the clock was set back, so the age is unknown.
-fn is_due(world: World<'_>, group: &ConsumerGroup, id: &Arc<str>) -> bool {
-    let (interval, now) = (settings::assignment_interval_ms(world, id), world.now.wall.0);
+fn is_due(context: DecisionContext<'_>, group: &ConsumerGroup) -> bool {
+    let (interval, now) = (settings::assignment_interval_ms(context), context.now.wall.0);
     group.target_at == 0 || interval == 0 || now < group.target_at || now >= group.target_at.saturating_add(interval)
 }
 
@@ -132,7 +132,7 @@ impl Turn<'_> {
         let mut topics_of = |member: &Member| match &shared {
             Some(topics) if is_homogeneous => Arc::clone(topics),
             _ => {
-                let topics = Arc::new(subscribed_ids(self.group, member, self.world.image));
+                let topics = Arc::new(subscribed_ids(self.group, member, self.context.image));
                 shared = Some(Arc::clone(&topics));
                 topics
             }
@@ -151,7 +151,7 @@ impl Turn<'_> {
             })
             .collect();
         let ids: BTreeSet<Uuid> = members.iter().flat_map(|member| member.topics.iter().copied()).collect();
-        let count = |id: Uuid| Some((id, self.world.image.topic_by_id(&id)?.partitions.len()));
+        let count = |id: Uuid| Some((id, self.context.image.topic_by_id(&id)?.partitions.len()));
         Spec { partitions: ids.into_iter().filter_map(count).collect(), members, is_homogeneous }
     }
 }

@@ -10,12 +10,10 @@ pub use member::ClassicMember;
 pub(super) use member::{JOIN_EPOCH, LEAVE_EPOCH, STATIC_LEAVE_EPOCH};
 pub use member::{Member, MemberState};
 pub use partitions::{Owned, Partitions};
-pub(super) use record::Writer;
 pub use replay::{Standing, group_of};
 pub(super) use topics::metadata_hash;
 
-use super::Soft;
-use crate::group::Change;
+use super::VolatileChange;
 use ottla_host::Monotonic;
 use ottla_wire::Uuid;
 use std::collections::{BTreeMap, BTreeSet};
@@ -151,12 +149,6 @@ impl ConsumerGroup {
         &self.members
     }
 
-    /// Whether a member subscribes to the topic, by name or by a pattern.
-    #[must_use]
-    pub fn is_subscribed(&self, topic: &str) -> bool {
-        self.topics.contains_key(topic)
-    }
-
     /// The member that holds an instance id.
     #[must_use]
     pub fn static_member(&self, instance: &str) -> Option<&Arc<Member>> {
@@ -285,43 +277,21 @@ impl ConsumerGroup {
     }
 
     /// Applies a volatile change.
-    pub fn note(&mut self, soft: Soft) {
-        match soft {
-            Soft::Session { member, ends, rings } => {
+    pub fn note(&mut self, change: VolatileChange) {
+        match change {
+            VolatileChange::Session { member, ends, rings } => {
                 let session = self.sessions.entry(member).or_default();
                 session.ends = ends;
                 session.rings = rings.unwrap_or(session.rings);
             }
-            Soft::JoinBy(member, deadline) => self.sessions.entry(member).or_default().joins = deadline,
-            Soft::LookedAt(epoch) => self.looked_at = Some(epoch),
-            Soft::Resolving(until) => {
+            VolatileChange::JoinBy(member, deadline) => self.sessions.entry(member).or_default().joins = deadline,
+            VolatileChange::LookedAt(epoch) => self.looked_at = Some(epoch),
+            VolatileChange::Resolving(until) => {
                 self.resolving = until;
                 self.is_dated = false;
             }
-            Soft::Resolved => self.resolving = Monotonic(0),
+            VolatileChange::Resolved => self.resolving = Monotonic(0),
         }
-    }
-
-    /// Whether a member subscribes by a pattern.
-    #[must_use]
-    pub fn has_patterns(&self) -> bool {
-        !self.patterns.is_empty()
-    }
-
-    /// Takes the group back.
-    #[must_use]
-    pub fn end(&self, group: &Arc<str>) -> Vec<Change> {
-        let mut writer = Writer::new(Arc::clone(group));
-        writer.no_group(self, None);
-        writer.changes
-    }
-
-    /// Learns that topics have changed or gone, or that there are new ones.
-    pub fn on_topics(&mut self, is_changed: impl Fn(&str) -> bool, has_new: bool) {
-        if self.looked_at.is_some() && self.topics.keys().any(|topic| is_changed(topic)) {
-            self.looked_at = None;
-        }
-        self.is_dated |= has_new;
     }
 
     /// Returns the group without its volatile state.

@@ -1,7 +1,7 @@
 //! Writes the records of a group, in Kafka's order.
 
 use super::{ConsumerGroup, Member, Owned, Partitions, Resolved};
-use crate::group::{Change, Record};
+use crate::group::{ChangeList, Record};
 use ottla_messages::records::group as schema;
 use ottla_messages::records::group::consumer_group_current_member_assignment::TopicPartitions;
 use ottla_messages::records::group::consumer_group_member_metadata::{ClassicMemberMetadata, ClassicProtocol};
@@ -18,34 +18,11 @@ fn maybe(text: Option<&Arc<str>>) -> Option<Cow<'static, str>> {
     text.map(|text| Cow::Owned(text.to_string()))
 }
 
-/// Collects the records of one group.
-pub(crate) struct Writer {
-    group: Arc<str>,
-    /// The records and volatile changes so far.
-    pub(crate) changes: Vec<Change>,
-}
-
-impl Writer {
-    /// Of this group.
-    #[must_use]
-    pub(crate) fn new(group: Arc<str>) -> Writer {
-        Writer { group, changes: Vec::new() }
-    }
-
-    /// The group.
-    #[must_use]
-    pub(crate) fn group(&self) -> &Arc<str> {
-        &self.group
-    }
-
-    fn put(&mut self, record: Record<'static>) {
-        self.changes.push(Change::Record(record));
-    }
-
+impl ChangeList<ConsumerGroup> {
     /// Writes the group epoch and the hash of the topics.
     pub(crate) fn epoch(&mut self, epoch: i32, metadata_hash: i64) {
-        let key = schema::ConsumerGroupMetadataKey { group_id: text(&self.group) };
-        self.put(Record::Consumer(key, Some(schema::ConsumerGroupMetadataValue { epoch, metadata_hash })));
+        let key = schema::ConsumerGroupMetadataKey { group_id: text(self.group()) };
+        self.record(Record::Consumer(key, Some(schema::ConsumerGroupMetadataValue { epoch, metadata_hash })));
     }
 
     /// Writes a member's subscription.
@@ -70,7 +47,7 @@ impl Writer {
             classic_member_metadata: classic,
         };
         let key = self.member_key(&member.id);
-        self.put(Record::Member(key, Some(value)));
+        self.record(Record::Member(key, Some(value)));
     }
 
     /// Writes a member's current assignment.
@@ -83,7 +60,7 @@ impl Writer {
             partitions_pending_revocation: listed(&member.revoking),
         };
         let key = self.current_key(&member.id);
-        self.put(Record::MemberCurrent(key, Some(value)));
+        self.record(Record::MemberCurrent(key, Some(value)));
     }
 
     /// Writes a member's target assignment.
@@ -93,17 +70,17 @@ impl Writer {
             topic_partitions: partitions.iter().map(listed).collect(),
         };
         let key = self.target_key(member);
-        self.put(Record::MemberTarget(key, Some(value)));
+        self.record(Record::MemberTarget(key, Some(value)));
     }
 
     /// Writes the epoch and timestamp of the target assignment.
     pub(crate) fn target_epoch(&mut self, epoch: i32, timestamp: i64) {
-        let key = schema::ConsumerGroupTargetAssignmentMetadataKey { group_id: text(&self.group) };
+        let key = schema::ConsumerGroupTargetAssignmentMetadataKey { group_id: text(self.group()) };
         let value = schema::ConsumerGroupTargetAssignmentMetadataValue {
             assignment_epoch: epoch,
             assignment_timestamp: timestamp,
         };
-        self.put(Record::Target(key, Some(value)));
+        self.record(Record::Target(key, Some(value)));
     }
 
     /// Writes the topics that a pattern matches.
@@ -114,27 +91,27 @@ impl Writer {
             timestamp: resolved.timestamp,
         };
         let key = self.pattern_key(pattern);
-        self.put(Record::Pattern(key, Some(value)));
+        self.record(Record::Pattern(key, Some(value)));
     }
 
     /// Takes a pattern back.
     pub(crate) fn no_pattern(&mut self, pattern: &str) {
         let key = self.pattern_key(pattern);
-        self.put(Record::Pattern(key, None));
+        self.record(Record::Pattern(key, None));
     }
 
     /// Writes a tombstone for the topics record of older releases.
     pub(crate) fn no_topics(&mut self) {
-        let key = schema::ConsumerGroupPartitionMetadataKey { group_id: text(&self.group) };
-        self.put(Record::Topics(key, None));
+        let key = schema::ConsumerGroupPartitionMetadataKey { group_id: text(self.group()) };
+        self.record(Record::Topics(key, None));
     }
 
     /// Writes tombstones for all records of a member.
     pub(crate) fn no_member(&mut self, member: &str) {
         let (current, target, key) = (self.current_key(member), self.target_key(member), self.member_key(member));
-        self.put(Record::MemberCurrent(current, None));
-        self.put(Record::MemberTarget(target, None));
-        self.put(Record::Member(key, None));
+        self.record(Record::MemberCurrent(current, None));
+        self.record(Record::MemberTarget(target, None));
+        self.record(Record::Member(key, None));
     }
 
     /// Writes tombstones for the whole group. `renamed` names a member whose records have moved to another member id.
@@ -146,22 +123,22 @@ impl Writer {
             .collect();
         for name in &names {
             let key = self.current_key(name);
-            self.put(Record::MemberCurrent(key, None));
+            self.record(Record::MemberCurrent(key, None));
         }
         for name in &names {
             let key = self.target_key(name);
-            self.put(Record::MemberTarget(key, None));
+            self.record(Record::MemberTarget(key, None));
         }
-        let key = schema::ConsumerGroupTargetAssignmentMetadataKey { group_id: text(&self.group) };
-        self.put(Record::Target(key, None));
+        let key = schema::ConsumerGroupTargetAssignmentMetadataKey { group_id: text(self.group()) };
+        self.record(Record::Target(key, None));
         for name in &names {
             let key = self.member_key(name);
-            self.put(Record::Member(key, None));
+            self.record(Record::Member(key, None));
         }
         group.resolved.keys().for_each(|pattern| self.no_pattern(pattern));
         self.no_topics();
-        let key = schema::ConsumerGroupMetadataKey { group_id: text(&self.group) };
-        self.put(Record::Consumer(key, None));
+        let key = schema::ConsumerGroupMetadataKey { group_id: text(self.group()) };
+        self.record(Record::Consumer(key, None));
     }
 
     /// States a whole group.
@@ -176,19 +153,19 @@ impl Writer {
     }
 
     fn member_key(&self, member: &str) -> schema::ConsumerGroupMemberMetadataKey<'static> {
-        schema::ConsumerGroupMemberMetadataKey { group_id: text(&self.group), member_id: text(member) }
+        schema::ConsumerGroupMemberMetadataKey { group_id: text(self.group()), member_id: text(member) }
     }
 
     fn current_key(&self, member: &str) -> schema::ConsumerGroupCurrentMemberAssignmentKey<'static> {
-        schema::ConsumerGroupCurrentMemberAssignmentKey { group_id: text(&self.group), member_id: text(member) }
+        schema::ConsumerGroupCurrentMemberAssignmentKey { group_id: text(self.group()), member_id: text(member) }
     }
 
     fn target_key(&self, member: &str) -> schema::ConsumerGroupTargetAssignmentMemberKey<'static> {
-        schema::ConsumerGroupTargetAssignmentMemberKey { group_id: text(&self.group), member_id: text(member) }
+        schema::ConsumerGroupTargetAssignmentMemberKey { group_id: text(self.group()), member_id: text(member) }
     }
 
     fn pattern_key(&self, pattern: &str) -> schema::ConsumerGroupRegularExpressionKey<'static> {
-        schema::ConsumerGroupRegularExpressionKey { group_id: text(&self.group), regular_expression: text(pattern) }
+        schema::ConsumerGroupRegularExpressionKey { group_id: text(self.group()), regular_expression: text(pattern) }
     }
 }
 

@@ -1,7 +1,7 @@
 //! A partition of groups under test: what is decided is written, read again, and known to a second machine as well.
 
 use crate::group::consumer::{Answer, Beat, Command, Heartbeat, Looked, patterns};
-use crate::group::groups::Groups;
+use crate::group::machine::Groups;
 use crate::group::{self, Change, Fault, GroupSettings, Record};
 use crate::machine::{Decision, Machine, Now, Origin, Ticket};
 use ottla_host::{Monotonic, WallClock};

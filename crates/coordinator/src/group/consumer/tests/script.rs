@@ -4,8 +4,9 @@
 use super::scene::Scene;
 use crate::group::command::Client;
 use crate::group::consumer::{Beat, Heartbeat, Partitions};
+use crate::group::offsets::{Commit, CommitTopic, Transaction};
 use crate::group::settings::Migration;
-use crate::group::{self, Fault, GroupSettings, Record, classic, consumer};
+use crate::group::{self, Fault, GroupKind, GroupSettings, Record, classic, consumer};
 use ottla_messages::records::consumer_protocol::consumer_protocol_assignment::TopicPartition as AssignmentPartition;
 use ottla_messages::records::consumer_protocol::consumer_protocol_subscription::TopicPartition as SubscriptionPartition;
 use ottla_messages::records::consumer_protocol::{ConsumerProtocolAssignment, ConsumerProtocolSubscription};
@@ -250,16 +251,24 @@ impl Scene {
     /// Whether a member may commit a partition.
     fn run_commit(&mut self, words: &Words<'_>) -> String {
         let group = self.groups.consumer_for_test(&words.group());
-        let who = consumer::Committer {
-            member: words.text("m").unwrap_or_default(),
-            instance: words.text("instance"),
+        let who = classic::Identity {
+            member_id: words.text("m").unwrap_or_default().into(),
+            instance_id: words.text("instance").map(Arc::from),
+        };
+        let commit = Commit {
+            group: words.group(),
+            who,
             epoch: words.need("epoch"),
-            is_transactional: words.has("transactional"),
             knows_epochs: !words.has("old"),
+            transaction: words.has("transactional").then(Transaction::for_test),
+            ..Commit::default()
         };
         let topics = owned(words.text("of").unwrap(), self.image());
-        let checked = group.validate_commit(&words.group(), who).and_then(|commit| {
-            topics.iter().try_for_each(|(topic, list)| list.iter().try_for_each(|at| commit.check(topic, *at)))
+        let checked = group.validate_commit(&commit).and_then(|valid| {
+            topics.iter().try_for_each(|(id, list)| {
+                let topic = CommitTopic { id: *id, ..CommitTopic::default() };
+                list.iter().try_for_each(|at| valid.check(&topic, *at))
+            })
         });
         match checked {
             Ok(()) => "may commit\n".to_owned(),

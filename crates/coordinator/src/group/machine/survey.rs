@@ -1,8 +1,9 @@
-//! Lists the offsets of all groups in pages, so that other commands run in between.
+//! Lists all groups, and their offsets. Offsets come in pages, so that other commands run in between.
 
-use super::{Group, Groups};
+use super::Groups;
 use crate::group::Answer;
 use crate::group::command::{Survey, Surveyed};
+use std::collections::BTreeSet;
 use std::ops::Bound;
 use std::sync::Arc;
 
@@ -10,6 +11,13 @@ use std::sync::Arc;
 const PAGE_MAX: (usize, usize) = (1000, 5000);
 
 impl Groups {
+    /// ListGroups; `states` and `types` in lower case, empty for all.
+    pub(super) fn list(&self, states: &BTreeSet<String>, types: &BTreeSet<String>) -> Answer {
+        let wanted = |names: &BTreeSet<String>, name: &str| names.is_empty() || names.contains(&name.to_lowercase());
+        let listings = self.groups.iter().map(|(id, group)| group.listing(id));
+        Answer::Listed(listings.filter(|one| wanted(states, one.state) && wanted(types, one.kind)).collect())
+    }
+
     /// Returns the groups after `after` that have members or offsets.
     pub(super) fn survey(&self, after: Option<&Arc<str>>) -> Answer {
         let first = after.map_or(Bound::Unbounded, |after| Bound::Excluded(after.clone()));
@@ -25,15 +33,8 @@ impl Groups {
             let offsets: Vec<_> =
                 offsets.map(|(topic, partition, committed)| (topic.clone(), partition, committed.offset)).collect();
             offsets_taken += offsets.len();
-            page.groups.push(Surveyed { group: id.clone(), members: members(group), offsets });
+            page.groups.push(Surveyed { group: id.clone(), members: group.member_count(), offsets });
         }
         Answer::Surveyed(page)
-    }
-}
-
-fn members(group: &Group) -> usize {
-    match group {
-        Group::Classic(group) => group.members().len(),
-        Group::Consumer(group) => group.members().len(),
     }
 }

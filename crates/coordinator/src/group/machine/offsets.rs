@@ -1,6 +1,7 @@
 //! Routes offset commands and records, and removes expired offsets.
 
-use super::{Group, Groups};
+use super::Groups;
+use crate::group::classic::ClassicGroup;
 use crate::group::offsets::{self, Command, Commit};
 use crate::group::timers::Timer;
 use crate::group::{Answer, Change, Fault, classic};
@@ -21,7 +22,7 @@ const LOOK_PAUSE: Duration = Duration::from_millis(1);
 impl Groups {
     /// OffsetCommit, OffsetFetch, OffsetDelete.
     pub(super) fn decide_offsets(&self, command: &Command, ticket: Ticket, now: Now) -> Decision<Groups> {
-        let group = self.groups.get(command.group());
+        let group = self.any(command.group());
         let decided = match command {
             Command::Claim(_, producer) => {
                 let claim = self.claims.claim(*producer, now.monotonic);
@@ -70,7 +71,7 @@ impl Groups {
     /// Extends the session of a classic member that commits.
     fn heard_of(&self, commit: &Commit, now: Now) -> Option<Change> {
         let group = self.classic(&commit.group)?;
-        let (timer, deadline) = classic::session(self.scope(&commit.group, now), group, &commit.who.member_id)?;
+        let (timer, deadline) = classic::session(self.context(&commit.group, now), group, &commit.who.member_id)?;
         Some(Change::Timer(Timer::Classic(commit.group.clone(), timer), Some(deadline)))
     }
 
@@ -90,10 +91,10 @@ impl Groups {
                 next = Some(id.clone());
                 break;
             }
-            let expired = offsets::expire(&self.settings.offsets, &self.offsets, (id, group), now.wall);
+            let expired = offsets::expire(&self.settings.offsets, &self.offsets, (id, &**group), now.wall);
             changes.extend(expired.changes);
-            if expired.is_all && group.is_empty() {
-                changes.extend(self.end(id, group));
+            if expired.is_all && group.is_disposable() {
+                changes.extend(group.end(id));
             }
         }
         let again = if next.is_some() { LOOK_PAUSE } else { self.settings.offsets.check_interval };
@@ -135,20 +136,12 @@ impl Groups {
             None => {
                 let id: Arc<str> = key.group.as_ref().into();
                 if value.is_some() {
-                    self.groups.insert(id.clone(), Group::default());
+                    self.groups.insert(id.clone(), Box::new(ClassicGroup::new(None)));
                 }
                 id
             }
         };
         self.offsets.replay(&id, key, value, origin);
-    }
-
-    /// Writes tombstones for a group without members, but not for its offsets.
-    pub(super) fn end(&self, id: &Arc<str>, group: &Group) -> Vec<Change> {
-        match group {
-            Group::Classic(group) => self.classic_outcome(id, classic::end(id, group)).changes,
-            Group::Consumer(group) => group.end(id),
-        }
     }
 
     /// Deletes a group without members, and its offsets.
@@ -158,7 +151,7 @@ impl Groups {
             Some(group) if !group.is_empty() => Err(Fault::NonEmptyGroup(id.clone())),
             Some(group) => {
                 let mut changes = self.end_offsets(id);
-                changes.extend(self.end(id, group));
+                changes.extend(group.end(id));
                 return Decision { changes, answers: vec![(ticket, Ok(Answer::Done))] };
             }
         };

@@ -5,16 +5,20 @@ mod consumer;
 mod offsets;
 mod survey;
 
-pub use super::any::Group;
+use super::classic::ClassicGroup;
+use super::consumer::ConsumerGroup;
 use super::offsets::{self as committing, Claims, Connections, Offsets};
 use super::timers::{Timer, Timers};
-use super::{Answer, Change, Command, Fault, GroupSettings, Record};
+use super::{
+    Answer, Change, ChangeList, Command, DecisionContext, Fault, Found, GroupKind, GroupSettings, Record, TopicChanges,
+};
 use crate::machine::{Awaits, Decision, Machine, Now, Origin, Refused, Stored, Ticket};
 use ottla_host::Monotonic;
 use ottla_host::planted::{self, Bug};
 use ottla_metadata::Image;
 use ottla_wire::DecodeError;
 use ottla_wire::ids::ProducerId;
+use std::any::Any;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -22,7 +26,7 @@ use std::sync::Arc;
 pub struct Groups {
     settings: Arc<GroupSettings>,
     image: Arc<Image>,
-    groups: BTreeMap<Arc<str>, Group>,
+    groups: BTreeMap<Arc<str>, Box<dyn GroupKind>>,
     offsets: Offsets,
     claims: Claims,
     connections: Connections,
@@ -48,6 +52,52 @@ impl Groups {
     #[must_use]
     pub fn offsets(&self) -> &Offsets {
         &self.offsets
+    }
+
+    fn context<'a>(&'a self, group: &'a Arc<str>, now: Now) -> DecisionContext<'a> {
+        DecisionContext { group, settings: &self.settings, image: &self.image, now }
+    }
+
+    /// Returns the group of any kind that has this id.
+    fn any(&self, id: &str) -> Option<&dyn GroupKind> {
+        self.groups.get(id).map(|group| &**group)
+    }
+
+    /// Returns what an id refers to, for a request to a group of kind `K`.
+    fn find<K: GroupKind>(&self, id: &str) -> Found<'_, K> {
+        let Some(group) = self.any(id) else { return Found::Nothing };
+        (group as &dyn Any).downcast_ref().map_or(Found::OtherKind, Found::Group)
+    }
+
+    /// Returns the group of this id if it is of kind `K`.
+    pub(super) fn get<K: GroupKind>(&self, id: &str) -> Option<&K> {
+        (self.any(id)? as &dyn Any).downcast_ref()
+    }
+
+    fn get_mut<K: GroupKind>(&mut self, id: &str) -> Option<&mut K> {
+        (&mut **self.groups.get_mut(id)? as &mut dyn Any).downcast_mut()
+    }
+
+    /// Returns the group that a record with a value belongs to, and creates it if needed. It replaces a group of another
+    /// kind: after compaction, offsets may precede the group's own records and have created a classic group.
+    fn get_or_replace<K: GroupKind + Default>(&mut self, id: &str) -> &mut K {
+        if self.get::<K>(id).is_none() {
+            self.groups.insert(id.into(), Box::new(K::default()));
+        }
+        self.get_mut(id).expect("the group was found or inserted with this kind")
+    }
+
+    /// Stores a new image, and lets the groups note which of their topics have changed.
+    fn replay_image(&mut self, image: Arc<Image>) {
+        let before = std::mem::replace(&mut self.image, image);
+        let changes = TopicChanges::between(&before, &self.image);
+        self.groups.values_mut().for_each(|group| group.on_topics(&changes));
+    }
+}
+
+impl<K> From<ChangeList<K>> for Decision<Groups> {
+    fn from(list: ChangeList<K>) -> Decision<Groups> {
+        Decision { changes: list.changes, answers: list.answers }
     }
 }
 
@@ -154,8 +204,8 @@ impl Machine for Groups {
             Change::Record(Record::Offset(key, value)) => self.replay_offset(&key, value.as_ref(), Origin::Plain),
             Change::Record(Record::Classic(key, value)) => self.replay_classic(&key, value.as_ref()),
             Change::Record(record) => self.replay_consumer(&record),
-            Change::Classic(group, soft) => self.replay_classic_soft(&group, soft),
-            Change::Consumer(group, soft) => self.replay_consumer_soft(&group, soft),
+            Change::Classic(id, change) => self.get_mut::<ClassicGroup>(&id).map_or((), |group| group.apply(change)),
+            Change::Consumer(id, change) => self.get_mut::<ConsumerGroup>(&id).map_or((), |group| group.note(change)),
         }
     }
 
@@ -176,10 +226,8 @@ impl Machine for Groups {
     }
 
     fn begin(&self, now: Now) -> Decision<Groups> {
-        let mut all = self.begin_classic(now);
-        all.changes.extend(self.begin_consumer(now));
-        all.changes.extend(self.begin_offsets(now));
-        all
+        let groups = self.groups.iter().flat_map(|(id, group)| group.begin(self.context(id, now)));
+        Decision { changes: groups.chain(self.begin_offsets(now)).collect(), answers: Vec::new() }
     }
 
     fn encode(&self, change: &Change) -> Result<Option<Stored>, Refused> {

@@ -1,0 +1,61 @@
+//! A classic group among the other kinds of groups.
+
+use super::{ClassicGroup, Expiry, Timer, VolatileChange};
+use crate::group::command::Listing;
+use crate::group::offsets::Commit;
+use crate::group::{self, Change, Changeable, DecisionContext, Fault, GroupKind, Validated};
+use std::sync::Arc;
+
+impl GroupKind for ClassicGroup {
+    fn listing(&self, id: &Arc<str>) -> Listing {
+        let protocol_type = self.protocol_type().cloned().unwrap_or_default();
+        Listing { group: Arc::clone(id), protocol_type, state: self.state().name(), kind: "classic" }
+    }
+
+    fn member_count(&self) -> usize {
+        self.members.len()
+    }
+
+    fn is_empty(&self) -> bool {
+        ClassicGroup::is_empty(self)
+    }
+
+    fn is_subscribed(&self, topic: &str) -> bool {
+        ClassicGroup::is_subscribed(self, topic)
+    }
+
+    fn expiry(&self) -> Expiry {
+        ClassicGroup::expiry(self)
+    }
+
+    fn validate_commit(&self, commit: &Commit) -> Result<Validated, Fault> {
+        self.validate_committer(&commit.who, commit.epoch, commit.transaction.is_some())?;
+        Ok(Validated::All)
+    }
+
+    /// A group of consumers allows it only for topics without a subscriber.
+    fn validate_offset_delete(&self, id: &Arc<str>) -> Result<(), Fault> {
+        if self.is_empty() || self.is_consumers() { Ok(()) } else { Err(Fault::NonEmptyGroup(Arc::clone(id))) }
+    }
+
+    fn begin(&self, context: DecisionContext<'_>) -> Vec<Change> {
+        super::decide::begin(context, self).changes
+    }
+
+    fn end(&self, id: &Arc<str>) -> Vec<Change> {
+        super::end(id, self).changes
+    }
+}
+
+impl Changeable for ClassicGroup {
+    type Timer = Timer;
+    type VolatileChange = VolatileChange;
+
+    fn timer(group: Arc<str>, timer: Timer) -> group::Timer {
+        group::Timer::Classic(group, timer)
+    }
+
+    fn volatile(group: Arc<str>, change: VolatileChange) -> Change {
+        Change::Classic(group, change)
+    }
+}
