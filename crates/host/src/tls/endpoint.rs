@@ -84,11 +84,7 @@ impl ClientTls {
     /// A store that cannot be used.
     pub fn open(disk: &dyn Disk, settings: &TlsSettings) -> Result<ClientTls, TlsError> {
         let provider = provider(settings)?;
-        let certificates = match &settings.truststore {
-            Some(store) => store.trusted(disk)?,
-            None => rustls_native_certs::load_native_certs().certs,
-        };
-        let trusted = Trusted::new(certificates, provider.signature_verification_algorithms);
+        let trusted = Trusted::new(settings.trusted(disk)?, provider.signature_verification_algorithms);
         let servers = Servers { trusted, checks_host: settings.checks_host };
         let own = settings.keystore.as_ref().map(|store| store.key(disk, &provider)).transpose()?;
         let builder = versions(ClientConfig::builder_with_provider(provider), settings)?;
@@ -98,6 +94,12 @@ impl ClientTls {
             None => builder.with_no_client_auth(),
         };
         Ok(ClientTls(Arc::new(config)))
+    }
+
+    /// Returns the configuration for a library that has streams of its own.
+    #[must_use]
+    pub fn config(&self) -> ClientConfig {
+        ClientConfig::clone(&self.0)
     }
 
     /// Encrypts a connection to `host`, whose certificate has to name it.

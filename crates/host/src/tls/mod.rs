@@ -18,4 +18,5 @@ pub use error::{TlsError, refusal};
 pub use p521::is_signed_by_es512;
 pub use renewed::Renewed;
 pub use settings::{Lookup, TlsSettings};
+pub use stores::Credentials;
 pub use stream::TlsStream;

@@ -5,7 +5,7 @@ mod key;
 
 use super::TlsError;
 use super::encoding::{SEQUENCE, Section, sections};
-use super::settings::{Place, Store};
+use super::settings::{Place, Store, TlsSettings};
 use crate::disk::Disk;
 use crate::text;
 use p12_keystore::{KeyStore, KeyStoreEntry, Pkcs12ImportPolicy};
@@ -16,6 +16,14 @@ use rustls::sign::CertifiedKey;
 /// Largest store that is read.
 const BYTES_MAX: u64 = 16 << 20;
 
+/// The certificates and the key of a client, in DER, for a library that sets up TLS by itself.
+pub struct Credentials {
+    /// The certificates of the truststore, or else those of the system.
+    pub trusted: Vec<CertificateDer<'static>>,
+    /// The certificate chain and the key of the keystore.
+    pub own: Option<(Vec<CertificateDer<'static>>, Vec<u8>)>,
+}
+
 /// What a store holds.
 #[derive(Default)]
 struct Content {
@@ -23,6 +31,30 @@ struct Content {
     own: Option<(Vec<CertificateDer<'static>>, jks::Key)>,
     /// Certificates that are trusted.
     trusted: Vec<CertificateDer<'static>>,
+}
+
+impl TlsSettings {
+    /// Opens the stores that the settings name. Blocks.
+    ///
+    /// # Errors
+    /// A store that cannot be used.
+    pub fn credentials(&self, disk: &dyn Disk) -> Result<Credentials, TlsError> {
+        let mut own = None;
+        if let Some(store) = &self.keystore
+            && let Some((chain, key)) = store.open(disk)?.own
+        {
+            own = Some((chain, key.map_err(|reason| store.error(reason))?));
+        }
+        Ok(Credentials { trusted: self.trusted(disk)?, own })
+    }
+
+    /// Returns the certificates that a client trusts. Blocks.
+    pub(super) fn trusted(&self, disk: &dyn Disk) -> Result<Vec<CertificateDer<'static>>, TlsError> {
+        match &self.truststore {
+            Some(store) => store.trusted(disk),
+            None => Ok(rustls_native_certs::load_native_certs().certs),
+        }
+    }
 }
 
 impl Store {
