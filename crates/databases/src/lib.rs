@@ -3,3 +3,11 @@
 #![allow(dead_code, unused_imports)]
 
 mod changes;
+mod connection;
+
+use ottla_connect::Worker;
+
+/// Adds all connectors of this crate to a worker.
+pub fn add_to(worker: Worker) -> Worker {
+    worker
+}

@@ -1,0 +1,84 @@
+//! Connections to PostgreSQL, MySQL and MariaDB, and their errors as faults that name the remedy.
+
+mod dialect;
+pub(crate) mod mysql;
+pub(crate) mod postgres;
+mod tls;
+
+pub(crate) use dialect::Dialect;
+pub(crate) use tls::{Identity, SslMode, Store, Tls};
+
+use ottla_connect::{Done, Fault, host};
+use std::fmt;
+use std::time::Duration;
+
+/// A database server and the login for it.
+#[derive(Clone)]
+pub(crate) struct Endpoint {
+    pub(crate) host: String,
+    pub(crate) port: u16,
+    pub(crate) user: String,
+    pub(crate) password: String,
+    /// MySQL also connects without one.
+    pub(crate) database: String,
+    pub(crate) tls: Tls,
+    /// Bounds the time from the first packet to the end of the login.
+    pub(crate) connect_timeout: Duration,
+    /// The name under which the server lists the session.
+    pub(crate) application: String,
+    pub(crate) names: Names,
+}
+
+/// The settings that an [`Endpoint`] comes from, as error texts name them.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Names {
+    address: &'static str,
+    login: &'static str,
+    database: &'static str,
+    tls: &'static str,
+}
+
+impl Names {
+    pub(crate) const DEBEZIUM: Names = Names {
+        address: "database.hostname and database.port",
+        login: "database.user and database.password",
+        database: "database.dbname",
+        tls: "the settings database.ssl*",
+    };
+    pub(crate) const JDBC: Names = Names {
+        address: "connection.url",
+        login: "connection.user and connection.password",
+        database: "connection.url",
+        tls: "the TLS parameters of connection.url",
+    };
+}
+
+impl Endpoint {
+    async fn in_time<T>(&self, connecting: impl Future<Output = Done<T>>) -> Done<T> {
+        let result = host().within(self.connect_timeout, connecting).await;
+        result.unwrap_or_else(|| Err(self.unreachable(&format!("no response in {:?}", self.connect_timeout))))
+    }
+
+    fn unreachable(&self, cause: &dyn fmt::Display) -> Fault {
+        let address = self.names.address;
+        Fault::Retry(format!("the database at {self} cannot be reached: {cause}. Start it, or correct {address}"))
+    }
+
+    fn untrusted(&self, cause: &dyn fmt::Display) -> Fault {
+        Fault::Stuck(format!("TLS to the database at {self} cannot be set up: {cause}. Correct {}", self.names.tls))
+    }
+
+    fn refused(&self, message: &str, remedy: &str) -> Fault {
+        Fault::Stuck(format!("the database at {self} refuses: {message}. {remedy}"))
+    }
+
+    fn failed(&self, cause: &dyn fmt::Display) -> Fault {
+        Fault::Retry(format!("the database at {self} fails: {cause}"))
+    }
+}
+
+impl fmt::Display for Endpoint {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}:{}", self.host, self.port)
+    }
+}
