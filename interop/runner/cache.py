@@ -1,6 +1,7 @@
 """Everything that is fetched or built once: jars, virtual environments, the Go lane, classes of the Java programs."""
 import fcntl
 import hashlib
+import importlib
 import os
 import pathlib
 import re
@@ -83,6 +84,54 @@ def python_program(client, source):
 
     target = _made(f"python-{client}-{_digest_text(' '.join(requirements))}", f"installing {' '.join(requirements)}", install)
     return [str(target / "bin" / "python"), "-B", str(source)]
+
+
+def python_module(name, requirement):
+    """Imports a module of a package that the runner itself uses."""
+    target = _made(f"module-{name}-{_digest_text(requirement + sys.version)}", f"installing {requirement}", lambda partial: _run(
+        [sys.executable, "-m", "pip", "-q", "install", "--target", str(partial), requirement]))
+    if str(target) not in sys.path:
+        sys.path.append(str(target))
+    return importlib.import_module(name)
+
+
+def conda_package(package, parent=None):
+    """Folder of a package of conda-forge, in the cache or in `parent`."""
+    name = f"conda-{package.replace('=', '-')}"
+    # A conda environment cannot be moved, so a file beside it marks it as complete.
+    target = (parent or folder()) / name
+
+    def install(partial):
+        if not shutil.which("micromamba"):
+            raise SystemExit(f"{package} comes from conda-forge: install micromamba")
+        _run(["micromamba", "create", "-q", "-y", "-p", str(target), "-c", "conda-forge", package])
+        partial.touch()
+
+    marker = f"{name}-{_digest_text(str(target))}.complete"
+    if not target.exists():
+        (folder() / marker).unlink(missing_ok=True)
+    _made(marker, f"installing {package}", install)
+    return target
+
+
+def debian_packages(*packages):
+    """Folder with the files of Debian's packages, which are unpacked but not installed."""
+    def unpack(partial):
+        state = partial / "apt"
+        (state / "partial").mkdir(parents=True)
+        apt = ["apt-get", "-q", "-o", f"Dir::State::Lists={state}", "-o", f"Dir::Cache={state}"]
+        _run([*apt, "update"])
+        _run([*apt, "download", *packages], cwd=state)
+        for package in state.glob("*.deb"):
+            _run(["dpkg", "-x", str(package), str(partial)])
+        shutil.rmtree(state)
+
+    return _made(f"debian-{packages[0]}-{_digest_text(' '.join(packages))}", f"fetching {packages[0]}", unpack)
+
+
+def prepared(name, make):
+    """A folder that `make` writes once, at the path that it is given."""
+    return _made(name, f"preparing {name}", make)
 
 
 def go_program(directory):

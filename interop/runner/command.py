@@ -9,7 +9,7 @@ import pathlib
 import shutil
 import tempfile
 
-from . import (answers, cache, client, clients, cluster, compaction, connect, corpus, dependency, exchange, figures, groups,
+from . import (answers, cache, client, clients, cluster, compaction, connect, corpus, databases, dependency, exchange, figures, groups,
                members, promises, registry, registry_figures, security, streams, streams_judge, streams_random, tools, transactions, typed)
 from .bench import bench
 from .servers import Node
@@ -133,6 +133,8 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "connect": connect.run,
     "connect-java": connect.run_java,
     "connect-figures": connect.run_figures,
+    "databases": databases.run,
+    "databases-figures": databases.run_figures,
     "golden": _golden_lane,
     "promises": lambda _options, _folder, tally: promises.run(tally),
     "streams-judge": lambda _options, folder, tally: (
@@ -151,7 +153,7 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
 
 
 # Lanes that look for new differences or measure. They run only if they are named, so that the gate has the same result for the same tree.
-SEARCHES = {"streams-random", "figures", "connect-java", "connect-figures", "registry-figures"}
+SEARCHES = {"streams-random", "figures", "connect-java", "connect-figures", "databases-figures", "registry-figures"}
 
 # The lanes of `.ci/run`, the longest first. docs/testing.md has the reasons.
 GATE = ["answers", "connect", "registry", "java", "librdkafka", "kill9", "promises"]
@@ -171,7 +173,7 @@ def _parse(arguments):
     parser.add_argument("--become", choices=SERVERS, help="in the lane cluster, the server as which each node is restarted")
     parser.add_argument("--network", action="store_true",
                         help="in the lane cluster, also cut links, slow them down and fill a disk; needs root")
-    parser.add_argument("--only", help="of the lanes groups, transactions and connect, only checks whose names hold this; "
+    parser.add_argument("--only", help="of the lanes groups, transactions, connect and databases, only checks whose names hold this; "
                                        "of the lane answers, one file of stories; `identities` of the lane oracle")
     parser.add_argument("--classpath", choices=("broker", "tools", "platform", "streams"),
                         help="only fetch Apache Kafka's jars and print their classpath")

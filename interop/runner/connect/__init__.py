@@ -26,7 +26,7 @@ Checks = dict[str, Callable[[Node], None]]
 def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
     """The lane `connect`."""
     rounds = options.rounds
-    return _run(options, folder, tally, {
+    return run_checks(options, folder, tally, {
         "REST calls get the responses of Java's worker": calls.compare,
         "a file is copied, and again after its offsets are reset": moves.copy_twice,
         "there and back: Java, Ottla, Java, and the second kind is refused": functools.partial(moves.there_and_back, {}),
@@ -45,7 +45,7 @@ def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool
 
 def run_java(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
     """The lane `connect-java`: what needs further starts of Java's worker."""
-    return _run(options, folder, tally, {
+    return run_checks(options, folder, tally, {
         "record the responses of Java's worker": calls.record,
         "there and back with transactions on both sides":
             functools.partial(moves.there_and_back, {"exactly.once.source.support": "enabled"}),
@@ -56,13 +56,14 @@ def run_java(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) ->
 
 def run_figures(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
     """The lane `connect-figures`. It prints measurements and judges none."""
-    return _run(options, folder, tally, {
+    return run_checks(options, folder, tally, {
         "many connectors": functools.partial(figures.many_connectors, 200 * options.rounds),
         "file to topic to file": functools.partial(figures.copies, 1_000_000 * options.rounds),
     })
 
 
-def _run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally, checks: Checks) -> bool:
+def run_checks(options: argparse.Namespace, folder: pathlib.Path, tally: Tally, checks: Checks) -> bool:
+    """Runs the checks that `--only` chooses, on one broker."""
     node = Node(folder, BROKER)
     node.format(options.server)
     node.start(options.server)

@@ -1,0 +1,29 @@
+"""The connectors for databases, against PostgreSQL, MySQL and MariaDB."""
+import argparse
+import pathlib
+from collections.abc import Callable
+
+from ..connect import Checks, run_checks
+from ..tally import Tally
+
+Parts = dict[str, Callable[[argparse.Namespace], Checks]]
+
+PARTS: Parts = {
+}
+
+FIGURES: Parts = {
+}
+
+
+def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
+    """The lane `databases`."""
+    return run_checks(options, folder, tally, _checks(PARTS, options))
+
+
+def run_figures(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
+    """The lane `databases-figures`. It prints measurements and judges none."""
+    return run_checks(options, folder, tally, _checks(FIGURES, options))
+
+
+def _checks(parts: Parts, options: argparse.Namespace) -> Checks:
+    return {f"{part}: {name}": check for part, checks in parts.items() for name, check in checks(options).items()}
