@@ -30,7 +30,10 @@ pub use author::source::{Reader, Room, Source};
 pub use author::{About, Done, Fault, KAFKA_VERSION, Properties};
 pub use data::{Data, Record, Schema, Value};
 pub use options::Mode;
+/// The Kafka client, for a connector that reads or writes other topics than its own.
+pub use ottla_client as client;
 pub use ottla_client::TopicPartition;
+pub use ottla_host::metric::{Metric, Unit};
 pub use ottla_host::setting::{Kind, Setting, Settings, Valid, Width};
 pub use ottla_host::settings;
 pub use worker::{LOGGERS, RunningWorker, Worker, WorkerError};

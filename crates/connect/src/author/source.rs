@@ -2,6 +2,7 @@
 
 use super::{About, Done};
 use crate::data::Record;
+use ottla_host::metric::Metric;
 use ottla_host::setting::Settings;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -23,6 +24,7 @@ pub trait Source: Sized + Send + Sync + 'static {
     type Reader: Reader<Cursor = Self::Cursor>;
 
     /// Connects without changing anything outside, because the validation of a config calls it, too.
+    /// The validation shows a fault at the first setting with a dot that its text names.
     fn open(settings: Self::Settings) -> impl Future<Output = Done<Self>> + Send;
 
     /// Lists the partitions. It is called every minute, and new partitions are spread over the tasks.
@@ -66,18 +68,24 @@ pub trait Reader: Send + 'static {
 #[derive(Debug)]
 pub struct Room {
     pub(crate) records: Vec<Record>,
+    pub(crate) measures: Vec<(&'static Metric, f64)>,
     bytes_left: usize,
 }
 
 impl Room {
     pub(crate) fn new(bytes: usize) -> Room {
-        Room { records: Vec::new(), bytes_left: bytes }
+        Room { records: Vec::new(), measures: Vec::new(), bytes_left: bytes }
     }
 
     /// Adds a record. A full room takes it too, so that a poll can end at a position that a cursor can express.
     pub fn push(&mut self, record: Record) {
         self.bytes_left = self.bytes_left.saturating_sub(record.size());
         self.records.push(record);
+    }
+
+    /// Sets a metric of the connector's own, whose labels are `connector` and `task`. The value stays until the next one.
+    pub fn measure(&mut self, metric: &'static Metric, value: f64) {
+        self.measures.push((metric, value));
     }
 
     /// Returns whether the poll should end.
@@ -96,5 +104,11 @@ impl Room {
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.records.is_empty()
+    }
+}
+
+impl Extend<Record> for Room {
+    fn extend<I: IntoIterator<Item = Record>>(&mut self, records: I) {
+        records.into_iter().for_each(|record| self.push(record));
     }
 }

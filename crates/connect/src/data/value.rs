@@ -87,7 +87,8 @@ impl Value {
     }
 
     /// Estimates the bytes that the value takes in memory.
-    pub(crate) fn size(&self) -> usize {
+    #[must_use]
+    pub fn size(&self) -> usize {
         let owned = match self {
             Value::String(text) => text.len(),
             Value::Bytes(bytes) => bytes.len(),

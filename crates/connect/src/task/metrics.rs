@@ -3,6 +3,7 @@
 use crate::plugin::PluginType;
 use ottla_host::metric::{Counter, Metric, Scrape, Unit};
 use parking_lot::Mutex;
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Weak};
 
@@ -23,6 +24,8 @@ pub(super) struct Counts {
     pub(super) restarts: Counter,
     pub(super) partitions: AtomicU64,
     pub(super) behind_ms: AtomicU64,
+    /// The newest values of the connector's own metrics, by name. Lock order: after the lock of [`Tasks`].
+    pub(super) own: Mutex<BTreeMap<&'static str, (&'static Metric, f64)>>,
 }
 
 /// The kind of task that has a metric, if not all do, and its value.
@@ -69,9 +72,9 @@ metrics! {
         "Age of the last batch in the slowest partition that has more, else 0";
 }
 
-/// The counts of all tasks by connector and number. Lock order: a leaf.
+/// The counts of all tasks by connector and number.
 #[derive(Default)]
-pub(super) struct Tasks(Mutex<std::collections::BTreeMap<(String, u32), Entry>>);
+pub(super) struct Tasks(Mutex<BTreeMap<(String, u32), Entry>>);
 
 type Entry = (Option<PluginType>, Weak<Counts>);
 
@@ -90,6 +93,7 @@ impl Tasks {
             for (metric, (_, value)) in METRICS.iter().zip(READINGS).filter(|(_, (of, _))| of.is_none() || of == kind) {
                 scrape.put(metric, &[connector, &id], value(&counts) as f64);
             }
+            counts.own.lock().values().for_each(|(metric, value)| scrape.put(metric, &[connector, &id], *value));
         }
     }
 }

@@ -70,7 +70,7 @@ pub(super) async fn run(
     for (index, (partition, from)) in partitions.into_iter().zip(cursors).enumerate() {
         let reader = job.call("read", source.read(&partition, from.as_ref())).await?;
         let (commits, committed) = watch::channel(from);
-        readers.push(Reading { job, index, reader, committed, room_bytes }.run(&queue));
+        readers.push(Reading { job, counts: attempt.counts(), index, reader, committed, room_bytes }.run(&queue));
         writing.partitions.push((partition, commits));
     }
     attempt.become_running();

@@ -2,6 +2,7 @@
 
 use crate::plugin::AnyReader;
 use crate::task::job::Job;
+use crate::task::metrics::Counts;
 use crate::{Done, Fault, Record, Room};
 use ottla_host::Monotonic;
 use serde_json::Value as Json;
@@ -24,6 +25,7 @@ pub(super) struct Polled {
 
 pub(super) struct Reading<'a> {
     pub(super) job: &'a Job,
+    pub(super) counts: &'a Counts,
     pub(super) index: usize,
     pub(super) reader: Box<dyn AnyReader>,
     pub(super) committed: watch::Receiver<Option<Json>>,
@@ -64,7 +66,9 @@ impl Reading<'_> {
     async fn poll(&mut self, expected: usize) -> Done<Polled> {
         let mut room = Room::new(self.room_bytes);
         room.records.reserve(expected);
-        match self.job.call("poll", self.reader.poll(&mut room)).await? {
+        let cursor = self.job.call("poll", self.reader.poll(&mut room)).await?;
+        self.counts.own.lock().extend(room.measures.into_iter().map(|(metric, value)| (metric.name, (metric, value))));
+        match cursor {
             Some(other) if !other.is_object() => Err(Fault::Stuck(format!("the cursor {other} must be a JSON object"))),
             cursor => Ok(Polled { index: self.index, records: room.records, cursor }),
         }

@@ -46,7 +46,7 @@ pub(super) async fn validate(shared: &Arc<Shared>, written: &Properties) -> Resu
     });
     form.refuse_all(misspellings(config, &form.known));
     if form.infos.error_count == 0 {
-        form.refuse_all(open(shared, written).await.err());
+        form.refuse_all(open(shared, written, &form.known).await.err());
     }
     let mut infos = ConfigInfos { name: class.clone(), ..form.infos };
     if let Ok(resolved) = &resolved {
@@ -115,12 +115,19 @@ fn misspellings(config: &Properties, known: &[String]) -> Vec<Invalid> {
     config.keys().filter(|name| !known.contains(name)).filter_map(misspelling).collect()
 }
 
-async fn open(shared: &Arc<Shared>, written: &Properties) -> Result<(), Invalid> {
-    let at_class = |fault: crate::Fault| Invalid::new(CLASS.name, fault.to_string());
-    let job = Job::new(shared, written).map_err(at_class)?;
-    job.settings::<Errors>().map_err(at_class)?;
+async fn open(shared: &Arc<Shared>, written: &Properties, known: &[String]) -> Result<(), Invalid> {
+    let place = |fault: crate::Fault| Invalid::new(named_setting(&fault.to_string(), known), fault.to_string());
+    let job = Job::new(shared, written).map_err(place)?;
+    job.settings::<Errors>().map_err(place)?;
     let open = job.context.run(async { Ok(job.check_guarantee(&job.connector.code.open(job.config()).await?)) });
-    shared.host.within(OPEN_TIMEOUT, open).await.map_or(Ok(()), |opened| opened.map_err(at_class)?)
+    shared.host.within(OPEN_TIMEOUT, open).await.map_or(Ok(()), |opened| opened.map_err(place)?)
+}
+
+/// Returns the first setting that a fault names, or else the class. A name without a dot may be an ordinary word.
+fn named_setting<'a>(fault: &str, known: &'a [String]) -> &'a str {
+    let words = fault.split(|letter: char| !letter.is_alphanumeric() && !matches!(letter, '.' | '_' | '-'));
+    let mut names = words.map(|word| word.trim_end_matches('.')).filter(|word| word.contains('.'));
+    names.find_map(|name| known.iter().find(|known| *known == name)).map_or(CLASS.name, String::as_str)
 }
 
 /// Puts the references back in place of the values of providers.
