@@ -165,7 +165,7 @@ pub(crate) enum Event {
     /// A stream that starts inside of a transaction returns its `Begin` again, but no change that the offset covers.
     Begin {
         transaction: Transaction,
-        /// The id in Debezium's transaction metadata. It may be empty unless [`Common::has_transaction_metadata`].
+        /// The id in Debezium's transaction metadata. If it is empty, the transaction has no metadata.
         id: String,
         micros: i64,
     },

@@ -2,7 +2,10 @@
 
 mod config;
 mod database;
+mod reader;
+mod records;
 mod snapshot;
+mod source;
 mod table;
 
 pub(crate) use config::Common;
@@ -14,4 +17,5 @@ pub(crate) use database::{
     Change, Chunk, Database, Event, Flavor, Offset, Operation, Origin, Position, Query, Row, Session, Start, Stream,
 };
 pub(crate) use snapshot::{Seen, Transaction};
+pub(crate) use source::Changes;
 pub(crate) use table::{Column, Table, TableId};

@@ -18,6 +18,8 @@ pub(crate) struct Table {
     pub(crate) columns: Vec<Column>,
     /// The indexes of the columns of the primary key, in its order. They are unique and never null. It may be empty.
     pub(crate) key: Vec<usize>,
+    /// The columns that are the key of records if `key` is empty, such as those of a unique index that allows null.
+    pub(crate) message_key: Vec<usize>,
 }
 
 #[derive(Clone, PartialEq, Debug)]

@@ -107,7 +107,7 @@ impl Common {
                 }
             }
         }
-        if key.is_empty() { table.key.clone() } else { key }
+        [&key, &table.key, &table.message_key].into_iter().find(|key| !key.is_empty()).cloned().unwrap_or_default()
     }
 
     /// Returns the SELECT that stands in for a table in snapshots.
@@ -159,6 +159,7 @@ fn check(rows: &Rows, given: &Properties) -> Done {
             return Err(Fault::Stuck(format!("{name} may only have letters, digits, dots, hyphens and underscores")));
         }
     }
+    Patterns::list("snapshot.include.collection.list", rows.snapshot_tables.as_deref().unwrap_or_default())?;
     if let Some(table) = rows.overridden.iter().find(|table| !given.contains_key(&select_setting(table))) {
         let setting = select_setting(table);
         return Err(Fault::Stuck(format!(

@@ -14,12 +14,15 @@ pub(crate) struct Filter {
     includes: bool,
 }
 
+/// Returns the expressions of a list. Commas separate them, unless a backslash stands before a comma.
+pub(crate) fn split(list: &str) -> Vec<String> {
+    list.replace("\\,", "\0").split(',').map(|expression| expression.replace('\0', ",")).collect()
+}
+
 impl Patterns {
-    /// Compiles a setting. Commas separate its expressions, unless a backslash stands before them.
+    /// Compiles a setting.
     pub(crate) fn list(setting: &str, list: &str) -> Done<Patterns> {
-        let list = list.replace("\\,", "\0");
-        let expressions = list.split(',').map(|expression| expression.replace('\0', ","));
-        Patterns::of(expressions).map_err(|why| Fault::Stuck(format!("Invalid value for {setting}: {why}")))
+        Patterns::of(split(list)).map_err(|why| Fault::Stuck(format!("Invalid value for {setting}: {why}")))
     }
 
     pub(crate) fn of(expressions: impl IntoIterator<Item = impl AsRef<str>>) -> Result<Patterns, String> {

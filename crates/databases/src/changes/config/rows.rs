@@ -163,7 +163,6 @@ settings! { pub(crate) struct Rows {
     text("database.query.timeout.ms").without_effect("task.progress.timeout.ms bounds each query"),
     flag("table.ignore.builtin", "true").refused("system tables cannot be captured"),
     flag("openlineage.integration.enabled", "false").refused("there are no OpenLineage events"),
-    text("converters").refused("Java classes cannot be loaded, so use the modes, or the transforms Cast and TimestampConverter"),
     text("post.processors").refused("Java classes cannot be loaded; for unchanged large values, set REPLICA IDENTITY FULL"),
     text("sourceinfo.struct.maker").refused(JAVA_CLASS),
     text("snapshot.mode.custom.name").refused(JAVA_CLASS),
