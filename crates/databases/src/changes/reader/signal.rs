@@ -98,3 +98,35 @@ pub(super) fn expression(collection: &str) -> Result<String, String> {
         parts.map(|(at, part)| if at % 2 == 1 { fancy_regex::escape(part) } else { part.into() }).collect();
     Patterns::of([&expression]).map(|_| expression)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::changes::TableId;
+    use crate::changes::snapshot::Limits;
+
+    fn obey(signals: &[&str]) -> Result<Vec<String>, String> {
+        let limits = Limits { initial_rows: 1, incremental_rows: 1, touched_bytes: 1 };
+        let mut copier = Copier::new(Default::default(), limits);
+        signals.iter().try_for_each(|signal| serde_json::from_str::<Signal>(signal).unwrap().apply(&mut copier))?;
+        let tables = ["b", "a+", "aa"].map(|name| TableId::new("s", name)).into();
+        Ok(copier.request().map(|it| it.select(tables)).into_iter().flatten().map(|table| table.name).collect())
+    }
+
+    #[test]
+    fn signals_choose_stop_and_pause_tables() {
+        let all = r#"{"type": "execute-snapshot", "data": {"data-collections": ["S..*"], "type": "INCREMENTAL"}}"#;
+        let stop = r#"{"type": "stop-snapshot", "data": {"data-collections": ["\"s\".\"a+\""]}}"#;
+        assert_eq!(obey(&[all]).unwrap(), ["a+", "aa", "b"]);
+        assert_eq!(obey(&[all, stop]).unwrap(), ["aa", "b"]);
+        assert!(obey(&[all, r#"{"type": "stop-snapshot"}"#]).unwrap().is_empty());
+        assert!(obey(&[all, r#"{"type": "pause-snapshot"}"#]).unwrap().is_empty());
+        assert_eq!(obey(&[all, r#"{"type": "pause-snapshot"}"#, r#"{"type": "resume-snapshot"}"#]).unwrap().len(), 3);
+    }
+
+    #[test]
+    fn wrong_signal_changes_nothing() {
+        assert_eq!(obey(&[r#"{"type": "execute-snapshot"}"#]).unwrap_err(), "its data has no data-collections");
+        assert!(obey(&[r#"{"type": "execute-snapshot", "data": {"data-collections": ["("]}}"#]).is_err());
+    }
+}

@@ -2,6 +2,8 @@
 
 mod news;
 mod shape;
+#[cfg(test)]
+mod tests;
 mod transactions;
 
 pub(super) use news::{heartbeat, notification};

@@ -16,6 +16,8 @@
 
 mod progress;
 mod seen;
+#[cfg(test)]
+mod simulation;
 mod steps;
 mod touches;
 
