@@ -8,6 +8,9 @@ pub mod group;
 mod line;
 pub mod machine;
 pub mod runtime;
+#[cfg(test)]
+mod script;
+pub mod share;
 pub mod transaction;
 
 pub use machine::{Decision, Machine, Now, Ticket};

@@ -147,6 +147,11 @@ pub(crate) static TABLE: &[Row] = rows! {
     Decided    Alter           quorum::add_raft_voter(AddRaftVoterRequest);
     Decided    Alter           quorum::remove_raft_voter(RemoveRaftVoterRequest);
     Controller ClusterAction   quorum::update_raft_voter(UpdateRaftVoterRequest);
+    Broker     ClusterAction   share_state::initialize_share_group_state(InitializeShareGroupStateRequest);
+    Broker     ClusterAction   share_state::read_share_group_state(ReadShareGroupStateRequest);
+    Broker     ClusterAction   share_state::write_share_group_state(WriteShareGroupStateRequest);
+    Broker     ClusterAction   share_state::delete_share_group_state(DeleteShareGroupStateRequest);
+    Broker     ClusterAction   share_state::read_share_group_state_summary(ReadShareGroupStateSummaryRequest);
     Decided    Alter           cluster::unregister_controller(UnregisterControllerRequest);
 };
 

@@ -3,10 +3,14 @@
 mod groups;
 mod markers;
 mod replica;
+mod routing;
 mod shards;
+mod share_states;
 mod transactions;
 
 pub(crate) use groups::warn_of_bounds;
+pub(crate) use routing::partition_of;
+pub(crate) use share_states::StateClient;
 
 use crate::brokers::Brokers;
 use crate::markers::{TransactionEnd, Unmarked};
@@ -16,15 +20,20 @@ use markers::MarkerWriter;
 use ottla_coordinator::group::Groups;
 use ottla_coordinator::transaction::Transactions;
 use ottla_host::Host;
-use ottla_metadata::internal::InternalTopic;
+use ottla_metadata::internal::SHARES;
 use ottla_metadata::{BrokerConfig, Image};
 use shards::Shards;
 use std::sync::Arc;
+use std::time::Duration;
 
 /// The coordinators of this broker, by what they coordinate.
 pub(crate) struct Coordinators {
     pub(crate) groups: Arc<Shards<Groups>>,
     pub(crate) transactions: Shards<Transactions>,
+    share_states: Arc<StateClient>,
+    /// The time between two checkpoints of a share coordinator.
+    prune_interval: Duration,
+    registry: Arc<Registry>,
     host: Host,
     markers: Arc<MarkerWriter>,
     /// Connections for requests that must not wait behind markers.
@@ -40,8 +49,14 @@ impl Coordinators {
     ) -> Coordinators {
         let groups = Arc::new(Shards::new(host.clone(), config, registry.clone()));
         let markers = MarkerWriter::new(host, config, outgoing, registry.clone(), groups.clone());
+        let shards = Shards::new(host.clone(), config, registry.clone());
+        let share_states =
+            StateClient::new(host, config.node_id, shards, Brokers::new(host, config, outgoing, "shares"));
         Coordinators {
             groups,
+            share_states: Arc::new(share_states),
+            prune_interval: config.shares.coordinator.prune_interval,
+            registry: registry.clone(),
             transactions: Shards::new(host.clone(), config, registry.clone()),
             host: host.clone(),
             markers: Arc::new(markers),
@@ -54,14 +69,27 @@ impl Coordinators {
         &self.brokers
     }
 
+    /// Returns the client of the share coordinators, on this broker and on others.
+    pub(crate) fn share_states(&self) -> &Arc<StateClient> {
+        &self.share_states
+    }
+
     /// Applies a newer image, whose partitions are already open. Coordinators start and stop with this broker's
     /// leadership.
     pub(crate) fn apply(&self, image: &Arc<Image>) {
         self.markers.brokers.follow(image);
         self.brokers.follow(image);
         self.groups.apply(image);
-        for shard in self.transactions.apply(image) {
+        for (_, shard) in self.transactions.apply(image) {
             self.host.tasks.spawn("marker driver", Box::pin(markers::drive(self.markers.clone(), shard)));
+        }
+        self.share_states.follow(image);
+        for (index, shard) in self.share_states.shards.apply(image) {
+            let hosted = self.registry.by_name(SHARES.name);
+            if let Some(partition) = hosted.as_ref().and_then(|hosted| hosted.partition(index)) {
+                let task = share_states::prune(self.host.clone(), (shard, partition.clone()), self.prune_interval);
+                self.host.tasks.spawn("share state pruning", Box::pin(task));
+            }
         }
     }
 
@@ -77,41 +105,6 @@ impl Coordinators {
 
     /// Waits a bounded time for every coordinator to commit its pending writes.
     pub(crate) async fn finish(&self) {
-        tokio::join!(self.transactions.finish(), self.groups.finish());
-    }
-}
-
-/// Returns the partition of `topic` that a group or transactional id belongs to; None while there is no such topic.
-pub(crate) fn partition_of(image: &Image, topic: &InternalTopic, id: &str) -> Option<i32> {
-    let partitions = image.topic(topic.name)?.partitions.len();
-    spread(id, i32::try_from(partitions).ok()?)
-}
-
-/// Java's `String.hashCode` (of UTF-16 units), without sign, over the partitions.
-fn spread(id: &str, partitions: i32) -> Option<i32> {
-    let hash = id.encode_utf16().fold(0_i32, |hash, unit| hash.wrapping_mul(31).wrapping_add(i32::from(unit)));
-    // The lowest number has no positive counterpart: Kafka takes zero.
-    hash.checked_abs().unwrap_or(0).checked_rem(partitions)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::spread;
-
-    #[test]
-    fn a_group_goes_where_kafka_looks_for_it() {
-        // Values of Java's String.hashCode.
-        for (group, hash) in [
-            ("", 0),
-            ("a", 97),
-            ("ab", 3105),
-            ("group", 98_629_247_i64),
-            ("Ünicode", 931_549_700),
-            ("😀-group", 1_198_440_043),
-        ] {
-            assert_eq!(i64::from(spread(group, i32::MAX).expect("partitions")), hash, "{group}");
-        }
-        assert_eq!(spread("polygenelubricants", 50), Some(0));
-        assert_eq!(spread("group", 0), None);
+        tokio::join!(self.transactions.finish(), self.groups.finish(), self.share_states.finish());
     }
 }

@@ -105,8 +105,8 @@ impl<M: Kind> Shards<M> {
     }
 
     /// Applies a newer image, whose partitions are already open. State machines start and stop with this broker's
-    /// leadership. Returns the newly started ones.
-    pub(super) fn apply(&self, image: &Arc<Image>) -> Vec<Shard<M>> {
+    /// leadership. Returns the newly started ones with their partitions.
+    pub(super) fn apply(&self, image: &Arc<Image>) -> Vec<(i32, Shard<M>)> {
         let mut begun = Vec::new();
         if self.finished.load(Ordering::SeqCst) {
             return begun;
@@ -138,7 +138,7 @@ impl<M: Kind> Shards<M> {
                 if !running.contains_key(&index.0)
                     && let Some(one) = self.begin(&hosted, *index, fact, &next)
                 {
-                    begun.push(one.shard.clone());
+                    begun.push((index.0, one.shard.clone()));
                     running.insert(index.0, one);
                 }
             }

@@ -8,6 +8,7 @@ mod markers;
 pub(crate) mod quotas;
 pub(crate) mod rights;
 pub(crate) mod sessions;
+pub(crate) mod share_states;
 pub(crate) mod transactions;
 
 use crate::cluster::{ActiveController, Control, ProducerIds};

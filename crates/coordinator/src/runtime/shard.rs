@@ -95,6 +95,11 @@ where
         self.queue.is_closed()
     }
 
+    /// Waits until the machine has ended.
+    pub async fn closed(&self) {
+        self.queue.closed().await;
+    }
+
     /// Queues a command without waiting for its answer.
     pub async fn tell(&self, command: M::Command) {
         // If the machine has ended, the command is obsolete.

@@ -1,13 +1,14 @@
-//! FindCoordinator: which broker leads the partition that a group or a transactional id belongs to; several at once since
-//! KIP-699.
+//! FindCoordinator: which broker leads the partition that a group, a transactional id or a share partition
+//! belongs to; several at once since KIP-699.
 
 use crate::api::call::Call;
 use crate::api::cluster::nodes;
 use crate::cx::Cx;
 use crate::cx::partition_of;
-use crate::cx::rights::Resource;
+use crate::cx::rights::{Operation, Resource};
+use crate::cx::share_states::ShareKey;
 use ottla_messages::find_coordinator::{self, Coordinator, FindCoordinatorRequest, FindCoordinatorResponse};
-use ottla_metadata::internal::{InternalTopic, OFFSETS, TRANSACTIONS};
+use ottla_metadata::internal::{InternalTopic, OFFSETS, SHARES, TRANSACTIONS};
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::PartitionIndex;
 use std::borrow::Cow;
@@ -58,9 +59,13 @@ async fn find(cx: &Cx, call: &Asking<'_>, key: &str) -> Result<Place, ErrorCode>
         }
         TRANSACTION => leader(cx, call, &TRANSACTIONS, key).await,
         SHARE if !call.version.can(find_coordinator::SHARE_GROUPS) => Err(ErrorCode::INVALID_REQUEST),
-        SHARE if !call.may(cx, Resource::Cluster) => Err(ErrorCode::CLUSTER_AUTHORIZATION_FAILED),
-        // Share groups have no coordinator here.
-        SHARE => Err(ErrorCode::COORDINATOR_NOT_AVAILABLE),
+        SHARE if !cx.allows(call.peer, Operation::ClusterAction, Resource::Cluster) => {
+            Err(ErrorCode::CLUSTER_AUTHORIZATION_FAILED)
+        }
+        SHARE => {
+            let key = ShareKey::parse(key).ok_or(ErrorCode::INVALID_REQUEST)?;
+            leader(cx, call, &SHARES, &key.to_string()).await
+        }
         _ => Err(ErrorCode::INVALID_REQUEST),
     }
 }

@@ -1,6 +1,7 @@
 //! Tests the table's order, and calls every row in every version as an unauthorized client.
 
 mod questions;
+mod share_questions;
 
 use super::{Begun, On, Row, TABLE, serve};
 use crate::api::call::{Outcome, Work};
@@ -13,7 +14,7 @@ use ottla_messages::api::ApiKey;
 use ottla_messages::records::metadata::{FeatureLevelRecord, MetadataRecord, PartitionRecord, TopicRecord};
 use ottla_metadata::{BrokerConfig, Image};
 use ottla_wire::{ApiVersion, ErrorCode, Uuid};
-use questions::{Question, about};
+use questions::Question;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -87,6 +88,10 @@ fn expected(row: &Row, version: ApiVersion) -> Option<ErrorCode> {
         | ApiKey::DescribeTopicPartitions => ErrorCode::TOPIC_AUTHORIZATION_FAILED,
         _ => ErrorCode::CLUSTER_AUTHORIZATION_FAILED,
     })
+}
+
+fn about(key: ApiKey, version: ApiVersion, name: &'static str, id: Uuid) -> Question {
+    share_questions::about(key, version, name, id).unwrap_or_else(|| questions::about(key, version, name, id))
 }
 
 /// Sends a request to a listener as an anonymous client.

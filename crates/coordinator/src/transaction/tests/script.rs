@@ -5,11 +5,11 @@ use super::super::command::{Add, Answer, Command, End, Filter, Init, Marked, Mar
 use super::super::state::Transaction;
 use super::super::{Change, Fault, TransactionSettings, Transactions};
 use crate::machine::{Decision, Machine, Now, Origin, Ticket};
+use crate::script::scripts;
 use ottla_host::{Monotonic, WallClock};
 use ottla_wire::ids::{ProducerEpoch, ProducerId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
-use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -255,54 +255,8 @@ fn marker(one: &Markers) -> String {
     format!("{kind} {id} {producer} {partitions} coordinator epoch {epoch} level {level}")
 }
 
-fn play(script: &str) -> String {
-    let mut scene = Scene::new();
-    let mut played = String::new();
-    let mut skipping = false;
-    for line in script.lines() {
-        if skipping {
-            skipping = !line.is_empty();
-        }
-        if skipping {
-            continue;
-        }
-        played.push_str(line);
-        played.push('\n');
-        if !line.is_empty() && !line.starts_with('#') {
-            played.push_str("----\n");
-            played.push_str(&scene.run(line));
-            skipping = true;
-        }
-    }
-    played
-}
-
-/// A command without its outcome is followed by an empty line; the outcome ends at the next one.
-#[expect(clippy::disallowed_methods, reason = "scripts are part of the source, not of a node's disk")]
-fn check(name: &str) {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/transaction/scripts").join(name);
-    let script = std::fs::read_to_string(&path).unwrap();
-    let played = play(&script);
-    if std::env::var_os("OTTLA_REWRITE_SCRIPTS").is_some() {
-        std::fs::write(&path, played).unwrap();
-        return;
-    }
-    for (at, (expected, found)) in script.lines().zip(played.lines()).enumerate() {
-        assert_eq!(expected, found, "{name}:{}", at + 1);
-    }
-    assert_eq!(script, played, "{name}");
-}
-
-macro_rules! scripts {
-    ($($name:ident)*) => {$(
-        #[test]
-        fn $name() {
-            check(concat!(stringify!($name), ".txt"));
-        }
-    )*};
-}
-
 scripts! {
+    "transaction/scripts", Scene::new();
     commit
     old_clients
     validation

@@ -32,7 +32,7 @@ pub(super) struct Question {
     pub(super) has_error: fn(&[u8], ApiVersion, ErrorCode) -> bool,
 }
 
-fn ask<R: Request>(version: ApiVersion, request: &R) -> Question {
+pub(super) fn ask<R: Request>(version: ApiVersion, request: &R) -> Question {
     let key = R::Api::KEY;
     let header = RequestHeader {
         request_api_key: key.into(),
