@@ -144,6 +144,8 @@ pub(crate) static TABLE: &[Row] = rows! {
     Controller ClusterAction   quorum::assign_replicas_to_dirs(AssignReplicasToDirsRequest);
     Broker     DescribeConfigs cluster::list_config_resources(ListConfigResourcesRequest);
     Broker     Describe        topics::describe_topic_partitions(DescribeTopicPartitionsRequest);
+    Broker     Read            share_groups::share_group_heartbeat(ShareGroupHeartbeatRequest);
+    Broker     Describe        share_groups::share_group_describe(ShareGroupDescribeRequest);
     Decided    Alter           quorum::add_raft_voter(AddRaftVoterRequest);
     Decided    Alter           quorum::remove_raft_voter(RemoveRaftVoterRequest);
     Controller ClusterAction   quorum::update_raft_voter(UpdateRaftVoterRequest);
@@ -152,6 +154,9 @@ pub(crate) static TABLE: &[Row] = rows! {
     Broker     ClusterAction   share_state::write_share_group_state(WriteShareGroupStateRequest);
     Broker     ClusterAction   share_state::delete_share_group_state(DeleteShareGroupStateRequest);
     Broker     ClusterAction   share_state::read_share_group_state_summary(ReadShareGroupStateSummaryRequest);
+    Broker     Describe        share_groups::describe_share_group_offsets(DescribeShareGroupOffsetsRequest);
+    Broker     Read            share_groups::alter_share_group_offsets(AlterShareGroupOffsetsRequest);
+    Broker     Delete          share_groups::delete_share_group_offsets(DeleteShareGroupOffsetsRequest);
     Decided    Alter           cluster::unregister_controller(UnregisterControllerRequest);
 };
 

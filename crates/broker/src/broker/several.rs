@@ -13,6 +13,7 @@ mod renewed;
 mod replicated;
 mod restarted;
 mod separate;
+mod share_states;
 mod throttled;
 
 use super::Broker;

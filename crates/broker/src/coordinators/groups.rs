@@ -27,6 +27,7 @@ impl Kind for Groups {
             initial_rebalance_delay: groups.initial_rebalance_delay,
             is_initial_delay_given: config.given.contains_key("group.initial.rebalance.delay.ms"),
             classic_size_max: groups.classic_size_max,
+            shares: config.shares.clone(),
             consumer: consumer(&groups.consumer),
             offsets: OffsetSettings {
                 metadata_bytes_max: groups.offsets.metadata_bytes_max,

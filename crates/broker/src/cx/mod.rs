@@ -1,6 +1,7 @@
 //! The context available to request handlers.
 
 pub(crate) mod create;
+mod end_offsets;
 pub(crate) mod groups;
 mod internal;
 pub(crate) mod log_dirs;
@@ -8,6 +9,7 @@ mod markers;
 pub(crate) mod quotas;
 pub(crate) mod rights;
 pub(crate) mod sessions;
+mod share_groups;
 pub(crate) mod share_states;
 pub(crate) mod transactions;
 

@@ -3,7 +3,7 @@
 use super::offsets::{Claim, Transaction};
 use super::record::Record;
 use super::timers::Timer;
-use super::{Answer, Fault, classic, consumer};
+use super::{Answer, Fault, classic, consumer, share};
 use crate::machine::Ticket;
 use ottla_host::Monotonic;
 use ottla_metadata::Image;
@@ -24,6 +24,8 @@ pub enum Change {
     Arrived(Transaction),
     /// A volatile change of a classic group.
     Classic(Arc<str>, classic::VolatileChange),
+    /// A volatile change of a share group.
+    Share(Arc<str>, share::VolatileChange),
     /// A volatile change of a KIP-848 group.
     Consumer(Arc<str>, consumer::VolatileChange),
     /// The cluster as last seen.

@@ -3,7 +3,7 @@
 pub use super::client::Client;
 use super::fault::Fault;
 use super::timers::Timer;
-use super::{classic, consumer, offsets};
+use super::{classic, consumer, offsets, share};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -12,6 +12,8 @@ use std::sync::Arc;
 pub enum Command {
     /// JoinGroup, SyncGroup, Heartbeat, LeaveGroup, and timers of classic groups.
     Classic(classic::Command),
+    /// A command to the share group with this id.
+    Share(Arc<str>, share::Command),
     /// ConsumerGroupHeartbeat, and timers of KIP-848 groups.
     Consumer(consumer::Command),
     /// OffsetCommit, OffsetFetch, OffsetDelete, expiry, and topics that are gone.
@@ -44,6 +46,8 @@ pub enum Answer {
     Done,
     /// Of a classic group.
     Classic(classic::Answer),
+    /// Of a share group.
+    Share(share::Answer),
     /// Of a KIP-848 group.
     Consumer(consumer::Answer),
     /// About offsets.

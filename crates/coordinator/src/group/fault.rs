@@ -22,6 +22,43 @@ pub enum Fault {
     /// The group is not a classic group.
     #[error("Group {0} is not a classic group.")]
     NotClassic(Arc<str>),
+    /// There is no such share group.
+    #[error("Share group {0} not found.")]
+    NoShareGroup(Arc<str>),
+    /// The group is not a share group.
+    #[error("Group {0} is not a share group.")]
+    NotShareGroup(Arc<str>),
+    /// The share group is full (`group.share.max.size`).
+    #[error("The share group has reached its maximum capacity of {0} members.")]
+    ShareGroupFull(usize),
+    /// The state of the share group is being initialized or deleted. Clients repeat the request.
+    #[error("The state of share group {0} is being initialized or deleted.")]
+    ShareStateBusy(Arc<str>),
+    /// The member of a share group has a higher epoch than the stored one.
+    #[error(
+        "The share group member has a greater member epoch ({request}) than the one known by the group coordinator \
+         ({stored}). The member must abandon all its partitions and rejoin."
+    )]
+    ShareEpochAhead {
+        /// The epoch in the request.
+        request: i32,
+        /// The stored member epoch.
+        stored: i32,
+    },
+    /// The member of a share group has a lower epoch than the stored one, and not the one before it.
+    #[error(
+        "The share group member has a smaller member epoch ({request}) than the one known by the group coordinator \
+         ({stored}), and it does not match the previous member epoch ({previous}). The member must abandon all its \
+         partitions and rejoin."
+    )]
+    ShareEpochBehind {
+        /// The epoch in the request.
+        request: i32,
+        /// The stored member epoch.
+        stored: i32,
+        /// The member epoch before it.
+        previous: i32,
+    },
     /// The group has members.
     #[error("group {0} is not empty")]
     NonEmptyGroup(Arc<str>),
@@ -177,6 +214,10 @@ impl Fault {
             Fault::Refused(Refused::TooLarge) => ErrorCode::UNKNOWN_SERVER_ERROR,
             Fault::Refused(Refused::ProducerFenced) => ErrorCode::INVALID_PRODUCER_EPOCH,
             Fault::Refused(Refused::CoordinatorFenced) => ErrorCode::TRANSACTION_COORDINATOR_FENCED,
+            Fault::NoShareGroup(_) | Fault::NotShareGroup(_) => ErrorCode::GROUP_ID_NOT_FOUND,
+            Fault::ShareGroupFull(_) => ErrorCode::GROUP_MAX_SIZE_REACHED,
+            Fault::ShareStateBusy(_) => ErrorCode::COORDINATOR_LOAD_IN_PROGRESS,
+            Fault::ShareEpochAhead { .. } | Fault::ShareEpochBehind { .. } => ErrorCode::FENCED_MEMBER_EPOCH,
             Fault::InvalidRequest(_) => ErrorCode::INVALID_REQUEST,
             Fault::InvalidGroupId(_) => ErrorCode::INVALID_GROUP_ID,
             Fault::GroupNotFound(_)

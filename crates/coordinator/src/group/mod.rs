@@ -12,6 +12,7 @@ pub mod machine;
 pub mod offsets;
 pub mod record;
 pub mod settings;
+pub mod share;
 pub mod timers;
 
 pub use change::{Change, ChangeList, Changeable};

@@ -71,6 +71,18 @@ records! {
     Offset(OffsetCommitKey, schema::OffsetCommitValue<'a>),
     /// Key 2: a classic group.
     Classic(GroupMetadataKey, schema::GroupMetadataValue<'a>),
+    /// Key 10: a member of a share group and what it subscribes to.
+    ShareMember(ShareGroupMemberMetadataKey, schema::ShareGroupMemberMetadataValue<'a>),
+    /// Key 11: epoch and metadata hash of a share group.
+    Share(ShareGroupMetadataKey, schema::ShareGroupMetadataValue),
+    /// Key 12: epoch of a share group's target assignment.
+    ShareTarget(ShareGroupTargetAssignmentMetadataKey, schema::ShareGroupTargetAssignmentMetadataValue),
+    /// Key 13: the target assignment of a share group's member.
+    ShareMemberTarget(ShareGroupTargetAssignmentMemberKey, schema::ShareGroupTargetAssignmentMemberValue),
+    /// Key 14: the current assignment of a share group's member.
+    ShareCurrent(ShareGroupCurrentMemberAssignmentKey, schema::ShareGroupCurrentMemberAssignmentValue),
+    /// Key 15: the partitions for which a share group has state.
+    ShareStateful(ShareGroupStatePartitionMetadataKey, schema::ShareGroupStatePartitionMetadataValue<'a>),
     /// Key 3: epoch and metadata hash of a KIP-848 group.
     Consumer(ConsumerGroupMetadataKey, schema::ConsumerGroupMetadataValue),
     /// Key 5: a member and what it subscribes to.
@@ -95,13 +107,8 @@ impl Record<'_> {
             Record::Offset(_, Some(value)) if value.expire_timestamp != -1 => ApiVersion(1),
             Record::Offset(..) => ApiVersion(4),
             Record::Classic(..) => ApiVersion(3),
-            Record::Consumer(..)
-            | Record::Member(..)
-            | Record::Target(..)
-            | Record::MemberTarget(..)
-            | Record::MemberCurrent(..)
-            | Record::Pattern(..)
-            | Record::Topics(..) => ApiVersion(0),
+            // The other kinds have one version.
+            _ => ApiVersion(0),
         }
     }
 }

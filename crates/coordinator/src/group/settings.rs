@@ -1,6 +1,7 @@
 //! Settings of groups and offsets as plain numbers, with Kafka's defaults.
 
 use ottla_metadata::Image;
+use ottla_metadata::settings::config::shares::SharesConfig;
 use ottla_wire::ids::BrokerId;
 use std::time::Duration;
 
@@ -27,6 +28,8 @@ pub struct GroupSettings {
     pub is_initial_delay_given: bool,
     /// `group.max.size`.
     pub classic_size_max: usize,
+    /// Settings of share groups.
+    pub shares: SharesConfig,
     /// Settings of KIP-848 groups.
     pub consumer: ConsumerSettings,
     /// Settings of offsets.
@@ -104,6 +107,7 @@ impl Default for GroupSettings {
             initial_rebalance_delay: seconds(3),
             is_initial_delay_given: false,
             classic_size_max: i32::MAX as usize,
+            shares: SharesConfig::default(),
             consumer: ConsumerSettings::default(),
             offsets: OffsetSettings {
                 metadata_bytes_max: 4096,

@@ -1,6 +1,6 @@
 //! Deadlines of groups, soonest first.
 
-use super::{classic, consumer};
+use super::{classic, consumer, share};
 use ottla_host::Monotonic;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -10,6 +10,8 @@ use std::sync::Arc;
 pub enum Timer {
     /// Of a classic group.
     Classic(Arc<str>, classic::Timer),
+    /// Of a share group.
+    Share(Arc<str>, share::Timer),
     /// Of a KIP-848 group.
     Consumer(Arc<str>, consumer::Timer),
     /// To look for offsets that are too old, from a group on; None for the first.

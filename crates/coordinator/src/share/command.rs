@@ -92,6 +92,11 @@ pub struct Summary {
     pub complete_count: i32,
 }
 
+impl Summary {
+    /// The summary of a share partition without state.
+    pub const ABSENT: Summary = Summary { state_epoch: 0, leader_epoch: 0, start: UNRESOLVED, complete_count: -1 };
+}
+
 /// An operation on the state of one share partition.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Operation {

@@ -154,7 +154,7 @@ fn require(holds: bool, message: &'static str) -> Result<(), StateError> {
 
 fn summary(state: Option<&State>) -> Summary {
     let Some(State { current: Snapshot { progress, state_epoch, .. }, .. }) = state else {
-        return Summary { state_epoch: 0, leader_epoch: 0, start: UNRESOLVED, complete_count: UNKNOWN };
+        return Summary::ABSENT;
     };
     let Progress { leader_epoch, start, complete_count, .. } = *progress;
     Summary { state_epoch: *state_epoch, leader_epoch, start, complete_count }

@@ -61,6 +61,11 @@ fn expected(row: &Row, version: ApiVersion) -> Option<ErrorCode> {
         | ApiKey::ExpireDelegationToken
         | ApiKey::DescribeDelegationToken => ErrorCode::DELEGATION_TOKEN_REQUEST_NOT_ALLOWED,
         ApiKey::FindCoordinator
+        | ApiKey::ShareGroupHeartbeat
+        | ApiKey::ShareGroupDescribe
+        | ApiKey::DescribeShareGroupOffsets
+        | ApiKey::AlterShareGroupOffsets
+        | ApiKey::DeleteShareGroupOffsets
         | ApiKey::OffsetCommit
         | ApiKey::OffsetFetch
         | ApiKey::OffsetDelete
@@ -141,6 +146,8 @@ fn every_version_of_every_api_refuses_who_has_no_rights_and_tells_nothing() {
     let feature = FeatureLevelRecord { name: "group.version".into(), feature_level: 1 };
     let feature = MetadataRecord::FeatureLevel(feature);
     image.apply(&[topic, MetadataRecord::Partition(partition), feature]).expect("records fit");
+    let feature = FeatureLevelRecord { name: "share.version".into(), feature_level: 2 };
+    image.apply(&[MetadataRecord::FeatureLevel(feature)]).expect("records fit");
     cx.image_cell().store(Arc::new(image));
     let mut faults = Vec::new();
     for row in TABLE {

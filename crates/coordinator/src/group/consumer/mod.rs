@@ -15,7 +15,8 @@ pub use decide::{decide, decide_classic, due, upgrade};
 pub use describe::{Description, MemberDescription};
 pub use offsets::OlderCommit;
 pub use request::{Answer, Beat, Command, Heartbeat, Looked, Timer, Unresolved, VolatileChange};
+pub(super) use state::metadata_hash;
 pub use state::{ClassicMember, ConsumerGroup, Member, MemberState, Owned, Partitions, Standing, group_of};
 
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;

@@ -3,11 +3,13 @@
 mod classic;
 mod consumer;
 mod offsets;
+mod share;
 mod survey;
 
 use super::classic::ClassicGroup;
 use super::consumer::ConsumerGroup;
 use super::offsets::{self as committing, Claims, Connections, Offsets};
+use super::share::{Command as ShareCommand, ShareGroup};
 use super::timers::{Timer, Timers};
 use super::{
     Answer, Change, ChangeList, Command, DecisionContext, Fault, Found, GroupKind, GroupSettings, Record, TopicChanges,
@@ -111,6 +113,7 @@ impl Machine for Groups {
     fn is_light(&self, command: &Command) -> bool {
         match command {
             Command::Classic(command) => self.is_light_classic(command),
+            Command::Share(group, command) => self.is_light_share(group, command),
             Command::Consumer(command) => self.is_light_consumer(command),
             Command::Offsets(command) => matches!(command, committing::Command::Claim(..)),
             Command::DescribeClassic(_)
@@ -125,6 +128,7 @@ impl Machine for Groups {
 
     fn awaits<'a>(&self, command: &'a Command) -> Awaits<'a> {
         match command {
+            Command::Share(_, ShareCommand::Describe | ShareCommand::ListPartitions) => Awaits::Nothing,
             Command::DescribeClassic(_) | Command::DescribeConsumer(_) | Command::List { .. } | Command::Survey(_) => {
                 Awaits::Nothing
             }
@@ -133,6 +137,7 @@ impl Machine for Groups {
                 Awaits::Subject(&fetch.group)
             }
             Command::Classic(_)
+            | Command::Share(..)
             | Command::Consumer(_)
             | Command::Offsets(_)
             | Command::Delete(_)
@@ -157,19 +162,23 @@ impl Machine for Groups {
                 Decision { changes, answers: vec![(ticket, Ok(Answer::Done))] }
             }
             Command::Classic(command) => self.decide_classic(command, ticket, now),
+            Command::Share(group, command) => self.decide_share(&group, command, ticket, now),
             Command::Consumer(command) => self.decide_consumer(command, ticket, now),
             Command::Offsets(command) => self.decide_offsets(&command, ticket, now),
             Command::Due(timer @ (Timer::Classic(..) | Timer::Consumer(..))) if planted::active(Bug::DeafSession) => {
                 Decision { changes: vec![Change::Timer(timer, None)], answers: Vec::new() }
             }
             Command::Due(Timer::Classic(group, timer)) => self.classic_due(&group, timer, now),
+            Command::Due(Timer::Share(group, timer)) => self.share_due(&group, &timer, now),
             Command::Due(Timer::Consumer(group, timer)) => self.consumer_due(&group, timer, now),
             Command::Due(Timer::Offsets(from)) => self.offsets_due(from, now),
-            Command::Due(Timer::Topics) => self.topics_due(),
+            Command::Due(Timer::Topics) => self.topics_due(now),
             Command::DescribeClassic(groups) => Decision::answer(ticket, Ok(self.describe_classic(&groups))),
             Command::List { states, types } => Decision::answer(ticket, Ok(self.list(&states, &types))),
             Command::Survey(after) => Decision::answer(ticket, Ok(self.survey(after.as_ref()))),
-            Command::Delete(group) => self.delete(&group, ticket),
+            Command::Delete(group) => {
+                self.delete_share_state(&group, ticket, now).unwrap_or_else(|| self.delete(&group, ticket))
+            }
             Command::DescribeConsumer(groups) => Decision::answer(ticket, Ok(self.describe_consumer(&groups))),
         }
     }
@@ -183,6 +192,7 @@ impl Machine for Groups {
             Change::Transactional(producer, epoch, _) => Origin::Transaction(*producer, *epoch),
             Change::Record(_)
             | Change::Classic(..)
+            | Change::Share(..)
             | Change::Consumer(..)
             | Change::Claim(..)
             | Change::Arrived(_)
@@ -203,8 +213,10 @@ impl Machine for Groups {
             Change::Timer(timer, deadline) => self.timers.set(timer, deadline),
             Change::Record(Record::Offset(key, value)) => self.replay_offset(&key, value.as_ref(), Origin::Plain),
             Change::Record(Record::Classic(key, value)) => self.replay_classic(&key, value.as_ref()),
+            Change::Record(record) if super::share::group_of(&record).is_some() => self.replay_share(&record),
             Change::Record(record) => self.replay_consumer(&record),
             Change::Classic(id, change) => self.get_mut::<ClassicGroup>(&id).map_or((), |group| group.apply(change)),
+            Change::Share(id, change) => self.get_mut::<ShareGroup>(&id).map_or((), |group| group.note(change)),
             Change::Consumer(id, change) => self.get_mut::<ConsumerGroup>(&id).map_or((), |group| group.note(change)),
         }
     }
@@ -214,6 +226,7 @@ impl Machine for Groups {
             Some(Record::Offset(key, value)) => self.replay_offset(&key, value.as_ref(), origin),
             Some(Record::Classic(key, Some(value))) => self.load_classic(&key, &value),
             Some(Record::Classic(key, None)) => self.replay_classic(&key, None),
+            Some(record) if super::share::group_of(&record).is_some() => self.replay_share(&record),
             Some(record) => self.replay_consumer(&record),
             None => {}
         }
@@ -237,6 +250,7 @@ impl Machine for Groups {
             }
             Change::Image(_)
             | Change::Classic(..)
+            | Change::Share(..)
             | Change::Consumer(..)
             | Change::Claim(..)
             | Change::Arrived(_)

@@ -102,12 +102,13 @@ impl Groups {
         Decision { changes, answers: Vec::new() }
     }
 
-    /// Deletes the offsets of deleted topics.
-    pub(super) fn topics_due(&self) -> Decision<Groups> {
+    /// Deletes the offsets of deleted topics, and removes the topics from share groups.
+    pub(super) fn topics_due(&self, now: Now) -> Decision<Groups> {
         let mut changes = vec![Change::Timer(Timer::Topics, None)];
         // An image without `__consumer_offsets` is incomplete, so a missing topic does not prove a deletion.
         if self.image.topic(OFFSETS.name).is_some() {
             changes.extend(offsets::outdated(&self.offsets, &self.image));
+            changes.extend(self.forget_shared_topics(now));
         }
         Decision { changes, answers: Vec::new() }
     }

@@ -3,8 +3,10 @@
 use super::questions::{Question, ask};
 use ottla_messages::api::ApiKey;
 use ottla_messages::{
-    delete_share_group_state as ds, initialize_share_group_state as is, read_share_group_state as rs,
-    read_share_group_state_summary as ss, write_share_group_state as ws,
+    alter_share_group_offsets as ao, delete_share_group_offsets as dlo, delete_share_group_state as ds,
+    describe_share_group_offsets as dso, initialize_share_group_state as is, read_share_group_state as rs,
+    read_share_group_state_summary as ss, share_group_describe as sd, share_group_heartbeat as sh,
+    write_share_group_state as ws,
 };
 use ottla_wire::{ApiVersion, Uuid};
 
@@ -22,6 +24,22 @@ pub(super) fn about(key: ApiKey, version: ApiVersion, name: &'static str, topic_
         ApiKey::WriteShareGroupState => state!(ws::{WriteShareGroupStateRequest, WriteStateData}),
         ApiKey::DeleteShareGroupState => state!(ds::{DeleteShareGroupStateRequest, DeleteStateData}),
         ApiKey::ReadShareGroupStateSummary => state!(ss::{ReadShareGroupStateSummaryRequest, ReadStateSummaryData}),
+        ApiKey::ShareGroupHeartbeat => {
+            ask(version, &sh::ShareGroupHeartbeatRequest { group_id: name.into(), ..Default::default() })
+        }
+        ApiKey::ShareGroupDescribe => {
+            ask(version, &sd::ShareGroupDescribeRequest { group_ids: vec![name.into()], ..Default::default() })
+        }
+        ApiKey::DescribeShareGroupOffsets => {
+            let groups = vec![dso::DescribeShareGroupOffsetsRequestGroup { group_id: name.into(), topics: None }];
+            ask(version, &dso::DescribeShareGroupOffsetsRequest { groups })
+        }
+        ApiKey::AlterShareGroupOffsets => {
+            ask(version, &ao::AlterShareGroupOffsetsRequest { group_id: name.into(), topics: Vec::new() })
+        }
+        ApiKey::DeleteShareGroupOffsets => {
+            ask(version, &dlo::DeleteShareGroupOffsetsRequest { group_id: name.into(), topics: Vec::new() })
+        }
         _ => return None,
     })
 }

@@ -240,6 +240,7 @@ impl Scene {
             | Change::Classic(..)
             | Change::Consumer(..)
             | Change::Image(_)
+            | Change::Share(..)
             | Change::Timer(..) => Ok(()),
         }
         .unwrap();
@@ -354,6 +355,7 @@ fn answered(answer: &group::Answer) -> String {
         group::Answer::Consumer(_)
         | group::Answer::Offsets(_)
         | group::Answer::DescribedConsumer(_)
+        | group::Answer::Share(_)
         | group::Answer::Surveyed(_) => panic!("no answer of a classic group"),
     }
 }

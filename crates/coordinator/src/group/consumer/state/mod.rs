@@ -11,7 +11,7 @@ pub(super) use member::{JOIN_EPOCH, LEAVE_EPOCH, STATIC_LEAVE_EPOCH};
 pub use member::{Member, MemberState};
 pub use partitions::{Owned, Partitions};
 pub use replay::{Standing, group_of};
-pub(super) use topics::metadata_hash;
+pub(crate) use topics::metadata_hash;
 
 use super::VolatileChange;
 use ottla_host::Monotonic;

@@ -44,6 +44,11 @@ impl Partitions {
         self.0.iter().map(|(topic, list)| (topic, list.as_slice()))
     }
 
+    /// Returns each partition with its topic.
+    pub fn pairs(&self) -> impl Iterator<Item = (Uuid, i32)> {
+        self.iter().flat_map(|(topic, list)| list.iter().map(|partition| (*topic, *partition)))
+    }
+
     /// Number of partitions.
     #[must_use]
     pub fn len(&self) -> usize {

@@ -29,7 +29,7 @@ pub fn group_of<'r>(record: &'r Record<'_>) -> Option<(&'r str, bool)> {
         Record::MemberCurrent(key, value) => (&key.group_id, value.is_some()),
         Record::Pattern(key, value) => (&key.group_id, value.is_some()),
         Record::Topics(key, value) => (&key.group_id, value.is_some()),
-        Record::Offset(..) | Record::Classic(..) => return None,
+        _ => return None,
     })
 }
 
@@ -66,7 +66,7 @@ impl ConsumerGroup {
             }
             Record::Topics(_, value) => self.has_topics_record = value.is_some(),
             // Other kinds are not about this group.
-            Record::Offset(..) | Record::Classic(..) => {}
+            _ => {}
         }
         Standing::There
     }

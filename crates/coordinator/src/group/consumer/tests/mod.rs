@@ -3,6 +3,6 @@
 mod assignors;
 mod beside_kafka;
 mod hashes;
-mod scene;
+pub(in crate::group) mod scene;
 mod script;
 mod walks;

@@ -20,25 +20,25 @@ const BEGIN_MS: i64 = 1_000_000;
 type Stored = (Vec<u8>, Option<Vec<u8>>);
 
 /// A partition of groups, its log, and the time.
-pub(super) struct Scene {
-    pub(super) groups: Groups,
-    pub(super) settings: Arc<GroupSettings>,
+pub(in crate::group) struct Scene {
+    pub(in crate::group) groups: Groups,
+    pub(in crate::group) settings: Arc<GroupSettings>,
     image: Image,
-    pub(super) now: Now,
-    pub(super) log: Vec<Stored>,
+    pub(in crate::group) now: Now,
+    pub(in crate::group) log: Vec<Stored>,
     tickets: u64,
     /// Clients go before they have looked up their patterns.
-    pub(super) loses_lookups: bool,
+    pub(in crate::group) loses_lookups: bool,
 }
 
 /// What came of a command.
-pub(super) struct Came {
-    pub(super) records: Vec<Record<'static>>,
-    pub(super) answers: Vec<(Ticket, Result<group::Answer, Fault>)>,
+pub(in crate::group) struct Came {
+    pub(in crate::group) records: Vec<Record<'static>>,
+    pub(in crate::group) answers: Vec<(Ticket, Result<group::Answer, Fault>)>,
 }
 
 /// The id of a topic in a scene: its name and its incarnation.
-pub(super) fn topic_id(name: &str, incarnation: u8) -> Uuid {
+pub(in crate::group) fn topic_id(name: &str, incarnation: u8) -> Uuid {
     let mut id = [0; 16];
     id.iter_mut().zip(name.bytes()).for_each(|(to, from)| *to = from);
     id[15] = incarnation;
@@ -46,7 +46,7 @@ pub(super) fn topic_id(name: &str, incarnation: u8) -> Uuid {
 }
 
 impl Scene {
-    pub(super) fn new(settings: GroupSettings) -> Scene {
+    pub(in crate::group) fn new(settings: GroupSettings) -> Scene {
         let settings = Arc::new(settings);
         let now = Now { monotonic: Monotonic(1), wall: WallClock(BEGIN_MS) };
         let groups = Groups::new(Arc::clone(&settings), Arc::default());
@@ -54,7 +54,7 @@ impl Scene {
     }
 
     /// Asks; everything that is decided is known at once.
-    pub(super) fn ask(&mut self, command: group::Command) -> Came {
+    pub(in crate::group) fn ask(&mut self, command: group::Command) -> Came {
         self.tickets += 1;
         let decision = self.groups.decide(command, Ticket(self.tickets), self.now);
         self.apply(decision)
@@ -78,7 +78,7 @@ impl Scene {
     }
 
     /// A heartbeat; patterns that it asks to look up are looked up at once.
-    pub(super) fn beat(&mut self, heartbeat: Heartbeat) -> (Came, Result<Beat, Fault>) {
+    pub(in crate::group) fn beat(&mut self, heartbeat: Heartbeat) -> (Came, Result<Beat, Fault>) {
         let group = Arc::clone(&heartbeat.group);
         let mut came = self.ask(group::Command::Consumer(Command::Heartbeat(Box::new(heartbeat))));
         let beat = match came.answers.pop() {
@@ -99,7 +99,7 @@ impl Scene {
     }
 
     /// Lets time pass; deadlines come one by one.
-    pub(super) fn wait(&mut self, time: Duration) -> Vec<Record<'static>> {
+    pub(in crate::group) fn wait(&mut self, time: Duration) -> Vec<Record<'static>> {
         let until = self.now.monotonic + time;
         let mut records = Vec::new();
         while let Some(deadline) = self.groups.deadline().filter(|deadline| *deadline <= until) {
@@ -119,17 +119,17 @@ impl Scene {
     }
 
     /// The cluster changes.
-    pub(super) fn change(&mut self, records: &[MetadataRecord<'_>]) {
+    pub(in crate::group) fn change(&mut self, records: &[MetadataRecord<'_>]) {
         self.image.apply(records).unwrap();
         self.ask(group::Command::Image(Arc::new(self.image.clone())));
     }
 
-    pub(super) fn image(&self) -> &Image {
+    pub(in crate::group) fn image(&self) -> &Image {
         &self.image
     }
 
     /// Creates a topic, or adds partitions to it; partitions lie on brokers 0 and 1 in turn.
-    pub(super) fn topic(&mut self, name: &str, partitions: i32, incarnation: u8) {
+    pub(in crate::group) fn topic(&mut self, name: &str, partitions: i32, incarnation: u8) {
         let id = topic_id(name, incarnation);
         let has = self.image.topic(name).map_or(0, |topic| topic.partitions.len() as i32);
         let mut records = Vec::new();
@@ -150,13 +150,13 @@ impl Scene {
     }
 
     /// Deletes a topic.
-    pub(super) fn no_topic(&mut self, name: &str) {
+    pub(in crate::group) fn no_topic(&mut self, name: &str) {
         let id = self.image.topic(name).unwrap().id;
         self.change(&[MetadataRecord::RemoveTopic(RemoveTopicRecord { topic_id: id })]);
     }
 
     /// Registers a broker in a rack.
-    pub(super) fn broker(&mut self, id: i32, rack: &str) {
+    pub(in crate::group) fn broker(&mut self, id: i32, rack: &str) {
         self.change(&[MetadataRecord::RegisterBroker(RegisterBrokerRecord {
             broker_id: id,
             rack: Some(rack.to_owned().into()),
@@ -165,7 +165,7 @@ impl Scene {
     }
 
     /// Sets a setting of a group.
-    pub(super) fn config(&mut self, group: &str, name: &str, value: &str) {
+    pub(in crate::group) fn config(&mut self, group: &str, name: &str, value: &str) {
         self.change(&[MetadataRecord::Config(ConfigRecord {
             resource_type: 32,
             resource_name: group.to_owned().into(),
@@ -175,7 +175,7 @@ impl Scene {
     }
 
     /// Another leader reads the log up to `records` and takes over.
-    pub(super) fn loaded(&self, records: usize) -> Groups {
+    pub(in crate::group) fn loaded(&self, records: usize) -> Groups {
         let mut groups = Groups::new(Arc::clone(&self.settings), Arc::new(self.image.clone()));
         for (key, value) in &self.log[..records] {
             groups.load(key, value.as_deref(), Origin::Plain).unwrap();
@@ -185,7 +185,7 @@ impl Scene {
     }
 
     /// The coordinator fails over: another one reads the log and begins.
-    pub(super) fn fail_over(&mut self) {
+    pub(in crate::group) fn fail_over(&mut self) {
         self.groups = self.loaded(self.log.len());
         let begun = self.groups.begin(self.now);
         self.apply(begun);
@@ -194,7 +194,7 @@ impl Scene {
 
 impl Scene {
     /// What was written says all that this leader has to hand on.
-    pub(super) fn check_loading(&self) {
+    pub(in crate::group) fn check_loading(&self) {
         let loaded = self.loaded(self.log.len());
         assert_eq!(loaded.written(), self.groups.written(), "another leader knows the same");
     }

@@ -178,6 +178,7 @@ pub(super) fn record_text(record: &Record<'_>) -> String {
             format!("classic generation {} members {}", value.generation, members.join(","))
         }
         Record::Offset(key, _) => format!("offset of {}", key.group),
+        _ => panic!("no record of these scripts"),
     }
 }
 

@@ -1,0 +1,79 @@
+//! ShareGroupHeartbeat: the single request with which members join a share group, get partitions and leave (KIP-932).
+
+use super::refusal::admit;
+use crate::api::call::Call;
+use crate::api::groups::admission::client;
+use crate::cx::Cx;
+use crate::cx::groups::share::{Answer, Beat, Command, Heartbeat};
+use crate::cx::groups::{Fault, Refused};
+use crate::cx::rights::{Operation, Resource};
+use ottla_messages::share_group_heartbeat::{
+    Assignment, ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse, TopicPartitions,
+};
+use ottla_wire::ErrorCode;
+use std::sync::Arc;
+
+/// The longest member id, in UTF-16 units: a UUID with its dashes.
+const MEMBER_ID_MAX: usize = 36;
+
+type Beating<'a> = Call<'a, ShareGroupHeartbeatRequest<'a>>;
+
+/// Returns the member's epoch, and its partitions where they have changed.
+pub(crate) async fn handle<'a>(cx: &Cx, call: Beating<'a>) -> ShareGroupHeartbeatResponse<'a> {
+    if let Err(code) = check(cx, &call) {
+        return ShareGroupHeartbeatResponse { error_code: code.code(), ..ShareGroupHeartbeatResponse::default() };
+    }
+    match beat(cx, &call).await {
+        Ok(beat) => ShareGroupHeartbeatResponse { member_id: Some(call.request.member_id), ..shown(&beat) },
+        Err(fault) => ShareGroupHeartbeatResponse {
+            error_code: fault.code().code(),
+            error_message: Some(fault.to_string().into()),
+            ..ShareGroupHeartbeatResponse::default()
+        },
+    }
+}
+
+fn check(cx: &Cx, call: &Beating<'_>) -> Result<(), ErrorCode> {
+    admit(cx, call, &call.request.group_id)?;
+    if !(1..=MEMBER_ID_MAX).contains(&call.request.member_id.encode_utf16().count()) {
+        return Err(ErrorCode::INVALID_REQUEST);
+    }
+    let mut topics = call.request.subscribed_topic_names.iter().flatten();
+    let may_see_all = topics.all(|topic| cx.allows(call.peer, Operation::Describe, Resource::Topic(topic)));
+    if may_see_all { Ok(()) } else { Err(ErrorCode::TOPIC_AUTHORIZATION_FAILED) }
+}
+
+async fn beat(cx: &Cx, call: &Beating<'_>) -> Result<Box<Beat>, Fault> {
+    let request = &call.request;
+    let group: Arc<str> = (*request.group_id).into();
+    let topics = request.subscribed_topic_names.as_ref();
+    let heartbeat = Heartbeat {
+        member: (*request.member_id).into(),
+        epoch: request.member_epoch,
+        rack: request.rack_id.as_deref().map(Arc::from),
+        topics: topics.map(|names| names.iter().map(|name| Arc::from(&**name)).collect()),
+        client: client(call),
+    };
+    heartbeat.check(&group)?;
+    let Answer::Heartbeat(mut beat) = cx.share_group(&group, Command::Heartbeat(Box::new(heartbeat))).await? else {
+        return Err(Refused::Unavailable.into());
+    };
+    if let Some(plan) = beat.plan.take() {
+        call.peer.cx.initialize_in_background(group, plan);
+    }
+    Ok(beat)
+}
+
+fn shown<'a>(beat: &Beat) -> ShareGroupHeartbeatResponse<'a> {
+    let assignment = beat.assignment.as_ref().map(|partitions| {
+        let topics =
+            partitions.iter().map(|(topic, list)| TopicPartitions { topic_id: *topic, partitions: list.to_vec() });
+        Assignment { topic_partitions: topics.collect() }
+    });
+    ShareGroupHeartbeatResponse {
+        member_epoch: beat.epoch,
+        heartbeat_interval_ms: i32::try_from(beat.interval.as_millis()).unwrap_or(i32::MAX),
+        assignment,
+        ..ShareGroupHeartbeatResponse::default()
+    }
+}

@@ -1,0 +1,134 @@
+//! A share group whose coordinator, share coordinator and partition leader are three brokers.
+
+use super::SECOND;
+use super::separate::Cluster;
+use ottla_messages::alter_share_group_offsets::{
+    AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsRequestPartition, AlterShareGroupOffsetsRequestTopic,
+};
+use ottla_messages::delete_groups::DeleteGroupsRequest;
+use ottla_messages::describe_share_group_offsets::{
+    DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsRequestGroup, DescribeShareGroupOffsetsRequestTopic,
+};
+use ottla_messages::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
+use ottla_messages::share_group_heartbeat::ShareGroupHeartbeatRequest;
+use ottla_metadata::internal::{OFFSETS, SHARES};
+use ottla_sim::{Crash, Sim};
+use ottla_wire::ErrorCode;
+
+/// Broker 1 coordinates groups, broker 2 their state, and broker 3 leads both partitions of `t`.
+async fn start(sim: Sim) -> Cluster {
+    let cluster = Cluster::start(sim, vec![("share.coordinator.state.topic.prune.interval.ms", "20000")]).await;
+    cluster.create("t", &[&[3], &[3]]).await;
+    cluster.create(OFFSETS.name, &[&[1]]).await;
+    cluster.create(SHARES.name, &[&[2, 3]]).await;
+    cluster
+}
+
+/// Returns the member epoch and the assigned partitions.
+async fn beat(cluster: &Cluster, member_epoch: i32) -> (i32, Vec<i32>) {
+    let (group_id, member_id, subscribed_topic_names) = ("g".into(), "m".into(), Some(vec!["t".into()]));
+    let request =
+        ShareGroupHeartbeatRequest { group_id, member_id, member_epoch, subscribed_topic_names, rack_id: None };
+    let reply = cluster.call(1, 1, &request).await;
+    let response = reply.body().expect("a whole response");
+    assert_eq!(ErrorCode::from_code(response.error_code), ErrorCode::NONE);
+    let topics = response.assignment.into_iter().flat_map(|assignment| assignment.topic_partitions);
+    (response.member_epoch, topics.flat_map(|topic| topic.partitions).collect())
+}
+
+async fn alter(cluster: &Cluster, start_offset: i64) -> [ErrorCode; 2] {
+    let partitions = vec![AlterShareGroupOffsetsRequestPartition { partition_index: 1, start_offset }];
+    let topics = vec![AlterShareGroupOffsetsRequestTopic { topic_name: "t".into(), partitions }];
+    let reply = cluster.call(1, 0, &AlterShareGroupOffsetsRequest { group_id: "g".into(), topics }).await;
+    let response = reply.body().expect("a whole response");
+    let of_partition = response.responses.first().map_or(0, |topic| topic.partitions[0].error_code);
+    [response.error_code, of_partition].map(ErrorCode::from_code)
+}
+
+/// Returns the start offset and the lag of `t-1`.
+async fn offset(cluster: &Cluster) -> (i64, i64) {
+    let topics = Some(vec![DescribeShareGroupOffsetsRequestTopic { topic_name: "t".into(), partitions: vec![1] }]);
+    let groups = vec![DescribeShareGroupOffsetsRequestGroup { group_id: "g".into(), topics }];
+    let reply = cluster.call(1, 1, &DescribeShareGroupOffsetsRequest { groups }).await;
+    let response = reply.body().expect("a whole response");
+    let partition = &response.groups[0].topics[0].partitions[0];
+    assert_eq!(ErrorCode::from_code(partition.error_code), ErrorCode::NONE);
+    (partition.start_offset, partition.lag)
+}
+
+async fn delete(cluster: &Cluster) -> ErrorCode {
+    let reply = cluster.call(1, 2, &DeleteGroupsRequest { groups_names: vec!["g".into()] }).await;
+    ErrorCode::from_code(reply.body().expect("a whole response").results[0].error_code)
+}
+
+/// Returns the first offset and the end of the state topic's log.
+async fn state_log(cluster: &Cluster, leader: usize) -> [i64; 2] {
+    let mut offsets = [-2, -1];
+    for offset in &mut offsets {
+        let partitions = vec![ListOffsetsPartition { timestamp: *offset, ..Default::default() }];
+        let topics = vec![ListOffsetsTopic { name: SHARES.name.into(), partitions }];
+        let reply = cluster.call(leader, 7, &ListOffsetsRequest { replica_id: -1, topics, ..Default::default() }).await;
+        *offset = reply.body().expect("a whole response").topics[0].partitions[0].offset;
+    }
+    offsets
+}
+
+#[test]
+fn state_is_initialized_altered_and_deleted_on_another_broker() {
+    Sim::run(1, async |sim: Sim| {
+        let cluster = start(sim).await;
+        assert_eq!(beat(&cluster, 0).await, (2, vec![]));
+        cluster.sim.sleep(2 * SECOND).await;
+        assert_eq!((beat(&cluster, 2).await, offset(&cluster).await), ((3, vec![0, 1]), (-1, -1)));
+        assert_eq!(
+            (alter(&cluster, 0).await[0], delete(&cluster).await),
+            (ErrorCode::NON_EMPTY_GROUP, ErrorCode::NON_EMPTY_GROUP)
+        );
+        beat(&cluster, -1).await;
+        assert_eq!((alter(&cluster, 0).await, offset(&cluster).await), ([ErrorCode::NONE; 2], (0, 0)));
+        assert_eq!((delete(&cluster).await, offset(&cluster).await), (ErrorCode::NONE, (-1, -1)));
+        assert_eq!(delete(&cluster).await, ErrorCode::GROUP_ID_NOT_FOUND);
+    });
+}
+
+#[test]
+fn operations_follow_a_share_coordinator_that_has_crashed() {
+    Sim::run(1, async |sim: Sim| {
+        let cluster = start(sim).await;
+        assert_eq!(alter(&cluster, 5).await, [ErrorCode::NONE; 2]);
+        cluster.broker(2).crash(Crash::Process);
+        assert_eq!(offset(&cluster).await.0, 5);
+        assert_eq!((alter(&cluster, 7).await, offset(&cluster).await.0), ([ErrorCode::NONE; 2], 7));
+    });
+}
+
+#[test]
+fn group_stays_while_its_state_cannot_be_deleted() {
+    Sim::run(1, async |sim: Sim| {
+        let cluster = start(sim).await;
+        alter(&cluster, 5).await;
+        [2, 3].into_iter().for_each(|id| cluster.broker(id).crash(Crash::Process));
+        assert_eq!(delete(&cluster).await, ErrorCode::COORDINATOR_NOT_AVAILABLE);
+        for id in [2, 3] {
+            cluster.broker(id).restart();
+            cluster.start_broker(id);
+        }
+        cluster.sim.sleep(15 * SECOND).await;
+        assert_eq!((delete(&cluster).await, offset(&cluster).await), (ErrorCode::NONE, (-1, -1)));
+    });
+}
+
+#[test]
+fn pruned_log_holds_the_state_and_stops_growing() {
+    Sim::run(1, async |sim: Sim| {
+        let cluster = start(sim).await;
+        for start in 1..=5 {
+            alter(&cluster, start).await;
+        }
+        cluster.sim.sleep(90 * SECOND).await;
+        assert_eq!(state_log(&cluster, 2).await, [5, 6]);
+        cluster.broker(2).crash(Crash::Process);
+        assert_eq!(offset(&cluster).await.0, 5);
+        assert_eq!(state_log(&cluster, 3).await, [5, 6]);
+    });
+}

@@ -1,0 +1,76 @@
+//! A share group among the other kinds of groups. It has no committed offsets, and only DeleteGroups ends it.
+
+use super::request::Timer;
+use super::state::{ShareGroup, VolatileChange};
+use super::{heartbeat, plans};
+use crate::group::command::Listing;
+use crate::group::offsets::Commit;
+use crate::group::{self, Change, ChangeList, Changeable, DecisionContext, Fault, GroupKind, TopicChanges, Validated};
+use std::sync::Arc;
+
+impl GroupKind for ShareGroup {
+    fn listing(&self, id: &Arc<str>) -> Listing {
+        Listing { group: Arc::clone(id), protocol_type: "share".into(), state: self.state(), kind: "share" }
+    }
+
+    fn member_count(&self) -> usize {
+        self.members.len()
+    }
+
+    fn is_disposable(&self) -> bool {
+        false
+    }
+
+    fn is_subscribed(&self, topic: &str) -> bool {
+        self.members.values().any(|member| member.topics.contains(topic))
+    }
+
+    fn validate_commit(&self, commit: &Commit) -> Result<Validated, Fault> {
+        Err(Fault::NotConsumerGroup(commit.group.clone()))
+    }
+
+    fn validate_fetch(&self, id: &Arc<str>, _: Option<&str>, _: i32) -> Result<(), Fault> {
+        Err(Fault::NotConsumerGroup(id.clone()))
+    }
+
+    fn validate_offset_delete(&self, id: &Arc<str>) -> Result<(), Fault> {
+        Err(Fault::NotConsumerGroup(id.clone()))
+    }
+
+    fn begin(&self, context: DecisionContext<'_>) -> Vec<Change> {
+        let mut out = ChangeList::<ShareGroup>::new(context.group);
+        let session_end = context.now.monotonic + heartbeat::settings(context).session;
+        for member in self.members.keys() {
+            out.set_timer(Timer::Session(member.clone()), session_end);
+        }
+        // The former coordinator may still be deleting. Its initializations are harmless: they are repeated or fenced.
+        for topic in &self.stateful.deleting {
+            out.note(VolatileChange::Running(*topic, Some(plans::deadline(context))));
+        }
+        out.changes
+    }
+
+    fn end(&self, id: &Arc<str>) -> Vec<Change> {
+        let mut out = ChangeList::<ShareGroup>::new(id);
+        out.no_group();
+        out.changes
+    }
+
+    fn on_topics(&mut self, changes: &TopicChanges<'_>) {
+        let mut topics = self.members.values().flat_map(|member| member.topics.iter());
+        self.is_settled = self.is_settled && !topics.any(|topic| changes.is_changed(topic));
+    }
+}
+
+impl Changeable for ShareGroup {
+    type Timer = Timer;
+    type VolatileChange = VolatileChange;
+
+    fn timer(group: Arc<str>, timer: Timer) -> group::Timer {
+        group::Timer::Share(group, timer)
+    }
+
+    fn volatile(group: Arc<str>, change: VolatileChange) -> Change {
+        Change::Share(group, change)
+    }
+}
