@@ -1,6 +1,6 @@
 //! The options of `ottla consumer-groups`, and which of them go together, as `kafka-consumer-groups` has them.
 
-use super::Ended;
+use super::{Ended, clash, usage};
 use crate::output;
 
 /// List, describe, delete consumer groups, and move their offsets.
@@ -205,12 +205,4 @@ impl Arguments {
             None => Ok(()),
         }
     }
-}
-
-fn usage<T>(text: impl Into<String>) -> Result<T, Ended> {
-    Err(Ended::Usage(text.into()))
-}
-
-fn clash(option: &str, other: &str) -> Ended {
-    Ended::Usage(format!("Option \"[{option}]\" can't be used with option \"[{other}]\""))
 }

@@ -72,7 +72,7 @@ fn kind(listing: &GroupListing) -> &str {
 }
 
 /// The known names in a comma-separated list, whatever their case.
-fn names(
+pub(in crate::tools) fn names(
     given: Option<&Option<String>>,
     known: &[&'static str],
     invalid: &str,

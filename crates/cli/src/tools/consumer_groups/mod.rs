@@ -6,10 +6,11 @@ mod describe;
 mod list;
 mod members;
 pub(super) mod reset;
-mod rows;
+pub(super) mod rows;
 mod state;
 
 pub(crate) use arguments::Arguments;
+pub(super) use list::names;
 
 use crate::connection::{self, Trouble};
 use crate::failure::Failure;
@@ -21,7 +22,7 @@ use ottla_client::{Admin, RequestError, Wait};
 const CONSUMERS: &str = "consumer";
 
 /// How an action ends that does not end well.
-enum Ended {
+pub(super) enum Ended {
     /// The arguments make no sense: to standard error, exit code 1.
     Usage(String),
     /// It was refused or broke: to standard output, exit code 0, as Kafka's tool does.
@@ -47,17 +48,34 @@ impl From<Failure> for Ended {
     }
 }
 
-/// Does what the one action option says. What fails on the way is told on standard output, and the exit code stays 0; only
-/// arguments that make no sense end with 1. Scripts rely on both.
-pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
-    match arguments.check().and_then(|()| act(arguments)) {
-        Ok(()) => Ok(()),
-        Err(Ended::Usage(text)) => Err(Failure::new(text)),
-        Err(Ended::Failed(text)) => {
-            print_error(&format!("Executing consumer group command failed due to {text}"));
-            Ok(())
+impl Ended {
+    /// Ends a tool for groups of a `kind`. What has failed on the way is printed to standard output, and the exit code stays 0;
+    /// only arguments that make no sense end with 1. Scripts rely on both.
+    pub(super) fn finish(result: Result<(), Ended>, kind: &str) -> Result<(), Failure> {
+        match result {
+            Ok(()) => Ok(()),
+            Err(Ended::Usage(text)) => Err(Failure::new(text)),
+            Err(Ended::Failed(text)) => {
+                print_error(&format!("Executing {kind} group command failed due to {text}"));
+                Ok(())
+            }
         }
     }
+}
+
+/// Refuses the arguments.
+pub(super) fn usage<T>(text: impl Into<String>) -> Result<T, Ended> {
+    Err(Ended::Usage(text.into()))
+}
+
+/// Refuses two options that exclude each other.
+pub(super) fn clash(option: &str, other: &str) -> Ended {
+    Ended::Usage(format!("Option \"[{option}]\" can't be used with option \"[{other}]\""))
+}
+
+/// Does what the one action option says.
+pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
+    Ended::finish(arguments.check().and_then(|()| act(arguments)), "consumer")
 }
 
 fn act(arguments: &Arguments) -> Result<(), Ended> {
@@ -115,7 +133,8 @@ fn chosen(admin: &Admin, arguments: &Arguments) -> Result<Vec<String>, Trouble> 
     Ok(list::consumers(admin, &[], &[])?.into_iter().map(|listing| listing.name).collect())
 }
 
-fn print_error(text: &str) {
+/// Prints a failure to standard output, as Kafka's tools for groups do.
+pub(super) fn print_error(text: &str) {
     output::line(format_args!("\nError: {text}"));
 }
 

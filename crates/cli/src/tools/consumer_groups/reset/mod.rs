@@ -1,6 +1,6 @@
 //! Offsets of groups without members moved: planned, shown, and with --execute committed.
 
-mod plan;
+pub(in crate::tools) mod plan;
 pub(in crate::tools) mod sheet;
 
 use super::rows::{WIDE, line, width};
@@ -10,6 +10,7 @@ use crate::output;
 use ottla_client::admin::GroupDescription;
 use ottla_client::{Admin, At, Offsets, Partitions, RequestError, Topic, TopicPartition, Wait};
 use ottla_wire::error::ErrorCode;
+use plan::Scenario;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The new offsets of a group.
@@ -61,7 +62,11 @@ fn may_reset(group: &str, described: Result<GroupDescription, Trouble>) -> Resul
 
 fn reset_group(admin: &Admin, arguments: &Arguments, group: &str) -> Result<Plan, Ended> {
     let places = places(admin, arguments, group)?;
-    let plan = plan::plan(admin, arguments, group, &places)?;
+    let committed = || {
+        let offsets = admin.describe(Offsets::of(group)).wait()?;
+        Ok(offsets.into_iter().map(|(place, committed)| (place, committed.offset)).collect())
+    };
+    let plan = plan::plan(admin, scenario(arguments)?, group, &places, committed)?;
     if arguments.execute {
         let moved = plan
             .iter()
@@ -82,21 +87,43 @@ fn places(admin: &Admin, arguments: &Arguments, group: &str) -> Result<Partition
             return Err(Ended::Usage(text.to_owned()));
         }
     } else {
-        for topic in &arguments.topic {
-            match topic.contains(':') {
-                true => places.extend(named(topic)?),
-                false => {
-                    places.extend(whole(admin, topic).map_err(|error| Ended::Failed(Trouble::from(error).text()))?)
-                }
-            }
-        }
+        places = of_topics(admin, &arguments.topic)?;
     }
     plan::check(admin, &places)?;
     Ok(places)
 }
 
+fn scenario(arguments: &Arguments) -> Result<Scenario<'_>, Ended> {
+    let is_only_group = arguments.group.len() == 1;
+    let given = [
+        arguments.to_offset.map(Scenario::Offset),
+        arguments.to_earliest.then_some(Scenario::Earliest),
+        arguments.to_latest.then_some(Scenario::Latest),
+        arguments.shift_by.map(Scenario::Shift),
+        arguments.to_datetime.as_deref().map(Scenario::Datetime),
+        arguments.by_duration.as_deref().map(Scenario::Duration),
+        arguments.from_file.as_deref().map(|path| Scenario::File { path, is_only_group }),
+        arguments.to_current.then_some(Scenario::Current),
+    ];
+    let all = "[[to-offset], [shift-by], [to-datetime], [by-duration], [to-earliest], [to-latest], [to-current], [from-file]]";
+    let none = || Ended::Usage(format!("Option '[reset-offsets]' requires one of the following scenarios: {all}"));
+    given.into_iter().flatten().next().ok_or_else(none)
+}
+
+/// Returns the partitions that values of --topic name: `orders`, or `orders:0,1`.
+pub(in crate::tools) fn of_topics(admin: &Admin, topics: &[String]) -> Result<Partitions, Ended> {
+    let mut places = Partitions::new();
+    for topic in topics {
+        match topic.contains(':') {
+            true => places.extend(named(topic)?),
+            false => places.extend(whole(admin, topic).map_err(|error| Ended::Failed(Trouble::from(error).text()))?),
+        }
+    }
+    Ok(places)
+}
+
 /// The partitions in `orders:0,1`.
-pub(super) fn named(text: &str) -> Result<Vec<TopicPartition>, Ended> {
+pub(in crate::tools) fn named(text: &str) -> Result<Vec<TopicPartition>, Ended> {
     let mut parts = text.split(':');
     let (Some(topic), Some(partitions), None) = (parts.next(), parts.next(), parts.next()) else {
         return Err(Ended::Usage(format!("Invalid topic arg '{text}', expected topic name and partitions")));
@@ -114,7 +141,8 @@ fn whole(admin: &Admin, name: &str) -> Result<Vec<TopicPartition>, RequestError>
     Ok(topic.partitions.iter().map(|partition| TopicPartition::new(name, partition.partition)).collect())
 }
 
-fn print_table(plans: &BTreeMap<String, Plan>) {
+/// Prints the new offsets of each group.
+pub(in crate::tools) fn print_table(plans: &BTreeMap<String, Plan>) {
     let groups = width(WIDE, plans.keys().map(String::as_str));
     let topics = width(WIDE, plans.values().flat_map(BTreeMap::keys).map(|place| place.topic.as_str()));
     let widths = [groups, topics, 10];

@@ -1,50 +1,58 @@
 //! Where offsets move to, by the option that says so.
 
-use super::super::{Arguments, Ended, print_error};
+use super::super::{Ended, print_error};
 use super::{Plan, into_log, sheet};
 use crate::connection::Trouble;
 use crate::output;
 use crate::text;
 use crate::when;
 use ottla_client::admin::LogOffsets;
-use ottla_client::{Admin, At, Offsets, Partitions, RequestError, Topic, TopicPartition, Wait};
+use ottla_client::{Admin, At, Partitions, RequestError, Topic, TopicPartition, Wait};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-/// The new offset of each of `places`.
-pub(super) fn plan(admin: &Admin, arguments: &Arguments, group: &str, places: &Partitions) -> Result<Plan, Ended> {
-    if let Some(offset) = arguments.to_offset {
-        return within(admin, places.iter().map(|place| (place.clone(), offset)).collect());
+/// The option that says where offsets move to.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::tools) enum Scenario<'a> {
+    Offset(i64),
+    Earliest,
+    Latest,
+    Shift(i64),
+    Datetime(&'a str),
+    Duration(&'a str),
+    /// Lines without a group are accepted if the tool was given only one.
+    File {
+        path: &'a str,
+        is_only_group: bool,
+    },
+    Current,
+}
+
+/// Returns the new offset of each of `places`. `committed` reads the offsets that the group has now.
+pub(in crate::tools) fn plan(
+    admin: &Admin,
+    scenario: Scenario<'_>,
+    group: &str,
+    places: &Partitions,
+    committed: impl FnOnce() -> Result<Plan, Ended>,
+) -> Result<Plan, Ended> {
+    match scenario {
+        Scenario::Offset(offset) => within(admin, places.iter().map(|place| (place.clone(), offset)).collect()),
+        Scenario::Earliest => at(admin, places, At::Earliest),
+        Scenario::Latest => at(admin, places, At::Latest),
+        Scenario::Shift(by) => shifted(admin, &committed()?, places, by),
+        Scenario::Datetime(text) => at_time(admin, places, when::datetime(text).map_err(Ended::Failed)?),
+        Scenario::Duration(text) => {
+            let ago = when::duration(text).map_err(Ended::Failed)?;
+            at_time(admin, places, when::now_ms().saturating_sub(ago))
+        }
+        Scenario::File { path, is_only_group } => from_file(admin, group, path, is_only_group.then_some(group)),
+        Scenario::Current => current(admin, &committed()?, places),
     }
-    if arguments.to_earliest {
-        return at(admin, places, At::Earliest);
-    }
-    if arguments.to_latest {
-        return at(admin, places, At::Latest);
-    }
-    if let Some(by) = arguments.shift_by {
-        return shifted(admin, group, places, by);
-    }
-    if let Some(text) = &arguments.to_datetime {
-        let time = when::datetime(text).map_err(Ended::Failed)?;
-        return at_time(admin, places, time);
-    }
-    if let Some(text) = &arguments.by_duration {
-        let ago = when::duration(text).map_err(Ended::Failed)?;
-        return at_time(admin, places, when::now_ms().saturating_sub(ago));
-    }
-    if let Some(file) = &arguments.from_file {
-        return from_file(admin, arguments, group, file);
-    }
-    if arguments.to_current {
-        return current(admin, group, places);
-    }
-    let scenarios = "[[to-offset], [shift-by], [to-datetime], [by-duration], [to-earliest], [to-latest], [to-current], [from-file]]";
-    Err(Ended::Usage(format!("Option '[reset-offsets]' requires one of the following scenarios: {scenarios}")))
 }
 
 /// Refuses partitions that do not exist or have no leader.
-pub(super) fn check(admin: &Admin, places: &Partitions) -> Result<(), Ended> {
+pub(in crate::tools) fn check(admin: &Admin, places: &Partitions) -> Result<(), Ended> {
     let topics: BTreeSet<&str> = places.iter().map(|place| place.topic.as_str()).collect();
     let mut has_leader = BTreeMap::new();
     for name in topics {
@@ -108,8 +116,7 @@ fn at_time(admin: &Admin, places: &Partitions, time: i64) -> Result<Plan, Ended>
     Ok(plan)
 }
 
-fn shifted(admin: &Admin, group: &str, places: &Partitions, by: i64) -> Result<Plan, Ended> {
-    let committed = admin.describe(Offsets::of(group)).wait()?;
+fn shifted(admin: &Admin, committed: &Plan, places: &Partitions, by: i64) -> Result<Plan, Ended> {
     let mut wanted = Plan::new();
     for place in places {
         let Some(committed) = committed.get(place) else {
@@ -117,26 +124,24 @@ fn shifted(admin: &Admin, group: &str, places: &Partitions, by: i64) -> Result<P
                 "Cannot shift offset for partition {place} since there is no current committed offset"
             )));
         };
-        wanted.insert(place.clone(), committed.offset.saturating_add(by));
+        wanted.insert(place.clone(), committed.saturating_add(by));
     }
     within(admin, wanted)
 }
 
-fn current(admin: &Admin, group: &str, places: &Partitions) -> Result<Plan, Ended> {
-    let committed = admin.describe(Offsets::of(group)).wait()?;
+fn current(admin: &Admin, committed: &Plan, places: &Partitions) -> Result<Plan, Ended> {
     let (known, unknown): (Partitions, Partitions) =
         places.iter().cloned().partition(|place| committed.contains_key(place));
     let mut plan = at(admin, &unknown, At::Latest)?;
     plan.extend(known.into_iter().map(|place| {
-        let offset = committed[&place].offset;
+        let offset = committed[&place];
         (place, offset)
     }));
     Ok(plan)
 }
 
-fn from_file(admin: &Admin, arguments: &Arguments, group: &str, file: &str) -> Result<Plan, Ended> {
+fn from_file(admin: &Admin, group: &str, file: &str, only: Option<&str>) -> Result<Plan, Ended> {
     let text = text::read(Path::new(file)).map_err(|failure| Ended::Failed(failure.to_string()))?;
-    let only = (arguments.group.len() == 1).then_some(group);
     let mut plans = sheet::read(&text, only).map_err(Ended::Failed)?;
     match plans.remove(group) {
         Some(wanted) => within(admin, wanted),

@@ -5,7 +5,7 @@ use ottla_client::TopicPartition;
 use std::collections::BTreeMap;
 
 /// The lines of all plans, each with its end of line; without the group when there is but one.
-pub(super) fn write(plans: &BTreeMap<String, Plan>, single: bool) -> String {
+pub(in crate::tools) fn write(plans: &BTreeMap<String, Plan>, single: bool) -> String {
     let mut text = String::new();
     for (group, plan) in plans {
         for (place, offset) in plan {
