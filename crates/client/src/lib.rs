@@ -18,6 +18,7 @@ mod partition;
 mod produce;
 #[cfg(test)]
 mod script;
+mod share;
 mod table;
 mod texts;
 mod transaction;
@@ -38,6 +39,9 @@ pub use follow::{Following, Replay, TableError};
 pub use group::{Assignor, Closing, Committed, GroupMember, Partitions};
 pub use partition::{TopicPartition, by_topic};
 pub use produce::{Delivery, NewRecord, Producer, ProducerConfig, Receipt, SendError, partition_of_key};
+pub use share::{
+    AcknowledgeError, Acknowledgement, OwnedShareRecord, ShareConsumer, ShareConsumerBuilder, ShareRecord,
+};
 pub use table::Table;
 pub use transaction::{
     ExactlyOnce, ExactlyOnceConfig, ExactlyOnceError, Outcome, Renewing, Step, Transaction, TransactionEngine,

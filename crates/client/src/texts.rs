@@ -1,8 +1,8 @@
 //! What `main` prints if it returns an error. That is the debug text of the error, which for these is the one for users.
 
 use crate::{
-    CommitError, ConnectError, ConsumeError, DataError, ExactlyOnceError, RequestError, SendError, StartError,
-    TableError, TransactionError,
+    AcknowledgeError, CommitError, ConnectError, ConsumeError, DataError, ExactlyOnceError, RequestError, SendError,
+    StartError, TableError, TransactionError,
 };
 use std::fmt;
 
@@ -16,6 +16,7 @@ macro_rules! shown_as_text {
     };
 }
 shown_as_text!(
+    AcknowledgeError,
     CommitError,
     ConnectError,
     ConsumeError,

@@ -86,6 +86,10 @@ pub const ALLOW_AUTO_CREATE_TOPICS: Setting = Setting::new("allow.auto.create.to
 /// `exclude.internal.topics`.
 pub const EXCLUDE_INTERNAL_TOPICS: Setting = Setting::new("exclude.internal.topics", Kind::Boolean, "true")
     .doc("Whether patterns leave out topics such as __consumer_offsets.");
+/// `share.acquire.mode`.
+pub const SHARE_ACQUIRE_MODE: Setting = Setting::new("share.acquire.mode", Kind::String, "batch_optimized")
+    .valid(Valid::OneOfAnyCase(&["batch_optimized", "record_limit"]))
+    .doc("Whether a share consumer acquires whole batches, or at most max.poll.records records (KIP-1206).");
 
 /// Rows of consumers besides the common ones.
 pub const ROWS: &[Setting] = &[
@@ -109,6 +113,9 @@ pub const ROWS: &[Setting] = &[
     CHECK_CRCS,
     ALLOW_AUTO_CREATE_TOPICS,
     EXCLUDE_INTERNAL_TOPICS,
+    SHARE_ACQUIRE_MODE,
+    Setting::new("share.acknowledgement.mode", Kind::String, "implicit")
+        .without_effect("a record that the application does not decide is accepted by its next call"),
     Setting::new("enable.auto.offset.store", Kind::Boolean, "true")
         .low()
         .refused("remove it, because only finished records are committed; with stream(), record.done() finishes one"),

@@ -4,6 +4,7 @@ pub(super) mod coordinators;
 pub(super) mod lag;
 pub(super) mod members;
 pub(super) mod offsets;
+pub(super) mod share;
 
 use crate::admin::{Admin, Delete, Describe, List, is_unsupported, item, missing, only, read};
 use crate::cluster::{RequestError, Route};
@@ -53,12 +54,12 @@ pub struct GroupListing {
     pub kind: String,
 }
 
-/// A consumer group as its coordinator has it.
+/// A consumer group or a share group as its coordinator has it.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct GroupDescription {
     /// Its id.
     pub name: String,
-    /// `classic` or `consumer`.
+    /// `classic`, `consumer` or `share`.
     pub kind: &'static str,
     /// What its members are: `consumer`, `connect`, or nothing.
     pub protocol: String,

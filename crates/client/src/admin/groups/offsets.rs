@@ -23,9 +23,9 @@ const NONE: i64 = -1;
 /// The offsets of a group.
 #[derive(Clone, Debug)]
 pub struct Offsets {
-    group: String,
-    topics: Vec<(String, At)>,
-    partitions: Vec<(TopicPartition, At)>,
+    pub(super) group: String,
+    pub(super) topics: Vec<(String, At)>,
+    pub(super) partitions: Vec<(TopicPartition, At)>,
 }
 
 impl Offsets {
@@ -55,7 +55,7 @@ impl Offsets {
     }
 
     /// Returns every partition that is mentioned with its place. A partition goes before its topic.
-    async fn mentioned(&self, admin: &Admin) -> Result<BTreeMap<TopicPartition, At>, RequestError> {
+    pub(super) async fn mentioned(&self, admin: &Admin) -> Result<BTreeMap<TopicPartition, At>, RequestError> {
         let mut places = BTreeMap::new();
         for (topic, at) in &self.topics {
             let description = admin.describe(Topic::named(topic)).await?;
@@ -163,7 +163,7 @@ impl Delete for Offsets {
 }
 
 /// Finds the offset at each place.
-async fn resolve(
+pub(super) async fn resolve(
     admin: &Admin,
     places: BTreeMap<TopicPartition, At>,
 ) -> Result<BTreeMap<TopicPartition, i64>, RequestError> {
