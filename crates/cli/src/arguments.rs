@@ -9,8 +9,8 @@ use crate::server::{QuickStart, ServerArguments, StopArguments, connect};
 use crate::tools::{
     acls, broker_api_versions, client_metrics, cluster, configs, console_consumer, console_producer, consumer_groups,
     consumer_perf_test, delegation_tokens, delete_records, dump_log, e2e_latency, features, get_offsets, groups,
-    leader_election, log_dirs, metadata_quorum, producer_perf_test, reassign_partitions, safe_to_stop, secure, storage,
-    streams_application_reset, topics, transactions, verifiable_consumer, verifiable_producer,
+    leader_election, log_dirs, metadata_quorum, producer_perf_test, reassign_partitions, safe_to_stop, secure, share,
+    storage, streams_application_reset, topics, transactions, verifiable_consumer, verifiable_producer,
 };
 use clap::error::ErrorKind;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
@@ -31,6 +31,10 @@ const SCRIPTS: &[(&str, &str)] = &[
     ("kafka-console-producer", "console-producer"),
     ("kafka-console-consumer", "console-consumer"),
     ("kafka-consumer-groups", "consumer-groups"),
+    ("kafka-share-groups", "share-groups"),
+    ("kafka-console-share-consumer", "console-share-consumer"),
+    ("kafka-share-consumer-perf-test", "share-consumer-perf-test"),
+    ("kafka-verifiable-share-consumer", "verifiable-share-consumer"),
     ("kafka-groups", "groups"),
     ("kafka-get-offsets", "get-offsets"),
     ("kafka-dump-log", "dump-log"),
@@ -104,6 +108,14 @@ pub(crate) enum Command {
     ConsoleConsumer(console_consumer::Arguments),
     /// List, describe and delete consumer groups, and move their offsets.
     ConsumerGroups(consumer_groups::Arguments),
+    /// List, describe, inspect and delete share groups, move their offsets, and send their dead letters back.
+    ShareGroups(share::groups::Arguments),
+    /// Print the records of a topic as a member of a share group.
+    ConsoleShareConsumer(share::console::Arguments),
+    /// Measure how fast a share group reads records.
+    ShareConsumerPerfTest(share::perf_test::Arguments),
+    /// Read as a member of a share group and print what happens as lines of JSON.
+    VerifiableShareConsumer(share::verifiable::Arguments),
     /// List groups of every type.
     Groups(groups::Arguments),
     /// Print the offsets of partitions at a time.

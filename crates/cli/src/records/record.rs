@@ -12,6 +12,8 @@ pub(crate) struct Record<'a> {
     pub(crate) offset: i64,
     /// Leader epoch of its batch; None where unknown.
     pub(crate) epoch: Option<i32>,
+    /// How often a share group has delivered it; None outside of one.
+    pub(crate) delivery_count: Option<i16>,
     /// Headers in order; a header's value may be null.
     pub(crate) headers: Vec<(&'a [u8], Option<&'a [u8]>)>,
     /// Its key.
@@ -31,6 +33,7 @@ impl<'a> From<ottla_client::Record<'a>> for Record<'a> {
             partition: record.partition,
             offset: record.offset,
             epoch: Some(record.leader_epoch),
+            delivery_count: None,
             headers: record.headers.iter().map(|header| (header.key, header.value)).collect(),
             key: record.key,
             value: record.value,

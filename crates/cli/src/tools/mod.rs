@@ -26,6 +26,7 @@ pub(crate) mod producer_perf_test;
 pub(crate) mod reassign_partitions;
 pub(crate) mod safe_to_stop;
 pub(crate) mod secure;
+pub(crate) mod share;
 pub(crate) mod storage;
 pub(crate) mod streams_application_reset;
 pub(crate) mod topics;

@@ -133,7 +133,8 @@ fn read(arguments: &Arguments, consumer: &mut Consumer) -> Result<(), Failure> {
     Ok(())
 }
 
-fn data(topic: &str, record: &Record<'_>) -> Value {
+/// Returns the event of one record.
+pub(super) fn data(topic: &str, record: &Record<'_>) -> Value {
     let text = |bytes: Option<&[u8]>| bytes.map(|bytes| String::from_utf8_lossy(bytes).into_owned());
     json!({
         "key": text(record.key), "value": text(record.value), "topic": topic, "partition": record.partition,

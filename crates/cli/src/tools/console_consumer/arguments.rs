@@ -1,5 +1,6 @@
 //! The options of `ottla console-consumer`, and which of them go together, as `kafka-console-consumer` has them.
 
+use super::formatter::Formatter;
 use crate::failure::Failure;
 use crate::properties;
 use ottla_client::Start;
@@ -49,28 +50,55 @@ pub(crate) struct Arguments {
     /// The same under its old name.
     #[arg(long = "consumer.config")]
     pub(super) consumer_config: Option<String>,
-    /// The class of the formatter: Kafka's Default, Logging, NoOp, Offsets, GroupMetadata, TransactionLog and
-    /// ShareGroupState formatters are there.
-    #[arg(long)]
-    pub(super) formatter: Option<String>,
-    /// What is printed, `print.key=true`, `key.separator=:` and so on; may be repeated.
-    #[arg(long, visible_alias = "property")]
-    pub(super) formatter_property: Vec<String>,
-    /// A file with properties of the formatter; --formatter-property goes before it.
-    #[arg(long)]
-    pub(super) formatter_config: Option<String>,
-    /// The class that reads keys, such as org.apache.kafka.common.serialization.LongDeserializer.
-    #[arg(long)]
-    pub(super) key_deserializer: Option<String>,
-    /// The class that reads values.
-    #[arg(long)]
-    pub(super) value_deserializer: Option<String>,
+    #[command(flatten)]
+    pub(super) formatting: Formatting,
     /// Pass over a record that its deserializer cannot read, instead of ending.
     #[arg(long)]
     pub(super) skip_message_on_error: bool,
     /// read_uncommitted or read_committed.
     #[arg(long)]
     pub(super) isolation_level: Option<String>,
+}
+
+// How a console consumer prints records. A doc comment here would replace the help text of the tool.
+#[derive(clap::Args, Debug)]
+pub(in crate::tools) struct Formatting {
+    /// The class of the formatter: Kafka's Default, Logging, NoOp, Offsets, GroupMetadata, TransactionLog and
+    /// ShareGroupState formatters are there.
+    #[arg(long)]
+    formatter: Option<String>,
+    /// What is printed, `print.key=true`, `key.separator=:` and so on; may be repeated.
+    #[arg(long, visible_alias = "property")]
+    formatter_property: Vec<String>,
+    /// A file with properties of the formatter; --formatter-property goes before it.
+    #[arg(long)]
+    formatter_config: Option<String>,
+    /// The class that reads keys, such as org.apache.kafka.common.serialization.LongDeserializer.
+    #[arg(long)]
+    key_deserializer: Option<String>,
+    /// The class that reads values.
+    #[arg(long)]
+    value_deserializer: Option<String>,
+}
+
+impl Formatting {
+    /// Returns the formatter with its properties.
+    pub(in crate::tools) fn formatter(&self) -> Result<Formatter, Failure> {
+        let mut all = match &self.formatter_config {
+            Some(file) => properties::read(Path::new(file))?,
+            None => BTreeMap::new(),
+        };
+        let deserializers =
+            [("key.deserializer", &self.key_deserializer), ("value.deserializer", &self.value_deserializer)];
+        for (key, class) in deserializers {
+            all.extend(class.iter().filter(|class| !class.is_empty()).map(|class| (key.to_owned(), class.clone())));
+        }
+        for text in &self.formatter_property {
+            let (key, value) = properties::pair(text).map_err(|error| Failure::new(error.to_string()))?;
+            all.insert(key, value);
+        }
+        Formatter::new(self.formatter.as_deref(), &all).map_err(Failure::new)
+    }
 }
 
 impl Arguments {
@@ -89,24 +117,6 @@ impl Arguments {
             return Err(Failure::new("Options from-beginning and offset cannot be specified together."));
         }
         Ok(())
-    }
-
-    /// The formatter's properties.
-    pub(super) fn formatter(&self) -> Result<BTreeMap<String, String>, Failure> {
-        let mut all = match &self.formatter_config {
-            Some(file) => properties::read(Path::new(file))?,
-            None => BTreeMap::new(),
-        };
-        let deserializers =
-            [("key.deserializer", &self.key_deserializer), ("value.deserializer", &self.value_deserializer)];
-        for (key, class) in deserializers {
-            all.extend(class.iter().filter(|class| !class.is_empty()).map(|class| (key.to_owned(), class.clone())));
-        }
-        for text in &self.formatter_property {
-            let (key, value) = properties::pair(text).map_err(|error| Failure::new(error.to_string()))?;
-            all.insert(key, value);
-        }
-        Ok(all)
     }
 
     /// The one partition of --partition, and where to start in it.

@@ -89,7 +89,8 @@ impl RecordFormat {
             parts.push(format!("Offset:{}", record.offset).into_bytes());
         }
         if self.delivery {
-            parts.push(b"Delivery:NOT_PRESENT".to_vec());
+            let count = record.delivery_count.map_or_else(|| "NOT_PRESENT".to_owned(), |count| count.to_string());
+            parts.push(format!("Delivery:{count}").into_bytes());
         }
         if self.epoch {
             parts.push(
@@ -137,6 +138,7 @@ mod tests {
             partition: 2,
             offset: 7,
             epoch: Some(4),
+            delivery_count: None,
             headers: vec![(b"h", Some(b"1")), (b"h", None)],
             key: None,
             value: Some(b"hello"),

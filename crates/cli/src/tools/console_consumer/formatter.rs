@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 
 /// What becomes of a record.
 #[derive(Debug)]
-pub(super) enum Formatter {
+pub(in crate::tools) enum Formatter {
     /// Its parts are printed in a line.
     Line(RecordFormat),
     /// The same, and a line on standard error.
@@ -49,7 +49,7 @@ impl Formatter {
     }
 
     /// Appends what is printed of the record to `out`; an error if it cannot be read.
-    pub(super) fn write(&self, record: &Record<'_>, out: &mut Vec<u8>) -> Result<(), String> {
+    pub(in crate::tools) fn write(&self, record: &Record<'_>, out: &mut Vec<u8>) -> Result<(), String> {
         match self {
             Formatter::Line(format) => format.write(record, out),
             Formatter::Logged(format) => {

@@ -7,11 +7,13 @@ mod formatter;
 mod options;
 
 pub(crate) use arguments::Arguments;
+pub(super) use arguments::Formatting;
+pub(super) use formatter::Formatter;
+pub(super) use options::deprecated;
 
 use crate::failure::{Failure, While};
 use crate::output;
 use crate::records::{Consumer, Options, Record, Subscription};
-use formatter::Formatter;
 use ottla_client::TopicPartition;
 use std::io::Write;
 use std::time::{Duration, Instant};
@@ -22,7 +24,7 @@ const POLL: Duration = Duration::from_millis(500);
 /// Prints records until the count, the timeout, Ctrl-C or SIGTERM ends it; a member leaves its group then.
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
     arguments.check()?;
-    let format = Formatter::new(arguments.formatter.as_deref(), &arguments.formatter()?).map_err(Failure::new)?;
+    let format = arguments.formatting.formatter()?;
     let mut options = Options::read(&options::settings(arguments)?)?;
     options.connect_timeout = arguments.patience().unwrap_or(Duration::MAX);
     let topic = || arguments.topic.clone().unwrap_or_default();

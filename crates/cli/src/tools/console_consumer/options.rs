@@ -53,7 +53,7 @@ pub(super) fn settings(arguments: &Arguments) -> Result<BTreeMap<String, String>
 }
 
 /// Refuses an option under both its names, and tells of the name that is going.
-fn deprecated<T>(old: &[T], new: &[T], old_name: &str, new_name: &str) -> Result<(), Failure> {
+pub(in crate::tools) fn deprecated<T>(old: &[T], new: &[T], old_name: &str, new_name: &str) -> Result<(), Failure> {
     if old.is_empty() {
         return Ok(());
     }
