@@ -4,6 +4,7 @@ import subprocess
 
 from . import cache
 from .servers import REPOSITORY, Node, cargo_profile
+from .share.queue import ALONE
 
 
 def run(folder, tally, release=None):
@@ -11,7 +12,8 @@ def run(folder, tally, release=None):
     if release:
         cache.RELEASES["broker"] = release
     name = f"what users of ottla-client write first, on Apache Kafka {release or cache.release('broker')}"
-    return run_on_kafka(folder, lambda node: tally.check(name, lambda: run_test("programs", node)))
+    settings = ALONE | {"group.share.min.record.lock.duration.ms": "1000"}
+    return run_on_kafka(folder, lambda node: tally.check(name, lambda: run_test("programs", node)), settings)
 
 
 def run_on_kafka(folder, use, settings=None):

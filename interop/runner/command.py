@@ -10,7 +10,8 @@ import shutil
 import tempfile
 
 from . import (answers, cache, client, clients, cluster, compaction, connect, corpus, databases, dependency, exchange, figures, groups,
-               members, promises, registry, registry_figures, security, streams, streams_judge, streams_random, tools, transactions, typed)
+               members, promises, registry, registry_figures, security, share, streams, streams_judge, streams_random, tools,
+               transactions, typed)
 from .bench import bench
 from .servers import Node
 from .tally import Tally
@@ -146,6 +147,8 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "figures": lambda _options, folder, tally: figures.run(folder, tally),
     "registry": registry.run,
     "registry-figures": lambda _options, folder, tally: registry_figures.run(folder, tally),
+    "share": share.run,
+    "share-figures": share.run_figures,
     "kill9": _kill9_lane,
     "cluster": cluster.run,
     "mixed": _mixed_lane,
@@ -153,7 +156,7 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
 
 
 # Lanes that look for new differences or measure. They run only if they are named, so that the gate has the same result for the same tree.
-SEARCHES = {"streams-random", "figures", "connect-java", "connect-figures", "databases-figures", "registry-figures"}
+SEARCHES = {"share-figures", "streams-random", "figures", "connect-java", "connect-figures", "databases-figures", "registry-figures"}
 
 # The lanes of `.ci/run`, the longest first. docs/testing.md has the reasons.
 GATE = ["answers", "connect", "registry", "java", "librdkafka", "kill9", "promises"]

@@ -1,0 +1,66 @@
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.Collections;
+import java.util.List;
+import java.util.Random;
+import java.util.Scanner;
+import org.apache.kafka.clients.consumer.AcknowledgeType;
+import org.apache.kafka.clients.producer.ProducerRecord;
+
+/** Loads that Kafka's own tools lack: `Figures ADDRESS NAME latency|single COUNT`. It prints `ready`, waits for a line, works, and prints a number. */
+public class Figures {
+    public static void main(String[] arguments) throws Exception {
+        int count = Integer.parseInt(arguments[3]);
+        try (var queue = new Queue(arguments[0], arguments[1], 1)) {
+            System.out.println(arguments[2].equals("latency") ? latency(queue, count) : single(queue, count));
+        }
+    }
+
+    /** Returns the 99th percentile, in µs, of the time from sending a record to the confirmation of its acceptance. */
+    private static long latency(Queue queue, int count) throws Exception {
+        var producer = queue.producer("linger.ms=0");
+        var member = queue.join("share.acknowledgement.mode=implicit");
+        long[] times = new long[count];
+        // The first half of the rounds warms both sides up.
+        for (int round = -count; round < count; round++) {
+            if (round == 0) {
+                ready();
+            }
+            long begun = System.nanoTime();
+            producer.send(new ProducerRecord<>(queue.name, "x".repeat(1024)));
+            while (member.poll(Duration.ofSeconds(5)).isEmpty()) {
+                Thread.onSpinWait();
+            }
+            Queue.equal(Queue.commit(member), "stored");
+            times[Math.max(round, 0)] = (System.nanoTime() - begun) / 1000;
+        }
+        Arrays.sort(times);
+        return times[count * 99 / 100];
+    }
+
+    /** Accepts records in random order, each with a request of its own, and returns how many. */
+    private static long single(Queue queue, int count) throws Exception {
+        queue.send(Collections.nCopies(count, "x").toArray(String[]::new));
+        var member = queue.join("max.poll.records=2000");
+        var records = Queue.poll(member);
+        ready();
+        for (int left = count; ; records = Queue.poll(member)) {
+            List<Integer> order = new ArrayList<>(java.util.stream.IntStream.range(0, records.size()).boxed().toList());
+            Collections.shuffle(order, new Random(left));
+            for (int index : order) {
+                member.acknowledge(records.get(index), AcknowledgeType.ACCEPT);
+                Queue.equal(Queue.commit(member), "stored");
+            }
+            left -= records.size();
+            if (left == 0) {
+                return count;
+            }
+        }
+    }
+
+    private static void ready() {
+        System.out.println("ready");
+        new Scanner(System.in).nextLine();
+    }
+}
