@@ -22,7 +22,8 @@ const IMPORTS: &[(&str, &str)] = &[
     ("raft", "host wire messages log metadata"),
     ("replica", "host wire messages log metadata"),
     ("coordinator", "host wire messages metadata"),
-    ("broker", "host wire messages client log metadata raft replica coordinator"),
+    ("share", "host wire metadata"),
+    ("broker", "host wire messages client log metadata raft replica coordinator share"),
 ];
 
 /// Crates at the top, which may import everything.
@@ -41,6 +42,7 @@ const PURE: &[&str] = &[
     "replica/state",
     "coordinator/group",
     "coordinator/transaction",
+    "share",
     "connect/assign",
     "connect/data",
     "connect/store",
