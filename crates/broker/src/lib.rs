@@ -17,6 +17,7 @@ pub mod net;
 mod outgoing;
 mod partitions;
 mod replication;
+mod shares;
 mod storage;
 mod tasks;
 mod watched;

@@ -2,7 +2,8 @@
 //! image changes.
 
 use arc_swap::ArcSwap;
-use ottla_log::LogConfig;
+use ottla_host::Host;
+use ottla_log::{LogConfig, Slice};
 use ottla_messages::produce;
 use ottla_metadata::settings::{ReplicaSet, TimestampType as Stamping};
 use ottla_metadata::{BrokerConfig, TopicConfig};
@@ -17,6 +18,8 @@ use std::sync::{Arc, OnceLock};
 
 /// Parts of the registry, each replaced as a whole when one of its topics changes.
 const SHARDS: usize = 64;
+/// A log smaller than this is assumed to be in the page cache.
+const WARM_BYTES: u64 = 32 << 20;
 
 /// Validation and compression rules for a topic's batches.
 #[derive(Clone, Copy, Debug)]
@@ -180,11 +183,35 @@ pub(crate) struct Meters {
     pub(crate) produce_failures: AtomicU64,
     pub(crate) fetch_requests: AtomicU64,
     pub(crate) fetch_failures: AtomicU64,
+    pub(crate) share_fetch_requests: AtomicU64,
+    pub(crate) share_fetch_failures: AtomicU64,
+    pub(crate) share_acknowledge_requests: AtomicU64,
+    pub(crate) share_acknowledge_failures: AtomicU64,
 }
 
 /// Adds to a counter that is read only for metrics.
 pub(crate) fn count(counter: &AtomicU64, by: u64) {
     counter.fetch_add(by, Ordering::Relaxed);
+}
+
+/// Returns whether reading a slice of `partition` would wait for the disk.
+pub(crate) fn is_cold(partition: &Partition, slice: &Slice) -> bool {
+    let Some(file) = slice.file.as_ref().filter(|_| slice.length > 0) else { return false };
+    let last = slice.position + u64::from(slice.length) - 1;
+    // Checking both ends is enough: the middle was read or written with one of them, and older pages are evicted first.
+    partition.view().size() >= WARM_BYTES && !(file.is_cached(slice.position, 1) && file.is_cached(last, 1))
+}
+
+/// Loads a cold slice into the page cache on the log directory's thread.
+pub(crate) async fn read_ahead(host: &Host, partition: &Partition, slice: &Slice) {
+    let Some(file) = slice.file.clone().filter(|_| is_cold(partition, slice)) else { return };
+    let (at, length) = (slice.position, u64::from(slice.length));
+    let read = move || {
+        if let Err(error) = file.read_ahead(at, length) {
+            tracing::debug!(%error, "cannot read ahead");
+        }
+    };
+    host.tasks.offload(partition.view().log_dir().lane(), Box::new(read)).await;
 }
 
 type Shard<K> = ArcSwap<BTreeMap<K, Arc<Hosted>>>;

@@ -10,6 +10,7 @@ mod quorum;
 pub(crate) mod records;
 mod security;
 pub(crate) mod session;
+mod share;
 mod share_groups;
 mod share_state;
 pub(crate) mod table;

@@ -146,6 +146,8 @@ pub(crate) static TABLE: &[Row] = rows! {
     Broker     Describe        topics::describe_topic_partitions(DescribeTopicPartitionsRequest);
     Broker     Read            share_groups::share_group_heartbeat(ShareGroupHeartbeatRequest);
     Broker     Describe        share_groups::share_group_describe(ShareGroupDescribeRequest);
+    Broker     Read            share::share_fetch(ShareFetchRequest);
+    Broker     Read            share::share_acknowledge(ShareAcknowledgeRequest);
     Decided    Alter           quorum::add_raft_voter(AddRaftVoterRequest);
     Decided    Alter           quorum::remove_raft_voter(RemoveRaftVoterRequest);
     Controller ClusterAction   quorum::update_raft_voter(UpdateRaftVoterRequest);

@@ -14,6 +14,7 @@ use crate::cluster::{
 use crate::cx::Cx;
 use crate::metrics::lag::Lags;
 use crate::metrics::late::Late;
+use crate::metrics::shares::ShareLags;
 use crate::metrics::{self, State};
 use crate::net::bind::{BindError, bind, bind_all, told};
 use crate::net::http::{self, Shown};
@@ -363,19 +364,21 @@ impl Broker {
 
     /// Makes every scrape compute consumer lag and find hanging transactions.
     fn show_what_is_behind(&self) {
-        let behind = Arc::new((Lags::default(), Late::default()));
+        let behind = Arc::new((Lags::default(), Late::default(), ShareLags::default()));
         let (cx, shown) = (self.server.cx.clone(), behind.clone());
         let prepare = move || -> BoxFuture<'static, ()> {
             let (cx, behind) = (cx.clone(), behind.clone());
             Box::pin(async move {
                 behind.1.refresh(&cx).await;
-                behind.0.refresh(&cx).await;
+                tokio::join!(behind.0.refresh(&cx), behind.2.refresh(&cx));
             })
         };
         drop(self.shown.prepare.set(Box::new(prepare)));
+        let cx = self.server.cx.clone();
         self.shown.metrics.register(Box::new(move |scrape: &mut Scrape<'_>| {
             shown.0.collect(scrape);
             shown.1.collect(scrape);
+            shown.2.collect(&cx, scrape);
         }));
     }
 

@@ -11,13 +11,15 @@ pub(crate) mod rights;
 pub(crate) mod sessions;
 mod share_groups;
 pub(crate) mod share_states;
+pub(crate) mod shares;
 pub(crate) mod transactions;
 
 use crate::cluster::{ActiveController, Control, ProducerIds};
 use crate::coordinators::Coordinators;
 pub(crate) use crate::coordinators::partition_of;
-use crate::partitions::Registry;
 pub(crate) use crate::partitions::{Hosted, count};
+use crate::partitions::{Registry, read_ahead};
+use crate::shares::{Services, Shares};
 pub(crate) use crate::storage::Storage;
 use arc_swap::ArcSwap;
 use internal::Creating;
@@ -39,9 +41,6 @@ use sessions::Sessions;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
-
-/// A log smaller than this is assumed to be in the page cache.
-const WARM_BYTES: u64 = 32 << 20;
 
 /// Why a written batch was not committed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -65,6 +64,7 @@ pub(crate) struct Cx {
     coordinators: Arc<Coordinators>,
     creating: Creating,
     sessions: Sessions,
+    shares: Shares,
     rights: Rights,
     quotas: Quotas,
     stopping: AtomicBool,
@@ -78,7 +78,11 @@ impl Cx {
         let control = Arc::new(Control::new(host.clone(), &config));
         let controller = ActiveController::new(host.clone(), &config, control.clone(), "changes");
         let coordinators = Arc::new(Coordinators::new(&host, &config, control.outgoing(), storage.registry()));
+        let image = Arc::default();
+        let for_letters = (&control, controller.another("dead letters"));
+        let services = Services::new((&host, &config), &image, &storage, coordinators.share_states(), for_letters);
         Cx {
+            shares: Shares::new(services),
             control,
             forwarding: controller.another("forwarding"),
             controller,
@@ -88,7 +92,7 @@ impl Cx {
             host,
             sessions: Sessions::new(config.network.fetch_sessions_max),
             config,
-            image: Arc::default(),
+            image,
             storage,
             rights: Rights::default(),
             quotas: Quotas::default(),
@@ -280,20 +284,7 @@ impl Cx {
 
     /// Loads an uncached slice into the page cache on the log directory's thread.
     pub(crate) async fn read_ahead(&self, partition: &Partition, slice: &Slice) {
-        let Some(file) = slice.file.clone().filter(|_| slice.length > 0) else { return };
-        let (at, length) = (slice.position, u64::from(slice.length));
-        let view = partition.view();
-        // Checking both ends is enough: the middle was read or written with one of them, and older pages are evicted
-        // first.
-        if view.size() < WARM_BYTES || (file.is_cached(at, 1) && file.is_cached(at + length - 1, 1)) {
-            return;
-        }
-        let read = move || {
-            if let Err(error) = file.read_ahead(at, length) {
-                tracing::debug!(%error, "cannot read ahead");
-            }
-        };
-        self.host.tasks.offload(view.log_dir().lane(), Box::new(read)).await;
+        read_ahead(&self.host, partition, slice).await;
     }
 }
 
@@ -330,6 +321,21 @@ impl Region {
             }
         }
         Some(Region::File(FileRegion { slice: slice.clone(), file }))
+    }
+
+    /// Returns the pieces as one region; None if they cannot be read. Several pieces are copied, so that what lies
+    /// between them is not sent.
+    pub(crate) fn of_pieces(pieces: &[Slice]) -> Option<Region> {
+        if let [only] = pieces {
+            return Region::of(only);
+        }
+        let mut bytes = vec![0; pieces.iter().map(|piece| piece.length as usize).sum()];
+        let mut rest = &mut bytes[..];
+        for piece in pieces {
+            let place = rest.split_off_mut(..piece.length as usize)?;
+            read_exact_at(&**piece.file.as_ref()?, place, piece.position).ok().filter(|()| piece.is_valid())?;
+        }
+        Some(Region::Bytes(bytes))
     }
 }
 

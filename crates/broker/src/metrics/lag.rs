@@ -200,7 +200,7 @@ fn shown(surveyed: Surveyed) -> Option<Group> {
 }
 
 /// Returns the timestamp of the first record at or after `offset` in ms since 1970, or None if it cannot be read.
-async fn time_at(cx: &Cx, partition: &Arc<Partition>, offset: Offset) -> Option<i64> {
+pub(super) async fn time_at(cx: &Cx, partition: &Arc<Partition>, offset: Offset) -> Option<i64> {
     let reading = Reading { from: offset, max_bytes: LOOK_BYTES, at_least_one: true, upto: Upto::Watermark };
     let slice = partition.read(reading).ok()?;
     cx.read_ahead(partition, &slice).await;

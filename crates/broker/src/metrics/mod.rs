@@ -3,6 +3,7 @@
 pub(crate) mod certificates;
 pub(crate) mod lag;
 pub(crate) mod late;
+pub(crate) mod shares;
 mod topics;
 
 use crate::cx::Cx;
@@ -22,7 +23,7 @@ const fn of_partition(name: &'static str, unit: Unit, doc: &'static str) -> Metr
 type Read = fn(&Meters) -> &AtomicU64;
 
 /// Counters of each topic, shown by topic and summed without.
-const TOPIC: [(Metric, Read); 8] = [
+const TOPIC: [(Metric, Read); 12] = [
     (
         of_topic("kafka_server_brokertopicmetrics_messagesin_total", Unit::Records, "Records appended by producers"),
         |meters| &meters.records_in,
@@ -66,6 +67,38 @@ const TOPIC: [(Metric, Read); 8] = [
             "Partitions answered to fetches with an error",
         ),
         |meters| &meters.fetch_failures,
+    ),
+    (
+        of_topic(
+            "kafka_server_brokertopicmetrics_totalsharefetchrequests_total",
+            Unit::Requests,
+            "ShareFetch requests that read the topic",
+        ),
+        |meters| &meters.share_fetch_requests,
+    ),
+    (
+        of_topic(
+            "kafka_server_brokertopicmetrics_failedsharefetchrequests_total",
+            Unit::Requests,
+            "ShareFetch requests with an error for the topic",
+        ),
+        |meters| &meters.share_fetch_failures,
+    ),
+    (
+        of_topic(
+            "kafka_server_brokertopicmetrics_totalshareacknowledgementrequests_total",
+            Unit::Requests,
+            "Requests that acknowledge records of the topic",
+        ),
+        |meters| &meters.share_acknowledge_requests,
+    ),
+    (
+        of_topic(
+            "kafka_server_brokertopicmetrics_failedshareacknowledgementrequests_total",
+            Unit::Requests,
+            "Requests with refused acknowledgements for the topic",
+        ),
+        |meters| &meters.share_acknowledge_failures,
     ),
 ];
 

@@ -177,7 +177,8 @@ impl Storage {
         Some(hosted)
     }
 
-    fn topic_config(&self, image: &Image, topic: &Topic) -> TopicConfig {
+    /// Returns the effective settings of a topic, whether or not this broker has replicas of it.
+    pub(crate) fn topic_config(&self, image: &Image, topic: &Topic) -> TopicConfig {
         let broker = image.configs(&ConfigResource::broker(self.config.node_id));
         let cluster = image.configs(&ConfigResource::all_brokers());
         let own = image.topic_configs(&topic.name);

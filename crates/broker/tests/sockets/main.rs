@@ -19,6 +19,7 @@ mod quotas;
 mod records;
 mod running_settings;
 mod sasl;
+mod shares;
 mod topics;
 mod transactional_offsets;
 mod transactions;

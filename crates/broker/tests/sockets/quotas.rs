@@ -22,7 +22,7 @@ const RATE: f64 = 10_000.0;
 /// What needs a wait of 0.3 s and a little more for the rest of the request.
 const BYTES: usize = 103_000;
 
-fn set(client: &mut Client, key: &str, value: Option<f64>) {
+pub(super) fn set(client: &mut Client, key: &str, value: Option<f64>) {
     set_for_all(client, "user", (key, value));
 }
 

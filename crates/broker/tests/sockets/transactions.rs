@@ -29,7 +29,7 @@ const PATIENCE: Duration = Duration::from_secs(60);
 
 /// A producer as the coordinator knows it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-struct Who {
+pub(super) struct Who {
     id: i64,
     epoch: i16,
 }
@@ -45,7 +45,7 @@ fn start() -> (Fixture, Client) {
     (fixture, client)
 }
 
-fn wait_for_coordinator(client: &mut Client) {
+pub(super) fn wait_for_coordinator(client: &mut Client) {
     again(|| {
         let keys = vec![ID.into()];
         let request = FindCoordinatorRequest { key_type: 1, coordinator_keys: keys, ..Default::default() };
@@ -55,7 +55,7 @@ fn wait_for_coordinator(client: &mut Client) {
 }
 
 /// Repeats what a coordinator refuses for the moment, and returns the code that is none of those.
-fn again(mut request: impl FnMut() -> i16) -> i16 {
+pub(super) fn again(mut request: impl FnMut() -> i16) -> i16 {
     let passing = [
         ErrorCode::COORDINATOR_NOT_AVAILABLE,
         ErrorCode::COORDINATOR_LOAD_IN_PROGRESS,
@@ -72,7 +72,7 @@ fn again(mut request: impl FnMut() -> i16) -> i16 {
     }
 }
 
-fn init(client: &mut Client) -> Who {
+pub(super) fn init(client: &mut Client) -> Who {
     let mut who = Who { id: -1, epoch: -1 };
     let code = again(|| {
         let request = InitProducerIdRequest {
@@ -107,7 +107,7 @@ fn batch_at(timestamp: i64, who: Who, sequence: i32, value: &str) -> Vec<u8> {
 }
 
 /// Produces one record in the version, and returns the error code.
-fn produce(client: &mut Client, version: i16, who: Who, sequence: i32, value: &str) -> i16 {
+pub(super) fn produce(client: &mut Client, version: i16, who: Who, sequence: i32, value: &str) -> i16 {
     produce_batch(client, version, &batch(who, sequence, value))
 }
 
@@ -135,7 +135,7 @@ fn add(client: &mut Client, who: Who) -> i16 {
 }
 
 /// Ends the transaction in the version; returns the code and the producer to go on with.
-fn end(client: &mut Client, version: i16, who: Who, committed: bool) -> (i16, Who) {
+pub(super) fn end(client: &mut Client, version: i16, who: Who, committed: bool) -> (i16, Who) {
     let mut next = who;
     let code = again(|| {
         let request =

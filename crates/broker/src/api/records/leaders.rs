@@ -7,27 +7,27 @@ use ottla_wire::Uuid;
 use std::collections::BTreeMap;
 
 /// A leader that a response names.
-pub(super) struct Node {
-    pub(super) id: i32,
-    pub(super) host: String,
-    pub(super) port: i32,
-    pub(super) rack: Option<String>,
+pub(crate) struct Node {
+    pub(crate) id: i32,
+    pub(crate) host: String,
+    pub(crate) port: i32,
+    pub(crate) rack: Option<String>,
 }
 
 /// The leaders in a response, with their addresses for the requesting client.
-pub(super) struct Leaders<'c> {
+pub(crate) struct Leaders<'c> {
     cx: &'c Cx,
     peer: &'c ClientSession,
     named: BTreeMap<i32, Node>,
 }
 
 impl<'c> Leaders<'c> {
-    pub(super) fn new(cx: &'c Cx, peer: &'c ClientSession) -> Leaders<'c> {
+    pub(crate) fn new(cx: &'c Cx, peer: &'c ClientSession) -> Leaders<'c> {
         Leaders { cx, peer, named: BTreeMap::new() }
     }
 
     /// Returns the id and epoch of a partition's leader; the topic is named by its id or, if that is zero, by its name.
-    pub(super) fn of(&mut self, topic: &str, topic_id: Uuid, index: i32) -> Option<(i32, i32)> {
+    pub(crate) fn of(&mut self, topic: &str, topic_id: Uuid, index: i32) -> Option<(i32, i32)> {
         let (leader, epoch) = self.cx.leader_of(topic, topic_id, index)?;
         if !self.named.contains_key(&leader.0)
             && let Some(broker) = self.cx.image().broker(leader)
@@ -40,7 +40,7 @@ impl<'c> Leaders<'c> {
     }
 
     /// Returns the leaders' addresses.
-    pub(super) fn nodes(self) -> impl Iterator<Item = Node> {
+    pub(crate) fn nodes(self) -> impl Iterator<Item = Node> {
         self.named.into_values()
     }
 }

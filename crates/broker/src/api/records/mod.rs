@@ -3,7 +3,7 @@
 pub(crate) mod delete_records;
 pub(crate) mod fetch;
 pub(crate) mod init_producer_id;
-mod leaders;
+pub(crate) mod leaders;
 pub(crate) mod list_offsets;
 pub(crate) mod offset_for_leader_epoch;
 pub(crate) mod open_transaction;

@@ -63,6 +63,8 @@ fn expected(row: &Row, version: ApiVersion) -> Option<ErrorCode> {
         ApiKey::FindCoordinator
         | ApiKey::ShareGroupHeartbeat
         | ApiKey::ShareGroupDescribe
+        | ApiKey::ShareFetch
+        | ApiKey::ShareAcknowledge
         | ApiKey::DescribeShareGroupOffsets
         | ApiKey::AlterShareGroupOffsets
         | ApiKey::DeleteShareGroupOffsets

@@ -1,12 +1,12 @@
-//! Requests of the coordinators of share groups, about one name.
+//! Requests of share groups, about one name.
 
 use super::questions::{Question, ask};
 use ottla_messages::api::ApiKey;
 use ottla_messages::{
     alter_share_group_offsets as ao, delete_share_group_offsets as dlo, delete_share_group_state as ds,
     describe_share_group_offsets as dso, initialize_share_group_state as is, read_share_group_state as rs,
-    read_share_group_state_summary as ss, share_group_describe as sd, share_group_heartbeat as sh,
-    write_share_group_state as ws,
+    read_share_group_state_summary as ss, share_acknowledge as sa, share_fetch as sf, share_group_describe as sd,
+    share_group_heartbeat as sh, write_share_group_state as ws,
 };
 use ottla_wire::{ApiVersion, Uuid};
 
@@ -29,6 +29,12 @@ pub(super) fn about(key: ApiKey, version: ApiVersion, name: &'static str, topic_
         }
         ApiKey::ShareGroupDescribe => {
             ask(version, &sd::ShareGroupDescribeRequest { group_ids: vec![name.into()], ..Default::default() })
+        }
+        ApiKey::ShareFetch => {
+            ask(version, &sf::ShareFetchRequest { group_id: Some(name.into()), ..Default::default() })
+        }
+        ApiKey::ShareAcknowledge => {
+            ask(version, &sa::ShareAcknowledgeRequest { group_id: Some(name.into()), ..Default::default() })
         }
         ApiKey::DescribeShareGroupOffsets => {
             let groups = vec![dso::DescribeShareGroupOffsetsRequestGroup { group_id: name.into(), topics: None }];

@@ -1,0 +1,428 @@
+//! Drives one share partition for as long as this broker leads its partition: runs the machine under a lock, and its
+//! effects in tasks. An idle share partition has neither a task nor a timer.
+
+use super::error::{self, ShareError};
+use super::member::Member;
+use super::reader::Reader;
+use super::services::{Services, Warning};
+use super::waiting::Waiting;
+use super::{letters, load};
+use ottla_coordinator::share::{ShareKey, StateBatch, StateError, StateWrite};
+use ottla_host::tasks::TaskHandle;
+use ottla_host::{Monotonic, Tasks};
+use ottla_metadata::settings::config::shares::ShareSettings;
+use ottla_replica::{Change, Partition, Watcher, Watching};
+use ottla_share::{
+    AcknowledgeError, Acknowledgement, Acquired, Context, DeadLetters, Departure, Effect, Event, FetchLimits, Holder,
+    Progress, SharePartition, StateUpdate, StoredRange, StoredState, Ticket,
+};
+use ottla_wire::ErrorCode;
+use ottla_wire::ids::{LeaderEpoch, Offset};
+use parking_lot::Mutex;
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Weak};
+use tokio::sync::oneshot;
+
+/// The table that lists a share partition. It is called without the share partition's lock.
+pub(super) trait Owner: Send + Sync {
+    /// Removes a share partition that has ended.
+    fn remove(&self, share: &LedShare);
+
+    /// Removes a share partition if it is idle and its group has no session.
+    fn remove_if_unused(&self, share: &LedShare);
+}
+
+/// The result of acknowledgements, which arrives when they are stored or refused.
+pub(crate) struct Confirmation(oneshot::Receiver<Result<(), ShareError>>);
+
+impl Confirmation {
+    pub(crate) fn refused(error: ShareError) -> Confirmation {
+        let (reply, confirmation) = oneshot::channel();
+        drop(reply.send(Err(error)));
+        Confirmation(confirmation)
+    }
+
+    /// Waits for the result. The state client bounds the time of a write.
+    pub(crate) async fn result(self) -> Result<(), ShareError> {
+        self.0.await.unwrap_or_else(|_| Err(ErrorCode::NOT_LEADER_OR_FOLLOWER.into()))
+    }
+}
+
+/// A share partition on its leader.
+pub(super) struct LedShare {
+    pub(super) key: ShareKey,
+    pub(super) waiting: Arc<Waiting>,
+    /// The leader epoch in which the state was read.
+    epoch: LeaderEpoch,
+    watching: Watching,
+    services: Arc<Services>,
+    owner: Weak<dyn Owner>,
+    /// The group's last session has ended, so this is dropped as soon as it is idle.
+    is_retiring: AtomicBool,
+    /// Lock order: after the table, and before the queue of waiting fetches.
+    phase: Mutex<Phase>,
+}
+
+enum Phase {
+    Loading,
+    Active(Box<Active>),
+    /// The table does not list it any more. Requests that still refer to it get this error.
+    Ended(ShareError),
+}
+
+struct Active {
+    machine: SharePartition,
+    state_epoch: i32,
+    replies: BTreeMap<Ticket, oneshot::Sender<Result<(), ShareError>>>,
+    last_ticket: u64,
+    /// Why the last write has failed.
+    write_error: Option<ShareError>,
+    timer: Option<Arc<dyn TaskHandle>>,
+    /// Records that need dead letters. A task writes them while there are any; it removes those that are written.
+    letters: VecDeque<DeadLetters>,
+}
+
+impl Drop for Active {
+    fn drop(&mut self) {
+        if let Some(timer) = &self.timer {
+            timer.abort();
+        }
+    }
+}
+
+/// Reports the changes of the partition to the share partition.
+struct Listener {
+    waiting: Arc<Waiting>,
+    share: Weak<LedShare>,
+    tasks: Arc<dyn Tasks>,
+}
+
+impl Watcher for Listener {
+    fn changed(&self, _: u32, change: Change) {
+        match change {
+            Change::Committed | Change::Trimmed => self.waiting.announce(),
+            Change::Grown | Change::FollowerTrimmed => {}
+            // The leader may have changed. A watcher may take only leaf locks, so a task checks that.
+            Change::Other => {
+                self.waiting.announce_to_all();
+                let share = self.share.clone();
+                self.tasks.spawn("share leadership", Box::pin(async move { LedShare::tick(&share) }));
+            }
+        }
+    }
+}
+
+impl LedShare {
+    /// Returns a share partition whose state is being loaded.
+    pub(super) fn start(
+        services: &Arc<Services>,
+        owner: Weak<dyn Owner>,
+        key: ShareKey,
+        partition: &Arc<Partition>,
+    ) -> Arc<LedShare> {
+        let (waiting, tasks) = (Arc::new(Waiting::default()), &services.host.tasks);
+        let share = Arc::new_cyclic(|share| {
+            let listener = Listener { waiting: waiting.clone(), share: share.clone(), tasks: tasks.clone() };
+            LedShare {
+                key,
+                waiting,
+                epoch: partition.leader_epoch(),
+                watching: partition.watch(Arc::new(listener), 0),
+                services: services.clone(),
+                owner,
+                is_retiring: AtomicBool::new(false),
+                phase: Mutex::new(Phase::Loading),
+            }
+        });
+        tasks.spawn("share state read", Box::pin(share.clone().load()));
+        share
+    }
+
+    pub(super) fn partition(&self) -> &Arc<Partition> {
+        self.watching.partition()
+    }
+
+    /// Returns whether this belongs to the current leadership of `partition`.
+    pub(super) fn is_of(&self, partition: &Arc<Partition>) -> bool {
+        Arc::ptr_eq(self.partition(), partition) && self.check_leadership().is_ok()
+    }
+
+    pub(super) fn has_ended(&self) -> bool {
+        matches!(*self.phase.lock(), Phase::Ended(_))
+    }
+
+    /// Returns None unless the state is loaded.
+    pub(super) fn progress(&self) -> Option<Progress> {
+        if let Phase::Active(active) = &*self.phase.lock() { Some(active.machine.progress()) } else { None }
+    }
+
+    /// Returns the offset at which a fetch would begin to read, if it could acquire anything.
+    pub(super) fn next_offset(&self, settings: &ShareSettings) -> Option<Offset> {
+        let Phase::Active(active) = &*self.phase.lock() else { return None };
+        active.machine.next_offset(&self.services.context(settings))
+    }
+
+    /// Acquires records, whose batches `reader` keeps. There are none while the state is being loaded.
+    pub(super) fn acquire(
+        self: &Arc<Self>,
+        (member, settings): (&Member, &ShareSettings),
+        limits: FetchLimits,
+        reader: &mut Reader<'_>,
+    ) -> Result<Acquired, ShareError> {
+        let acquired = self.run(settings, |active, cx, out| {
+            if member.is_closed() {
+                return Acquired { has_more: true, ..Acquired::default() };
+            }
+            active.machine.acquire(cx, (member.holder, limits), reader, out)
+        });
+        acquired.map(Option::unwrap_or_default)
+    }
+
+    pub(super) fn acknowledge(
+        self: &Arc<Self>,
+        settings: &ShareSettings,
+        holder: Holder,
+        acknowledgements: &[Acknowledgement],
+    ) -> Confirmation {
+        let confirmation = self.run(settings, |active, cx, out| {
+            let (reply, confirmation) = oneshot::channel();
+            active.last_ticket += 1;
+            let ticket = Ticket(active.last_ticket);
+            active.replies.insert(ticket, reply);
+            active.machine.step(cx, Event::Acknowledge { ticket, holder, acknowledgements }, out);
+            Confirmation(confirmation)
+        });
+        match confirmation {
+            Ok(Some(confirmation)) => confirmation,
+            Ok(None) => Confirmation::refused(AcknowledgeError::NothingInFlight.into()),
+            Err(error) => Confirmation::refused(error),
+        }
+    }
+
+    /// Releases the records of a member whose session has ended, and completes its waiting fetches.
+    pub(super) fn release(self: &Arc<Self>, holder: Holder, departure: Departure) {
+        self.step(Event::Left(holder, departure));
+        self.waiting.announce_to_all();
+    }
+
+    /// Has this dropped as soon as it is idle, unless its group has a session again by then.
+    pub(super) fn retire(&self) {
+        self.is_retiring.store(true, Ordering::SeqCst);
+        if let Some(owner) = self.owner.upgrade() {
+            owner.remove_if_unused(self);
+        }
+    }
+
+    /// Takes back [`LedShare::retire`].
+    pub(super) fn stay(&self) {
+        self.is_retiring.store(false, Ordering::SeqCst);
+    }
+
+    /// Ends the share partition if that loses nothing. Returns whether it has ended.
+    pub(super) fn end_if_idle(&self) -> bool {
+        let mut phase = self.phase.lock();
+        let is_busy = matches!(&*phase, Phase::Active(active) if !active.machine.is_idle());
+        if !is_busy {
+            *phase = Phase::Ended(ErrorCode::NOT_LEADER_OR_FOLLOWER.into());
+        }
+        !is_busy
+    }
+
+    /// Ends the share partition. Requests that wait for it fail, and the next fetch loads the state again.
+    pub(super) fn end(&self, error: &ShareError) {
+        if let Some(owner) = self.owner.upgrade() {
+            owner.remove(self);
+        }
+        let former = std::mem::replace(&mut *self.phase.lock(), Phase::Ended(error.clone()));
+        if let Phase::Active(mut active) = former {
+            for reply in std::mem::take(&mut active.replies).into_values() {
+                drop(reply.send(Err(error.clone())));
+            }
+        }
+        self.waiting.announce_to_all();
+    }
+
+    /// Fails unless this broker has led the partition without a break since the state was read.
+    fn check_leadership(&self) -> Result<(), ShareError> {
+        self.partition().leads()?;
+        self.partition().is_committed(Offset(0), self.epoch)?;
+        Ok(())
+    }
+
+    async fn load(self: Arc<Self>) {
+        let begin = self.services.host.clock.monotonic();
+        let read = load::read(&self.services, &self.key, self.partition(), self.epoch).await;
+        let time = self.services.host.clock.monotonic().since(begin);
+        self.services.meters.load_time.record(u64::try_from(time.as_millis()).unwrap_or(u64::MAX));
+        if let Err(error) = read.and_then(|(stored, state_epoch)| self.activate(&stored, state_epoch)) {
+            self.warn_of_state(&error);
+            self.end(&error);
+        }
+    }
+
+    fn activate(self: &Arc<Self>, stored: &StoredState, state_epoch: i32) -> Result<(), ShareError> {
+        let (settings, mut effects) = (self.services.settings(&self.key.group), vec![Effect::WakeFetch]);
+        let machine = SharePartition::load(&self.services.context(&settings), stored, &mut effects);
+        let machine = machine.map_err(|error| ShareError {
+            code: ErrorCode::UNKNOWN_SERVER_ERROR,
+            message: Some(error.to_string().into()),
+        })?;
+        let (replies, letters) = (BTreeMap::new(), VecDeque::new());
+        let mut active =
+            Active { machine, state_epoch, replies, last_ticket: 0, write_error: None, timer: None, letters };
+        let mut phase = self.phase.lock();
+        if let Phase::Loading = *phase {
+            self.perform(&mut active, effects);
+            *phase = Phase::Active(Box::new(active));
+        }
+        Ok(())
+    }
+
+    fn tick(share: &Weak<LedShare>) {
+        if let Some(share) = share.upgrade() {
+            share.step(Event::Tick);
+        }
+    }
+
+    /// Applies an event that no request waits for.
+    fn step(self: &Arc<Self>, event: Event<'_>) {
+        let settings = self.services.settings(&self.key.group);
+        drop(self.run(&settings, |active, cx, out| active.machine.step(cx, event, out)));
+    }
+
+    /// Calls the machine and performs its effects. Returns None while the state is being loaded.
+    fn run<R>(
+        self: &Arc<Self>,
+        settings: &ShareSettings,
+        call: impl FnOnce(&mut Active, &Context<'_>, &mut Vec<Effect>) -> R,
+    ) -> Result<Option<R>, ShareError> {
+        self.check_leadership().inspect_err(|error| self.end(error))?;
+        let result = match &mut *self.phase.lock() {
+            Phase::Loading => return Ok(None),
+            Phase::Ended(error) => return Err(error.clone()),
+            Phase::Active(active) => {
+                let mut effects = Vec::new();
+                let result = call(active, &self.services.context(settings), &mut effects);
+                self.perform(active, effects);
+                result
+            }
+        };
+        if self.is_retiring.load(Ordering::SeqCst)
+            && let Some(owner) = self.owner.upgrade()
+        {
+            owner.remove_if_unused(self);
+        }
+        Ok(Some(result))
+    }
+
+    fn perform(self: &Arc<Self>, active: &mut Active, effects: Vec<Effect>) {
+        let tasks = &self.services.host.tasks;
+        for effect in effects {
+            match effect {
+                Effect::Reply(ticket, result) => active.reply(ticket, result),
+                Effect::WakeFetch => self.waiting.announce(),
+                Effect::SetTimer(time) => self.set_timer(active, time),
+                Effect::WriteState(update) => {
+                    let write = state_write(&update, active.state_epoch, self.epoch);
+                    tasks.spawn_brief("share state write", Box::pin(self.clone().write(write)));
+                }
+                Effect::WriteDeadLetters(letters) => {
+                    if active.letters.is_empty() {
+                        tasks.spawn("dead letters", Box::pin(self.clone().post_letters()));
+                    }
+                    active.letters.push_back(letters);
+                }
+            }
+        }
+    }
+
+    fn set_timer(self: &Arc<Self>, active: &mut Active, time: Monotonic) {
+        let tasks = &self.services.host.tasks;
+        let (sleep, share) = (tasks.sleep_until(time), Arc::downgrade(self));
+        let timer = async move {
+            sleep.await;
+            LedShare::tick(&share);
+        };
+        if let Some(former) = active.timer.replace(tasks.spawn("share locks", Box::pin(timer))) {
+            former.abort();
+        }
+    }
+
+    async fn write(self: Arc<Self>, write: StateWrite) {
+        match self.services.states.write(&self.key, write).await {
+            Ok(()) => self.step(Event::StateWritten),
+            Err(error) if error::is_final(&error) => self.end(&error.into()),
+            Err(error) => self.undo_write(error),
+        }
+    }
+
+    fn undo_write(self: &Arc<Self>, error: StateError) {
+        let (settings, error) = (self.services.settings(&self.key.group), ShareError::from(error));
+        self.warn_of_state(&error);
+        drop(self.run(&settings, |active, cx, out| {
+            active.write_error = Some(error);
+            active.machine.step(cx, Event::WriteFailed, out);
+        }));
+    }
+
+    fn warn_of_state(&self, error: &ShareError) {
+        let is_fenced = error.code == ErrorCode::NOT_LEADER_OR_FOLLOWER;
+        if !is_fenced && self.services.may_warn(Warning::StateUnavailable, &self.key.group) {
+            tracing::warn!(
+                group = &*self.key.group,
+                partition = %self.partition().view().name(),
+                reason = error.message.as_deref().unwrap_or_default(),
+                "the state of a share partition cannot be read or written, so its members get errors: check that the \
+                 group exists and that __share_group_state has leaders"
+            );
+        }
+    }
+
+    /// Writes dead letters until none is left, or the share partition has ended. The next leader resumes the rest.
+    async fn post_letters(self: Arc<Self>) {
+        let mut sender = letters::Sender::new(&self.services, &self.key, self.partition());
+        let mut done = Vec::new();
+        loop {
+            let settings = self.services.settings(&self.key.group);
+            let pending = self.run(&settings, |active, cx, out| {
+                for offsets in &done {
+                    active.machine.step(cx, Event::DeadLettersWritten(Clone::clone(offsets)), out);
+                }
+                letters::remove_written(&mut active.letters, &done);
+                active.letters.iter().take(letters::RECORDS_MAX).cloned().collect::<Vec<_>>()
+            });
+            let Some(pending) = pending.ok().flatten().filter(|pending| !pending.is_empty()) else { return };
+            done = sender.send(&settings, &pending).await;
+        }
+    }
+}
+
+impl Active {
+    fn reply(&mut self, ticket: Ticket, result: Result<(), AcknowledgeError>) {
+        let result = result.map_err(|error| match &self.write_error {
+            Some(cause) if error == AcknowledgeError::NotStored => cause.clone(),
+            Some(_) | None => error.into(),
+        });
+        if let Some(reply) = self.replies.remove(&ticket) {
+            // The request's connection may have closed.
+            drop(reply.send(result));
+        }
+    }
+}
+
+fn state_write(update: &StateUpdate, state_epoch: i32, leader_epoch: LeaderEpoch) -> StateWrite {
+    let batch = |range: &StoredRange| StateBatch {
+        first: range.first.0,
+        last: range.last.0,
+        state: range.state,
+        deliveries: range.deliveries,
+    };
+    StateWrite {
+        state_epoch,
+        leader_epoch: leader_epoch.0,
+        start: update.start.0,
+        complete_count: update.complete_count,
+        batches: update.ranges.iter().map(batch).collect(),
+    }
+}

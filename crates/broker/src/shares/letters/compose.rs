@@ -1,0 +1,132 @@
+//! Builds a batch of dead letters. Headers name the record; its key and value are copied on request.
+
+use super::RECORDS_MAX;
+use crate::partitions::read_ahead;
+use crate::shares::reader::{Reader, Stop};
+use crate::shares::services::Services;
+use ottla_replica::{Partition, Upto};
+use ottla_share::{DeadLetters, Reason, Source};
+use ottla_wire::batch::{BatchBuilder, HEADER_SIZE, Header, NewRecord};
+use ottla_wire::ids::Offset;
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+/// A batch takes no further letter at this size.
+const BATCH_BYTES: usize = 1 << 20;
+/// Upper bounds of the bytes that encode the lengths and deltas of a record, and the lengths of a header.
+const RECORD_OVERHEAD: usize = 26;
+const HEADER_OVERHEAD: usize = 4;
+
+/// The share partition whose records become letters.
+pub(super) struct Origin<'a> {
+    pub(super) services: &'a Services,
+    pub(super) group: &'a str,
+    pub(super) partition: &'a Partition,
+}
+
+/// A batch of letters.
+pub(super) struct Composed {
+    pub(super) batch: Vec<u8>,
+    pub(super) count: u64,
+    /// The records that it covers: one range for each of the first pending ranges, of which the last may be cut short.
+    pub(super) covered: Vec<Range<Offset>>,
+}
+
+/// The key and the value of a record.
+#[derive(Default)]
+struct Content {
+    key: Option<Vec<u8>>,
+    value: Option<Vec<u8>>,
+}
+
+impl Content {
+    fn size(&self) -> usize {
+        self.key.as_ref().map_or(0, Vec::len) + self.value.as_ref().map_or(0, Vec::len)
+    }
+}
+
+/// The records of the last batch that was read, from the wanted offset on.
+#[derive(Default)]
+struct Copies {
+    offsets: Range<Offset>,
+    records: BTreeMap<Offset, Content>,
+}
+
+impl Origin<'_> {
+    /// Returns a batch of at most `bytes_max` with the first pending letters. It has at least one letter.
+    pub(super) async fn compose(
+        &self,
+        pending: &[DeadLetters],
+        copies: bool,
+        bytes_max: usize,
+    ) -> Result<Composed, String> {
+        let (mut builder, mut covered) = (BatchBuilder::new(Offset(0)), Vec::<Range<Offset>>::new());
+        let (mut read, mut count) = (Copies::default(), 0);
+        let timestamp = self.services.host.clock.wall().0;
+        let offsets = |letters: &DeadLetters| (letters.offsets.start.0..letters.offsets.end.0).map(Offset);
+        let all = pending.iter().flat_map(|letters| offsets(letters).map(move |offset| (letters, offset)));
+        for (letters, offset) in all.take(RECORDS_MAX).collect::<Vec<_>>() {
+            let texts = self.headers(letters, offset);
+            let bare = RECORD_OVERHEAD
+                + texts.iter().map(|(key, text)| key.len() + text.len() + HEADER_OVERHEAD).sum::<usize>();
+            let content = if copies { self.copy(&mut read, offset).await } else { None };
+            let content =
+                content.filter(|content| HEADER_SIZE + bare + content.size() <= bytes_max).unwrap_or_default();
+            if count > 0 && builder.size() + bare + content.size() > bytes_max.min(BATCH_BYTES) {
+                break;
+            }
+            let headers =
+                texts.each_ref().map(|(key, text)| Header { key: key.as_bytes(), value: Some(text.as_bytes()) });
+            let record = NewRecord {
+                timestamp,
+                key: content.key.as_deref(),
+                value: content.value.as_deref(),
+                headers: &headers,
+            };
+            builder.append(&record).map_err(|error| error.to_string())?;
+            count += 1;
+            match covered.last_mut() {
+                Some(last) if offset != letters.offsets.start => last.end = offset.plus(1),
+                Some(_) | None => covered.push(offset..offset.plus(1)),
+            }
+        }
+        Ok(Composed { batch: builder.finish(), count, covered })
+    }
+
+    /// Returns Kafka's headers, in its order.
+    fn headers(&self, letters: &DeadLetters, offset: Offset) -> [(&'static str, String); 6] {
+        let message = match letters.reason {
+            Reason::Rejected => "Offset rejected by client.",
+            Reason::OutOfAttempts => "Offset delivery count exceeded the threshold.",
+        };
+        [
+            ("__dlq.errors.topic", self.partition.topic().to_string()),
+            ("__dlq.errors.partition", self.partition.index().to_string()),
+            ("__dlq.errors.offset", offset.to_string()),
+            ("__dlq.errors.group", self.group.to_owned()),
+            ("__dlq.errors.delivery.count", letters.deliveries.to_string()),
+            ("__dlq.errors.message", message.to_owned()),
+        ]
+    }
+
+    /// Returns None if the record is deleted or cannot be read. Its letter then has only headers, as in Kafka.
+    async fn copy(&self, read: &mut Copies, offset: Offset) -> Option<Content> {
+        if !read.offsets.contains(&offset) {
+            let mut reader = Reader::new(self.partition, Upto::Watermark, None);
+            if let (None, Some(Stop::Cold(slice))) = (reader.seek(offset), reader.stop.take()) {
+                read_ahead(&self.services.host, self.partition, &slice).await;
+                reader = Reader::new(self.partition, Upto::Watermark, Some(slice.first_offset));
+            }
+            let end = reader.seek(offset)?.offsets.end.min(offset.plus(RECORDS_MAX as i64));
+            *read = Copies { offsets: offset..end, records: BTreeMap::new() };
+            reader.visit_records(|record| {
+                if read.offsets.contains(&record.offset) {
+                    let content =
+                        Content { key: record.key.map(<[u8]>::to_vec), value: record.value.map(<[u8]>::to_vec) };
+                    read.records.insert(record.offset, content);
+                }
+            })?;
+        }
+        read.records.remove(&offset)
+    }
+}

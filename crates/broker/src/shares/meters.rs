@@ -1,0 +1,30 @@
+//! Counters of share groups on this broker.
+
+use ottla_host::metric::{Counter, Histogram};
+use parking_lot::Mutex;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// What the broker counts of share groups.
+#[derive(Default)]
+pub(crate) struct ShareMeters {
+    /// Acknowledged records, indexed by the number of the acknowledge type.
+    pub(crate) acknowledged: [Counter; 5],
+    /// Sessions that have ended with their connection.
+    pub(crate) evictions: Counter,
+    /// Milliseconds from the first fetch of a share partition until its state is loaded.
+    pub(crate) load_time: Histogram,
+    /// By group. Lock order: a leaf.
+    pub(crate) letters: Mutex<BTreeMap<Arc<str>, LetterCounts>>,
+}
+
+/// The dead letters of one group.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct LetterCounts {
+    /// Letters that were written.
+    pub(crate) records: u64,
+    /// Attempts to write a batch of letters.
+    pub(crate) requests: u64,
+    /// Attempts that have failed.
+    pub(crate) failures: u64,
+}

@@ -1,0 +1,233 @@
+//! The partition leader's side of share groups (KIP-932): sessions, and the share partitions that they read.
+//!
+//! A share partition is loaded by its first fetch. It is dropped when this broker no longer leads the partition, when
+//! the share coordinator fences it, or when the group's last session here has ended and everything is written.
+
+mod error;
+mod fetch;
+mod led;
+mod letters;
+mod load;
+mod member;
+pub(crate) mod meters;
+mod reader;
+mod services;
+mod waiting;
+
+pub(crate) use error::ShareError;
+pub(crate) use fetch::{Fetched, Wait};
+pub(crate) use led::Confirmation;
+pub(crate) use member::Member;
+pub(crate) use services::Services;
+
+use led::{LedShare, Owner};
+use ottla_coordinator::share::ShareKey;
+use ottla_metadata::settings::config::shares::ShareSettings;
+use ottla_replica::Partition;
+use ottla_share::session::{Ended, PartitionId, SessionId, SessionRequest, Sessions, Wanted};
+use ottla_share::{Acknowledgement, Departure, FetchLimits, Holder, Progress};
+use ottla_wire::ErrorCode;
+use parking_lot::Mutex;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Weak};
+
+/// Maximum share partitions without sessions that are remembered for the lag metrics.
+const RESTING_MAX: usize = 10_000;
+
+/// The share sessions and share partitions of this broker.
+pub(crate) struct Shares {
+    services: Arc<Services>,
+    /// Lock order: before the lock of a share partition.
+    table: Arc<Mutex<Table>>,
+}
+
+struct Table {
+    sessions: Sessions<Arc<Member>>,
+    /// By group. No group is empty.
+    loaded: BTreeMap<Arc<str>, BTreeMap<PartitionId, Arc<LedShare>>>,
+    /// Share partitions that were dropped with their group's last session. Their lag still matters.
+    resting: BTreeSet<ShareKey>,
+    /// The number of the latest member.
+    last_holder: u32,
+}
+
+/// What metrics show of the share partitions.
+pub(crate) struct Survey {
+    pub(crate) sessions: usize,
+    /// Partitions in all sessions.
+    pub(crate) session_partitions: usize,
+    pub(crate) loaded: Vec<(ShareKey, Progress)>,
+    /// Share partitions whose state only the share coordinator has now.
+    pub(crate) resting: Vec<ShareKey>,
+}
+
+impl Shares {
+    pub(crate) fn new(services: Services) -> Shares {
+        let sessions = Sessions::new(services.config.shares.sessions_max);
+        let table = Table { sessions, loaded: BTreeMap::new(), resting: BTreeSet::new(), last_holder: 0 };
+        Shares { services: Arc::new(services), table: Arc::new(Mutex::new(table)) }
+    }
+
+    /// Returns the effective settings of a group.
+    pub(crate) fn settings(&self, group: &str) -> ShareSettings {
+        self.services.settings(group)
+    }
+
+    pub(crate) fn meters(&self) -> &meters::ShareMeters {
+        &self.services.meters
+    }
+
+    /// Opens or continues the session of a ShareFetch request. Returns the member and the partitions to read.
+    pub(crate) fn begin_fetch(&self, request: &SessionRequest<'_>) -> Result<(Arc<Member>, Vec<Wanted>), ErrorCode> {
+        let Table { sessions, last_holder, .. } = &mut *self.table.lock();
+        sessions.fetch(request, || {
+            *last_holder = last_holder.wrapping_add(1);
+            Arc::new(Member::new(request.id.group.into(), Holder(*last_holder)))
+        })
+    }
+
+    /// Continues the session of a ShareAcknowledge request.
+    pub(crate) fn begin_acknowledge(&self, id: SessionId<'_>, epoch: i32) -> Result<Arc<Member>, ErrorCode> {
+        self.table.lock().sessions.acknowledge(id, epoch)
+    }
+
+    /// Notes that a response has an error for a partition of the session.
+    pub(crate) fn note_error(&self, id: SessionId<'_>, partition: PartitionId) {
+        self.table.lock().sessions.note_error(id, partition);
+    }
+
+    /// Acquires records of partitions that this broker leads, and waits if there are none. The results are in the order
+    /// of `partitions`.
+    pub(crate) async fn fetch(
+        &self,
+        (member, settings): (&Member, &ShareSettings),
+        partitions: &[Arc<Partition>],
+        limits: FetchLimits,
+        wait: Wait<'_>,
+    ) -> Vec<Result<Fetched, ShareError>> {
+        let shares = partitions.iter().map(|partition| self.load(member, partition)).collect();
+        fetch::Fetch { services: &self.services, member, settings, shares, limits }.run(wait).await
+    }
+
+    /// Applies acknowledgements. They are stored when the confirmation says so.
+    pub(crate) fn acknowledge(
+        &self,
+        (member, settings): (&Member, &ShareSettings),
+        partition: PartitionId,
+        acknowledgements: &[Acknowledgement],
+    ) -> Confirmation {
+        let share = self.table.lock().find(&member.group, partition).cloned();
+        match share {
+            Some(share) => share.acknowledge(settings, member.holder, acknowledgements),
+            // Kafka has this code, too, if the leader has changed.
+            None => Confirmation::refused(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION.into()),
+        }
+    }
+
+    /// Ends a session at its member's request, and releases the member's records.
+    pub(crate) fn close(&self, id: SessionId<'_>) {
+        let ended = self.table.lock().sessions.close(id);
+        if let Some(ended) = ended {
+            self.release(&ended, Departure::Closed);
+        }
+    }
+
+    /// Ends the sessions of a closed connection, and releases their records.
+    pub(crate) fn disconnect(&self, connection: u64) {
+        let ended = self.table.lock().sessions.disconnect(connection);
+        for ended in ended {
+            self.services.meters.evictions.add(1);
+            self.release(&ended, Departure::Lost);
+        }
+    }
+
+    /// Returns the current facts for metrics.
+    pub(crate) fn survey(&self) -> Survey {
+        let table = self.table.lock();
+        let shares: Vec<_> = table.loaded.values().flat_map(BTreeMap::values).cloned().collect();
+        let (sessions, session_partitions) = (table.sessions.count(), table.sessions.partition_count());
+        let resting = table.resting.iter().cloned().collect();
+        drop(table);
+        let loaded = shares.iter().filter_map(|share| Some((share.key.clone(), share.progress()?))).collect();
+        Survey { sessions, session_partitions, loaded, resting }
+    }
+
+    /// Stops showing the lag of a share partition without sessions, because it is deleted or led elsewhere.
+    pub(crate) fn forget(&self, key: &ShareKey) {
+        self.table.lock().resting.remove(key);
+    }
+
+    /// The member is marked first, and a fetch checks the mark under the share partition's lock. So a fetch that runs
+    /// meanwhile either acquires nothing, or has acquired before the release.
+    fn release(&self, ended: &Ended<Arc<Member>>, departure: Departure) {
+        ended.member.close();
+        let table = self.table.lock();
+        let is_last = !table.sessions.has_group(&ended.group);
+        let shares: Vec<_> = table.loaded.get(&ended.group).into_iter().flat_map(BTreeMap::values).cloned().collect();
+        drop(table);
+        for share in shares {
+            share.release(ended.member.holder, departure);
+            if is_last {
+                share.retire();
+            }
+        }
+    }
+
+    /// Returns the member's share partition, and starts to load it if necessary.
+    fn load(&self, member: &Member, partition: &Arc<Partition>) -> Result<Arc<LedShare>, ShareError> {
+        let id = (partition.topic_id(), partition.index().0);
+        let mut table = self.table.lock();
+        if let Some(share) = table.find(&member.group, id).filter(|share| share.is_of(partition)) {
+            return Ok(share.clone());
+        } else if !table.sessions.has_group(&member.group) {
+            // No session would be left to drop the share partition.
+            return Err(ErrorCode::NOT_LEADER_OR_FOLLOWER.into());
+        }
+        let key = ShareKey { group: member.group.clone(), topic: id.0, partition: id.1 };
+        table.resting.remove(&key);
+        let owner: Weak<Mutex<Table>> = Arc::downgrade(&self.table);
+        let share = LedShare::start(&self.services, owner, key, partition);
+        let former = table.loaded.entry(member.group.clone()).or_default().insert(id, share.clone());
+        drop(table);
+        if let Some(former) = former {
+            former.end(&ErrorCode::NOT_LEADER_OR_FOLLOWER.into());
+        }
+        Ok(share)
+    }
+}
+
+impl Table {
+    fn find(&self, group: &str, partition: PartitionId) -> Option<&Arc<LedShare>> {
+        self.loaded.get(group)?.get(&partition)
+    }
+
+    /// Returns whether the share partition was listed. A newer one for the same key stays.
+    fn remove(&mut self, share: &LedShare) -> bool {
+        let (group, id) = (&share.key.group, (share.key.topic, share.key.partition));
+        let Some(shares) = self.loaded.get_mut(group) else { return false };
+        let is_listed = shares.get(&id).is_some_and(|listed| std::ptr::eq(&**listed, share));
+        if is_listed {
+            shares.remove(&id);
+        }
+        if shares.is_empty() {
+            self.loaded.remove(group);
+        }
+        is_listed
+    }
+}
+
+impl Owner for Mutex<Table> {
+    fn remove(&self, share: &LedShare) {
+        self.lock().remove(share);
+    }
+
+    fn remove_if_unused(&self, share: &LedShare) {
+        let mut table = self.lock();
+        let is_wanted = table.sessions.has_group(&share.key.group);
+        if is_wanted {
+            share.stay();
+        } else if share.end_if_idle() && table.remove(share) && table.resting.len() < RESTING_MAX {
+            table.resting.insert(share.key.clone());
+        }
+    }
+}

@@ -1,0 +1,234 @@
+//! Reads the batches of a partition for one fetch. It reads only their headers, unless it is asked for records.
+
+use crate::partitions::is_cold;
+use ottla_host::disk::read_exact_at;
+use ottla_log::{AbortedTransaction, ReadError, Slice};
+use ottla_replica::{FetchError, Partition, Reading, Upto};
+use ottla_share::{BatchFacts, RecordFacts, Source};
+use ottla_wire::batch::{HEADER_SIZE, INFLATED_BYTES_MAX, Record, StoredHeader, ValidBatch};
+use ottla_wire::ids::{Offset, ProducerId};
+use std::fmt::Display;
+use std::sync::Arc;
+
+/// Bytes of the log that are looked up at once, and read ahead if they are cold.
+const SLICE_BYTES: u32 = 1 << 20;
+/// After a batch below this size, a whole block is read instead of the next header alone.
+const SMALL_BATCH_BYTES: u64 = 1 << 10;
+const BLOCK_BYTES: u64 = 16 << 10;
+/// An offset at most this far ahead is reached by reading headers, and any other by the index.
+const WALKED_OFFSETS_MAX: i64 = 64;
+
+/// Why a reader has stopped before the end of the log.
+pub(super) enum Stop {
+    /// The slice is not in the page cache, and reading it would block the thread.
+    Cold(Slice),
+    /// The log cannot be read; the text says where and why.
+    Unreadable(String),
+}
+
+/// A batch in the current slice.
+struct Batch {
+    facts: BatchFacts,
+    position: u64,
+    is_control: bool,
+}
+
+/// A position in the log of a partition, and the batches that were kept so far.
+pub(super) struct Reader<'a> {
+    partition: &'a Partition,
+    upto: Upto,
+    /// The slice that begins at this offset was read ahead, so it is not checked again.
+    warm: Option<Offset>,
+    slice: Option<Slice>,
+    /// The aborted transactions of the slice, once a batch has needed them.
+    aborted: Option<Vec<AbortedTransaction>>,
+    batch: Option<Batch>,
+    /// Bytes of the slice's file, from `block_position` on.
+    block: Vec<u8>,
+    block_position: u64,
+    inflated: Vec<u8>,
+    /// The kept batches. Neighbours in a file are one piece.
+    pub(super) kept: Vec<Slice>,
+    pub(super) stop: Option<Stop>,
+}
+
+impl<'a> Reader<'a> {
+    pub(super) fn new(partition: &'a Partition, upto: Upto, warm: Option<Offset>) -> Reader<'a> {
+        Reader {
+            partition,
+            upto,
+            warm,
+            slice: None,
+            aborted: None,
+            batch: None,
+            block: Vec::new(),
+            block_position: 0,
+            inflated: Vec::new(),
+            kept: Vec::new(),
+            stop: None,
+        }
+    }
+
+    /// Passes the records of the current batch to `visit`, unless they are control records. Returns None if they cannot
+    /// be read.
+    pub(super) fn visit_records(&mut self, visit: impl FnMut(Record<'_>)) -> Option<()> {
+        let batch = self.batch.as_ref()?;
+        if batch.is_control {
+            return Some(());
+        }
+        let (position, length) = (batch.position, batch.facts.bytes);
+        let at = self.fill(position, length as u64, 0)?;
+        let visited = visit_batch(&self.block[at..at + length], &mut self.inflated, visit);
+        visited.map_err(|error| self.fail(position, &error)).ok()
+    }
+
+    /// Returns the position after the current batch, if `offset` is reached soonest from there.
+    fn position_before(&self, offset: Offset) -> Option<u64> {
+        let (batch, slice) = (self.batch.as_ref()?, self.slice.as_ref()?);
+        let is_near = (0..=WALKED_OFFSETS_MAX).contains(&offset.0.saturating_sub(batch.facts.offsets.end.0));
+        Some(batch.position + batch.facts.bytes as u64).filter(|position| is_near && *position < end_of(slice))
+    }
+
+    /// Looks up the slice that begins with the batch for `offset`. Returns its position.
+    fn open(&mut self, offset: Offset) -> Option<u64> {
+        let reading = Reading { from: offset, max_bytes: SLICE_BYTES, at_least_one: true, upto: self.upto };
+        let slice = match self.partition.read(reading) {
+            Ok(slice) => Some(slice).filter(|slice| !slice.is_empty())?,
+            // The log start or the leader has changed just now. The next fetch sees that.
+            Err(FetchError::Unavailable(_) | FetchError::Read(ReadError::OutOfRange { .. })) => return None,
+            Err(FetchError::Read(error @ (ReadError::Damaged { .. } | ReadError::Io(_)))) => {
+                self.stop = Some(Stop::Unreadable(error.to_string()));
+                return None;
+            }
+        };
+        if self.warm != Some(slice.first_offset) && is_cold(self.partition, &slice) {
+            self.stop = Some(Stop::Cold(slice));
+            return None;
+        }
+        let position = slice.position;
+        (self.slice, self.aborted) = (Some(slice), None);
+        self.block.clear();
+        Some(position)
+    }
+
+    /// Makes the block hold `length` bytes from `position` on. If it has to read, it reads at least `ahead` bytes.
+    /// Returns their index in the block.
+    fn fill(&mut self, position: u64, length: u64, ahead: u64) -> Option<usize> {
+        if position >= self.block_position && position + length <= self.block_position + self.block.len() as u64 {
+            return usize::try_from(position - self.block_position).ok();
+        }
+        let slice = self.slice.as_ref()?;
+        self.block.resize(usize::try_from(length.max(ahead).min(end_of(slice) - position)).ok()?, 0);
+        self.block_position = position;
+        let read = read_exact_at(&**slice.file.as_ref()?, &mut self.block, position);
+        // After a truncation the bytes may belong to other records. This broker does not lead then.
+        let is_valid = slice.is_valid();
+        match read {
+            Ok(()) if is_valid => return Some(0),
+            Err(error) if is_valid => self.fail(position, &error),
+            Ok(()) | Err(_) => {}
+        }
+        self.block.clear();
+        None
+    }
+
+    /// Reads the header at `position`. An old compressed message does not state its first offset, so `wanted` stands in.
+    fn read_batch(&mut self, position: u64, wanted: Offset) -> Option<Batch> {
+        let left = end_of(self.slice.as_ref()?) - position;
+        let follows_small = self.batch.as_ref().is_some_and(|before| (before.facts.bytes as u64) < SMALL_BATCH_BYTES);
+        let at = self.fill(position, left.min(HEADER_SIZE as u64), if follows_small { BLOCK_BYTES } else { 0 })?;
+        let header = match StoredHeader::read(&self.block[at..]) {
+            Ok(header) if header.size() as u64 <= left => header,
+            Ok(_) | Err(_) => {
+                self.fail(position, &"the header of a batch is damaged");
+                return None;
+            }
+        };
+        let mut facts =
+            BatchFacts { offsets: header.offset()..header.next_offset(), bytes: header.size(), is_void: false };
+        let StoredHeader::Current(header) = header else {
+            facts.offsets.start = facts.offsets.start.min(wanted);
+            return Some(Batch { facts, position, is_control: false });
+        };
+        let (is_control, producer) = (header.is_control(), header.producer_id());
+        let may_be_aborted = self.upto == Upto::Stable && header.is_transactional() && !is_control;
+        facts.is_void =
+            header.record_count() == 0 || (may_be_aborted && self.is_aborted(producer, facts.offsets.start)?);
+        Some(Batch { facts, position, is_control })
+    }
+
+    /// All transactions of the slice were complete and indexed when it was read.
+    fn is_aborted(&mut self, producer: ProducerId, offset: Offset) -> Option<bool> {
+        if self.aborted.is_none() {
+            let slice = self.slice.as_ref()?;
+            match self.partition.view().aborted_transactions(slice.first_offset, slice.end_offset) {
+                Ok(aborted) => self.aborted = Some(aborted),
+                Err(error) => self.stop = Some(Stop::Unreadable(error.to_string())),
+            }
+        }
+        let covers = |aborted: &AbortedTransaction| (aborted.first_offset..=aborted.last_offset).contains(&offset);
+        Some(self.aborted.as_ref()?.iter().any(|aborted| aborted.producer_id == producer && covers(aborted)))
+    }
+
+    fn fail(&mut self, position: u64, error: &dyn Display) {
+        let offset = self.slice.as_ref().map(|slice| slice.first_offset).unwrap_or_default();
+        self.stop = Some(Stop::Unreadable(format!("at byte {position} of the segment with offset {offset}: {error}")));
+    }
+}
+
+impl Source for Reader<'_> {
+    fn start(&self) -> Offset {
+        self.partition.view().start()
+    }
+
+    fn seek(&mut self, offset: Offset) -> Option<BatchFacts> {
+        if let Some(batch) = self.batch.as_ref().filter(|batch| batch.facts.offsets.contains(&offset)) {
+            return Some(batch.facts.clone());
+        }
+        loop {
+            let near = self.position_before(offset);
+            let batch = near.or_else(|| self.open(offset)).and_then(|position| self.read_batch(position, offset));
+            self.batch = batch;
+            let facts = &self.batch.as_ref()?.facts;
+            // The index leads to the right batch, so the loop goes on only within a slice.
+            if facts.offsets.end > offset || near.is_none() {
+                return Some(facts.clone()).filter(|facts| facts.offsets.end > offset);
+            }
+        }
+    }
+
+    fn read_records(&mut self, out: &mut Vec<RecordFacts>) -> bool {
+        self.visit_records(|record| out.push(RecordFacts::new(record.offset, record.key, record.timestamp))).is_some()
+    }
+
+    fn keep(&mut self) {
+        let (Some(batch), Some(slice)) = (&self.batch, &self.slice) else { return };
+        let length = u32::try_from(batch.facts.bytes).expect("a batch lies within its slice");
+        let is_same_file =
+            |last: &Slice| last.file.as_ref().zip(slice.file.as_ref()).is_some_and(|(a, b)| Arc::ptr_eq(a, b));
+        match self.kept.last_mut() {
+            Some(last) if end_of(last) == batch.position && is_same_file(last) => last.length += length,
+            Some(_) | None => {
+                let mut piece = slice.clone();
+                (piece.position, piece.length) = (batch.position, length);
+                self.kept.push(piece);
+            }
+        }
+    }
+}
+
+fn end_of(slice: &Slice) -> u64 {
+    slice.position + u64::from(slice.length)
+}
+
+fn visit_batch(
+    bytes: &[u8],
+    inflated: &mut Vec<u8>,
+    mut visit: impl FnMut(Record<'_>),
+) -> Result<(), ottla_wire::batch::BatchError> {
+    let current = StoredHeader::read(bytes)?.to_current(bytes)?;
+    for record in ValidBatch::trusted(&current)?.records(inflated, INFLATED_BYTES_MAX)? {
+        visit(record?);
+    }
+    Ok(())
+}
