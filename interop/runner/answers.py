@@ -10,6 +10,8 @@ SETTINGS = {
     "group.consumer.min.assignment.interval.ms": "0",
     "group.consumer.assignment.interval.ms": "0",
     "group.consumer.assignor.offload.enable": "false",
+    "group.streams.initial.rebalance.delay.ms": "0",
+    "group.streams.assignment.interval.ms": "0",
 }
 # Eligible leader replicas come with a setting of the whole cluster, which would show in every topic.
 FORMAT = {"ottla": [], "kafka": ["--feature", "eligible.leader.replicas.version=0"]}

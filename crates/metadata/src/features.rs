@@ -51,7 +51,7 @@ pub const FEATURES: &[Feature] = &[
     Feature { name: "group.version", min: 0, max: 1, known: 1, needs: MetadataVersion(22) },
     Feature { name: ELR_VERSION, min: 0, max: 1, known: 1, needs: MetadataVersion(23) },
     Feature { name: "share.version", min: 0, max: 2, known: 2, needs: MetadataVersion(28) },
-    Feature { name: "streams.version", min: 0, max: 0, known: 1, needs: MetadataVersion(29) },
+    Feature { name: "streams.version", min: 0, max: 1, known: 1, needs: MetadataVersion(29) },
 ];
 
 /// The feature of this name.

@@ -13,6 +13,7 @@ pub(crate) mod session;
 mod share;
 mod share_groups;
 mod share_state;
+mod streams;
 pub(crate) mod table;
 pub(crate) mod throttle;
 mod topics;

@@ -156,9 +156,12 @@ pub(crate) static TABLE: &[Row] = rows! {
     Broker     ClusterAction   share_state::write_share_group_state(WriteShareGroupStateRequest);
     Broker     ClusterAction   share_state::delete_share_group_state(DeleteShareGroupStateRequest);
     Broker     ClusterAction   share_state::read_share_group_state_summary(ReadShareGroupStateSummaryRequest);
+    Broker     Read            streams::streams_group_heartbeat(StreamsGroupHeartbeatRequest);
+    Broker     Describe        streams::streams_group_describe(StreamsGroupDescribeRequest);
     Broker     Describe        share_groups::describe_share_group_offsets(DescribeShareGroupOffsetsRequest);
     Broker     Read            share_groups::alter_share_group_offsets(AlterShareGroupOffsetsRequest);
     Broker     Delete          share_groups::delete_share_group_offsets(DeleteShareGroupOffsetsRequest);
+    Broker     Read            streams::streams_group_topology_description_update(StreamsGroupTopologyDescriptionUpdateRequest);
     Decided    Alter           cluster::unregister_controller(UnregisterControllerRequest);
 };
 

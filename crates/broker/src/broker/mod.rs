@@ -12,6 +12,7 @@ use crate::cluster::{
     self, Followers, Following, Home, HomeError, HostOrder, Introduction, MetadataError, Registration,
 };
 use crate::cx::Cx;
+use crate::metrics::groups::GroupCounts;
 use crate::metrics::lag::Lags;
 use crate::metrics::late::Late;
 use crate::metrics::shares::ShareLags;
@@ -362,15 +363,15 @@ impl Broker {
         Ok(())
     }
 
-    /// Makes every scrape compute consumer lag and find hanging transactions.
+    /// Makes every scrape compute consumer lag, count groups and find hanging transactions.
     fn show_what_is_behind(&self) {
-        let behind = Arc::new((Lags::default(), Late::default(), ShareLags::default()));
+        let behind = Arc::new((Lags::default(), Late::default(), ShareLags::default(), GroupCounts::default()));
         let (cx, shown) = (self.server.cx.clone(), behind.clone());
         let prepare = move || -> BoxFuture<'static, ()> {
             let (cx, behind) = (cx.clone(), behind.clone());
             Box::pin(async move {
                 behind.1.refresh(&cx).await;
-                tokio::join!(behind.0.refresh(&cx), behind.2.refresh(&cx));
+                tokio::join!(behind.0.refresh(&cx), behind.2.refresh(&cx), behind.3.refresh(&cx));
             })
         };
         drop(self.shown.prepare.set(Box::new(prepare)));
@@ -379,6 +380,7 @@ impl Broker {
             shown.0.collect(scrape);
             shown.1.collect(scrape);
             shown.2.collect(&cx, scrape);
+            shown.3.collect(scrape);
         }));
     }
 

@@ -29,6 +29,7 @@ impl Kind for Groups {
             classic_size_max: groups.classic_size_max,
             shares: config.shares.clone(),
             consumer: consumer(&groups.consumer),
+            streams: groups.streams.clone(),
             offsets: OffsetSettings {
                 metadata_bytes_max: groups.offsets.metadata_bytes_max,
                 retention: groups.offsets.retention,

@@ -1,6 +1,7 @@
 //! Topic, partition and broker metrics, collected at each scrape and named as by Kafka's JMX exporter.
 
 pub(crate) mod certificates;
+pub(crate) mod groups;
 pub(crate) mod lag;
 pub(crate) mod late;
 pub(crate) mod shares;

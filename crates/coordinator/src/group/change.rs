@@ -3,7 +3,7 @@
 use super::offsets::{Claim, Transaction};
 use super::record::Record;
 use super::timers::Timer;
-use super::{Answer, Fault, classic, consumer, share};
+use super::{Answer, Fault, classic, consumer, share, streams};
 use crate::machine::Ticket;
 use ottla_host::Monotonic;
 use ottla_metadata::Image;
@@ -28,6 +28,8 @@ pub enum Change {
     Share(Arc<str>, share::VolatileChange),
     /// A volatile change of a KIP-848 group.
     Consumer(Arc<str>, consumer::VolatileChange),
+    /// A volatile change of a streams group.
+    Streams(Arc<str>, streams::VolatileChange),
     /// The cluster as last seen.
     Image(Arc<Image>),
     /// Sets or cancels a timer.

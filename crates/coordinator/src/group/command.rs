@@ -3,7 +3,7 @@
 pub use super::client::Client;
 use super::fault::Fault;
 use super::timers::Timer;
-use super::{classic, consumer, offsets, share};
+use super::{classic, consumer, offsets, share, streams};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -16,12 +16,16 @@ pub enum Command {
     Share(Arc<str>, share::Command),
     /// ConsumerGroupHeartbeat, and timers of KIP-848 groups.
     Consumer(consumer::Command),
+    /// StreamsGroupHeartbeat.
+    Streams(Box<streams::Heartbeat>),
     /// OffsetCommit, OffsetFetch, OffsetDelete, expiry, and topics that are gone.
     Offsets(offsets::Command),
     /// DescribeGroups.
     DescribeClassic(Vec<Arc<str>>),
     /// ConsumerGroupDescribe.
     DescribeConsumer(Vec<Arc<str>>),
+    /// StreamsGroupDescribe.
+    DescribeStreams(Vec<Arc<str>>),
     /// ListGroups: states and types as Kafka names them in lower case, empty sets for all.
     List {
         /// States wanted.
@@ -50,12 +54,16 @@ pub enum Answer {
     Share(share::Answer),
     /// Of a KIP-848 group.
     Consumer(consumer::Answer),
+    /// StreamsGroupHeartbeat.
+    Streams(Box<streams::Beat>),
     /// About offsets.
     Offsets(offsets::Answer),
     /// DescribeGroups, in the order of the request.
     DescribedClassic(Vec<Result<classic::Description, Fault>>),
     /// ConsumerGroupDescribe, in the order of the request.
     DescribedConsumer(Vec<consumer::Description>),
+    /// StreamsGroupDescribe, in the order of the request.
+    DescribedStreams(Vec<Result<streams::Description, Fault>>),
     /// ListGroups.
     Listed(Vec<Listing>),
     /// A page of a survey.
@@ -97,6 +105,6 @@ pub struct Listing {
     pub protocol_type: Arc<str>,
     /// `Stable`, `Empty` and so on.
     pub state: &'static str,
-    /// `Classic` or `Consumer`.
+    /// `classic`, `consumer`, `share` or `streams`.
     pub kind: &'static str,
 }

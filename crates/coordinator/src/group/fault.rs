@@ -167,6 +167,43 @@ pub enum Fault {
         /// Of the request.
         request: i32,
     },
+    /// There is no such streams group.
+    #[error("Streams group {0} not found.")]
+    NoStreamsGroup(Arc<str>),
+    /// The group is of another protocol.
+    #[error("Group {0} is not a streams group.")]
+    NotStreamsGroup(Arc<str>),
+    /// A classic group cannot become a streams group yet. Kafka's GROUP_ID_NOT_FOUND would stop a Java client for good.
+    #[error(
+        "Group {group} still has {count} classic member(s). It becomes a streams group when the last one has left."
+    )]
+    ClassicMembersRemain {
+        /// The group.
+        group: Arc<str>,
+        /// Its members.
+        count: usize,
+    },
+    /// The streams group is full (`group.streams.max.size`).
+    #[error("The streams group has reached its maximum capacity of {0} members.")]
+    StreamsGroupFull(usize),
+    /// The topology contradicts itself; the text says how.
+    #[error("{0}")]
+    InvalidTopology(String),
+    /// As [`Fault::UnknownState`], in a streams group.
+    #[error("The streams group member is in a unknown state. The member must abandon all its tasks and rejoin.")]
+    UnknownStreamsState,
+    /// As [`Fault::FencedEpoch`], in a streams group.
+    #[error(
+        "The streams group member has a {} member epoch ({request}) than the one known by the group coordinator ({group}). \
+         The member must abandon all its partitions and rejoin.",
+        if request > group { "greater" } else { "smaller" }
+    )]
+    FencedStreamsEpoch {
+        /// The member epoch that the group has stored.
+        group: i32,
+        /// Of the request.
+        request: i32,
+    },
     /// The server has no assignor of that name.
     #[error("ServerAssignor {assignor} is not supported. Supported assignors: {supported}.")]
     UnsupportedAssignor {
@@ -240,6 +277,11 @@ impl Fault {
             Fault::UnreleasedInstance { .. } => ErrorCode::UNRELEASED_INSTANCE_ID,
             Fault::FencedEpoch { .. } | Fault::UnknownState => ErrorCode::FENCED_MEMBER_EPOCH,
             Fault::StaleEpoch { .. } => ErrorCode::STALE_MEMBER_EPOCH,
+            Fault::NoStreamsGroup(_) | Fault::NotStreamsGroup(_) => ErrorCode::GROUP_ID_NOT_FOUND,
+            Fault::ClassicMembersRemain { .. } => ErrorCode::COORDINATOR_LOAD_IN_PROGRESS,
+            Fault::StreamsGroupFull(_) => ErrorCode::GROUP_MAX_SIZE_REACHED,
+            Fault::InvalidTopology(_) => ErrorCode::STREAMS_INVALID_TOPOLOGY,
+            Fault::FencedStreamsEpoch { .. } | Fault::UnknownStreamsState => ErrorCode::FENCED_MEMBER_EPOCH,
             Fault::UnsupportedAssignor { .. } => ErrorCode::UNSUPPORTED_ASSIGNOR,
             Fault::InvalidRegex { .. } => ErrorCode::INVALID_REGULAR_EXPRESSION,
             Fault::Unsupported => ErrorCode::UNSUPPORTED_VERSION,

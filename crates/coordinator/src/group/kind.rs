@@ -3,7 +3,7 @@
 use super::classic::Expiry;
 use super::command::Listing;
 use super::offsets::{Commit, CommitTopic};
-use super::{Change, DecisionContext, Fault, consumer};
+use super::{Change, DecisionContext, Fault, consumer, streams};
 use ottla_metadata::Image;
 use std::any::Any;
 use std::cell::OnceCell;
@@ -95,6 +95,8 @@ pub enum Validated {
     All,
     /// The member of a KIP-848 group has an older epoch, so each partition needs a check of its own (KIP-1251).
     OlderConsumer(consumer::OlderCommit),
+    /// The same for the member of a streams group.
+    OlderStreams(streams::OlderCommit),
 }
 
 impl Validated {
@@ -106,6 +108,7 @@ impl Validated {
         match self {
             Validated::All => Ok(()),
             Validated::OlderConsumer(commit) => commit.check(&topic.id, partition),
+            Validated::OlderStreams(commit) => commit.check(&topic.name, partition),
         }
     }
 }

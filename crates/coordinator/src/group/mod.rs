@@ -13,6 +13,7 @@ pub mod offsets;
 pub mod record;
 pub mod settings;
 pub mod share;
+pub mod streams;
 pub mod timers;
 
 pub use change::{Change, ChangeList, Changeable};

@@ -97,6 +97,18 @@ records! {
     Pattern(ConsumerGroupRegularExpressionKey, schema::ConsumerGroupRegularExpressionValue<'a>),
     /// Key 4: the topic metadata of older releases. It is only read and deleted.
     Topics(ConsumerGroupPartitionMetadataKey, schema::ConsumerGroupPartitionMetadataValue<'a>),
+    /// Key 17: epoch, metadata hash and assignment settings of a streams group.
+    Streams(StreamsGroupMetadataKey, schema::StreamsGroupMetadataValue<'a>),
+    /// Key 19: a member of a streams group.
+    StreamsMember(StreamsGroupMemberMetadataKey, schema::StreamsGroupMemberMetadataValue<'a>),
+    /// Key 20: epoch of its target assignment.
+    StreamsTarget(StreamsGroupTargetAssignmentMetadataKey, schema::StreamsGroupTargetAssignmentMetadataValue),
+    /// Key 21: a member's target tasks.
+    StreamsMemberTarget(StreamsGroupTargetAssignmentMemberKey, schema::StreamsGroupTargetAssignmentMemberValue<'a>),
+    /// Key 22: a member's current tasks.
+    StreamsMemberCurrent(StreamsGroupCurrentMemberAssignmentKey, schema::StreamsGroupCurrentMemberAssignmentValue<'a>),
+    /// Key 23: its topology.
+    StreamsTopology(StreamsGroupTopologyKey, schema::StreamsGroupTopologyValue<'a>),
 }
 
 impl Record<'_> {

@@ -1,6 +1,7 @@
 //! Settings of groups and offsets as plain numbers, with Kafka's defaults.
 
 use ottla_metadata::Image;
+use ottla_metadata::settings::config::groups::StreamsGroupsConfig;
 use ottla_metadata::settings::config::shares::SharesConfig;
 use ottla_wire::ids::BrokerId;
 use std::time::Duration;
@@ -32,6 +33,8 @@ pub struct GroupSettings {
     pub shares: SharesConfig,
     /// Settings of KIP-848 groups.
     pub consumer: ConsumerSettings,
+    /// Settings of streams groups.
+    pub streams: StreamsGroupsConfig,
     /// Settings of offsets.
     pub offsets: OffsetSettings,
 }
@@ -109,6 +112,7 @@ impl Default for GroupSettings {
             classic_size_max: i32::MAX as usize,
             shares: SharesConfig::default(),
             consumer: ConsumerSettings::default(),
+            streams: StreamsGroupsConfig::default(),
             offsets: OffsetSettings {
                 metadata_bytes_max: 4096,
                 retention: seconds(7 * 24 * 3600),

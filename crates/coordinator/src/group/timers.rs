@@ -1,6 +1,6 @@
 //! Deadlines of groups, soonest first.
 
-use super::{classic, consumer, share};
+use super::{classic, consumer, share, streams};
 use ottla_host::Monotonic;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -14,6 +14,8 @@ pub enum Timer {
     Share(Arc<str>, share::Timer),
     /// Of a KIP-848 group.
     Consumer(Arc<str>, consumer::Timer),
+    /// Of a streams group.
+    Streams(Arc<str>, streams::Timer),
     /// To look for offsets that are too old, from a group on; None for the first.
     Offsets(Option<Arc<str>>),
     /// To look for offsets of topics that are gone.

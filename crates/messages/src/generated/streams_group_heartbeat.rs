@@ -16,6 +16,8 @@ pub const VERSIONS: VersionRange = VersionRange { min: 0, max: 1 };
 pub const UNSTABLE: Option<i16> = None;
 /// First version in the flexible encoding.
 pub const FLEXIBLE_SINCE: Option<i16> = Some(0);
+/// `missing_tags`: KIP-1071.
+pub const MISSING_TAGS: wire::version::Capability = wire::version::Capability { since: 1 };
 
 /// The API as a type.
 #[derive(Debug)]

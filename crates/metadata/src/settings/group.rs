@@ -3,7 +3,6 @@
 use ottla_host::setting::{Kind, Setting, Valid};
 
 const INLINE: &str = "partitions are assigned on the task of the group's partition";
-const NO_STREAMS: &str = "groups of Kafka Streams with tasks assigned by the broker are not served";
 
 /// Broker settings that a group's own value must keep to.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -54,17 +53,17 @@ pub const ROWS: &[GroupSetting] = &[
     own(Setting::new("share.renew.acknowledge.enable", Kind::Boolean, "true").doc("Whether members of this share group may renew their locks.")),
     row(Setting::new("share.assignment.interval.ms", Kind::Int, "1000").valid(Valid::AtLeast(0)).doc("Least time between two assignments of this share group."), "group.share.assignment.interval.ms", Bounds::Between("group.share.min.assignment.interval.ms", "group.share.max.assignment.interval.ms")),
     row(Setting::new("share.assignor.offload.enable", Kind::Boolean, "true").internal().without_effect("partitions are assigned on the task of the group's partition"), "group.share.assignor.offload.enable", Bounds::Free),
-    row(Setting::new("streams.session.timeout.ms", Kind::Int, "45000").valid(Valid::AtLeast(1)).without_effect(NO_STREAMS), "group.streams.session.timeout.ms", Bounds::Between("group.streams.min.session.timeout.ms", "group.streams.max.session.timeout.ms")),
-    row(Setting::new("streams.heartbeat.interval.ms", Kind::Int, "5000").valid(Valid::AtLeast(1)).without_effect(NO_STREAMS), "group.streams.heartbeat.interval.ms", Bounds::Between("group.streams.min.heartbeat.interval.ms", "group.streams.max.heartbeat.interval.ms")),
-    row(Setting::new("streams.num.standby.replicas", Kind::Int, "0").valid(Valid::AtLeast(0)).without_effect(NO_STREAMS), "group.streams.num.standby.replicas", Bounds::AtMost("group.streams.max.standby.replicas")),
-    row(Setting::new("streams.initial.rebalance.delay.ms", Kind::Int, "3000").valid(Valid::AtLeast(0)).without_effect(NO_STREAMS), "group.streams.initial.rebalance.delay.ms", Bounds::Free),
-    row(Setting::new("streams.assignment.interval.ms", Kind::Int, "1000").valid(Valid::AtLeast(0)).without_effect(NO_STREAMS), "group.streams.assignment.interval.ms", Bounds::Between("group.streams.min.assignment.interval.ms", "group.streams.max.assignment.interval.ms")),
-    row(Setting::new("streams.assignor.offload.enable", Kind::Boolean, "true").internal().without_effect(NO_STREAMS), "group.streams.assignor.offload.enable", Bounds::Free),
-    row(Setting::new("streams.task.offset.interval.ms", Kind::Int, "60000").valid(Valid::AtLeast(1)).internal().without_effect(NO_STREAMS), "group.streams.task.offset.interval.ms", Bounds::AtLeast("group.streams.min.task.offset.interval.ms")),
-    row(Setting::new("streams.num.warmup.replicas", Kind::Int, "2").valid(Valid::AtLeast(0)).internal().without_effect(NO_STREAMS), "group.streams.num.warmup.replicas", Bounds::AtMost("group.streams.max.warmup.replicas")),
-    row(Setting::new("streams.rack.aware.assignment.tags", Kind::List, "").low().without_effect(NO_STREAMS), "group.streams.rack.aware.assignment.tags", Bounds::Free),
-    row(Setting::new("streams.acceptable.recovery.lag", Kind::Long, "10000").valid(Valid::AtLeast(0)).internal().without_effect(NO_STREAMS), "group.streams.acceptable.recovery.lag", Bounds::Free),
-    row(Setting::new("streams.assignor.name", Kind::String, "").null().without_effect(NO_STREAMS), "group.streams.assignors", Bounds::Free),
+    row(Setting::new("streams.session.timeout.ms", Kind::Int, "45000").valid(Valid::AtLeast(1)).doc("Silence after which a member of this group counts as gone."), "group.streams.session.timeout.ms", Bounds::Between("group.streams.min.session.timeout.ms", "group.streams.max.session.timeout.ms")),
+    row(Setting::new("streams.heartbeat.interval.ms", Kind::Int, "5000").valid(Valid::AtLeast(1)).doc("Time between two heartbeats of a member of this group."), "group.streams.heartbeat.interval.ms", Bounds::Between("group.streams.min.heartbeat.interval.ms", "group.streams.max.heartbeat.interval.ms")),
+    row(Setting::new("streams.num.standby.replicas", Kind::Int, "0").valid(Valid::AtLeast(0)).doc("Standby tasks for each task with state in this group."), "group.streams.num.standby.replicas", Bounds::AtMost("group.streams.max.standby.replicas")),
+    row(Setting::new("streams.initial.rebalance.delay.ms", Kind::Int, "3000").valid(Valid::AtLeast(0)).doc("Time for which the first members of this group wait for others."), "group.streams.initial.rebalance.delay.ms", Bounds::Free),
+    row(Setting::new("streams.assignment.interval.ms", Kind::Int, "1000").valid(Valid::AtLeast(0)).doc("Least time between two assignments of this group."), "group.streams.assignment.interval.ms", Bounds::Between("group.streams.min.assignment.interval.ms", "group.streams.max.assignment.interval.ms")),
+    row(Setting::new("streams.assignor.offload.enable", Kind::Boolean, "true").internal().without_effect(INLINE), "group.streams.assignor.offload.enable", Bounds::Free),
+    row(Setting::new("streams.task.offset.interval.ms", Kind::Int, "60000").valid(Valid::AtLeast(1)).internal().doc("Time between two reports of task offsets by a member of this group."), "group.streams.task.offset.interval.ms", Bounds::AtLeast("group.streams.min.task.offset.interval.ms")),
+    row(Setting::new("streams.num.warmup.replicas", Kind::Int, "2").valid(Valid::AtLeast(0)).internal().doc("Most tasks of this group that warm up at once; with 0, tasks move without a warm-up."), "group.streams.num.warmup.replicas", Bounds::AtMost("group.streams.max.warmup.replicas")),
+    row(Setting::new("streams.rack.aware.assignment.tags", Kind::List, "").low().doc("Client tags over whose values the standby tasks of this group are spread."), "group.streams.rack.aware.assignment.tags", Bounds::Free),
+    row(Setting::new("streams.acceptable.recovery.lag", Kind::Long, "10000").valid(Valid::AtLeast(0)).internal().doc("Records that a task of this group may still have to restore when it moves."), "group.streams.acceptable.recovery.lag", Bounds::Free),
+    row(Setting::new("streams.assignor.name", Kind::String, "").null().doc("Assignor of this group; there is only sticky."), "group.streams.assignors", Bounds::Free),
     own(Setting::new("errors.deadletterqueue.topic.name", Kind::String, "").doc("Topic that gets a dead letter for each record that this share group rejects or gives up on; empty for none.")),
     own(Setting::new("errors.deadletterqueue.copy.record.enable", Kind::Boolean, "false").doc("Whether dead letters of this share group hold the key and value of their record.")),
     own(Setting::new("ottla.share.ordering", Kind::String, "none").valid(Valid::OneOf(&["none", "key"])).doc("With key, a record is delivered only when the earlier records of its key in its partition are finished.")),

@@ -39,6 +39,10 @@ fn groups_world(seed: u64) -> Outcome<Totals> {
     Sim::run(seed, groups::run)
 }
 
+fn streams_world(seed: u64) -> Outcome<Totals> {
+    Sim::run(seed, groups::run_streams)
+}
+
 fn transactions_world(seed: u64) -> Outcome<Totals> {
     Sim::run(seed, transactions::run)
 }
@@ -117,6 +121,12 @@ fn a_partition_has_one_owner_and_its_committed_offset_stays() {
     run_suite(groups_world, 100, &GROUPS_MUST_MEET);
 }
 
+#[test]
+fn a_task_has_one_owner_and_a_conversion_keeps_every_offset() {
+    let must_meet = ["process crash", "leader change", "hand-over", "wait for classic members", "finished warm-up"];
+    run_suite(streams_world, 40, &must_meet);
+}
+
 /// What transactions have to meet.
 const TRANSACTIONS_MUST_MEET: [&str; 10] = [
     "old client",
@@ -181,7 +191,7 @@ const SEEDS_TO_CATCH: u64 = 1000;
 fn world_of(bug: Bug) -> Option<World> {
     Some(match bug {
         Bug::KeptEligible | Bug::HastyLastLeader | Bug::EarlyUnfence => return None,
-        Bug::EarlyTask | Bug::LostOffsets => return None,
+        Bug::EarlyTask | Bug::LostOffsets => streams_world,
         Bug::EarlyFetch | Bug::KeptVoters => return None,
         Bug::UncountedMember
         | Bug::EarlyTakeBack

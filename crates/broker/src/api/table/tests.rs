@@ -78,6 +78,9 @@ fn expected(row: &Row, version: ApiVersion) -> Option<ErrorCode> {
         | ApiKey::DescribeGroups
         | ApiKey::ConsumerGroupHeartbeat
         | ApiKey::ConsumerGroupDescribe
+        | ApiKey::StreamsGroupHeartbeat
+        | ApiKey::StreamsGroupDescribe
+        | ApiKey::StreamsGroupTopologyDescriptionUpdate
         | ApiKey::DeleteGroups => ErrorCode::GROUP_AUTHORIZATION_FAILED,
         ApiKey::Produce
         | ApiKey::Fetch
@@ -145,11 +148,11 @@ fn every_version_of_every_api_refuses_who_has_no_rights_and_tells_nothing() {
     let id = Uuid(*b"id of that topic");
     let topic = MetadataRecord::Topic(TopicRecord { name: "secret".into(), topic_id: id });
     let partition = PartitionRecord { topic_id: id, replicas: vec![1], isr: vec![1], leader: 1, ..Default::default() };
-    let feature = FeatureLevelRecord { name: "group.version".into(), feature_level: 1 };
-    let feature = MetadataRecord::FeatureLevel(feature);
-    image.apply(&[topic, MetadataRecord::Partition(partition), feature]).expect("records fit");
-    let feature = FeatureLevelRecord { name: "share.version".into(), feature_level: 2 };
-    image.apply(&[MetadataRecord::FeatureLevel(feature)]).expect("records fit");
+    image.apply(&[topic, MetadataRecord::Partition(partition)]).expect("records fit");
+    for (name, feature_level) in [("group.version", 1), ("share.version", 2), ("streams.version", 1)] {
+        let feature = FeatureLevelRecord { name: name.into(), feature_level };
+        image.apply(&[MetadataRecord::FeatureLevel(feature)]).expect("the feature is known");
+    }
     cx.image_cell().store(Arc::new(image));
     let mut faults = Vec::new();
     for row in TABLE {

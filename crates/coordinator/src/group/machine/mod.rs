@@ -4,12 +4,14 @@ mod classic;
 mod consumer;
 mod offsets;
 mod share;
+mod streams;
 mod survey;
 
 use super::classic::ClassicGroup;
 use super::consumer::ConsumerGroup;
 use super::offsets::{self as committing, Claims, Connections, Offsets};
 use super::share::{Command as ShareCommand, ShareGroup};
+use super::streams::StreamsGroup;
 use super::timers::{Timer, Timers};
 use super::{
     Answer, Change, ChangeList, Command, DecisionContext, Fault, Found, GroupKind, GroupSettings, Record, TopicChanges,
@@ -89,6 +91,13 @@ impl Groups {
         self.get_mut(id).expect("the group was found or inserted with this kind")
     }
 
+    /// Replays a record of a group whose coordinator assigns. Each kind ignores the records of the others.
+    fn replay_group(&mut self, record: &Record<'_>) {
+        self.replay_consumer(record);
+        self.replay_share(record);
+        self.replay_streams(record);
+    }
+
     /// Stores a new image, and lets the groups note which of their topics have changed.
     fn replay_image(&mut self, image: Arc<Image>) {
         let before = std::mem::replace(&mut self.image, image);
@@ -115,9 +124,11 @@ impl Machine for Groups {
             Command::Classic(command) => self.is_light_classic(command),
             Command::Share(group, command) => self.is_light_share(group, command),
             Command::Consumer(command) => self.is_light_consumer(command),
+            Command::Streams(beat) => self.is_light_streams(beat),
             Command::Offsets(command) => matches!(command, committing::Command::Claim(..)),
             Command::DescribeClassic(_)
             | Command::DescribeConsumer(_)
+            | Command::DescribeStreams(_)
             | Command::List { .. }
             | Command::Survey(_)
             | Command::Delete(_)
@@ -129,9 +140,11 @@ impl Machine for Groups {
     fn awaits<'a>(&self, command: &'a Command) -> Awaits<'a> {
         match command {
             Command::Share(_, ShareCommand::Describe | ShareCommand::ListPartitions) => Awaits::Nothing,
-            Command::DescribeClassic(_) | Command::DescribeConsumer(_) | Command::List { .. } | Command::Survey(_) => {
-                Awaits::Nothing
-            }
+            Command::DescribeClassic(_)
+            | Command::DescribeConsumer(_)
+            | Command::DescribeStreams(_)
+            | Command::List { .. }
+            | Command::Survey(_) => Awaits::Nothing,
             // An uncommitted marker need not be awaited: the transaction coordinator has committed the outcome already.
             Command::Offsets(committing::Command::Fetch(fetch)) if !fetch.require_stable => {
                 Awaits::Subject(&fetch.group)
@@ -139,6 +152,7 @@ impl Machine for Groups {
             Command::Classic(_)
             | Command::Share(..)
             | Command::Consumer(_)
+            | Command::Streams(_)
             | Command::Offsets(_)
             | Command::Delete(_)
             | Command::Image(_)
@@ -164,6 +178,7 @@ impl Machine for Groups {
             Command::Classic(command) => self.decide_classic(command, ticket, now),
             Command::Share(group, command) => self.decide_share(&group, command, ticket, now),
             Command::Consumer(command) => self.decide_consumer(command, ticket, now),
+            Command::Streams(beat) => self.decide_streams(&beat, ticket, now),
             Command::Offsets(command) => self.decide_offsets(&command, ticket, now),
             Command::Due(timer @ (Timer::Classic(..) | Timer::Consumer(..))) if planted::active(Bug::DeafSession) => {
                 Decision { changes: vec![Change::Timer(timer, None)], answers: Vec::new() }
@@ -171,6 +186,7 @@ impl Machine for Groups {
             Command::Due(Timer::Classic(group, timer)) => self.classic_due(&group, timer, now),
             Command::Due(Timer::Share(group, timer)) => self.share_due(&group, &timer, now),
             Command::Due(Timer::Consumer(group, timer)) => self.consumer_due(&group, timer, now),
+            Command::Due(Timer::Streams(group, timer)) => self.streams_due(&group, &timer, now),
             Command::Due(Timer::Offsets(from)) => self.offsets_due(from, now),
             Command::Due(Timer::Topics) => self.topics_due(now),
             Command::DescribeClassic(groups) => Decision::answer(ticket, Ok(self.describe_classic(&groups))),
@@ -180,6 +196,7 @@ impl Machine for Groups {
                 self.delete_share_state(&group, ticket, now).unwrap_or_else(|| self.delete(&group, ticket))
             }
             Command::DescribeConsumer(groups) => Decision::answer(ticket, Ok(self.describe_consumer(&groups))),
+            Command::DescribeStreams(groups) => Decision::answer(ticket, Ok(self.describe_streams(&groups))),
         }
     }
 
@@ -194,6 +211,7 @@ impl Machine for Groups {
             | Change::Classic(..)
             | Change::Share(..)
             | Change::Consumer(..)
+            | Change::Streams(..)
             | Change::Claim(..)
             | Change::Arrived(_)
             | Change::Image(_)
@@ -213,9 +231,9 @@ impl Machine for Groups {
             Change::Timer(timer, deadline) => self.timers.set(timer, deadline),
             Change::Record(Record::Offset(key, value)) => self.replay_offset(&key, value.as_ref(), Origin::Plain),
             Change::Record(Record::Classic(key, value)) => self.replay_classic(&key, value.as_ref()),
-            Change::Record(record) if super::share::group_of(&record).is_some() => self.replay_share(&record),
-            Change::Record(record) => self.replay_consumer(&record),
+            Change::Record(record) => self.replay_group(&record),
             Change::Classic(id, change) => self.get_mut::<ClassicGroup>(&id).map_or((), |group| group.apply(change)),
+            Change::Streams(id, change) => self.get_mut::<StreamsGroup>(&id).map_or((), |group| group.note(change)),
             Change::Share(id, change) => self.get_mut::<ShareGroup>(&id).map_or((), |group| group.note(change)),
             Change::Consumer(id, change) => self.get_mut::<ConsumerGroup>(&id).map_or((), |group| group.note(change)),
         }
@@ -226,8 +244,7 @@ impl Machine for Groups {
             Some(Record::Offset(key, value)) => self.replay_offset(&key, value.as_ref(), origin),
             Some(Record::Classic(key, Some(value))) => self.load_classic(&key, &value),
             Some(Record::Classic(key, None)) => self.replay_classic(&key, None),
-            Some(record) if super::share::group_of(&record).is_some() => self.replay_share(&record),
-            Some(record) => self.replay_consumer(&record),
+            Some(record) => self.replay_group(&record),
             None => {}
         }
         Ok(())
@@ -252,6 +269,7 @@ impl Machine for Groups {
             | Change::Classic(..)
             | Change::Share(..)
             | Change::Consumer(..)
+            | Change::Streams(..)
             | Change::Claim(..)
             | Change::Arrived(_)
             | Change::Timer(..) => Ok(None),

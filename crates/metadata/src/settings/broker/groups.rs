@@ -2,7 +2,7 @@
 
 use ottla_host::setting::{Kind, Setting, Valid};
 
-const NO_STREAMS: &str = "groups of Kafka Streams with tasks assigned by the broker are not served";
+const NO_PLUGIN: &str = "Java classes cannot be loaded, so descriptions of topologies are not stored";
 const NO_THREADS: &str = "each partition of __consumer_offsets is a task of its own on the broker's threads";
 const NO_BUFFERS: &str = "a batch in the making is freed when it is written";
 const INLINE: &str = "partitions are assigned on the task of the group's partition";
@@ -10,7 +10,7 @@ const INLINE: &str = "partitions are assigned on the task of the group's partiti
 /// The rows, one a line.
 #[rustfmt::skip]
 pub(super) const ROWS: &[Setting] = &[
-    Setting::new("group.coordinator.rebalance.protocols", Kind::List, "classic,consumer,streams").valid(Valid::Several(&["consumer", "classic", "share", "streams"])).doc("Protocols that groups may use: classic always, consumer (KIP-848)."),
+    Setting::new("group.coordinator.rebalance.protocols", Kind::List, "classic,consumer,streams").valid(Valid::Several(&["consumer", "classic", "share", "streams"])).doc("Protocols that groups may use: classic always, consumer (KIP-848), streams (KIP-1071)."),
     Setting::new("group.coordinator.threads", Kind::Int, "4").valid(Valid::AtLeast(1)).high().without_effect(NO_THREADS),
     Setting::new("group.coordinator.background.threads", Kind::Int, "2").valid(Valid::AtLeast(1)).high().without_effect(NO_THREADS),
     Setting::new("group.coordinator.append.linger.ms", Kind::Int, "-1").valid(Valid::AtLeast(-1)).doc("How long records of groups wait for more of them before they are written together; -1 as long as requests wait."),
@@ -42,26 +42,26 @@ pub(super) const ROWS: &[Setting] = &[
     Setting::new("group.consumer.max.assignment.interval.ms", Kind::Int, "15000").valid(Valid::AtLeast(0)).doc("Greatest value that a group's own consumer.assignment.interval.ms may have."),
     Setting::new("group.consumer.assignor.offload.enable", Kind::Boolean, "true").cluster_wide().internal().without_effect(INLINE),
     Setting::new("group.consumer.regex.refresh.interval.ms", Kind::Int, "600000").valid(Valid::AtLeast(10_000)).internal().doc("Least time between two looks at which topics the patterns of a group match."),
-    Setting::new("group.streams.session.timeout.ms", Kind::Int, "45000").valid(Valid::AtLeast(1)).without_effect(NO_STREAMS),
-    Setting::new("group.streams.min.session.timeout.ms", Kind::Int, "45000").valid(Valid::AtLeast(1)).without_effect(NO_STREAMS),
-    Setting::new("group.streams.max.session.timeout.ms", Kind::Int, "60000").valid(Valid::AtLeast(1)).without_effect(NO_STREAMS),
-    Setting::new("group.streams.heartbeat.interval.ms", Kind::Int, "5000").valid(Valid::AtLeast(1)).without_effect(NO_STREAMS),
-    Setting::new("group.streams.min.heartbeat.interval.ms", Kind::Int, "5000").valid(Valid::AtLeast(1)).without_effect(NO_STREAMS),
-    Setting::new("group.streams.max.heartbeat.interval.ms", Kind::Int, "15000").valid(Valid::AtLeast(1)).without_effect(NO_STREAMS),
-    Setting::new("group.streams.max.size", Kind::Int, "2147483647").valid(Valid::AtLeast(1)).without_effect(NO_STREAMS),
-    Setting::new("group.streams.num.standby.replicas", Kind::Int, "0").valid(Valid::AtLeast(0)).without_effect(NO_STREAMS),
-    Setting::new("group.streams.max.standby.replicas", Kind::Int, "2").valid(Valid::AtLeast(0)).without_effect(NO_STREAMS),
-    Setting::new("group.streams.initial.rebalance.delay.ms", Kind::Int, "3000").valid(Valid::AtLeast(0)).without_effect(NO_STREAMS),
-    Setting::new("group.streams.assignment.interval.ms", Kind::Int, "1000").valid(Valid::AtLeast(0)).cluster_wide().without_effect(NO_STREAMS),
-    Setting::new("group.streams.min.assignment.interval.ms", Kind::Int, "0").valid(Valid::AtLeast(0)).without_effect(NO_STREAMS),
-    Setting::new("group.streams.max.assignment.interval.ms", Kind::Int, "15000").valid(Valid::AtLeast(0)).without_effect(NO_STREAMS),
-    Setting::new("group.streams.assignors", Kind::List, "sticky").without_effect(NO_STREAMS),
-    Setting::new("group.streams.assignor.offload.enable", Kind::Boolean, "true").cluster_wide().internal().without_effect(NO_STREAMS),
-    Setting::new("group.streams.task.offset.interval.ms", Kind::Int, "60000").valid(Valid::AtLeast(1)).internal().without_effect(NO_STREAMS),
-    Setting::new("group.streams.min.task.offset.interval.ms", Kind::Int, "15000").valid(Valid::AtLeast(1)).internal().without_effect(NO_STREAMS),
-    Setting::new("group.streams.num.warmup.replicas", Kind::Int, "2").valid(Valid::AtLeast(0)).internal().without_effect(NO_STREAMS),
-    Setting::new("group.streams.max.warmup.replicas", Kind::Int, "20").valid(Valid::AtLeast(0)).internal().without_effect(NO_STREAMS),
-    Setting::new("group.streams.rack.aware.assignment.tags", Kind::List, "").low().without_effect(NO_STREAMS),
-    Setting::new("group.streams.topology.description.plugin.class", Kind::Class, "").null().without_effect(NO_STREAMS),
-    Setting::new("group.streams.acceptable.recovery.lag", Kind::Long, "10000").valid(Valid::AtLeast(0)).internal().without_effect(NO_STREAMS),
+    Setting::new("group.streams.session.timeout.ms", Kind::Int, "45000").valid(Valid::AtLeast(1)).doc("Silence after which a member of a streams group counts as gone."),
+    Setting::new("group.streams.min.session.timeout.ms", Kind::Int, "45000").valid(Valid::AtLeast(1)).doc("Least streams.session.timeout.ms that a group may set."),
+    Setting::new("group.streams.max.session.timeout.ms", Kind::Int, "60000").valid(Valid::AtLeast(1)).doc("Greatest streams.session.timeout.ms that a group may set."),
+    Setting::new("group.streams.heartbeat.interval.ms", Kind::Int, "5000").valid(Valid::AtLeast(1)).doc("Time between two heartbeats of a member of a streams group."),
+    Setting::new("group.streams.min.heartbeat.interval.ms", Kind::Int, "5000").valid(Valid::AtLeast(1)).doc("Least streams.heartbeat.interval.ms that a group may set."),
+    Setting::new("group.streams.max.heartbeat.interval.ms", Kind::Int, "15000").valid(Valid::AtLeast(1)).doc("Greatest streams.heartbeat.interval.ms that a group may set."),
+    Setting::new("group.streams.max.size", Kind::Int, "2147483647").valid(Valid::AtLeast(1)).doc("Most members of a streams group."),
+    Setting::new("group.streams.num.standby.replicas", Kind::Int, "0").valid(Valid::AtLeast(0)).doc("Standby tasks for each task with state in a streams group."),
+    Setting::new("group.streams.max.standby.replicas", Kind::Int, "2").valid(Valid::AtLeast(0)).doc("Greatest streams.num.standby.replicas that a group may set."),
+    Setting::new("group.streams.initial.rebalance.delay.ms", Kind::Int, "3000").valid(Valid::AtLeast(0)).doc("Time for which the first members of a streams group wait for others."),
+    Setting::new("group.streams.assignment.interval.ms", Kind::Int, "1000").valid(Valid::AtLeast(0)).cluster_wide().doc("Least time between two assignments of a streams group."),
+    Setting::new("group.streams.min.assignment.interval.ms", Kind::Int, "0").valid(Valid::AtLeast(0)).doc("Least streams.assignment.interval.ms that a group may set."),
+    Setting::new("group.streams.max.assignment.interval.ms", Kind::Int, "15000").valid(Valid::AtLeast(0)).doc("Greatest streams.assignment.interval.ms that a group may set."),
+    Setting::new("group.streams.assignors", Kind::List, "sticky").doc("Assignors that a streams group may use; there is only sticky."),
+    Setting::new("group.streams.assignor.offload.enable", Kind::Boolean, "true").cluster_wide().internal().without_effect(INLINE),
+    Setting::new("group.streams.task.offset.interval.ms", Kind::Int, "60000").valid(Valid::AtLeast(1)).internal().doc("Time between two reports of task offsets by a member of a streams group."),
+    Setting::new("group.streams.min.task.offset.interval.ms", Kind::Int, "15000").valid(Valid::AtLeast(1)).internal().doc("Least streams.task.offset.interval.ms that a group may set."),
+    Setting::new("group.streams.num.warmup.replicas", Kind::Int, "2").valid(Valid::AtLeast(0)).internal().doc("Most tasks of a streams group that warm up at once; with 0, tasks move without a warm-up."),
+    Setting::new("group.streams.max.warmup.replicas", Kind::Int, "20").valid(Valid::AtLeast(0)).internal().doc("Greatest streams.num.warmup.replicas that a group may set."),
+    Setting::new("group.streams.rack.aware.assignment.tags", Kind::List, "").low().doc("Client tags over whose values the standby tasks of a streams group are spread."),
+    Setting::new("group.streams.topology.description.plugin.class", Kind::Class, "").null().without_effect(NO_PLUGIN),
+    Setting::new("group.streams.acceptable.recovery.lag", Kind::Long, "10000").valid(Valid::AtLeast(0)).internal().doc("Records that a task of a streams group may still have to restore when it moves."),
 ];

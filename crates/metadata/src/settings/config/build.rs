@@ -6,6 +6,7 @@ mod groups;
 mod quorum;
 mod selection;
 mod shares;
+mod streams;
 mod transactions;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -130,7 +131,7 @@ pub(super) fn build(given: &Configs, mut warnings: Vec<String>) -> Result<Broker
         quota_windows: windows(read, "quota.window.num", "quota.window.size.seconds"),
         replication_windows: windows(read, "replication.quota.window.num", "replication.quota.window.size.seconds"),
         mutation_windows: windows(read, "controller.quota.window.num", "controller.quota.window.size.seconds"),
-        groups: groups::groups(read)?,
+        groups: groups::groups(read, streams::streams_groups(read)?)?,
         shares: shares::shares(read)?,
         transactions: transactions::transactions(read),
         cleaner: cleaner::cleaner(read),

@@ -16,6 +16,8 @@ pub struct DurationRange {
 pub struct GroupsConfig {
     /// `group.coordinator.rebalance.protocols` names `consumer`.
     pub consumer_protocol: bool,
+    /// `group.coordinator.rebalance.protocols` names `streams`.
+    pub streams_protocol: bool,
     /// `group.coordinator.append.linger.ms`; None for -1, as long as commands wait.
     pub append_linger: Option<Duration>,
     /// `group.min.session.timeout.ms` and `group.max.session.timeout.ms`.
@@ -26,6 +28,8 @@ pub struct GroupsConfig {
     pub classic_size_max: usize,
     /// KIP-848 groups.
     pub consumer: ConsumerGroupsConfig,
+    /// KIP-1071 groups.
+    pub streams: StreamsGroupsConfig,
     /// Committed offsets.
     pub offsets: OffsetsConfig,
 }
@@ -53,6 +57,67 @@ pub struct ConsumerGroupsConfig {
     pub assignment_interval_range: DurationRange,
     /// `group.consumer.regex.refresh.interval.ms`.
     pub regex_refresh: Duration,
+}
+
+/// The broker's settings of streams groups. A group's own settings change some of them within the bounds.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct StreamsGroupsConfig {
+    /// `group.streams.session.timeout.ms`.
+    pub session: Duration,
+    /// `group.streams.min.session.timeout.ms` and `max`.
+    pub session_range: DurationRange,
+    /// `group.streams.heartbeat.interval.ms`.
+    pub heartbeat: Duration,
+    /// `group.streams.min.heartbeat.interval.ms` and `max`.
+    pub heartbeat_range: DurationRange,
+    /// `group.streams.max.size`.
+    pub size_max: usize,
+    /// `group.streams.initial.rebalance.delay.ms`.
+    pub initial_delay: Duration,
+    /// `group.streams.assignment.interval.ms`.
+    pub assignment_interval: Duration,
+    /// `group.streams.min.assignment.interval.ms` and `max`.
+    pub assignment_interval_range: DurationRange,
+    /// `group.streams.task.offset.interval.ms`.
+    pub task_offset_interval: Duration,
+    /// `group.streams.min.task.offset.interval.ms`.
+    pub task_offset_interval_min: Duration,
+    /// `group.streams.num.standby.replicas`.
+    pub standbys: usize,
+    /// `group.streams.max.standby.replicas`.
+    pub standbys_max: usize,
+    /// `group.streams.num.warmup.replicas`.
+    pub warmups: usize,
+    /// `group.streams.max.warmup.replicas`.
+    pub warmups_max: usize,
+    /// `group.streams.acceptable.recovery.lag`, in records.
+    pub acceptable_lag: i64,
+    /// `group.streams.rack.aware.assignment.tags`.
+    pub tags: Vec<String>,
+}
+
+impl Default for StreamsGroupsConfig {
+    fn default() -> StreamsGroupsConfig {
+        let seconds = Duration::from_secs;
+        StreamsGroupsConfig {
+            session: seconds(45),
+            session_range: DurationRange { min: seconds(45), max: seconds(60) },
+            heartbeat: seconds(5),
+            heartbeat_range: DurationRange { min: seconds(5), max: seconds(15) },
+            size_max: i32::MAX as usize,
+            initial_delay: seconds(3),
+            assignment_interval: seconds(1),
+            assignment_interval_range: DurationRange { min: seconds(0), max: seconds(15) },
+            task_offset_interval: seconds(60),
+            task_offset_interval_min: seconds(15),
+            standbys: 0,
+            standbys_max: 2,
+            warmups: 2,
+            warmups_max: 20,
+            acceptable_lag: 10_000,
+            tags: Vec::new(),
+        }
+    }
 }
 
 /// Committed offsets and their coordinators.

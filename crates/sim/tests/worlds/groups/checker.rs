@@ -1,6 +1,8 @@
 //! What must hold of committed offsets, whoever owns their partitions.
 
 use ottla_coordinator::group::Record;
+use ottla_coordinator::group::streams::Role;
+use ottla_messages::records::group::StreamsGroupCurrentMemberAssignmentValue as Current;
 use ottla_wire::batch::{Batches, ValidBatch};
 use std::collections::BTreeMap;
 
@@ -54,6 +56,7 @@ impl Checker {
             }
             *before = offset;
         });
+        check_tasks(log);
         self.handovers = self.handovers.max(handovers);
         for (partition, told) in &self.told {
             let logged = last.get(partition).map_or(-1, |(_, offset)| *offset);
@@ -62,14 +65,60 @@ impl Checker {
     }
 }
 
+/// A member of a streams group gets a task only when no other runs it, and no other of its process has it in any role.
+fn check_tasks(log: &[u8]) {
+    let mut processes: BTreeMap<String, String> = BTreeMap::new();
+    let mut held: BTreeMap<String, Vec<(i32, Role)>> = BTreeMap::new();
+    each_record(log, |record| match record {
+        Record::StreamsMember(key, Some(value)) => {
+            drop(processes.insert(key.member_id.into(), value.process_id.into()))
+        }
+        Record::StreamsMemberCurrent(key, None) => drop(held.remove(&*key.member_id)),
+        Record::StreamsMemberCurrent(key, Some(value)) => {
+            let (member, own) = (key.member_id.into_owned(), tasks(&value));
+            for (other, theirs) in held.iter().filter(|(other, _)| **other != member) {
+                let is_sibling = processes[other] == processes[&member];
+                let clashes = |(task, role): &&(i32, Role)| {
+                    theirs
+                        .iter()
+                        .any(|(same, their)| same == task && (is_sibling || [*role, *their] == [Role::Active; 2]))
+                };
+                assert_eq!(own.iter().find(clashes), None, "{member} has a task that {other} has not released");
+            }
+            held.insert(member, own);
+        }
+        _ => {}
+    });
+}
+
+/// Returns the tasks that a member has or may still run.
+fn tasks(value: &Current<'_>) -> Vec<(i32, Role)> {
+    let lists = [
+        [&value.active_tasks, &value.active_tasks_pending_revocation],
+        [&value.standby_tasks, &value.standby_tasks_pending_revocation],
+        [&value.warmup_tasks, &value.warmup_tasks_pending_revocation],
+    ];
+    let mut tasks = Vec::new();
+    for (role, lists) in Role::ALL.into_iter().zip(lists) {
+        tasks.extend(lists.into_iter().flatten().flat_map(|list| &list.partitions).map(|task| (*task, role)));
+    }
+    tasks
+}
+
 fn each_commit(log: &[u8], mut visit: impl FnMut(i32, i64, &str)) {
+    each_record(log, |record| {
+        if let Record::Offset(key, Some(value)) = record {
+            visit(key.partition, value.offset, &value.metadata);
+        }
+    });
+}
+
+fn each_record(log: &[u8], mut visit: impl FnMut(Record<'_>)) {
     for (_, batch) in Batches::new(log).map(|found| found.unwrap()) {
         let batch = ValidBatch::trusted(batch).unwrap();
         for record in batch.records(&mut Vec::new(), 1 << 20).unwrap() {
             let record = record.unwrap();
-            if let Some(Record::Offset(key, Some(value))) = Record::decode(record.key.unwrap(), record.value).unwrap() {
-                visit(key.partition, value.offset, &value.metadata);
-            }
+            Record::decode(record.key.unwrap(), record.value).unwrap().into_iter().for_each(&mut visit);
         }
     }
 }

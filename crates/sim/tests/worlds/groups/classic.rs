@@ -27,7 +27,7 @@ impl Classic {
         Classic { member, partitions, id: Arc::default(), generation: -1, ids: 0 }
     }
 
-    pub(super) async fn run(mut self) {
+    pub(super) async fn run(&mut self) {
         loop {
             match self.join().await {
                 Ok(()) => self.work().await,

@@ -1,4 +1,4 @@
-//! What members of both protocols have in common: the way to the coordinator, what they own, what they have handled.
+//! What members of all protocols have in common: the way to the coordinator, what they own, what they have handled.
 
 use super::checker::Checker;
 use super::hub::Hub;
@@ -15,6 +15,7 @@ use std::time::Duration;
 
 pub(super) const GROUP: &str = "readers";
 pub(super) const TOPIC: &str = "orders";
+pub(super) const CHANGELOG: &str = "readers-changelog";
 pub(super) const TOPIC_ID: Uuid = Uuid([7; 16]);
 pub(super) const SESSION_MS: i32 = 6_000;
 pub(super) const REBALANCE_MS: i32 = 9_000;

@@ -8,5 +8,6 @@ mod held_up;
 mod hub;
 mod member;
 mod story;
+mod streams;
 
-pub(crate) use story::run;
+pub(crate) use story::{run, run_streams};

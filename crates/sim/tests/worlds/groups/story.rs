@@ -4,7 +4,8 @@ use super::checker::Checker;
 use super::classic::Classic;
 use super::consumer::Consumer;
 use super::hub::{Hub, Setup};
-use super::member::{Current, GROUP, Member, TOPIC, TOPIC_ID};
+use super::member::{CHANGELOG, Current, GROUP, Member, SESSION_MS, TOPIC, TOPIC_ID};
+use super::streams;
 use crate::Totals;
 use ottla_coordinator::group::{Answer, Command, GroupSettings};
 use ottla_coordinator::runtime::RuntimeSettings;
@@ -24,6 +25,17 @@ const OPENINGS_MAX: usize = 50;
 /// Time in which a group must settle once nothing goes wrong any more.
 const SETTLES_WITHIN: Duration = Duration::from_secs(120);
 
+/// Time in which every task of a streams group must be assigned once its members are awake and nothing goes wrong.
+const ASSIGNS_WITHIN: Duration = Duration::from_secs(30);
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Protocol {
+    Classic,
+    Consumer,
+    /// The members begin as classic ones.
+    Streams,
+}
+
 struct Story {
     sim: Sim,
     node: Node,
@@ -33,13 +45,13 @@ struct Story {
     checker: Arc<Mutex<Checker>>,
     epoch: i32,
     partitions: i32,
-    is_classic: bool,
+    protocol: Protocol,
     rates: FaultRates,
 }
 
 fn image(partitions: i32) -> Arc<Image> {
     let mut image = Image::default();
-    for (name, topic_id) in [(TOPIC, TOPIC_ID), ("__consumer_offsets", Uuid([9; 16]))] {
+    for (name, topic_id) in [(TOPIC, TOPIC_ID), (CHANGELOG, Uuid([8; 16])), ("__consumer_offsets", Uuid([9; 16]))] {
         let topic = MetadataRecord::Topic(TopicRecord { name: name.into(), topic_id });
         image.apply(&[topic]).unwrap();
         for partition_id in 0..partitions {
@@ -59,6 +71,15 @@ fn image(partitions: i32) -> Arc<Image> {
 
 /// Runs a seed to its end; panics on the first thing that does not hold.
 pub(crate) async fn run(sim: Sim) -> Totals {
+    run_with(sim, None).await
+}
+
+/// As [`run`], with an application that moves to a streams group.
+pub(crate) async fn run_streams(sim: Sim) -> Totals {
+    run_with(sim, Some(Protocol::Streams)).await
+}
+
+async fn run_with(sim: Sim, protocol: Option<Protocol>) -> Totals {
     let mut random = sim.random("story");
     let is_durable = random.coin();
     let partitions = 1 + random.below(6) as i32;
@@ -68,6 +89,8 @@ pub(crate) async fn run(sim: Sim) -> Totals {
     settings.consumer.session = Duration::from_secs(6);
     settings.consumer.session_range.min = Duration::from_secs(1);
     settings.consumer.assignment_interval = Duration::ZERO;
+    settings.streams.session = Duration::from_secs(6);
+    settings.streams.standbys = sim.random("standbys").index(3);
     let linger = [None, None, Some(Duration::ZERO), Some(Duration::from_millis(5))][random.index(4)];
     let setup = Setup {
         config: Arc::new(config),
@@ -77,9 +100,9 @@ pub(crate) async fn run(sim: Sim) -> Totals {
     };
     let rates = FaultRates { short_write: 2_000, write_error: 20, early_writeback: 50_000, ..FaultRates::default() };
     let node = sim.node("broker");
-    let is_classic = random.coin();
+    let protocol = protocol.unwrap_or_else(|| if random.coin() { Protocol::Classic } else { Protocol::Consumer });
     let (current, checker) = (Current::default(), Arc::default());
-    let mut story = Story { sim, node, random, setup, current, checker, epoch: 0, partitions, is_classic, rates };
+    let mut story = Story { sim, node, random, setup, current, checker, epoch: 0, partitions, protocol, rates };
     story.open().await;
     let members = 1 + story.random.index(4) as u32;
     let calm = story.start_members(members);
@@ -99,10 +122,18 @@ impl Story {
         for number in 0..count {
             let mut member = Member::new(&self.sim, &self.current, &self.checker, number);
             member.calm = Arc::clone(&calm);
-            if self.is_classic {
-                self.sim.spawn("classic member", Classic::new(member, self.partitions).run());
-            } else {
-                self.sim.spawn("member", Consumer::new(member).run());
+            let partitions = self.partitions;
+            match self.protocol {
+                Protocol::Classic => {
+                    self.sim.spawn("classic member", async move { Classic::new(member, partitions).run().await });
+                }
+                Protocol::Consumer => {
+                    self.sim.spawn("member", Consumer::new(member).run());
+                }
+                Protocol::Streams => {
+                    let classic_for = Duration::from_millis(member.random.below(12_000));
+                    self.sim.spawn("stream thread", streams::migrate(member, partitions, classic_for));
+                }
             }
         }
         calm
@@ -215,7 +246,9 @@ impl Story {
 
     /// Waits for the group to settle, and looks a last time.
     async fn settle(mut self, members: u32) -> Totals {
-        let deadline = self.sim.now() + SETTLES_WITHIN;
+        let longest_sleep = Duration::from_millis(3 * SESSION_MS as u64);
+        let within = if self.protocol == Protocol::Streams { longest_sleep + ASSIGNS_WITHIN } else { SETTLES_WITHIN };
+        let deadline = self.sim.now() + within;
         loop {
             self.ensure_up().await;
             self.node.disk().set_rates(FaultRates::default());
@@ -227,7 +260,11 @@ impl Story {
         }
         self.crash_now();
         self.ensure_up().await;
-        self.sim.meet(if self.is_classic { "classic group" } else { "KIP-848 group" });
+        self.sim.meet(match self.protocol {
+            Protocol::Classic => "classic group",
+            Protocol::Consumer => "KIP-848 group",
+            Protocol::Streams => "streams group",
+        });
         let checker = self.checker.lock();
         for _ in 0..checker.handovers {
             self.sim.meet("hand-over");
@@ -239,9 +276,10 @@ impl Story {
     async fn is_settled(&self, members: u32) -> bool {
         let hub = self.current.lock().clone();
         let Some(hub) = hub else { return false };
-        let listed = match self.is_classic {
-            true => Command::DescribeClassic(vec![GROUP.into()]),
-            false => Command::DescribeConsumer(vec![GROUP.into()]),
+        let listed = match self.protocol {
+            Protocol::Classic => Command::DescribeClassic(vec![GROUP.into()]),
+            Protocol::Consumer => Command::DescribeConsumer(vec![GROUP.into()]),
+            Protocol::Streams => Command::DescribeStreams(vec![GROUP.into()]),
         };
         let shard = hub.shard.clone();
         drop(hub);
@@ -251,6 +289,12 @@ impl Story {
                 Err(_) => return false,
             },
             Ok(Answer::DescribedConsumer(groups)) => (groups[0].state.to_owned(), groups[0].members.len()),
+            Ok(Answer::DescribedStreams(groups)) => match &groups[0] {
+                Ok(group) if group.members.iter().all(|one| one.member.assigned == one.target) => {
+                    (group.state.to_owned(), group.members.len())
+                }
+                Ok(_) | Err(_) => return false,
+            },
             Ok(_) | Err(_) => return false,
         };
         let owned: Vec<i32> = self.checker.lock().owned.keys().map(|(_, partition)| *partition).collect();

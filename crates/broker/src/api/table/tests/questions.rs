@@ -23,6 +23,9 @@ use ottla_messages::{
     sync_group as sg, txn_offset_commit as toc, unregister_broker as ub, unregister_controller as uc,
     update_features as uf, update_raft_voter as urv, vote as v, write_txn_markers as wtm,
 };
+use ottla_messages::{
+    streams_group_describe as stgd, streams_group_heartbeat as stgh, streams_group_topology_description_update as stgu,
+};
 use ottla_wire::{ApiVersion, Cursor, Encoder, ErrorCode, Uuid};
 
 /// A request, and how its response is read.
@@ -226,6 +229,15 @@ pub(super) fn about(key: ApiKey, version: ApiVersion, name: &'static str, id: Uu
         }
         ApiKey::ConsumerGroupDescribe => {
             ask!(cgd::ConsumerGroupDescribeRequest { group_ids: vec![name()], ..Default::default() })
+        }
+        ApiKey::StreamsGroupHeartbeat => {
+            ask!(stgh::StreamsGroupHeartbeatRequest { group_id: name(), ..Default::default() })
+        }
+        ApiKey::StreamsGroupDescribe => {
+            ask!(stgd::StreamsGroupDescribeRequest { group_ids: vec![name()], ..Default::default() })
+        }
+        ApiKey::StreamsGroupTopologyDescriptionUpdate => {
+            ask!(stgu::StreamsGroupTopologyDescriptionUpdateRequest { group_id: name(), ..Default::default() })
         }
         ApiKey::ListGroups => ask!(lig::ListGroupsRequest::default()),
         ApiKey::DeleteGroups => ask!(dg::DeleteGroupsRequest { groups_names: vec![name()] }),

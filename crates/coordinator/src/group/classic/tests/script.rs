@@ -239,6 +239,7 @@ impl Scene {
             | Change::Arrived(_)
             | Change::Classic(..)
             | Change::Consumer(..)
+            | Change::Streams(..)
             | Change::Image(_)
             | Change::Share(..)
             | Change::Timer(..) => Ok(()),
@@ -356,6 +357,8 @@ fn answered(answer: &group::Answer) -> String {
         | group::Answer::Offsets(_)
         | group::Answer::DescribedConsumer(_)
         | group::Answer::Share(_)
+        | group::Answer::Streams(_)
+        | group::Answer::DescribedStreams(_)
         | group::Answer::Surveyed(_) => panic!("no answer of a classic group"),
     }
 }

@@ -1,16 +1,15 @@
 //! The topic metadata of a group: ids, partition counts, and a hash of everything that an assignment depends on.
 
 use ottla_metadata::{Image, Topic};
-use std::sync::Arc;
 use twox_hash::XxHash3_64;
 
 /// Version of the layout below.
 const MAGIC: u8 = 0;
 
 /// Returns the hash of a group's topics, as Kafka stores it in the group's record. Unknown topics are skipped.
-pub(crate) fn metadata_hash<'a>(names: impl Iterator<Item = &'a Arc<str>>, image: &Image) -> i64 {
+pub(crate) fn metadata_hash(names: impl Iterator<Item = impl AsRef<str>>, image: &Image) -> i64 {
     let mut bytes = Vec::new();
-    for topic in names.filter_map(|name| image.topic(name)) {
+    for topic in names.filter_map(|name| image.topic(name.as_ref())) {
         bytes.extend_from_slice(&topic_hash(topic, image).to_le_bytes());
     }
     if bytes.is_empty() { 0 } else { XxHash3_64::oneshot(&bytes).cast_signed() }

@@ -4,5 +4,5 @@ mod assignors;
 mod beside_kafka;
 mod hashes;
 pub(in crate::group) mod scene;
-mod script;
+pub(in crate::group) mod script;
 mod walks;

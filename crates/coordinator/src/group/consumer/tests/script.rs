@@ -21,40 +21,40 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// One command with its words: `verb key=value … flag`.
-pub(super) struct Words<'a> {
-    pub(super) verb: &'a str,
+pub(in crate::group) struct Words<'a> {
+    pub(in crate::group) verb: &'a str,
     values: BTreeMap<&'a str, &'a str>,
 }
 
 impl<'a> Words<'a> {
-    pub(super) fn parse(line: &'a str) -> Words<'a> {
+    pub(in crate::group) fn parse(line: &'a str) -> Words<'a> {
         let mut words = line.split_whitespace();
         let verb = words.next().unwrap_or_default();
         let values = words.map(|word| word.split_once('=').unwrap_or((word, ""))).collect();
         Words { verb, values }
     }
 
-    pub(super) fn text(&self, key: &str) -> Option<&'a str> {
+    pub(in crate::group) fn text(&self, key: &str) -> Option<&'a str> {
         self.values.get(key).copied()
     }
 
-    pub(super) fn shared(&self, key: &str) -> Option<Arc<str>> {
+    pub(in crate::group) fn shared(&self, key: &str) -> Option<Arc<str>> {
         self.text(key).map(Arc::from)
     }
 
-    pub(super) fn number<T: FromStr>(&self, key: &str) -> Option<T> {
+    pub(in crate::group) fn number<T: FromStr>(&self, key: &str) -> Option<T> {
         self.text(key).map(|text| text.parse().unwrap_or_else(|_| panic!("{key}={text} in {}", self.verb)))
     }
 
-    pub(super) fn need<T: FromStr>(&self, key: &str) -> T {
+    pub(in crate::group) fn need<T: FromStr>(&self, key: &str) -> T {
         self.number(key).unwrap_or_else(|| panic!("{} needs {key}", self.verb))
     }
 
-    pub(super) fn list(&self, key: &str) -> Option<Vec<Arc<str>>> {
+    pub(in crate::group) fn list(&self, key: &str) -> Option<Vec<Arc<str>>> {
         self.text(key).map(|text| text.split(',').filter(|name| !name.is_empty()).map(Arc::from).collect())
     }
 
-    pub(super) fn group(&self) -> Arc<str> {
+    pub(in crate::group) fn group(&self) -> Arc<str> {
         self.shared("g").unwrap_or_else(|| "g".into())
     }
 }
@@ -97,7 +97,7 @@ fn name_of(id: &Uuid) -> String {
     if id.0[15] == 0 { name } else { format!("{name}{}", id.0[15]) }
 }
 
-pub(super) fn partitions_text(partitions: &Partitions) -> String {
+pub(in crate::group) fn partitions_text(partitions: &Partitions) -> String {
     let topic = |(id, list): (&Uuid, &[i32])| {
         let list: Vec<String> = list.iter().map(ToString::to_string).collect();
         format!("{}:{}", name_of(id), list.join(","))
@@ -124,7 +124,7 @@ fn maybe<T: std::fmt::Display>(text: &mut String, name: &str, value: Option<T>) 
 }
 
 /// A record in a line.
-pub(super) fn record_text(record: &Record<'_>) -> String {
+pub(in crate::group) fn record_text(record: &Record<'_>) -> String {
     match record {
         Record::Consumer(_, Some(value)) => format!("epoch {}", value.epoch),
         Record::Consumer(_, None) => "no epoch".to_owned(),
@@ -191,7 +191,7 @@ fn beat_text(beat: &Beat) -> String {
     text
 }
 
-pub(super) fn fault_text(fault: &Fault) -> String {
+pub(in crate::group) fn fault_text(fault: &Fault) -> String {
     format!("{}: {fault}", fault.code().name())
 }
 
@@ -200,7 +200,7 @@ fn lines(records: &[Record<'_>]) -> String {
 }
 
 impl Scene {
-    fn run(&mut self, line: &str) -> String {
+    pub(in crate::group) fn run(&mut self, line: &str) -> String {
         let words = Words::parse(line);
         match words.verb {
             "topic" => self.topic(words.text("t").unwrap(), words.need("n"), words.number("id").unwrap_or(0)),
@@ -303,7 +303,7 @@ impl Scene {
 }
 
 /// JoinGroup, SyncGroup, Heartbeat and LeaveGroup as words.
-fn classic_command(words: &Words<'_>, image: &Image) -> classic::Command {
+pub(in crate::group) fn classic_command(words: &Words<'_>, image: &Image) -> classic::Command {
     let group = words.group();
     let who =
         classic::Identity { member_id: words.shared("m").unwrap_or_default(), instance_id: words.shared("instance") };
@@ -418,35 +418,6 @@ fn classic_text(answer: &Result<group::Answer, Fault>) -> String {
     }
 }
 
-/// Runs a script; answers it with what came out. `settings` in its first command changes Kafka's defaults.
-fn play(script: &str) -> String {
-    let mut scene = Scene::new(settings(&Words::parse("settings")));
-    let mut played = String::new();
-    let mut skipping = false;
-    for line in script.lines() {
-        if skipping {
-            skipping = !line.is_empty();
-        }
-        if skipping {
-            continue;
-        }
-        played.push_str(line);
-        played.push('\n');
-        if line.is_empty() || line.starts_with('#') {
-            continue;
-        }
-        if let Some(words) = line.strip_prefix("settings ") {
-            scene = Scene::new(settings(&Words::parse(&format!("settings {words}"))));
-            continue;
-        }
-        played.push_str("----\n");
-        played.push_str(&scene.run(line));
-        skipping = true;
-    }
-    scene.check_loading();
-    played
-}
-
 fn settings(words: &Words<'_>) -> GroupSettings {
     let mut settings = GroupSettings::default();
     if let Some(ms) = words.number("interval") {
@@ -469,32 +440,73 @@ fn settings(words: &Words<'_>) -> GroupSettings {
 }
 
 impl Words<'_> {
-    pub(super) fn has(&self, key: &str) -> bool {
+    pub(in crate::group) fn has(&self, key: &str) -> bool {
         self.values.contains_key(key)
     }
 }
 
-/// A command without its outcome is followed by an empty line; the outcome ends at the next one.
-#[expect(clippy::disallowed_methods, reason = "scripts are part of the source, not of a node's disk")]
-fn check(name: &str) {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/group/consumer/scripts").join(name);
-    let script = std::fs::read_to_string(&path).unwrap();
-    let played = play(&script);
-    if std::env::var_os("OTTLA_REWRITE_SCRIPTS").is_some() {
-        std::fs::write(&path, played).unwrap();
-        return;
+/// Plays the scripts of one kind of group.
+pub(in crate::group) struct Player {
+    /// The kind's folder.
+    pub folder: &'static str,
+    /// Reads a line `settings …`, which begins a new scene.
+    pub settings: fn(&Words<'_>) -> GroupSettings,
+    /// Runs a command and returns its outcome.
+    pub run: fn(&mut Scene, &str) -> String,
+}
+
+impl Player {
+    /// A command without its outcome is followed by an empty line; the outcome ends at the next one.
+    #[expect(clippy::disallowed_methods, reason = "scripts are part of the source, not of a node's disk")]
+    pub(in crate::group) fn check(&self, name: &str) {
+        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("src/group/{}/scripts", self.folder)).join(name);
+        let script = std::fs::read_to_string(&path).unwrap();
+        let played = self.play(&script);
+        if std::env::var_os("OTTLA_REWRITE_SCRIPTS").is_some() {
+            std::fs::write(&path, played).unwrap();
+            return;
+        }
+        for (at, (expected, found)) in script.lines().zip(played.lines()).enumerate() {
+            assert_eq!(expected, found, "{name}:{}", at + 1);
+        }
+        assert_eq!(script, played, "{name}");
     }
-    for (at, (expected, found)) in script.lines().zip(played.lines()).enumerate() {
-        assert_eq!(expected, found, "{name}:{}", at + 1);
+
+    /// Runs a script; answers it with what came out. `settings` in its first command changes Kafka's defaults.
+    fn play(&self, script: &str) -> String {
+        let mut scene = Scene::new((self.settings)(&Words::parse("settings")));
+        let mut played = String::new();
+        let mut skipping = false;
+        for line in script.lines() {
+            if skipping {
+                skipping = !line.is_empty();
+            }
+            if skipping {
+                continue;
+            }
+            played.push_str(line);
+            played.push('\n');
+            if line.is_empty() || line.starts_with('#') {
+                continue;
+            }
+            if let Some(words) = line.strip_prefix("settings ") {
+                scene = Scene::new((self.settings)(&Words::parse(&format!("settings {words}"))));
+                continue;
+            }
+            played.push_str("----\n");
+            played.push_str(&(self.run)(&mut scene, line));
+            skipping = true;
+        }
+        scene.check_loading();
+        played
     }
-    assert_eq!(script, played, "{name}");
 }
 
 macro_rules! scripts {
     ($($name:ident)*) => {$(
         #[test]
         fn $name() {
-            check(concat!(stringify!($name), ".txt"));
+            Player { folder: "consumer", settings, run: Scene::run }.check(concat!(stringify!($name), ".txt"));
         }
     )*};
 }

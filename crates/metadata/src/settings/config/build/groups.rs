@@ -5,7 +5,9 @@ use std::time::Duration;
 use ottla_host::setting::Fault;
 
 use super::Given;
-use crate::settings::config::groups::{ConsumerGroupsConfig, DurationRange, GroupsConfig, OffsetsConfig};
+use crate::settings::config::groups::{
+    ConsumerGroupsConfig, DurationRange, GroupsConfig, OffsetsConfig, StreamsGroupsConfig,
+};
 
 /// Assignors that the coordinator has.
 const ASSIGNORS: [(&str, &str); 2] = [
@@ -20,7 +22,7 @@ pub(super) fn millis(read: &Given<'_>, name: &'static str) -> Duration {
 }
 
 /// Reads a range and what lies in it, as Kafka demands it.
-fn ranged(
+pub(super) fn ranged(
     read: &Given<'_>,
     name: &'static str,
     (min, max): (&'static str, &'static str),
@@ -39,7 +41,7 @@ fn ranged(
     Ok((value, range))
 }
 
-pub(super) fn groups(read: &Given<'_>) -> Result<GroupsConfig, Fault> {
+pub(super) fn groups(read: &Given<'_>, streams: StreamsGroupsConfig) -> Result<GroupsConfig, Fault> {
     let protocols = read.list("group.coordinator.rebalance.protocols");
     let has = |name: &str| protocols.iter().any(|protocol| protocol.eq_ignore_ascii_case(name));
     if !has("classic") {
@@ -56,11 +58,13 @@ pub(super) fn groups(read: &Given<'_>) -> Result<GroupsConfig, Fault> {
     let linger = read.number("group.coordinator.append.linger.ms");
     Ok(GroupsConfig {
         consumer_protocol: has("consumer"),
+        streams_protocol: has("streams"),
         append_linger: u64::try_from(linger).ok().map(Duration::from_millis),
         classic_session,
         initial_rebalance_delay: millis(read, "group.initial.rebalance.delay.ms"),
         classic_size_max: read.size("group.max.size"),
         consumer: consumer_groups(read)?,
+        streams,
         offsets: offsets(read)?,
     })
 }

@@ -1,0 +1,5 @@
+//! Tests of streams groups.
+
+mod assignor;
+mod script;
+mod text;
