@@ -10,8 +10,8 @@ import shutil
 import tempfile
 
 from . import (answers, cache, client, clients, cluster, compaction, connect, corpus, databases, dependency, exchange, figures, groups,
-               members, promises, registry, registry_figures, security, share, streams, streams_judge, streams_random, tools,
-               transactions, typed)
+               members, promises, registry, registry_figures, security, share, streams, streams_groups, streams_judge,
+               streams_random, tools, transactions, typed)
 from .bench import bench
 from .servers import Node
 from .tally import Tally
@@ -138,6 +138,8 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "databases-figures": databases.run_figures,
     "golden": _golden_lane,
     "promises": lambda _options, _folder, tally: promises.run(tally),
+    "streams-groups": streams_groups.run,
+    "streams-groups-figures": streams_groups.run_figures,
     "streams-judge": lambda _options, folder, tally: (
         streams_judge.run(folder / "scenarios", tally) and streams_random.run_round(0, folder / "random", tally)),
     "streams-random": lambda options, folder, tally: streams_random.run(options.rounds, folder, tally),
@@ -156,7 +158,8 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
 
 
 # Lanes that look for new differences or measure. They run only if they are named, so that the gate has the same result for the same tree.
-SEARCHES = {"share-figures", "streams-random", "figures", "connect-java", "connect-figures", "databases-figures", "registry-figures"}
+SEARCHES = {"share-figures", "streams-groups-figures", "streams-random", "figures", "connect-java", "connect-figures",
+            "databases-figures", "registry-figures"}
 
 # The lanes of `.ci/run`, the longest first. docs/testing.md has the reasons.
 GATE = ["answers", "connect", "registry", "java", "librdkafka", "kill9", "promises"]

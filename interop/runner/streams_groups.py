@@ -1,0 +1,215 @@
+"""The lane `streams-groups`: an application with state moves to a streams group, scales, visits Apache Kafka, and moves back."""
+import argparse
+import os
+import pathlib
+import signal
+import statistics
+import subprocess
+import time
+import urllib.request
+from collections.abc import Callable
+
+from . import cache
+from .servers import Node, free_ports, ottla_binary
+from .tally import Tally
+
+SOURCES = cache.INTEROP / "lanes" / "streams-groups"
+PATIENCE_S = 180
+SETTINGS = {
+    "group.initial.rebalance.delay.ms": "0",
+    "group.streams.initial.rebalance.delay.ms": "0",
+    "group.streams.min.heartbeat.interval.ms": "1000",
+    "group.streams.heartbeat.interval.ms": "1000",
+    "group.streams.min.task.offset.interval.ms": "1000",
+    "group.streams.task.offset.interval.ms": "1000",
+    "group.streams.acceptable.recovery.lag": "500",
+    "offsets.topic.num.partitions": "1",
+    "transaction.state.log.num.partitions": "1",
+    "log.cleaner.backoff.ms": "500",
+}
+
+# Returns the command line of a word count from `lines` to `word-counts`, given a file of settings. SIGTERM closes it.
+Application = Callable[[pathlib.Path], list[str]]
+
+
+def java(settings: pathlib.Path) -> list[str]:
+    """The word count of Kafka Streams."""
+    return [*cache.java_program(SOURCES, "WordCount", "streams"), str(settings)]
+
+
+APPLICATIONS: dict[str, Application] = {"Kafka Streams": java}
+
+
+def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
+    """Tells the story with each application, or with those whose names hold `--only`."""
+    chosen = [name for name in APPLICATIONS if (options.only or "") in name]
+    return all(Story(folder / name.replace(" ", "-"), name).run(tally) for name in chosen)
+
+
+class Story:
+    """One broker, instances of one application, and a witness that feeds them and checks every count."""
+
+    def __init__(self, folder: pathlib.Path, name: str) -> None:
+        self.name = name
+        self.http = f"127.0.0.1:{free_ports(1)[0]}"
+        self.node = Node(folder, SETTINGS | {"ottla.http.listener": self.http})
+        self.instances: dict[str, subprocess.Popen[bytes]] = {}
+        with (folder / "witness.log").open("ab") as log:
+            command = [*cache.java_program(SOURCES, "Witness", "streams"), self.node.address]
+            self.witness = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, text=True)
+
+    def run(self, tally: Tally) -> bool:
+        """Runs the steps until one fails."""
+        steps = {
+            "counts in a classic group": self.begin,
+            "a new instance with group.protocol=streams waits for the classic one, and goes on from its offsets": self.migrate,
+            "the group survives compaction and kill -9 of the broker": self.compact_and_crash,
+            "a second instance warms up its tasks, and the other tasks never pause": self.scale,
+            "Apache Kafka opens the same group, serves it, and Ottla takes it back": self.visit_kafka,
+            "returns to the classic protocol with its offsets": self.go_back,
+        }
+        try:
+            self.node.format("ottla")
+            self.node.start("ottla")
+            return all(tally.check(f"{self.name}: {name}", step) for name, step in steps.items())
+        finally:
+            for instance in self.instances.values():
+                instance.kill()
+                instance.wait()
+            self.witness.kill()
+            self.witness.wait()
+            self.node.kill()
+
+    def begin(self) -> None:
+        self._ask("begin")
+        self._start("classic", "classic")
+        self._ask("counted")
+
+    def migrate(self) -> None:
+        self._start("first", "streams")
+        _until("a heartbeat of the new instance", lambda: "StreamsGroupHeartbeat" in self._requests())
+        self._ask("counted")
+        self._ask("listed Classic Stable")
+        self._stop("classic")
+        self._ask("settled 1")
+        self._ask("counted")
+
+    def compact_and_crash(self) -> None:
+        end = int(self._tool("get-offsets", "--topic", "__consumer_offsets").split(":")[-1])
+        self._tool("configs", "--alter", "--topic", "__consumer_offsets", "--add-config",
+                   "segment.ms=500,min.cleanable.dirty.ratio=0,delete.retention.ms=0")
+        _until("the compaction of __consumer_offsets", lambda: self._compacted_to() >= end)
+        self._change_server(self.node.kill, "ottla")
+
+    def scale(self) -> None:
+        first = self._ask("settled 1").split()[0]
+        self._start("second", "streams")
+        print(f"     {self._ask(f'handover {first}')}", flush=True)
+        self._ask("counted")
+
+    def visit_kafka(self) -> None:
+        self._change_server(self.node.stop, "kafka")
+        # Apache Kafka writes records of its own for Ottla to read.
+        self._stop("second")
+        self._ask("settled 1")
+        self._start("second", "streams")
+        self._ask("settled 2")
+        self._ask("counted")
+        self._change_server(self.node.stop, "ottla")
+
+    def go_back(self) -> None:
+        self._stop("first")
+        self._stop("second")
+        self._ask("listed Streams Empty")
+        self._start("classic", "classic")
+        self._ask("listed Classic Stable")
+        self._ask("counted")
+
+    def _change_server(self, end: Callable[[], None], server: str) -> None:
+        """The instances are frozen meanwhile, so the next server must describe the group as the last one did."""
+        self._ask(f"settled {len(self.instances)}")
+        self._signal_all(signal.SIGSTOP)
+        before = self._ask("described")
+        end()
+        self.node.start(server)
+        after = self._ask("described")
+        self._signal_all(signal.SIGCONT)
+        if before != after:
+            raise AssertionError(f"the group was {before}, and at {server} it is {after}")
+        self._ask("counted")
+
+    def _signal_all(self, number: int) -> None:
+        for instance in self.instances.values():
+            instance.send_signal(number)
+
+    def _start(self, name: str, protocol: str) -> None:
+        settings = {
+            "application.id": "word-count",
+            "bootstrap.servers": self.node.address,
+            "group.protocol": protocol,
+            "state.dir": self.node.directory / f"state-{name}",
+            "processing.guarantee": "exactly_once_v2",
+            "commit.interval.ms": 300,
+            "num.stream.threads": 1,
+        } | ({"session.timeout.ms": 10000} if protocol == "classic" else {})
+        file = self.node.directory / f"{name}.properties"
+        file.write_text("".join(f"{key}={value}\n" for key, value in settings.items()))
+        with (self.node.directory / f"{name}.log").open("ab") as log:
+            self.instances[name] = subprocess.Popen(APPLICATIONS[self.name](file), stdout=log, stderr=log)
+
+    def _stop(self, name: str) -> None:
+        self.instances[name].terminate()
+        self.instances[name].wait(PATIENCE_S)
+        del self.instances[name]
+
+    def _ask(self, command: str) -> str:
+        assert self.witness.stdin and self.witness.stdout
+        print(command, file=self.witness.stdin, flush=True)
+        verdict, _, text = self.witness.stdout.readline().strip().partition(" ")
+        if verdict != "ok":
+            raise AssertionError(f"{command}: {text or 'the witness has ended'}")
+        return text
+
+    def _tool(self, tool: str, *arguments: str) -> str:
+        return str(cache.output([ottla_binary(), tool, "--bootstrap-server", self.node.address, *arguments]))
+
+    def _requests(self) -> str:
+        with urllib.request.urlopen(f"http://{self.http}/metrics") as response:
+            return "\n".join(line for line in response.read().decode().splitlines() if "requests_total" in line)
+
+    def _compacted_to(self) -> int:
+        checkpoint = self.node.data / "cleaner-offset-checkpoint"
+        lines = checkpoint.read_text().splitlines() if checkpoint.exists() else []
+        return max((int(line.split()[2]) for line in lines if line.startswith("__consumer_offsets 0 ")), default=-1)
+
+
+def _until(what: str, holds: Callable[[], bool]) -> None:
+    deadline = time.monotonic() + PATIENCE_S
+    while not holds():
+        if time.monotonic() > deadline:
+            raise TimeoutError(f"waited in vain for {what}")
+        time.sleep(0.2)
+
+
+def run_figures(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
+    """Prints the time until 20 × `--rounds` members with ten tasks each are stable, with each server's default settings."""
+    members, runs = 20 * options.rounds, min(3, options.rounds)
+    for server in ("ottla", "kafka"):
+        node = Node(folder / server, {"offsets.topic.num.partitions": "1"})
+        node.format(server)
+        node.start(server)
+        try:
+            before = _cpu_s(node)
+            command = [*cache.java_program(SOURCES, "Crowd", "streams"), node.address, str(members), str(runs)]
+            lines = cache.output(command, within_s=600).splitlines()
+            new, running = (statistics.median(float(line.split()[column]) for line in lines) for column in (0, 1))
+            tally.ok(f"{server}: {members} members with {10 * members} tasks are stable after {new:.2f} s in a new group, and after "
+                     f"{running:.2f} s in a running one (median of {runs}); {_cpu_s(node) - before:.2f} s of the broker's CPU in all")
+        finally:
+            node.kill()
+    return True
+
+
+def _cpu_s(node: Node) -> float:
+    fields = pathlib.Path(f"/proc/{node.process.pid}/stat").read_text().rpartition(")")[2].split()
+    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
