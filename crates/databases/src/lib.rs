@@ -4,10 +4,12 @@
 
 mod changes;
 mod connection;
+mod mysql;
 
+use changes::Changes;
 use ottla_connect::Worker;
 
 /// Adds all connectors of this crate to a worker.
 pub fn add_to(worker: Worker) -> Worker {
-    worker
+    worker.source::<Changes<mysql::MySql>>().source::<Changes<mysql::MariaDb>>()
 }

@@ -122,7 +122,7 @@ impl Common {
         self.marked_source(origin, "false")
     }
 
-    pub(super) fn marked_source(&self, origin: Origin, snapshot: &str) -> Value {
+    pub(crate) fn marked_source(&self, origin: Origin, snapshot: &str) -> Value {
         let Origin { micros, database, sequence, fields } = origin;
         let text = |text: &str| Value::String(text.to_owned());
         let mut values = Vec::with_capacity(self.source_schema.fields().len());
