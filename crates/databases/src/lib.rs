@@ -5,11 +5,12 @@
 mod changes;
 mod connection;
 mod mysql;
+mod postgres;
 
 use changes::Changes;
 use ottla_connect::Worker;
 
 /// Adds all connectors of this crate to a worker.
 pub fn add_to(worker: Worker) -> Worker {
-    worker.source::<Changes<mysql::MySql>>().source::<Changes<mysql::MariaDb>>()
+    worker.source::<Changes<postgres::Postgres>>().source::<Changes<mysql::MySql>>().source::<Changes<mysql::MariaDb>>()
 }

@@ -5,10 +5,16 @@ from collections.abc import Callable
 
 from ..connect import Checks, run_checks
 from ..tally import Tally
+from . import postgres
 
 Parts = dict[str, Callable[[argparse.Namespace], Checks]]
 
 PARTS: Parts = {
+    "postgres": postgres.checks,
+}
+
+WITH_DEBEZIUM: Parts = {
+    "postgres": postgres.debezium_checks,
 }
 
 FIGURES: Parts = {
@@ -18,6 +24,11 @@ FIGURES: Parts = {
 def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
     """The lane `databases`."""
     return run_checks(options, folder, tally, _checks(PARTS, options))
+
+
+def run_with_debezium(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
+    """The lane `databases-debezium`: what needs Java's worker."""
+    return run_checks(options, folder, tally, _checks(WITH_DEBEZIUM, options))
 
 
 def run_figures(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:

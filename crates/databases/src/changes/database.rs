@@ -175,7 +175,9 @@ pub(crate) enum Event {
     Change(Change),
     /// It may stand outside of a transaction, but then its `Begin` and `Commit` must be made up, because S needs its id.
     Truncate(Vec<Arc<Table>>),
-    /// A record that only this database has, such as a logical message or a schema change.
+    /// A logical message. Its transaction counts it, and fills the field `transaction` of its value.
+    Message(Box<Record>),
+    /// A record that only this database has, such as a schema change.
     Record(Box<Record>),
 }
 

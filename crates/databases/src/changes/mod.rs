@@ -16,6 +16,7 @@ pub(crate) use config::rows::OnFailure;
 pub(crate) use database::{
     Change, Chunk, Database, Event, Flavor, Offset, Operation, Origin, Position, Query, Row, Session, Start, Stream,
 };
+pub(crate) use records::transactions::block_schema;
 pub(crate) use snapshot::{Seen, Transaction};
 pub(crate) use source::Changes;
 pub(crate) use table::{Column, Table, TableId};

@@ -171,6 +171,7 @@ impl<D: Database> ChangeReader<D> {
                     }
                 }
             }
+            Event::Message(record) => room.push(self.emitter.message(*record, self.label())),
             Event::Record(record) => room.push(*record),
         }
     }

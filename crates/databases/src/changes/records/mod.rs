@@ -4,7 +4,7 @@ mod news;
 mod shape;
 #[cfg(test)]
 mod tests;
-mod transactions;
+pub(super) mod transactions;
 
 pub(super) use news::{heartbeat, notification};
 
@@ -114,6 +114,19 @@ impl Emitter {
     pub(super) fn truncate(&mut self, table: &Arc<Table>, occasion: Occasion, out: &mut impl Extend<Record>) {
         let (source, mut envelopes) = self.envelopes(table, occasion);
         out.extend([envelopes.record("t", Data::default(), [Value::Null, Value::Null, source])]);
+    }
+
+    pub(super) fn message(&mut self, mut record: Record, label: Option<String>) -> Record {
+        let at = record
+            .value
+            .schema
+            .iter()
+            .flat_map(|schema| schema.fields())
+            .position(|field| &*field.name == "transaction");
+        if let (Some(at), Some(label), Value::Struct(values)) = (at, label, &mut record.value.value) {
+            values[at] = self.ledger.count("LOGICAL_DECODING_MESSAGE", &label);
+        }
+        record
     }
 
     pub(super) fn reads(&mut self, reads: Reads, millis: i64, out: &mut impl Extend<Record>) {

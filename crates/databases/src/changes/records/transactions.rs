@@ -19,7 +19,7 @@ pub(super) struct Ledger {
     counts: Vec<(String, i64)>,
 }
 
-pub(super) fn block_schema() -> Schema {
+pub(crate) fn block_schema() -> Schema {
     let fields = required([("id", Type::String), ("total_order", Type::Int64), ("data_collection_order", Type::Int64)]);
     semantic(Type::Struct(fields), "event.block").optional()
 }

@@ -1,0 +1,210 @@
+//! Describes tables by PostgreSQL's catalogue, and converts their rows.
+
+use super::server::{Server, VERSION_12};
+use super::types::{self, Form, TypeKind, TypeRow, Types};
+use super::wire::Connection;
+use super::wire::pgoutput::Relation;
+use crate::changes::{Column, OnFailure, Table, TableId};
+use ottla_connect::{Done, Fault, Schema, Value};
+use std::sync::Arc;
+
+/// A table with the conversion for each of its columns.
+pub(super) struct Shape {
+    pub(super) table: Arc<Table>,
+    /// None if no record needs the column.
+    pub(super) forms: Vec<Option<Form>>,
+    /// What a row of the log shows in place of NULL.
+    pub(super) nulls: Vec<Value>,
+    /// The columns for which a bad value has been logged.
+    reported: Vec<bool>,
+}
+
+/// A table before its types are looked up.
+#[derive(Clone)]
+pub(super) struct Layout {
+    pub(super) oid: u32,
+    pub(super) id: TableId,
+    attributes: Vec<Attribute>,
+    /// The columns of the primary key, or else of the first unique index.
+    key: Vec<String>,
+}
+
+#[derive(Clone, Default)]
+struct Attribute {
+    name: String,
+    type_oid: u32,
+    modifier: i32,
+    is_required: bool,
+    /// An expression in SQL, or empty.
+    default: String,
+    comment: String,
+}
+
+/// Returns the captured tables with their OIDs. Partitioned tables and their partitions are all listed.
+pub(super) async fn captured(connection: &mut Connection, server: &Server) -> Done<Vec<(TableId, u32)>> {
+    let query = "SELECT nspname, relname, c.oid FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace \
+        WHERE relkind IN ('r', 'p') ORDER BY 1, 2";
+    let mut tables = Vec::new();
+    for [schema, name, oid] in connection.rows(query).await? {
+        tables.push((TableId::new(schema, name), oid.parse()?));
+    }
+    tables.retain(|(table, _)| server.captures(table));
+    Ok(tables)
+}
+
+impl Layout {
+    /// Returns a table as it is now. It has no columns if it has been dropped.
+    pub(super) async fn read(connection: &mut Connection, server: &Server, oid: u32, id: TableId) -> Done<Layout> {
+        let is_plain = if server.version >= VERSION_12 { "attgenerated = ''" } else { "true" };
+        let query = format!(
+            "SELECT attname, atttypid, atttypmod, attnotnull OR typnotnull, pg_get_expr(adbin, adrelid), \
+               col_description(attrelid, attnum) \
+             FROM pg_attribute JOIN pg_type t ON t.oid = atttypid \
+               LEFT JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum AND {is_plain} \
+             WHERE attrelid = {oid} AND attnum > 0 AND NOT attisdropped ORDER BY attnum"
+        );
+        let mut attributes = Vec::new();
+        for [name, type_oid, modifier, required, default, comment] in connection.rows(&query).await? {
+            let (type_oid, modifier) = (type_oid.parse()?, modifier.parse()?);
+            attributes.push(Attribute { name, type_oid, modifier, is_required: required == "t", default, comment });
+        }
+        Ok(Layout { oid, id, attributes, key: key(connection, oid).await? })
+    }
+
+    /// Returns the table as the log describes it, which may be older. The log lacks NOT NULL, defaults and comments.
+    pub(super) fn as_logged(&self, relation: &Relation<'_>) -> Layout {
+        let attributes = relation.columns.iter().map(|column| {
+            let known = self.attributes.iter().find(|attribute| attribute.name == column.name).cloned();
+            let (name, type_oid, modifier) = (column.name.to_owned(), column.type_oid, column.modifier);
+            let known = known.unwrap_or_default();
+            let is_required = known.is_required || (column.is_in_identity && relation.identity != b'f');
+            Attribute { name, type_oid, modifier, is_required, ..known }
+        });
+        let identity = relation.columns.iter().filter(|column| column.is_in_identity && relation.identity != b'f');
+        let identity: Vec<String> = identity.map(|column| column.name.to_owned()).collect();
+        let is_logged = |name: &String| relation.columns.iter().any(|column| column.name == name);
+        let is_identity = identity.len() == self.key.len() && identity.iter().all(|name| self.key.contains(name));
+        let had_other_primary_key = relation.identity == b'd' && !identity.is_empty() && !is_identity;
+        let is_current = !self.key.is_empty() && self.key.iter().all(is_logged) && !had_other_primary_key;
+        let key = if is_current { self.key.clone() } else { identity };
+        Layout { oid: self.oid, id: self.id.clone(), attributes: attributes.collect(), key }
+    }
+
+    pub(super) async fn shape(&self, connection: &mut Connection, server: &Server) -> Done<Shape> {
+        let types =
+            read_types(connection, self.attributes.iter().map(|attribute| attribute.type_oid).collect()).await?;
+        let (mut columns, mut forms, mut nulls) = (Vec::new(), Vec::new(), Vec::new());
+        for attribute in &self.attributes {
+            let (column, form) = attribute.column(&types, server);
+            let is_needed = self.key.contains(&column.name) || server.common.captures_column(&self.id, &column.name);
+            if is_needed && form.is_none() {
+                let (table, column, kind) = (&self.id, &column.name, &column.type_name);
+                tracing::warn!(%table, column, kind, "records omit a column of an unknown type; see include.unknown.datatypes");
+            }
+            let has_zero =
+                attribute.is_required && column.schema.as_ref().is_some_and(|schema| schema.default == Value::Null);
+            nulls
+                .push(form.as_ref().filter(|_| has_zero).map_or(Value::Null, |form| types::zero(form, &server.styles)));
+            // A key is needed to order the rows, even if records omit it.
+            forms.push(form.or(self.key.contains(&column.name).then_some(Form::Text)).filter(|_| is_needed));
+            columns.push(column);
+        }
+        let key: Vec<usize> =
+            self.key.iter().filter_map(|name| columns.iter().position(|column| column.name == *name)).collect();
+        // Rows with NULL are not unique, so such an index cannot order the chunks.
+        let is_unique = key.iter().all(|at| self.attributes[*at].is_required);
+        let (key, message_key) = if is_unique { (key, Vec::new()) } else { (Vec::new(), key) };
+        let reported = vec![false; columns.len()];
+        Ok(Shape { table: Arc::new(Table { id: self.id.clone(), columns, key, message_key }), forms, nulls, reported })
+    }
+}
+
+impl Attribute {
+    fn column(&self, types: &Types, server: &Server) -> (Column, Option<Form>) {
+        let (name, typed) = (types.name(self.type_oid), types.resolve(self.type_oid, self.modifier, &server.styles));
+        let schema = typed.form.as_ref().map(|form| {
+            let default = types::default(&self.default, name, form, &server.styles);
+            let schema = Schema { default, ..form.schema(&server.styles) };
+            if self.is_required { schema } else { schema.optional() }
+        });
+        let type_name = match (name, self.default.starts_with("nextval(")) {
+            ("int2", true) => "smallserial",
+            ("int4", true) => "serial",
+            ("int8", true) => "bigserial",
+            _ => name,
+        };
+        let column = Column {
+            name: self.name.clone(),
+            schema,
+            type_name: type_name.to_uppercase(),
+            length: Some(typed.length),
+            scale: Some(typed.scale),
+            comment: Some(self.comment.clone()).filter(|comment| !comment.is_empty()),
+        };
+        (column, typed.form)
+    }
+}
+
+impl Shape {
+    /// Converts the value of a column. A value that its schema cannot express is null, unless the task must fail.
+    pub(super) fn value(&mut self, at: usize, text: &str, server: &Server) -> Done<Value> {
+        let Some(form) = &self.forms[at] else { return Ok(Value::Null) };
+        if let Some(value) = form.value(text, &server.styles) {
+            return Ok(value);
+        }
+        let (table, Column { name, type_name, .. }) = (&self.table.id, &self.table.columns[at]);
+        let problem = format!("the schema of {table}.{name} cannot express a value of its type {type_name}");
+        let remedy = "NaN and Infinity need decimal.handling.mode=string or double; arrays need one dimension";
+        match server.common.on_bad_value {
+            OnFailure::Fail => {
+                let skip = "To write null instead, set event.converting.failure.handling.mode=warn";
+                return Err(Fault::Stuck(format!("{problem}. {remedy}. {skip}")));
+            }
+            OnFailure::Warn if !self.reported[at] => tracing::warn!("{problem}, so such values are null. {remedy}"),
+            OnFailure::Warn | OnFailure::Skip => {}
+        }
+        self.reported[at] = true;
+        Ok(Value::Null)
+    }
+}
+
+async fn key(connection: &mut Connection, oid: u32) -> Done<Vec<String>> {
+    // The columns of INCLUDE have no operator class.
+    let query = format!(
+        "SELECT array_agg(attname::text ORDER BY place) \
+         FROM pg_index JOIN pg_class c ON c.oid = indexrelid \
+           CROSS JOIN generate_subscripts(indclass, 1) place \
+           JOIN pg_attribute ON attrelid = indrelid AND attnum = indkey[place] \
+         WHERE indrelid = {oid} AND indisunique AND indisvalid AND indpred IS NULL AND indexprs IS NULL \
+         GROUP BY relname, indisprimary ORDER BY indisprimary DESC, relname LIMIT 1"
+    );
+    Ok(connection.rows(&query).await?.pop().map(|[names]| texts(&names)).unwrap_or_default())
+}
+
+async fn read_types(connection: &mut Connection, oids: Vec<u32>) -> Done<Types> {
+    let oids: Vec<String> = oids.iter().map(u32::to_string).collect();
+    let query = format!(
+        "WITH RECURSIVE used(oid) AS (SELECT unnest('{{{}}}'::oid[]) \
+           UNION SELECT CASE WHEN typbasetype = 0 THEN typelem ELSE typbasetype END \
+           FROM pg_type t JOIN used ON t.oid = used.oid) \
+         SELECT t.oid, typname, typtype::text || typcategory::text, typbasetype, typtypmod, typelem, typdelim, \
+           (SELECT array_agg(enumlabel::text ORDER BY enumsortorder) FROM pg_enum WHERE enumtypid = t.oid) \
+         FROM pg_type t JOIN used ON t.oid = used.oid",
+        oids.join(",")
+    );
+    let mut types = Types::default();
+    for [oid, name, class, base, modifier, item, delimiter, labels] in connection.rows(&query).await? {
+        let kind = match class.as_bytes() {
+            [b'd', _] => TypeKind::Domain { base: base.parse()?, modifier: modifier.parse()? },
+            [b'e', _] => TypeKind::Enum(texts(&labels)),
+            [_, b'A'] => TypeKind::Array { item: item.parse()?, delimiter: delimiter.parse()? },
+            _ => TypeKind::Plain,
+        };
+        types.0.insert(oid.parse()?, TypeRow { name, kind });
+    }
+    Ok(types)
+}
+
+fn texts(array: &str) -> Vec<String> {
+    types::array(array, ',').into_iter().flatten().flatten().map(String::from).collect()
+}

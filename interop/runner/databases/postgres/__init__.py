@@ -1,0 +1,27 @@
+"""The connector for changes of PostgreSQL, as a user runs it and beside Debezium."""
+import argparse
+import functools
+
+from ...connect import Checks
+from . import equal, handover, troubles
+
+
+def checks(options: argparse.Namespace) -> Checks:
+    """The checks that need no Java."""
+    return {
+        "topics equal the recording of Debezium's": equal.compare,
+        "restarts inside snapshots and transactions repeat and skip nothing": functools.partial(handover.take_turns, ("ottla",) * 3),
+        "bad input names its remedy": troubles.bad_input,
+        "a recreated or lost slot stops the task and names the ways on": troubles.slots,
+        "the database restarts, and everything goes on": troubles.restart,
+        "the replication connection outlasts back-pressure": troubles.back_pressure,
+        "a silent table lets the slot advance": functools.partial(troubles.quiet_table, options.rounds),
+    }
+
+
+def debezium_checks(_options: argparse.Namespace) -> Checks:
+    return {
+        "record Debezium's topics": equal.record,
+        "hand-over from Debezium and back, inside snapshots and transactions":
+            functools.partial(handover.take_turns, ("debezium", "ottla", "debezium")),
+    }
