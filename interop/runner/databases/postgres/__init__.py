@@ -12,6 +12,7 @@ def checks(options: argparse.Namespace) -> Checks:
         "topics equal the recording of Debezium's": equal.compare,
         "restarts inside snapshots and transactions repeat and skip nothing": functools.partial(handover.take_turns, ("ottla",) * 3),
         "bad input names its remedy": troubles.bad_input,
+        "TLS, with a certificate as the login": troubles.certificates,
         "a recreated or lost slot stops the task and names the ways on": troubles.slots,
         "the database restarts, and everything goes on": troubles.restart,
         "the replication connection outlasts back-pressure": troubles.back_pressure,

@@ -19,11 +19,13 @@ LAST = -1
 # These numbers are short in the log and long in a record.
 PAD = "{" + ",".join(["1e10000"] * 71) + "}"
 
+Offset = dict[str, Any]
+
 
 class Place(NamedTuple):
     """`write` makes a transaction whose trap is behind the place. `offset` has the fields that prove the stop there."""
     write: Callable[[Postgres, str, int], None]
-    offset: dict[str, Any]
+    offset: Offset
 
 
 def _row(table: str, turn: int, number: int, trap: str = "null") -> str:
@@ -67,6 +69,7 @@ PLACES = {
 
 def take_turns(kinds: tuple[str, str, str], node: Node) -> None:
     tables = {f"{kinds[0]}_{name}": place for name, place in PLACES.items()}
+    stops: dict[str, Offset] = {}
     with Postgres(node.directory) as database:
         _create(database, list(tables))
         for turn, kind in enumerate(kinds[:2]):
@@ -76,7 +79,7 @@ def take_turns(kinds: tuple[str, str, str], node: Node) -> None:
                 for table, place in tables.items():
                     place.write(database, table, turn)
                 for table, place in tables.items():
-                    _wait_for_stop(worker, table, place, turn)
+                    stops[table] = _wait_for_stop(worker, table, place, stops.get(table))
                 if kind == "ottla" and kinds[0] == "debezium":
                     _assert_once(read_topics(node, f"{kinds[0]}_"), list(tables)[1:])
         with _worker(node, database, kinds, 2) as worker:
@@ -98,7 +101,7 @@ def _create(database: Postgres, tables: list[str]) -> None:
         database.sql(f"create table {table} (id int primary key, version int not null default 0, trap0 text, trap1 text, pad numeric[]);"
                      f"insert into {table} (id) select generate_series(1, {ROWS})")
     database.sql(f"update {tables[0]} set trap0 = 'stop' where id = 250; update {tables[0]} set trap1 = 'stop' where id = 450;"
-                 f"update {tables[0]} set pad = '{PAD}' where id in (200, 400);"
+                 f"update {tables[0]} set pad = '{PAD}' where id in (100, 300);"
                  f"cluster {tables[0]} using {tables[0]}_pkey; create publication dbz_publication for all tables")
 
 
@@ -128,18 +131,14 @@ def _wait_for_snapshots(node: Node, database: Postgres, worker: ChangesWorker, t
     wait_for_topics(node, tables[0].split("_")[0] + "_", lambda topics: all(len(_rows(topics, table)) == ROWS for table in tables))
 
 
-def _wait_for_stop(worker: ChangesWorker, table: str, place: Place, turn: int) -> None:
-    """An earlier turn has left an offset of the same form, so the position must have moved, too."""
+def _wait_for_stop(worker: ChangesWorker, table: str, place: Place, earlier: Offset | None) -> Offset:
+    """Returns the offset. That of the turn before has the same form, so it must have moved, too."""
     def has_stopped() -> bool:
         offset = worker.offset(table)
-        return worker.states(table)[1:] == ["FAILED"] and place.offset.items() <= offset.items() and offset != STOPS.get((table, turn - 1))
+        return worker.states(table)[1:] == ["FAILED"] and place.offset.items() <= offset.items() and offset != earlier
 
     until(f"{table} stops at its place", has_stopped, lambda: (worker.offset(table), worker.trace(table)[:500]), pause_s=0.3)
-    STOPS[table, turn] = worker.offset(table)
-    print(table, turn, STOPS[table, turn])
-
-
-STOPS: dict[tuple[str, int], dict[str, Any]] = {}
+    return worker.offset(table)
 
 
 def _rows(topics: Topics, table: str) -> list[dict[str, Any]]:

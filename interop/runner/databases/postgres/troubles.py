@@ -1,9 +1,11 @@
 """Wrong settings, missing privileges, slots that are gone, restarts of the database, and tables without changes."""
 import json
+import shutil
 import signal
 from typing import Any
 
 from ...connect.worker import Settings, until
+from ...security import Certificates
 from ...servers import Node
 from ..debezium import ChangesWorker, wait_for_topics
 from ..servers import Postgres
@@ -25,10 +27,9 @@ def bad_input(node: Node) -> None:
         database.restart({"wal_level": "logical"})
         reader = good | {"database.user": "reader", "database.password": "old", "publication.autocreate.mode": "filtered"}
         _assert_invalid(worker, reader, "database.user", 'ALTER ROLE "reader" REPLICATION')
+        _assert_invalid(worker, good | {"database.password": "wrong"}, "database.user", "database.password")
         for name, value, words in [
-            ("database.password", "wrong", "password authentication failed"),
             ("database.dbname", "none", "Create the database"),
-            ("database.sslmode", "require", "does not offer"),
             ("plugin.name", "decoderbufs", "only pgoutput"),
             ("slot.name", "Bad-Name", "small letters"),
             ("slot.drop.on.stop", "true", "pg_drop_replication_slot"),
@@ -54,6 +55,32 @@ def _follow_remedies(node: Node, database: Postgres, worker: ChangesWorker, read
     _wait_for_items(node, "bad", [1])
     worker.configure("second", reader | {"topic.prefix": "second"})
     _wait_for_error(worker, "second", "a slot.name of its own")
+
+
+def certificates(node: Node) -> None:
+    """The server accepts only TLS, and the client's certificate is its login."""
+    authority = Certificates(node.directory / "pg-certificates")
+    server, client = authority.sign("server"), authority.sign("reader")
+    with Postgres(node.directory) as database, ChangesWorker(node, "pg-tls") as worker:
+        database.sql(ITEMS + "create role reader login superuser")
+        worker.start()
+        settings = config(database, "tls", WITHOUT_SCHEMAS) | {
+            "database.user": "reader", "database.password": "", "database.sslmode": "verify-full",
+            "database.sslrootcert": str(authority.ca), "database.sslcert": str(client["certificate"]), "database.sslkey": str(client["key"])}
+        assert "does not offer" in str(_errors(worker, settings))
+        for name, file in {"server.crt": server["certificate"], "server.key": server["key"], "root.crt": authority.ca}.items():
+            copy = shutil.copy(file, database.data / name)
+            if database.OWNER:
+                shutil.chown(copy, database.OWNER)
+        rules = database.data / "pg_hba.conf"
+        rules.write_text("hostssl all reader 127.0.0.1/32 cert\nhost all reader 127.0.0.1/32 reject\n" + rules.read_text())
+        database.restart({"ssl": "on", "ssl_ca_file": "root.crt"})
+        assert "pg_hba.conf" in str(_errors(worker, settings | {"database.sslmode": "disable"}))
+        assert "TLS" in str(_errors(worker, settings | {"database.sslrootcert": str(client["certificate"])}))
+        worker.configure("tls", settings)
+        _wait_for_items(node, "tls", [1])
+        database.sql("insert into items values (2)")
+        _wait_for_items(node, "tls", [1, 2])
 
 
 def slots(node: Node) -> None:

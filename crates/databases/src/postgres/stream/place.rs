@@ -47,7 +47,8 @@ pub(crate) struct Place {
     pub(crate) is_exact: bool,
     step: Step,
     event: Mark,
-    /// The last change or commit. Debezium leaves it behind at a message inside a transaction.
+    /// The last change or commit. It stays behind at a message, whose position the next change may share, so that no
+    /// release of Debezium drops that change.
     processed: Mark,
     xid: Option<u32>,
     micros: Option<i64>,
