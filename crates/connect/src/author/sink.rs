@@ -30,6 +30,12 @@ pub trait Sink: Sized + Send + Sync + 'static {
     fn is_exactly_once(&self) -> bool {
         false
     }
+
+    /// Deletes the offsets that the target stores for these partitions, or for all. It is called before an operator alters
+    /// or resets the group's offsets, which would else have no effect.
+    fn forget(_settings: Self::Settings, _partitions: Option<&[TopicPartition]>) -> impl Future<Output = Done> + Send {
+        async { Ok(()) }
+    }
 }
 
 /// Writes the records of one topic partition.
@@ -50,11 +56,12 @@ pub struct Batch {
     pub(crate) may_reject: bool,
     /// Reasons by offset. The lock, a leaf, lets a writer reject while it iterates over the records.
     pub(crate) rejected: Mutex<BTreeMap<i64, String>>,
+    pub(crate) is_given_back: bool,
 }
 
 impl Batch {
     pub(crate) fn new(records: Vec<(i64, Record)>, end: i64) -> Batch {
-        Batch { records, end, may_reject: false, rejected: Mutex::default() }
+        Batch { records, end, may_reject: false, rejected: Mutex::default(), is_given_back: false }
     }
 
     /// Makes a dead letter of a record of this batch that the target will never take.
@@ -69,5 +76,15 @@ impl Batch {
         Err(Fault::Stuck(format!(
             "the target rejects offset {offset}: {why}. Set errors.tolerance=all to skip such records"
         )))
+    }
+
+    /// Gives the batch back after [`Batch::reject`], with nothing of it stored. Return the result from `put`.
+    ///
+    /// The runtime writes the dead letters, and then calls `put` again with the other records. A target that stores
+    /// offsets needs this order: after a crash behind its commit, a rejected record would never come again.
+    #[must_use]
+    pub fn give_back(&mut self) -> i64 {
+        self.is_given_back = true;
+        0
     }
 }

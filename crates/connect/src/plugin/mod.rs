@@ -47,6 +47,11 @@ pub(crate) trait Code: Send + Sync {
     fn check_offset(&self, _config: &Properties, partition: Json, _cursor: Option<&Json>) -> Done<Json> {
         Ok(partition)
     }
+
+    /// Deletes the offsets that a sink's target stores for these partitions, or for all.
+    fn forget<'a>(&'a self, _config: &'a Properties, _partitions: Option<&'a [TopicPartition]>) -> BoxFuture<'a, Done> {
+        Box::pin(async { Ok(()) })
+    }
 }
 
 /// An open connector.

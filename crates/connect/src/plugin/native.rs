@@ -88,6 +88,13 @@ impl<S: Sink> Code for SinkCode<S> {
             Ok(Opened { is_exactly_once: sink.is_exactly_once(), instance: Instance::Sink(Box::new(sink)) })
         })
     }
+
+    fn forget<'a>(&'a self, config: &'a Properties, partitions: Option<&'a [TopicPartition]>) -> BoxFuture<'a, Done> {
+        Box::pin(async move {
+            let settings = S::Settings::read(config).map_err(Fault::stuck)?;
+            S::forget(settings, partitions).await
+        })
+    }
 }
 
 impl<S: Sink> AnySink for S {

@@ -100,6 +100,15 @@ impl Runner {
         offsets.into_iter().map(check).collect::<Done<_>>().map_err(|fault| job.context.conceal(fault))
     }
 
+    /// Deletes the offsets that a sink's target stores for these partitions, or for all.
+    ///
+    /// # Errors
+    /// The target cannot be reached.
+    pub async fn forget_offsets(&self, config: &Properties, partitions: Option<&[crate::TopicPartition]>) -> Done {
+        let job = Job::new(&self.0, config)?;
+        job.context.run(job.call("forget", job.connector.code.forget(job.config(), partitions))).await
+    }
+
     /// Returns a config with the values of providers, which the caller must not show.
     ///
     /// # Errors

@@ -19,11 +19,14 @@ pub(super) struct SinkOffsets<'a> {
     name: &'a str,
     group: String,
     admin: Admin,
+    runner: &'a Runner,
+    config: &'a Properties,
 }
 
 impl<'a> SinkOffsets<'a> {
-    pub(super) async fn open(runner: &Runner, name: &'a str, config: &Properties) -> Outcome<SinkOffsets<'a>> {
-        Ok(SinkOffsets { name, group: runner.sink_group(config)?, admin: runner.admin_client(config).await?.admin() })
+    pub(super) async fn open(runner: &'a Runner, name: &'a str, config: &'a Properties) -> Outcome<SinkOffsets<'a>> {
+        let (group, admin) = (runner.sink_group(config)?, runner.admin_client(config).await?.admin());
+        Ok(SinkOffsets { name, group, admin, runner, config })
     }
 
     pub(super) async fn all(&self) -> Outcome<Vec<(Json, Json)>> {
@@ -35,13 +38,20 @@ impl<'a> SinkOffsets<'a> {
         Ok(offsets.into_iter().map(shown).collect())
     }
 
+    /// The target forgets its offsets first, because they win over the group's.
     pub(super) async fn change(&self, change: OffsetChange) -> Outcome {
         let (verb, changed) = match change {
-            OffsetChange::Reset => ("reset", self.admin.delete(Group::named(&self.group)).await),
+            OffsetChange::Reset => {
+                self.runner.forget_offsets(self.config, None).await?;
+                ("reset", self.admin.delete(Group::named(&self.group)).await)
+            }
             OffsetChange::Alter(offsets) => {
-                let parsed: Outcome<_> =
+                let parsed: Outcome<BTreeMap<_, _>> =
                     offsets.iter().map(|(partition, offset)| parse(partition, offset.as_ref())).collect();
-                ("alter", self.alter(parsed?).await)
+                let parsed = parsed?;
+                let places: Vec<_> = parsed.keys().cloned().collect();
+                self.runner.forget_offsets(self.config, Some(&places)).await?;
+                ("alter", self.alter(parsed).await)
             }
         };
         match changed {

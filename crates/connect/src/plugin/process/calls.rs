@@ -39,6 +39,7 @@ struct Reply {
     next: Option<i64>,
     safe: Option<i64>,
     rejected: Vec<(i64, String)>,
+    give_back: bool,
 }
 
 /// An executable.
@@ -177,6 +178,9 @@ impl AnyWriter for ChildWriter {
                 format!(r#"{{"put":{{"writer":{id},"end":{end},"may_reject":{may_reject},"records":[{records}]}}}}"#);
             let reply = self.session.send(line.into_bytes()).await?;
             reply.rejected.iter().try_for_each(|(offset, why)| batch.reject(*offset, why))?;
+            if reply.give_back {
+                return Ok(batch.give_back());
+            }
             reply.safe.ok_or_else(|| lacks("put", "safe"))
         })
     }

@@ -2,6 +2,7 @@
 //!
 //! Why no record is lost or reordered:
 //! - Only an offset that `put` has returned is committed, and only after the dead letters before it are acknowledged.
+//! - A target that stores offsets gives a batch with bad records back, so its offsets also move after the dead letters.
 //! - A writer has one batch at a time. A second one waits, and its partition is paused meanwhile.
 //! - After a fault no writer gets another batch. New writers start at the target's offsets, or else at the group's.
 
@@ -176,8 +177,11 @@ impl SinkTask<'_> {
     }
 
     async fn finish(&mut self, put: Put, result: Done<i64>) -> Done {
+        let safe = result.map_err(|fault| fault.map(|text| format!("{}: {text}", put.place)))?;
+        if put.batch.is_given_back {
+            return self.repeat(put).await;
+        }
         let Put { place, writer, batch, consumed } = put;
-        let safe = result.map_err(|fault| fault.map(|text| format!("{place}: {text}")))?;
         self.inbox.reject(consumed.as_ref(), batch.rejected.into_inner()).await?;
         drop(batch.records);
         let Some(waiting) = self.lanes.get_mut(&place).and_then(|lane| lane.finish(writer, safe)) else {
@@ -185,6 +189,22 @@ impl SinkTask<'_> {
         };
         self.consumer.resume(&[place].into());
         self.accept(waiting).await
+    }
+
+    /// Writes the dead letters of a batch that was given back, and puts its other records again.
+    async fn repeat(&mut self, mut put: Put) -> Done {
+        let rejected = std::mem::take(put.batch.rejected.get_mut());
+        let before = put.batch.records.len();
+        put.batch.records.retain(|(offset, _)| !rejected.contains_key(offset));
+        if put.batch.records.len() == before {
+            return Err(Fault::Stuck(format!("{}: the connector gives a batch back but rejects no record", put.place)));
+        }
+        self.inbox.reject(put.consumed.as_ref(), rejected).await?;
+        put.batch.is_given_back = false;
+        if self.lanes.contains_key(&put.place) {
+            self.put(put);
+        }
+        Ok(())
     }
 
     async fn drain(&mut self) -> Done {

@@ -78,8 +78,8 @@ impl Reader for Counter {
 }
 
 settings! {
-    /// Stores lines `offset:value` in a file for each partition. It rejects the value 13, fails after it has stored `crash`,
-    /// and before `wait` it waits for the file `go`.
+    /// Stores lines `offset:value` in a file for each partition. It rejects the value 13, gives a batch with 14 back, fails
+    /// after it has stored `crash`, and before `wait` it waits for the file `go`.
     pub(super) struct Table {
         path: PathBuf = Setting::new("directory", Kind::String, "").required(),
     }
@@ -104,6 +104,10 @@ impl Sink for Table {
 
 impl Writer for Table {
     async fn put(&mut self, batch: &mut Batch) -> Done<i64> {
+        if let Some((offset, _)) = batch.records.iter().find(|(_, record)| record.value.to_string() == "14") {
+            batch.reject(*offset, "given back")?;
+            return Ok(batch.give_back());
+        }
         let mut file = std::fs::File::options().append(true).create(true).open(&self.path)?;
         for (offset, record) in &batch.records {
             let value = record.value.to_string();

@@ -87,6 +87,14 @@ async fn bad_records_of_each_stage_become_dead_letters_although_the_first_write_
 }
 
 #[tokio::test]
+async fn dead_letters_survive_a_fault_behind_the_commit_of_the_target() {
+    let world = world_with("a 14 14 crash b").await;
+    let _task = world.run(&format!("{TABLE} {DEAD}"));
+    assert_eq!(world.lines("t-0", 3).await, ["0:a", "3:crash", "4:b"]);
+    assert_eq!(world.topics.values("dead", 2).await, ["14", "14"]);
+}
+
+#[tokio::test]
 async fn rejected_record_fails_the_task_without_tolerance() {
     let world = world_with("1 13 3").await;
     let (_task, news) = world.run(TABLE);
