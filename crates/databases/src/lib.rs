@@ -6,11 +6,19 @@ mod changes;
 mod connection;
 mod mysql;
 mod postgres;
+mod query;
+mod sink;
 
 use changes::Changes;
 use ottla_connect::Worker;
 
 /// Adds all connectors of this crate to a worker.
 pub fn add_to(worker: Worker) -> Worker {
-    worker.source::<Changes<postgres::Postgres>>().source::<Changes<mysql::MySql>>().source::<Changes<mysql::MariaDb>>()
+    worker
+        .source::<Changes<postgres::Postgres>>()
+        .source::<Changes<mysql::MySql>>()
+        .source::<Changes<mysql::MariaDb>>()
+        .source::<query::QuerySource>()
+        .sink::<sink::TableSink<sink::Confluent>>()
+        .sink::<sink::TableSink<sink::Debezium>>()
 }

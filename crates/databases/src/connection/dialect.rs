@@ -1,7 +1,5 @@
 //! Names and texts in SQL.
 
-use std::fmt::Write;
-
 /// The SQL that a server speaks. MariaDB speaks MySQL's.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Dialect {
@@ -20,16 +18,41 @@ impl Dialect {
 
     /// Returns a string literal that means the same whether or not the session takes backslashes as escapes.
     pub(crate) fn literal(self, text: &str) -> String {
+        let mut literal = String::new();
+        self.push_text(&mut literal, text);
+        literal
+    }
+
+    /// Appends the [`Dialect::literal`] of a text.
+    pub(crate) fn push_text(self, sql: &mut String, text: &str) {
+        if !text.bytes().any(|byte| byte == b'\'' || byte == b'\\') {
+            return sql.extend(["'", text, "'"]);
+        }
         let doubled = text.replace('\'', "''");
         match self {
-            _ if !text.contains('\\') => format!("'{doubled}'"),
-            Dialect::Postgres => format!("E'{}'", doubled.replace('\\', "\\\\")),
-            Dialect::MySql => text.bytes().fold("_utf8mb4 0x".to_owned(), |mut hex, byte| {
-                let _ = write!(hex, "{byte:02x}");
-                hex
-            }),
+            _ if !text.contains('\\') => sql.extend(["'", &doubled, "'"]),
+            Dialect::Postgres => sql.extend(["E'", &doubled.replace('\\', "\\\\"), "'"]),
+            Dialect::MySql => {
+                sql.push_str("_utf8mb4 0x");
+                sql.extend(hex(text.as_bytes()));
+            }
         }
     }
+
+    /// Appends a literal of bytes.
+    pub(crate) fn push_bytes(self, sql: &mut String, bytes: &[u8]) {
+        sql.push_str(if self == Dialect::Postgres { r"E'\\x" } else { "x'" });
+        sql.extend(hex(bytes));
+        sql.push('\'');
+    }
+}
+
+/// Returns two hexadecimal digits for each byte.
+pub(crate) fn hex(bytes: &[u8]) -> impl Iterator<Item = char> {
+    bytes
+        .iter()
+        .flat_map(|byte| [byte >> 4, byte & 15])
+        .map(|digit| char::from(b"0123456789abcdef"[usize::from(digit)]))
 }
 
 #[cfg(test)]

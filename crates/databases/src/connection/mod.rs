@@ -1,12 +1,17 @@
 //! Connections to PostgreSQL, MySQL and MariaDB, and their errors as faults that name the remedy.
 
+pub(crate) mod calendar;
 mod dialect;
 pub(crate) mod mysql;
 pub(crate) mod postgres;
+mod session;
 mod tls;
+mod url;
 
-pub(crate) use dialect::Dialect;
+pub(crate) use dialect::{Dialect, hex};
+pub(crate) use session::{Cause, Driver, Failure, Pool, Session, TextRow};
 pub(crate) use tls::{Identity, SslMode, Store, Tls};
+pub(crate) use url::{Configured, Url};
 
 use ottla_connect::{Done, Fault, host};
 use std::fmt;

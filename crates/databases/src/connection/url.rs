@@ -1,0 +1,219 @@
+//! The JDBC URLs of pgjdbc, Connector/J and MariaDB's driver.
+
+use super::{Dialect, Endpoint, Identity, Names, SslMode, Store, Tls};
+use ottla_connect::{Done, Fault, Properties, Setting, Settings};
+use std::time::Duration;
+
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Checked settings together with the whole config, in which each `connection.*` is a parameter of the URL.
+pub(crate) struct Configured<S> {
+    pub(crate) rows: S,
+    pub(crate) given: Properties,
+}
+
+impl<S: Settings> Settings for Configured<S> {
+    const ROWS: &'static [Setting] = S::ROWS;
+
+    fn read(given: &Properties) -> Result<Self, ottla_host::setting::Fault> {
+        Ok(Configured { rows: S::read(given)?, given: given.clone() })
+    }
+}
+
+/// A database as `connection.url` and the other `connection.*` settings describe it.
+#[derive(Clone)]
+pub(crate) struct Url {
+    pub(crate) dialect: Dialect,
+    pub(crate) endpoint: Endpoint,
+    /// The statements that begin each session.
+    pub(crate) setup: Vec<String>,
+}
+
+/// The parameters by their names in lower case.
+struct Parameters(Properties);
+
+impl Url {
+    /// No error repeats the URL, because it may hold a password.
+    pub(crate) fn read(config: &Properties, application: &str) -> Done<Url> {
+        let url = config.get("connection.url").map_or("", |url| url.trim());
+        let (url, query) = url.split_once('?').unwrap_or((url, ""));
+        let (dialect, rest) = match url.strip_prefix("jdbc:").and_then(|rest| rest.split_once(':')) {
+            Some(("postgresql", rest)) => (Dialect::Postgres, rest),
+            Some(("mysql" | "mariadb", rest)) => (Dialect::MySql, rest),
+            _ => return Err(wrong("must begin with jdbc:postgresql:, jdbc:mysql: or jdbc:mariadb:")),
+        };
+        let (authority, database) = match rest.strip_prefix("//") {
+            Some(rest) => rest.split_once('/').unwrap_or((rest, "")),
+            None if dialect == Dialect::Postgres => ("", rest),
+            None => return Err(wrong("must have the form jdbc:mysql://host:port/database")),
+        };
+        let (login, address) = authority.rsplit_once('@').unwrap_or(("", authority));
+        let parameters = Parameters::new(config, login, query);
+        let (host, port) = host_and_port(address, dialect)?;
+        let user = parameters.any(&["user", "username"]).ok_or_else(|| Fault::stuck("connection.user is missing"))?;
+        let database =
+            if database.is_empty() && dialect == Dialect::Postgres { user.clone() } else { decoded(database) };
+        let endpoint = Endpoint {
+            host,
+            port,
+            user,
+            password: parameters.any(&["password"]).unwrap_or_default(),
+            database,
+            tls: parameters.tls(url.starts_with("jdbc:mariadb:"))?,
+            connect_timeout: parameters.timeout(dialect),
+            application: parameters.any(&["applicationname"]).unwrap_or_else(|| application.to_owned()),
+            names: Names::JDBC,
+        };
+        Ok(Url { dialect, endpoint, setup: parameters.setup(dialect) })
+    }
+}
+
+fn wrong(why: &str) -> Fault {
+    Fault::Stuck(format!("connection.url {why}"))
+}
+
+fn host_and_port(address: &str, dialect: Dialect) -> Done<(String, u16)> {
+    if address.contains([',', '(']) {
+        return Err(wrong("must name one host. Use a DNS name or a proxy that leads to the primary"));
+    }
+    let (host, port) = match address.rsplit_once(':').filter(|_| !address.ends_with(']')) {
+        Some((host, port)) => (host, port.parse().map_err(|_| wrong("has a port that is no number up to 65535"))?),
+        None => (address, if dialect == Dialect::Postgres { 5432 } else { 3306 }),
+    };
+    Ok((if host.is_empty() { "localhost" } else { host.trim_matches(['[', ']']) }.to_owned(), port))
+}
+
+/// Decodes as Java's `URLDecoder` does, but keeps a `%` that begins no escape.
+fn decoded(text: &str) -> String {
+    let text = text.replace('+', " ");
+    let mut parts = text.split('%');
+    let mut bytes = Vec::from(parts.next().unwrap_or_default());
+    for part in parts {
+        match part.split_at_checked(2).and_then(|(code, rest)| Some((u8::from_str_radix(code, 16).ok()?, rest))) {
+            Some((byte, rest)) => bytes.extend([byte].into_iter().chain(rest.bytes())),
+            None => bytes.extend([b'%'].into_iter().chain(part.bytes())),
+        }
+    }
+    String::from_utf8_lossy(&bytes).into_owned()
+}
+
+impl Parameters {
+    /// The URL wins over the settings, as in the drivers.
+    fn new(config: &Properties, login: &str, query: &str) -> Parameters {
+        let settings =
+            config.iter().filter_map(|(name, value)| Some((name.strip_prefix("connection.")?, value.clone())));
+        let (user, password) = login.split_once(':').unwrap_or((login, ""));
+        let pairs = query.split('&').map(|pair| pair.split_once('=').unwrap_or((pair, "true")));
+        let of_url = [("user", user), ("password", password)].into_iter().chain(pairs);
+        let all = settings.chain(of_url.map(|(name, value)| (name, decoded(value))));
+        Parameters(
+            all.filter(|(_, value)| !value.is_empty()).map(|(name, value)| (name.to_lowercase(), value)).collect(),
+        )
+    }
+
+    fn any(&self, names: &[&str]) -> Option<String> {
+        names.iter().find_map(|name| self.0.get(*name).cloned())
+    }
+
+    fn flag(&self, name: &str) -> Option<bool> {
+        self.0.get(name).map(|text| ["true", "yes", "1"].contains(&text.to_lowercase().as_str()))
+    }
+
+    fn timeout(&self, dialect: Dialect) -> Duration {
+        let unit = if dialect == Dialect::Postgres { Duration::from_secs } else { Duration::from_millis };
+        let given = self.any(&["connecttimeout"]).and_then(|text| text.parse::<u32>().ok());
+        given.filter(|number| *number > 0).map_or(CONNECT_TIMEOUT, |number| unit(number.into()))
+    }
+
+    fn tls(&self, is_mariadb: bool) -> Done<Tls> {
+        let store = |paths: &[&str], passwords: &[&str]| {
+            let path = self.any(paths)?;
+            Some(Store { path: path.strip_prefix("file:").unwrap_or(&path).into(), password: self.any(passwords) })
+        };
+        let trust = store(
+            &["sslrootcert", "trustcertificatekeystoreurl", "truststore", "serversslcert"],
+            &["trustcertificatekeystorepassword", "truststorepassword"],
+        );
+        let keys = store(
+            &["clientcertificatekeystoreurl", "keystore"],
+            &["clientcertificatekeystorepassword", "keystorepassword"],
+        );
+        let files = self.any(&["sslkey"]).map(|key| Identity::Files {
+            certificate: self.any(&["sslcert"]).unwrap_or_else(|| key.clone()).into(),
+            key: key.into(),
+            password: self.any(&["sslpassword"]),
+        });
+        Ok(Tls { mode: self.ssl_mode(is_mariadb)?, trust, identity: files.or(keys.map(Identity::Store)) })
+    }
+
+    fn ssl_mode(&self, is_mariadb: bool) -> Done<SslMode> {
+        if let Some(name) = self.any(&["sslmode"]) {
+            return SslMode::named(&name).ok_or_else(|| wrong(&format!("has the unknown sslmode {name}")));
+        }
+        let is_set = |name| self.flag(name) == Some(true);
+        let checks_nothing = is_set("trustservercertificate")
+            || self.any(&["sslfactory"]).is_some_and(|class| class.ends_with("NonValidatingFactory"));
+        Ok(if is_set("ssl") || (is_mariadb && is_set("usessl")) {
+            if checks_nothing { SslMode::Require } else { SslMode::VerifyFull }
+        } else if self.flag("usessl") == Some(false) {
+            SslMode::Disable
+        } else if is_set("verifyservercertificate") {
+            SslMode::VerifyCa
+        } else if is_set("requiressl") {
+            SslMode::Require
+        } else {
+            SslMode::Prefer
+        })
+    }
+
+    fn setup(&self, dialect: Dialect) -> Vec<String> {
+        if dialect == Dialect::MySql {
+            // Connector/J also makes the session strict, so that no value is cut off silently.
+            let strict = "autocommit = 1, sql_mode = CONCAT_WS(',', NULLIF(@@sql_mode, ''), 'STRICT_TRANS_TABLES')";
+            let all = [strict.to_owned()].into_iter().chain(self.any(&["sessionvariables"]));
+            return all.map(|variables| format!("SET {variables}")).collect();
+        }
+        let options = self.any(&["options"]).unwrap_or_default();
+        let options = options.split_whitespace().filter_map(|option| option.split_once('='));
+        let options = options.map(|(name, value)| (name.trim_start_matches("-c").trim_start_matches('-'), value));
+        let schema = self.0.get("currentschema").map(|schema| ("search_path", schema.as_str()));
+        let set =
+            |(name, value)| format!("SELECT set_config({}, {}, false)", dialect.literal(name), dialect.literal(value));
+        options.chain(schema).map(set).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn read(url: &str) -> Done<Url> {
+        let config = [("connection.url", url), ("connection.user", "u"), ("connection.password", "p")];
+        Url::read(&config.map(|(name, value)| (name.to_owned(), value.to_owned())).into(), "test")
+    }
+
+    #[test]
+    fn urls_of_the_three_drivers_are_read() {
+        for (url, expected) in [
+            ("jdbc:postgresql://db/shop", "u:p@db:5432/shop Prefer"),
+            ("jdbc:postgresql:shop?ssl=true", "u:p@localhost:5432/shop VerifyFull"),
+            ("jdbc:postgresql://[::1]:6/?user=a&password=b%26%c&sslmode=verify-ca", "a:b&%c@::1:6/a VerifyCa"),
+            ("jdbc:mysql://a:b@db/shop?useSSL=false", "a:b@db:3306/shop Disable"),
+            ("jdbc:mysql://db:1?sslMode=VERIFY_IDENTITY", "u:p@db:1/ VerifyFull"),
+            ("jdbc:mariadb://db/shop?useSsl=true&trustServerCertificate", "u:p@db:3306/shop Require"),
+        ] {
+            let at = read(url).unwrap().endpoint;
+            assert_eq!(format!("{}:{}@{at}/{} {:?}", at.user, at.password, at.database, at.tls.mode), expected);
+        }
+    }
+
+    #[test]
+    fn wrong_url_is_named_without_its_password() {
+        for url in
+            ["jdbc:oracle:thin:@db", "jdbc:mysql://a,b/shop", "jdbc:mysql://db:x/shop", "jdbc:mysql:loadbalance://db"]
+        {
+            let text = read(&format!("{url}?password=secret")).err().unwrap().to_string();
+            assert!(text.starts_with("connection.url ") && !text.contains("secret"), "{text}");
+        }
+    }
+}

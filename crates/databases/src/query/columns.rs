@@ -1,0 +1,152 @@
+//! The columns of a query, with the types that the JDBC drivers report.
+
+use crate::connection::{Driver, Failure, Session};
+use mysql_async::consts::{ColumnFlags, ColumnType};
+use mysql_async::prelude::Queryable;
+use tokio_postgres::types::{Kind as Category, Type};
+
+/// MySQL's number of the character set `binary`.
+const BINARY: u16 = 63;
+
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(super) struct Column {
+    pub(super) name: String,
+    pub(super) kind: Kind,
+    pub(super) is_optional: bool,
+    /// Whether the database increments it.
+    pub(super) is_serial: bool,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Kind {
+    Boolean,
+    /// An integer of so many bits.
+    Integer(u8),
+    Float32,
+    Float64,
+    Money,
+    /// PostgreSQL's type, to which `numeric.mapping` applies. The precision is 0 if the column has none.
+    Numeric {
+        precision: u32,
+        scale: i32,
+    },
+    Decimal {
+        precision: u32,
+        scale: i32,
+    },
+    Text,
+    /// A text that is sorted in another order than it is compared.
+    Enum,
+    Bytes,
+    /// PostgreSQL's `bytea`.
+    HexBytes,
+    /// Up to 8 binary digits.
+    BitDigits,
+    /// MySQL's `BIT` in big-endian bytes, as an integer of so many bits.
+    BitBytes(u8),
+    Date,
+    Year,
+    Time,
+    ZonedTime,
+    Timestamp,
+    /// A timestamp with a time zone. The sessions are in UTC.
+    Instant,
+    /// Confluent's connector leaves these columns out.
+    Unsupported,
+}
+
+pub(super) async fn describe(session: &mut Session, sql: &str) -> Result<Vec<Column>, Failure> {
+    let endpoint = &session.url.endpoint;
+    let statement = match &mut session.driver {
+        Driver::Postgres(client) => {
+            client.prepare(sql).await.map_err(|error| Failure::of_postgres(endpoint, &error))?
+        }
+        Driver::MySql(connection) => {
+            let statement = connection.prep(sql).await.map_err(|error| Failure::of_mysql(endpoint, &error))?;
+            let columns = statement.columns().iter().map(of_mysql).collect();
+            // A cached statement would keep its columns after ALTER TABLE.
+            connection.close(statement).await.map_err(|error| Failure::of_mysql(endpoint, &error))?;
+            return Ok(columns);
+        }
+    };
+    let place = |column: &tokio_postgres::Column| {
+        [column.table_oid().unwrap_or(0).to_string(), column.column_id().unwrap_or(0).to_string()]
+    };
+    let tables: Vec<String> =
+        statement.columns().iter().filter_map(|column| Some(column.table_oid()?.to_string())).collect();
+    let sql = format!(
+        "SELECT attrelid, attnum, attnotnull, attidentity <> '' OR pg_get_expr(adbin, adrelid) LIKE '%nextval(%' FROM pg_attribute \
+         LEFT JOIN pg_attrdef ON (adrelid, adnum) = (attrelid, attnum) WHERE attrelid = ANY('{{{}}}')",
+        tables.join(",")
+    );
+    let attributes = session.texts::<4>(&sql).await?;
+    let described = |column: &tokio_postgres::Column| {
+        let place = place(column);
+        let is_set = |at: usize| attributes.iter().any(|attribute| attribute[..2] == place && attribute[at] == "t");
+        let kind = of_postgres(column.type_(), column.type_modifier());
+        Column { name: column.name().to_owned(), kind, is_optional: !is_set(2), is_serial: is_set(3) }
+    };
+    Ok(statement.columns().iter().map(described).collect())
+}
+
+fn of_postgres(kind: &Type, modifier: i32) -> Kind {
+    match kind.name() {
+        "bool" => Kind::Boolean,
+        "bit" if modifier == 1 => Kind::Boolean,
+        "bit" if (2..=8).contains(&modifier) => Kind::BitDigits,
+        "bit" => Kind::Bytes,
+        "int2" => Kind::Integer(16),
+        "int4" => Kind::Integer(32),
+        "int8" | "oid" => Kind::Integer(64),
+        "float4" => Kind::Float32,
+        "float8" => Kind::Float64,
+        "money" => Kind::Money,
+        "numeric" if modifier < 4 => Kind::Numeric { precision: 0, scale: 0 },
+        // The scale is a signed number of 11 bits.
+        "numeric" => Kind::Numeric {
+            precision: (modifier - 4).cast_unsigned() >> 16,
+            scale: (((modifier - 4) & 0x7ff) ^ 1024) - 1024,
+        },
+        "char" | "bpchar" | "varchar" | "text" | "name" | "xml" | "json" | "jsonb" | "uuid" => Kind::Text,
+        "bytea" => Kind::HexBytes,
+        "date" => Kind::Date,
+        "time" => Kind::Time,
+        "timetz" => Kind::ZonedTime,
+        "timestamp" => Kind::Timestamp,
+        "timestamptz" => Kind::Instant,
+        _ if matches!(kind.kind(), Category::Enum(_)) => Kind::Text,
+        _ => Kind::Unsupported,
+    }
+}
+
+fn of_mysql(column: &mysql_async::Column) -> Column {
+    let (flags, length, scale) = (column.flags(), column.column_length(), column.decimals());
+    let is_unsigned = flags.contains(ColumnFlags::UNSIGNED_FLAG);
+    let integer = |bits: u8| Kind::Integer(if is_unsigned { 2 * bits } else { bits });
+    let kind = match column.column_type() {
+        ColumnType::MYSQL_TYPE_TINY => integer(8),
+        ColumnType::MYSQL_TYPE_SHORT => integer(16),
+        ColumnType::MYSQL_TYPE_INT24 | ColumnType::MYSQL_TYPE_LONG => integer(32),
+        ColumnType::MYSQL_TYPE_LONGLONG => Kind::Integer(64),
+        ColumnType::MYSQL_TYPE_FLOAT => Kind::Float32,
+        ColumnType::MYSQL_TYPE_DOUBLE => Kind::Float64,
+        ColumnType::MYSQL_TYPE_NEWDECIMAL => Kind::Decimal {
+            precision: length.saturating_sub(u32::from(scale > 0) + u32::from(!is_unsigned)),
+            scale: scale.into(),
+        },
+        ColumnType::MYSQL_TYPE_BIT => Kind::BitBytes(if length <= 8 { 8 } else { 64 }),
+        ColumnType::MYSQL_TYPE_DATE => Kind::Date,
+        ColumnType::MYSQL_TYPE_YEAR => Kind::Year,
+        ColumnType::MYSQL_TYPE_TIME => Kind::Time,
+        ColumnType::MYSQL_TYPE_DATETIME => Kind::Timestamp,
+        ColumnType::MYSQL_TYPE_TIMESTAMP => Kind::Instant,
+        ColumnType::MYSQL_TYPE_JSON => Kind::Text,
+        ColumnType::MYSQL_TYPE_NULL => Kind::Unsupported,
+        _ if flags.intersects(ColumnFlags::ENUM_FLAG | ColumnFlags::SET_FLAG) => Kind::Enum,
+        _ if column.character_set() == BINARY => Kind::Bytes,
+        _ => Kind::Text,
+    };
+    let (is_optional, is_serial) =
+        (!flags.contains(ColumnFlags::NOT_NULL_FLAG), flags.contains(ColumnFlags::AUTO_INCREMENT_FLAG));
+    Column { name: column.name_str().into_owned(), kind, is_optional, is_serial }
+}

@@ -1,0 +1,287 @@
+//! What a record asks for: which change, of which table, with which fields.
+
+use super::meaning::Meaning;
+use super::settings::{Class, KeyMode, Options};
+use ottla_connect::data::{BadRecord, Field, Type};
+use ottla_connect::{Data, Record, Schema, Value};
+use std::borrow::Cow;
+use std::sync::{Arc, LazyLock};
+
+const COORDINATES: [&str; 3] = ["__connect_topic", "__connect_partition", "__connect_offset"];
+const NO_SCHEMA: &str = "has no schema. Use a converter with schemas, such as Avro or JSON with schemas.enable=true";
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Operation {
+    Write,
+    Delete,
+    Truncate,
+}
+
+/// A record that changes a table.
+pub(super) struct Event<'a> {
+    pub(super) operation: Operation,
+    topic: &'a Arc<str>,
+    /// The table's name if it depends on more than the topic.
+    table: Option<String>,
+    key: Option<Cow<'a, Data>>,
+    row: Option<(&'a Arc<Schema>, &'a Value)>,
+    is_debezium: bool,
+}
+
+/// All that the table and the columns of an event depend on.
+pub(super) struct Signature {
+    topic: Arc<str>,
+    table: Option<String>,
+    key: Option<Arc<Schema>>,
+    row: Option<Arc<Schema>>,
+    is_debezium: bool,
+}
+
+/// A field that is written to a column.
+#[derive(Clone)]
+pub(super) struct Wanted {
+    pub(super) name: String,
+    pub(super) schema: Arc<Schema>,
+    pub(super) meaning: Meaning,
+    /// False for Debezium's logical types outside of its envelope and class. Confluent's connector stores their raw values.
+    pub(super) is_typed: bool,
+    pub(super) is_key: bool,
+    origin: Origin,
+}
+
+/// A place in an event: the whole key or row, or the field at an index.
+#[derive(Clone, Copy)]
+enum Origin {
+    Key(Option<usize>),
+    Row(Option<usize>),
+}
+
+fn bad<T>(why: impl Into<String>) -> Result<T, BadRecord> {
+    Err(BadRecord(why.into()))
+}
+
+fn field<'a>((schema, value): (&'a Arc<Schema>, &'a Value), name: &str) -> Option<(&'a Arc<Schema>, &'a Value)> {
+    let Value::Struct(values) = value else { return None };
+    let (field, value) = schema.fields().iter().zip(values).find(|(field, _)| &*field.name == name)?;
+    (*value != Value::Null).then_some((&field.schema, value))
+}
+
+impl<'a> Event<'a> {
+    /// Returns None for a record that the options skip.
+    pub(super) fn of(options: &Options, offset: i64, record: &'a Record) -> Result<Option<Event<'a>>, BadRecord> {
+        let value = record.value.schema.as_ref().map(|schema| (schema, &record.value.value));
+        let name = value.and_then(|(schema, _)| schema.name.as_deref()).unwrap_or_default();
+        let code = value.filter(|_| name.ends_with(".Envelope")).and_then(|value| field(value, "op")?.1.as_str());
+        let part = |name| value.and_then(|value| field(value, name));
+        let (operation, row) = match code {
+            None if record.value.is_null() => (Operation::Delete, None),
+            None if name.ends_with(".SchemaChangeValue") => return Ok(None),
+            None if value.is_none() => return bad(format!("the value {NO_SCHEMA}")),
+            None => (Operation::Write, value),
+            Some("d") => (Operation::Delete, part("before").filter(|_| options.key == KeyMode::RecordValue)),
+            Some("t") if options.truncates => (Operation::Truncate, None),
+            Some("t" | "m") => return Ok(None),
+            Some(_) => (
+                Operation::Write,
+                Some(part("after").ok_or_else(|| BadRecord("the envelope has no row in `after`".into()))?),
+            ),
+        };
+        let is_debezium = options.class == Class::Debezium || code.is_some();
+        if operation == Operation::Delete && !options.deletes {
+            return if options.class == Class::Debezium {
+                Ok(None)
+            } else {
+                bad("the record deletes a row. Set delete.enabled=true")
+            };
+        }
+        let by_source = options.name_format.contains("${source.");
+        if record.value.is_null() && (by_source || options.key == KeyMode::RecordValue) {
+            // The delete event before a tombstone has deleted the row.
+            return if is_debezium {
+                Ok(None)
+            } else {
+                bad("a tombstone has no value that names its table and its row")
+            };
+        }
+        let table = by_source.then(|| table_by_source(options, &record.topic, part("source"))).transpose()?;
+        let key = if operation == Operation::Truncate { None } else { key(options, offset, record)? };
+        if operation == Operation::Delete && key.is_none() && row.is_none() {
+            return bad("the delete event has no row in `before`");
+        }
+        Ok(Some(Event { operation, topic: &record.topic, table, key, row, is_debezium }))
+    }
+
+    pub(super) fn signature(&self) -> Signature {
+        Signature {
+            topic: self.topic.clone(),
+            table: self.table.clone(),
+            key: self.key_schema().cloned(),
+            row: self.row.map(|(schema, _)| schema.clone()),
+            is_debezium: self.is_debezium,
+        }
+    }
+
+    pub(super) fn has(&self, signature: &Signature) -> bool {
+        self.row.map(|(schema, _)| schema) == signature.row.as_ref()
+            && self.key_schema() == signature.key.as_ref()
+            && (self.topic, &self.table, self.is_debezium)
+                == (&signature.topic, &signature.table, signature.is_debezium)
+    }
+
+    fn key_schema(&self) -> Option<&Arc<Schema>> {
+        self.key.as_deref()?.schema.as_ref()
+    }
+
+    /// Returns the table's name as the user would write it.
+    pub(super) fn table(&self, options: &Options) -> String {
+        self.table.clone().unwrap_or_else(|| table_by_topic(options, self.topic))
+    }
+
+    /// Returns the fields that are written, those of the key first.
+    pub(super) fn fields(&self, options: &Options) -> Result<Vec<Wanted>, BadRecord> {
+        let wanted = |name: &str, schema: &Arc<Schema>, origin, is_key| {
+            let is_listed = options.timestamp_fields.iter().any(|listed| listed == name) && schema.logical().is_none();
+            let meaning = if is_listed {
+                Meaning::Instant(options.timestamp_unit)
+            } else {
+                Meaning::of(schema, self.is_debezium)
+            };
+            let is_typed = self.is_debezium || is_listed || schema.logical().is_some() || !schema.fields().is_empty();
+            Wanted { name: name.to_owned(), schema: schema.clone(), meaning, is_typed, is_key, origin }
+        };
+        let mut fields: Vec<Wanted> = self
+            .key_fields(options)?
+            .iter()
+            .map(|(field, origin)| wanted(&field.name, &field.schema, *origin, true))
+            .collect();
+        match self.row.map(|(schema, _)| (schema, &schema.kind)) {
+            None => return Ok(fields),
+            Some((schema, Type::String)) => fields.push(wanted(&options.text_column, schema, Origin::Row(None), false)),
+            Some((_, Type::Struct(all))) => {
+                for (at, Field { name, schema }) in all.iter().enumerate() {
+                    if self.is_included(options, name) && fields.iter().all(|known| known.name != **name) {
+                        fields.push(wanted(name, schema, Origin::Row(Some(at)), false));
+                    }
+                }
+            }
+            Some((_, kind)) => {
+                return bad(format!("the value must be a struct or a string, but its type is {}", kind.name()));
+            }
+        }
+        if fields.is_empty() { bad("the record has no field that is written") } else { Ok(fields) }
+    }
+
+    fn key_fields(&self, options: &Options) -> Result<Vec<(Field, Origin)>, BadRecord> {
+        let (schema, origin): (_, fn(Option<usize>) -> Origin) = match (self.key_schema(), self.row) {
+            (Some(schema), _) => (schema, Origin::Key),
+            (None, Some((schema, _))) if options.key == KeyMode::RecordValue => (schema, Origin::Row),
+            (None, _) => return Ok(Vec::new()),
+        };
+        let (setting, names) = (options.class.words().key_fields, options.key_fields.as_slice());
+        let at = |at: usize, name: &str| (Field::new(name, schema.fields()[at].schema.clone()), origin(Some(at)));
+        let named = |name: &String| match schema.fields().iter().position(|field| *field.name == **name) {
+            Some(index) => Ok(at(index, name)),
+            None => bad(format!("the record lacks the field {name} of {setting}")),
+        };
+        match (schema.fields(), names) {
+            ([], [name]) if options.key == KeyMode::RecordKey => {
+                Ok(vec![(Field::new(name.as_str(), schema.clone()), origin(None))])
+            }
+            ([], _) => bad(format!("the key is no struct, so {setting} must name one column for it")),
+            (fields, []) => Ok(fields.iter().enumerate().map(|(index, field)| at(index, &field.name)).collect()),
+            _ if options.key == KeyMode::Kafka => {
+                Ok(names.iter().enumerate().map(|(index, name)| at(index, name)).collect())
+            }
+            _ => names.iter().map(named).collect(),
+        }
+    }
+
+    /// A list concerns only the topics that it names, or all topics if it has an entry without one.
+    fn is_included(&self, options: &Options, name: &str) -> bool {
+        let of_topic = |entry: &str| match entry.split_once(':') {
+            Some((topic, field)) if options.class == Class::Debezium => {
+                (topic == &**self.topic).then_some(field == name)
+            }
+            _ => Some(entry == name),
+        };
+        let lists = |list: &[String]| list.iter().filter_map(|entry| of_topic(entry)).reduce(|one, other| one || other);
+        lists(&options.included).unwrap_or(true) && !lists(&options.excluded).unwrap_or(false)
+    }
+
+    pub(super) fn value(&self, wanted: &Wanted) -> &Value {
+        let (whole, at) = match wanted.origin {
+            Origin::Key(at) => (self.key.as_deref().map(|key| &key.value), at),
+            Origin::Row(at) => (self.row.map(|(_, value)| value), at),
+        };
+        match (whole, at) {
+            (Some(Value::Struct(values)), Some(at)) => values.get(at),
+            (whole, None) => whole,
+            _ => None,
+        }
+        .unwrap_or(&Value::Null)
+    }
+}
+
+/// Returns the key of the row, unless the row holds it or has none.
+fn key<'a>(options: &Options, offset: i64, record: &'a Record) -> Result<Option<Cow<'a, Data>>, BadRecord> {
+    static KAFKA: LazyLock<Arc<Schema>> = LazyLock::new(|| {
+        let fields = COORDINATES.into_iter().zip([Type::String, Type::Int32, Type::Int64]);
+        Schema::of(Type::Struct(fields.map(|(name, kind)| Field::new(name, Schema::of(kind))).collect())).into()
+    });
+    match options.key {
+        KeyMode::None | KeyMode::RecordValue => Ok(None),
+        KeyMode::RecordKey if record.key.is_null() => {
+            bad(format!("the record has no key, which {} needs", options.class.words().key))
+        }
+        KeyMode::RecordKey if record.key.schema.is_none() => bad(format!("the key {NO_SCHEMA}")),
+        KeyMode::RecordKey => Ok(Some(Cow::Borrowed(&record.key))),
+        KeyMode::Kafka => {
+            let place = [
+                Value::String(record.topic.to_string()),
+                Value::Int32(record.partition.unwrap_or(0)),
+                Value::Int64(offset),
+            ];
+            Ok(Some(Cow::Owned(Data::new(KAFKA.clone(), Value::Struct(place.into())))))
+        }
+        KeyMode::RecordHeader if record.headers.is_empty() => {
+            bad("the record has no headers, which primary.key.mode needs")
+        }
+        KeyMode::RecordHeader => {
+            let schema = |data: &Data| data.schema.clone().unwrap_or_else(|| Schema::of(Type::String).into());
+            let (fields, values) = record
+                .headers
+                .iter()
+                .map(|(name, data)| (Field::new(name.as_str(), schema(data)), data.value.clone()))
+                .unzip();
+            Ok(Some(Cow::Owned(Data::new(Schema::of(Type::Struct(fields)), Value::Struct(values)))))
+        }
+    }
+}
+
+fn table_by_topic(options: &Options, topic: &str) -> String {
+    if let Some(table) = options.tables.iter().find_map(|pair| pair.strip_prefix(topic)?.strip_prefix(':')) {
+        return table.trim().to_owned();
+    }
+    let topic = if options.class == Class::Debezium { topic.replace('.', "_") } else { topic.to_owned() };
+    let name = options.name_format.replace("${topic}", &topic);
+    if options.normalizes { name.replace(|it: char| !it.is_ascii_alphanumeric(), "_") } else { name }
+}
+
+fn table_by_source(
+    options: &Options,
+    topic: &str,
+    source: Option<(&Arc<Schema>, &Value)>,
+) -> Result<String, BadRecord> {
+    let format = table_by_topic(options, topic);
+    let mut parts = format.split("${source.");
+    let mut table = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        let (name, rest) = part.split_once('}').unwrap_or((part, ""));
+        let text = source.and_then(|source| field(source, name)?.1.as_str());
+        table.extend([
+            text.ok_or_else(|| BadRecord(format!("the record lacks source.{name}, which names its table")))?,
+            rest,
+        ]);
+    }
+    Ok(table)
+}

@@ -1,0 +1,108 @@
+//! The table of offsets, with a row for each partition of each connector.
+//!
+//! Why no record is applied twice:
+//! - The rows of a batch and its end offset are one transaction, and a new writer starts at the stored offset.
+//! - A new writer first puts a random token into the row. That waits for a running transaction of its predecessor.
+//! - Each transaction begins by updating the row where it has the writer's token. So a replaced writer commits nothing.
+
+use super::table::describe;
+use crate::connection::{Cause, Dialect, Failure, Session};
+use ottla_connect::{Done, Fault, TopicPartition, host};
+
+/// The offsets of one connector.
+pub(super) struct Offsets {
+    pub(super) dialect: Dialect,
+    /// The name in SQL.
+    pub(super) table: String,
+    pub(super) connector: String,
+}
+
+/// A writer's hold on the row of its partition.
+pub(super) struct Claim {
+    table: String,
+    /// Matches the row while it has this writer's token.
+    condition: String,
+    pub(super) next: Option<i64>,
+}
+
+impl Offsets {
+    /// Returns the statement that creates the table.
+    pub(super) fn definition(&self) -> String {
+        let options = if self.dialect == Dialect::MySql {
+            " ENGINE=InnoDB CHARACTER SET utf8mb4 COLLATE utf8mb4_bin"
+        } else {
+            ""
+        };
+        format!(
+            "CREATE TABLE {} (connector VARCHAR(255) NOT NULL, topic VARCHAR(255) NOT NULL, kafka_partition INT NOT NULL, \
+             next_offset BIGINT, writer BIGINT NOT NULL, PRIMARY KEY (connector, topic, kafka_partition)){options}",
+            self.table
+        )
+    }
+
+    /// Fences earlier writers of a partition and reads its offset. Creates the table if it is missing.
+    pub(super) async fn claim(&self, session: &mut Session, place: &TopicPartition) -> Result<Claim, Failure> {
+        let (table, token) = (&self.table, host().chance.below("table sink", 1 << 62));
+        let conflict = match self.dialect {
+            Dialect::Postgres => "CONFLICT (connector, topic, kafka_partition) DO UPDATE SET",
+            Dialect::MySql => "DUPLICATE KEY UPDATE",
+        };
+        let (connector, topic) = (self.dialect.literal(&self.connector), self.dialect.literal(&place.topic));
+        let fence = format!(
+            "INSERT INTO {table} (connector, topic, kafka_partition, writer) VALUES ({connector}, {topic}, {}, {token}) \
+             ON {conflict} writer = {token}",
+            place.partition
+        );
+        if describe(session, table).await?.columns.is_empty()
+            && let Err(failure) = session.execute(&self.definition()).await
+            // Another task may have created it at the same time.
+            && describe(session, table).await?.columns.is_empty()
+        {
+            return Err(failure);
+        }
+        session.execute(&fence).await?;
+        let condition = format!("{} AND writer = {token}", self.condition(Some(place)));
+        let stored = session.texts(&format!("SELECT next_offset FROM {table} WHERE {condition}")).await?;
+        Ok(Claim { table: table.clone(), condition, next: stored.first().and_then(|[next]| next.parse().ok()) })
+    }
+
+    /// Deletes the offsets of these partitions, or of all.
+    pub(super) async fn forget(&self, session: &mut Session, places: Option<&[TopicPartition]>) -> Done {
+        for place in places.map_or(vec![None], |places| places.iter().map(Some).collect()) {
+            match session.execute(&format!("DELETE FROM {} WHERE {}", self.table, self.condition(place))).await {
+                // Writers do not use a table that they cannot read.
+                Err(failure)
+                    if matches!(failure.cause, Cause::NoTable | Cause::Privilege)
+                        && !self.is_readable(session).await => {}
+                deleted => drop(deleted?),
+            }
+        }
+        Ok(())
+    }
+
+    async fn is_readable(&self, session: &mut Session) -> bool {
+        let read = session.execute(&format!("SELECT 1 FROM {} LIMIT 0", self.table)).await;
+        !read.is_err_and(|failure| matches!(failure.cause, Cause::NoTable | Cause::Privilege))
+    }
+
+    fn condition(&self, place: Option<&TopicPartition>) -> String {
+        let of_place = place.map(|place| {
+            format!(" AND topic = {} AND kafka_partition = {}", self.dialect.literal(&place.topic), place.partition)
+        });
+        format!("connector = {}{}", self.dialect.literal(&self.connector), of_place.unwrap_or_default())
+    }
+}
+
+impl Claim {
+    /// Stores the offset in the open transaction, and locks the row until its end.
+    pub(super) async fn advance(&self, session: &mut Session, next: i64) -> Result<Done, Failure> {
+        let matched = session
+            .execute(&format!("UPDATE {} SET next_offset = {next} WHERE {}", self.table, self.condition))
+            .await?;
+        Ok(if matched == 1 {
+            Ok(())
+        } else {
+            Err(Fault::Retry(format!("another writer has taken the partition over in {}", self.table)))
+        })
+    }
+}

@@ -1,0 +1,231 @@
+//! Finds a table, and creates it or adds columns to it until it has all fields.
+
+use super::event::{Operation, Wanted};
+use super::literal::{Conversion, Family, Literals, Target};
+use super::meaning::{ColumnTypes, Meaning};
+use super::settings::{Options, Words};
+use crate::connection::{Cause, Dialect, Failure, Session};
+use ottla_connect::{Done, Fault, Value};
+
+/// Other writers may create the table or its columns at the same time, so a failed statement is not final.
+const ATTEMPTS_MAX: usize = 3;
+/// PostgreSQL cuts names off behind so many bytes.
+const NAME_BYTES_MAX: usize = 63;
+
+/// The fields of events with one signature, bound to the columns of their table.
+pub(super) struct Shape {
+    /// The name in SQL.
+    pub(super) table: String,
+    /// The first `keys` columns are the key.
+    pub(super) columns: Vec<Column>,
+    pub(super) keys: usize,
+    /// With a second unique index, the order of changes to different keys matters.
+    pub(super) keeps_order: bool,
+}
+
+pub(super) struct Column {
+    /// The name in SQL.
+    pub(super) name: String,
+    /// PostgreSQL's name of the type, without a length.
+    pub(super) cast: String,
+    pub(super) target: Target,
+    pub(super) field: Wanted,
+}
+
+/// A table as the database has it. One that does not exist has no columns.
+#[derive(Default)]
+pub(super) struct Found {
+    pub(super) columns: Vec<FoundColumn>,
+    pub(super) unique_indexes: usize,
+}
+
+pub(super) struct FoundColumn {
+    pub(super) name: String,
+    pub(super) type_name: String,
+    pub(super) cast: String,
+    pub(super) is_generated: bool,
+}
+
+/// Returns the SQL of a name whose parts are separated by dots and may be quoted.
+pub(super) fn qualified(dialect: Dialect, options: &Options, name: &str) -> String {
+    let (mut parts, mut is_quoted) = (vec![String::new()], false);
+    for character in name.chars() {
+        match (character, parts.last_mut()) {
+            ('"' | '`', _) => is_quoted = !is_quoted,
+            ('.', _) if !is_quoted => parts.push(String::new()),
+            (_, part) => part.into_iter().for_each(|part| part.push(character)),
+        }
+    }
+    parts.iter().map(|part| dialect.quote(&folded(dialect, options, part))).collect::<Vec<_>>().join(".")
+}
+
+/// Returns a name as the server would store it. Names are always quoted, so that no record can inject SQL.
+fn folded(dialect: Dialect, options: &Options, name: &str) -> String {
+    match dialect {
+        Dialect::MySql => name.to_owned(),
+        Dialect::Postgres => {
+            let name = &name[..name.floor_char_boundary(NAME_BYTES_MAX)];
+            if options.quotes { name.to_owned() } else { name.to_ascii_lowercase() }
+        }
+    }
+}
+
+pub(super) async fn describe(session: &mut Session, table: &str) -> Result<Found, Failure> {
+    let found = match session.dialect() {
+        Dialect::Postgres => describe_postgres(session, table).await,
+        Dialect::MySql => describe_mysql(session, table).await,
+    };
+    found.or_else(|failure| if failure.cause == Cause::NoTable { Ok(Found::default()) } else { Err(failure) })
+}
+
+async fn describe_postgres(session: &mut Session, table: &str) -> Result<Found, Failure> {
+    let sql = format!(
+        "SELECT attname, coalesce(base.typname, own.typname), format_type(atttypid, -1), attgenerated, \
+                (SELECT count(*) FROM pg_index WHERE indrelid = attrelid AND (indisunique OR indisexclusion)) \
+         FROM pg_attribute JOIN pg_type own ON own.oid = atttypid LEFT JOIN pg_type base ON base.oid = own.typbasetype \
+         WHERE attrelid = to_regclass({}) AND attnum > 0 AND NOT attisdropped",
+        Dialect::Postgres.literal(table)
+    );
+    let mut found = Found::default();
+    for [name, type_name, cast, generated, indexes] in session.texts(&sql).await? {
+        found.columns.push(FoundColumn { name, type_name, cast, is_generated: !generated.is_empty() });
+        found.unique_indexes = indexes.parse().unwrap_or(0);
+    }
+    Ok(found)
+}
+
+async fn describe_mysql(session: &mut Session, table: &str) -> Result<Found, Failure> {
+    let column = |[name, type_name, _, _, _, extra]: [String; 6]| FoundColumn {
+        name,
+        type_name,
+        cast: String::new(),
+        is_generated: extra.contains(" GENERATED"),
+    };
+    let columns = session.texts(&format!("SHOW COLUMNS FROM {table}")).await?.into_iter().map(column).collect();
+    let indexes = session.texts::<4>(&format!("SHOW INDEX FROM {table}")).await?;
+    let unique_indexes = indexes.iter().filter(|[_, is_plain, _, position]| is_plain == "0" && position == "1").count();
+    Ok(Found { columns, unique_indexes })
+}
+
+/// A table and the fields that it must have.
+pub(super) struct Table<'a> {
+    pub(super) literals: Literals<'a>,
+    /// The name in SQL.
+    pub(super) name: String,
+    pub(super) fields: Vec<Wanted>,
+}
+
+impl Table<'_> {
+    /// Returns None if rows are deleted from a table that its first written row will create.
+    pub(super) async fn prepare(self, session: &mut Session, operation: Operation) -> Done<Option<Shape>> {
+        let (options, name) = (self.literals.options, &self.name);
+        let Words { create, evolve, name_format, .. } = options.class.words();
+        let remedy = format!("Mend the table, or correct {name_format}, in which a dot ends the name of a schema");
+        let mut attempts = 0;
+        loop {
+            let found = describe(session, name)
+                .await
+                .map_err(|failure| failure.with_remedy(&format!("find the table {name}"), &remedy))?;
+            let Some(statement) = self.change(&found) else { return Ok(Some(self.bind(&found))) };
+            match found.columns.is_empty() {
+                true if !options.creates => {
+                    return Err(Fault::Stuck(format!(
+                        "the table {name} is missing. Create it, set {create}, or correct {name_format}"
+                    )));
+                }
+                true if operation != Operation::Write => return Ok(None),
+                false if !options.evolves => {
+                    return Err(Fault::Stuck(format!(
+                        "the table {name} lacks a column. Set {evolve}, or run: {statement}"
+                    )));
+                }
+                _ => attempts += 1,
+            }
+            match session.execute(&statement).await {
+                Ok(_) if attempts <= ATTEMPTS_MAX => {
+                    tracing::info!(table = name, "the table is created or has further columns")
+                }
+                Ok(_) => {
+                    return Err(Fault::Stuck(format!(
+                        "the table {name} lacks columns although they were added. {remedy}"
+                    )));
+                }
+                Err(failure) if attempts < ATTEMPTS_MAX && failure.cause != Cause::Server => {}
+                Err(failure) => return Err(failure.with_remedy(&format!("create or alter the table {name}"), &remedy)),
+            }
+        }
+    }
+
+    /// Returns the statement that gives the table all fields, or None if it has them.
+    pub(super) fn change(&self, found: &Found) -> Option<String> {
+        let name = &self.name;
+        if found.columns.is_empty() {
+            let mut parts: Vec<String> = self
+                .fields
+                .iter()
+                .map(|field| self.definition(field, field.is_key || !field.schema.is_optional))
+                .collect();
+            let keys: Vec<String> =
+                self.fields.iter().filter(|field| field.is_key).map(|field| self.quoted(field)).collect();
+            parts.extend((!keys.is_empty()).then(|| format!("PRIMARY KEY ({})", keys.join(", "))));
+            return Some(format!("CREATE TABLE {name} ({})", parts.join(", ")));
+        }
+        // An added column may be null, because the rows that are there have no value for it.
+        let missing = self.fields.iter().filter(|field| self.column(found, field).is_none());
+        let added: Vec<String> = missing.map(|field| format!("ADD {}", self.definition(field, false))).collect();
+        (!added.is_empty()).then(|| format!("ALTER TABLE {name} {}", added.join(", ")))
+    }
+
+    fn column<'f>(&self, found: &'f Found, field: &Wanted) -> Option<&'f FoundColumn> {
+        let name = folded(self.literals.dialect, self.literals.options, &field.name);
+        let exact = found.columns.iter().find(|column| column.name == name);
+        // A column in another case counts unless a second field has exactly its name.
+        let is_free = |column: &FoundColumn| {
+            self.fields.iter().all(|other| other.name != column.name || other.name == field.name)
+        };
+        exact.or_else(|| {
+            found.columns.iter().find(|column| column.name.to_lowercase() == name.to_lowercase() && is_free(column))
+        })
+    }
+
+    fn quoted(&self, field: &Wanted) -> String {
+        self.literals.dialect.quote(&folded(self.literals.dialect, self.literals.options, &field.name))
+    }
+
+    fn definition(&self, field: &Wanted, is_required: bool) -> String {
+        let Literals { dialect, options } = self.literals;
+        let types = ColumnTypes { dialect, postgis: &options.postgis };
+        let meaning = if field.is_typed { field.meaning } else { Meaning::Plain };
+        let kind = if field.is_key { types.of_key(&field.schema, meaning) } else { types.of(&field.schema, meaning) };
+        let mut definition = format!("{} {kind}{}", self.quoted(field), if is_required { " NOT NULL" } else { "" });
+        let target = Target { is_array: kind.ends_with("[]"), ..Target::named(dialect, &kind) };
+        let (to, mut default) = (Conversion { schema: &field.schema, meaning, target }, String::new());
+        if !field.is_key
+            && field.schema.default != Value::Null
+            && self.literals.push(&mut default, to, &field.schema.default).is_ok()
+        {
+            // MySQL's long types take only an expression as their default.
+            let is_long = kind.starts_with("LONG") || kind == "JSON" || target.family == Family::Geometry;
+            definition.extend(if is_long { [" DEFAULT (", &default, ")"] } else { [" DEFAULT ", &default, ""] });
+        }
+        definition
+    }
+
+    /// Generated columns are left to the database.
+    pub(super) fn bind(&self, found: &Found) -> Shape {
+        let (dialect, mut columns) = (self.literals.dialect, Vec::new());
+        for field in &self.fields {
+            let Some(column) = self.column(found, field).filter(|column| field.is_key || !column.is_generated) else {
+                continue;
+            };
+            let target = Target::named(dialect, &column.type_name);
+            let mut field = field.clone();
+            if !field.is_typed && matches!(target.family, Family::Text | Family::Binary) {
+                field.meaning = Meaning::Plain;
+            }
+            columns.push(Column { name: dialect.quote(&column.name), cast: column.cast.clone(), target, field });
+        }
+        let keys = columns.iter().filter(|column| column.field.is_key).count();
+        Shape { table: self.name.clone(), columns, keys, keeps_order: found.unique_indexes > 1 }
+    }
+}
