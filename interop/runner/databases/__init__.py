@@ -5,12 +5,13 @@ from collections.abc import Callable
 
 from ..connect import Checks, run_checks
 from ..tally import Tally
-from . import postgres
+from . import postgres, tables
 
 Parts = dict[str, Callable[[argparse.Namespace], Checks]]
 
 PARTS: Parts = {
     "postgres": postgres.checks,
+    "tables": tables.checks,
 }
 
 WITH_DEBEZIUM: Parts = {
@@ -18,6 +19,7 @@ WITH_DEBEZIUM: Parts = {
 }
 
 FIGURES: Parts = {
+    "tables": tables.figures,
 }
 
 

@@ -1,0 +1,28 @@
+"""The table sink and the query source."""
+import argparse
+import functools
+
+from ...connect import Checks
+from ..servers import MariaDb, MySql, Postgres
+from . import copies, query, sink, tls
+from .bench import on_bench
+
+
+def checks(options: argparse.Namespace) -> Checks:
+    found: Checks = {}
+    for kind in (Postgres, MySql, MariaDb):
+        found |= {
+            f"sink into {kind.SCHEME}: modes, dead letters, a second writer, resets, bad input": on_bench(kind, sink.STORIES),
+            f"query of {kind.SCHEME}: types, open transactions, equal timestamps, offsets": on_bench(kind, query.STORIES),
+        }
+    found["TLS in every mode"] = tls.modes
+    for source, target in ((Postgres, MySql), (MySql, Postgres)):
+        way = f"copy from {source.SCHEME} to {target.SCHEME}"
+        found[f"{way}: all column types"] = functools.partial(copies.types, source, target)
+        found[f"{way}: {options.rounds} kills apply each change once"] = functools.partial(copies.kills, source, target, options.rounds)
+    return found
+
+
+def figures(options: argparse.Namespace) -> Checks:
+    return {f"table to topic to table in {kind.SCHEME}": functools.partial(copies.figures, kind, 200_000 * options.rounds)
+            for kind in (Postgres, MySql)}

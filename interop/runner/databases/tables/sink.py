@@ -1,0 +1,122 @@
+"""What the table sink does with records, and with a database that resists."""
+from ...connect.worker import Worker, until
+from .bench import WORKER, Bench, struct
+
+UPSERT = {"insert.mode": "upsert", "pk.mode": "record_key", "delete.enabled": "true"}
+UNAVAILABLE = "__debezium_unavailable_value"
+ODD = "it's \\ \"odd\"; -- 😀"
+
+
+def upserts_create_and_evolve_their_table(bench: Bench) -> None:
+    bench.send("items", (9, None), (1, struct(a="old")), (2, struct(a="gone")), (1, struct(a=ODD)), (2, None), (3, struct(a="x", Select=7)))
+    bench.sink("items", UPSERT | {"auto.create": "true", "auto.evolve": "true"})
+    bench.wait_for_rows("select * from items order by id", [(1, ODD, None), (3, "x", 7)])
+
+
+def unavailable_values_stay(bench: Bench) -> None:
+    bench.sql("create table large (id int primary key, body varchar(9) not null, n int); insert into large values (1, 'kept', 0)")
+    bench.send("large", (1, struct(body=UNAVAILABLE, n=1)), (2, struct(body="new", n=1)), (2, struct(body=UNAVAILABLE, n=2)))
+    bench.sink("large", UPSERT)
+    bench.wait_for_rows("select * from large order by id", [(1, "kept", 1), (2, "new", 2)])
+
+
+def updates_add_no_rows(bench: Bench) -> None:
+    bench.sql("create table known (id int primary key, day date, n int); insert into known (id) values (1), (2)")
+    bench.send("known", *((key, struct(day="2020-01-02", n=key)) for key in (3, 2, 1)))
+    bench.sink("known", UPSERT | {"insert.mode": "update"})
+    bench.wait_for_rows("select id, n from known where day = '2020-01-02' order by id", [(1, 1), (2, 2)])
+
+
+def unique_values_change_their_owner(bench: Bench) -> None:
+    bench.sql("create table users (id int primary key, mail varchar(9) unique); insert into users values (1, 'a'), (2, 'b')")
+    bench.send("users", (2, struct(mail="c")), (1, struct(mail="b")), (2, struct(mail="a")))
+    bench.sink("users", UPSERT)
+    bench.wait_for_rows("select * from users order by id", [(1, "b"), (2, "a")])
+
+
+def bad_rows_become_dead_letters(bench: Bench) -> None:
+    bench.sql("create table picky (n int not null check (n <> 13), word varchar(3))")
+    bad = [struct(n=13, word="ok"), struct(n=1, word="too long"), struct(n="text", word="ok"), struct(n=None, word="ok"), None]
+    bench.send("picky", *((1, value) for at, each in enumerate(bad) for value in (struct(n=at, word="ok"), each)))
+    bench.sink("picky", {})
+    bench.fails_with("picky", "rejects offset", "errors.tolerance=all")
+    bench.sink("picky", {"errors.tolerance": "all", "errors.deadletterqueue.topic.name": f"{bench.prefix}dead",
+                         "errors.deadletterqueue.topic.replication.factor": "1"})
+    bench.wait_for_rows("select n from picky order by n", [(at,) for at in range(len(bad))])
+    assert len(bench.values("dead")) == len(bad), bench.values("dead")
+
+
+def two_writers_apply_each_record_once(bench: Bench) -> None:
+    """The second worker is in another group, so both believe that they own the partition."""
+    def fill(numbers: range) -> None:
+        bench.send("shared", *((n, struct(n=n)) for n in numbers))
+        until("all rows are there", lambda: bench.rows("select count(distinct n) from shared") == [(numbers.stop,)])
+
+    bench.sink("shared", {"auto.create": "true"})
+    fill(range(100))
+    with Worker(bench.node, f"{bench.prefix}second", WORKER) as second:
+        second.start()
+        before = bench.sql("select * from ottla_connect_offsets")
+        second.configure(f"{bench.prefix}shared", bench.sink_settings("shared") | {"consumer.override.group.id": f"{bench.prefix}other"})
+        until("the second writer has claimed the partition", lambda: bench.sql("select * from ottla_connect_offsets") != before)
+        fill(range(100, 200))
+        until("the first writer is fenced", lambda: "another writer has taken" in bench.worker.log.read_text())
+        fill(range(200, 300))
+    assert bench.sql("select count(*) from shared") == [(300,)]
+
+
+def changed_offsets_reach_the_target(bench: Bench) -> None:
+    bench.send("again", *((n, struct(n=n)) for n in range(3)))
+    bench.sink("again", {"auto.create": "true"})
+    bench.wait_for_rows("select count(*) from again", [(3,)])
+    last = {"partition": {"kafka_topic": f"{bench.prefix}again", "kafka_partition": 0}, "offset": {"kafka_offset": 2}}
+    for method, body, count in (("DELETE", None, 6), ("PATCH", {"offsets": [last]}, 7)):
+        bench.stop("again")
+        bench.call(method, "again", "/offsets", body)
+        bench.call("PUT", "again", "/resume")
+        bench.wait_for_rows("select count(*) from again", [(count,)])
+
+
+def user_of_a_java_connector_needs_no_further_privilege(bench: Bench) -> None:
+    bench.sql(f"create user plain {'password' if bench.is_postgres else 'identified by'} 'secret'")
+    bench.sql("create table granted (n int); grant select, insert on granted to plain")
+    bench.send("granted", (1, struct(n=1)))
+    bench.sink("granted", {"connection.user": "plain", "exactly.once.support": "required"})
+    bench.fails_with("granted", "cannot store offsets", "CREATE TABLE")
+    bench.sink("granted", {"connection.user": "plain"})
+    bench.wait_for_rows("select * from granted", [(1,)])
+
+
+def bad_input_names_its_remedy(bench: Bench) -> None:
+    for name, value, remedy in (("connection.password", "wrong", "connection.password"), ("connection.url", "jdbc:oracle:thin:@x", "jdbc:mysql:"),
+                                ("insert.mode", "upsert", "pk.mode"), ("connection.url", bench.database.url + "x", "connection.url")):
+        errors = bench.errors(bench.sink_settings("none") | {name: value})
+        assert remedy in str(list(errors.values())), (name, errors)
+    bench.send("mended", (1, struct(a="x", b="y")))
+    bench.sink("mended", UPSERT)
+    bench.fails_with("mended", "is missing", "auto.create=true")
+    bench.sql("create table mended (id int primary key, a text, b text)")
+    bench.wait_for_rows("select count(*) from mended", [(1,)])
+    bench.sql("alter table mended drop b")
+    bench.send("mended", (2, struct(a="x", b="y")))
+    bench.fails_with("mended", "auto.evolve=true", "ALTER TABLE")
+    bench.sql("alter table mended add b text")
+    bench.wait_for_rows("select count(*) from mended", [(2,)])
+
+
+def restart_of_the_database_is_outlasted(bench: Bench) -> None:
+    bench.send("patient", (1, struct(n=1)))
+    bench.sink("patient", {"auto.create": "true"})
+    bench.wait_for_rows("select n from patient", [(1,)])
+    bench.database.stop()
+    bench.send("patient", (2, struct(n=2)))
+    bench.fails_with("patient", "cannot be reached")
+    bench.database.start()
+    bench.wait_for_rows("select n from patient order by n", [(1,), (2,)])
+
+
+STORIES = [
+    upserts_create_and_evolve_their_table, unavailable_values_stay, updates_add_no_rows, unique_values_change_their_owner,
+    bad_rows_become_dead_letters, two_writers_apply_each_record_once, changed_offsets_reach_the_target,
+    user_of_a_java_connector_needs_no_further_privilege, bad_input_names_its_remedy, restart_of_the_database_is_outlasted,
+]
