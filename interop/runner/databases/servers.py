@@ -7,7 +7,7 @@ import shutil
 import signal
 import subprocess
 import tempfile
-from typing import Any, Self
+from typing import Any, ClassVar, Self
 
 from .. import cache
 from ..connect.worker import PATIENCE_S, Settings, until
@@ -22,7 +22,7 @@ class Database(abc.ABC):
     USER, PASSWORD, DATABASE = "ottla", "secret", "shop"
     # The word behind `jdbc:`.
     SCHEME: str
-    DEFAULTS: Settings
+    DEFAULTS: ClassVar[Settings]
     # The signal for a clean shutdown that does not wait for clients.
     STOP: signal.Signals
     # The user of the processes, if it is not the caller.
@@ -130,7 +130,7 @@ class Database(abc.ABC):
 class Postgres(Database):
     SCHEME = "postgresql"
     PACKAGE = "postgresql=18"
-    DEFAULTS = {"wal_level": "logical", "fsync": "off", "shared_buffers": "64MB", "jit": "off", "timezone": "UTC",
+    DEFAULTS: ClassVar[Settings] = {"wal_level": "logical", "fsync": "off", "shared_buffers": "64MB", "jit": "off", "timezone": "UTC",
                 "max_parallel_workers_per_gather": "0", "dynamic_shared_memory_type": "mmap"}
     STOP = signal.SIGINT
     # PostgreSQL refuses to run as root.
@@ -185,7 +185,7 @@ class Postgres(Database):
 class MySql(Database):
     SCHEME = "mysql"
     PACKAGE = "mysql-server=8.4"
-    COMMON = {"server_id": "1", "log_bin": "binlog", "binlog_row_metadata": "FULL", "sync_binlog": "0",
+    COMMON: ClassVar[Settings] = {"server_id": "1", "log_bin": "binlog", "binlog_row_metadata": "FULL", "sync_binlog": "0",
               "innodb_flush_log_at_trx_commit": "2", "innodb_buffer_pool_size": "64M", "innodb_use_native_aio": "OFF",
               "performance_schema": "OFF", "skip_name_resolve": "ON", "default_time_zone": "+00:00"}
     DEFAULTS = COMMON | {"mysqlx": "OFF", "innodb_redo_log_capacity": "32M", "innodb_doublewrite": "OFF",
