@@ -15,7 +15,7 @@ use std::sync::Arc;
 const SYSTEM_DATABASES: [&str; 4] = ["mysql", "performance_schema", "sys", "information_schema"];
 const VARIABLES: &str = "SHOW GLOBAL VARIABLES WHERE Variable_name IN ('version', 'server_id', 'log_bin', 'binlog_format', \
     'binlog_row_image', 'binlog_row_metadata', 'binlog_row_value_options', 'log_bin_compress', 'gtid_mode', \
-    'binlog_order_commits', 'lower_case_table_names', 'binlog_checksum')";
+    'binlog_order_commits', 'lower_case_table_names')";
 /// Variables with the values that they may have. The first value is the remedy.
 const REQUIRED: [(&str, &[&str]); 5] = [
     ("binlog_format", &["ROW"]),
@@ -25,6 +25,8 @@ const REQUIRED: [(&str, &[&str]); 5] = [
     ("log_bin_compress", &["OFF"]),
 ];
 const ACCESS_DENIED: [u16; 2] = [1045, 1227];
+/// A database or table does not exist, or the user may not see it.
+const NO_TABLE: [u16; 4] = [1044, 1049, 1142, 1146];
 
 pub(super) struct Server {
     pub(super) settings: MySqlSettings,
@@ -196,6 +198,15 @@ impl Link {
         let rows = rows.map_err(|error| self.server.fault_without("REPLICATION CLIENT", &error))?;
         let [file, offset] = rows.into_iter().next().unwrap_or_default();
         Ok(Place { file: file.into(), offset: offset.parse()? })
+    }
+
+    /// Returns None if the table is gone, or if the user has no privilege for it.
+    pub(super) async fn create_statement(&mut self, table: &str) -> Done<Option<String>> {
+        match texts(&mut self.connection, &format!("SHOW CREATE TABLE {table}")).await {
+            Ok(rows) => Ok(rows.into_iter().next().map(|[_, statement]| statement)),
+            Err(mysql_async::Error::Server(error)) if NO_TABLE.contains(&error.code) => Ok(None),
+            Err(error) => Err(self.server.fault(&error)),
+        }
     }
 
     /// Starts a transaction of MariaDB, and returns the place up to which it sees the binlog.

@@ -149,10 +149,11 @@ impl SchemaChanges {
         let SchemaChange { database, mut ddl, table, is_snapshot } = change;
         let (mut changes, mut names) = (Vec::new(), None);
         if let Some((effect, id)) = table {
-            let description = if effect == Effect::Drop { Value::Null } else { self.describe(&id, catalogue).await? };
-            if ddl.is_none() && description != Value::Null {
-                let [_, create] = catalogue.link().await?.row(&format!("SHOW CREATE TABLE {}", quoted(&id))).await?;
-                ddl = Some(create);
+            let mut description = Value::Null;
+            if effect != Effect::Drop {
+                // The binlog has a statement before it is committed. Unlike the catalogue, this query waits for the table's lock.
+                let create = catalogue.link().await?.create_statement(&quoted(&id)).await?;
+                (ddl, description) = (ddl.or(create), self.describe(&id, catalogue).await?);
             }
             let kind = match effect {
                 Effect::Create => "CREATE",
