@@ -6,7 +6,7 @@ import pathlib
 import subprocess
 import time
 from collections.abc import Callable
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, Self
 
 from .. import cache
 from ..servers import Node, free_ports, ottla_binary
@@ -54,7 +54,7 @@ class Worker:
             lines |= {f"{store}.storage.topic": f"{name}-{store}", f"{store}.storage.replication.factor": "1"}
         write_properties(self.properties, lines | (settings or {}))
 
-    def __enter__(self) -> "Worker":
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:

@@ -5,17 +5,19 @@ from collections.abc import Callable
 
 from ..connect import Checks, run_checks
 from ..tally import Tally
-from . import postgres, tables
+from . import mysql, postgres, tables
 
 Parts = dict[str, Callable[[argparse.Namespace], Checks]]
 
 PARTS: Parts = {
     "postgres": postgres.checks,
+    "mysql": mysql.checks,
     "tables": tables.checks,
 }
 
 WITH_DEBEZIUM: Parts = {
     "postgres": postgres.debezium_checks,
+    "mysql": mysql.debezium_checks,
 }
 
 FIGURES: Parts = {
