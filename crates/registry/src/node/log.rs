@@ -4,16 +4,14 @@
 //! 1. One write runs at a time. It ends when all in-sync replicas have its records and the store has applied them.
 //! 2. After an election or a failed write, the writer first appends a NOOP and reads it back. All records that the broker
 //!    has taken before, acknowledged or not, are then in the store.
-//! 3. A deposed writer may still append a record with an id that is taken. Every store skips it, so that its client gets an
-//!    error, and the leader overwrites it before compaction keeps it.
-//!
-//! One race remains, as in Confluent's registry. A writer that is paused or cut off for a whole session can still append
-//! its record later. Unless its id is taken, that record overwrites a newer version, config or mode of its subject.
+//! 3. A deposed writer may still append a record. Every store skips it, because its epoch is over (`store/fence.rs`) or, if
+//!    it comes from a node of Confluent's, because its id is taken. Its client gets an error, and the leader overwrites the
+//!    record before compaction keeps it.
 
 use super::{RegistryConfig, RegistryError, topic};
 use crate::record::Record;
 use crate::rest::RestError;
-use crate::store::{Skipped, Store};
+use crate::store::{EPOCH_HEADER, Entry, Skipped, Store};
 use ottla_client::{Batch, Client, Following, NewRecord, Producer, Replay, SendError};
 use ottla_host::Host;
 use ottla_wire::ErrorCode;
@@ -24,6 +22,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::sync::{Mutex, MutexGuard, Notify};
 
+const RACED: &str = "another node has written at the same time; repeat the request";
 const REPLACED: &str = "the topic of the schemas was deleted, so this node refuses writes and serves what it had. \
     Save /schemas?deleted=true&subjectPrefix=:*: before a restart, and import it afterwards";
 
@@ -34,15 +33,15 @@ pub(super) struct Log {
     topic: String,
     timeout: Duration,
     producer: Producer,
-    /// Whether step 2 is done. Held during a write; lock order: before the store.
-    is_settled: Mutex<bool>,
+    /// The offset of this node's NOOP, once step 2 is done. Held during a write; lock order: before the store.
+    epoch: Mutex<Option<i64>>,
 }
 
 #[derive(Default)]
 pub(super) struct State {
     /// Lock order: a leaf.
     pub(super) store: RwLock<Store>,
-    /// Woken when a record was skipped for its id.
+    /// Woken when a record was skipped for its id or its epoch.
     pub(super) disputed: Notify,
     /// Whether the topic was created again, perhaps by the broker and without compaction. The store may be the last copy.
     is_replaced: AtomicBool,
@@ -51,7 +50,7 @@ pub(super) struct State {
 /// The turn to write.
 pub(super) struct Writer<'a> {
     log: &'a Log,
-    is_settled: MutexGuard<'a, bool>,
+    epoch: MutexGuard<'a, Option<i64>>,
 }
 
 impl Log {
@@ -64,28 +63,41 @@ impl Log {
         state.store.write().forget_disputes();
         let producer = client.producer().start().await.map_err(RegistryError::setting)?;
         let (host, timeout) = (host.clone(), config.node.write_timeout);
-        Ok(Log { state, following, host, topic, timeout, producer, is_settled: Mutex::new(false) })
+        Ok(Log { state, following, host, topic, timeout, producer, epoch: Mutex::new(None) })
     }
 
     /// Waits for earlier writes to end.
     pub(super) async fn writer(&self) -> Writer<'_> {
-        Writer { log: self, is_settled: self.is_settled.lock().await }
+        Writer { log: self, epoch: self.epoch.lock().await }
     }
 
-    /// Appends a record and waits until the store has applied it.
-    async fn append(&self, record: &Record) -> Result<(), RestError> {
+    /// Begins an epoch, and returns it.
+    async fn begin(&self) -> Result<i64, RestError> {
+        self.append(&Record::noop(), None).await?.ok_or_else(|| failed("the broker has not returned an offset"))
+    }
+
+    /// Writes a record in an epoch, and checks that the store has accepted it.
+    async fn write(&self, record: &Record, epoch: i64) -> Result<(), RestError> {
+        self.append(record, Some(epoch)).await?;
+        let store = self.state.store.read();
+        if store.epoch() != Some(epoch) || store.lacks(record) { Err(failed(RACED)) } else { Ok(()) }
+    }
+
+    /// Appends a record and waits until the store has read it. Returns its offset if the broker knows it.
+    async fn append(&self, record: &Record, epoch: Option<i64>) -> Result<Option<i64>, RestError> {
         self.state.check_topic()?;
-        let new = NewRecord::to(&self.topic).partition(0).key(&record.key).value(&record.value);
-        let applied = match self.producer.send(new).await.map_err(unsent)?.offset {
+        let epoch = epoch.map(|epoch| epoch.to_string());
+        let mut new = NewRecord::to(&self.topic).partition(0).key(&record.key).value(&record.value);
+        if let Some(epoch) = &epoch {
+            new = new.header(EPOCH_HEADER, epoch);
+        }
+        let offset = self.producer.send(new).await.map_err(unsent)?.offset;
+        let applied = match offset {
             Some(offset) => self.following.reach(0, offset + 1).await,
             None => self.following.catch_up().await,
         };
         applied.map_err(failed)?;
-        self.state.check_topic()?;
-        if self.state.store.read().lacks(record) {
-            return Err(failed("another node has written at the same time; repeat the request"));
-        }
-        Ok(())
+        self.state.check_topic().map(|()| offset)
     }
 
     async fn in_time<T>(&self, work: impl Future<Output = T>) -> Result<T, RestError> {
@@ -96,16 +108,18 @@ impl Log {
 impl Writer<'_> {
     /// Notes that other nodes may write from now on.
     pub(super) fn resign(mut self) {
-        *self.is_settled = false;
+        *self.epoch = None;
     }
 
     /// Brings the store to the end of the topic, and repairs what a deposed writer has left.
     pub(super) async fn prepare(&mut self) -> Result<(), RestError> {
-        if *self.is_settled {
+        if self.epoch.is_some() {
             // A process that was paused may not know yet that another one has led meanwhile.
             self.log.in_time(Box::pin(self.log.following.catch_up())).await?.map_err(failed)?;
-        } else {
-            self.write(&[Record::noop()]).await?;
+        }
+        let newest = self.log.state.store.read().epoch();
+        if self.epoch.is_none() || *self.epoch != newest {
+            *self.epoch = Some(self.log.in_time(Box::pin(self.log.begin())).await??);
         }
         let repairs = self.log.state.store.read().repairs();
         self.write(&repairs).await
@@ -114,9 +128,9 @@ impl Writer<'_> {
     /// Writes records one by one, so that a failure leaves no gap among them.
     pub(super) async fn write(&mut self, records: &[Record]) -> Result<(), RestError> {
         for record in records {
-            *self.is_settled = false;
-            self.log.in_time(Box::pin(self.log.append(record))).await??;
-            *self.is_settled = true;
+            let epoch = self.epoch.take().ok_or_else(|| failed(RACED))?;
+            self.log.in_time(Box::pin(self.log.write(record, epoch))).await??;
+            *self.epoch = Some(epoch);
         }
         Ok(())
     }
@@ -135,9 +149,12 @@ impl Replay for State {
         }
         let mut store = self.store.write();
         for record in batch.records() {
-            if let Err(reason) = store.apply(record.key.unwrap_or_default(), record.value, record.timestamp) {
+            let header = record.headers.iter().find(|header| header.key == EPOCH_HEADER.as_bytes());
+            let epoch = header.and_then(|header| str::from_utf8(header.value?).ok()?.parse().ok());
+            let (key, value) = (record.key.unwrap_or_default(), record.value);
+            if let Err(reason) = store.apply(Entry { offset: record.offset, timestamp_ms: record.timestamp, epoch, key, value }) {
                 tracing::warn!(topic = record.topic, offset = record.offset, %reason, "a record is skipped");
-                if matches!(reason, Skipped::IdTaken(_)) {
+                if matches!(reason, Skipped::IdTaken(_) | Skipped::Fenced) {
                     self.disputed.notify_one();
                 }
             }

@@ -54,7 +54,7 @@ impl Key {
             "DELETE_SUBJECT" => Some(Key::DeleteSubject(scope)),
             "CLEAR_SUBJECT" => Some(Key::ClearSubject(scope)),
             "CONTEXT" => context.map(Key::Context),
-            "NOOP" => context.map(Key::MaxId),
+            "NOOP" => Some(context.map_or(Key::Noop, Key::MaxId)),
             _ => None,
         })
     }

@@ -8,7 +8,7 @@
 
 use super::{Options, Routed, Site};
 use crate::record::Record;
-use crate::store::Store;
+use crate::store::{Entry, Store};
 use ottla_host::http::request;
 use ottla_host::setting::Settings;
 use serde_json::{Value, json};
@@ -25,7 +25,7 @@ impl World {
     fn append(&mut self, records: Vec<Record>) {
         for record in &records {
             // The stories show the effect of skipped records.
-            drop(self.store.apply(&record.key, record.value.as_deref(), 7));
+            drop(self.store.apply(Entry { offset: 0, timestamp_ms: 7, epoch: None, key: &record.key, value: record.value.as_deref() }));
         }
         self.topic.extend(records.clone());
         self.written = records.into();

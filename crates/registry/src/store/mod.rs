@@ -1,8 +1,10 @@
 //! The content of the registry in memory. Only records of the topic change it, so all nodes agree at the same offset.
 
+mod fence;
 mod imports;
 mod versions;
 
+pub(crate) use fence::{EPOCH_HEADER, Entry};
 pub(crate) use versions::{LATEST, Selection, Versions};
 
 use crate::record::subject::{self, DEFAULT_CONTEXT, GLOBAL_SCOPE};
@@ -20,8 +22,12 @@ pub(crate) struct Store {
     contexts: BTreeSet<String>,
     /// Keys that the topic has with other bytes than [`Key::encode`] returns.
     spellings: BTreeMap<Key, Vec<Vec<u8>>>,
-    /// Subject and version of keys whose newest record was skipped for its id. Compaction would keep that record.
-    disputed: BTreeSet<(String, i32)>,
+    /// Keys whose newest record was skipped for its id. Compaction would keep that record.
+    disputed: BTreeSet<Key>,
+    /// Keys whose newest record was skipped for its writer's epoch.
+    fenced: BTreeSet<Key>,
+    /// The offset of the newest NOOP.
+    epoch: Option<i64>,
 }
 
 /// Why a record has not changed the store.
@@ -31,12 +37,16 @@ pub(crate) enum Skipped {
     Unreadable(#[from] serde_json::Error),
     #[error("its id {0} belongs to another schema")]
     IdTaken(i32),
+    #[error("another node had taken over from its writer")]
+    Fenced,
 }
 
 impl Store {
     /// Applies the next record of the topic.
-    pub(crate) fn apply(&mut self, key_bytes: &[u8], value: Option<&[u8]>, timestamp_ms: i64) -> Result<(), Skipped> {
+    pub(crate) fn apply(&mut self, entry: Entry<'_>) -> Result<(), Skipped> {
+        let Entry { key: key_bytes, value, timestamp_ms, .. } = entry;
         let Some(key) = Key::decode(key_bytes)? else { return Ok(()) };
+        self.admit(&key, entry)?;
         if key.encode() != key_bytes {
             let spellings = self.spellings.entry(key.clone()).or_default();
             spellings.retain(|spelling| spelling != key_bytes);
@@ -80,7 +90,7 @@ impl Store {
 
     /// The first record with an id decides its schema, so a deposed writer cannot change the meaning of an id.
     fn put_version(&mut self, version: Version) -> Result<(), Skipped> {
-        let place = (version.subject.clone(), version.number);
+        let place = version.key();
         if self
             .versions
             .with_id(version.context(), version.id)
@@ -99,7 +109,7 @@ impl Store {
         match key {
             Key::Schema(subject, number) => {
                 self.versions.remove(&subject, number);
-                self.disputed.remove(&(subject, number));
+                self.disputed.remove(&Key::Schema(subject, number));
             }
             Key::Config(scope) => drop(self.configs.remove(&scope)),
             Key::Mode(scope) => drop(self.modes.remove(&scope)),
@@ -121,16 +131,7 @@ impl Store {
         reservation.into_iter().chain(self.tombstones(&version.key())).collect()
     }
 
-    /// Returns records that replace the skipped ones of a deposed writer with the valid state of their keys.
-    pub(crate) fn repairs(&self) -> Vec<Record> {
-        let repair = |(subject, number): &(String, i32)| match self.versions.get(subject, *number, Selection::All) {
-            Some(valid) => vec![Record::version(valid)],
-            None => self.tombstones(&Key::Schema(subject.clone(), *number)),
-        };
-        self.disputed.iter().flat_map(repair).collect()
-    }
-
-    /// Exempts the records skipped so far from [`Store::repairs`]: a start does not rewrite the history of other registries.
+    /// Exempts the records skipped so far for their ids from [`Store::repairs`]: a start does not rewrite the history of other registries.
     pub(crate) fn forget_disputes(&mut self) {
         self.disputed.clear();
     }

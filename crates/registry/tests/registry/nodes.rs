@@ -76,6 +76,24 @@ async fn leader_overwrites_the_record_of_a_deposed_writer() {
 }
 
 #[tokio::test]
+async fn record_that_arrives_after_its_epoch_changes_nothing() {
+    let broker = Broker::start().await;
+    let (node, client) = (start(&broker, &[]).await, Client::connect(broker.address()).await.unwrap());
+    assert_eq!(register(&node, "int").await, 1);
+    let mut reader = client.reader().topics(["_schemas"]).start_at(Start::Offset(1)).start().await.unwrap();
+    let first = reader.next().await.unwrap().unwrap();
+    let epoch = first.headers.iter().next().unwrap().value.unwrap().to_vec();
+    let producer = client.producer().start().await.unwrap();
+    let noop = NewRecord::to("_schemas").key(r#"{"keytype":"NOOP","magic":0}"#).value(None::<&str>);
+    producer.send(noop).await.unwrap();
+    assert_eq!(call(&node, "PUT /config", json!({ "compatibility": "FULL" })).await["compatibility"], "FULL");
+    let late = NewRecord::to("_schemas").key(r#"{"keytype":"CONFIG","magic":0}"#).header("ottla.writer.epoch", &epoch);
+    producer.send(late.value(r#"{"compatibilityLevel":"NONE"}"#)).await.unwrap();
+    assert_eq!(register(&node, "long").await, 2);
+    assert_eq!(call(&node, "GET /config", Value::Null).await["compatibilityLevel"], "FULL");
+}
+
+#[tokio::test]
 async fn node_keeps_its_schemas_and_refuses_writes_if_the_topic_is_created_again() {
     let broker = Broker::with(&[("auto.create.topics.enable", "false")]).await;
     let (node, admin) = (start(&broker, &[]).await, Client::connect(broker.address()).await.unwrap().admin());
