@@ -48,3 +48,19 @@ pub enum DataFault {
     #[error("{0}")]
     Other(String),
 }
+
+/// How the text of [`DataFault::unavailable`] begins.
+const UNAVAILABLE: &str = "cannot be converted now: ";
+
+impl DataFault {
+    /// Returns the fault of a format whose service, such as a schema registry, is down. The record itself may be fine.
+    pub fn unavailable(reason: impl std::fmt::Display) -> DataFault {
+        DataFault::Other(format!("{UNAVAILABLE}{reason}"))
+    }
+
+    /// Returns whether another try may succeed, so that the record must not be skipped.
+    #[must_use]
+    pub fn is_unavailable(&self) -> bool {
+        matches!(self, DataFault::Other(text) if text.starts_with(UNAVAILABLE))
+    }
+}

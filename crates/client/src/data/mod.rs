@@ -32,7 +32,7 @@ impl fmt::Display for Part {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub struct Place<'a> {
-    /// Topic of the record.
+    /// Topic of the record. It is empty if the bytes are decoded at once, to copy a value.
     pub topic: &'a str,
     /// Key or value.
     pub part: Part,

@@ -152,7 +152,9 @@ impl Replay for State {
             let header = record.headers.iter().find(|header| header.key == EPOCH_HEADER.as_bytes());
             let epoch = header.and_then(|header| str::from_utf8(header.value?).ok()?.parse().ok());
             let (key, value) = (record.key.unwrap_or_default(), record.value);
-            if let Err(reason) = store.apply(Entry { offset: record.offset, timestamp_ms: record.timestamp, epoch, key, value }) {
+            if let Err(reason) =
+                store.apply(Entry { offset: record.offset, timestamp_ms: record.timestamp, epoch, key, value })
+            {
                 tracing::warn!(topic = record.topic, offset = record.offset, %reason, "a record is skipped");
                 if matches!(reason, Skipped::IdTaken(_) | Skipped::Fenced) {
                     self.disputed.notify_one();

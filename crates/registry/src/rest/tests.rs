@@ -25,7 +25,13 @@ impl World {
     fn append(&mut self, records: Vec<Record>) {
         for record in &records {
             // The stories show the effect of skipped records.
-            drop(self.store.apply(Entry { offset: 0, timestamp_ms: 7, epoch: None, key: &record.key, value: record.value.as_deref() }));
+            drop(self.store.apply(Entry {
+                offset: 0,
+                timestamp_ms: 7,
+                epoch: None,
+                key: &record.key,
+                value: record.value.as_deref(),
+            }));
         }
         self.topic.extend(records.clone());
         self.written = records.into();

@@ -34,7 +34,7 @@ impl<T: AvroSchema + Serialize + 'static> Encode for Avro<T> {
 impl<T: AvroSchema + DeserializeOwned + Send + Sync + 'static> Decode<'_> for Avro<T> {
     fn decode(at: &Place<'_>, bytes: Option<&[u8]>) -> Result<Self, DataError> {
         shared::decode(at, bytes, |id, payload| {
-            shared::reader::<Self, _>(id, |schema| Reader::new(&schema))?.read(payload).map(Avro)
+            shared::reader::<Self, _>((at, id), definition::<T>, |schema| Reader::new(&schema))?.read(payload).map(Avro)
         })
     }
 }

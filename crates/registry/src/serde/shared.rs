@@ -2,7 +2,8 @@
 //!
 //! It is a static, because a format belongs to a type: `Encode` and `Decode` have no parameter that could carry it.
 
-use crate::client::{Definition, Registered, RegistryClient, SchemaId};
+use crate::client::{ClientError, Definition, Registered, RegistryClient, SchemaId};
+use crate::schema::Schema;
 use ottla_client::data::{DataFault, Part};
 use ottla_client::{DataError, Encoded, Place};
 use ottla_host::Host;
@@ -32,6 +33,8 @@ enum Use {
     WriteValue,
     #[cfg(feature = "avro")]
     Read(SchemaId),
+    #[cfg(feature = "avro")]
+    ReadCopy,
 }
 
 /// Why [`use_registry`] has failed.
@@ -63,6 +66,9 @@ pub(super) fn writer<T: 'static, W: Any + Send + Sync>(
     let key = (TypeId::of::<T>(), if at.part == Part::Key { Use::WriteKey } else { Use::WriteValue });
     once(key, at.topic, |shared| {
         let (topic, part, own) = (at.topic.to_owned(), at.part, define()?);
+        if topic.is_empty() {
+            return prepare(Registered { id: 0, schema: unregistered(&own)? });
+        }
         prepare(shared.wait(|host| async move { shared.client.schema_to_write(&host, (&topic, part), &own).await })??)
     })
 }
@@ -70,12 +76,22 @@ pub(super) fn writer<T: 'static, W: Any + Send + Sync>(
 /// Returns what `prepare` has made of a schema for reading `T`.
 #[cfg(feature = "avro")]
 pub(super) fn reader<T: 'static, R: Any + Send + Sync>(
-    id: SchemaId,
-    prepare: impl FnOnce(crate::schema::Schema) -> Result<R, Failure>,
+    (at, id): (&Place<'_>, SchemaId),
+    define: impl FnOnce() -> Result<Definition, Failure>,
+    prepare: impl FnOnce(Schema) -> Result<R, Failure>,
 ) -> Result<Arc<R>, Failure> {
+    if at.topic.is_empty() {
+        return once((TypeId::of::<T>(), Use::ReadCopy), "", |_| prepare(unregistered(&define()?)?));
+    }
     once((TypeId::of::<T>(), Use::Read(id)), "", |shared| {
         prepare(shared.wait(|host| async move { shared.client.schema_to_read(&host, id).await })??)
     })
+}
+
+/// Returns the schema for a value that is only copied. Its bytes reach no topic, so no subject gets the schema.
+fn unregistered(own: &Definition) -> Result<Schema, Failure> {
+    let imports: Vec<_> = own.dependencies.iter().map(|dependency| dependency.schema.clone()).collect();
+    Ok(Schema::parse(own.format, &own.text, &imports)?)
 }
 
 fn once<P: Any + Send + Sync>(
@@ -114,7 +130,7 @@ pub(super) fn encode<T>(
     let start = out.len();
     write(out).map(|()| Encoded::Bytes).map_err(|failure| {
         out.truncate(start);
-        at.error(DataFault::Other(format!("cannot be written from {}: {failure}", type_name::<T>())))
+        at.error(fault::<T>("written from", &failure))
     })
 }
 
@@ -126,7 +142,16 @@ pub(super) fn decode<T>(
 ) -> Result<T, DataError> {
     let mut bytes = bytes.ok_or_else(|| at.error(DataFault::Null { type_name: type_name::<T>() }))?;
     let value = SchemaId::read(&mut bytes).map_err(Failure::from).and_then(|id| read(id, bytes));
-    value.map_err(|failure| at.error(DataFault::Other(format!("cannot be read as {}: {failure}", type_name::<T>()))))
+    value.map_err(|failure| at.error(fault::<T>("read as", &failure)))
+}
+
+fn fault<T>(verb: &str, failure: &Failure) -> DataFault {
+    match failure.downcast_ref() {
+        Some(ClientError::Unavailable(_)) => DataFault::unavailable(failure),
+        Some(ClientError::Refused(_)) | None => {
+            DataFault::Other(format!("cannot be {verb} {}: {failure}", type_name::<T>()))
+        }
+    }
 }
 
 /// An error that `main` returns is printed with `Debug`.

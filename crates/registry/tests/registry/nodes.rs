@@ -17,7 +17,7 @@ async fn send(node: &Registry, request: Request, tls: Lookup<'_>) -> Option<Resp
     HttpEndpoint::new(node.url(), tls).unwrap().call(&host_of_caller().unwrap(), request, PATIENCE).await.ok()
 }
 
-async fn call(node: &Registry, line: &str, body: Value) -> Value {
+pub(crate) async fn call(node: &Registry, line: &str, body: Value) -> Value {
     let (method, target) = line.split_once(' ').unwrap();
     let request = request(method.parse().unwrap(), target, body.to_string()).unwrap();
     serde_json::from_slice(send(node, request, &|_| None).await.unwrap().body()).unwrap()

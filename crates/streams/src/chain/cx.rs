@@ -223,7 +223,8 @@ impl Cx {
     pub(crate) fn decide(&self, operator: &str, fault: Fault) -> Result<(), Fault> {
         let Fault::Open(cause) = fault else { return Err(fault) };
         let error = self.error(operator, cause);
-        match (self.handler)(&error) {
+        // No handler may drop a record for an outage of its schema registry.
+        match if error.cause.is_outage() { Decision::Retry } else { (self.handler)(&error) } {
             Decision::DeadLetter => {
                 let Some(topic) = &self.dead_letters else { return Err(Fault::Stop(Box::new(error))) };
                 self.set_aside(topic, &error)?;

@@ -50,6 +50,18 @@ pub enum Cause {
     Panic(String),
 }
 
+impl Cause {
+    /// Returns whether a format could not reach its service, also inside a closure.
+    pub(super) fn is_outage(&self) -> bool {
+        let error = match self {
+            Cause::Data(error) => Some(error),
+            Cause::Closure(failure) => failure.0.downcast_ref::<DataError>(),
+            Cause::Full { .. } | Cause::Send(_) | Cause::Panic(_) => None,
+        };
+        error.is_some_and(|error| error.fault.is_unavailable())
+    }
+}
+
 impl fmt::Display for Cause {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
