@@ -21,6 +21,7 @@ pub use groups::lag::{Lag, PartitionLag};
 pub use groups::members::Members;
 pub use groups::offsets::Offsets;
 pub use groups::share::{DeliveryState, ShareGroup, ShareOffset, ShareOffsets, ShareRange, ShareState};
+pub use groups::streams::{StreamsGroup, StreamsGroupDescription, StreamsMemberDescription, Subtopology, Tasks};
 pub use groups::{Group, GroupDescription, GroupListing, Groups, MemberDescription};
 pub use topics::elections::Election;
 pub use topics::log_offsets::{At, LogOffset, LogOffsets};

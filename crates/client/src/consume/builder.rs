@@ -10,7 +10,7 @@ use super::positions::locate::locate;
 use super::shared::Shared;
 use crate::client::{Client, Finish};
 use crate::config::{Given, consumer};
-use crate::group::{Assignor, Desk, Member};
+use crate::group::{Assignor, Desk, Member, Protocol, StreamsMember};
 use ottla_host::BoxFuture;
 use regex_lite::Regex;
 use std::collections::BTreeMap;
@@ -52,6 +52,7 @@ pub struct ConsumerBuilder {
     start: Option<Start>,
     starts: BTreeMap<String, Option<Start>>,
     assignors: Vec<Arc<dyn Assignor>>,
+    streams: Option<Arc<dyn StreamsMember>>,
     idle_wait: Option<Duration>,
     until: Option<BoxFuture<'static, ()>>,
 }
@@ -68,6 +69,7 @@ impl ConsumerBuilder {
             start: None,
             starts,
             assignors,
+            streams: None,
             idle_wait: None,
             until: None,
         }
@@ -116,6 +118,12 @@ impl ConsumerBuilder {
         self
     }
 
+    /// Joins a streams group (KIP-1071), whatever `group.protocol` is. The broker assigns tasks, which `member` turns into partitions.
+    pub fn streams_member(mut self, member: Arc<dyn StreamsMember>) -> ConsumerBuilder {
+        self.streams = Some(member);
+        self
+    }
+
     /// Lets brokers hold a fetch for `wait` after one that has brought nothing, so that an idle consumer costs less CPU.
     /// Records and new partitions are not delayed. It has no effect if `fetch.min.bytes` is not 1.
     pub fn idle_fetch_wait(mut self, wait: Duration) -> ConsumerBuilder {
@@ -141,7 +149,10 @@ impl ConsumerBuilder {
         options.idle_wait = self.idle_wait.filter(|_| options.fetch_min_bytes == 1);
         let cluster = self.client.cluster().clone();
         let member = self.group.as_deref().map(|group| options::member(&settings, group, self.assignors));
-        let member = member.transpose()?;
+        let mut member = member.transpose()?;
+        if let Some((member, streams)) = member.as_mut().zip(self.streams) {
+            (member.protocol, member.streams) = (Protocol::Consumer, Some(streams));
+        }
         let desk = member.as_ref().map(|member| Arc::new(Desk::new(&member.group, member.instance.as_deref())));
         let subscription = self.subscription?;
         let shared = Arc::new(Shared::new(cluster.clone(), options, desk.clone(), subscription));

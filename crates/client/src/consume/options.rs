@@ -107,6 +107,7 @@ pub(super) fn member(
         heartbeat_interval,
         poll_interval: settings.ms(&consumer::MAX_POLL_INTERVAL_MS),
         assignors: if own.is_empty() { assignors(settings)? } else { own },
+        streams: None,
     })
 }
 

@@ -8,7 +8,8 @@ use super::desk::Desk;
 use super::kind::is_classic;
 use super::requests::{Asker, Told, named};
 use super::{
-    Answer, Assignor, CONSUMERS, Classic, Closing, Consumer, Effect, Identity, Request, Subscriber, Topics, assignments,
+    Answer, Assignor, CONSUMERS, Classic, Closing, Consumer, Effect, Identity, Request, StreamsMember, Subscriber,
+    Topics, assignments,
 };
 use crate::cluster::{Cluster, Metadata, RequestError, Route, within};
 use crate::connection::{CallError, Connection};
@@ -37,6 +38,8 @@ pub(crate) struct MemberSettings {
     pub(crate) heartbeat_interval: Duration,
     pub(crate) poll_interval: Duration,
     pub(crate) assignors: Vec<Arc<dyn Assignor>>,
+    /// Makes the heartbeats those of a streams group.
+    pub(crate) streams: Option<Arc<dyn StreamsMember>>,
 }
 
 impl MemberSettings {
@@ -264,6 +267,7 @@ impl Member {
             metadata: self.cluster.metadata(),
             member: &self.id,
             reason: self.reason.as_deref(),
+            has_failed: self.failures > 0,
         };
         let told = tokio::select! {
             biased;
@@ -368,6 +372,7 @@ impl Member {
             metadata: self.cluster.metadata(),
             member: &self.id,
             reason: None,
+            has_failed: false,
         };
         let left = exchange(&self.cluster, &mut self.connection, &asker, &request, LEFT_WITHIN).await;
         if let Err(error) = left {

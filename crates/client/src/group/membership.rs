@@ -38,6 +38,7 @@ impl Client {
     pub fn join(&self, group: &str, timeouts: Timeouts, assignor: Arc<dyn Assignor>) -> Membership {
         let desk = Arc::new(Desk::new(group, None));
         let settings = MemberSettings {
+            streams: None,
             group: group.to_owned(),
             instance: None,
             rack: None,

@@ -14,6 +14,7 @@ mod member;
 mod membership;
 mod offsets;
 mod requests;
+mod streams;
 
 pub use assignor::{Assignments, Assignor, Share, Standing, Subscriber, assignments};
 pub use assignors::{Assignment, Strategy, Topics};
@@ -26,6 +27,7 @@ pub(crate) use member::{Member, MemberSettings, Protocol};
 pub use membership::{Change, Membership, Timeouts};
 pub use offsets::Committed;
 pub(crate) use offsets::{Reading, commit, committed, is_deleted, topic_id};
+pub use streams::StreamsMember;
 
 use crate::partition::TopicPartition;
 use ottla_wire::error::ErrorCode;

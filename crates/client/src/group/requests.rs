@@ -1,6 +1,9 @@
 //! The requests of a member, written, and their answers read.
 
-use super::{Answer, Assignor, MemberError, MemberSettings, Partitions, Request, Standing, Subscriber, bytes};
+use super::{
+    Answer, Assignor, MemberError, MemberSettings, Partitions, Request, Standing, StreamsMember, Subscriber, bytes,
+    streams,
+};
 use crate::cluster::{Metadata, RequestError};
 use crate::connection::{Connection, Reply};
 use crate::partition::{TopicPartition, by_topic};
@@ -10,6 +13,7 @@ use ottla_messages::consumer_group_heartbeat::{ConsumerGroupHeartbeatRequest, Re
 use ottla_messages::heartbeat::HeartbeatRequest;
 use ottla_messages::join_group::{JoinGroupRequest, JoinGroupRequestProtocol, JoinGroupResponse};
 use ottla_messages::leave_group::{self, LeaveGroupRequest, MemberIdentity};
+use ottla_messages::streams_group_describe::StreamsGroupDescribeRequest;
 use ottla_messages::sync_group::{SyncGroupRequest, SyncGroupRequestAssignment};
 use ottla_wire::error::ErrorCode;
 use ottla_wire::{ApiVersion, DecodeError, EncodeError, Uuid};
@@ -26,6 +30,8 @@ pub(super) struct Asker<'a> {
     pub(super) member: &'a str,
     /// Why it joins again.
     pub(super) reason: Option<&'a str>,
+    /// Whether the last request has failed, so that its response may be lost.
+    pub(super) has_failed: bool,
 }
 
 /// An answer, whose topics may have to be looked up.
@@ -92,6 +98,9 @@ impl Asker<'_> {
                     error => refused(error),
                 }
             }
+            Request::Heartbeat { epoch, owned, .. } if let Some(member) = &self.settings.streams => {
+                self.streams_heartbeat(connection, &**member, (*epoch, owned.as_ref()), deadline).await?
+            }
             Request::Heartbeat { epoch, owned, subscribe } => {
                 let request = self.heartbeat(*epoch, owned.as_ref(), *subscribe);
                 let reply = connection.call(&request, None, deadline).await.map_err(RequestError::from)?;
@@ -105,6 +114,28 @@ impl Asker<'_> {
             Request::Assign { .. } => unreachable!("the member itself shares out the partitions"),
         };
         Ok(Told::Answer(answer))
+    }
+
+    async fn streams_heartbeat(
+        &self,
+        connection: &Connection,
+        member: &dyn StreamsMember,
+        (epoch, owned): (i32, Option<&Partitions>),
+        deadline: Monotonic,
+    ) -> Result<Answer, MemberError> {
+        let mut request = streams::heartbeat(self.settings, self.member, epoch);
+        if epoch >= 0 {
+            member.report(&mut request, owned);
+        }
+        let reply = connection.call(&request, None, deadline).await.map_err(RequestError::from)?;
+        let mut response = read(connection, &reply)?;
+        // The coordinator sends an assignment only once, even if the response with it is lost.
+        if self.has_failed && epoch > 0 && response.error_code == 0 && response.active_tasks.is_none() {
+            let request = StreamsGroupDescribeRequest { group_ids: vec![request.group_id], ..Default::default() };
+            let described = connection.call(&request, None, deadline).await.map_err(RequestError::from)?;
+            streams::add_assignment(&mut response, &read(connection, &described)?, self.member);
+        }
+        streams::answer(&self.settings.group, member, &response)
     }
 
     /// Hands the share of this member to its assignor.

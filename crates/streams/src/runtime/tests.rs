@@ -4,6 +4,7 @@ mod moving;
 mod outages;
 mod refusals;
 mod settings;
+mod streams_groups;
 
 use super::{QueryError, Running, Streams, StreamsError};
 use crate::stores::Place;
@@ -45,9 +46,13 @@ struct Bench {
 impl Bench {
     /// Makes the topics of a test: the first record to a topic does.
     fn new() -> Bench {
+        Bench::with(&[])
+    }
+
+    fn with(settings: &[(&str, &str)]) -> Bench {
         let runtime = Runtime::start(1).unwrap();
         let (broker, client) = runtime.block_on(async {
-            let broker = Broker::with(&[("num.partitions", "3")]).await;
+            let broker = Broker::with(&[settings, &[("num.partitions", "3")]].concat()).await;
             let client = Client::connect(broker.address()).await.unwrap();
             client.producer().start().await.unwrap().send(NewRecord::to("word-counts").value(0i64)).await.unwrap();
             (broker, client)

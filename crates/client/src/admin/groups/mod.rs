@@ -5,6 +5,7 @@ pub(super) mod lag;
 pub(super) mod members;
 pub(super) mod offsets;
 pub(super) mod share;
+pub(super) mod streams;
 
 use crate::admin::{Admin, Delete, Describe, List, is_unsupported, item, missing, only, read};
 use crate::cluster::{RequestError, Route};

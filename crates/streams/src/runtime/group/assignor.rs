@@ -1,14 +1,15 @@
 //! Gives each member of the group whole tasks.
 
 use super::hosts::{self, Hosts, Instance};
-use super::lags::{ALL, Lags, UNKNOWN_END};
+use super::lags::{Lags, UNKNOWN_END};
+use super::offsets::{followed, reached};
 use super::plan::{Copies, Tasks, plan};
 use super::share::{Member, Members};
 use crate::runtime::engine::Common;
 use crate::runtime::settings::Options;
 use crate::runtime::state::{Moves, offsets};
 use crate::runtime::topics::TaskId;
-use crate::stores::{Place, StateDir, StoreSpec};
+use crate::stores::StateDir;
 use ottla_client::admin::Offsets;
 use ottla_client::group::{Share, Standing, Subscriber, Topics};
 use ottla_client::{Assignor, At, Client, Partitions, RequestError, TopicPartition};
@@ -80,7 +81,7 @@ impl Assignor for TaskAssignor {
     }
 
     fn user_data(&self, _: &Standing<'_>) -> Option<Vec<u8>> {
-        let offsets = self.offsets();
+        let offsets = reached(&self.common, self.state.upgrade().as_deref(), &self.moves);
         let tasks = offsets.keys().copied().collect();
         Some(Instance { tasks, offsets, ..self.own.clone() }.encode())
     }
@@ -102,36 +103,11 @@ impl Assignor for TaskAssignor {
 }
 
 impl TaskAssignor {
-    /// Returns up to where this instance has the state of tasks on disk. Several stores of a task count as their sum.
-    fn offsets(&self) -> BTreeMap<TaskId, i64> {
-        let plan = &*self.common.topology.0;
-        let mut offsets: BTreeMap<TaskId, i64> = BTreeMap::new();
-        let state = self.state.upgrade();
-        for (store, partition) in state.iter().flat_map(|state| state.stores()) {
-            let Some(group) = plan.group_with(&store) else { continue };
-            let task = TaskId { group, partition };
-            let sum = offsets.entry(task).or_default();
-            if self.followed(task).any(|spec| spec.name == store) {
-                let place = Place { store: &store, partition };
-                // State that cannot be read is restored, so it counts for nothing.
-                let known = state.as_ref().and_then(|state| state.checkpoint(place).ok().flatten());
-                *sum = sum.saturating_add(known.map_or(0, |known| known.offset.max(0)));
-            }
-        }
-        offsets.extend(self.moves.running().into_iter().map(|task| (task, ALL)));
-        offsets
-    }
-
-    /// Returns the stores of a task whose changelogs other instances can follow.
-    fn followed(&self, task: TaskId) -> impl Iterator<Item = &StoreSpec> {
-        self.common.specs(task).filter(|store| store.has_changelog() && !store.in_memory)
-    }
-
     /// Returns the ends of the changelogs of each task that can be followed, as a sum.
     async fn ends(&self) -> BTreeMap<TaskId, i64> {
         let mut changelogs = Changelogs::default();
         for task in self.common.shape.tasks() {
-            for store in self.followed(task) {
+            for store in followed(&self.common, task) {
                 let changelog = TopicPartition::new(store.changelog(&self.common.application), task.partition);
                 let is_input = store.source.is_some();
                 if is_input { &mut changelogs.inputs } else { &mut changelogs.own }.insert(changelog, task);

@@ -1,4 +1,5 @@
-//! Which instance has which task. The leader of the group tells it to all members with their assignments.
+//! Which instance has which task. The leader of a classic group tells it to all members with their assignments; in a streams group
+//! the coordinator does.
 
 use super::lags::ALL;
 use crate::runtime::topics::TaskId;
@@ -134,43 +135,90 @@ fn read(bytes: &[u8]) -> Result<(Vec<Instance>, Cursor<'_>), DecodeError> {
     Ok((instances, from))
 }
 
-/// The instances as the last assignment has them.
+/// Tells the members of this process in a streams group apart.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(in crate::runtime) struct MemberKey(u64);
+
+/// The instances as the last assignments have them. Its lock is a leaf.
 #[derive(Default)]
-pub(in crate::runtime) struct Hosts(RwLock<Vec<Instance>>);
+pub(in crate::runtime) struct Hosts(RwLock<Known>);
+
+#[derive(Default)]
+struct Known {
+    /// All members of a classic group, or the other processes of a streams group as far as they have endpoints.
+    told: Vec<Instance>,
+    /// The members of this process in a streams group.
+    own: BTreeMap<MemberKey, Instance>,
+    keys_given: u64,
+    is_stopping: bool,
+}
+
+impl Known {
+    fn instances(&self) -> impl Iterator<Item = &Instance> {
+        self.own.values().chain(&self.told)
+    }
+}
 
 impl Hosts {
-    /// Takes in the message of the leader.
+    /// Takes in the message of the leader of a classic group.
     pub(super) fn learn(&self, bytes: &[u8]) {
-        *self.0.write() = decode(bytes);
+        let mut known = self.0.write();
+        known.told = decode(bytes);
+        known.is_stopping = known.told.iter().any(|instance| instance.is_stopping);
+    }
+
+    /// Returns the key for a new member of a streams group.
+    pub(in crate::runtime) fn new_member(&self) -> MemberKey {
+        let mut known = self.0.write();
+        known.keys_given += 1;
+        MemberKey(known.keys_given)
+    }
+
+    pub(super) fn learn_member(&self, key: MemberKey, member: Instance) {
+        self.0.write().own.insert(key, member);
+    }
+
+    pub(super) fn forget_member(&self, key: MemberKey) {
+        self.0.write().own.remove(&key);
+    }
+
+    pub(super) fn learn_others(&self, others: Vec<Instance>) {
+        self.0.write().told = others;
+    }
+
+    /// Notes that a streams group has to stop. Its coordinator tells the other processes, so none has to be waited for.
+    pub(super) fn learn_stop(&self) {
+        let mut known = self.0.write();
+        (known.is_stopping, known.told) = (true, Vec::new());
     }
 
     /// Returns the tasks that a process follows. It may have several members.
     pub(in crate::runtime) fn standbys(&self, process: &str) -> BTreeSet<TaskId> {
-        let instances = self.0.read();
-        let own = || instances.iter().filter(|instance| instance.process == process);
+        let known = self.0.read();
+        let own = || known.instances().filter(|instance| instance.process == process);
         let runs = |task: &TaskId| own().any(|instance| instance.tasks.contains(task));
         own().flat_map(|instance| &instance.standbys).filter(|task| !runs(task)).copied().collect()
     }
 
     /// Whether an instance has failed, and all have to stop.
     pub(in crate::runtime) fn is_stopping(&self) -> bool {
-        self.0.read().iter().any(|instance| instance.is_stopping)
+        self.0.read().is_stopping
     }
 
     /// Whether the group has members of other processes.
     pub(in crate::runtime) fn has_others(&self, process: &str) -> bool {
-        self.0.read().iter().any(|instance| instance.process != process)
+        self.0.read().instances().any(|instance| instance.process != process)
     }
 
     /// Returns how many members of the group a process has.
     pub(in crate::runtime) fn members(&self, process: &str) -> usize {
-        self.0.read().iter().filter(|instance| instance.process == process).count()
+        self.0.read().instances().filter(|instance| instance.process == process).count()
     }
 
     /// Returns the process that has a task, and its `application.server`.
     pub(in crate::runtime) fn of(&self, task: TaskId) -> Option<(String, String)> {
-        let instances = self.0.read();
-        let instance = instances.iter().find(|instance| instance.tasks.contains(&task))?;
+        let known = self.0.read();
+        let instance = known.instances().find(|instance| instance.tasks.contains(&task))?;
         Some((instance.process.clone(), instance.server.clone()))
     }
 }

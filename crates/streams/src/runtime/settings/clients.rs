@@ -1,6 +1,6 @@
 //! The clients of an application, and the settings that each of them gets.
 
-use super::Given;
+use super::{GROUP_PROTOCOL, Given, Protocol};
 use crate::runtime::StreamsError;
 use ottla_client::config::{self, Settings, consumer, producer};
 use ottla_client::{Client, ConnectError};
@@ -67,7 +67,9 @@ impl Given {
         let mut settings = config::Given::default();
         DEFAULTS.iter().for_each(|(name, value)| settings.set(name, value));
         for prefix in role.prefixes() {
-            for (name, value) in &self.0 {
+            // No client knows the protocol `streams` as a setting.
+            let is_own = |name: &str| name == GROUP_PROTOCOL.name && self.protocol() == Protocol::Streams;
+            for (name, value) in self.0.iter().filter(|(name, _)| !is_own(name)) {
                 if let Some(name) = name.strip_prefix(prefix).filter(|name| config::Given::is_known(name)) {
                     settings.set(name, value);
                 }

@@ -1,7 +1,7 @@
 //! Settings of Kafka Streams that name Java classes, or that the program states in code. One that changes results is honoured or
 //! stops the start.
 
-use super::Given;
+use super::{Given, Protocol};
 use crate::chain::Handler;
 use crate::plan::{Kind, Plan};
 use crate::runtime::engine::Extractor;
@@ -23,7 +23,7 @@ const PARTITIONER: &str = "joins and queries need Kafka's partitioner; call .to(
 const REFUSED: &[(&str, &[&str], &str)] = &[
     ("partitioner", &["murmur2_random"], PARTITIONER),
     ("producer.partitioner", &["murmur2_random"], PARTITIONER),
-    ("group.protocol", &["classic", "consumer"], "set group.protocol=classic"),
+    ("group.protocol", &["classic", "consumer", "streams"], "set group.protocol=classic or streams"),
     ("dsl.store.format", &["default"], "stores keep no headers; copy them into the value with process_values(…)"),
     (
         "processor.wrapper.class",
@@ -77,6 +77,11 @@ impl Given {
             let remedy =
                 format!("the program is named {application}; call Streams::new({id:?}, …), or remove the setting");
             return Err(refusal(APPLICATION_ID, id, &remedy));
+        }
+        if self.protocol() == Protocol::Streams && plan.patterns().next().is_some() {
+            let remedy =
+                "a streams group cannot read topics by a pattern; name the topics, or set group.protocol=classic";
+            return Err(refusal("group.protocol", "streams", remedy));
         }
         let Some(text) = self.trimmed(OPTIMIZATION) else { return Ok(()) };
         let wanted = optimizations(text)?;

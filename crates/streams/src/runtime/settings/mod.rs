@@ -81,6 +81,11 @@ const PROBING_INTERVAL_MS: Setting = Setting::new("probing.rebalance.interval.ms
     .valid(Valid::AtLeast(1))
     .doc("Time between two looks at whether tasks can move to instances that build up their state.");
 
+const GROUP_PROTOCOL: Setting = Setting::new("group.protocol", Kind::String, "classic")
+    .doc("Who assigns the tasks: a member with classic, the broker with streams (KIP-1071).");
+/// Prefix of the tags by which the broker spreads standby tasks.
+const TAG: &str = "client.tag.";
+
 const MAX_TASK_IDLE_MS: Setting = Setting::new("max.task.idle.ms", Kind::Long, "0").valid(Valid::AtLeast(-1)).doc(
     "Time that a task with several inputs waits for records of one that is read to its end. With 0 it waits only for records that the broker has, with -1 not even for these.",
 );
@@ -110,6 +115,7 @@ const EXACTLY_ONCE_COMMIT_MS: i64 = 100;
 
 /// Settings that only the application itself has.
 const OWN: &[Setting] = &[
+    GROUP_PROTOCOL,
     TASK_TIMEOUT_MS,
     START_TIMEOUT_MS,
     CACHE_MAX_BYTES_BUFFERING,
@@ -142,10 +148,19 @@ const OWN: &[Setting] = &[
 #[derive(Clone, Default)]
 pub(super) struct Given(pub(super) BTreeMap<String, String>);
 
+/// `group.protocol`.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Protocol {
+    Classic,
+    Streams,
+}
+
 /// Checked settings.
 #[derive(Clone, Debug)]
 pub(super) struct Options {
     pub(super) threads: i64,
+    pub(super) protocol: Protocol,
+    pub(super) tags: BTreeMap<String, String>,
     pub(super) is_exactly_once: bool,
     pub(super) commit_interval: Duration,
     /// Time without a commit or a poll after which a worker loses its transaction or its membership.
@@ -215,6 +230,8 @@ impl Given {
             purge_interval: millis(&PURGE_INTERVAL_MS)?,
             cleanup_delay: millis(&CLEANUP_DELAY_MS)?,
             threads,
+            protocol: self.protocol(),
+            tags: self.0.iter().filter_map(|(name, tag)| Some((name.strip_prefix(TAG)?.into(), tag.clone()))).collect(),
             server: self.text(&APPLICATION_SERVER)?,
             state_dir: PathBuf::from(self.text(&STATE_DIR)?),
             uncommitted_max: usize::try_from(self.number(&UNCOMMITTED_MAX_BYTES)? / threads).unwrap_or(usize::MAX),
@@ -242,6 +259,12 @@ impl Given {
         })
     }
 
+    fn protocol(&self) -> Protocol {
+        let is_streams =
+            self.0.get(GROUP_PROTOCOL.name).is_some_and(|name| name.trim().eq_ignore_ascii_case("streams"));
+        if is_streams { Protocol::Streams } else { Protocol::Classic }
+    }
+
     /// Returns the time between two commits with exactly once.
     fn transaction_interval(&self, timeout: Duration) -> Result<Duration, StreamsError> {
         let interval_ms =
@@ -265,8 +288,10 @@ impl Given {
 
     /// Returns the settings without effect, each with the reason. No client gets them, so each causes one warning.
     pub(super) fn ignored(&self) -> impl Iterator<Item = (&str, &'static str)> {
-        let is_read = |name: &str| {
-            OWN.iter().any(|row| row.name == name)
+        let is_streams = self.protocol() == Protocol::Streams;
+        let is_read = move |name: &str| {
+            is_streams && name.starts_with(TAG)
+                || OWN.iter().any(|row| row.name == name)
                 || java::is_read(name)
                 || of_topics(name).is_some()
                 || clients::is_read(name)

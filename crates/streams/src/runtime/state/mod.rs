@@ -9,7 +9,7 @@ mod upkeep;
 
 pub(super) use listener::RestoreListener;
 pub use listener::{Restore, RestoreStage};
-pub(super) use moves::Moves;
+pub(super) use moves::{Moves, Progress};
 pub(super) use restore::{Globals, Open, Restorer, offsets};
 pub(super) use standby::follow;
 pub(super) use upkeep::Upkeep;

@@ -21,8 +21,17 @@ struct Known {
     running: BTreeSet<TaskId>,
     /// With how many changes of their state are missing.
     restoring: BTreeMap<TaskId, i64>,
+    /// Tasks whose changelogs are followed, once their ends are known.
+    followed: BTreeMap<TaskId, Progress>,
     /// Workers that lead the group and have seen tasks wait for state on their next instance.
     leading: BTreeSet<usize>,
+}
+
+/// How far the changelogs of a task are read. Several changelogs count as their sum.
+#[derive(Clone, Copy, Default, Debug)]
+pub(in crate::runtime) struct Progress {
+    pub(in crate::runtime) reached: i64,
+    pub(in crate::runtime) end: i64,
 }
 
 impl Moves {
@@ -63,6 +72,20 @@ impl Moves {
     /// Returns the tasks whose workers wait for their state, with how many changes are missing.
     pub(in crate::runtime) fn restoring(&self) -> BTreeMap<TaskId, i64> {
         self.0.lock().restoring.clone()
+    }
+
+    /// A follower has got this far with a task, or has let it go.
+    pub(super) fn note_followed(&self, task: TaskId, progress: Option<Progress>) {
+        let mut known = self.0.lock();
+        match progress {
+            Some(progress) => known.followed.insert(task, progress),
+            None => known.followed.remove(&task),
+        };
+    }
+
+    /// Returns the tasks whose changelogs are followed.
+    pub(in crate::runtime) fn followed(&self) -> BTreeMap<TaskId, Progress> {
+        self.0.lock().followed.clone()
     }
 
     /// A worker has shared out the tasks of the group. `is_warming` says whether some wait for their state.

@@ -1,6 +1,7 @@
 //! Follows the changelogs of tasks that no worker of this process runs yet: those of other instances, so that one of them is at home
 //! here at once if its instance is gone, and those that have just come and are far behind.
 
+use super::moves::Progress;
 use super::restore::{Open, RESTORED_BYTES_MAX, Restorer, changelog_reader};
 use crate::runtime::StreamsError;
 use crate::runtime::engine::Restoring;
@@ -42,7 +43,7 @@ struct Follower {
     report_at: Monotonic,
 }
 
-/// Follows the changelogs that the leader of the group chooses, and those that workers wait for, until the application stops.
+/// Follows the changelogs that the group assigns, and those that workers wait for, until the application stops.
 pub(in crate::runtime) async fn follow(shared: Arc<Shared>, number: i64) -> Result<(), StreamsError> {
     let reader = changelog_reader(&shared).await?;
     let (open, tasks) = (BTreeMap::new(), BTreeMap::new());
@@ -68,6 +69,7 @@ impl Follower {
         self.extend().await?;
         let is_busy = self.read().await?;
         self.settle(is_busy)?;
+        self.note_progress();
         self.finish()
     }
 
@@ -172,6 +174,7 @@ impl Follower {
         let closed: Partitions = closed.map(|(place, _)| place).collect();
         self.reader.unassign(&closed);
         self.shared.queries.copies.remove(task);
+        self.shared.moves.note_followed(task, None);
         self.tasks.remove(&task);
     }
 
@@ -224,6 +227,23 @@ impl Follower {
             self.settle_at = now + SETTLE_EVERY;
         }
         Ok(())
+    }
+
+    /// Publishes how far each task is, for the coordinator of a streams group.
+    fn note_progress(&self) {
+        let mut sums: BTreeMap<TaskId, Progress> = BTreeMap::new();
+        for (place, (task, open)) in &self.open {
+            // The position is also behind the markers of transactions.
+            let position = self.reader.position(place).map_or(open.next, |position| position.offset.max(open.next));
+            let (reached, end) = if open.store.spec.source.is_some() {
+                (position.min(open.goal()), open.goal())
+            } else {
+                (position, open.goal().max(position.saturating_add(self.reader.lag(place).unwrap_or(0))))
+            };
+            let sum = sums.entry(*task).or_default();
+            *sum = Progress { reached: sum.reached.saturating_add(reached), end: sum.end.saturating_add(end) };
+        }
+        sums.into_iter().for_each(|(task, sum)| self.shared.moves.note_followed(task, Some(sum)));
     }
 
     /// Hands tasks over to their workers that have the changelog up to where it ended when they were begun.

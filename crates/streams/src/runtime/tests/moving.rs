@@ -14,7 +14,7 @@ use std::sync::atomic::Ordering;
 const COUNTS: usize = 1;
 
 /// Returns the partitions that an instance counts.
-fn counted(running: &Running) -> BTreeSet<i32> {
+pub(super) fn counted(running: &Running) -> BTreeSet<i32> {
     running.shared.moves.running().iter().filter(|task| task.group == COUNTS).map(|task| task.partition).collect()
 }
 

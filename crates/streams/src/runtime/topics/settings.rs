@@ -38,7 +38,7 @@ impl TopicSettings {
 
     /// Returns the settings of a topic. As in Kafka Streams, each of these overrides those before it: the defaults, `topic.*`, the
     /// time that the store needs, and the settings of the store.
-    pub(super) fn of(&self, topic: &InternalTopic) -> BTreeMap<String, String> {
+    pub(in crate::runtime) fn of(&self, topic: &InternalTopic) -> BTreeMap<String, String> {
         let (defaults, needed) = match topic.store.as_ref().map(|store| store.kind) {
             None => (REPARTITION, None),
             Some(

@@ -4,12 +4,13 @@ use super::{Shared, Worker};
 use crate::plan::AutoOffsetReset;
 use crate::runtime::StreamsError;
 use crate::runtime::engine::Common;
-use crate::runtime::group::{Instance, TaskAssignor};
-use crate::runtime::settings::Role;
+use crate::runtime::group::{GroupMember, Instance, TaskAssignor};
+use crate::runtime::settings::{Protocol, Role};
 use ottla_client::group::MemberError;
 use ottla_client::{ConsumeError, Consumer, Start};
 use ottla_host::Monotonic;
 use ottla_wire::ErrorCode;
+use parking_lot::Mutex;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -43,6 +44,13 @@ pub(super) async fn join_as(shared: &Shared, worker: usize, said: Instance) -> R
     }
     let own = Instance { process: shared.process.clone(), server: options.server.clone(), ..said };
     let state = shared.state.as_ref().map(Arc::downgrade).unwrap_or_default();
+    let consumer = consumer.manual_commit();
+    if options.protocol == Protocol::Streams {
+        let (common, hosts, moves) = (common.clone(), shared.hosts.clone(), shared.moves.clone());
+        let (key, options, known) = (hosts.new_member(), options.clone(), Mutex::default());
+        let member = GroupMember { common, hosts, key, moves, options, own, state, known };
+        return Ok(consumer.streams_member(Arc::new(member)).start().await?);
+    }
     let assignor = TaskAssignor {
         common: common.clone(),
         client: clients.of(Role::Admin).clone(),
@@ -54,7 +62,7 @@ pub(super) async fn join_as(shared: &Shared, worker: usize, said: Instance) -> R
         worker,
         state,
     };
-    Ok(consumer.manual_commit().assignor(Arc::new(assignor)).start().await?)
+    Ok(consumer.assignor(Arc::new(assignor)).start().await?)
 }
 
 /// Returns the topics that tasks read.
@@ -71,9 +79,10 @@ fn start(reset: AutoOffsetReset) -> Option<Start> {
     }
 }
 
-/// Whether the group has members that do not know this kind of assignor.
+/// Whether the group has members of another protocol, or with another kind of assignor.
 fn has_others(error: &ConsumeError) -> bool {
-    matches!(error, ConsumeError::Group(MemberError::Refused { code: ErrorCode::INCONSISTENT_GROUP_PROTOCOL, .. }))
+    let ConsumeError::Group(MemberError::Refused { code, .. }) = error else { return false };
+    matches!(*code, ErrorCode::INCONSISTENT_GROUP_PROTOCOL | ErrorCode::GROUP_ID_NOT_FOUND)
 }
 
 impl Worker {
@@ -88,7 +97,7 @@ impl Worker {
         let until: Monotonic = *self.others_until.get_or_insert_with(|| {
             tracing::warn!(
                 group = self.shared.common.application,
-                "the group has members of Kafka Streams: this instance joins when they have stopped and their sessions are over"
+                "the group has members of Kafka Streams or of another group.protocol: this instance joins when they have stopped and their sessions are over"
             );
             now + OTHERS_LEAVE_WITHIN
         });

@@ -9,8 +9,8 @@ use std::time::Duration;
 /// The others commit and leave the group in this time.
 const OTHERS_STOP_WITHIN: Duration = Duration::from_secs(60);
 
-/// Joins the group once more, and says there that the application has to stop. The leader tells it to all members with their next
-/// assignments. This one stays until the others have left, so that none misses it.
+/// Joins the group once more, and says there that the application has to stop. The coordinator of a streams group tells it to all
+/// members. In a classic group the leader does, with the next assignments, and this one stays until the others have left, so that none misses it.
 pub(in crate::runtime) async fn stop_all(shared: &Shared, worker: usize) -> Result<(), StreamsError> {
     let now = || -> Monotonic { shared.host.clock.monotonic() };
     let until = now() + OTHERS_STOP_WITHIN;
