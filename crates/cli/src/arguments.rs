@@ -9,8 +9,8 @@ use crate::server::{QuickStart, ServerArguments, StopArguments, connect};
 use crate::tools::{
     acls, broker_api_versions, client_metrics, cluster, configs, console_consumer, console_producer, consumer_groups,
     consumer_perf_test, delegation_tokens, delete_records, dump_log, e2e_latency, features, get_offsets, groups,
-    leader_election, log_dirs, metadata_quorum, producer_perf_test, reassign_partitions, safe_to_stop, secure, share,
-    storage, streams_application_reset, topics, transactions, verifiable_consumer, verifiable_producer,
+    leader_election, log_dirs, metadata_quorum, producer_perf_test, reassign_partitions, safe_to_stop, secure, share, storage,
+    streams_application_reset, streams_groups, topics, transactions, verifiable_consumer, verifiable_producer,
 };
 use clap::error::ErrorKind;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
@@ -51,6 +51,7 @@ const SCRIPTS: &[(&str, &str)] = &[
     ("kafka-metadata-quorum", "metadata-quorum"),
     ("kafka-reassign-partitions", "reassign-partitions"),
     ("kafka-streams-application-reset", "streams-application-reset"),
+    ("kafka-streams-groups", "streams-groups"),
     ("kafka-consumer-perf-test", "consumer-perf-test"),
     ("kafka-e2e-latency", "e2e-latency"),
     ("kafka-producer-perf-test", "producer-perf-test"),
@@ -148,6 +149,8 @@ pub(crate) enum Command {
     ReassignPartitions(reassign_partitions::Arguments),
     /// Set a Streams application back, so that it reads its input again.
     StreamsApplicationReset(streams_application_reset::Arguments),
+    /// List, describe and delete streams groups, and move their offsets.
+    StreamsGroups(streams_groups::Arguments),
     /// Say whether a broker may be stopped while clients go on.
     SafeToStop(safe_to_stop::Arguments),
     /// Measure how fast records are read.

@@ -55,6 +55,7 @@ fn run(arguments: Arguments) -> Result<(), Failure> {
         Some(Command::Transactions(transactions)) => tools::transactions::run(&transactions),
         Some(Command::ConsoleProducer(producer)) => tools::console_producer::run(&producer),
         Some(Command::ConsoleConsumer(consumer)) => tools::console_consumer::run(&consumer),
+        Some(Command::StreamsGroups(groups)) => tools::streams_groups::run(&groups),
         Some(Command::ConsumerGroups(groups)) => tools::consumer_groups::run(&groups),
         Some(Command::ShareGroups(arguments)) => tools::share::groups::run(&arguments),
         Some(Command::ConsoleShareConsumer(arguments)) => tools::share::console::run(&arguments),

@@ -33,6 +33,7 @@ const CLASSES: &[(&str, &str)] = &[
     ("LogDirsCommand", "kafka-log-dirs"),
     ("MetadataQuorumCommand", "kafka-metadata-quorum"),
     ("ReassignPartitionsCommand", "kafka-reassign-partitions"),
+    ("StreamsGroupCommand", "kafka-streams-groups"),
     ("StreamsResetter", "kafka-streams-application-reset"),
     ("ConsumerPerformance", "kafka-consumer-perf-test"),
     ("EndToEndLatency", "kafka-e2e-latency"),

@@ -29,6 +29,7 @@ pub(crate) mod secure;
 pub(crate) mod share;
 pub(crate) mod storage;
 pub(crate) mod streams_application_reset;
+pub(crate) mod streams_groups;
 pub(crate) mod topics;
 pub(crate) mod transactions;
 pub(crate) mod verifiable_consumer;

@@ -1,5 +1,6 @@
 //! The options of `ottla consumer-groups`, and which of them go together, as `kafka-consumer-groups` has them.
 
+use super::reset::Target;
 use super::{Ended, clash, usage};
 use crate::output;
 
@@ -69,30 +70,8 @@ pub(crate) struct Arguments {
     /// Print the new offsets as CSV, as --from-file reads it.
     #[arg(long)]
     pub(super) export: bool,
-    /// To this offset.
-    #[arg(long, allow_negative_numbers = true)]
-    pub(super) to_offset: Option<i64>,
-    /// To the offsets in a CSV file: topic,partition,offset or group,topic,partition,offset.
-    #[arg(long)]
-    pub(super) from_file: Option<String>,
-    /// To the first record at or after a time: YYYY-MM-DDThh:mm:ss.sss, UTC unless it says otherwise.
-    #[arg(long)]
-    pub(super) to_datetime: Option<String>,
-    /// To the first record of this long ago: PnDTnHnMnS.
-    #[arg(long, allow_hyphen_values = true)]
-    pub(super) by_duration: Option<String>,
-    /// To the first record.
-    #[arg(long)]
-    pub(super) to_earliest: bool,
-    /// To the next record to come.
-    #[arg(long)]
-    pub(super) to_latest: bool,
-    /// To where the group is.
-    #[arg(long)]
-    pub(super) to_current: bool,
-    /// Forward by so many records, or back by a negative number.
-    #[arg(long, allow_negative_numbers = true)]
-    pub(super) shift_by: Option<i64>,
+    #[command(flatten)]
+    pub(super) target: Target,
 }
 
 /// What Kafka's tool says when --reset-offsets stands alone.
@@ -172,21 +151,7 @@ impl Arguments {
         if self.group.is_empty() && !self.all_groups {
             return usage("Option [reset-offsets] takes one of these options: [group], [all-groups]");
         }
-        let scenarios = [
-            ("to-offset", self.to_offset.is_some()),
-            ("to-datetime", self.to_datetime.is_some()),
-            ("by-duration", self.by_duration.is_some()),
-            ("to-earliest", self.to_earliest),
-            ("to-latest", self.to_latest),
-            ("to-current", self.to_current),
-            ("shift-by", self.shift_by.is_some()),
-            ("from-file", self.from_file.is_some()),
-        ];
-        let mut given = scenarios.iter().filter(|(_, given)| *given);
-        match (given.next(), given.next()) {
-            (Some((first, _)), Some((second, _))) => Err(clash(first, second)),
-            _ => Ok(()),
-        }
+        self.target.check()
     }
 
     /// Options that are only understood with some action.

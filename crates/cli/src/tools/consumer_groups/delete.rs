@@ -42,8 +42,13 @@ pub(super) fn offsets(admin: &Admin, arguments: &Arguments) -> Result<(), Ended>
     let [group] = arguments.group.as_slice() else {
         return Err(Ended::Usage("Found multiple arguments for option group, but you asked for only one".to_owned()));
     };
+    offsets_of(admin, group, &arguments.topic)
+}
+
+/// Deletes the offsets in `orders` or `orders:0,1`, and prints what has become of each partition.
+pub(in crate::tools) fn offsets_of(admin: &Admin, group: &str, topics: &[String]) -> Result<(), Ended> {
     let mut results: BTreeMap<TopicPartition, Option<String>> = BTreeMap::new();
-    let places = places(admin, &arguments.topic, &mut results)?;
+    let places = places(admin, topics, &mut results)?;
     let first = match admin.delete(Offsets::of(group).partitions(places.iter().cloned())).wait() {
         Ok(deleted) => {
             let first = deleted.values().find_map(|result| result.as_ref().err()?.code());

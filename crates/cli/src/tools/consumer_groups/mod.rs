@@ -1,7 +1,7 @@
 //! `ottla consumer-groups`: lists, describes and deletes consumer groups and moves their offsets, as `kafka-consumer-groups` does.
 
 mod arguments;
-mod delete;
+pub(super) mod delete;
 mod describe;
 mod list;
 mod members;

@@ -216,7 +216,7 @@ fn delete(admin: &Admin, topics: &[&String]) -> Result<(), Failure> {
 }
 
 /// Whether Streams gives topics of this application such a name.
-fn is_internal(application: &str, topic: &str) -> bool {
+pub(super) fn is_internal(application: &str, topic: &str) -> bool {
     let Some(name) = topic.strip_prefix(application).filter(|rest| rest.starts_with('-')) else { return false };
     let is_numbered = |kind: &str| {
         let number = name.rsplit_once(kind).and_then(|(_, rest)| rest.strip_suffix("-topic"));

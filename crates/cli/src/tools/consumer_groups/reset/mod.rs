@@ -2,6 +2,9 @@
 
 pub(in crate::tools) mod plan;
 pub(in crate::tools) mod sheet;
+mod target;
+
+pub(in crate::tools) use target::Target;
 
 use super::rows::{WIDE, line, width};
 use super::{Arguments, Ended, chosen, describe_group, print_error};
@@ -10,7 +13,6 @@ use crate::output;
 use ottla_client::admin::GroupDescription;
 use ottla_client::{Admin, At, Offsets, Partitions, RequestError, Topic, TopicPartition, Wait};
 use ottla_wire::error::ErrorCode;
-use plan::Scenario;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The new offsets of a group.
@@ -62,18 +64,27 @@ fn may_reset(group: &str, described: Result<GroupDescription, Trouble>) -> Resul
 
 fn reset_group(admin: &Admin, arguments: &Arguments, group: &str) -> Result<Plan, Ended> {
     let places = places(admin, arguments, group)?;
-    let committed = || {
-        let offsets = admin.describe(Offsets::of(group)).wait()?;
-        Ok(offsets.into_iter().map(|(place, committed)| (place, committed.offset)).collect())
-    };
-    let plan = plan::plan(admin, scenario(arguments)?, group, &places, committed)?;
+    let scenario = arguments.target.scenario(arguments.group.len() == 1)?;
+    let plan = plan::plan(admin, scenario, group, &places, || committed(admin, group))?;
     if arguments.execute {
-        let moved = plan
-            .iter()
-            .fold(Offsets::of(group), |offsets, (place, offset)| offsets.partition(place.clone(), At::Offset(*offset)));
-        admin.alter(moved).wait().map_err(|error| Ended::Failed(Trouble::from(error).text()))?;
+        commit(admin, group, &plan)?;
     }
     Ok(plan)
+}
+
+/// Returns the offsets that a group has committed.
+pub(in crate::tools) fn committed(admin: &Admin, group: &str) -> Result<Plan, Ended> {
+    let offsets = admin.describe(Offsets::of(group)).wait()?;
+    Ok(offsets.into_iter().map(|(place, committed)| (place, committed.offset)).collect())
+}
+
+/// Commits new offsets of a group.
+pub(in crate::tools) fn commit(admin: &Admin, group: &str, plan: &Plan) -> Result<(), Ended> {
+    let moved = plan
+        .iter()
+        .fold(Offsets::of(group), |offsets, (place, offset)| offsets.partition(place.clone(), At::Offset(*offset)));
+    admin.alter(moved).wait().map_err(|error| Ended::Failed(Trouble::from(error).text()))?;
+    Ok(())
 }
 
 /// The partitions to move, each of which has a leader.
@@ -82,7 +93,7 @@ fn places(admin: &Admin, arguments: &Arguments, group: &str) -> Result<Partition
     if arguments.all_topics {
         places.extend(admin.describe(Offsets::of(group)).wait()?.into_keys());
     } else if arguments.topic.is_empty() {
-        if arguments.from_file.is_none() {
+        if arguments.target.from_file.is_none() {
             let text = "One of the reset scopes should be defined: --all-topics, --topic.";
             return Err(Ended::Usage(text.to_owned()));
         }
@@ -91,23 +102,6 @@ fn places(admin: &Admin, arguments: &Arguments, group: &str) -> Result<Partition
     }
     plan::check(admin, &places)?;
     Ok(places)
-}
-
-fn scenario(arguments: &Arguments) -> Result<Scenario<'_>, Ended> {
-    let is_only_group = arguments.group.len() == 1;
-    let given = [
-        arguments.to_offset.map(Scenario::Offset),
-        arguments.to_earliest.then_some(Scenario::Earliest),
-        arguments.to_latest.then_some(Scenario::Latest),
-        arguments.shift_by.map(Scenario::Shift),
-        arguments.to_datetime.as_deref().map(Scenario::Datetime),
-        arguments.by_duration.as_deref().map(Scenario::Duration),
-        arguments.from_file.as_deref().map(|path| Scenario::File { path, is_only_group }),
-        arguments.to_current.then_some(Scenario::Current),
-    ];
-    let all = "[[to-offset], [shift-by], [to-datetime], [by-duration], [to-earliest], [to-latest], [to-current], [from-file]]";
-    let none = || Ended::Usage(format!("Option '[reset-offsets]' requires one of the following scenarios: {all}"));
-    given.into_iter().flatten().next().ok_or_else(none)
 }
 
 /// Returns the partitions that values of --topic name: `orders`, or `orders:0,1`.

@@ -1,0 +1,158 @@
+//! Changes to streams groups without members: their offsets are moved or deleted, or they are deleted with their internal topics.
+
+use super::super::consumer_groups::reset::{self, plan, sheet};
+use super::super::consumer_groups::{Ended, delete, print_error, usage};
+use super::super::streams_application_reset::is_internal;
+use super::Arguments;
+use crate::connection::Trouble;
+use crate::output;
+use ottla_client::admin::{Group, StreamsGroup, StreamsGroupDescription};
+use ottla_client::{Admin, Offsets, Partitions, Topic, Wait};
+use ottla_wire::ErrorCode;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Deletes groups, and prints what has become of each.
+pub(super) fn delete(admin: &Admin, arguments: &Arguments, groups: &[String]) -> Result<(), Ended> {
+    let (mut deleted, mut failed, mut topics) = (Vec::new(), Vec::new(), Vec::new());
+    for name in groups.iter().collect::<BTreeSet<_>>() {
+        match delete_group(admin, name) {
+            Ok(group) => {
+                deleted.push(format!("'{name}'"));
+                topics.extend(topics_to_delete(arguments, &group));
+            }
+            Err(Ended::Failed(why) | Ended::Usage(why)) => {
+                failed.push(format!("* Group '{name}' could not be deleted due to: {why}"));
+            }
+        }
+    }
+    let deleted = deleted.join(", ");
+    if failed.is_empty() {
+        output::line(format_args!("Deletion of requested streams groups ({deleted}) was successful."));
+    } else {
+        print_error("Deletion of some streams groups failed:");
+        output::line(failed.join("\n"));
+    }
+    if !failed.is_empty() && !deleted.is_empty() {
+        output::line(format_args!("\nThese streams groups were deleted successfully: {deleted}."));
+    }
+    if !topics.is_empty() {
+        delete_topics(admin, &topics)?;
+        output::line(format_args!(
+            "Deletion of associated internal topics of the streams groups ({deleted}) was successful."
+        ));
+    }
+    Ok(())
+}
+
+/// Deletes a group and returns what it was. The request would delete a group of any kind, so the kind is checked first.
+fn delete_group(admin: &Admin, name: &str) -> Result<StreamsGroupDescription, Ended> {
+    let Some(group) = described(admin, name)? else {
+        let text =
+            format!("java.lang.IllegalArgumentException: Group '{name}' does not exist or is not a streams group.");
+        return Err(Ended::Failed(text));
+    };
+    admin.delete(Group::named(name)).wait()?;
+    Ok(group)
+}
+
+/// Plans the new offsets of each group, commits them with --execute, and prints them.
+pub(super) fn reset(admin: &Admin, arguments: &Arguments, groups: &[String]) -> Result<(), Ended> {
+    let mut plans = BTreeMap::new();
+    for name in groups {
+        let group = described(admin, name)?;
+        if let Some(state) = group.as_ref().map(|group| &group.state).filter(|state| *state != "Empty") {
+            let why = format!("but the current state is {state}.");
+            print_error(&format!("Assignments can only be reset if the group '{name}' is inactive, {why}"));
+            continue;
+        }
+        let places = places_to_reset(admin, arguments, name)?;
+        let scenario = arguments.target.scenario(groups.len() == 1)?;
+        let plan = plan::plan(admin, scenario, name, &places, || reset::committed(admin, name))?;
+        if arguments.execute {
+            reset::commit(admin, name, &plan)?;
+        }
+        plans.insert(name.clone(), plan);
+        if let Some(group) = group {
+            delete_topics(admin, &topics_to_delete(arguments, &group))?;
+        }
+    }
+    if arguments.export {
+        output::line(sheet::write(&plans, arguments.group.len() == 1));
+    } else {
+        reset::print_table(&plans);
+    }
+    Ok(())
+}
+
+fn places_to_reset(admin: &Admin, arguments: &Arguments, name: &str) -> Result<Partitions, Ended> {
+    if arguments.all_input_topics {
+        return inputs(admin, name);
+    }
+    if arguments.input_topic.is_empty() && arguments.target.from_file.is_none() {
+        return usage("One of the reset scopes should be defined: --all-input-topics, --input-topic.");
+    }
+    let places = reset::of_topics(admin, &arguments.input_topic)?;
+    plan::check(admin, &places)?;
+    let committed = reset::committed(admin, name)?;
+    if places.iter().all(|place| committed.contains_key(place)) {
+        return Ok(places);
+    }
+    Err(Ended::Failed(format!("One or more topics are not part of the group '{name}'.")))
+}
+
+/// Deletes the offsets of input topics, and prints what has become of each partition.
+pub(super) fn delete_offsets(admin: &Admin, arguments: &Arguments, name: &str) -> Result<(), Ended> {
+    let topics = match arguments.all_input_topics {
+        true => inputs(admin, name)?.iter().map(|place| format!("{}:{}", place.topic, place.partition)).collect(),
+        false => arguments.input_topic.clone(),
+    };
+    delete::offsets_of(admin, name, &topics)
+}
+
+/// Returns the partitions of the user's topics in which the group has offsets.
+fn inputs(admin: &Admin, name: &str) -> Result<Partitions, Ended> {
+    let group = admin.describe(StreamsGroup::named(name)).wait()?;
+    let is_input = |topic: &String| group.subtopologies.values().any(|known| known.sources.contains(topic));
+    Ok(admin.describe(Offsets::of(name)).wait()?.into_keys().filter(|place| is_input(&place.topic)).collect())
+}
+
+/// Returns the group, unless it does not exist or is of another kind.
+fn described(admin: &Admin, name: &str) -> Result<Option<StreamsGroupDescription>, Ended> {
+    match admin.describe(StreamsGroup::named(name)).wait() {
+        Err(error) if error.code() == Some(ErrorCode::GROUP_ID_NOT_FOUND) => Ok(None),
+        described => Ok(Some(described?)),
+    }
+}
+
+/// Returns the internal topics that the options ask to delete. An input that is also a changelog is never among them.
+fn topics_to_delete(arguments: &Arguments, group: &StreamsGroupDescription) -> Vec<String> {
+    let subtopologies = || group.subtopologies.values();
+    let internal: BTreeSet<&String> = subtopologies()
+        .flat_map(|known| known.repartition_sources.iter().chain(&known.changelogs))
+        .filter(|topic| is_internal(&group.name, topic) && !subtopologies().any(|known| known.sources.contains(topic)))
+        .collect();
+    for topic in arguments.delete_internal_topic.iter().filter(|topic| !internal.contains(topic)) {
+        print_error(&format!(
+            "The topic '{topic}' is not an internal topic of the group '{}', and is kept.",
+            group.name
+        ));
+    }
+    let is_chosen =
+        |topic: &&String| arguments.delete_all_internal_topics || arguments.delete_internal_topic.contains(topic);
+    internal.into_iter().filter(is_chosen).cloned().collect()
+}
+
+fn delete_topics(admin: &Admin, topics: &[String]) -> Result<(), Ended> {
+    for topic in topics {
+        match admin.delete(Topic::named(topic)).wait() {
+            Err(error) if error.code() != Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) => {
+                return Err(Ended::Failed(format!(
+                    "the internal topic {topic}, which is not deleted: {}",
+                    Trouble::from(error)
+                )));
+            }
+            Ok(_) | Err(_) => {}
+        }
+    }
+    Ok(())
+}
