@@ -9,8 +9,8 @@ use crate::server::{QuickStart, ServerArguments, StopArguments, connect};
 use crate::tools::{
     acls, broker_api_versions, client_metrics, cluster, configs, console_consumer, console_producer, consumer_groups,
     consumer_perf_test, delegation_tokens, delete_records, dump_log, e2e_latency, features, get_offsets, groups,
-    leader_election, log_dirs, metadata_quorum, producer_perf_test, reassign_partitions, safe_to_stop, secure, share, storage,
-    streams_application_reset, streams_groups, topics, transactions, verifiable_consumer, verifiable_producer,
+    leader_election, log_dirs, metadata_quorum, producer_perf_test, reassign_partitions, safe_to_stop, secure, share,
+    storage, streams_application_reset, streams_groups, topics, transactions, verifiable_consumer, verifiable_producer,
 };
 use clap::error::ErrorKind;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
