@@ -1,5 +1,6 @@
 """The lane `streams-groups`: an application with state moves to a streams group, scales, visits Apache Kafka, and moves back."""
 import argparse
+import json
 import os
 import pathlib
 import signal
@@ -9,7 +10,7 @@ import time
 import urllib.request
 from collections.abc import Callable
 
-from . import cache
+from . import cache, client
 from .servers import Node, free_ports, ottla_binary
 from .tally import Tally
 
@@ -37,7 +38,15 @@ def java(settings: pathlib.Path) -> list[str]:
     return [*cache.java_program(SOURCES, "WordCount", "streams"), str(settings)]
 
 
-APPLICATIONS: dict[str, Application] = {"Kafka Streams": java}
+def rust(settings: pathlib.Path) -> list[str]:
+    """The example of ottla-streams. It is started without Cargo, so that signals reach it."""
+    *build, _ = client.cargo_test("examples")
+    messages = map(json.loads, cache.output([*build, "--no-run", "--message-format=json"], within_s=3600).splitlines())
+    [program] = (each["executable"] for each in messages if each.get("executable") and each["target"]["name"] == "examples")
+    return ["env", f"OTTLA_STREAMS_SETTINGS={settings}", program, "word_count::instance", "--exact", "--ignored", "--nocapture"]
+
+
+APPLICATIONS: dict[str, Application] = {"Kafka Streams": java, "ottla-streams": rust}
 
 
 def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
@@ -65,8 +74,10 @@ class Story:
             "a new instance with group.protocol=streams waits for the classic one, and goes on from its offsets": self.migrate,
             "the group survives compaction and kill -9 of the broker": self.compact_and_crash,
             "a second instance warms up its tasks, and the other tasks never pause": self.scale,
+            "ottla streams-groups describes the group as Kafka's tool does": self.describe,
             "Apache Kafka opens the same group, serves it, and Ottla takes it back": self.visit_kafka,
             "returns to the classic protocol with its offsets": self.go_back,
+            "ottla streams-groups moves its offsets as Kafka's tool does, and deletes it with its internal topics": self.remove,
         }
         try:
             self.node.format("ottla")
@@ -106,6 +117,39 @@ class Story:
         self._start("second", "streams")
         print(f"     {self._ask(f'handover {first}')}", flush=True)
         self._ask("counted")
+
+    def describe(self) -> None:
+        self._ask("settled 2")
+        self._compare("--list", "--state")
+        self._compare("--describe", "--group", "word-count", "--members")
+        lag = self._tool("streams-groups", "--describe", "--group", "word-count")
+        assert "OFFSET-LAG" in lag and "lines" in lag and "word-count-counts-repartition" in lag, lag
+        refusal = self._tool("streams-groups", "--delete", "--group", "word-count", "--delete-all-internal-topics")
+        assert "could not be deleted" in refusal and "word-count-counts-changelog" in self._tool("topics", "--list"), refusal
+
+    def remove(self) -> None:
+        self._stop("classic")
+        self._start("first", "streams")
+        self._ask("settled 1")
+        self._ask("counted")
+        self._stop("first")
+        self._ask("listed Streams Empty")
+        reset = ("--reset-offsets", "--group", "word-count", "--all-input-topics")
+        self._compare(*reset, "--shift-by", "-3", "--dry-run")
+        self._tool("streams-groups", *reset, "--to-offset", "2", "--execute")
+        moved = self._tool("streams-groups", *reset, "--to-current", "--dry-run", "--export").split()
+        assert moved and all(line.startswith("lines,") and line.endswith(",2") for line in moved), moved
+        self._tool("streams-groups", "--delete-offsets", "--group", "word-count", "--all-input-topics")
+        assert not self._tool("streams-groups", *reset, "--to-current", "--dry-run", "--export").split()
+        self._tool("streams-groups", "--delete", "--group", "word-count", "--delete-all-internal-topics")
+        assert not self._tool("streams-groups", "--list").split()
+        _until("the deletion of the internal topics", lambda: "word-count-" not in self._tool("topics", "--list"))
+
+    def _compare(self, *arguments: str) -> None:
+        command = cache.java("tools", "org.apache.kafka.tools.streams.StreamsGroupCommand", "--bootstrap-server", self.node.address)
+        texts = self._tool("streams-groups", *arguments), cache.output([*command, *arguments])
+        ours, theirs = (sorted(line.split() for line in text.splitlines() if line.strip()) for text in texts)
+        assert ours == theirs, f"{' '.join(arguments)} prints {ours}, and Kafka's tool {theirs}"
 
     def visit_kafka(self) -> None:
         self._change_server(self.node.stop, "kafka")
@@ -151,6 +195,7 @@ class Story:
             "processing.guarantee": "exactly_once_v2",
             "commit.interval.ms": 300,
             "num.stream.threads": 1,
+            "statestore.cache.max.bytes": 0,
         } | ({"session.timeout.ms": 10000} if protocol == "classic" else {})
         file = self.node.directory / f"{name}.properties"
         file.write_text("".join(f"{key}={value}\n" for key, value in settings.items()))
