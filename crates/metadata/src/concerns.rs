@@ -31,13 +31,10 @@ fn look_at_features(image: &Image, concerns: &mut Concerns) {
                 "the cluster has finalized the feature {name} at level {level}, which this release does not know: start the \
                  release that wrote it"
             )),
-            Some(feature) if *level > feature.known || *level < feature.min => concerns.fatal.push(format!(
+            Some(feature) if *level > feature.max || *level < feature.min => concerns.fatal.push(format!(
                 "the cluster has finalized the feature {name} at level {level}, this release works with {} to {}: start a \
                  release that has it",
-                feature.min, feature.known
-            )),
-            Some(feature) if *level > feature.max => concerns.warnings.push(format!(
-                "the cluster has finalized the feature {name} at level {level}: it is kept, but not served by this release"
+                feature.min, feature.max
             )),
             Some(_) => {}
         }
@@ -89,11 +86,10 @@ mod tests {
     }
 
     #[test]
-    fn what_kafka_4_4_finalizes_is_kept_with_a_warning() {
+    fn what_kafka_4_4_finalizes_is_served() {
         let concerns = look(&image(&[feature("metadata.version", 33), feature("streams.version", 1)]));
         assert_eq!(concerns.fatal, Vec::<String>::new());
-        assert_eq!(concerns.warnings.len(), 1);
-        assert!(concerns.warnings[0].contains("streams.version"));
+        assert_eq!(concerns.warnings, Vec::<String>::new());
     }
 
     #[test]

@@ -22,8 +22,6 @@ pub struct Feature {
     pub min: i16,
     /// Highest level this program implements; with 0 the feature is not advertised.
     pub max: i16,
-    /// Highest level that Apache Kafka 4.4 may have finalized in a directory. Its records are read and kept.
-    pub known: i16,
     /// Lowest `metadata.version` it needs.
     pub needs: MetadataVersion,
 }
@@ -45,13 +43,13 @@ impl Feature {
 
 /// Every feature of Kafka 4.4.
 pub const FEATURES: &[Feature] = &[
-    Feature { name: METADATA_VERSION, min: 7, max: 33, known: 33, needs: MetadataVersion::MIN },
-    Feature { name: KRAFT_VERSION, min: 0, max: 1, known: 1, needs: MetadataVersion(21) },
-    Feature { name: "transaction.version", min: 0, max: 2, known: 2, needs: MetadataVersion(24) },
-    Feature { name: "group.version", min: 0, max: 1, known: 1, needs: MetadataVersion(22) },
-    Feature { name: ELR_VERSION, min: 0, max: 1, known: 1, needs: MetadataVersion(23) },
-    Feature { name: "share.version", min: 0, max: 2, known: 2, needs: MetadataVersion(28) },
-    Feature { name: "streams.version", min: 0, max: 1, known: 1, needs: MetadataVersion(29) },
+    Feature { name: METADATA_VERSION, min: 7, max: 33, needs: MetadataVersion::MIN },
+    Feature { name: KRAFT_VERSION, min: 0, max: 1, needs: MetadataVersion(21) },
+    Feature { name: "transaction.version", min: 0, max: 2, needs: MetadataVersion(24) },
+    Feature { name: "group.version", min: 0, max: 1, needs: MetadataVersion(22) },
+    Feature { name: ELR_VERSION, min: 0, max: 1, needs: MetadataVersion(23) },
+    Feature { name: "share.version", min: 0, max: 2, needs: MetadataVersion(28) },
+    Feature { name: "streams.version", min: 0, max: 1, needs: MetadataVersion(29) },
 ];
 
 /// The feature of this name.
@@ -74,11 +72,10 @@ pub struct SupportedLevels {
     pub max: i16,
 }
 
-/// The levels that this program says it works with when it registers. What it keeps without serving it is among them: a
-/// cluster of Apache Kafka 4.4 has finalized share groups from its first start on, and could not become Ottla otherwise.
+/// The levels that this program says it works with when it registers.
 #[must_use]
 pub fn supported() -> BTreeMap<String, SupportedLevels> {
-    let levels = |feature: &Feature| SupportedLevels { min: feature.min, max: feature.known };
+    let levels = |feature: &Feature| SupportedLevels { min: feature.min, max: feature.max };
     FEATURES.iter().map(|feature| (feature.name.to_owned(), levels(feature))).collect()
 }
 

@@ -28,7 +28,7 @@ pub(crate) async fn introduce(host: Host, node: BrokerId, controller: ActiveCont
     let features = FEATURES.iter().map(|feature| Feature {
         name: feature.name.into(),
         min_supported_version: feature.min,
-        max_supported_version: feature.known,
+        max_supported_version: feature.max,
     });
     let request = ControllerRegistrationRequest {
         controller_id: node.0,

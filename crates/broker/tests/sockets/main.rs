@@ -20,6 +20,7 @@ mod records;
 mod running_settings;
 mod sasl;
 mod shares;
+mod streams_groups;
 mod topics;
 mod transactional_offsets;
 mod transactions;

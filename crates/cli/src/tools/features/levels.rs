@@ -114,7 +114,7 @@ mod tests {
     #[test]
     fn the_highest_levels_are_those_of_the_catalogue() {
         for feature in FEATURES {
-            assert_eq!(feature.since.len() as i16, find(feature.name).unwrap().known, "{}", feature.name);
+            assert_eq!(feature.since.len() as i16, find(feature.name).unwrap().max, "{}", feature.name);
         }
     }
 
