@@ -11,6 +11,7 @@ mod isolation;
 mod log;
 mod partition;
 mod producer;
+mod shares;
 mod transactions;
 
 use ottla_host::planted::{self, Bug};
@@ -53,6 +54,14 @@ fn compaction_world(seed: u64) -> Outcome<Totals> {
 
 fn clients_world(seed: u64) -> Outcome<Totals> {
     Sim::run(seed, clients::run)
+}
+
+fn shares_world(seed: u64) -> Outcome<Totals> {
+    Sim::run(seed, shares::run)
+}
+
+fn queue_world(seed: u64) -> Outcome<Totals> {
+    Sim::run(seed, clients::run_queue)
 }
 
 /// Faults that a suite of this size has to meet; one that it never met was not tested.
@@ -184,6 +193,40 @@ fn a_compacted_log_keeps_the_newest_record_of_each_key() {
     run_suite(compaction_world, 300, &COMPACTION_MUST_MEET);
 }
 
+/// What share partitions have to meet.
+const SHARES_MUST_MEET: [&str; 19] = [
+    "order by key",
+    "back-off",
+    "delay",
+    "dead letters",
+    "killed leader",
+    "deposed leader",
+    "fenced leader",
+    "moved coordinator",
+    "pruned state topic",
+    "killed member",
+    "closed session",
+    "stalled members",
+    "lost records",
+    "lost write",
+    "late write",
+    "lost response",
+    "clock jump",
+    "compaction",
+    "moved log start",
+];
+
+#[test]
+fn a_share_partition_loses_nothing_and_repeats_nothing_that_was_confirmed() {
+    run_suite(shares_world, 200, &SHARES_MUST_MEET);
+}
+
+#[test]
+fn a_share_group_finishes_every_record_in_the_order_of_its_key() {
+    // Each seed runs three whole brokers.
+    run_suite(queue_world, 4, &["process crash", "killed member"]);
+}
+
 /// Seeds within which each planted bug has to show.
 const SEEDS_TO_CATCH: u64 = 1000;
 
@@ -209,7 +252,7 @@ fn world_of(bug: Bug) -> Option<World> {
         | Bug::BareSnapshot
         | Bug::EarlyArchive
         | Bug::ReleasedKey
-        | Bug::EarlyKey => return None,
+        | Bug::EarlyKey => shares_world,
         Bug::EarlyWatermark | Bug::LateEpochFence => partition_world,
         Bug::EarlyAnswer
         | Bug::KeptState
@@ -273,7 +316,16 @@ fn every_planted_bug_is_caught() {
 #[test]
 fn a_seed_replays_its_run() {
     for seed in 0..2 {
-        for world in [log_world, partition_world, groups_world, transactions_world, clients_world, compaction_world] {
+        for world in [
+            log_world,
+            partition_world,
+            groups_world,
+            transactions_world,
+            clients_world,
+            compaction_world,
+            shares_world,
+            queue_world,
+        ] {
             assert_eq!(world(seed), world(seed));
         }
     }

@@ -6,7 +6,9 @@ mod checker;
 mod cluster;
 mod copier;
 mod member;
+mod queue;
 mod story;
 mod writer;
 
+pub(crate) use queue::run_queue;
 pub(crate) use story::run;

@@ -20,16 +20,16 @@ pub(super) const COPIES: &str = "copies";
 /// A topic that is deleted and created again.
 const RENEWED: &str = "renewed";
 const PARTITIONS: i32 = 2;
-const SECOND: Duration = Duration::from_secs(1);
+pub(super) const SECOND: Duration = Duration::from_secs(1);
 /// The network while things go wrong: much is on its way when a connection breaks.
-const ROUGH: NetRates = NetRates {
+pub(super) const ROUGH: NetRates = NetRates {
     delay_min: Duration::from_millis(1),
     delay_max: Duration::from_millis(30),
     reset: 3_000,
     partial: 100_000,
 };
 /// Time in which all must be done once nothing goes wrong any more.
-const PATIENCE: Duration = Duration::from_secs(180);
+pub(super) const PATIENCE: Duration = Duration::from_secs(180);
 
 /// What all clients share.
 #[derive(Clone)]
@@ -40,7 +40,7 @@ pub(super) struct World {
     pub(super) calm: Arc<AtomicBool>,
     /// Whether groups have the older protocol.
     pub(super) is_classic: bool,
-    address: Arc<str>,
+    pub(super) address: Arc<str>,
 }
 
 impl World {
@@ -95,17 +95,7 @@ pub(crate) async fn run(sim: Sim) -> Totals {
 
 impl Story {
     async fn create(&self, admin: &Client, topic: &str) {
-        loop {
-            let replicas = self.cluster.nodes.len() as i16;
-            let topic = Topic::named(topic).partitions(PARTITIONS).replicas(replicas);
-            match admin.admin().create(topic).await {
-                Ok(_) => return,
-                // A lost answer may have been good news.
-                Err(error) if error.code() == Some(ottla_wire::ErrorCode::TOPIC_ALREADY_EXISTS) => return,
-                Err(error) => self.world.sim.tell(|| format!("no topic yet: {error}")),
-            }
-            self.world.sim.sleep(SECOND / 5).await;
-        }
+        create(&self.world, admin, Topic::named(topic).replicas(self.cluster.nodes.len() as i16)).await;
     }
 
     fn begin(&mut self) {
@@ -190,43 +180,21 @@ impl Story {
             assert!(sim.now() < deadline, "the writers did not come to an end");
             sim.sleep(SECOND / 5).await;
         }
-        let orders = self.records(admin, ORDERS).await;
+        let orders = records(admin, ORDERS).await;
         self.world.checker.lock().check_written(&orders);
-        let mut copies = self.records(admin, COPIES).await;
+        let mut copies = records(admin, COPIES).await;
         while copies.len() < orders.len() || !self.world.checker.lock().are_done(&orders) {
             if sim.now() > deadline {
                 self.world.checker.lock().check_done(&orders);
                 check_copies(&orders, &copies);
             }
             sim.sleep(5 * SECOND).await;
-            copies = self.records(admin, COPIES).await;
+            copies = records(admin, COPIES).await;
         }
         check_copies(&orders, &copies);
         self.renew(admin).await;
         let checker = self.world.checker.lock();
         Totals { acknowledgements: checker.acknowledgements(), failures: checker.failures }
-    }
-
-    /// All records that are committed, each partition in its order.
-    async fn records(&self, client: &Client, topic: &str) -> Vec<Value> {
-        let places = (0..PARTITIONS).map(|partition| TopicPartition::new(topic, partition));
-        let mut ends = Vec::new();
-        for (place, end) in client.admin().describe(LogOffsets::of(places, At::Latest).committed()).await.unwrap() {
-            ends.push((place, end.unwrap().unwrap().offset));
-        }
-        let reader = client.reader().topics([topic]).start_at(Start::Earliest).set("isolation.level", "read_committed");
-        let mut reader = reader.start().await.unwrap();
-        let mut records = vec![Vec::new(); PARTITIONS as usize];
-        let is_there = |reader: &ottla_client::Consumer| {
-            ends.iter().all(|(place, end)| reader.position(place).is_some_and(|position| position.offset >= *end))
-        };
-        while !is_there(&reader) {
-            if let Some(Event::Records(held)) = reader.next_event_within(SECOND / 10).await.unwrap() {
-                records[held.partition() as usize].extend(held.records().map(|record| value_of(&record)));
-                held.done();
-            }
-        }
-        records.concat()
     }
 
     /// A topic is deleted and created again while a consumer reads it, which has to see all records of both.
@@ -252,4 +220,39 @@ impl Story {
             }
         }
     }
+}
+
+/// Creates a topic with the partitions of this world.
+pub(super) async fn create(world: &World, admin: &Client, topic: Topic) {
+    loop {
+        match admin.admin().create(topic.clone().partitions(PARTITIONS)).await {
+            Ok(_) => return,
+            // A lost answer may have been good news.
+            Err(error) if error.code() == Some(ottla_wire::ErrorCode::TOPIC_ALREADY_EXISTS) => return,
+            Err(error) => world.sim.tell(|| format!("no topic yet: {error}")),
+        }
+        world.sim.sleep(SECOND / 5).await;
+    }
+}
+
+/// All records that are committed, each partition in its order.
+pub(super) async fn records(client: &Client, topic: &str) -> Vec<Value> {
+    let places = (0..PARTITIONS).map(|partition| TopicPartition::new(topic, partition));
+    let mut ends = Vec::new();
+    for (place, end) in client.admin().describe(LogOffsets::of(places, At::Latest).committed()).await.unwrap() {
+        ends.push((place, end.unwrap().unwrap().offset));
+    }
+    let reader = client.reader().topics([topic]).start_at(Start::Earliest).set("isolation.level", "read_committed");
+    let mut reader = reader.start().await.unwrap();
+    let mut records = vec![Vec::new(); PARTITIONS as usize];
+    let is_there = |reader: &ottla_client::Consumer| {
+        ends.iter().all(|(place, end)| reader.position(place).is_some_and(|position| position.offset >= *end))
+    };
+    while !is_there(&reader) {
+        if let Some(Event::Records(held)) = reader.next_event_within(SECOND / 10).await.unwrap() {
+            records[held.partition() as usize].extend(held.records().map(|record| value_of(&record)));
+            held.done();
+        }
+    }
+    records.concat()
 }
