@@ -134,7 +134,7 @@ impl SharePartition {
     fn examine(&mut self, cx: &Context<'_>, fetch: &mut Fetch<'_>) -> ControlFlow<()> {
         let (mut records, mut bytes, mut room) = (Vec::new(), 0, self.room(cx));
         loop {
-            let first = self.examined.next_offset(&self.window);
+            let first = self.examined.next_offset(&self.window).max(self.log_start);
             let is_new = first >= self.window.end();
             if is_new && (room == 0 || self.window.runs().len() >= RUNS_MAX) {
                 return ControlFlow::Continue(());
