@@ -1,20 +1,22 @@
 //! Drives one share partition for as long as this broker leads its partition: runs the machine under a lock, and its
 //! effects in tasks. An idle share partition has neither a task nor a timer.
 
-use super::error::{self, ShareError};
+mod effects;
+
+use super::error::ShareError;
+use super::load;
 use super::member::Member;
 use super::reader::Reader;
-use super::services::{Services, Warning};
+use super::services::Services;
 use super::waiting::Waiting;
-use super::{letters, load};
-use ottla_coordinator::share::{ShareKey, StateBatch, StateError, StateWrite};
+use ottla_coordinator::share::ShareKey;
+use ottla_host::Tasks;
 use ottla_host::tasks::TaskHandle;
-use ottla_host::{Monotonic, Tasks};
 use ottla_metadata::settings::config::shares::ShareSettings;
 use ottla_replica::{Change, Partition, Watcher, Watching};
 use ottla_share::{
     AcknowledgeError, Acknowledgement, Acquired, Context, DeadLetters, Departure, Effect, Event, FetchLimits, Holder,
-    Progress, SharePartition, StateUpdate, StoredRange, StoredState, Ticket,
+    Progress, SharePartition, StoredState, Ticket,
 };
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::{LeaderEpoch, Offset};
@@ -314,115 +316,5 @@ impl LedShare {
             owner.remove_if_unused(self);
         }
         Ok(Some(result))
-    }
-
-    fn perform(self: &Arc<Self>, active: &mut Active, effects: Vec<Effect>) {
-        let tasks = &self.services.host.tasks;
-        for effect in effects {
-            match effect {
-                Effect::Reply(ticket, result) => active.reply(ticket, result),
-                Effect::WakeFetch => self.waiting.announce(),
-                Effect::SetTimer(time) => self.set_timer(active, time),
-                Effect::WriteState(update) => {
-                    let write = state_write(&update, active.state_epoch, self.epoch);
-                    tasks.spawn_brief("share state write", Box::pin(self.clone().write(write)));
-                }
-                Effect::WriteDeadLetters(letters) => {
-                    if active.letters.is_empty() {
-                        tasks.spawn("dead letters", Box::pin(self.clone().post_letters()));
-                    }
-                    active.letters.push_back(letters);
-                }
-            }
-        }
-    }
-
-    fn set_timer(self: &Arc<Self>, active: &mut Active, time: Monotonic) {
-        let tasks = &self.services.host.tasks;
-        let (sleep, share) = (tasks.sleep_until(time), Arc::downgrade(self));
-        let timer = async move {
-            sleep.await;
-            LedShare::tick(&share);
-        };
-        if let Some(former) = active.timer.replace(tasks.spawn("share locks", Box::pin(timer))) {
-            former.abort();
-        }
-    }
-
-    async fn write(self: Arc<Self>, write: StateWrite) {
-        match self.services.states.write(&self.key, write).await {
-            Ok(()) => self.step(Event::StateWritten),
-            Err(error) if error::is_final(&error) => self.end(&error.into()),
-            Err(error) => self.undo_write(error),
-        }
-    }
-
-    fn undo_write(self: &Arc<Self>, error: StateError) {
-        let (settings, error) = (self.services.settings(&self.key.group), ShareError::from(error));
-        self.warn_of_state(&error);
-        drop(self.run(&settings, |active, cx, out| {
-            active.write_error = Some(error);
-            active.machine.step(cx, Event::WriteFailed, out);
-        }));
-    }
-
-    fn warn_of_state(&self, error: &ShareError) {
-        let is_fenced = error.code == ErrorCode::NOT_LEADER_OR_FOLLOWER;
-        if !is_fenced && self.services.may_warn(Warning::StateUnavailable, &self.key.group) {
-            tracing::warn!(
-                group = &*self.key.group,
-                partition = %self.partition().view().name(),
-                reason = error.message.as_deref().unwrap_or_default(),
-                "the state of a share partition cannot be read or written, so its members get errors: check that the \
-                 group exists and that __share_group_state has leaders"
-            );
-        }
-    }
-
-    /// Writes dead letters until none is left, or the share partition has ended. The next leader resumes the rest.
-    async fn post_letters(self: Arc<Self>) {
-        let mut sender = letters::Sender::new(&self.services, &self.key, self.partition());
-        let mut done = Vec::new();
-        loop {
-            let settings = self.services.settings(&self.key.group);
-            let pending = self.run(&settings, |active, cx, out| {
-                for offsets in &done {
-                    active.machine.step(cx, Event::DeadLettersWritten(Clone::clone(offsets)), out);
-                }
-                letters::remove_written(&mut active.letters, &done);
-                active.letters.iter().take(letters::RECORDS_MAX).cloned().collect::<Vec<_>>()
-            });
-            let Some(pending) = pending.ok().flatten().filter(|pending| !pending.is_empty()) else { return };
-            done = sender.send(&settings, &pending).await;
-        }
-    }
-}
-
-impl Active {
-    fn reply(&mut self, ticket: Ticket, result: Result<(), AcknowledgeError>) {
-        let result = result.map_err(|error| match &self.write_error {
-            Some(cause) if error == AcknowledgeError::NotStored => cause.clone(),
-            Some(_) | None => error.into(),
-        });
-        if let Some(reply) = self.replies.remove(&ticket) {
-            // The request's connection may have closed.
-            drop(reply.send(result));
-        }
-    }
-}
-
-fn state_write(update: &StateUpdate, state_epoch: i32, leader_epoch: LeaderEpoch) -> StateWrite {
-    let batch = |range: &StoredRange| StateBatch {
-        first: range.first.0,
-        last: range.last.0,
-        state: range.state,
-        deliveries: range.deliveries,
-    };
-    StateWrite {
-        state_epoch,
-        leader_epoch: leader_epoch.0,
-        start: update.start.0,
-        complete_count: update.complete_count,
-        batches: update.ranges.iter().map(batch).collect(),
     }
 }

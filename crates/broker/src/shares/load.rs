@@ -1,13 +1,16 @@
 //! Reads the stored state of a share partition, and chooses its start if it has none.
 
+mod warnings;
+
 use super::error::ShareError;
-use super::services::{Services, Warning};
+use super::services::Services;
 use ottla_coordinator::share::{ShareKey, StateBatch};
-use ottla_metadata::settings::config::shares::{ShareSettings, ShareStart};
+use ottla_metadata::settings::config::shares::ShareStart;
 use ottla_replica::Partition;
 use ottla_share::{StoredRange, StoredState};
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::{LeaderEpoch, Offset};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::oneshot;
 
@@ -16,14 +19,14 @@ const UNRESOLVED: i64 = -1;
 
 /// Returns the state and its epoch. The read fences the leaders of earlier epochs.
 pub(super) async fn read(
-    services: &Services,
+    services: &Arc<Services>,
     key: &ShareKey,
     partition: &Partition,
     epoch: LeaderEpoch,
 ) -> Result<(StoredState, i32), ShareError> {
     let stored = services.states.read(key, epoch.0).await?;
     let settings = services.settings(&key.group);
-    warn_of_retention(services, key, &settings);
+    warnings::check(services, key, &settings);
     let range = |batch: &StateBatch| StoredRange {
         first: Offset(batch.first),
         last: Offset(batch.last),
@@ -51,22 +54,5 @@ async fn first_younger_than(services: &Services, partition: &Partition, age: Dur
     match found.await {
         Ok(Ok(found)) => Ok(found.map_or(end, |found| found.offset.min(end))),
         Ok(Err(_)) | Err(_) => Err(ErrorCode::KAFKA_STORAGE_ERROR.into()),
-    }
-}
-
-fn warn_of_retention(services: &Services, key: &ShareKey, settings: &ShareSettings) {
-    let image = services.image.load();
-    let (Some(delay), Some(topic)) = (settings.delay, image.topic_by_id(&key.topic)) else { return };
-    let config = services.storage.topic_config(&image, topic);
-    let is_deleted_first = u128::try_from(config.retention_ms).is_ok_and(|retention| retention <= delay.as_millis());
-    if config.delete && is_deleted_first && services.may_warn(Warning::DelayBeyondRetention, &key.group) {
-        tracing::warn!(
-            group = &*key.group,
-            topic = &*topic.name,
-            "ottla.share.delay.ms={} is not below retention.ms={}, so records may be deleted before they are delivered: \
-             raise the retention",
-            delay.as_millis(),
-            config.retention_ms
-        );
     }
 }

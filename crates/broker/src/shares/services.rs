@@ -2,14 +2,17 @@
 
 use super::letters::Post;
 use super::meters::ShareMeters;
+use crate::brokers::Brokers;
 use crate::cluster::{ActiveController, Control};
 use crate::coordinators::StateClient;
 use crate::storage::Storage;
 use arc_swap::ArcSwap;
+use ottla_client::Connection;
 use ottla_host::{Host, Monotonic};
 use ottla_metadata::settings::config::shares::ShareSettings;
 use ottla_metadata::{BrokerConfig, Image};
 use ottla_share::Context;
+use ottla_wire::ids::BrokerId;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -32,6 +35,7 @@ pub(crate) struct Services {
     pub(super) states: Arc<StateClient>,
     pub(super) post: Post,
     pub(super) meters: ShareMeters,
+    brokers: Brokers,
     /// When a warning was last logged. Lock order: a leaf.
     warned: Mutex<BTreeMap<(Warning, Arc<str>), Monotonic>>,
 }
@@ -44,6 +48,7 @@ pub(super) enum Warning {
     ForbiddenLetters,
     FailedLetters,
     DelayBeyondRetention,
+    MixedCluster,
 }
 
 impl Services {
@@ -62,7 +67,8 @@ impl Services {
             control: control.clone(),
             storage: storage.clone(),
             states: states.clone(),
-            post: Post::new(host, config, controller, control.outgoing()),
+            post: Post::new(controller),
+            brokers: Brokers::new(host, config, control.outgoing(), "share-partitions"),
             meters: ShareMeters::default(),
             warned: Mutex::default(),
         }
@@ -74,6 +80,12 @@ impl Services {
         let mut settings = self.config.shares.of_group(image.group_configs(group));
         settings.dead_letter_topic.take_if(|_| image.feature("share.version") < DEAD_LETTERS_LEVEL);
         settings
+    }
+
+    /// Returns a connection to another broker, or why there is none.
+    pub(super) async fn connection(&self, broker: BrokerId) -> Result<Arc<Connection>, String> {
+        self.brokers.follow(&self.image.load_full());
+        self.brokers.connection(broker).await
     }
 
     /// Returns the context of a call that is made now.

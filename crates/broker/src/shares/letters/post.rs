@@ -1,16 +1,12 @@
 //! Writes a batch to a dead letter topic with acks=all, here or on another broker, and creates such a topic.
 
-use crate::brokers::Brokers;
 use crate::cluster::ActiveController;
-use crate::outgoing::Outgoing;
 use crate::shares::services::Services;
 use bytes::Bytes;
-use ottla_host::Host;
 use ottla_log::Origin;
 use ottla_messages::api::ApiKey;
 use ottla_messages::create_topics::{CreatableTopic, CreatableTopicConfig, CreateTopicsRequest};
 use ottla_messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
-use ottla_metadata::BrokerConfig;
 use ottla_replica::Promise;
 use ottla_wire::batch::{SharedBatch, ValidBatch};
 use ottla_wire::ids::BrokerId;
@@ -37,22 +33,15 @@ pub(super) struct Target {
     pub(super) batch_bytes_max: usize,
 }
 
-/// The connections that dead letters use.
+/// The way of dead letters out of this broker.
 pub(in crate::shares) struct Post {
-    brokers: Brokers,
     controller: ActiveController,
     in_flight: Semaphore,
 }
 
 impl Post {
-    pub(in crate::shares) fn new(
-        host: &Host,
-        config: &BrokerConfig,
-        controller: ActiveController,
-        outgoing: &Outgoing,
-    ) -> Post {
-        let brokers = Brokers::new(host, config, outgoing, "dead-letters");
-        Post { brokers, controller, in_flight: Semaphore::new(BATCHES_MAX) }
+    pub(in crate::shares) fn new(controller: ActiveController) -> Post {
+        Post { controller, in_flight: Semaphore::new(BATCHES_MAX) }
     }
 
     /// Waits until another batch may be built and sent.
@@ -96,8 +85,7 @@ impl Post {
     }
 
     async fn produce_elsewhere(&self, services: &Services, target: &Target, batch: &[u8]) -> Result<(), String> {
-        self.brokers.follow(&services.image.load_full());
-        let connection = self.brokers.connection(target.leader).await;
+        let connection = services.connection(target.leader).await;
         let connection =
             connection.map_err(|reason| format!("its leader {} cannot be reached: {reason}", target.leader))?;
         let partition_data = vec![PartitionProduceData { index: target.index, records: Some(Records::Bytes(batch)) }];
