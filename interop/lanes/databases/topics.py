@@ -2,7 +2,12 @@
 import json
 import sys
 
-from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, TopicPartition
+from confluent_kafka import (  # type: ignore[import-not-found]
+    OFFSET_BEGINNING,
+    Consumer,
+    KafkaError,
+    TopicPartition,
+)
 
 PATIENCE_S = 120
 

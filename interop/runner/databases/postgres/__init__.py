@@ -3,13 +3,15 @@ import argparse
 import functools
 
 from ...connect import Checks
-from . import equal, handover, troubles
+from . import copies, equal, handover, troubles
 
 
 def checks(options: argparse.Namespace) -> Checks:
     """The checks that need no Java."""
     return {
         "topics equal the recording of Debezium's": equal.compare,
+        "chunks copy each row once, whatever its key": copies.from_primary,
+        "a standby is copied and streamed": copies.from_standby,
         "restarts inside snapshots and transactions repeat and skip nothing": functools.partial(handover.take_turns, ("ottla",) * 3),
         "bad input names its remedy": troubles.bad_input,
         "TLS, with a certificate as the login": troubles.certificates,

@@ -104,11 +104,23 @@ def slots(node: Node) -> None:
         worker.configure("slots", settings | {"snapshot.mode": "when_needed"})
         _wait_for_items(node, "slots", [1, 3, 1, 2, 3])
 
+        # After a restore from a backup, the offset lies ahead of the log. It must not reach the slot.
+        _stop(database, worker)
+        ahead = {"partition": {"server": "slots"}, "offset": dict.fromkeys(["lsn", "lsn_proc", "lsn_commit"], 1 << 40)}
+        assert worker.call("PATCH", "/connectors/slots/offsets", json.dumps({"offsets": [ahead]})).status == 200
+        worker.call("PUT", "/connectors/slots/resume")
+        _wait_for_items(node, "slots", [1, 3, 1, 2, 3, 1, 2, 3])
+        assert database.sql("select confirmed_flush_lsn <= pg_current_wal_lsn() from pg_replication_slots") == [(True,)]
 
-def _while_stopped(database: Postgres, worker: ChangesWorker, *statements: str) -> None:
+
+def _stop(database: Postgres, worker: ChangesWorker) -> None:
     worker.call("PUT", "/connectors/slots/stop")
     worker.wait_for("slots", "STOPPED")
     until("the slot is free", lambda: not database.sql("select 1 from pg_replication_slots where active"))
+
+
+def _while_stopped(database: Postgres, worker: ChangesWorker, *statements: str) -> None:
+    _stop(database, worker)
     for statement in statements:
         database.sql(statement)
     worker.call("PUT", "/connectors/slots/resume")

@@ -42,8 +42,6 @@ pub(crate) struct PostgresStream {
     mark: Mark,
     /// The time of the last transaction.
     micros: i64,
-    /// The position of the last keepalive.
-    decoded: u64,
     tail: Tail,
     /// The slot's `catalog_xmin`, and when it is read again.
     xmin: (Option<u32>, Monotonic),
@@ -80,7 +78,6 @@ impl PostgresStream {
         Ok(PostgresStream {
             open: None,
             micros: host().clock.wall().0 * 1000,
-            decoded: 0,
             xmin: (None, Monotonic(0)),
             server,
             replication,
@@ -94,14 +91,13 @@ impl PostgresStream {
     }
 
     async fn keepalive(&mut self, lsn: u64, sent_us: i64, wants_reply: bool) -> Done {
-        self.decoded = lsn;
         if self.open.is_none() {
             self.place.skip_to(lsn);
             let awaited = self.tail.awaited.take_if(|(_, read_us)| sent_us > *read_us && !wants_reply);
             self.tail.reached = awaited.map_or(self.tail.reached, |(end, _)| end);
         }
         if wants_reply {
-            self.replication.report(Status::Arrived(self.decoded)).await?;
+            self.replication.report(Status::Arrived(lsn)).await?;
         }
         Ok(())
     }
@@ -261,7 +257,9 @@ impl Stream for PostgresStream {
     }
 
     async fn acknowledge(&mut self, offset: &Offset) -> Done {
-        match Place::acknowledged(offset).filter(|_| self.server.settings.flush_mode() != FlushMode::Manual) {
+        // An offset that was given up may be of another log, and lie ahead. The server would accept it and skip changes.
+        let lsn = Place::acknowledged(offset).filter(|lsn| *lsn <= self.place.commit);
+        match lsn.filter(|_| self.server.settings.flush_mode() != FlushMode::Manual) {
             Some(lsn) => self.replication.report(Status::Stored(lsn)).await,
             None => Ok(()),
         }

@@ -44,8 +44,8 @@ const VALUES: &str = r#"
     interval    | P-1Y-2M3DT-4H-0.5S               | "P-1Y-2M3DT-4H0M-0.5S"
     interval    | PT5M                             | "P0Y0M0DT0H5M0S"
     numeric     | 1200.00                          | {"scale":0,"value":"BLA="}
-    money       | -1.234,56 €                      | "/h3A"
-    money       | ($1,234.56)                      | "/h3A"
+    money       | -1.234,56 €                      | -1234.56
+    money       | ($1,234.56)                      | -1234.56
     varbit      | 00100000011                      | "AwE="
     bytea       | \x00ff                           | "AP8="
     text[]      | [0:3]={"a,\"b",NULL,"NULL",""}   | ["a,\"b",null,"NULL",""]
