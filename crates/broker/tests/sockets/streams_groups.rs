@@ -75,7 +75,7 @@ fn join_until(client: &mut Client, (changelog, replication_factor): (&'static st
     };
     let deadline = Instant::now() + Duration::from_secs(60);
     loop {
-        let answer = summary(&call!(client, StreamsGroupHeartbeat 1, request, StreamsGroupHeartbeatResponse));
+        let answer = summary(&call!(client, StreamsGroupHeartbeat 1, request.clone(), StreamsGroupHeartbeatResponse));
         if answer.starts_with(expected) {
             return;
         }
