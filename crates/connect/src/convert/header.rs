@@ -14,7 +14,10 @@ impl Converter for Simple {
         if data.is_null() {
             return Ok(Encoded::Null);
         }
-        out.extend_from_slice(literal::write(data).as_bytes());
+        match data.value.as_str() {
+            Some(text) => out.extend_from_slice(text.as_bytes()),
+            None => out.extend_from_slice(literal::write(data).as_bytes()),
+        }
         Ok(Encoded::Bytes)
     }
 

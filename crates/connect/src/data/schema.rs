@@ -179,12 +179,20 @@ impl Schema {
 
     /// Returns whether a value that is not null has this type. Items and fields are not checked.
     pub(crate) fn fits(&self, value: &Value) -> bool {
-        match value {
-            Value::Decimal(_) => matches!(self.kind, Type::Bytes),
-            Value::Date(_) | Value::Time(_) => matches!(self.kind, Type::Int32),
-            Value::Timestamp(_) => matches!(self.kind, Type::Int64),
-            Value::Struct(values) => matches!(&self.kind, Type::Struct(fields) if fields.len() == values.len()),
-            _ => self.kind.name() == value.type_name(),
+        match (value, &self.kind) {
+            (Value::Struct(values), Type::Struct(fields)) => fields.len() == values.len(),
+            (Value::Boolean(_), Type::Boolean)
+            | (Value::Int8(_), Type::Int8)
+            | (Value::Int16(_), Type::Int16)
+            | (Value::Int32(_) | Value::Date(_) | Value::Time(_), Type::Int32)
+            | (Value::Int64(_) | Value::Timestamp(_), Type::Int64)
+            | (Value::Float32(_), Type::Float32)
+            | (Value::Float64(_), Type::Float64)
+            | (Value::String(_), Type::String)
+            | (Value::Bytes(_) | Value::Decimal(_), Type::Bytes)
+            | (Value::Array(_), Type::Array(_))
+            | (Value::Map(_), Type::Map(..)) => true,
+            _ => false,
         }
     }
 

@@ -18,11 +18,12 @@ impl Format {
             Value::Bytes(bytes) => string(&BASE64_STANDARD.encode(bytes), out),
             Value::Float32(number) if !number.is_finite() => string(&Text(None, value).to_string(), out),
             Value::Float64(number) if !number.is_finite() => string(&Text(None, value).to_string(), out),
-            Value::Null | Value::Boolean(_) | Value::Float32(_) | Value::Float64(_) => plain(Text(None, value), out),
-            Value::Int8(number) => plain(number, out),
-            Value::Int16(number) => plain(number, out),
-            Value::Int32(number) | Value::Date(number) | Value::Time(number) => plain(number, out),
-            Value::Int64(number) | Value::Timestamp(number) => plain(number, out),
+            Value::Null => out.extend_from_slice(b"null"),
+            Value::Boolean(_) | Value::Float32(_) | Value::Float64(_) => plain(Text(None, value), out),
+            Value::Int8(number) => integer(*number, out),
+            Value::Int16(number) => integer(*number, out),
+            Value::Int32(number) | Value::Date(number) | Value::Time(number) => integer(*number, out),
+            Value::Int64(number) | Value::Timestamp(number) => integer(*number, out),
             Value::Decimal(number) => self.decimal(schema, number, out)?,
             Value::Array(items) => {
                 let schema = schema.and_then(Schema::items).map(AsRef::as_ref);
@@ -98,6 +99,11 @@ pub(crate) fn list<T>(
     }
     out.push(close);
     Ok(())
+}
+
+/// Writes the same digits as [`plain`], without the detour through a formatter.
+fn integer(number: impl Into<i64>, out: &mut Vec<u8>) {
+    serde_json::to_writer(out, &number.into()).expect("a Vec takes all bytes");
 }
 
 pub(super) fn plain(value: impl Display, out: &mut Vec<u8>) {

@@ -24,6 +24,8 @@ pub(super) struct Outbox {
     /// The topic of each run of records.
     topics: Vec<Arc<str>>,
     entries: Vec<Entry>,
+    /// The name and the value of the headers of all entries.
+    headers: Vec<(Range<usize>, Span)>,
     record_bytes_max: usize,
 }
 
@@ -34,13 +36,14 @@ struct Entry {
     timestamp: Option<i64>,
     key: Span,
     value: Span,
-    headers: Vec<(Range<usize>, Span)>,
+    /// Indexes into `headers`.
+    headers: Range<usize>,
 }
 
 impl Outbox {
     pub(super) fn new(job: &Job) -> Done<Outbox> {
         let record_bytes_max = MAX_REQUEST_SIZE.field(&job.client_settings(Role::Producer)).map_err(Fault::stuck)?;
-        Ok(Outbox { bytes: Vec::new(), topics: Vec::new(), entries: Vec::new(), record_bytes_max })
+        Ok(Outbox { bytes: Vec::new(), topics: Vec::new(), entries: Vec::new(), headers: Vec::new(), record_bytes_max })
     }
 
     /// Replaces the content by the transformed and converted records.
@@ -48,6 +51,7 @@ impl Outbox {
         self.bytes.clear();
         self.topics.clear();
         self.entries.clear();
+        self.headers.clear();
         for record in &mut records {
             record.timestamp = record.timestamp.filter(|ms| *ms >= 0).or(Some(now.0));
             let added = match pipeline.transform(record) {
@@ -69,11 +73,11 @@ impl Outbox {
         let (start, topic) = (self.bytes.len(), &record.topic);
         let key = pipeline.encode(Part::Key, topic, &record.key, &mut self.bytes)?;
         let value = pipeline.encode(Part::Value, topic, &record.value, &mut self.bytes)?;
-        let mut headers = Vec::new();
+        let headers = self.headers.len()..self.headers.len() + record.headers.len();
         for (name, data) in &record.headers {
             let at = self.bytes.len();
             self.bytes.extend_from_slice(name.as_bytes());
-            headers.push((at..at + name.len(), pipeline.encode(Part::Header, topic, data, &mut self.bytes)?));
+            self.headers.push((at..at + name.len(), pipeline.encode(Part::Header, topic, data, &mut self.bytes)?));
         }
         // In the producer, this would fail the whole transaction. Here `errors.tolerance` can skip the one record.
         let size = self.bytes.len() - start + RECORD_OVERHEAD + HEADER_OVERHEAD * headers.len();
@@ -111,8 +115,7 @@ impl Outbox {
         if let Some(timestamp) = entry.timestamp {
             record = record.timestamp(timestamp);
         }
-        entry
-            .headers
+        self.headers[entry.headers.clone()]
             .iter()
             .fold(record, |record, (name, value)| record.raw_header(&self.bytes[name.clone()], bytes(value)))
     }
