@@ -47,6 +47,8 @@ const PURE: &[&str] = &[
     "connect/data",
     "connect/store",
     "connect/transform",
+    "databases/changes/records",
+    "databases/changes/snapshot",
 ];
 
 /// What a pure module may not say.
@@ -156,7 +158,8 @@ fn tasks_and_channels_come_from_host() {
 fn in_place(place: &str) -> Vec<Source> {
     let (name, module) = place.split_once('/').map_or((place, None), |(name, module)| (name, Some(module)));
     let all = sources(name).into_iter();
-    all.filter(|source| module.is_none_or(|module| source.module == module)).collect()
+    let is_in = |source: &Source, module| source.module == module || source.path.contains(&format!("src/{module}/"));
+    all.filter(|source| module.is_none_or(|module| is_in(source, module))).collect()
 }
 
 /// Top-level module → top-level modules of the same crate that it names.
