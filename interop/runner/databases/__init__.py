@@ -5,7 +5,7 @@ from collections.abc import Callable
 
 from ..connect import Checks, run_checks
 from ..tally import Tally
-from . import mysql, postgres, tables
+from . import change_figures, change_options, kills, mysql, postgres, tables
 
 Parts = dict[str, Callable[[argparse.Namespace], Checks]]
 
@@ -13,15 +13,19 @@ PARTS: Parts = {
     "postgres": postgres.checks,
     "mysql": mysql.checks,
     "tables": tables.checks,
+    "options": change_options.checks,
+    "kills": kills.checks,
 }
 
 WITH_DEBEZIUM: Parts = {
     "postgres": postgres.debezium_checks,
     "mysql": mysql.debezium_checks,
+    "options": change_options.debezium_checks,
 }
 
 FIGURES: Parts = {
     "tables": tables.figures,
+    "changes": change_figures.checks,
 }
 
 
