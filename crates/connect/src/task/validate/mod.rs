@@ -143,3 +143,15 @@ fn hide(infos: &mut ConfigInfos, resolved: &Resolved, written: &Properties) {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn fault_is_shown_at_the_first_dotted_setting_that_it_names() {
+        let known = ["name", "database.user", "database.password"].map(String::from);
+        assert_eq!(named_setting("db.example refuses the name: check database.password.", &known), "database.password");
+        assert_eq!(named_setting("the name database.users is unknown", &known), CLASS.name);
+    }
+}
