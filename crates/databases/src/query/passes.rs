@@ -61,6 +61,7 @@ impl Passes {
         let (chunks, name) =
             (self.chunks.clone(), self.table.as_ref().map_or_else(|| "query".to_owned(), TableName::to_string));
         tokio::select! {
+            biased;
             () = chunks.closed() => {}
             Err(fault) = Box::pin(self.repeat()) => drop(chunks.send(Err(fault.map(|text| format!("{name}: {text}")))).await),
         }

@@ -98,6 +98,8 @@ impl Literals<'_> {
         match self.cell(to, value)? {
             Cell::Null => sql.push_str("NULL"),
             Cell::Integer(number) => write!(sql, "{quote}{number}{quote}").expect("a String takes any text"),
+            // MySQL takes a bare number with an exponent as a double, which would round a Decimal.
+            Cell::Number(number) if is_mysql && number.contains('E') => sql.extend(["'", &number, "'"]),
             Cell::Number(number) => sql.extend([quote, &number, quote]),
             Cell::Text(text) if !is_mysql && text.contains('\0') => {
                 return Err(BadRecord("PostgreSQL's texts cannot hold the character NUL".into()));

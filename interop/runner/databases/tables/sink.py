@@ -1,4 +1,7 @@
 """What the table sink does with records, and with a database that resists."""
+import contextlib
+import signal
+
 from ...connect.worker import Worker, until
 from .bench import WORKER, Bench, struct
 
@@ -65,6 +68,28 @@ def two_writers_apply_each_record_once(bench: Bench) -> None:
     assert bench.sql("select count(*) from shared") == [(300,)]
 
 
+def frozen_writer_blocks_its_successor_only_for_a_while(bench: Bench) -> None:
+    """An uncommitted row with the same key holds the first writer in its transaction until it is frozen."""
+    bench.sql("create table frozen (n int primary key)")
+    bench.send("frozen", (1, struct(n=1)))
+    bench.sink("frozen", {})
+    bench.wait_for_rows("select n from frozen", [(1,)])
+    with contextlib.closing(bench.database.connect()) as other, other.cursor() as cursor:
+        cursor.execute("begin")
+        cursor.execute("insert into frozen values (2)")
+        bench.send("frozen", (2, struct(n=2)))
+        until("the writer holds its offset", lambda: bench.rows("select * from ottla_connect_offsets for update nowait") is None)
+        bench.worker.running().send_signal(signal.SIGSTOP)
+        cursor.execute("rollback")
+    with Worker(bench.node, f"{bench.prefix}successor", WORKER) as second:
+        second.start()
+        second.configure(f"{bench.prefix}frozen", bench.sink_settings("frozen") | {"consumer.override.group.id": f"{bench.prefix}next"})
+        until("the successor writes", lambda: bench.sql("select n from frozen order by n") == [(1,), (2,)], pause_s=0.5)
+    bench.worker.running().send_signal(signal.SIGCONT)
+    bench.send("frozen", (3, struct(n=3)))
+    bench.wait_for_rows("select n from frozen order by n", [(1,), (2,), (3,)])
+
+
 def changed_offsets_reach_the_target(bench: Bench) -> None:
     bench.send("again", *((n, struct(n=n)) for n in range(3)))
     bench.sink("again", {"auto.create": "true"})
@@ -117,6 +142,7 @@ def restart_of_the_database_is_outlasted(bench: Bench) -> None:
 
 STORIES = [
     upserts_create_and_evolve_their_table, unavailable_values_stay, updates_add_no_rows, unique_values_change_their_owner,
-    bad_rows_become_dead_letters, two_writers_apply_each_record_once, changed_offsets_reach_the_target,
-    user_of_a_java_connector_needs_no_further_privilege, bad_input_names_its_remedy, restart_of_the_database_is_outlasted,
+    bad_rows_become_dead_letters, two_writers_apply_each_record_once, frozen_writer_blocks_its_successor_only_for_a_while,
+    changed_offsets_reach_the_target, user_of_a_java_connector_needs_no_further_privilege, bad_input_names_its_remedy,
+    restart_of_the_database_is_outlasted,
 ]
