@@ -43,7 +43,9 @@ const SUITES: &[(&str, &str)] = &[
     ("Lanes with real clients and Apache Kafka", "interop/run"),
     ("Connect and the schema registry: 100 kills each", "interop/run connect registry --only kills --rounds 100"),
     ("Connect: what needs further starts of Java's worker", "interop/run connect-java"),
-    ("Figures of Connect and the schema registry", "interop/run connect-figures registry-figures"),
+    ("Connectors for databases beside Debezium", "interop/run databases-debezium"),
+    ("Connectors for databases: 100 kills each", "interop/run databases --only kills --rounds 100"),
+    ("Figures of Connect and the schema registry", "interop/run connect-figures databases-figures registry-figures"),
     ("Comparison with Apache Kafka and the floor", "cargo run --release -p ottla-bench -- compare --rounds 5"),
 ];
 
