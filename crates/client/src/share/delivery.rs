@@ -153,3 +153,6 @@ impl Delivery {
         }
     }
 }
+
+#[cfg(test)]
+mod tests;

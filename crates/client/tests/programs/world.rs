@@ -18,7 +18,7 @@ pub(crate) async fn client() -> Result<(Client, Option<Broker>), ConnectError> {
     if std::env::var_os("KAFKA_URL").is_some() {
         return Ok((Client::from_env().await?, None));
     }
-    let broker = Broker::start().await;
+    let broker = Broker::with(&[("group.share.min.record.lock.duration.ms", "1000")]).await;
     Ok((Client::connect(broker.address()).await?, Some(broker)))
 }
 
