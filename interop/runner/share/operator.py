@@ -103,6 +103,7 @@ def _kill_while_it_writes(queue: Queue) -> None:
     with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as witness:
         redrive = subprocess.Popen([ottla_binary(), "share-groups", "--bootstrap-server", queue.address, "--group", queue.name,
                                     "--redrive", "--execute"], stdout=subprocess.DEVNULL)
+        assert witness.stdout is not None
         while redrive.poll() is None and not select.select([witness.stdout], [], [], 0.1)[0]:
             pass
         redrive.kill()

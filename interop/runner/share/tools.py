@@ -144,7 +144,7 @@ class Both:
         return ([] if tool == "dump-log" else ["--bootstrap-server", self.node.address]) + line.split()
 
     def _ours(self, tool: str, line: str) -> tuple[int, str, str]:
-        done = subprocess.run([ottla_binary(), tool, *self._words(tool, line)], capture_output=True, text=True, timeout=WITHIN_S)
+        done = subprocess.run([ottla_binary(), tool, *self._words(tool, line)], check=False, capture_output=True, text=True, timeout=WITHIN_S)
         return done.returncode, done.stdout, done.stderr
 
     def _kafka(self, tool: str, line: str) -> tuple[int, str, str]:
@@ -157,5 +157,7 @@ class Both:
 def _lines(said: tuple[int, str, str]) -> list[str]:
     """The exit code and the sorted lines, since Kafka prints some in the order of a hash table. A refusal is followed by the usage there."""
     code, out, err = said
+    # The tools of Kafka 4.3 name another exception than those of 4.4.
+    out = out.replace("java.lang.IllegalArgumentException: Group", "org.apache.kafka.common.errors.GroupIdNotFoundException: Group")
     reason = sorted(err.splitlines()[0].replace(",", "").split()) if code else []
     return [str(code), *reason, *sorted(out.splitlines())]

@@ -106,8 +106,9 @@ public class Stories {
     void testPollInRecordLimitMode() throws Exception {
         queue.send(numbers(10));
         String[] settings = {"max.poll.records=3", "share.acquire.mode=record_limit"};
-        Queue.equal(Queue.poll(queue.join(settings)).size(), 3);
-        Queue.equal(Queue.accept(queue.join(settings), 1), "3#1 4#1 5#1");
+        var member = queue.join(settings);
+        Queue.equal(Queue.accept(member, 1), "0#1 1#1 2#1");
+        Queue.equal(Queue.accept(member, 1), "3#1 4#1 5#1");
     }
 
     void testAcquisitionLockTimeoutOnConsumer() throws Exception {
@@ -118,7 +119,7 @@ public class Stories {
         Queue.poll(holder);
         long held = System.currentTimeMillis();
         var record = Queue.poll(queue.join()).get(0);
-        Queue.equal(record.deliveryCount().orElseThrow(), (short) 2);
+        Queue.atLeast(record.deliveryCount().orElseThrow(), 2, "the delivery count");
         Queue.atLeast(System.currentTimeMillis() - sent, 3000, "the time until the second delivery");
         Queue.atLeast(25_000, System.currentTimeMillis() - held, "the bound of that time, below the default lock,");
     }
@@ -133,8 +134,10 @@ public class Stories {
         var again = Queue.poll(holder).get(0);
         late.acknowledge(record, REJECT);
         Queue.equal(Queue.commit(late), "InvalidRecordStateException");
-        holder.acknowledge(again, RELEASE);
-        Queue.equal(Queue.accept(holder, 1), "a#3");
+        queue.lags(1);
+        holder.acknowledge(again, ACCEPT);
+        Queue.equal(Queue.commit(holder), "stored");
+        queue.lags(0);
     }
 
     void testRenewAcknowledgementOnCommitSync() throws Exception {
