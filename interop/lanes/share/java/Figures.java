@@ -5,6 +5,7 @@ import java.util.Collections;
 import java.util.List;
 import java.util.Random;
 import java.util.Scanner;
+import java.util.stream.IntStream;
 import org.apache.kafka.clients.consumer.AcknowledgeType;
 import org.apache.kafka.clients.producer.ProducerRecord;
 
@@ -41,12 +42,13 @@ public class Figures {
 
     /** Accepts records in random order, each with a request of its own, and returns how many. */
     private static long single(Queue queue, int count) throws Exception {
+        queue.set("share.record.lock.duration.ms=60000");
         queue.send(Collections.nCopies(count, "x").toArray(String[]::new));
         var member = queue.join("max.poll.records=2000");
         var records = Queue.poll(member);
         ready();
         for (int left = count; ; records = Queue.poll(member)) {
-            List<Integer> order = new ArrayList<>(java.util.stream.IntStream.range(0, records.size()).boxed().toList());
+            List<Integer> order = new ArrayList<>(IntStream.range(0, records.size()).boxed().toList());
             Collections.shuffle(order, new Random(left));
             for (int index : order) {
                 member.acknowledge(records.get(index), AcknowledgeType.ACCEPT);
