@@ -61,7 +61,7 @@ class Story:
         assert found == expected, f"{table} has {len(found)} records {found[:20]}, not {len(expected)} {expected[:20]}"
 
     def lasting(self) -> str:
-        """Returns a statement that no rollback undoes. It makes the server log what it rolls back. GTIDs forbid it."""
+        """Returns a statement that no rollback undoes. It makes MariaDB log what it rolls back. MySQL's GTIDs forbid it."""
         return "do 0" if self.db.settings.get("gtid_mode") else "insert into plain values (1)"
 
     def savepoints(self) -> None:
@@ -70,7 +70,7 @@ class Story:
             savepoint b; insert into saved values (3); {self.lasting()}; rollback to b; rollback to a; insert into saved values (4); commit;
             begin; insert into saved values (5); {self.lasting()}; rollback""")
         events = self.db.sql(f"show binlog events in '{self.db.sql('show binary logs')[-1][0]}'")
-        assert "ROLLBACK TO" in str(events) or self.db.settings.get("gtid_mode"), "the binlog has no rollback"
+        assert "ROLLBACK TO" in str(events) or self.db.SCHEME == "mysql", "the binlog has no rollback"
         self.expect("saved", [1, 4])
 
     def large_transaction(self) -> None:
