@@ -14,7 +14,7 @@ pub(crate) use config::modes::{BinaryMode, DecimalMode, Modes, TimeMode, hex, se
 pub(crate) use config::patterns::{Filter, Patterns};
 pub(crate) use config::rows::OnFailure;
 pub(crate) use database::{
-    Change, Chunk, Database, Event, Flavor, Offset, Operation, Origin, Position, Query, Row, Session, Start, Stream,
+    Change, Chunk, Database, Event, Offset, Operation, Origin, Position, Query, Row, Session, Start, Stream,
 };
 pub(crate) use records::transactions::block_schema;
 pub(crate) use snapshot::{Seen, Transaction};

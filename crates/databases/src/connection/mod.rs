@@ -52,7 +52,7 @@ impl Names {
     };
     pub(crate) const JDBC: Names = Names {
         address: "connection.url",
-        login: "connection.user and connection.password",
+        login: "connection.password and connection.user",
         database: "connection.url",
         tls: "the TLS parameters of connection.url",
     };

@@ -1,5 +1,6 @@
 use super::*;
-use crate::changes::{Column, Flavor, Row};
+use crate::changes::database::Flavor;
+use crate::changes::{Column, Row};
 use ottla_connect::Schema;
 use ottla_connect::data::Type;
 
