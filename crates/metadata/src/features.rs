@@ -27,11 +27,18 @@ pub struct Feature {
 }
 
 impl Feature {
-    /// Level in a new directory when nobody asks for another. Eligible leader replicas are left to the operator, since
+    /// Returns the default level in a new directory of `release`. Eligible leader replicas are left to the operator, since
     /// earlier releases of Ottla do not elect them.
     #[must_use]
-    pub fn initial(&self) -> i16 {
-        if self.name == ELR_VERSION { 0 } else { self.max }
+    pub fn initial(&self, release: MetadataVersion) -> i16 {
+        /// 4.4-IV0. Earlier releases of Apache Kafka cannot open a directory with dead letters enabled.
+        const DEAD_LETTERS: MetadataVersion = MetadataVersion(31);
+        match self.name {
+            _ if release < self.needs => 0,
+            ELR_VERSION => 0,
+            "share.version" if release < DEAD_LETTERS => 1,
+            _ => self.max,
+        }
     }
 
     /// Lowest `metadata.version` beside which the feature may be finalized above level 0, where Kafka demands one.

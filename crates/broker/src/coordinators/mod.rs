@@ -31,7 +31,7 @@ pub(crate) struct Coordinators {
     pub(crate) groups: Arc<Shards<Groups>>,
     pub(crate) transactions: Shards<Transactions>,
     share_states: Arc<StateClient>,
-    /// The time between two checkpoints of a share coordinator.
+    /// The time between two checkpoints of a share coordinator. A checkpoint also snapshots idle share partitions.
     prune_interval: Duration,
     registry: Arc<Registry>,
     host: Host,
@@ -52,10 +52,11 @@ impl Coordinators {
         let shards = Shards::new(host.clone(), config, registry.clone());
         let share_states =
             StateClient::new(host, config.node_id, shards, Brokers::new(host, config, outgoing, "shares"));
+        let timing = &config.shares.coordinator;
         Coordinators {
             groups,
             share_states: Arc::new(share_states),
-            prune_interval: config.shares.coordinator.prune_interval,
+            prune_interval: timing.prune_interval.max(timing.cold_snapshot_interval),
             registry: registry.clone(),
             transactions: Shards::new(host.clone(), config, registry.clone()),
             host: host.clone(),

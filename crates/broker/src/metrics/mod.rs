@@ -4,6 +4,7 @@ pub(crate) mod certificates;
 pub(crate) mod groups;
 pub(crate) mod lag;
 pub(crate) mod late;
+mod share_states;
 pub(crate) mod shares;
 mod topics;
 
@@ -187,6 +188,7 @@ pub(crate) fn collect(cx: &Cx, state: State, scrape: &mut Scrape<'_>) {
     collect_partitions(cx, scrape);
     collect_cluster(cx, scrape);
     topics::collect(cx, scrape);
+    share_states::collect(cx, scrape);
     let settings = cx.storage().settings();
     scrape.put(
         &CORDONED,

@@ -84,7 +84,7 @@ pub struct StateWrite {
 pub struct Summary {
     /// See [`StoredState::state_epoch`].
     pub state_epoch: i32,
-    /// The leader epoch of the last leader that has read the state; -1 before the first.
+    /// The leader epoch of the last leader that has read the state; 0 before the first.
     pub leader_epoch: i32,
     /// See [`StoredState::start`].
     pub start: i64,

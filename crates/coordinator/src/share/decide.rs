@@ -15,8 +15,8 @@ use std::sync::Arc;
 /// With more state batches, a snapshot would not fit into a record batch. Writes then go on as updates.
 const SNAPSHOT_BATCHES_MAX: usize = 40_000;
 
-/// The record of an operation, if it has one, and its answer.
-type Applied = Result<(Option<Change>, Answer), StateError>;
+/// The changes of an operation, and its answer.
+type Applied = Result<(Vec<Change>, Answer), StateError>;
 
 /// The share coordinator of one partition of `__share_group_state`.
 pub struct ShareStates {
@@ -39,11 +39,12 @@ impl ShareStates {
             Operation::Write(write) => self.write(key, &write, now),
             Operation::Delete => {
                 self.check_partition(&key)?;
-                Ok((self.states.all.contains_key(&key).then_some(Change::Snapshot(key, None)), Answer::Done))
+                let tombstone = self.states.all.contains_key(&key).then_some(Change::Snapshot(key, None));
+                Ok((Vec::from_iter(tombstone), Answer::Done))
             }
             Operation::Summarize => {
                 self.check_partition(&key)?;
-                Ok((None, Answer::Summary(summary(self.states.all.get(&key)))))
+                Ok((Vec::new(), Answer::Summary(summary(self.states.all.get(&key)))))
             }
         }
     }
@@ -59,17 +60,17 @@ impl ShareStates {
         let is_repeated =
             |former: &State| former.current.progress.start == start || former.initial_start == Some(start);
         if former.is_some_and(|former| former.current.state_epoch == state_epoch && is_repeated(former)) {
-            return Ok((None, Answer::Done));
+            return Ok((Vec::new(), Answer::Done));
         }
         let progress = Progress {
             snapshot_epoch: former.map_or(0, |former| former.current.progress.snapshot_epoch.wrapping_add(1)),
-            leader_epoch: UNKNOWN,
+            leader_epoch: 0,
             start,
             complete_count: if start == UNRESOLVED { UNKNOWN } else { 0 },
             batches: Vec::new(),
         };
         let snapshot = Snapshot { progress, state_epoch, created_ms: now.0, written_ms: now.0 };
-        Ok((Some(Change::Snapshot(key, Some(snapshot))), Answer::Done))
+        Ok((vec![Change::Snapshot(key.clone(), Some(snapshot)), Change::Initialized(key, start)], Answer::Done))
     }
 
     /// A newer leader's epoch is committed before the leader gets the state. From then on no older leader can write, so
@@ -83,7 +84,8 @@ impl ShareStates {
         let stored =
             StoredState { state_epoch: *state_epoch, start: progress.start, batches: progress.batches.clone() };
         let fencing = Progress { leader_epoch, batches: Vec::new(), ..*progress };
-        Ok(((leader_epoch > state.fence).then(|| self.record(key, state, fencing, now)), Answer::State(stored)))
+        let record = (leader_epoch > state.fence).then(|| self.record(key, state, fencing, now));
+        Ok((Vec::from_iter(record), Answer::State(stored)))
     }
 
     fn write(&self, key: ShareKey, write: &StateWrite, now: WallClock) -> Applied {
@@ -104,7 +106,7 @@ impl ShareStates {
             Ordering::Greater => write.complete_count,
         };
         let update = Progress { start, complete_count, batches: combine(&[], &write.batches, start), ..*stored };
-        Ok((Some(self.record(key, state, update, now)), Answer::Done))
+        Ok((vec![self.record(key, state, update, now)], Answer::Done))
     }
 
     /// Returns `update` as an update record, or as a snapshot if enough updates have accumulated.
@@ -174,7 +176,7 @@ impl Machine for ShareStates {
     fn decide(&self, command: Command, ticket: Ticket, now: Now) -> Decision<ShareStates> {
         let (changes, answer) = match command {
             Command::Apply(key, operation) => match self.apply(key, operation, now.wall) {
-                Ok((change, answer)) => (change.into_iter().collect(), answer),
+                Ok(applied) => applied,
                 Err(error) => return Decision::answer(ticket, Err(error)),
             },
             Command::Checkpoint(after) => {

@@ -39,6 +39,8 @@ pub enum Change {
     Snapshot(ShareKey, Option<Snapshot>),
     /// A record that is combined with the state of a share partition.
     Update(ShareKey, Progress),
+    /// Volatile: the snapshot before this change is an initialization with this start offset.
+    Initialized(ShareKey, i64),
     /// Volatile: newer metadata has arrived at this time.
     Image(Arc<Image>, Monotonic),
     /// Volatile: the state of all deleted topics is deleted.
@@ -54,7 +56,7 @@ pub(super) struct State {
     pub(super) updates: usize,
     /// The highest leader epoch in any record. An initialization resets only the epoch in `current`.
     pub(super) fence: i32,
-    /// The start offset with which the state epoch was initialized, if that record is still in the log.
+    /// Volatile: the start offset of the last initialization that this coordinator has decided.
     pub(super) initial_start: Option<i64>,
 }
 
@@ -78,6 +80,9 @@ impl States {
             Change::Snapshot(key, Some(snapshot)) => self.replace(key, snapshot),
             Change::Snapshot(key, None) => drop(self.all.remove(&key)),
             Change::Update(key, update) => self.update(key, update),
+            Change::Initialized(key, start) => {
+                drop(self.all.entry(key).and_modify(|state| state.initial_start = Some(start)))
+            }
             Change::Image(image, now) => self.follow(image, now),
             Change::Swept => (self.deleted, self.sweep_at) = (BTreeSet::new(), None),
         }
@@ -90,10 +95,7 @@ impl States {
         let former = self.all.get(&key);
         let fence = former.map_or(UNKNOWN, |former| former.fence).max(progress.leader_epoch);
         let same_epoch = former.filter(|former| former.current.state_epoch == current.state_epoch);
-        let initial_start = match same_epoch {
-            Some(former) => former.initial_start,
-            None => (progress.leader_epoch == UNKNOWN).then_some(progress.start),
-        };
+        let initial_start = same_epoch.and_then(|former| former.initial_start);
         self.all.insert(key, State { current, updates: 0, fence, initial_start });
     }
 

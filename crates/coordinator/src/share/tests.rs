@@ -163,7 +163,7 @@ fn show_change(change: &Change) -> String {
         }
         Change::Snapshot(key, None) => format!("tombstone of {}-{}\n", key.group, key.partition),
         Change::Update(key, update) => format!("update of {}-{}: {}\n", key.group, key.partition, show(update)),
-        Change::Image(..) | Change::Swept => String::new(),
+        Change::Initialized(..) | Change::Image(..) | Change::Swept => String::new(),
     }
 }
 

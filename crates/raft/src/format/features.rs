@@ -69,8 +69,7 @@ pub(super) fn levels(plan: &Plan) -> Result<(MetadataVersion, BTreeMap<String, i
     }
     levels.insert(KRAFT_VERSION.to_owned(), kraft_version(plan)?);
     for feature in FEATURES {
-        let level = if release >= feature.needs { feature.initial() } else { 0 };
-        levels.entry(feature.name.to_owned()).or_insert(level);
+        levels.entry(feature.name.to_owned()).or_insert(feature.initial(release));
     }
     levels.insert(METADATA_VERSION.to_owned(), release.0);
     for (name, level) in &levels {

@@ -32,7 +32,10 @@ pub(crate) async fn handle<'a>(cx: &Cx, mut call: Asking<'a>) -> FindCoordinator
         let mut coordinators = Vec::with_capacity(keys.len());
         for key in keys {
             let found = find(cx, &call, &key).await;
-            coordinators.push(shown(key, found));
+            // Kafka sends no text with a refused key of a share partition.
+            let is_bare = call.request.key_type == SHARE && found == Err(ErrorCode::INVALID_REQUEST);
+            let shown = shown(key, found);
+            coordinators.push(if is_bare { Coordinator { error_message: Some("".into()), ..shown } } else { shown });
         }
         return FindCoordinatorResponse { coordinators, ..FindCoordinatorResponse::default() };
     }

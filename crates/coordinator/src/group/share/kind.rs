@@ -29,10 +29,6 @@ impl GroupKind for ShareGroup {
         Err(Fault::NotConsumerGroup(commit.group.clone()))
     }
 
-    fn validate_fetch(&self, id: &Arc<str>, _: Option<&str>, _: i32) -> Result<(), Fault> {
-        Err(Fault::NotConsumerGroup(id.clone()))
-    }
-
     fn validate_offset_delete(&self, id: &Arc<str>) -> Result<(), Fault> {
         Err(Fault::NotConsumerGroup(id.clone()))
     }

@@ -52,7 +52,7 @@ pub(super) fn initialize_missing(
     (!starts.is_empty()).then(|| initialize(context, group, (epoch, starts), out))
 }
 
-/// Plans new start offsets. The higher state epoch fences the leaders that have the former state.
+/// Plans new start offsets. If the group has state, a higher state epoch fences the leaders that have read it.
 ///
 /// # Errors
 /// NON_EMPTY_GROUP; COORDINATOR_LOAD_IN_PROGRESS while another plan runs.
@@ -63,7 +63,7 @@ pub fn alter(
     out: &mut ChangeList<ShareGroup>,
 ) -> Result<Plan, Fault> {
     check_idle(context, group, starts.keys().map(|(topic, _)| topic))?;
-    let epoch = group.epoch.saturating_add(1);
+    let epoch = group.epoch.saturating_add(i32::from(group.has_state()));
     out.epoch(epoch, group.metadata_hash);
     Ok(initialize(context, group, (epoch, starts), out))
 }

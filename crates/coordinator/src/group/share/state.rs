@@ -82,7 +82,7 @@ impl Stateful {
 /// A share group.
 #[derive(Clone, PartialEq, Debug)]
 pub struct ShareGroup {
-    /// Rises whenever the assignment must be computed again, and when offsets are altered.
+    /// Rises whenever the assignment must be computed again, and when existing offsets are altered.
     pub(super) epoch: i32,
     pub(super) metadata_hash: i64,
     pub(super) members: BTreeMap<Arc<str>, Arc<Member>>,
