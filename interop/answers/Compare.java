@@ -13,6 +13,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.TreeSet;
+import java.util.concurrent.TimeoutException;
 import java.util.function.Consumer;
 import java.util.regex.Pattern;
 import org.apache.kafka.common.errors.UnsupportedVersionException;
@@ -33,12 +34,14 @@ public final class Compare {
     /** UNKNOWN_TOPIC_OR_PARTITION, LEADER_NOT_AVAILABLE, NOT_LEADER_OR_FOLLOWER. */
     private static final Set<Integer> LEADER_COMES = Set.of(3, 5, 6);
     private static final long SETTLED_WITHIN_NS = 15_000_000_000L;
+    private static final long AWAITED_WITHIN_NS = 30_000_000_000L;
     /** APIs that change nothing, so that they can be called again. */
     private static final Pattern READ = Pattern.compile("Describe|^List");
     private static final long SHOWN_WITHIN_NS = 2_000_000_000L;
 
     private record Step(
-        String text, ApiKeys api, boolean isFixed, int first, int last, String request, Map<String, String> saves) {}
+        String text, ApiKeys api, boolean isFixed, int first, int last, String request, Map<String, String> saves,
+        Map<String, String> awaited) {}
 
     private record Story(String name, List<Step> steps) {}
 
@@ -111,6 +114,9 @@ public final class Compare {
             } else if (line.startsWith("  save ")) {
                 String[] word = line.trim().split(" ");
                 steps.get(steps.size() - 1).saves.put(word[1], word[2]);
+            } else if (line.startsWith("  until ")) {
+                String[] word = line.trim().split(" ");
+                steps.get(steps.size() - 1).awaited.put(word[1], word[2]);
             } else if (!line.isBlank() && !line.startsWith("#")) {
                 steps.add(step(line));
             }
@@ -131,7 +137,8 @@ public final class Compare {
         }
         int first = word.length > 1 ? Integer.parseInt(word[1]) : 0;
         int last = word.length > 2 ? Integer.parseInt(word[2]) : word.length > 1 ? first : Short.MAX_VALUE;
-        return new Step(line, api, word.length == 2, first, last, line.substring(brace), new LinkedHashMap<>());
+        return new Step(
+            line, api, word.length == 2, first, last, line.substring(brace), new LinkedHashMap<>(), new LinkedHashMap<>());
     }
 
     private boolean run(Story story) throws Exception {
@@ -143,13 +150,17 @@ public final class Compare {
         }
         int last = 0;
         for (Step step : story.steps) {
-            last = Math.max(last, Math.min(step.last, served.get(step.api)[1]));
+            last = step.isFixed ? last : Math.max(last, Math.min(step.last, served.get(step.api)[1]));
         }
         int answers = 0;
-        for (int round = 0; round <= last; round++) {
-            for (Step step : story.steps) {
-                answers += take(step, round) ? 1 : 0;
+        try {
+            for (int round = 0; round <= last; round++) {
+                for (Step step : story.steps) {
+                    answers += take(step, round) ? 1 : 0;
+                }
             }
+        } catch (TimeoutException never) {
+            found.put(never.getMessage(), new TreeSet<>());
         }
         System.out.println((found.isEmpty() ? "ok   " : "FAIL ") + story.name + ": " + answers + " answers");
         found.forEach((difference, versions) -> System.out.println("FAIL   " + difference + "  (versions " + versions + ")"));
@@ -194,13 +205,30 @@ public final class Compare {
             } catch (UnsupportedVersionException | NullPointerException notInVersion) {
                 return false;
             }
-            JsonNode answer = settled(side, step.api, version, body);
+            JsonNode answer = awaited(side, step, version, body);
             step.saves.forEach((name, pointer) -> save(side, name, answer, pointer));
             answers[side == ottla ? 0 : 1] = answer == null ? new TextNode("connection closed") : answer;
         }
         String about = step.text.length() > 150 ? step.text.substring(0, 150) + "…" : step.text;
         compare(step.api.name, answers[0], answers[1], text -> differences.put(text + " | " + about, version));
         return true;
+    }
+
+    /** The first response that has the values for which the step waits. */
+    private static JsonNode awaited(Side side, Step step, short version, ByteBuffer body) throws Exception {
+        long deadline = System.nanoTime() + AWAITED_WITHIN_NS;
+        while (true) {
+            JsonNode answer = settled(side, step.api, version, body);
+            boolean isThere = step.awaited.entrySet().stream()
+                .allMatch(one -> answer != null && answer.at(one.getKey()).asText().equals(one.getValue()));
+            if (isThere) {
+                return answer;
+            }
+            if (System.nanoTime() > deadline) {
+                throw new TimeoutException(side.name + " never has " + step.awaited + " in " + answer + " | " + step.text);
+            }
+            Thread.sleep(20);
+        }
     }
 
     /** The response once the coordinator has loaded, and once the topics that it made have their leaders. */

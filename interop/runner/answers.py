@@ -7,6 +7,9 @@ ANSWERS = cache.INTEROP / "answers"
 SETTINGS = {
     "group.initial.rebalance.delay.ms": "0",
     "offsets.topic.num.partitions": "1",
+    "share.coordinator.state.topic.num.partitions": "1",
+    "group.share.assignment.interval.ms": "0",
+    "group.share.assignor.offload.enable": "false",
     "group.consumer.min.assignment.interval.ms": "0",
     "group.consumer.assignment.interval.ms": "0",
     "group.consumer.assignor.offload.enable": "false",

@@ -113,7 +113,8 @@ def _kill9_lane(options, folder, tally):
 
 
 def _mixed_lane(options, folder, tally):
-    return cluster.run(argparse.Namespace(**{**vars(options), "nodes": "ottla,ottla,kafka"}), folder, tally)
+    mixed = argparse.Namespace(**{**vars(options), "nodes": "ottla,ottla,kafka"})
+    return (options.only == "shares" or cluster.run(mixed, folder, tally)) and share.turns.in_one_cluster(folder, tally)
 
 
 LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
@@ -181,7 +182,7 @@ def _parse(arguments):
     parser.add_argument("--network", action="store_true",
                         help="in the lane cluster, also cut links, slow them down and fill a disk; needs root")
     parser.add_argument("--only", help="of the lanes groups, transactions, connect and databases, only checks whose names hold this; "
-                                       "of the lane answers, one file of stories; `identities` of the lane oracle")
+                                       "of the lane answers, one file of stories; `identities` of the lane oracle; `shares` of oracle and mixed")
     parser.add_argument("--classpath", choices=("broker", "tools", "platform", "streams"),
                         help="only fetch Apache Kafka's jars and print their classpath")
     parser.add_argument("--sources", type=pathlib.Path, metavar="DIRECTORY",

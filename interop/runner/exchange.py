@@ -6,6 +6,7 @@ from . import cache, corpus, dump, identities
 from .bench import bench
 from .clients import LANES
 from .servers import Node
+from .share import turns
 
 ENDS = ("clean stop", "kill -9")
 # What DeleteRecords did survives kill -9 once it is in the checkpoint file, every 60 s by default.
@@ -15,11 +16,13 @@ SETTINGS = {"log.flush.start.offset.checkpoint.interval.ms": str(CHECKPOINT_EVER
 
 def run(options, folder, tally):
     """Runs every direction with every end; false at the first that fails."""
+    if options.only == "shares":
+        return turns.in_one_directory(options.server, folder, tally)
     if not identities.run(options.server, folder, tally):
         return False
     return options.only == "identities" or (
         all(_directions(options.server, folder, tally)) and _transactions(options.server, folder, tally)
-        and _producers(options.server, folder, tally))
+        and _producers(options.server, folder, tally) and turns.in_one_directory(options.server, folder, tally))
 
 
 def _directions(server, folder, tally):

@@ -6,7 +6,7 @@ from . import cache
 from .servers import Node, ottla_binary, random_id
 
 # The levels that both servers reach. All directories are formatted with them.
-FEATURES = ("eligible.leader.replicas.version=0", "share.version=0", "streams.version=0")
+FEATURES = ("eligible.leader.replicas.version=0",)
 # How old the high watermarks on disk may be.
 CHECKPOINT_EVERY_MS = 500
 SETTINGS = {
@@ -88,6 +88,8 @@ class Cluster:
             "offsets.topic.replication.factor": replicas,
             "transaction.state.log.replication.factor": replicas,
             "transaction.state.log.min.isr": min_isr,
+            "share.coordinator.state.topic.replication.factor": replicas,
+            "share.coordinator.state.topic.min.isr": min_isr,
         }
 
     @property

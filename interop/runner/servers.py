@@ -117,6 +117,8 @@ class Node:
             "offsets.topic.replication.factor": "1",
             "transaction.state.log.replication.factor": "1",
             "transaction.state.log.min.isr": "1",
+            "share.coordinator.state.topic.replication.factor": "1",
+            "share.coordinator.state.topic.min.isr": "1",
             "auto.create.topics.enable": "false",
         } | self._quorum() | settings
         self.properties.write_text("".join(f"{key}={value}\n" for key, value in lines.items() if value is not None))

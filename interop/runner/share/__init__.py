@@ -6,12 +6,12 @@ from .. import cache
 from ..nodes import Cluster
 from ..servers import Node
 from ..tally import Tally
-from . import kills, operator, tools
+from . import kills, operator, tools, turns
 from .figures import run as run_figures
 from .members import LANES
 from .queue import ALONE, SETTINGS, ottla
 
-__all__ = ["run", "run_figures"]
+__all__ = ["run", "run_figures", "turns"]
 
 
 def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
