@@ -267,6 +267,13 @@ mod tests {
     use super::{LEVELS, MetadataVersion};
 
     #[test]
+    fn share_version_begins_at_the_level_of_the_release() {
+        let feature = super::find("share.version").unwrap();
+        let initial = |release| feature.initial(MetadataVersion::of_release(release).unwrap());
+        assert_eq!(["4.1", "4.2", "4.3", "4.4"].map(initial), [0, 1, 1, 2]);
+    }
+
+    #[test]
     fn releases_name_their_last_step() {
         assert_eq!(MetadataVersion::of_release("4.4"), Some(MetadataVersion::LATEST));
         assert_eq!(MetadataVersion::of_release("4.4.0"), Some(MetadataVersion::LATEST));
