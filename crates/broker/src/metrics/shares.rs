@@ -9,6 +9,7 @@ use futures_util::future::join_all;
 use ottla_coordinator::share::ShareKey;
 use ottla_host::metric::{Metric, Scrape, Unit};
 use ottla_share::Progress;
+use ottla_wire::ErrorCode;
 use ottla_wire::ids::Offset;
 use parking_lot::Mutex;
 use std::sync::Arc;
@@ -199,13 +200,12 @@ async fn resting(cx: &Cx, key: ShareKey) -> Option<Position> {
         cx.shares().forget(&key);
         return None;
     };
-    let summary = cx.share_states().summary(&key).await.ok()?;
-    if summary.start < 0 {
+    // This broker leads, so the read fences only deposed leaders. The code means that the state was deleted.
+    let stored = cx.share_states().read(&key, partition.leader_epoch().0).await;
+    if stored.as_ref().is_err_and(|error| error.code == ErrorCode::INVALID_REQUEST) {
         cx.shares().forget(&key);
-        return None;
     }
-    // A read in the stored leader epoch changes nothing.
-    let stored = cx.share_states().read(&key, summary.leader_epoch).await.ok()?;
+    let stored = stored.ok().filter(|stored| stored.start >= 0)?;
     let (mut first, mut finished) = (stored.start, 0);
     for batch in stored.batches.iter().filter(|batch| [ACKNOWLEDGED_STATE, ARCHIVED_STATE].contains(&batch.state)) {
         finished += batch.last - batch.first + 1;
