@@ -100,6 +100,7 @@ class Measured:
         groups = max(1, int(IDLE_GROUPS * self.scale))
         queue = Queue(self.node.address, "idle", PARTITIONS_OF_IDLE_GROUPS)
         records = [(f"key-{number}", 0) for number in range(10 * PARTITIONS_OF_IDLE_GROUPS)]
+        queue.ends()  # Apache Kafka needs a while until it leads so many new partitions.
         queue.send(records)
         before, members = self._bytes(), []
         try:

@@ -18,8 +18,9 @@ async fn queue(name: &str, count: u32, lock_ms: u32) -> Option<World> {
         return None;
     }
     admin.alter(Configs::group(name).set("share.record.lock.duration.ms", lock_ms)).await.unwrap();
-    admin.alter(ShareOffsets::of(name).topic(name, At::Offset(0))).await.unwrap();
+    // A producer waits until Apache Kafka knows the new topic; the admin client does not.
     world.write(0, 0..count).await;
+    admin.alter(ShareOffsets::of(name).topic(name, At::Offset(0))).await.unwrap();
     Some(world)
 }
 
