@@ -136,6 +136,7 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "connect-java": connect.run_java,
     "connect-figures": connect.run_figures,
     "databases": databases.run,
+    "databases-short": databases.run_short,
     "databases-debezium": databases.run_with_debezium,
     "databases-figures": databases.run_figures,
     "golden": _golden_lane,
@@ -161,10 +162,10 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
 
 # Lanes that look for new differences or measure. They run only if they are named, so that the gate has the same result for the same tree.
 SEARCHES = {"share-figures", "streams-groups-figures", "streams-random", "figures", "connect-java", "connect-figures",
-            "databases-debezium", "databases-figures", "registry-figures"}
+            "databases-short", "databases-debezium", "databases-figures", "registry-figures"}
 
 # The lanes of `.ci/run`, the longest first. docs/testing.md has the reasons.
-GATE = ["answers", "connect", "registry", "java", "librdkafka", "kill9", "promises"]
+GATE = ["answers", "connect", "databases-short", "registry", "java", "librdkafka", "kill9", "promises"]
 
 
 def _parse(arguments):

@@ -17,6 +17,8 @@ PARTS: Parts = {
     "kills": kills.checks,
 }
 
+SHORT = ("postgres: topics", "mysql: topics equal", "all column types")
+
 WITH_DEBEZIUM: Parts = {
     "postgres": postgres.debezium_checks,
     "mysql": mysql.debezium_checks,
@@ -32,6 +34,12 @@ FIGURES: Parts = {
 def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
     """The lane `databases`."""
     return run_checks(options, folder, tally, _checks(PARTS, options))
+
+
+def run_short(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
+    """The lane `databases-short`: the checks of `databases` that the gate runs."""
+    checks = {name: check for name, check in _checks(PARTS, options).items() if any(words in name for words in SHORT)}
+    return run_checks(options, folder, tally, checks)
 
 
 def run_with_debezium(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
