@@ -30,6 +30,7 @@ import org.apache.kafka.common.requests.RequestHeader;
  */
 final class Crowd {
     private static final int SUBTOPOLOGIES = 10;
+    private static final long HALF_INTERVAL_MS = 2500;
     private static final short VERSION = 0;
     private static final long PATIENCE_NS = 120_000_000_000L;
 
@@ -49,6 +50,8 @@ final class Crowd {
     private static double measure(String address, String group, int running, int size) throws Exception {
         List<Member> members = new ArrayList<>();
         grow(members, address, group, running, size);
+        // The others join halfway between two heartbeats of the running member. Otherwise milliseconds decide about a whole interval.
+        Thread.sleep(running * HALF_INTERVAL_MS);
         long start = System.nanoTime();
         grow(members, address, group, size, size);
         double seconds = (System.nanoTime() - start) / 1e9;
