@@ -55,7 +55,7 @@ pub(super) const ROWS: &[Setting] = &[
     Setting::new("group.streams.assignment.interval.ms", Kind::Int, "1000").valid(Valid::AtLeast(0)).cluster_wide().doc("Least time between two assignments of a streams group."),
     Setting::new("group.streams.min.assignment.interval.ms", Kind::Int, "0").valid(Valid::AtLeast(0)).doc("Least streams.assignment.interval.ms that a group may set."),
     Setting::new("group.streams.max.assignment.interval.ms", Kind::Int, "15000").valid(Valid::AtLeast(0)).doc("Greatest streams.assignment.interval.ms that a group may set."),
-    Setting::new("group.streams.assignors", Kind::List, "sticky").doc("Assignors that a streams group may use; there is only sticky."),
+    Setting::new("group.streams.assignors", Kind::List, "sticky").without_effect("the only assignor is sticky, because Java classes cannot be loaded"),
     Setting::new("group.streams.assignor.offload.enable", Kind::Boolean, "true").cluster_wide().internal().without_effect(INLINE),
     Setting::new("group.streams.task.offset.interval.ms", Kind::Int, "60000").valid(Valid::AtLeast(1)).internal().doc("Time between two reports of task offsets by a member of a streams group."),
     Setting::new("group.streams.min.task.offset.interval.ms", Kind::Int, "15000").valid(Valid::AtLeast(1)).internal().doc("Least streams.task.offset.interval.ms that a group may set."),

@@ -6,9 +6,6 @@ use super::Given;
 use super::groups::{millis, ranged};
 use crate::settings::config::groups::StreamsGroupsConfig;
 
-/// The name and the class of the only assignor.
-const STICKY: [&str; 2] = ["sticky", "org.apache.kafka.coordinator.group.streams.assignor.StickyTaskAssignor"];
-
 pub(super) fn streams_groups(read: &Given<'_>) -> Result<StreamsGroupsConfig, Fault> {
     let (session, session_range) = ranged(
         read,
@@ -59,10 +56,5 @@ fn check(read: &Given<'_>) -> Result<(), Fault> {
     if let Some((low, high)) = ordered.into_iter().find(|(low, high)| read.number(low) > read.number(high)) {
         return Err(Fault(format!("{low} must be less than or equal to {high}")));
     }
-    match read.list("group.streams.assignors").into_iter().find(|name| !STICKY.contains(&name.as_str())) {
-        Some(name) => Err(Fault(format!(
-            "group.streams.assignors={name}: there is the assignor sticky; Java classes cannot be loaded"
-        ))),
-        None => Ok(()),
-    }
+    Ok(())
 }
