@@ -16,9 +16,9 @@
 
 mod progress;
 mod seen;
-#[cfg(test)]
-mod simulation;
 mod steps;
+#[cfg(test)]
+mod tests;
 mod touches;
 
 pub(crate) use progress::{Kind, Progress, Request};
