@@ -41,7 +41,7 @@ fn start() -> (Fixture, Client) {
     (fixture, client)
 }
 
-fn add_acls(client: &mut Client, acls: &[(i8, &'static str, i8, i8)]) {
+pub(crate) fn add_acls(client: &mut Client, acls: &[(i8, &'static str, i8, i8)]) {
     let creation = |&(resource_type, name, operation, permission_type): &(i8, &'static str, i8, i8)| AclCreation {
         resource_type,
         resource_name: name.into(),

@@ -100,6 +100,10 @@ pub(super) async fn route(shared: Arc<Shared>) {
     let _watch = cluster.watch_topics(shared.options.topics.iter().map(String::as_str), shared.options.creates_topics);
     loop {
         let metadata = cluster.metadata();
+        if let Some(error) = unreadable_topic(&shared, &metadata) {
+            shared.state.lock().failure.get_or_insert(error);
+            return shared.begin_closing();
+        }
         match distribute(&shared, &metadata) {
             None => return,
             Some(0) => {}
@@ -111,6 +115,14 @@ pub(super) async fn route(shared: Arc<Shared>) {
             _ = cluster.newer_than(metadata.version) => {}
         }
     }
+}
+
+/// Returns the error of a topic that no wait mends, such as an invalid name. The group would only assign nothing.
+fn unreadable_topic(shared: &Shared, metadata: &Metadata) -> Option<ConsumeError> {
+    shared.options.topics.iter().find_map(|topic| {
+        let code = *metadata.errors.get(topic.as_str()).filter(|code| !code.retriable())?;
+        Some(ConsumeError::Topic { topic: topic.clone(), code })
+    })
 }
 
 /// Tells each session its partitions, and starts missing ones. Returns how many partitions have no known leader; None if the

@@ -124,3 +124,11 @@ async fn settings_of_consumer_groups_are_refused_with_their_remedy() {
     let error = member(&world).set("auto.offset.reset", "earliest").start().await.err().unwrap();
     assert!(error.to_string().ends_with("set share.auto.offset.reset on the group"), "{error}");
 }
+
+#[tokio::test]
+async fn invalid_topic_name_ends_the_consumer() {
+    let Some(world) = queue("queue-invalid", 1, 30_000).await else { return };
+    let mut queue = world.client.share_consumer("queue-invalid").topics(["no spaces"]).start().await.unwrap();
+    let error = within(queue.next()).await.err().unwrap();
+    assert!(error.to_string().contains("no spaces"), "{error}");
+}

@@ -1,8 +1,11 @@
 //! Requests that are wrong get Kafka's errors, and nothing is lost by them.
 
-use super::Queue;
 use super::worker::{ACCEPT, Batch, REJECT, RENEW};
+use super::{Queue, TOPIC, until};
+use crate::streams_groups::add_acls;
+use ottla_messages::api::ApiKey;
 use ottla_messages::share_fetch::{AcknowledgementBatch, ShareFetchRequest};
+use ottla_messages::update_features::{FeatureUpdateKey, UpdateFeaturesRequest, UpdateFeaturesResponse};
 use ottla_wire::{ErrorCode, Uuid};
 use std::time::{Duration, Instant};
 
@@ -71,6 +74,36 @@ fn malformed_fetches_get_kafkas_errors() {
     for (index, (change, code)) in cases.into_iter().enumerate() {
         assert_eq!(ErrorCode::from_code(queue.worker("one").fetch(change).code), code, "case {index}");
     }
+}
+
+#[test]
+fn member_that_loses_its_right_to_the_topic_gets_and_finishes_no_record() {
+    let authorizer = ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer");
+    let mut queue = Queue::start(&[authorizer, ("allow.everyone.if.no.acl.found", "true")], &[]);
+    queue.produce("a");
+    let mut worker = queue.worker("one");
+    assert_eq!(worker.take(), [(0, 0, 1)]);
+    let (write, allow) = (4, 3);
+    add_acls(&mut queue.admin, &[(TOPIC, "t", write, allow)]);
+    let refused = ErrorCode::TOPIC_AUTHORIZATION_FAILED;
+    until("the ACL holds", || worker.fetch(|request| request.max_wait_ms = 0).code == refused.code());
+    queue.produce("b");
+    assert_eq!(worker.fetch(|request| request.max_wait_ms = 0).batches, []);
+    assert_eq!(worker.acknowledge(&[(0, 0, &[ACCEPT])]), refused);
+}
+
+#[test]
+fn fetches_are_unsupported_until_the_feature_is_raised() {
+    let mut queue = Queue::start(&[], &[]);
+    queue.produce("a");
+    for (max_version_level, upgrade_type, code) in [(0, 2, ErrorCode::UNSUPPORTED_VERSION), (1, 1, ErrorCode::NONE)] {
+        let update =
+            FeatureUpdateKey { feature: "share.version".into(), max_version_level, upgrade_type, ..Default::default() };
+        let request = UpdateFeaturesRequest { timeout_ms: 60_000, feature_updates: vec![update], validate_only: false };
+        assert_eq!(call!(queue.admin, UpdateFeatures 1, request, UpdateFeaturesResponse).error_code, 0);
+        until("the level holds", || queue.worker("one").fetch(|request| request.max_wait_ms = 0).code == code.code());
+    }
+    assert_eq!(queue.worker("two").take().len(), 1);
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 use super::offsets::{Offsets, resolve};
 use super::{GroupDescription, MemberDescription};
+use crate::admin::topics::Topic;
 use crate::admin::topics::log_offsets::At;
 use crate::admin::{Admin, Alter, Delete, Describe, item, missing, read};
 use crate::cluster::{RequestError, Route};
@@ -16,7 +17,7 @@ use ottla_messages::describe_share_group_offsets::{
 use ottla_messages::read_share_group_state::{PartitionData, ReadShareGroupStateRequest, ReadStateData, StateBatch};
 use ottla_messages::read_share_group_state_summary as summary;
 use ottla_messages::share_group_describe::{Member, ShareGroupDescribeRequest};
-use ottla_wire::Uuid;
+use ottla_wire::{ErrorCode, Uuid};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The type of a share group, and its protocol type.
@@ -52,7 +53,7 @@ pub struct ShareOffset {
 pub struct ShareState {
     group: String,
     topic_id: Uuid,
-    partition: i32,
+    place: TopicPartition,
 }
 
 /// Neighbouring records in the same stored state. Records that were never given back or finished are in no range.
@@ -115,12 +116,12 @@ impl ShareOffsets {
 
 impl ShareState {
     /// The state of `group` in a partition of the topic with this id.
-    pub fn of(group: impl Into<String>, topic_id: Uuid, partition: i32) -> ShareState {
-        ShareState { group: group.into(), topic_id, partition }
+    pub fn of(group: impl Into<String>, topic_id: Uuid, place: TopicPartition) -> ShareState {
+        ShareState { group: group.into(), topic_id, place }
     }
 
     async fn leader_epoch(&self, admin: &Admin, route: &Route) -> Result<i32, RequestError> {
-        let partitions = vec![summary::PartitionData { partition: self.partition, leader_epoch: 0 }];
+        let partitions = vec![summary::PartitionData { partition: self.place.partition, leader_epoch: 0 }];
         let topics = vec![summary::ReadStateSummaryData { topic_id: self.topic_id, partitions }];
         let request = summary::ReadShareGroupStateSummaryRequest { group_id: self.group.as_str().into(), topics };
         let reply = admin.ask(route, &request).await?;
@@ -129,6 +130,20 @@ impl ShareState {
             response.results.first().and_then(|topic| topic.partitions.first()).ok_or_else(|| missing(route))?;
         item(route, found.error_code, found.error_message.as_deref())?;
         Ok(found.leader_epoch.max(0))
+    }
+
+    async fn read(&self, admin: &Admin, route: &Route, leader_epoch: i32) -> Result<Vec<ShareRange>, RequestError> {
+        let partitions = vec![PartitionData { partition: self.place.partition, leader_epoch }];
+        let topics = vec![ReadStateData { topic_id: self.topic_id, partitions }];
+        let request = ReadShareGroupStateRequest { group_id: self.group.as_str().into(), topics };
+        let reply = admin.ask(route, &request).await?;
+        let response = read(&reply)?;
+        let found =
+            response.results.first().and_then(|topic| topic.partitions.first()).ok_or_else(|| missing(route))?;
+        item(route, found.error_code, found.error_message.as_deref())?;
+        let mut ranges: Vec<ShareRange> = found.state_batches.iter().map(range).collect();
+        ranges.sort_by_key(|range| range.first);
+        Ok(ranges)
     }
 }
 
@@ -259,19 +274,17 @@ impl Describe for ShareState {
 
     /// Reads with the leader epoch that is stored, so the coordinator stores nothing and fences no leader.
     async fn describe(self, admin: &Admin) -> Result<Vec<ShareRange>, RequestError> {
-        let ShareState { ref group, topic_id, partition } = self;
-        let route = Route::Share(format!("{group}:{topic_id}:{partition}"));
-        let leader_epoch = self.leader_epoch(admin, &route).await?;
-        let partitions = vec![PartitionData { partition, leader_epoch }];
-        let topics = vec![ReadStateData { topic_id, partitions }];
-        let reply = admin.ask(&route, &ReadShareGroupStateRequest { group_id: group.as_str().into(), topics }).await?;
-        let response = read(&reply)?;
-        let found =
-            response.results.first().and_then(|topic| topic.partitions.first()).ok_or_else(|| missing(&route))?;
-        item(&route, found.error_code, found.error_message.as_deref())?;
-        let mut ranges: Vec<ShareRange> = found.state_batches.iter().map(range).collect();
-        ranges.sort_by_key(|range| range.first);
-        Ok(ranges)
+        let route = Route::Share(format!("{}:{}:{}", self.group, self.topic_id, self.place.partition));
+        match self.read(admin, &route, self.leader_epoch(admin, &route).await?).await {
+            // After a reset of the offsets, the summary has the epoch 0 although a higher one fences. The current epoch of the
+            // partition fences only leaders that are deposed.
+            Err(error) if error.code() == Some(ErrorCode::FENCED_LEADER_EPOCH) => {
+                let topic = admin.describe(Topic::named(&self.place.topic)).await?;
+                let current = topic.partitions.iter().find(|found| found.partition == self.place.partition);
+                self.read(admin, &route, current.ok_or(error)?.leader_epoch.0).await
+            }
+            read => read,
+        }
     }
 }
 

@@ -59,7 +59,7 @@ fn look(
     let mut queue =
         Queue { members: group.members.len(), readers, has_start: offset.start.is_some(), ..Queue::default() };
     let Some(start) = offset.start else { return Ok(queue) };
-    let state = ShareState::of(&group.name, offset.topic_id, place.partition);
+    let state = ShareState::of(&group.name, offset.topic_id, place.clone());
     queue.ranges = permitted(client.admin().describe(state).wait())?;
     let (extent, ranges) = (log.extent(place)?, queue.ranges.as_deref().unwrap_or_default());
     queue.stable_end = log.stable_end(place)?;
