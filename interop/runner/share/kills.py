@@ -5,7 +5,7 @@ import random
 
 from ..nodes import Cluster
 from .members import CLIENTS, Delivery, Member
-from .queue import Place, Queue, equal, until
+from .queue import Place, Queue, contains, equal, ottla, until
 
 PATTERN = ["accept"] * 7 + ["retry", "reject"] + ["accept"] * 31 + ["release"]
 RECORDS_OF_A_ROUND = 800
@@ -94,6 +94,16 @@ def members_and_brokers(cluster: Cluster, rounds: int) -> None:
     finally:
         crew.kill()
     _check_fates(crew)
+    _inspect_after_a_reset(cluster.address)
+
+
+def _inspect_after_a_reset(address: str) -> None:
+    """The leader epochs have risen, and a reset hides the stored ones from the summary of a state."""
+    reset = ("share-groups", "--group", "audit", "--reset-offsets", "--topic", "jobs", "--to-earliest", "--execute")
+    ottla(address, *reset)
+    ottla(address, "console-share-consumer", "--topic", "jobs", "--group", "audit", "--max-messages", "1")
+    contains(ottla(address, *reset), "NEW-OFFSET")
+    contains(ottla(address, "share-groups", "--group", "audit", "--inspect"), "jobs-3: the group has no members")
 
 
 def _check_fates(crew: Crew) -> None:
