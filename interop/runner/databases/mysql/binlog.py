@@ -10,7 +10,16 @@ from ...connect.worker import until
 from ...servers import Node
 from ..debezium import ChangesWorker, Record, read_topics
 from ..servers import MySql
-from .steps import GTIDS, SERVERS, finish, numbers, plain_config, resume, stop, wait_until_streaming
+from .steps import (
+    GTIDS,
+    SERVERS,
+    finish,
+    numbers,
+    plain_config,
+    resume,
+    stop,
+    wait_until_streaming,
+)
 
 # A type and values in its order. Neighbours differ only where a careless comparison would not see it.
 KEYS = {

@@ -10,7 +10,16 @@ from ...connect.worker import Settings, until
 from ...servers import Node
 from ..debezium import ChangesWorker, Record
 from ..servers import MySql
-from .steps import SERVERS, finish, numbers, plain_config, resume, stop, wait_for_trace, wait_until_streaming
+from .steps import (
+    SERVERS,
+    finish,
+    numbers,
+    plain_config,
+    resume,
+    stop,
+    wait_for_trace,
+    wait_until_streaming,
+)
 
 ROWS = 4000
 # The connectors are named after the place at which they are stopped. Each has tables of its own.

@@ -5,7 +5,15 @@ from ...connect.worker import Settings, until
 from ...servers import Node, free_ports
 from ..debezium import ChangesWorker
 from ..servers import MySql
-from .steps import SERVERS, finish, plain_config, resume, stop, wait_for_trace, wait_until_streaming
+from .steps import (
+    SERVERS,
+    finish,
+    plain_config,
+    resume,
+    stop,
+    wait_for_trace,
+    wait_until_streaming,
+)
 
 
 def expect_error(worker: ChangesWorker, config: Settings, setting: str, words: str) -> None:
