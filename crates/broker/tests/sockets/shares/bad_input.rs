@@ -88,7 +88,7 @@ fn member_that_loses_its_right_to_the_topic_gets_and_finishes_no_record() {
     let refused = ErrorCode::TOPIC_AUTHORIZATION_FAILED;
     until("the ACL holds", || worker.fetch(|request| request.max_wait_ms = 0).code == refused.code());
     queue.produce("b");
-    assert_eq!(worker.fetch(|request| request.max_wait_ms = 0).batches, []);
+    assert!(worker.fetch(|request| request.max_wait_ms = 0).batches.is_empty());
     assert_eq!(worker.acknowledge(&[(0, 0, &[ACCEPT])]), refused);
 }
 
