@@ -17,7 +17,9 @@ use ottla_wire::ErrorCode;
 
 /// Broker 1 coordinates groups, broker 2 their state, and broker 3 leads both partitions of `t`.
 async fn start(sim: Sim) -> Cluster {
-    let cluster = Cluster::start(sim, vec![("share.coordinator.state.topic.prune.interval.ms", "20000")]).await;
+    let intervals =
+        ["share.coordinator.state.topic.prune.interval.ms", "share.coordinator.cold.partition.snapshot.interval.ms"];
+    let cluster = Cluster::start(sim, intervals.map(|name| (name, "20000")).to_vec()).await;
     cluster.create("t", &[&[3], &[3]]).await;
     cluster.create(OFFSETS.name, &[&[1]]).await;
     cluster.create(SHARES.name, &[&[2, 3]]).await;
