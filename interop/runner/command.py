@@ -128,7 +128,8 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "client": lambda options, folder, tally: client.run(folder, tally, options.kafka),
     "dependency": lambda options, folder, tally: _with_node(
         options, folder, lambda node: dependency.run(node, folder, tally), {"auto.create.topics.enable": "true"}),
-    "answers": lambda options, folder, tally: answers.run(folder, tally, options.only),
+    "answers": lambda options, folder, tally: answers.run(
+        folder, tally, options.only, answers.ASYNCHRONOUS if options.gate else ()),
     "streams": lambda options, folder, tally: _with_node(
         options, folder, lambda node: streams.run(node, tally) and streams.take_turns(node, tally),
         {"group.initial.rebalance.delay.ms": "0"}) and streams.run_on_kafka(folder / "kafka", tally),
