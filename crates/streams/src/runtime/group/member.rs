@@ -46,6 +46,8 @@ pub(in crate::runtime) struct GroupMember {
 pub(in crate::runtime) struct Known {
     /// Tasks whose partitions the worker has.
     active: BTreeSet<TaskId>,
+    /// The active tasks of the last assignment. None before the first.
+    assigned: Option<BTreeSet<TaskId>>,
     standbys: BTreeSet<TaskId>,
     warmups: BTreeSet<TaskId>,
     endpoints_epoch: i32,
@@ -82,8 +84,13 @@ impl StreamsMember for GroupMember {
         self.learn_status(response, &mut known)?;
         let Some(active) = &response.active_tasks else { return Ok(None) };
         let tasks = self.tasks(active);
-        known.standbys = self.tasks(response.standby_tasks.as_deref().unwrap_or_default());
-        known.warmups = self.tasks(response.warmup_tasks.as_deref().unwrap_or_default());
+        let standbys = self.tasks(response.standby_tasks.as_deref().unwrap_or_default());
+        let warmups = self.tasks(response.warmup_tasks.as_deref().unwrap_or_default());
+        // The coordinator repeats an assignment until it is confirmed. As news, each repetition would delay the confirmation.
+        if (known.assigned.as_ref(), &known.standbys, &known.warmups) == (Some(&tasks), &standbys, &warmups) {
+            return Ok(None);
+        }
+        (known.assigned, known.standbys, known.warmups) = (Some(tasks.clone()), standbys, warmups);
         let inputs = tasks.iter().flat_map(|task| self.common.shape.inputs(*task));
         let partitions = inputs.map(|(topic, partition)| TopicPartition::new(topic, partition)).collect();
         let standbys = &known.standbys | &known.warmups;

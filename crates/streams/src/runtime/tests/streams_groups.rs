@@ -71,6 +71,20 @@ fn task_moves_once_its_state_is_on_the_second_instance() {
 }
 
 #[test]
+fn tasks_are_released_although_their_last_commit_takes_many_heartbeats() {
+    let bench = Bench::with(QUICK);
+    let first = instance(&bench).set("commit.interval.ms", 600_000).set("statestore.cache.max.bytes", 0);
+    let first = first.start().unwrap();
+    count_to(&bench, 1);
+    bench.broker.delay(ApiKey::OffsetCommit, std::time::Duration::from_millis(500));
+    let second = instance(&bench).start().unwrap();
+    until(|| !second.shared.moves.running().is_empty());
+    count_to(&bench, 2);
+    second.close().unwrap();
+    first.close().unwrap();
+}
+
+#[test]
 fn assignment_in_a_lost_response_is_not_missed() {
     let bench = Bench::with(QUICK);
     let (first, second) = (instance(&bench).start().unwrap(), instance(&bench).start().unwrap());
