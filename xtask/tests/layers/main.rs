@@ -16,6 +16,8 @@ const IMPORTS: &[(&str, &str)] = &[
     ("streams", "host wire messages client"),
     ("connect", "host wire messages client logging registry"),
     ("databases", "host connect"),
+    ("console", "host wire messages client metadata registry"),
+    ("balance", "host wire client"),
     ("logging", "host"),
     ("log", "host wire messages"),
     ("metadata", "host wire messages"),
