@@ -6,6 +6,7 @@ mod origin;
 mod passwords;
 mod server;
 mod stream;
+mod streamed;
 mod target;
 
 pub use endpoint::{EndpointError, HttpEndpoint, HttpError};
@@ -13,8 +14,9 @@ pub use hyper::{HeaderMap, Method, StatusCode, header};
 pub use message::{Head, Request, Response, basic, request, response};
 pub use origin::Origin;
 pub use passwords::{PasswordError, Passwords, User, login_section};
-pub use server::{Handler, Server};
+pub use server::{Handler, Peer, Server};
 pub use stream::HttpStream;
+pub use streamed::{Sink, Upload, events, streamed};
 pub use target::{Query, escape, segments, unescape};
 
 #[cfg(test)]

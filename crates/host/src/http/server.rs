@@ -1,17 +1,20 @@
 //! An HTTP server with limits on its connections, their age, and the size of requests.
 
+use super::streamed::{Outgoing, Progress, Upload};
 use super::{Head, HttpStream, Request, Response, response};
 use crate::Host;
 use crate::net::{Listener, Stream};
 use crate::tls::{Renewed, ServerTls, TlsError, TlsSettings};
 use bytes::Bytes;
-use http_body_util::{BodyExt, Full};
+use http_body_util::BodyExt;
 use hyper::StatusCode;
 use hyper::body::Incoming;
+use hyper::header::{HeaderValue, RETRY_AFTER};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use std::future::poll_fn;
 use std::io;
+use std::net::SocketAddr;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,8 +22,11 @@ use tokio::sync::watch;
 
 /// An older connection is closed after its current request; clients open another.
 const CONNECTION_AGE_MAX: Duration = Duration::from_secs(300);
-/// Time for that last request.
+/// Time for that last request. It begins anew as long as a streamed body moves.
 const LAST_REQUEST_MAX: Duration = Duration::from_secs(120);
+/// Connections beyond the limit that may wait for their 503, and the time for each.
+const REFUSED_MAX: usize = 64;
+const REFUSAL_MAX: Duration = Duration::from_secs(10);
 const HANDSHAKE_MAX: Duration = Duration::from_secs(30);
 /// Pause after a failed accept, as when the process has no file descriptor left.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
@@ -38,6 +44,23 @@ pub trait Handler: Send + Sync + 'static {
         let _ = head;
         None
     }
+
+    /// Returns whether the body is passed as an [`Upload`], in pieces and without a limit on its size.
+    fn is_streamed(&self, head: &Head) -> bool {
+        let _ = head;
+        false
+    }
+}
+
+/// The connection of a request, which the server puts into the request's extensions.
+#[derive(Clone, Copy, Debug)]
+pub struct Peer {
+    /// The client's end.
+    pub address: SocketAddr,
+    /// The server's end.
+    pub local: SocketAddr,
+    /// Whether the connection uses TLS.
+    pub is_encrypted: bool,
 }
 
 /// The limits and the certificate of one port.
@@ -45,6 +68,7 @@ pub trait Handler: Send + Sync + 'static {
 pub struct Server {
     host: Host,
     connections_max: usize,
+    refused_max: usize,
     body_bytes_max: usize,
     tls: Option<Renewed<ServerTls>>,
 }
@@ -52,12 +76,17 @@ pub struct Server {
 impl Server {
     /// Returns a plaintext server for 64 connections and bodies of 64 KiB.
     pub fn new(host: &Host) -> Server {
-        Server { host: host.clone(), connections_max: 64, body_bytes_max: 64 << 10, tls: None }
+        Server { host: host.clone(), connections_max: 64, refused_max: 0, body_bytes_max: 64 << 10, tls: None }
     }
 
     /// Sets the number of open connections beyond which new ones are closed.
     pub fn connections_max(self, connections_max: usize) -> Server {
         Server { connections_max, ..self }
+    }
+
+    /// Responds to connections beyond the limit with 503 and `Retry-After` before they are closed.
+    pub fn responds_when_full(self) -> Server {
+        Server { refused_max: REFUSED_MAX, ..self }
     }
 
     /// Sets the size of a body beyond which the response is 413.
@@ -79,29 +108,38 @@ impl Server {
     pub async fn serve<H: Handler>(self, mut socket: Box<dyn Listener>, handler: Arc<H>) {
         let server = Arc::new(self);
         // Each connection holds a receiver, which counts it and reports the drop of the sender.
-        let open = watch::Sender::new(());
+        let (open, refused) = (watch::Sender::new(()), watch::Sender::new(()));
         loop {
             let Ok(stream) = poll_fn(|task| socket.poll_accept(task)).await else {
                 server.host.sleep(ACCEPT_PAUSE).await;
                 continue;
             };
-            if open.receiver_count() < server.connections_max {
-                let connection = server.clone().serve_until_closed(stream, handler.clone(), open.subscribe());
-                server.host.tasks.spawn("http connection", Box::pin(connection));
-            }
+            let (handler, port) = if open.receiver_count() < server.connections_max {
+                (Some(handler.clone()), open.subscribe())
+            } else if refused.receiver_count() < server.refused_max {
+                (None, refused.subscribe())
+            } else {
+                continue;
+            };
+            server
+                .host
+                .tasks
+                .spawn("http connection", Box::pin(server.clone().serve_until_closed(stream, handler, port)));
         }
     }
 
+    /// Serves a connection. Without a handler, it is beyond the limit and gets a 503.
     async fn serve_until_closed<H: Handler>(
         self: Arc<Self>,
         stream: Box<dyn Stream>,
-        handler: Arc<H>,
+        handler: Option<Arc<H>>,
         mut port: watch::Receiver<()>,
     ) {
         tokio::select! {
             biased;
             _ = port.changed() => {}
-            served = self.serve_connection(stream, &*handler) => {
+            () = self.host.sleep(REFUSAL_MAX), if handler.is_none() => {}
+            served = self.serve_connection(stream, handler.as_deref()) => {
                 if let Err(error) = served {
                     tracing::debug!(%error, "http connection ended");
                 }
@@ -109,21 +147,29 @@ impl Server {
         }
     }
 
-    async fn serve_connection<H: Handler>(&self, stream: Box<dyn Stream>, handler: &H) -> io::Result<()> {
-        let stream = HttpStream::new(self.encrypt(stream).await?);
-        let service = service_fn(|request| self.respond(request, handler));
+    async fn serve_connection<H: Handler>(&self, stream: Box<dyn Stream>, handler: Option<&H>) -> io::Result<()> {
+        let peer = Peer { address: stream.peer_addr()?, local: stream.local_addr()?, is_encrypted: self.tls.is_some() };
+        let (stream, progress) = (HttpStream::new(self.encrypt(stream).await?), Progress::default());
+        let service = service_fn(|mut request: hyper::Request<Incoming>| {
+            request.extensions_mut().insert(peer);
+            self.respond(request, handler, &progress)
+        });
         let mut builder = http1::Builder::new();
         // With `half_close`, hyper does not read during a request, so that a disconnect cannot cancel a handler.
-        builder.max_buf_size(HEAD_BYTES_MAX).half_close(true);
+        builder.max_buf_size(HEAD_BYTES_MAX).half_close(true).keep_alive(handler.is_some());
         let mut connection = pin!(builder.serve_connection(stream, service));
-        for limit in [CONNECTION_AGE_MAX, LAST_REQUEST_MAX] {
+        let mut limit = CONNECTION_AGE_MAX;
+        loop {
             tokio::select! {
                 biased;
                 served = &mut connection => return served.map_err(io::Error::other),
                 () = self.host.sleep(limit) => connection.as_mut().graceful_shutdown(),
             }
+            if !progress.take() && limit == LAST_REQUEST_MAX {
+                return Err(io::ErrorKind::TimedOut.into());
+            }
+            limit = LAST_REQUEST_MAX;
         }
-        Err(io::ErrorKind::TimedOut.into())
     }
 
     async fn encrypt(&self, stream: Box<dyn Stream>) -> io::Result<Box<dyn Stream>> {
@@ -135,12 +181,26 @@ impl Server {
     async fn respond<H: Handler>(
         &self,
         request: hyper::Request<Incoming>,
-        handler: &H,
-    ) -> hyper::Result<hyper::Response<Full<Bytes>>> {
+        handler: Option<&H>,
+        progress: &Progress,
+    ) -> hyper::Result<hyper::Response<Outgoing>> {
         let (head, body) = request.into_parts();
+        let Some(handler) = handler else {
+            read(body, 0).await?;
+            return Ok(Outgoing::start(&self.host, full(self.connections_max), progress));
+        };
         let response = if let Some(refusal) = handler.refusal(&head) {
             read(body, 0).await?;
             refusal
+        } else if handler.is_streamed(&head) {
+            let mut request = Request::from_parts(head, Bytes::new());
+            let upload = Upload::attach(&mut request, body, progress.clone()).await?;
+            let response = handler.respond(request).await;
+            let unread = upload.lock().take();
+            if let Some(unread) = unread {
+                read(unread.into_rest(), 0).await?;
+            }
+            response
         } else if let Some(body) = read(body, self.body_bytes_max).await? {
             handler.respond(Request::from_parts(head, body)).await
         } else {
@@ -149,8 +209,16 @@ impl Server {
             let text = format!(r#"{{"error_code":413,"message":"The request body is larger than {limit} bytes"}}"#);
             response(StatusCode::PAYLOAD_TOO_LARGE, "application/json", text)
         };
-        Ok(response.map(Full::new))
+        Ok(Outgoing::start(&self.host, response, progress))
     }
+}
+
+/// Returns the response to a connection beyond the limit.
+fn full(limit: usize) -> Response {
+    let text = format!(r#"{{"error_code":503,"message":"The server has reached its limit of {limit} connections"}}"#);
+    let mut response = response(StatusCode::SERVICE_UNAVAILABLE, "application/json", text);
+    response.headers_mut().insert(RETRY_AFTER, HeaderValue::from_static("1"));
+    response
 }
 
 /// Reads a body. Returns None if it is larger than `bytes_max`.

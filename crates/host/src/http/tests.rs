@@ -1,11 +1,11 @@
 use super::header::AUTHORIZATION;
 use super::{EndpointError, Handler, Head, HttpEndpoint, HttpError, Method, Request, Response, Server, StatusCode};
-use super::{request, response};
+use super::{Peer, Upload, events, request, response, streamed};
 use crate::Runtime;
 use crate::tls::{Authority, TlsSettings};
-use std::io::{Read, Write};
+use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpStream};
-use std::sync::Arc;
+use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -120,4 +120,91 @@ fn only_urls_of_http_with_a_host_and_without_secrets_are_taken() {
     }
     assert_eq!(refusal("https://me:secret@a/b"), Some(EndpointError::Secret));
     assert_eq!(refusal("http://[::1]:8080/b"), None);
+}
+
+/// Streams as the path selects. The channel reports that an event stream was dropped.
+struct Streams(mpsc::Sender<()>);
+
+struct Reporter(mpsc::Sender<()>);
+
+impl Drop for Reporter {
+    fn drop(&mut self) {
+        self.0.send(()).unwrap();
+    }
+}
+
+impl Handler for Streams {
+    async fn respond(&self, request: Request) -> Response {
+        if let Some(mut upload) = Upload::take(&request) {
+            return streamed(StatusCode::OK, "text/plain", |sink| async move {
+                while let Some(piece) = upload.next().await? {
+                    sink.send(piece).await;
+                }
+                Ok(())
+            });
+        }
+        let (reporter, peer) = (Reporter(self.0.clone()), request.extensions().get::<Peer>().unwrap().address);
+        events(move |sink| async move {
+            let _reporter = reporter;
+            sink.event(Some("1\n"), None, &format!("a\r\n{peer}")).await;
+            std::future::pending().await
+        })
+    }
+
+    fn is_streamed(&self, head: &Head) -> bool {
+        head.method == Method::POST
+    }
+}
+
+/// Connects to a new server for one connection, and sends `text`.
+fn connect_streams(runtime: &Runtime, text: &str) -> (TcpStream, mpsc::Receiver<()>) {
+    let (host, (dropped, reports)) = (runtime.host(), mpsc::channel());
+    let socket = host.net.listen("127.0.0.1:0".parse().unwrap(), 16).unwrap();
+    let mut client = TcpStream::connect(socket.local_addr().unwrap()).unwrap();
+    let server = Server::new(&host).connections_max(1).responds_when_full();
+    host.tasks.spawn("server", Box::pin(server.serve(socket, Arc::new(Streams(dropped)))));
+    client.set_read_timeout(Some(PATIENCE)).unwrap();
+    client.write_all(text.as_bytes()).unwrap();
+    (client, reports)
+}
+
+fn read_until(client: &TcpStream, end: &str) -> String {
+    let (mut reader, mut text) = (BufReader::with_capacity(1, client), String::new());
+    while !text.ends_with(end) {
+        assert_ne!(reader.read_line(&mut text).unwrap(), 0, "{text}");
+    }
+    text
+}
+
+#[test]
+fn upload_is_returned_piece_by_piece_and_a_cut_one_has_no_clean_end() {
+    let runtime = Runtime::start(2).unwrap();
+    let head = "POST / HTTP/1.1\r\nTransfer-Encoding: chunked\r\nExpect: 100-continue\r\n\r\n";
+    let (mut client, _) = connect_streams(&runtime, head);
+    for (sent, awaited) in [
+        ("", "Continue\r\n"),
+        ("1\r\na\r\n", "\na\r\n"),
+        ("0\r\n\r\n", "0\r\n\r\n"),
+        (head, "Continue\r\n"),
+        ("1\r\nb\r\n", "\nb\r\n"),
+    ] {
+        client.write_all(sent.as_bytes()).unwrap();
+        read_until(&client, awaited);
+    }
+    client.shutdown(std::net::Shutdown::Write).unwrap();
+    assert_eq!(client.read(&mut [0]).unwrap(), 0);
+    runtime.stop(PATIENCE);
+}
+
+#[test]
+fn event_stream_holds_its_connection_until_the_client_leaves() {
+    let runtime = Runtime::start(2).unwrap();
+    let (client, reports) = connect_streams(&runtime, "GET / HTTP/1.1\r\n\r\n");
+    read_until(&client, &format!("id: 1\ndata: a\ndata: {}\n", client.local_addr().unwrap()));
+    let mut second = TcpStream::connect(client.peer_addr().unwrap()).unwrap();
+    second.write_all(b"GET / HTTP/1.1\r\n\r\n").unwrap();
+    assert!(read_until(&second, "retry-after: 1\r\n").starts_with("HTTP/1.1 503"));
+    drop(client);
+    reports.recv_timeout(PATIENCE).unwrap();
+    runtime.stop(PATIENCE);
 }
