@@ -46,4 +46,7 @@ pub(super) const ROWS: &[Setting] = &[
     Setting::new("controller.quorum.fetch.max.bytes", Kind::Int, "1048576").valid(Valid::AtLeast(1)).low().without_effect("answers within the quorum have a fixed bound of 1 MiB"),
     Setting::new("ottla.durable.acks", Kind::Boolean, "false").high().doc("Whether an acknowledged record survives power loss: every append is journalled with direct, synchronous writes before it is acknowledged."),
     Setting::new("ottla.http.listener", Kind::String, "127.0.0.1:9404").doc("Address of /metrics, /live and /ready; empty for none."),
+    Setting::new("ottla.balancer.enable", Kind::Boolean, "false").doc("Whether replicas and leaders are balanced continuously, as by `ottla balance --execute`. Of the running brokers that have it, the one with the lowest id does the work."),
+    Setting::new("ottla.balancer.interval.ms", Kind::Long, "300000").valid(Valid::AtLeast(100)).low().doc("Time between two plans of the balancer."),
+    Setting::new("ottla.balancer.throttle.bytes.per.second", Kind::Long, "52428800").valid(Valid::AtLeast(1)).low().doc("Bytes a second that each broker sends, and receives, for the moves of the balancer."),
 ];
