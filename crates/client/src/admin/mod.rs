@@ -4,6 +4,7 @@
 mod brokers;
 mod configs;
 mod groups;
+mod hanging;
 mod leaders;
 mod topics;
 mod transactions;
@@ -17,14 +18,20 @@ pub use configs::features::{Downgrade, Feature, FeatureLevels, Features, Rehears
 pub use configs::versions::{ServedApi, Versions, VersionsDescription};
 pub use configs::{ConfigKind, ConfigResources, Configs, Setting, SettingSource};
 pub use groups::coordinators::Coordinator;
+pub use groups::dead_letters::{DeadLetters, NotSent, RedriveError, SentBack, WhyNotSent};
 pub use groups::lag::{Lag, PartitionLag};
 pub use groups::members::Members;
 pub use groups::offsets::Offsets;
 pub use groups::share::{DeliveryState, ShareGroup, ShareOffset, ShareOffsets, ShareRange, ShareState};
-pub use groups::streams::{StreamsGroup, StreamsGroupDescription, StreamsMemberDescription, Subtopology, Tasks};
+pub use groups::streams::{
+    StreamsGroup, StreamsGroupDescription, StreamsMemberDescription, Subtopology, TaskProgress, Tasks,
+};
 pub use groups::{Group, GroupDescription, GroupListing, Groups, MemberDescription};
+pub use hanging::HangingTransactions;
 pub use topics::elections::Election;
 pub use topics::log_offsets::{At, LogOffset, LogOffsets};
+pub use topics::positions::{Correction, PlannedOffset, Positions};
+pub use topics::ranges::{RangeError, RangeReader};
 pub use topics::records::Records;
 pub use topics::{CreatedTopic, PartitionDescription, Topic, TopicDescription, Topics};
 pub use transactions::{

@@ -142,6 +142,19 @@ impl Transaction {
     }
 }
 
+impl HangingTransaction {
+    /// The open transaction of a producer as a partition remembers it.
+    #[must_use]
+    pub fn of(place: TopicPartition, producer: &ProducerState) -> HangingTransaction {
+        HangingTransaction {
+            place,
+            producer: producer.producer,
+            producer_epoch: i16::try_from(producer.producer_epoch).unwrap_or(i16::MAX),
+            coordinator_epoch: producer.coordinator_epoch.unwrap_or(0),
+        }
+    }
+}
+
 impl Producers {
     /// The producers that these partitions remember.
     pub fn of(partitions: impl IntoIterator<Item = TopicPartition>) -> Producers {

@@ -31,6 +31,9 @@ pub(crate) struct Arguments {
     /// Delete the offsets of the topics of --topic.
     #[arg(long)]
     pub(super) delete_offsets: bool,
+    /// Remove the member with this id or group.instance.id from --group; may be repeated. A member that still runs joins again.
+    #[arg(long, value_name = "ID")]
+    pub(super) remove_member: Vec<String>,
     /// Say whether a regular expression is valid.
     #[arg(long)]
     pub(super) validate_regex: Option<String>,
@@ -103,6 +106,7 @@ impl Arguments {
             self.reset_offsets,
             self.delete_offsets,
             self.validate_regex.is_some(),
+            !self.remove_member.is_empty(),
         ];
         if actions.iter().filter(|given| **given).count() != 1 {
             return usage(

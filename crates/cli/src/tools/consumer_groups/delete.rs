@@ -1,10 +1,10 @@
-//! Groups deleted, and offsets of groups deleted.
+//! Groups deleted, and their members or offsets.
 
 use super::rows::{WIDE, line, width};
 use super::{Arguments, Ended, chosen, print_error};
 use crate::connection::Trouble;
 use crate::output;
-use ottla_client::admin::Group;
+use ottla_client::admin::{Group, Members};
 use ottla_client::{Admin, Offsets, Partitions, RequestError, Topic, TopicPartition, Wait};
 use ottla_wire::error::ErrorCode;
 use std::collections::{BTreeMap, BTreeSet};
@@ -34,6 +34,24 @@ pub(super) fn groups(admin: &Admin, arguments: &Arguments) -> Result<(), Ended> 
     if !deleted.is_empty() {
         output::line(format_args!("\nThese consumer groups were deleted successfully: {deleted}"));
     }
+    Ok(())
+}
+
+/// Removes members from a group. Kafka's tool lacks this option, so a failure ends with 1.
+pub(super) fn members(admin: &Admin, arguments: &Arguments) -> Result<(), Ended> {
+    let [name] = arguments.group.as_slice() else {
+        return Err(Ended::Usage("Option [remove-member] takes one [group]".to_owned()));
+    };
+    let refused = |error: RequestError| Ended::Usage(error.to_string());
+    let group = admin.describe(Group::named(name)).wait().map_err(refused)?;
+    let mut members = Members::of(name);
+    for id in &arguments.remove_member {
+        let member = group.members.iter().find(|member| member.id == *id || member.instance.as_ref() == Some(id));
+        let unknown = || format!("The group {name} has no member {id}; --describe --members lists its members.");
+        members = members.with(member.ok_or_else(|| Ended::Usage(unknown()))?);
+    }
+    admin.delete(members).wait().map_err(refused)?;
+    output::line(format_args!("Removed from the group {name}: {}", arguments.remove_member.join(", ")));
     Ok(())
 }
 

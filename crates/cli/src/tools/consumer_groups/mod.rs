@@ -94,6 +94,8 @@ fn act(arguments: &Arguments) -> Result<(), Ended> {
         delete::groups(&admin, arguments)
     } else if arguments.reset_offsets {
         reset::reset(&admin, arguments)
+    } else if !arguments.remove_member.is_empty() {
+        delete::members(&admin, arguments)
     } else {
         delete::offsets(&admin, arguments)
     }

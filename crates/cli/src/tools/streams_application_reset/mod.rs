@@ -5,18 +5,11 @@ mod places;
 use crate::connection::{self, Trouble};
 use crate::failure::Failure;
 use crate::output;
-use ottla_client::admin::{Group, GroupDescription, Members, Topics};
+use ottla_client::admin::{Group, GroupDescription, Members, StreamsGroup, Topics};
 use ottla_client::{Admin, At, Offsets, Partitions, Topic, TopicPartition, Wait};
 use ottla_wire::error::ErrorCode;
 use places::Target;
 use std::collections::BTreeMap;
-
-/// How the names of topics end that Streams makes for an application.
-const INTERNAL: [&str; 4] =
-    ["-changelog", "-repartition", "-subscription-registration-topic", "-subscription-response-topic"];
-/// Topics of foreign-key joins without a name: one of these, the number of the operator, and `-topic`.
-const INTERNAL_NUMBERED: [&str; 2] =
-    ["-KTABLE-FK-JOIN-SUBSCRIPTION-REGISTRATION-", "-KTABLE-FK-JOIN-SUBSCRIPTION-RESPONSE-"];
 
 /// Set a Streams application back, so that it reads its input again.
 ///
@@ -103,10 +96,7 @@ fn require_stopped(admin: &Admin, arguments: &Arguments) -> Result<(), Failure> 
 }
 
 fn remove(admin: &Admin, group: &GroupDescription) -> Result<(), Failure> {
-    let members = group.members.iter().fold(Members::of(&group.name), |members, member| match &member.instance {
-        Some(instance) => members.with_instance(instance),
-        None => members.with_id(&member.id),
-    });
+    let members = group.members.iter().fold(Members::of(&group.name), Members::with);
     match admin.delete(members).wait() {
         // It has left in the meantime.
         Err(error) if error.code() == Some(ErrorCode::UNKNOWN_MEMBER_ID) => Ok(()),
@@ -181,7 +171,8 @@ fn partitions(kind: &str, names: &[String], topics: &BTreeMap<String, usize>) ->
 fn delete_internal(admin: &Admin, arguments: &Arguments, topics: &BTreeMap<String, usize>) -> Result<(), Failure> {
     let is_named =
         |topic: &String| arguments.input_topics.contains(topic) || arguments.intermediate_topics.contains(topic);
-    let found = topics.keys().filter(|topic| is_internal(&arguments.application_id, topic) && !is_named(topic));
+    let application = StreamsGroup::named(&arguments.application_id);
+    let found = topics.keys().filter(|topic| application.names_internal(topic) && !is_named(topic));
     let found: Vec<&String> = found.collect();
     let chosen: Vec<&String> = if arguments.internal_topics.is_empty() {
         output::line(format_args!("Deleting inferred internal topics {}", list(&found)));
@@ -215,38 +206,8 @@ fn delete(admin: &Admin, topics: &[&String]) -> Result<(), Failure> {
     if is_whole { Ok(()) } else { Err(Failure::new("Encountered an error deleting one or more topics")) }
 }
 
-/// Whether Streams gives topics of this application such a name.
-pub(super) fn is_internal(application: &str, topic: &str) -> bool {
-    let Some(name) = topic.strip_prefix(application).filter(|rest| rest.starts_with('-')) else { return false };
-    let is_numbered = |kind: &str| {
-        let number = name.rsplit_once(kind).and_then(|(_, rest)| rest.strip_suffix("-topic"));
-        number.is_some_and(|number| !number.is_empty() && number.bytes().all(|byte| byte.is_ascii_digit()))
-    };
-    INTERNAL.iter().any(|end| name.ends_with(end)) || INTERNAL_NUMBERED.iter().any(|kind| is_numbered(kind))
-}
-
 /// Names as Java prints a list.
 fn list(names: &[impl AsRef<str>]) -> String {
     let names: Vec<&str> = names.iter().map(AsRef::as_ref).collect();
     format!("[{}]", names.join(", "))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::is_internal;
-
-    #[test]
-    fn internal_topics_begin_with_the_application_and_end_as_streams_names_them() {
-        for topic in [
-            "app-counts-changelog",
-            "app-KSTREAM-AGGREGATE-STATE-STORE-0000000003-repartition",
-            "app-prices-subscription-registration-topic",
-            "app-KTABLE-FK-JOIN-SUBSCRIPTION-RESPONSE-0000000012-topic",
-        ] {
-            assert!(is_internal("app", topic), "{topic}");
-        }
-        for topic in ["app-counts", "apple-counts-changelog", "other-counts-changelog", "app", "app-orders-topic"] {
-            assert!(!is_internal("app", topic), "{topic}");
-        }
-    }
 }

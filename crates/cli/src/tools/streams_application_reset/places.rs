@@ -1,12 +1,10 @@
 //! Where the offsets of input topics go, by the option that says so.
 
-use super::super::consumer_groups::reset::{Plan, into_log, sheet};
-use crate::connection::Trouble;
+use super::super::consumer_groups::reset::{Plan, sheet};
 use crate::failure::Failure;
 use crate::{output, text, when};
-use ottla_client::admin::LogOffsets;
-use ottla_client::{Admin, At, Offsets, Partitions, TopicPartition, Wait};
-use std::collections::BTreeMap;
+use ottla_client::admin::{Correction, Positions};
+use ottla_client::{Admin, At, Offsets, Partitions, Wait};
 use std::path::Path;
 
 /// At most one of these can be given. Without any, offsets go to the first record.
@@ -43,14 +41,14 @@ impl Target {
             return Ok(Plan::new());
         }
         if let Some(offset) = self.to_offset {
-            return within(admin, places.iter().map(|place| (place.clone(), offset)).collect());
+            return known(admin, places, At::Offset(offset));
         }
         if let Some(time) = &self.to_datetime {
-            return since(admin, places, when::datetime(time).map_err(Failure::new)?);
+            return known(admin, places, At::Time(when::datetime(time).map_err(Failure::new)?));
         }
         if let Some(duration) = &self.by_duration {
             let ago = when::duration(duration).map_err(Failure::new)?;
-            return since(admin, places, when::now_ms().saturating_sub(ago));
+            return known(admin, places, At::Time(when::now_ms().saturating_sub(ago)));
         }
         if let Some(file) = &self.from_file {
             return from_file(admin, group, places, file);
@@ -62,38 +60,9 @@ impl Target {
     }
 }
 
-/// The first or the next offset of each partition.
+/// The offset of each partition at a place.
 pub(super) fn known(admin: &Admin, places: &Partitions, at: At) -> Result<Plan, Failure> {
-    Ok(found(admin, places, at)?.into_iter().filter_map(|(place, offset)| Some((place, offset?))).collect())
-}
-
-/// The offset of each partition at a place, None if no record is that late.
-fn found(admin: &Admin, places: &Partitions, at: At) -> Result<BTreeMap<TopicPartition, Option<i64>>, Failure> {
-    let mut found = BTreeMap::new();
-    for (place, offset) in admin.describe(LogOffsets::of(places.iter().cloned(), at)).wait()? {
-        found.insert(place, offset.map_err(Trouble::from)?.map(|found| found.offset));
-    }
-    Ok(found)
-}
-
-/// The first offset at or after a time, and the end where no record is that late.
-fn since(admin: &Admin, places: &Partitions, time: i64) -> Result<Plan, Failure> {
-    let (mut plan, mut late) = (Plan::new(), Partitions::new());
-    for (place, offset) in found(admin, places, At::Time(time))? {
-        if let Some(offset) = offset {
-            plan.insert(place, offset);
-            continue;
-        }
-        output::line(format_args!(
-            "Partition {} from topic {} is empty, without a committed record. Falling back to latest known offset.",
-            place.partition, place.topic
-        ));
-        late.insert(place);
-    }
-    if !late.is_empty() {
-        plan.extend(known(admin, &late, At::Latest)?);
-    }
-    Ok(plan)
+    planned(admin, Positions::of(places.iter().map(|place| (place.clone(), at))))
 }
 
 fn from_file(admin: &Admin, group: &str, places: &Partitions, file: &str) -> Result<Plan, Failure> {
@@ -121,17 +90,30 @@ fn shifted(admin: &Admin, group: &str, places: &Partitions, by: i64) -> Result<P
 }
 
 /// The offsets wanted, moved into what the logs hold.
-fn within(admin: &Admin, mut wanted: Plan) -> Result<Plan, Failure> {
-    let places: Partitions = wanted.keys().cloned().collect();
-    let (starts, ends) = (known(admin, &places, At::Earliest)?, known(admin, &places, At::Latest)?);
-    for (place, offset) in &mut wanted {
-        let start = starts.get(place).copied().unwrap_or(*offset);
-        let end = ends.get(place).copied().unwrap_or(*offset);
-        let (moved, side) = into_log(*offset, start, end);
-        if let Some(side) = side {
-            output::line(format_args!("New offset ({offset}) is {side} offset. Value will be set to {moved}"));
-            *offset = moved;
+fn within(admin: &Admin, wanted: Plan) -> Result<Plan, Failure> {
+    planned(admin, Positions::of(wanted.into_iter().map(|(place, offset)| (place, At::Offset(offset)))))
+}
+
+/// Finds the offsets, and prints a line for each partition that does not have the wanted place.
+fn planned(admin: &Admin, wanted: Positions) -> Result<Plan, Failure> {
+    let mut plan = Plan::new();
+    for (place, planned) in admin.describe(wanted).wait()? {
+        let moved = |offset: i64, side: &str| {
+            output::line(format_args!(
+                "New offset ({offset}) is {side} offset. Value will be set to {}",
+                planned.offset
+            ));
+        };
+        match planned.correction {
+            Some(Correction::BehindEnd(offset)) => moved(offset, "higher than latest"),
+            Some(Correction::BeforeStart(offset)) => moved(offset, "lower than earliest"),
+            Some(Correction::NoRecordThatLate) => output::line(format_args!(
+                "Partition {} from topic {} is empty, without a committed record. Falling back to latest known offset.",
+                place.partition, place.topic
+            )),
+            None => {}
         }
+        plan.insert(place, planned.offset);
     }
-    Ok(wanted)
+    Ok(plan)
 }

@@ -2,7 +2,6 @@
 
 use super::super::consumer_groups::reset::{self, plan, sheet};
 use super::super::consumer_groups::{Ended, delete, print_error, usage};
-use super::super::streams_application_reset::is_internal;
 use super::Arguments;
 use crate::connection::Trouble;
 use crate::output;
@@ -112,8 +111,7 @@ pub(super) fn delete_offsets(admin: &Admin, arguments: &Arguments, name: &str) -
 /// Returns the partitions of the user's topics in which the group has offsets.
 fn inputs(admin: &Admin, name: &str) -> Result<Partitions, Ended> {
     let group = admin.describe(StreamsGroup::named(name)).wait()?;
-    let is_input = |topic: &String| group.subtopologies.values().any(|known| known.sources.contains(topic));
-    Ok(admin.describe(Offsets::of(name)).wait()?.into_keys().filter(|place| is_input(&place.topic)).collect())
+    Ok(admin.describe(Offsets::of(name)).wait()?.into_keys().filter(|place| group.is_input(&place.topic)).collect())
 }
 
 /// Returns the group, unless it does not exist or is of another kind.
@@ -126,11 +124,7 @@ fn described(admin: &Admin, name: &str) -> Result<Option<StreamsGroupDescription
 
 /// Returns the internal topics that the options ask to delete. An input that is also a changelog is never among them.
 fn topics_to_delete(arguments: &Arguments, group: &StreamsGroupDescription) -> Vec<String> {
-    let subtopologies = || group.subtopologies.values();
-    let internal: BTreeSet<&String> = subtopologies()
-        .flat_map(|known| known.repartition_sources.iter().chain(&known.changelogs))
-        .filter(|topic| is_internal(&group.name, topic) && !subtopologies().any(|known| known.sources.contains(topic)))
-        .collect();
+    let internal = group.internal_topics();
     for topic in arguments.delete_internal_topic.iter().filter(|topic| !internal.contains(topic)) {
         print_error(&format!(
             "The topic '{topic}' is not an internal topic of the group '{}', and is kept.",

@@ -41,12 +41,7 @@ fn found_at(admin: &Admin, place: TopicPartition, start: i64) -> Result<HangingT
         let text = format!("Could not find any open transactions starting at offset {start} on partition {place}");
         return Err(Failure::new(text));
     };
-    Ok(HangingTransaction {
-        place,
-        producer: producer.producer,
-        producer_epoch: i16::try_from(producer.producer_epoch).unwrap_or(i16::MAX),
-        coordinator_epoch: producer.coordinator_epoch.unwrap_or(0),
-    })
+    Ok(HangingTransaction::of(place, &producer))
 }
 
 /// As Kafka's clients write it.

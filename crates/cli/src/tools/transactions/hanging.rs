@@ -3,14 +3,13 @@
 use super::arguments::FindHanging;
 use super::describe::known;
 use super::{failed, table};
-use crate::connection::Trouble;
 use crate::failure::Failure;
 use crate::when::now_ms;
-use ottla_client::admin::{Brokers, ProducerState, Producers, Topics, Transaction, Transactions};
+use ottla_client::admin::{Brokers, HangingTransactions, ProducerState, Producers, Topics};
 use ottla_client::{Admin, Topic, TopicPartition, Wait};
-use ottla_wire::error::ErrorCode;
-use ottla_wire::ids::{BrokerId, ProducerId};
-use std::collections::{BTreeMap, BTreeSet};
+use ottla_wire::ids::BrokerId;
+use std::collections::BTreeMap;
+use std::time::Duration;
 
 /// Partitions of one request.
 const BATCH: usize = 500;
@@ -38,9 +37,9 @@ pub(super) fn run(admin: &Admin, find: &FindHanging) -> Result<(), Failure> {
         return Err(Failure::new("The --partition argument requires --topic to be provided"));
     }
     let places = places(admin, find)?;
-    let old = old(admin, find, &places)?;
-    let hanging = without_coordinator(admin, old)
-        .map_err(|trouble| failed("Failed to look up the transactions of producers", &trouble))?;
+    let timeout = Duration::from_secs(u64::try_from(i64::from(find.max_transaction_timeout) * 60).unwrap_or(0));
+    let hanging = admin.list(HangingTransactions::among(open(admin, &places)?, timeout)).wait();
+    let hanging = hanging.map_err(|error| failed("Failed to look up the transactions of producers", &error.into()))?;
     print(&hanging);
     Ok(())
 }
@@ -75,47 +74,19 @@ fn places(admin: &Admin, find: &FindHanging) -> Result<BTreeMap<BrokerId, Vec<To
     Ok(places)
 }
 
-/// Transactions that have been open for longer than any timeout.
-fn old(
-    admin: &Admin,
-    find: &FindHanging,
-    places: &BTreeMap<BrokerId, Vec<TopicPartition>>,
-) -> Result<Vec<Open>, Failure> {
-    let timeout_ms = i64::from(find.max_transaction_timeout) * 60_000;
-    let mut old = Vec::new();
+/// The producers with an open transaction.
+fn open(admin: &Admin, places: &BTreeMap<BrokerId, Vec<TopicPartition>>) -> Result<Vec<Open>, Failure> {
+    let mut open = Vec::new();
     for (broker, places) in places {
         for batch in places.chunks(BATCH) {
             let producers = known(admin, Producers::of(batch.iter().cloned()).at(*broker)).map_err(|trouble| {
                 let count = batch.len();
                 failed(&format!("Failed to describe producers for {count} partitions on broker {broker}"), &trouble)
             })?;
-            let now = now_ms();
-            old.extend(producers.into_iter().filter(|(_, producer)| {
-                producer.transaction_start.is_some() && now - producer.last_timestamp_ms > timeout_ms
-            }));
+            open.extend(producers.into_iter().filter(|(_, producer)| producer.transaction_start.is_some()));
         }
     }
-    Ok(old)
-}
-
-/// Of these transactions, those whose coordinator does not know that it has to end them.
-fn without_coordinator(admin: &Admin, open: Vec<Open>) -> Result<Vec<Open>, Trouble> {
-    if open.is_empty() {
-        return Ok(open);
-    }
-    let producers: BTreeSet<ProducerId> = open.iter().map(|(_, producer)| producer.producer).collect();
-    let listed = producers.into_iter().fold(Transactions::all(), Transactions::of_producer);
-    let mut known: BTreeMap<ProducerId, BTreeSet<TopicPartition>> = BTreeMap::new();
-    for listing in admin.list(listed).wait()? {
-        match admin.describe(Transaction::of(&listing.id)).wait() {
-            // The coordinator still writes markers to these partitions.
-            Ok(description) => known.entry(listing.producer).or_default().extend(description.partitions),
-            Err(error) if error.code() == Some(ErrorCode::TRANSACTIONAL_ID_NOT_FOUND) => {}
-            Err(error) => return Err(error.into()),
-        }
-    }
-    let hangs = |(place, producer): &Open| known.get(&producer.producer).is_none_or(|places| !places.contains(place));
-    Ok(open.into_iter().filter(hangs).collect())
+    Ok(open)
 }
 
 fn print(hanging: &[Open]) {

@@ -1,5 +1,6 @@
 //! Members of a group, removed from outside.
 
+use super::MemberDescription;
 use crate::admin::{Admin, Delete, item, read};
 use crate::cluster::{RequestError, Route};
 use ottla_messages::leave_group::{LeaveGroupRequest, MemberIdentity};
@@ -31,6 +32,15 @@ impl Members {
     #[must_use]
     pub fn with_instance(self, instance: impl Into<String>) -> Members {
         self.and(String::new(), Some(instance.into()))
+    }
+
+    /// Adds a member as its group is described: by its `group.instance.id` if it is static.
+    #[must_use]
+    pub fn with(self, member: &MemberDescription) -> Members {
+        match &member.instance {
+            Some(instance) => self.with_instance(instance),
+            None => self.with_id(&member.id),
+        }
     }
 
     fn and(mut self, id: String, instance: Option<String>) -> Members {

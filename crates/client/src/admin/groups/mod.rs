@@ -1,6 +1,7 @@
 //! Groups: listed from all brokers, described and deleted by their coordinators.
 
 pub(super) mod coordinators;
+pub(super) mod dead_letters;
 pub(super) mod lag;
 pub(super) mod members;
 pub(super) mod offsets;

@@ -2,6 +2,8 @@
 
 pub(super) mod elections;
 pub(super) mod log_offsets;
+pub(super) mod positions;
+pub(super) mod ranges;
 pub(super) mod records;
 
 use crate::admin::configs::Configs;

@@ -18,17 +18,6 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The new offsets of a group.
 pub(in crate::tools) type Plan = BTreeMap<TopicPartition, i64>;
 
-/// Moves an offset into what a log holds. The text says on which side of the log it was.
-pub(in crate::tools) fn into_log(offset: i64, start: i64, end: i64) -> (i64, Option<&'static str>) {
-    if offset > end {
-        (end, Some("higher than latest"))
-    } else if offset < start {
-        (start, Some("lower than earliest"))
-    } else {
-        (offset, None)
-    }
-}
-
 /// Plans the new offsets of each group, commits them with --execute, and prints them.
 pub(super) fn reset(admin: &Admin, arguments: &Arguments) -> Result<(), Ended> {
     let chosen: BTreeSet<String> = chosen(admin, arguments)?.into_iter().collect();
@@ -154,14 +143,7 @@ pub(in crate::tools) fn print_table(plans: &BTreeMap<String, Plan>) {
 
 #[cfg(test)]
 mod tests {
-    use super::{Ended, into_log, named};
-
-    #[test]
-    fn an_offset_outside_of_a_log_moves_to_its_nearer_end() {
-        assert_eq!(into_log(9, 3, 8), (8, Some("higher than latest")));
-        assert_eq!(into_log(2, 3, 8), (3, Some("lower than earliest")));
-        assert!([3, 8].iter().all(|offset| into_log(*offset, 3, 8) == (*offset, None)));
-    }
+    use super::{Ended, named};
 
     #[test]
     fn partitions_follow_the_topic_after_a_colon() {

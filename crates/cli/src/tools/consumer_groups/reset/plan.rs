@@ -1,12 +1,12 @@
 //! Where offsets move to, by the option that says so.
 
 use super::super::{Ended, print_error};
-use super::{Plan, into_log, sheet};
+use super::{Plan, sheet};
 use crate::connection::Trouble;
 use crate::output;
 use crate::text;
 use crate::when;
-use ottla_client::admin::LogOffsets;
+use ottla_client::admin::{Correction, Positions};
 use ottla_client::{Admin, At, Partitions, RequestError, Topic, TopicPartition, Wait};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -37,14 +37,14 @@ pub(in crate::tools) fn plan(
     committed: impl FnOnce() -> Result<Plan, Ended>,
 ) -> Result<Plan, Ended> {
     match scenario {
-        Scenario::Offset(offset) => within(admin, places.iter().map(|place| (place.clone(), offset)).collect()),
+        Scenario::Offset(offset) => at(admin, places, At::Offset(offset)),
         Scenario::Earliest => at(admin, places, At::Earliest),
         Scenario::Latest => at(admin, places, At::Latest),
         Scenario::Shift(by) => shifted(admin, &committed()?, places, by),
-        Scenario::Datetime(text) => at_time(admin, places, when::datetime(text).map_err(Ended::Failed)?),
+        Scenario::Datetime(text) => at(admin, places, At::Time(when::datetime(text).map_err(Ended::Failed)?)),
         Scenario::Duration(text) => {
             let ago = when::duration(text).map_err(Ended::Failed)?;
-            at_time(admin, places, when::now_ms().saturating_sub(ago))
+            at(admin, places, At::Time(when::now_ms().saturating_sub(ago)))
         }
         Scenario::File { path, is_only_group } => from_file(admin, group, path, is_only_group.then_some(group)),
         Scenario::Current => current(admin, &committed()?, places),
@@ -82,38 +82,10 @@ fn wrapped(error: RequestError) -> Ended {
     }
 }
 
-/// The offset of each partition at a place, None if no record is that late.
-fn found(admin: &Admin, places: &Partitions, at: At) -> Result<BTreeMap<TopicPartition, Option<i64>>, Ended> {
-    check(admin, places)?;
-    let mut found = BTreeMap::new();
-    for (place, offset) in admin.describe(LogOffsets::of(places.iter().cloned(), at)).wait()? {
-        found.insert(place, offset.map_err(wrapped)?.map(|found| found.offset));
-    }
-    Ok(found)
-}
-
-/// The first or the last offset of each partition.
+/// The offset of each partition at a place.
 fn at(admin: &Admin, places: &Partitions, at: At) -> Result<Plan, Ended> {
-    Ok(found(admin, places, at)?.into_iter().filter_map(|(place, offset)| Some((place, offset?))).collect())
-}
-
-/// The first offset at or after a time; the end where no record is that late.
-fn at_time(admin: &Admin, places: &Partitions, time: i64) -> Result<Plan, Ended> {
-    let (mut plan, mut late) = (Plan::new(), Partitions::new());
-    for (place, offset) in found(admin, places, At::Time(time))? {
-        match offset {
-            Some(offset) => drop(plan.insert(place, offset)),
-            None => {
-                output::line(format_args!(
-                    "\nWarn: Partition {} from topic {} is empty. Falling back to latest known offset.",
-                    place.partition, place.topic
-                ));
-                late.insert(place);
-            }
-        }
-    }
-    plan.extend(at(admin, &late, At::Latest)?);
-    Ok(plan)
+    check(admin, places)?;
+    planned(admin, Positions::of(places.iter().map(|place| (place.clone(), at))))
 }
 
 fn shifted(admin: &Admin, committed: &Plan, places: &Partitions, by: i64) -> Result<Plan, Ended> {
@@ -154,18 +126,30 @@ fn from_file(admin: &Admin, group: &str, file: &str, only: Option<&str>) -> Resu
 
 /// The offsets wanted, moved into what the logs hold.
 fn within(admin: &Admin, wanted: Plan) -> Result<Plan, Ended> {
-    let places: Partitions = wanted.keys().cloned().collect();
-    let (starts, ends) = (at(admin, &places, At::Earliest)?, at(admin, &places, At::Latest)?);
+    check(admin, &wanted.keys().cloned().collect())?;
+    planned(admin, Positions::of(wanted.into_iter().map(|(place, offset)| (place, At::Offset(offset)))))
+}
+
+/// Finds the offsets, and warns of each partition that does not have the wanted place.
+fn planned(admin: &Admin, wanted: Positions) -> Result<Plan, Ended> {
     let mut plan = Plan::new();
-    for (place, offset) in wanted {
-        let (start, end) = (starts.get(&place).copied().unwrap_or(offset), ends.get(&place).copied().unwrap_or(offset));
-        let (moved, side) = into_log(offset, start, end);
-        if let Some(side) = side {
+    for (place, planned) in admin.describe(wanted).wait().map_err(wrapped)? {
+        let moved = |offset: i64, side: &str| {
             output::note(format_args!(
-                "WARN New offset ({offset}) is {side} offset for topic partition {place}. Value will be set to {moved}."
+                "WARN New offset ({offset}) is {side} offset for topic partition {place}. Value will be set to {}.",
+                planned.offset
             ));
+        };
+        match planned.correction {
+            Some(Correction::BehindEnd(offset)) => moved(offset, "higher than latest"),
+            Some(Correction::BeforeStart(offset)) => moved(offset, "lower than earliest"),
+            Some(Correction::NoRecordThatLate) => output::line(format_args!(
+                "\nWarn: Partition {} from topic {} is empty. Falling back to latest known offset.",
+                place.partition, place.topic
+            )),
+            None => {}
         }
-        plan.insert(place, moved);
+        plan.insert(place, planned.offset);
     }
     Ok(plan)
 }

@@ -5,7 +5,6 @@ mod arguments;
 mod change;
 mod describe;
 mod inspect;
-mod log;
 mod redrive;
 
 pub(crate) use arguments::Arguments;

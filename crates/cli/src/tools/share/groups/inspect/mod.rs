@@ -2,13 +2,14 @@
 
 mod reason;
 
-use super::log::Log;
 use super::settings;
 use crate::failure::Failure;
 use crate::output;
 use crate::tools::consumer_groups::rows::{line, width};
 use crate::when::now_ms;
-use ottla_client::admin::{GroupDescription, ShareGroup, ShareOffset, ShareOffsets, ShareRange, ShareState};
+use ottla_client::admin::{
+    GroupDescription, RangeReader, ShareGroup, ShareOffset, ShareOffsets, ShareRange, ShareState,
+};
 use ottla_client::{Client, Record, RequestError, TopicPartition, Wait};
 use ottla_wire::error::ErrorCode;
 use reason::{First, Queue, Rules, age, is_finished};
@@ -25,7 +26,7 @@ pub(super) fn print(client: &Client, name: &str, timeout: Duration) -> Result<()
     let group = admin.describe(ShareGroup::named(name)).wait()?;
     let offsets = admin.describe(ShareOffsets::of(name)).wait()?;
     let rules = Rules::read(&permitted(settings(&admin, name))?.unwrap_or_default());
-    let mut log = Log::open(client, timeout)?;
+    let mut log = RangeReader::open(&admin, timeout).wait()?;
     let (mut rows, mut sentences) = (Vec::new(), Vec::new());
     for (place, offset) in offsets {
         let queue = look(client, &mut log, &group, (&place, offset))?;
@@ -51,7 +52,7 @@ pub(super) fn print(client: &Client, name: &str, timeout: Duration) -> Result<()
 
 fn look(
     client: &Client,
-    log: &mut Log,
+    log: &mut RangeReader,
     group: &GroupDescription,
     (place, offset): (&TopicPartition, ShareOffset),
 ) -> Result<Queue, Failure> {
@@ -61,9 +62,10 @@ fn look(
     let Some(start) = offset.start else { return Ok(queue) };
     let state = ShareState::of(&group.name, offset.topic_id, place.clone());
     queue.ranges = permitted(client.admin().describe(state).wait())?;
-    let (extent, ranges) = (log.extent(place)?, queue.ranges.as_deref().unwrap_or_default());
-    queue.stable_end = log.stable_end(place)?;
-    queue.first = log.scan(place, start.max(extent.start)..extent.end, |record| first_unfinished(ranges, record))?;
+    let (extent, ranges) = (log.extent(place).wait()?, queue.ranges.as_deref().unwrap_or_default());
+    queue.stable_end = log.stable_end(place).wait()?;
+    queue.first =
+        log.scan(place, start.max(extent.start)..extent.end, &mut |record| first_unfinished(ranges, record)).wait()?;
     Ok(queue)
 }
 

@@ -1,8 +1,8 @@
 //! Dead letters (KIP-1191), and the records that they stand for.
 
-use crate::failure::Failure;
-use crate::tools::share::groups::log::Log;
-use ottla_client::{Record, TopicPartition};
+use crate::admin::topics::ranges::{RangeError, RangeReader};
+use crate::consume::Record;
+use crate::partition::TopicPartition;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::{ControlFlow, Range};
 
@@ -80,21 +80,24 @@ pub(super) fn header<'r>(record: &Record<'r>, name: &str) -> Option<&'r str> {
 }
 
 /// Reads those of the records at `offsets` that the partition still holds, within its `extent`.
-pub(super) fn originals(
-    log: &mut Log,
+pub(super) async fn originals(
+    log: &mut RangeReader,
     place: &TopicPartition,
     offsets: &BTreeSet<i64>,
     extent: Range<i64>,
-) -> Result<BTreeMap<Origin, Content>, Failure> {
+) -> Result<BTreeMap<Origin, Content>, RangeError> {
     let held: Vec<i64> = offsets.iter().copied().filter(|offset| extent.contains(offset)).collect();
     let mut found = BTreeMap::new();
-    for near in held.chunk_by(|before, after| after - before <= GAP_MAX) {
-        log.scan(place, near[0]..near[near.len() - 1] + 1, |record| {
+    let near = held.chunk_by(|before, after| after - before <= GAP_MAX);
+    let ranges: Vec<Range<i64>> = near.map(|near| near[0]..near[near.len() - 1] + 1).collect();
+    for range in ranges {
+        log.scan(place, range, &mut |record| {
             if offsets.contains(&record.offset) {
                 found.insert((place.clone(), record.offset), Content::of(&record));
             }
             ControlFlow::<()>::Continue(())
-        })?;
+        })
+        .await?;
     }
     Ok(found)
 }

@@ -1,0 +1,76 @@
+//! The dead letters of a share group (KIP-1191), whose records can be sent back.
+
+mod letter;
+mod outcome;
+mod redrive;
+
+pub use outcome::{NotSent, RedriveError, SentBack, WhyNotSent};
+
+use crate::admin::Admin;
+use redrive::{Mode, Redrive};
+use std::time::Duration;
+
+/// How long a partition may take to yield its next record, unless the caller says otherwise.
+const TIMEOUT: Duration = Duration::from_secs(30);
+
+/// The dead letters of one share group that were not sent back yet.
+#[derive(Clone, Debug)]
+pub struct DeadLetters {
+    group: String,
+    to: Option<String>,
+    timeout: Duration,
+}
+
+impl DeadLetters {
+    /// The dead letters of this share group.
+    pub fn of(group: impl Into<String>) -> DeadLetters {
+        DeadLetters { group: group.into(), to: None, timeout: TIMEOUT }
+    }
+
+    /// Sends the records to this topic instead of the partitions that they come from.
+    #[must_use]
+    pub fn to(self, topic: impl Into<String>) -> DeadLetters {
+        DeadLetters { to: Some(topic.into()), ..self }
+    }
+
+    /// Sets how long a partition may take to yield its next record.
+    #[must_use]
+    pub fn timeout(self, timeout: Duration) -> DeadLetters {
+        DeadLetters { timeout, ..self }
+    }
+
+    /// Returns what [`send_back`](DeadLetters::send_back) would do, and writes nothing.
+    ///
+    /// # Errors
+    /// The group has no dead letter topic, a record has no topic to go to, or brokers refuse.
+    pub async fn preview(
+        &self,
+        admin: &Admin,
+        not_sent: &mut (dyn FnMut(NotSent) + Send),
+    ) -> Result<Vec<SentBack>, RedriveError> {
+        self.run(admin, Mode::Preview, not_sent).await
+    }
+
+    /// Sends the record of each letter back once, and shows `not_sent` the letters that it leaves out. If the future is dropped
+    /// or the process is killed, the next call continues.
+    ///
+    /// # Errors
+    /// As for [`preview`](DeadLetters::preview), or a transaction fails.
+    pub async fn send_back(
+        &self,
+        admin: &Admin,
+        not_sent: &mut (dyn FnMut(NotSent) + Send),
+    ) -> Result<Vec<SentBack>, RedriveError> {
+        self.run(admin, Mode::Send, not_sent).await
+    }
+
+    async fn run(
+        &self,
+        admin: &Admin,
+        mode: Mode,
+        not_sent: &mut (dyn FnMut(NotSent) + Send),
+    ) -> Result<Vec<SentBack>, RedriveError> {
+        let wanted = redrive::Wanted { group: &self.group, to: self.to.as_deref(), timeout: self.timeout, mode };
+        Box::pin(Redrive::run(admin, wanted, not_sent)).await
+    }
+}

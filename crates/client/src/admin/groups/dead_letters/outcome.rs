@@ -1,0 +1,80 @@
+//! What has come of sending dead letters back.
+
+use crate::admin::topics::ranges::RangeError;
+use crate::cluster::RequestError;
+use crate::partition::TopicPartition;
+use std::fmt;
+
+/// A record that was sent back so often is only listed.
+pub(super) const COUNT_MAX: u32 = 3;
+
+/// Records that went to one topic.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct SentBack {
+    /// The topic.
+    pub topic: String,
+    /// How many records went there.
+    pub records: i64,
+    /// Other groups that have offsets of the topic and so get the records a second time, as far as the user may see them.
+    pub other_readers: Vec<String>,
+}
+
+/// A letter whose record is not sent back.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct NotSent {
+    /// Where the letter is: `dlq.jobs-0@17`.
+    pub letter: String,
+    /// The partition of its record.
+    pub place: TopicPartition,
+    /// The offset of its record.
+    pub offset: i64,
+    /// The reason.
+    pub why: WhyNotSent,
+}
+
+/// Why the record of a letter is not sent back.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum WhyNotSent {
+    /// An earlier letter stands for the same record.
+    Repeated,
+    /// The record is deleted, and the letter holds no copy.
+    Gone,
+    /// The record has failed again after each of several redrives.
+    TooOften,
+}
+
+/// Why dead letters cannot be sent back. Those that were sent before stay sent.
+#[derive(Debug, thiserror::Error)]
+pub enum RedriveError {
+    /// The group with this id has no such setting.
+    #[error("The group {0} has no dead letter topic (errors.deadletterqueue.topic.name).")]
+    NoTopic(String),
+    /// The group's setting names this topic.
+    #[error("The dead letter topic {0} does not exist.")]
+    UnknownTopic(String),
+    /// The caller has named this topic as the target.
+    #[error("The topic {0} does not exist.")]
+    UnknownTarget(String),
+    /// The records came from this partition.
+    #[error("Dead letters name {0}, which does not exist")]
+    UnknownOrigin(TopicPartition),
+    /// A broker refuses or does not answer.
+    #[error(transparent)]
+    Request(#[from] RequestError),
+    /// Letters or records cannot be read.
+    #[error(transparent)]
+    Read(#[from] RangeError),
+    /// The producer or its transaction has failed.
+    #[error("The redrive has stopped, and a new run continues it: {0}")]
+    Write(Box<dyn std::error::Error + Send + Sync>),
+}
+
+impl fmt::Display for WhyNotSent {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            WhyNotSent::Repeated => f.write_str("an earlier letter stands for the same record"),
+            WhyNotSent::Gone => f.write_str("the record is gone, and the letter holds no copy"),
+            WhyNotSent::TooOften => write!(f, "it was sent back {COUNT_MAX} times already"),
+        }
+    }
+}
