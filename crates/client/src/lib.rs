@@ -14,6 +14,7 @@ pub mod consume;
 pub mod data;
 mod follow;
 pub mod group;
+pub mod identity;
 mod partition;
 mod produce;
 #[cfg(test)]

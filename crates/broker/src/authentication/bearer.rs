@@ -1,22 +1,15 @@
 //! Server side of OAUTHBEARER: validates an identity provider's tokens and extracts their subject (KIP-255, KIP-768).
 
-mod keys;
-mod provider;
-mod token;
-
 use super::error::SecurityError;
 use crate::cx::Cx;
-use keys::KeySet;
+use ottla_client::identity::{self, Expected, KeySet, Pace, Provider, Signature};
 use ottla_host::http::HttpEndpoint;
 use ottla_wire::sasl::jaas::LoginModule;
 use ottla_wire::sasl::server::Bearer;
 use ottla_wire::sasl::{ALLOWED_URLS, Secret};
-use provider::Pace;
-pub(crate) use provider::Provider;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
-use token::{Expected, Signature};
 
 /// Checks tokens by the keys of `sasl.oauthbearer.jwks.endpoint.url`; older releases have it in the package `secured`.
 const VALIDATORS: [&str; 2] = [
@@ -117,9 +110,9 @@ impl Validator {
             }
             Keys::Provider(provider) => provider.keys()?,
         };
-        let checked = token::check(token.reveal(), &keys, &self.expected, cx.wall());
+        let checked = identity::check(token.reveal(), &keys, &self.expected, cx.wall());
         if let (Err(_), Keys::Provider(provider)) = (&checked, &self.keys)
-            && token::key_id(token.reveal()).is_some_and(|id| !keys.has(&id))
+            && identity::key_id(token.reveal()).is_some_and(|id| !keys.has(&id))
         {
             provider.look_for_new(cx.monotonic());
         }

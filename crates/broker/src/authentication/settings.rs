@@ -1,8 +1,9 @@
 //! A listener's security requirements and SASL settings (`sasl.*`, `listener.name.<listener>.<mechanism>.*`).
 
 use super::Encryption;
-use super::bearer::{Provider, Validator};
+use super::bearer::Validator;
 use super::error::SecurityError;
+use ottla_client::identity::Provider;
 use ottla_host::Host;
 use ottla_metadata::BrokerConfig;
 use ottla_metadata::settings::Listener;

@@ -8,7 +8,7 @@ use serde::Deserialize;
 
 /// Keys by which tokens may be signed.
 #[derive(Default, Debug)]
-pub(super) struct KeySet(Vec<Key>);
+pub struct KeySet(Vec<Key>);
 
 #[derive(Debug)]
 struct Key {
@@ -75,7 +75,10 @@ struct WrittenSet {
 
 impl KeySet {
     /// Reads a key set. Keys of unknown kinds, and those for encryption, are left out.
-    pub(super) fn parse(bytes: &[u8]) -> Result<KeySet, String> {
+    ///
+    /// # Errors
+    /// The bytes are no key set.
+    pub fn parse(bytes: &[u8]) -> Result<KeySet, String> {
         let set: WrittenSet = serde_json::from_slice(bytes).map_err(|error| error.to_string())?;
         let written = set.keys.into_iter().filter_map(|key| serde_json::from_value::<Written>(key).ok());
         let signing = written.filter(|key| key.usage.as_deref().is_none_or(|usage| usage == "sig"));
@@ -88,7 +91,7 @@ impl KeySet {
     }
 
     /// Returns whether there is a key with this id.
-    pub(super) fn has(&self, id: &str) -> bool {
+    pub fn has(&self, id: &str) -> bool {
         self.0.iter().any(|key| key.id.as_deref() == Some(id))
     }
 

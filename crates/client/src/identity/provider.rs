@@ -2,7 +2,7 @@
 //! previous keys stay valid while the provider is down.
 
 use super::keys::KeySet;
-use arc_swap::ArcSwapOption;
+use super::token::key_id;
 use ottla_host::http::HttpEndpoint;
 use ottla_host::{Host, Monotonic};
 use parking_lot::Mutex;
@@ -17,13 +17,13 @@ const HURRIED_EVERY: Duration = Duration::from_secs(10);
 
 /// When keys are fetched.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Pace {
+pub struct Pace {
     /// `sasl.oauthbearer.jwks.endpoint.refresh.ms`.
-    pub(super) refresh: Duration,
+    pub refresh: Duration,
     /// `sasl.oauthbearer.jwks.endpoint.retry.backoff.ms`.
-    pub(super) retry: Duration,
+    pub retry: Duration,
     /// `sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms`.
-    pub(super) retry_max: Duration,
+    pub retry_max: Duration,
 }
 
 impl Pace {
@@ -37,12 +37,12 @@ impl Pace {
 }
 
 /// An identity provider.
-pub(crate) struct Provider {
+pub struct Provider {
     url: String,
     endpoint: HttpEndpoint,
     pace: Pace,
-    /// None until the first fetch that has succeeded.
-    keys: ArcSwapOption<KeySet>,
+    /// None until the first fetch that has succeeded. A leaf lock.
+    keys: Mutex<Option<Arc<KeySet>>>,
     /// Notified to trigger a fetch for an unknown key.
     wanted: Notify,
     /// Time of the last such trigger. A leaf lock.
@@ -50,35 +50,58 @@ pub(crate) struct Provider {
 }
 
 impl Provider {
-    pub(super) fn new(url: String, endpoint: HttpEndpoint, pace: Pace) -> Provider {
-        Provider { url, endpoint, pace, keys: ArcSwapOption::empty(), wanted: Notify::new(), hurried: Mutex::new(None) }
+    /// Returns a provider whose keys are at `url`. Nothing is fetched yet.
+    pub fn new(url: String, endpoint: HttpEndpoint, pace: Pace) -> Provider {
+        Provider { url, endpoint, pace, keys: Mutex::new(None), wanted: Notify::new(), hurried: Mutex::new(None) }
     }
 
     /// Returns the keys that were fetched last.
     ///
     /// # Errors
     /// No fetch has succeeded yet.
-    pub(super) fn keys(&self) -> Result<Arc<KeySet>, String> {
-        self.keys.load_full().ok_or_else(|| format!("{} has not given any keys yet", self.url))
+    pub fn keys(&self) -> Result<Arc<KeySet>, String> {
+        self.keys.lock().clone().ok_or_else(|| format!("{} has not given any keys yet", self.url))
     }
 
     /// Triggers an early fetch, because a token names an unknown key that may be new.
-    pub(super) fn look_for_new(&self, now: Monotonic) {
-        let mut hurried = self.hurried.lock();
-        if hurried.is_none_or(|last| now.since(last) >= HURRIED_EVERY) {
-            *hurried = Some(now);
+    pub fn look_for_new(&self, now: Monotonic) {
+        if self.may_hurry(now) {
             self.wanted.notify_one();
         }
     }
 
+    /// Returns the keys for a token, and fetches them first if its key is unknown. For callers that do not [`follow`](Self::follow).
+    ///
+    /// # Errors
+    /// The keys are needed and cannot be fetched.
+    pub async fn keys_for(&self, host: &Host, token: &str) -> Result<Arc<KeySet>, String> {
+        let is_due = match self.keys() {
+            Ok(keys) => key_id(token).is_some_and(|id| !keys.has(&id)) && self.may_hurry(host.clock.monotonic()),
+            Err(_) => true,
+        };
+        if is_due {
+            self.fetch(host).await.map_err(|error| format!("the keys at {} cannot be fetched: {error}", self.url))?;
+        }
+        self.keys()
+    }
+
+    fn may_hurry(&self, now: Monotonic) -> bool {
+        let mut hurried = self.hurried.lock();
+        let is_due = hurried.is_none_or(|last| now.since(last) >= HURRIED_EVERY);
+        if is_due {
+            *hurried = Some(now);
+        }
+        is_due
+    }
+
     /// Fetches the keys for the first time. A provider that is down does not stop the start, because other logins may work.
-    pub(crate) async fn begin(&self, host: &Host) {
+    pub async fn begin(&self, host: &Host) {
         self.refresh(host, 0).await;
     }
 
     /// Fetches the keys again, for as long as the broker runs.
-    pub(crate) async fn follow(self: Arc<Self>, host: Host) {
-        let mut failures = u32::from(self.keys.load().is_none());
+    pub async fn follow(self: Arc<Self>, host: Host) {
+        let mut failures = u32::from(self.keys.lock().is_none());
         loop {
             let due = host.tasks.sleep_until(host.clock.monotonic() + self.pace.pause(failures));
             tokio::select! {
@@ -119,7 +142,7 @@ impl Provider {
         if keys.is_empty() {
             return Err("its answer has no key by which tokens could be signed".to_owned());
         }
-        self.keys.store(Some(Arc::new(keys)));
+        *self.keys.lock() = Some(Arc::new(keys));
         Ok(())
     }
 }

@@ -10,21 +10,22 @@ use std::fmt::Display;
 
 /// Requirements for a valid token.
 #[derive(Debug)]
-pub(super) struct Expected {
-    pub(super) signature: Signature,
+pub struct Expected {
+    /// Whether the token is signed.
+    pub signature: Signature,
     /// Accepted audiences, of which the token must name one; empty accepts any.
-    pub(super) audiences: Vec<String>,
+    pub audiences: Vec<String>,
     /// Required issuer; None accepts any.
-    pub(super) issuer: Option<String>,
-    /// Allowed clock skew between broker and provider.
-    pub(super) skew_ms: i64,
+    pub issuer: Option<String>,
+    /// Allowed clock skew between this machine and the provider.
+    pub skew_ms: i64,
     /// Claim with the name of the user.
-    pub(super) subject: String,
+    pub subject: String,
 }
 
 /// Whether tokens are signed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Signature {
+pub enum Signature {
     /// Tokens must be signed with a key of the provider.
     Needed,
     /// Tokens are unsigned, so any client can create one.
@@ -32,7 +33,7 @@ pub(super) enum Signature {
 }
 
 /// Returns a token's bearer, or why the token is invalid.
-pub(super) fn check(token: &str, keys: &KeySet, expected: &Expected, now: WallClock) -> Result<Bearer, String> {
+pub fn check(token: &str, keys: &KeySet, expected: &Expected, now: WallClock) -> Result<Bearer, String> {
     let parts: Vec<&str> = token.split('.').collect();
     let [header, claims, signature] = parts[..] else { return Err("it does not have three parts".to_owned()) };
     let named = object(header, "header")?;
@@ -54,9 +55,14 @@ pub(super) fn check(token: &str, keys: &KeySet, expected: &Expected, now: WallCl
 }
 
 /// Returns the signing key id from a token's header.
-pub(super) fn key_id(token: &str) -> Option<String> {
+pub fn key_id(token: &str) -> Option<String> {
     let header = object(token.split('.').next()?, "header").ok()?;
     header.get("kid")?.as_str().map(str::to_owned)
+}
+
+/// Returns the claims of a token without any check. They count only after [`check`] or a broker has accepted the token.
+pub fn unchecked_claims(token: &str) -> Option<Map<String, Value>> {
+    object(token.split('.').nth(1)?, "payload").ok()
 }
 
 fn object(part: &str, what: &str) -> Result<Map<String, Value>, String> {

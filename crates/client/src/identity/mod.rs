@@ -1,0 +1,9 @@
+//! Checks the tokens of an identity provider. Brokers do so for OAUTHBEARER, and the console for OpenID Connect.
+
+mod keys;
+mod provider;
+mod token;
+
+pub use keys::KeySet;
+pub use provider::{Pace, Provider};
+pub use token::{Expected, Signature, check, key_id, unchecked_claims};
