@@ -9,6 +9,7 @@ use ottla_host::setting::Setting;
 use ottla_host::tasks::TaskHandle;
 use ottla_host::{BoxFuture, Host, Runtime};
 use ottla_messages::api::Request;
+use ottla_wire::sasl::client::Login;
 use parking_lot::Mutex;
 use std::fmt::Display;
 use std::io;
@@ -110,6 +111,14 @@ impl Client {
         self.cluster.once(route, request, self.cluster.deadline()).await
     }
 
+    /// Logs in on a new connection and closes it. Open connections outlast a password that was changed or removed.
+    ///
+    /// # Errors
+    /// The login is refused, or no broker can be reached.
+    pub async fn check_login(&self) -> Result<(), RequestError> {
+        self.cluster.open(&Route::Any, self.cluster.deadline()).await.map(drop)
+    }
+
     /// Flushes every producer, leaves every group and closes the connections. Errors of producers are found by their own
     /// `close`.
     pub async fn close(&self) {
@@ -145,6 +154,7 @@ pub struct Config {
     sources: Vec<Source>,
     host: Option<Host>,
     connect_timeout: Option<Duration>,
+    login: Option<Login>,
 }
 
 impl Config {
@@ -170,6 +180,13 @@ impl Config {
         let mut given = Given::default();
         given.set(name, value);
         self.sources.push(Source::Values(given));
+        self
+    }
+
+    /// Logs in as this user, in place of the `sasl.*` settings, for a server that acts for its users. After the first login
+    /// by SCRAM, the client keeps the keys derived from the password and drops the password.
+    pub fn login(mut self, login: Login) -> Config {
+        self.login = Some(login);
         self
     }
 
@@ -207,7 +224,11 @@ impl Config {
         let given = given.resolved().map_err(SourceError::from)?;
         let given = with_pem_files(given, &*host.disk)?;
         let settings = Settings::check(admin::ROWS, &given)?;
-        let security = Security::read_with(&|name| given.text(name).map(str::to_owned), &java)?;
+        let find = |name: &str| given.text(name).map(str::to_owned);
+        let security = match self.login {
+            Some(login) => Security::read_for(&find, &login)?,
+            None => Security::read_with(&find, &java)?,
+        };
         let life = Arc::new(Life { given, users: Mutex::default(), refreshing: Mutex::default(), runtime });
         let cluster = Arc::new(Cluster::new(host, &settings, security)?);
         let deadline = self.connect_timeout.map_or_else(|| cluster.deadline(), |timeout| cluster.now() + timeout);

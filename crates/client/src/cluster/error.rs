@@ -53,6 +53,12 @@ impl RequestError {
         }
     }
 
+    /// Whether a broker was reached and has refused the login.
+    #[must_use]
+    pub fn is_login_refused(&self) -> bool {
+        matches!(self, RequestError::Unreachable(error) if matches!(**error, OpenError::Login { .. }))
+    }
+
     /// Whether a broker was reached, but the login, a certificate or the protocol was refused.
     pub(crate) fn is_refused_connection(&self) -> bool {
         matches!(self, RequestError::Unreachable(_)) && !self.may_pass()

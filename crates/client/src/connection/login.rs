@@ -47,6 +47,9 @@ impl Connection {
             match exchange.step(&response.auth_bytes).map_err(|error| refused(error.to_string()))? {
                 Some(next) => token = next,
                 None => {
+                    if let (Credentials::OfUser(login), Some(derived)) = (credentials, exchange.into_derived()) {
+                        *login.lock() = derived;
+                    }
                     let lifetime = u64::try_from(response.session_lifetime_ms).ok().filter(|ms| *ms > 0);
                     return Ok(lifetime.map(Duration::from_millis));
                 }
@@ -58,6 +61,7 @@ impl Connection {
     async fn login(&self, credentials: &Credentials, deadline: Monotonic) -> Result<Login, OpenError> {
         let tokens = match credentials {
             Credentials::Given(login) => return Ok(login.clone()),
+            Credentials::OfUser(login) => return Ok(login.lock().clone()),
             Credentials::Fetched(tokens) => tokens,
         };
         let peer = self.peer.clone();

@@ -10,6 +10,7 @@ use ottla_host::tls::{ClientTls, Renewed, TlsError, TlsSettings};
 use ottla_wire::sasl::client::Login;
 use ottla_wire::sasl::jaas::{JaasError, LoginModule};
 use ottla_wire::sasl::{ALLOWED_URLS, Mechanism, Secret};
+use parking_lot::Mutex;
 use std::fmt;
 use std::sync::Arc;
 
@@ -30,6 +31,8 @@ pub struct Security {
 pub(super) enum Credentials {
     /// A name and a password of the settings.
     Given(Login),
+    /// The login of a user, whose password is replaced by its derived keys after the first exchange. A leaf lock.
+    OfUser(Arc<Mutex<Login>>),
     /// A token that is fetched when it is needed.
     Fetched(Arc<Tokens>),
 }
@@ -38,6 +41,7 @@ impl Credentials {
     fn mechanism(&self) -> Mechanism {
         match self {
             Credentials::Given(login) => login.mechanism(),
+            Credentials::OfUser(login) => login.lock().mechanism(),
             Credentials::Fetched(_) => Mechanism::OauthBearer,
         }
     }
@@ -47,7 +51,7 @@ impl fmt::Debug for Credentials {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Credentials::Given(login) => login.fmt(f),
-            Credentials::Fetched(_) => f.write_str(self.mechanism().name()),
+            Credentials::OfUser(_) | Credentials::Fetched(_) => f.write_str(self.mechanism().name()),
         }
     }
 }
@@ -106,6 +110,22 @@ impl Security {
     /// # Errors
     /// A value that this client cannot keep to.
     pub fn read(find: Lookup<'_>) -> Result<Security, SecurityError> {
+        Security::read_but_login(find, &login)
+    }
+
+    /// Like [`Security::read`], with the login of a user in place of the `sasl.*` settings.
+    pub(crate) fn read_for(find: Lookup<'_>, user: &Login) -> Result<Security, SecurityError> {
+        let security =
+            Security::read_but_login(find, &|_| Ok(Credentials::OfUser(Arc::new(Mutex::new(user.clone())))))?;
+        // Without SASL, the requests would be made as somebody else.
+        let reason = "needs security.protocol=SASL_SSL or SASL_PLAINTEXT".to_owned();
+        if security.login.is_some() { Ok(security) } else { Err(SecurityError::Token { setting: "the login", reason }) }
+    }
+
+    fn read_but_login(
+        find: Lookup<'_>,
+        login: &dyn Fn(Lookup<'_>) -> Result<Credentials, SecurityError>,
+    ) -> Result<Security, SecurityError> {
         let given = |name: &str| find(name).map(|text| text.trim().to_owned()).filter(|text| !text.is_empty());
         let protocol = given("security.protocol").unwrap_or_else(|| "PLAINTEXT".to_owned()).to_uppercase();
         let (has_tls, has_sasl) = match protocol.as_str() {

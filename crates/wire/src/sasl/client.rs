@@ -6,6 +6,7 @@ use super::{Mechanism, Secret, bearer, plain};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use ctutils::CtEq;
+use std::fmt;
 
 /// Most iterations that a server can make a client compute: a thousand times as many as Kafka stores by default.
 const ITERATIONS_ACCEPTED: u32 = 4_096_000;
@@ -33,11 +34,34 @@ pub enum Login {
         /// The user is the id of a delegation token.
         is_token: bool,
     },
+    /// By SCRAM, without the password.
+    Derived {
+        /// Name of the user.
+        user: String,
+        /// What an earlier exchange has derived from the password.
+        keys: DerivedKeys,
+    },
     /// By OAUTHBEARER.
     Bearer(
         /// The token.
         Secret,
     ),
+}
+
+/// The keys of a password for one salt. They log in until the password is set again, and do not reveal it.
+#[derive(Clone, PartialEq, Eq)]
+pub struct DerivedKeys {
+    mechanism: ScramMechanism,
+    salt: Vec<u8>,
+    iterations: u32,
+    client_key: Vec<u8>,
+    server_key: Vec<u8>,
+}
+
+impl fmt::Debug for DerivedKeys {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("[hidden]")
+    }
 }
 
 impl Login {
@@ -47,6 +71,7 @@ impl Login {
         match self {
             Login::Plain { .. } => Mechanism::Plain,
             Login::Scram { mechanism, .. } => Mechanism::Scram(*mechanism),
+            Login::Derived { keys, .. } => Mechanism::Scram(keys.mechanism),
             Login::Bearer(_) => Mechanism::OauthBearer,
         }
     }
@@ -67,6 +92,9 @@ pub enum ServerError {
     /// It wants more work than a client should do.
     #[error("the server asks for {0} iterations")]
     Iterations(u32),
+    /// It has another salt than the derived keys.
+    #[error("the password has been changed or removed since the first login")]
+    Changed,
 }
 
 /// An exchange of a client.
@@ -74,6 +102,8 @@ pub enum ServerError {
 pub struct Exchange {
     login: Login,
     state: State,
+    /// The keys of SCRAM, once the server has named its salt.
+    keys: Option<DerivedKeys>,
 }
 
 #[derive(Debug)]
@@ -96,17 +126,18 @@ impl Exchange {
     /// Begins an exchange; returns it with the first token. `nonce` is fresh, printable and without a comma.
     #[must_use]
     pub fn begin(login: Login, nonce: &str) -> (Exchange, Vec<u8>) {
+        let scram = |user: &str, extension: &str| {
+            let bare = format!("n={},r={nonce}{extension}", escaped(user));
+            let first = format!("n,,{bare}").into_bytes();
+            (State::ScramFirst { nonce: nonce.to_owned(), bare }, first)
+        };
         let (state, first) = match &login {
             Login::Plain { user, password } => (State::Sent, plain::message(user, password)),
             Login::Bearer(token) => (State::Sent, bearer::message(token)),
-            Login::Scram { user, is_token, .. } => {
-                let extension = if *is_token { ",tokenauth=true" } else { "" };
-                let bare = format!("n={},r={nonce}{extension}", escaped(user));
-                let first = format!("n,,{bare}").into_bytes();
-                (State::ScramFirst { nonce: nonce.to_owned(), bare }, first)
-            }
+            Login::Scram { user, is_token: true, .. } => scram(user, ",tokenauth=true"),
+            Login::Scram { user, is_token: false, .. } | Login::Derived { user, .. } => scram(user, ""),
         };
-        (Exchange { login, state }, first)
+        (Exchange { login, state, keys: None }, first)
     }
 
     /// Takes what the server has sent. Returns the next token; None if the exchange is complete.
@@ -131,9 +162,32 @@ impl Exchange {
         }
     }
 
+    /// Returns the login of a complete exchange without its password, if SCRAM has derived keys from one. A delegation token
+    /// has none, because a broker may salt it anew for each login.
+    #[must_use]
+    pub fn into_derived(self) -> Option<Login> {
+        match self.login {
+            Login::Scram { user, is_token: false, .. } => Some(Login::Derived { user, keys: self.keys? }),
+            Login::Scram { .. } | Login::Plain { .. } | Login::Derived { .. } | Login::Bearer(_) => None,
+        }
+    }
+
+    /// Returns the keys for the server's salt.
+    fn keys(&self, salt: &[u8], iterations: u32) -> Result<DerivedKeys, ServerError> {
+        match &self.login {
+            Login::Scram { mechanism, password, .. } => {
+                let salted = mechanism.salted(password.reveal(), salt, iterations);
+                let (client_key, server_key) = (mechanism.client_key(&salted), mechanism.server_key(&salted));
+                Ok(DerivedKeys { mechanism: *mechanism, salt: salt.to_vec(), iterations, client_key, server_key })
+            }
+            Login::Derived { keys, .. } if keys.salt == salt && keys.iterations == iterations => Ok(keys.clone()),
+            Login::Derived { .. } => Err(ServerError::Changed),
+            Login::Plain { .. } | Login::Bearer(_) => Err(ServerError::Unreadable),
+        }
+    }
+
     /// Returns the signature that the server has to send, and the last message.
-    fn prove(&self, nonce: &str, bare: &str, challenge: &[u8]) -> Result<(Vec<u8>, Vec<u8>), ServerError> {
-        let Login::Scram { mechanism, password, .. } = &self.login else { return Err(ServerError::Unreadable) };
+    fn prove(&mut self, nonce: &str, bare: &str, challenge: &[u8]) -> Result<(Vec<u8>, Vec<u8>), ServerError> {
         let first = ServerFirst::parse(challenge).ok_or(ServerError::Unreadable)?;
         if !first.nonce.starts_with(nonce) || first.nonce.len() == nonce.len() {
             return Err(ServerError::Unproven);
@@ -141,12 +195,12 @@ impl Exchange {
         if first.iterations > ITERATIONS_ACCEPTED {
             return Err(ServerError::Iterations(first.iterations));
         }
-        let salted = mechanism.salted(password.reveal(), &first.salt, first.iterations);
+        let keys = self.keys(&first.salt, first.iterations)?;
+        let DerivedKeys { mechanism, client_key, server_key, .. } = self.keys.insert(keys);
         let without_proof = format!("{NO_BINDING},r={}", first.nonce);
         let signed = [bare.as_bytes(), challenge, without_proof.as_bytes()].join(&b',');
-        let client_key = mechanism.client_key(&salted);
-        let proof = xor(&client_key, &mechanism.hmac(&mechanism.hash(&client_key), &signed));
-        let signature = mechanism.hmac(&mechanism.server_key(&salted), &signed);
+        let proof = xor(client_key, &mechanism.hmac(&mechanism.hash(client_key), &signed));
+        let signature = mechanism.hmac(server_key, &signed);
         Ok((signature, format!("{without_proof},p={}", BASE64_STANDARD.encode(proof)).into_bytes()))
     }
 }
