@@ -25,4 +25,4 @@ mod watched;
 pub use authentication::SecurityError;
 pub use broker::{Broker, StartError};
 pub use cluster::{HomeError, MetadataError};
-pub use outgoing::OutgoingError;
+pub use outgoing::{OutgoingError, client_settings};

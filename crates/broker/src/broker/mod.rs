@@ -38,6 +38,7 @@ use ottla_metadata::Delta;
 use ottla_metadata::lifecycle::Phase;
 use ottla_metadata::{BrokerConfig, Image};
 use ottla_raft::state::ids::ReplicaKey;
+use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::atomic::Ordering;
@@ -400,6 +401,16 @@ impl Broker {
     #[must_use]
     pub fn addresses(&self) -> &[(Arc<str>, SocketAddr)] {
         &self.addresses
+    }
+
+    /// Returns [`outgoing::client_settings`] with the port that the listener really has, for clients in this process.
+    #[must_use]
+    pub fn own_client_settings(&self) -> Option<BTreeMap<String, String>> {
+        let config = self.server.cx.config();
+        let endpoints = told(config, &self.addresses, ListenerKind::Broker);
+        let own = endpoints.iter().find(|endpoint| endpoint.listener == config.inter_broker_listener)?;
+        let host = if own.host.is_empty() { "localhost" } else { &own.host };
+        Some(outgoing::settings_toward(config, host, own.port))
     }
 
     /// Hands over this broker's leaderships, if there are other brokers and a controller.
