@@ -12,7 +12,7 @@ mod stores;
 mod stream;
 mod verify;
 
-pub use authority::{Authority, Certified};
+pub use authority::{Authority, Certified, certified_hosts};
 pub use endpoint::{ClientTls, ServerTls};
 pub use error::{TlsError, refusal};
 pub use p521::is_signed_by_es512;

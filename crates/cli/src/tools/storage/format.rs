@@ -42,6 +42,14 @@ pub(super) struct Arguments {
     add_scram: Vec<String>,
 }
 
+/// What the first controllers of a cluster begin with.
+pub(crate) struct Founding {
+    /// The voters, as `--initial-controllers` takes them.
+    pub(crate) voters: String,
+    /// The first user, as `--add-scram` takes it.
+    pub(crate) user: String,
+}
+
 /// Formats the directories of a starting broker, a cluster of one, if every one of them is empty; whether it did.
 pub(crate) fn format_if_empty(host: &Host, config: &BrokerConfig) -> Result<bool, Failure> {
     for dir in directories(config) {
@@ -68,11 +76,19 @@ pub(crate) fn format_if_empty(host: &Host, config: &BrokerConfig) -> Result<bool
     Ok(true)
 }
 
-/// Formats the directories of a new cluster of one node. `user` is an argument as `--add-scram` takes it.
-pub(crate) fn format_with_user(host: &Host, config: &BrokerConfig, user: &str) -> Result<(), Failure> {
-    let mut plan = plan(config, format::random_uuid(&*host.chance).to_string());
-    plan.quorum = Quorum::Standalone(endpoints(config));
-    plan.records = vec![credentials::record(&*host.chance, user)?];
+/// Formats the directories of a node. Without `founding`, the node joins controllers that exist.
+pub(crate) fn format_node(
+    host: &Host,
+    config: &BrokerConfig,
+    cluster_id: &str,
+    founding: Option<&Founding>,
+) -> Result<(), Failure> {
+    let mut plan = plan(config, cluster_id.to_owned());
+    plan.quorum = Quorum::Joining;
+    if let Some(Founding { voters, user }) = founding {
+        plan.quorum = Quorum::Initial(voters::parse(voters, config)?);
+        plan.records = vec![credentials::record(&*host.chance, user)?];
+    }
     carry_out(host, &plan).map(drop)
 }
 

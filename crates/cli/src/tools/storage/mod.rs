@@ -5,7 +5,7 @@ mod format;
 mod info;
 mod voters;
 
-pub(crate) use format::{format_if_empty, format_with_user};
+pub(crate) use format::{Founding, format_if_empty, format_node};
 
 use super::features::{print_dependencies, print_mapping};
 use crate::configuration;

@@ -1,0 +1,88 @@
+//! The properties files of a secured node and of its administrator.
+
+use super::roster::{Machine, Roster};
+use std::fmt::Write as _;
+use std::path::Path;
+
+/// Returns a `server.properties`. `prefix` begins each path.
+pub(super) fn server(roster: &Roster, machine: &Machine, prefix: &str) -> String {
+    let (id, address) = (machine.id, &machine.address);
+    let (mut roles, mut listeners) = ("broker", vec![("CLIENTS", address.clients()), ("BROKERS", address.brokers())]);
+    if machine.is_controller {
+        roles = "broker,controller";
+        listeners.push(("CONTROLLER", address.controller()));
+    }
+    let port = |at: &str| at.rsplit(':').next().unwrap_or_default().to_owned();
+    let bound: Vec<String> = listeners.iter().map(|(name, at)| format!("{name}://:{}", port(at))).collect();
+    let advertised: Vec<String> = listeners.iter().map(|(name, at)| format!("{name}://{at}")).collect();
+    let controllers: Vec<String> = roster.controllers().map(|controller| controller.address.controller()).collect();
+    let (bound, advertised, controllers) = (bound.join(","), advertised.join(","), controllers.join(","));
+    let replication = replication(roster, machine);
+    format!(
+        "process.roles={roles}
+node.id={id}
+listeners={bound}
+advertised.listeners={advertised}
+listener.security.protocol.map=CLIENTS:SASL_SSL,BROKERS:SSL,CONTROLLER:SSL
+inter.broker.listener.name=BROKERS
+controller.listener.names=CONTROLLER
+controller.quorum.bootstrap.servers={controllers}
+log.dirs={prefix}data
+{replication}
+# Nodes know each other by certificates of ca.pem, clients log in with a password.
+ssl.keystore.type=PEM
+ssl.keystore.location={prefix}node.pem
+ssl.truststore.type=PEM
+ssl.truststore.location={prefix}ca.pem
+ssl.client.auth=required
+listener.name.clients.sasl.enabled.mechanisms=SCRAM-SHA-512
+
+# Others get their rights by `ottla acls`.
+authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
+super.users=User:admin;User:CN=node
+"
+    )
+}
+
+/// Returns the lines of a cluster that keeps serving while one node is missing, as far as it has the machines for that.
+fn replication(roster: &Roster, machine: &Machine) -> String {
+    if machine.is_in_root {
+        return String::new();
+    }
+    let (replicas, in_sync) = (roster.replicas, roster.replicas.saturating_sub(1).max(1));
+    let mut text = "\n".to_owned();
+    for topics in ["default", "offsets.topic", "transaction.state.log", "share.coordinator.state.topic"] {
+        let _ = writeln!(text, "{topics}.replication.factor={replicas}");
+    }
+    for name in ["min.insync.replicas", "transaction.state.log.min.isr", "share.coordinator.state.topic.min.isr"] {
+        let _ = writeln!(text, "{name}={in_sync}");
+    }
+    if machine.is_controller {
+        text +=
+            "# The replacement of a lost controller takes over its vote.\ncontroller.quorum.auto.join.enable=true\n";
+    }
+    text
+}
+
+/// Returns the administrator's client settings.
+pub(super) fn admin(dir: &Path, password: &str) -> String {
+    let module = "org.apache.kafka.common.security.scram.ScramLoginModule";
+    format!(
+        "security.protocol=SASL_SSL
+ssl.truststore.type=PEM
+ssl.truststore.location={}/ca.pem
+sasl.mechanism=SCRAM-SHA-512
+sasl.jaas.config={module} required username=\"admin\" password=\"{password}\";
+",
+        escaped(dir)
+    )
+}
+
+/// Returns a path as a properties file has it. Java reads those files as Latin-1.
+pub(super) fn escaped(path: &Path) -> String {
+    let escape = |unit: u16| match u8::try_from(unit) {
+        Ok(byte @ b' '..=b'~') if byte != b'\\' => char::from(byte).to_string(),
+        Ok(_) | Err(_) => format!("\\u{unit:04x}"),
+    };
+    path.to_string_lossy().encode_utf16().map(escape).collect()
+}
