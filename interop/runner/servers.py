@@ -134,6 +134,12 @@ def ottla_binary():
     return str(REPOSITORY / target / "release" / "ottla")
 
 
+def xtask() -> list[str]:
+    """Command line of `cargo xtask`. The gate has built it beside `OTTLA_BIN`."""
+    built = pathlib.Path(os.environ.get("OTTLA_BIN", "/")).absolute().parent / "xtask"
+    return [str(built)] if built.is_file() else ["cargo", "run", "--quiet", "--manifest-path", str(REPOSITORY / "xtask/Cargo.toml"), "--"]
+
+
 def cargo_profile(binary):
     """The profile of cargo that has built a server. What it has compiled is used again."""
     return {"debug": "dev", "release": "release"}.get(pathlib.Path(binary).absolute().parent.name, "gate")

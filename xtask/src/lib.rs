@@ -5,4 +5,5 @@ pub mod convert;
 pub mod definition;
 pub mod generate;
 mod names;
+pub mod package;
 pub mod soak;

@@ -2,6 +2,7 @@
 
 mod classes;
 mod dashes;
+pub(crate) mod shell;
 
 use crate::output;
 use crate::server::registry::RegistryArguments;
@@ -97,6 +98,10 @@ pub(crate) enum Command {
     ConnectStandalone(connect::StandaloneArguments),
     /// Start a schema registry from Confluent's schema-registry.properties.
     SchemaRegistry(RegistryArguments),
+    /// Make links to this program with the names of Kafka's scripts.
+    Links(shell::LinkArguments),
+    /// Print the script by which a shell completes the commands and options of this program.
+    Completions(shell::CompletionArguments),
     /// Format and inspect storage directories.
     Storage(storage::Arguments),
     /// Create, list, describe, alter and delete topics.

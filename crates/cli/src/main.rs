@@ -14,7 +14,7 @@ mod when;
 
 use arguments::{Arguments, Command};
 use failure::Failure;
-use ottla_host::real::refuse_huge_pages;
+use ottla_host::real::{refuse_huge_pages, refuse_name_plugins};
 use server::{QuickStart, Started};
 use std::ffi::OsString;
 use std::process::ExitCode;
@@ -25,6 +25,7 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 fn main() -> ExitCode {
     ottla_host::panics::abort_on_panic();
     refuse_huge_pages();
+    refuse_name_plugins();
     let arguments = match arguments::parse(std::env::args_os()) {
         Ok(arguments) => arguments,
         Err(error) => return arguments::report(&error),
@@ -50,6 +51,11 @@ fn run(arguments: Arguments) -> Result<(), Failure> {
         Some(Command::ConnectDistributed(arguments)) => server::connect::distributed(&arguments),
         Some(Command::ConnectStandalone(arguments)) => server::connect::standalone(&arguments),
         Some(Command::SchemaRegistry(arguments)) => server::registry::run(&arguments),
+        Some(Command::Links(arguments)) => arguments::shell::link(&arguments),
+        Some(Command::Completions(arguments)) => {
+            arguments::shell::complete(&arguments);
+            Ok(())
+        }
         Some(Command::Storage(storage)) => tools::storage::run(&storage),
         Some(Command::Topics(topics)) => tools::topics::run(&topics),
         Some(Command::Transactions(transactions)) => tools::transactions::run(&transactions),

@@ -10,6 +10,7 @@ mod quick;
 pub(crate) mod registry;
 mod serve;
 mod stop;
+mod systemd;
 
 pub(crate) use stop::{StopArguments, stop};
 

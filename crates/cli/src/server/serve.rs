@@ -3,6 +3,7 @@
 use super::banner::Banner;
 use super::holder::holder;
 use super::registry::Embedded;
+use super::systemd;
 use crate::failure::{Failure, While};
 use crate::tools::storage;
 use ottla_broker::{Broker, StartError};
@@ -54,6 +55,7 @@ pub(super) fn serve(config: BrokerConfig, start: &Start) -> Result<(), Failure> 
             started = Broker::start(host, config) => started.map_err(|error| explained(&error))?,
         };
         tell(&broker, start, formatted, durable);
+        systemd::notify(systemd::READY);
         // A broker that lost its metadata must not go on serving: the process ends, and says why.
         let end = async {
             tokio::select! {
@@ -69,6 +71,7 @@ pub(super) fn serve(config: BrokerConfig, start: &Start) -> Result<(), Failure> 
             Some(registry) => Box::pin(registry.serve(&broker, end)).await,
             None => end.await,
         };
+        systemd::notify(systemd::STOPPING);
         broker.stop().await;
         ended
     });

@@ -1,5 +1,8 @@
 //! The few system calls that no safe library offers. The only file of this crate that may say `unsafe`.
-#![expect(unsafe_code, reason = "sync_file_range and open-file-description locks have no safe wrapper")]
+#![expect(
+    unsafe_code,
+    reason = "sync_file_range, open-file-description locks and glibc's name services have no safe wrapper"
+)]
 
 use std::io;
 use std::os::fd::{AsRawFd, BorrowedFd};
@@ -26,4 +29,20 @@ pub(super) fn lock_exclusively(file: BorrowedFd<'_>) -> io::Result<()> {
     // SAFETY: the descriptor is open for the length of the borrow, and the kernel only reads `whole_file`.
     let done = unsafe { libc::fcntl(file.as_raw_fd(), libc::F_OFD_SETLK, &raw const whole_file) };
     if done == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
+}
+
+/// Makes a static program look names up in `/etc/hosts`, DNS and `/etc/passwd` only. Call it before any thread starts.
+///
+/// Otherwise glibc loads the plugins of `/etc/nsswitch.conf`. Those belong to the machine's own glibc and may crash ours.
+pub fn refuse_name_plugins() {
+    #[cfg(all(target_env = "gnu", target_feature = "crt-static"))]
+    {
+        unsafe extern "C" {
+            fn __nss_configure_lookup(database: *const libc::c_char, services: *const libc::c_char) -> libc::c_int;
+        }
+        for (database, services) in [(c"hosts", c"files dns"), (c"passwd", c"files"), (c"services", c"files")] {
+            // SAFETY: both texts end with a zero byte and are only read. The call fails only for an unknown database.
+            unsafe { __nss_configure_lookup(database.as_ptr(), services.as_ptr()) };
+        }
+    }
 }

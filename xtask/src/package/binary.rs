@@ -1,0 +1,71 @@
+//! The program that is shipped: linked statically, built reproducibly, and parted from its debug information.
+
+use super::shell::{self, run};
+use std::env;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+/// The profile in `Cargo.toml`.
+const PROFILE: &str = "shipped";
+/// Largest size of the stripped program.
+const BYTES_MAX: u64 = 25_000_000;
+/// The linker folds equal functions and packs relocations, which saves megabytes.
+const FLAGS: [&str; 4] = [
+    "-Ctarget-feature=+crt-static",
+    "-Clink-arg=-Wl,--icf=all",
+    "-Clink-arg=-Wl,-z,pack-relative-relocs",
+    "-Clink-arg=-Wl,--build-id",
+];
+
+/// A program in two files.
+pub(crate) struct Program {
+    /// The program without symbols.
+    pub(crate) stripped: PathBuf,
+    /// Its symbols and line numbers, which debuggers find if the file lies beside the program.
+    pub(crate) debug: PathBuf,
+}
+
+/// Writes `ottla` and `ottla.debug` to `dir`. Builds the program, unless one is given.
+pub(crate) fn program(root: &Path, given: Option<&Path>, dir: &Path) -> Result<Program, String> {
+    let built = given.map_or_else(|| build(root), |path| Ok(path.to_owned()))?;
+    let program = Program { stripped: dir.join("ottla"), debug: dir.join("ottla.debug") };
+    shell::write(&program.debug, "", 0o644)?;
+    run(Command::new("objcopy")
+        .args(["--only-keep-debug", "--compress-debug-sections"])
+        .args([&built, &program.debug]))?;
+    let link = format!("--add-gnu-debuglink={}", program.debug.display());
+    run(Command::new("objcopy").args(["--strip-all", &link]).args([&built, &program.stripped]))?;
+    let bytes = program.stripped.metadata().map_err(|error| format!("look at the stripped program: {error}"))?.len();
+    if given.is_none() && bytes > BYTES_MAX {
+        return Err(format!(
+            "the program has {bytes} bytes, more than {BYTES_MAX}: see [profile.{PROFILE}] in Cargo.toml"
+        ));
+    }
+    Ok(program)
+}
+
+/// Returns the target for which the program is built.
+pub(super) fn triple() -> String {
+    format!("{}-unknown-linux-gnu", env::consts::ARCH)
+}
+
+fn build(root: &Path) -> Result<PathBuf, String> {
+    let target = root.join(env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into()));
+    let home = env::var_os("CARGO_HOME").map(PathBuf::from).or_else(|| Some(env::home_dir()?.join(".cargo")));
+    let home = home.ok_or("neither CARGO_HOME nor HOME is set")?;
+    let sysroot = PathBuf::from(run(Command::new("rustc").args(["--print", "sysroot"]).current_dir(root))?.trim());
+    // No path of this machine may reach the program. The last matching prefix counts.
+    let mut places = vec![(root.to_owned(), "."), (target.clone(), "target"), (sysroot, "rust")];
+    let registries = std::fs::read_dir(home.join("registry/src")).into_iter().flatten().flatten();
+    places.extend(registries.map(|registry| (registry.path(), "crates")));
+    let mapped = |flag: &str| -> Vec<String> {
+        places.iter().map(|(path, name)| format!("{flag}={}={name}", path.display())).collect()
+    };
+    let flags = [FLAGS.map(str::to_owned).to_vec(), mapped("--remap-path-prefix")].concat();
+    let mut command = Command::new("cargo");
+    command.args(["build", "--locked", "--package", "ottla-cli", "--profile", PROFILE, "--target", &triple()]);
+    command.env("CARGO_ENCODED_RUSTFLAGS", flags.join("\x1f")).env("CFLAGS", mapped("-ffile-prefix-map").join(" "));
+    // The allocator's C code has the day of its compilation in it.
+    run(command.env("SOURCE_DATE_EPOCH", "0").env("CARGO_INCREMENTAL", "0").current_dir(root))?;
+    Ok(target.join(triple()).join(PROFILE).join("ottla"))
+}

@@ -1,0 +1,90 @@
+//! `cargo xtask package`: the tar.gz, the deb and the rpm, with checksums and licences. Two builds of a commit are equal.
+
+pub(crate) mod archive;
+pub(crate) mod binary;
+mod formats;
+pub(crate) mod licences;
+mod manual;
+pub(crate) mod shell;
+
+use binary::Program;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+/// The version of the workspace.
+pub(crate) const VERSION: &str = env!("CARGO_PKG_VERSION");
+
+/// The options of a task that ships the program.
+pub(crate) struct Options {
+    /// `--binary`: a program to ship in place of a new build. It is compressed quickly, and may have any size.
+    pub(crate) binary: Option<PathBuf>,
+    /// `--out`: the folder of the results, as an absolute path.
+    pub(crate) out: PathBuf,
+}
+
+/// What all formats are made from.
+struct Release<'a> {
+    root: &'a Path,
+    out: PathBuf,
+    /// Holds the trees until they are packed.
+    work: PathBuf,
+    program: Program,
+    manual: String,
+    licences: String,
+    epoch: u64,
+    /// The level of gzip.
+    level: u8,
+}
+
+impl Options {
+    /// Reads `--binary PATH` and `--out DIRECTORY`.
+    pub(crate) fn parse(root: &Path, words: &[&str]) -> Result<Options, String> {
+        let mut options = Options { binary: None, out: root.join("target/package") };
+        let absolute = |path: &str| std::path::absolute(path).map_err(|error| format!("find {path:?}: {error}"));
+        for pair in words.chunks(2) {
+            match pair {
+                ["--binary", path] => options.binary = Some(absolute(path)?),
+                ["--out", path] => options.out = absolute(path)?,
+                _ => return Err(format!("{}: the options are --binary PATH and --out DIRECTORY", pair.join(" "))),
+            }
+        }
+        Ok(options)
+    }
+
+    /// Returns the level of gzip.
+    pub(crate) fn level(&self) -> u8 {
+        if self.binary.is_some() { 1 } else { 9 }
+    }
+}
+
+impl Release<'_> {
+    /// Returns the name of the tar.gz and of its folder.
+    fn name() -> String {
+        format!("ottla-{VERSION}-linux-{}", std::env::consts::ARCH)
+    }
+}
+
+/// Builds all packages and returns the list of their checksums.
+pub fn package(root: &Path, words: &[&str]) -> Result<String, String> {
+    let options = Options::parse(root, words)?;
+    // A missing program must not show up only after the long build.
+    for program in ["objcopy", "dpkg-deb", "rpmbuild"] {
+        shell::run(Command::new(program).arg("--version"))?;
+    }
+    let (epoch, licences, level) = (archive::epoch(root)?, licences::text(root)?, options.level());
+    let work = options.out.join("package.partial");
+    shell::remove(&work)?;
+    let program = binary::program(root, options.binary.as_deref(), &work)?;
+    let manual = manual::page(root, &program.stripped)?;
+    let release = Release { root, out: options.out, work, program, manual, licences, epoch, level };
+    let (debug, list) = (release.out.join(format!("{}.debug", Release::name())), release.out.join("licences.txt"));
+    shell::copy(&release.program.debug, &debug, 0o644)?;
+    shell::write(&list, &release.licences, 0o644)?;
+    let tree = release.system_tree()?;
+    let files = [release.tarball()?, release.rpm(&tree)?, release.deb(&tree)?, debug, list];
+    let names = files.iter().filter_map(|file| file.file_name());
+    let sums = shell::run(Command::new("sha256sum").args(names).current_dir(&release.out))?;
+    shell::write(&release.out.join("SHA256SUMS"), &sums, 0o644)?;
+    shell::remove(&release.work)?;
+    Ok(format!("{sums}in {}", release.out.display()))
+}
