@@ -4,6 +4,7 @@ use crate::clock::Monotonic;
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
+use std::time::Duration;
 
 /// A future that owns all it needs.
 pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
@@ -26,6 +27,12 @@ pub trait Tasks: Send + Sync {
     /// itself goes on behind those that are ready by then.
     fn spawn_brief(&self, name: &str, task: BoxFuture<'static, ()>) -> Arc<dyn TaskHandle> {
         self.spawn(name, task)
+    }
+
+    /// Returns how long a thread that runs tasks has been busy since the start, on average. A thread adds its time
+    /// whenever it pauses. None if the host has no such threads.
+    fn busy_time(&self) -> Option<Duration> {
+        None
     }
 
     /// Ends at `deadline`.

@@ -125,6 +125,12 @@ impl Rate {
         self.excess(windows, now, (0.0, per_second))
     }
 
+    /// Returns what the client has used in a second, on average over the samples.
+    pub fn per_second(&mut self, windows: Windows, now: Monotonic) -> f64 {
+        self.forget(windows, now);
+        self.used() / self.span(windows, now).as_secs_f64()
+    }
+
     fn used(&self) -> f64 {
         self.0.iter().map(|sample| sample.amount).sum()
     }

@@ -13,6 +13,7 @@ mod users;
 pub use brokers::log_dirs::{LogDir, LogDirs, Replica, ReplicaSize};
 pub use brokers::quorum::{Endpoint, Quorum, QuorumDescription, QuorumReplica, Voter};
 pub use brokers::reassignments::{Reassignment, Reassignments, Replicas};
+pub use brokers::timings::{RequestTimes, TimeSum, Timings, TimingsDescription};
 pub use brokers::{Broker, Brokers, ClusterId, Registration};
 pub use configs::features::{Downgrade, Feature, FeatureLevels, Features, Rehearsal};
 pub use configs::versions::{ServedApi, Versions, VersionsDescription};

@@ -45,7 +45,12 @@ impl Histogram {
 
     /// Counts a value.
     pub fn record(&self, value: u64) {
-        self.buckets[bucket_of(value)].fetch_add(1, Ordering::Relaxed);
+        self.record_times(value, 1);
+    }
+
+    /// Counts a sampled value that stands for `times` values.
+    pub fn record_times(&self, value: u64, times: u64) {
+        self.buckets[bucket_of(value)].fetch_add(times, Ordering::Relaxed);
     }
 
     /// Number of values since the start.

@@ -9,6 +9,7 @@ use crate::tasks::{BoxFuture, TaskHandle, Tasks};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 use tokio::runtime::Handle;
 use tokio::task::AbortHandle;
 
@@ -47,6 +48,12 @@ impl Tasks for RealTasks {
     fn spawn_brief(&self, name: &str, task: BoxFuture<'static, ()>) -> Arc<dyn TaskHandle> {
         tracing::trace!(name, "task starts");
         self.crew.get_or_init(|| Crew::start(&self.runtime)).join(task)
+    }
+
+    fn busy_time(&self) -> Option<Duration> {
+        let metrics = self.runtime.metrics();
+        let busy: Duration = (0..metrics.num_workers()).map(|worker| metrics.worker_total_busy_duration(worker)).sum();
+        busy.checked_div(u32::try_from(metrics.num_workers()).ok()?)
     }
 
     fn sleep_until(&self, deadline: Monotonic) -> BoxFuture<'static, ()> {

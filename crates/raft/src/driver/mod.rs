@@ -78,6 +78,10 @@ pub struct QuorumStatus {
     pub epoch: LeaderEpoch,
     /// Leader in it.
     pub leader: Option<BrokerId>,
+    /// Who got this node's vote in the epoch.
+    pub voted: Option<BrokerId>,
+    /// Kafka's name of this node's role, such as `follower` or `observer`.
+    pub role: &'static str,
     /// All before it is committed.
     pub high_watermark: Option<Offset>,
     /// First offset kept.

@@ -414,6 +414,8 @@ impl Task {
         self.channels.status.send_replace(QuorumStatus {
             epoch: state.epoch(),
             leader: state.leader(),
+            voted: state.election().voted.map(|key| key.id),
+            role: state.role_name(),
             high_watermark: state.committed(),
             start: log.start,
             end: log.end,

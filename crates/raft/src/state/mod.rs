@@ -270,6 +270,20 @@ impl State {
         self.voters.last().contains(&self.me)
     }
 
+    /// Returns Kafka's name of the role, for metrics.
+    #[must_use]
+    pub fn role_name(&self) -> &'static str {
+        match &self.role {
+            Role::Leader(_) => "leader",
+            Role::Unattached(_) | Role::Follower(_) if !self.is_voter() => "observer",
+            Role::Unattached(_) => "unattached",
+            Role::Follower(_) => "follower",
+            Role::Prospective(_) => "prospective",
+            Role::Candidate(_) => "candidate",
+            Role::Resigned(_) => "resigned",
+        }
+    }
+
     /// Whether this replica leads others, voters or observers.
     #[must_use]
     pub fn has_others(&self) -> bool {

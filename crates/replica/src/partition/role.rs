@@ -22,6 +22,8 @@ pub(super) struct Published {
     epoch_start: AtomicI64,
     /// Least log start of its followers.
     followers_start: AtomicI64,
+    /// The replica whose progress last moved the watermark; -1 if a change of the ISR did.
+    committed_by: AtomicI32,
     lacks_replicas: AtomicBool,
     deleted: AtomicBool,
     moved_away: AtomicBool,
@@ -35,6 +37,7 @@ impl Published {
             leads_since: AtomicI32::new(NEVER),
             epoch_start: AtomicI64::new(0),
             followers_start: AtomicI64::new(i64::MAX),
+            committed_by: AtomicI32::new(-1),
             lacks_replicas: AtomicBool::new(false),
             deleted: AtomicBool::new(false),
             moved_away: AtomicBool::new(false),
@@ -191,7 +194,10 @@ impl Partition {
         let looks = looks.then_some(Event::Tick);
         let moment = self.moment();
         for event in answers.chain(fetches.into_iter().map(Event::Fetched)).chain(looks) {
+            let by = if let Event::Fetched(fetch) = &event { fetch.follower } else { BrokerId(-1) };
+            let before = writer.replica.watermark();
             writer.replica.step(&moment, event, &mut writer.effects);
+            self.note_commit(writer, before, by);
         }
         self.publish_followers(writer, &moment);
         self.do_effects(writer);
@@ -205,8 +211,23 @@ impl Partition {
 
     /// Tells the state that what counts of the log ends at `end`, and does what follows.
     pub(super) fn count(&self, writer: &mut Writer, end: Offset) {
+        let before = writer.replica.watermark();
         writer.replica.counted(end, || self.moment(), &mut writer.effects);
+        self.note_commit(writer, before, self.context.broker);
         self.do_effects(writer);
+    }
+
+    fn note_commit(&self, writer: &Writer, before: Offset, by: BrokerId) {
+        if writer.replica.watermark() > before {
+            self.published.committed_by.store(by.0, Ordering::Relaxed);
+        }
+    }
+
+    /// Returns the replica that was the last to hold the records which this leader has committed most recently. It is this
+    /// broker if they waited for its own journal, and None if they waited for a change of the ISR. It serves statistics only.
+    #[must_use]
+    pub fn committed_by(&self) -> Option<BrokerId> {
+        Some(BrokerId(self.published.committed_by.load(Ordering::Relaxed))).filter(|id| id.0 >= 0)
     }
 
     pub(super) fn moment(&self) -> Moment {
