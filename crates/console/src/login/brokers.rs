@@ -1,0 +1,185 @@
+//! Connects to the brokers as a user.
+
+use super::settings::CLIENT_PREFIX;
+use super::user::{LoginError, OwnedToken};
+use ottla_client::admin::NewToken;
+use ottla_client::{Client, Config, ConnectError, RequestError};
+use ottla_host::Host;
+use ottla_wire::ErrorCode;
+use ottla_wire::sasl::client::Login;
+use ottla_wire::sasl::{Mechanism, Secret};
+use std::collections::BTreeMap;
+use std::fmt::Display;
+use std::time::Duration;
+use tokio::sync::OnceCell;
+
+/// Longest wait for one step of a login.
+const STEP_MAX: Duration = Duration::from_secs(20);
+/// Pauses between the logins with a new token, which reaches the brokers a moment after the controller has made it.
+const TOKEN_PAUSES_MS: [u64; 7] = [0, 50, 100, 250, 500, 1000, 3000];
+/// A client with one of these settings has a certificate.
+const CERTIFICATE: [&str; 4] =
+    ["ssl.keystore.location", "ssl.keystore.key", "ssl.certificate.location", "ssl.certificate.pem"];
+
+type Settings = BTreeMap<String, String>;
+
+/// How the listener that users connect to knows its clients.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Entry {
+    /// Not at all.
+    Open,
+    Sasl,
+    /// By their certificates alone, which the console cannot show for a user.
+    Certificates,
+}
+
+/// The brokers of one cluster, as the server and as its users reach them.
+pub(super) struct Brokers {
+    host: Host,
+    pub(super) entry: Entry,
+    mechanisms: Vec<Mechanism>,
+    own_settings: Settings,
+    /// They have no `sasl.*`, so a user's client cannot fall back to the server's login.
+    user_settings: Settings,
+    own: OnceCell<Client>,
+    anonymous: OnceCell<Client>,
+}
+
+impl Brokers {
+    pub(super) fn new(
+        host: &Host,
+        own: &Settings,
+        settings: &Settings,
+        mechanisms: &[String],
+    ) -> Result<Brokers, String> {
+        let mut user_settings = own.clone();
+        for (name, value) in settings {
+            if let Some(name) = name.strip_prefix(CLIENT_PREFIX) {
+                user_settings.insert(name.to_owned(), value.clone());
+            }
+        }
+        // An empty value removes a setting, but for this one it means that host names are not checked.
+        let counts = |name: &str, value: &str| !value.is_empty() || name == "ssl.endpoint.identification.algorithm";
+        user_settings.retain(|name, value| !name.starts_with("sasl.") && counts(name, value.trim()));
+        Ok(Brokers {
+            host: host.clone(),
+            entry: entry(&user_settings)?,
+            mechanisms: mechanisms.iter().filter_map(|name| Mechanism::of_name(name)).collect(),
+            own_settings: own.clone(),
+            user_settings,
+            own: OnceCell::new(),
+            anonymous: OnceCell::new(),
+        })
+    }
+
+    pub(super) fn is_own_anonymous(&self) -> bool {
+        entry(&self.own_settings) == Ok(Entry::Open) && self.entry == Entry::Open
+    }
+
+    /// Returns the client that all users of a cluster without SASL share.
+    pub(super) async fn anonymous(&self) -> Result<Client, LoginError> {
+        if self.entry != Entry::Open {
+            return Err(LoginError::Missing);
+        }
+        self.shared(&self.anonymous, &self.user_settings).await
+    }
+
+    /// Tries a password with each mechanism. Returns None if all refuse it.
+    pub(super) async fn with_password(&self, user: &str, password: &Secret) -> Result<Option<Client>, LoginError> {
+        for mechanism in &self.mechanisms {
+            let (user, password) = (user.to_owned(), password.clone());
+            let login = match *mechanism {
+                Mechanism::Scram(mechanism) => Login::Scram { mechanism, user, password, is_token: false },
+                Mechanism::Plain => Login::Plain { user, password },
+                Mechanism::OauthBearer => continue,
+            };
+            if let Some(client) = self.connect(login).await? {
+                return Ok(Some(client));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Creates a delegation token that `user` owns (KIP-373), and logs in with it.
+    pub(super) async fn with_token(&self, user: &str, life_ms: i64) -> Result<(Client, OwnedToken), LoginError> {
+        let requester = self.shared(&self.own, &self.own_settings).await?;
+        let (admin, owner) = (requester.admin(), format!("User:{user}"));
+        let created = self.step(Box::pin(admin.create(NewToken::living(life_ms).owner(&owner)))).await?;
+        let token = created.map_err(|error| no_token(&owner, &error))?;
+        let owned = OwnedToken { host: self.host.clone(), requester, hmac: token.hmac.clone() };
+        if token.owner != owner {
+            // Such a token would give the user the rights of the server.
+            return Err(LoginError::Unavailable(
+                "The brokers make tokens for other users only from Kafka 3.3 on.".into(),
+            ));
+        }
+        for pause_ms in TOKEN_PAUSES_MS {
+            self.host.sleep(Duration::from_millis(pause_ms)).await;
+            for mechanism in &self.mechanisms {
+                let Mechanism::Scram(mechanism) = *mechanism else { continue };
+                let login =
+                    Login::Scram { mechanism, user: token.id.clone(), password: token.hmac.password(), is_token: true };
+                if let Some(client) = self.connect(login).await? {
+                    return Ok((client, owned));
+                }
+            }
+        }
+        let text = "The brokers refuse the delegation token of this login. Their listener needs SCRAM in sasl.enabled.mechanisms.";
+        Err(LoginError::Unavailable(text.to_owned()))
+    }
+
+    /// Returns a client with this login, or None if the brokers refuse it.
+    pub(super) async fn connect(&self, login: Login) -> Result<Option<Client>, LoginError> {
+        match self.step(Box::pin(self.config(&self.user_settings).login(login).connect())).await? {
+            Ok(client) => Ok(Some(client)),
+            Err(ConnectError::Cluster(error)) if error.is_login_refused() => Ok(None),
+            Err(error) => Err(unreachable(&error)),
+        }
+    }
+
+    async fn shared(&self, cell: &OnceCell<Client>, settings: &Settings) -> Result<Client, LoginError> {
+        let connected = self.step(Box::pin(cell.get_or_try_init(|| self.config(settings).connect()))).await?;
+        connected.cloned().map_err(|error| unreachable(&error))
+    }
+
+    fn config(&self, settings: &Settings) -> Config {
+        let config = Client::config().host(self.host.clone()).connect_timeout(Duration::ZERO);
+        settings.iter().fold(config, |config, (name, value)| config.set(name, value))
+    }
+
+    async fn step<T>(&self, work: ottla_host::BoxFuture<'_, T>) -> Result<T, LoginError> {
+        self.host.within(STEP_MAX, work).await.ok_or_else(|| unreachable(&"they have not answered in time"))
+    }
+}
+
+fn entry(settings: &Settings) -> Result<Entry, String> {
+    let has = |name: &&str| settings.get(*name).is_some_and(|value| !value.trim().is_empty());
+    let protocol = settings.get("security.protocol").map_or("PLAINTEXT".to_owned(), |text| text.trim().to_uppercase());
+    match protocol.as_str() {
+        "SASL_SSL" | "SASL_PLAINTEXT" => Ok(Entry::Sasl),
+        "SSL" if CERTIFICATE.iter().any(has) => Ok(Entry::Certificates),
+        "SSL" | "PLAINTEXT" => Ok(Entry::Open),
+        _ => Err(format!("security.protocol={protocol} is none of PLAINTEXT, SSL, SASL_PLAINTEXT and SASL_SSL")),
+    }
+}
+
+/// Logs the cause, which names addresses that a stranger need not learn.
+fn unreachable(error: &dyn Display) -> LoginError {
+    tracing::warn!(%error, "a login cannot be checked, because the brokers cannot be reached");
+    LoginError::Unavailable("The brokers cannot be reached. The log of this server has the cause.".to_owned())
+}
+
+fn no_token(owner: &str, error: &RequestError) -> LoginError {
+    let remedy = match error.code() {
+        Some(ErrorCode::DELEGATION_TOKEN_AUTH_DISABLED) => "set delegation.token.secret.key on all nodes",
+        Some(ErrorCode::DELEGATION_TOKEN_AUTHORIZATION_FAILED) => {
+            "allow the console's own user CreateTokens on that user"
+        }
+        Some(ErrorCode::DELEGATION_TOKEN_REQUEST_NOT_ALLOWED) => {
+            "give the console an own login by SASL or by a certificate"
+        }
+        Some(_) => "see the log of the brokers",
+        None => return unreachable(error),
+    };
+    LoginError::Unavailable(format!("The brokers make no delegation token for {owner}: {remedy}. They say: {error}"))
+}
