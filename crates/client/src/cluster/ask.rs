@@ -123,7 +123,7 @@ impl Cluster {
 
     /// Sends a request on a connection. A broker that does not answer within `request.timeout.ms` loses the connection, so
     /// that the next request does not wait behind this one.
-    pub(super) async fn exchange<R: Request>(
+    pub(crate) async fn exchange<R: Request>(
         &self,
         connection: &Connection,
         request: &R,

@@ -13,6 +13,7 @@ mod fetch;
 mod keep;
 mod options;
 mod positions;
+mod range;
 mod shared;
 
 pub use builder::ConsumerBuilder;
@@ -24,6 +25,7 @@ pub use error::{CommitError, ConsumeError, StartError};
 pub use fetch::batch::{Batch, Record, Records};
 pub use positions::Ends;
 pub use positions::start::{Position, Start};
+pub use range::{RangeRecords, ReadRange};
 
 #[cfg(test)]
 mod tests;

@@ -133,7 +133,8 @@ impl Shared {
             // Records are decompressed without the lock. A seek or a revocation meanwhile is noticed below.
             let again = parts.clone();
             let place = Arc::new(place);
-            let (batch, left) = match Batch::open(place.clone(), parts, &self.options) {
+            let Options { records_max, record_bytes_max, .. } = self.options;
+            let (batch, left) = match Batch::open(place.clone(), parts, records_max, record_bytes_max) {
                 Ok(opened) => opened,
                 Err((offset, error)) => {
                     let mut state = self.state.lock();

@@ -1,7 +1,6 @@
 //! Records as the application gets them: borrowed from the answer that brought them.
 
 use crate::consume::Position;
-use crate::consume::options::Options;
 use crate::data::{DataError, Decode, Place};
 use crate::partition::TopicPartition;
 use bytes::Bytes;
@@ -97,6 +96,11 @@ impl Part {
         Part { batch, frame: frame.clone(), inflated: None, portions: None, from, start: None, until: end.offset, end }
     }
 
+    /// Returns the first offset that is wanted.
+    pub(in crate::consume) fn first_offset(&self) -> i64 {
+        self.from
+    }
+
     /// Bytes that the part holds in memory as long as it is not read.
     pub(in crate::consume) fn size(&self) -> usize {
         self.batch.size()
@@ -187,21 +191,22 @@ impl Part {
 }
 
 impl Batch {
-    /// Opens parts of a partition until there are `max.poll.records` records. Returns the parts that are left. A damaged part
+    /// Opens parts of a partition until there are `records_max` records. Returns the parts that are left. A damaged part
     /// is an error only if it is the first one, so that all records before it are delivered.
     pub(in crate::consume) fn open(
         place: Arc<TopicPartition>,
         parts: Vec<Part>,
-        options: &Options,
+        records_max: usize,
+        record_bytes_max: usize,
     ) -> Result<(Batch, Vec<Part>), (i64, BatchError)> {
         let mut batch = Batch { place, parts: Vec::new(), end: Position::at(0), count: 0 };
         let (mut left, mut inflated) = (Vec::new(), 0);
         for mut part in parts {
-            if !left.is_empty() || batch.count == options.records_max || inflated >= PORTION_BYTES {
+            if !left.is_empty() || batch.count == records_max || inflated >= PORTION_BYTES {
                 left.push(part);
                 continue;
             }
-            let (count, rest) = match part.open(options.records_max - batch.count, options.record_bytes_max) {
+            let (count, rest) = match part.open(records_max - batch.count, record_bytes_max) {
                 Ok(opened) => opened,
                 Err(error) if batch.parts.is_empty() => return Err((part.from, error)),
                 Err(_) => {

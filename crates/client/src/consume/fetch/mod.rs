@@ -310,14 +310,19 @@ fn take_records(
 }
 
 /// Records for the application, and the position behind all that came.
-struct Read {
-    parts: Vec<Part>,
-    next: Position,
+pub(super) struct Read {
+    pub(super) parts: Vec<Part>,
+    pub(super) next: Position,
 }
 
 /// Adds the batches of a partition to `read`, up to a damaged one. Markers and aborted records are left out, and positions pass
 /// them.
-fn read(data: &PartitionData<'_>, frame: &Bytes, is_committed: bool, read: &mut Read) -> Result<(), BatchError> {
+pub(super) fn read(
+    data: &PartitionData<'_>,
+    frame: &Bytes,
+    is_committed: bool,
+    read: &mut Read,
+) -> Result<(), BatchError> {
     let mut aborted = Aborted::new(data.aborted_transactions.as_deref().unwrap_or_default());
     let bytes = data.records.map(|records| records.bytes()).unwrap_or_default();
     // A batch that is cut off at the end of the answer comes whole with the next fetch.

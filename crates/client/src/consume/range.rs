@@ -1,0 +1,143 @@
+//! Reads a range of offsets with one fetch and without a consumer, for programs that jump around in a log.
+
+use super::Position;
+use super::error::ConsumeError;
+use super::fetch::batch::{Batch, Part};
+use super::fetch::{Read, read};
+use super::positions::is_elsewhere;
+use crate::client::Client;
+use crate::cluster::{RequestError, Route};
+use crate::connection::Reply;
+use crate::partition::TopicPartition;
+use ottla_host::Monotonic;
+use ottla_messages::api::ApiKey;
+use ottla_messages::fetch::{self, FetchApi, FetchPartition, FetchRequest, FetchTopic};
+use ottla_wire::batch::BatchError;
+use ottla_wire::{ApiVersion, ErrorCode};
+use std::ops::Range;
+use std::sync::Arc;
+
+/// The largest record that is decompressed.
+const RECORD_BYTES_MAX: usize = 16 << 20;
+
+/// What [`Client::read_range`] reads.
+#[derive(Clone, Debug)]
+pub struct ReadRange {
+    /// The offsets.
+    pub offsets: Range<i64>,
+    /// The most bytes to fetch. A broker sends the first batch even if it is larger.
+    pub bytes_max: i32,
+    /// Whether records of aborted and open transactions are left out (`read_committed`).
+    pub is_committed: bool,
+}
+
+/// The batches that one fetch has brought. Each is decompressed when it is taken, and nothing follows an error.
+/// The last batch may have records behind the range.
+#[derive(Clone, Debug)]
+pub struct RangeRecords {
+    /// The offset behind all that came, markers and aborted records included. It may lie before or behind the end of the range.
+    pub reached: i64,
+    /// The bytes that came.
+    pub bytes: usize,
+    place: Arc<TopicPartition>,
+    parts: Vec<Part>,
+    /// Why the batch at `reached` cannot be read.
+    damage: Option<BatchError>,
+}
+
+impl Client {
+    /// Fetches records of a partition once, from the start of a range on. It does not wait for new records.
+    /// Dropping the future has no effect.
+    ///
+    /// # Errors
+    /// The leader refuses, for example with OFFSET_OUT_OF_RANGE, or it does not respond within `default.api.timeout.ms`.
+    pub async fn read_range(&self, place: &TopicPartition, range: &ReadRange) -> Result<RangeRecords, RequestError> {
+        let (cluster, route) = (self.cluster(), Route::Leader(place.topic.clone(), place.partition));
+        let (deadline, mut failures) = (cluster.deadline(), 0);
+        loop {
+            let reply = self.fetch_range(&route, &request(place, range), deadline).await;
+            match reply.and_then(|reply| RangeRecords::of(&reply, place, range)) {
+                Err(error) if error.may_pass() || error.code().is_some_and(is_elsewhere) => {
+                    failures += 1;
+                    cluster.moved(&route);
+                    cluster.wait_to_retry(failures, deadline, error).await?;
+                }
+                result => return result,
+            }
+        }
+    }
+
+    async fn fetch_range(
+        &self,
+        route: &Route,
+        request: &FetchRequest<'_>,
+        deadline: Monotonic,
+    ) -> Result<Reply<FetchApi>, RequestError> {
+        let connection = self.cluster().shared(route, deadline).await?;
+        let by_name = ApiVersion(fetch::TOPIC_IDS.since - 1);
+        self.cluster().exchange(&connection, request, Some(by_name), deadline).await
+    }
+}
+
+fn request<'r>(place: &'r TopicPartition, range: &ReadRange) -> FetchRequest<'r> {
+    let partition = FetchPartition {
+        partition: place.partition,
+        fetch_offset: range.offsets.start,
+        partition_max_bytes: range.bytes_max,
+        ..Default::default()
+    };
+    let topic = FetchTopic { topic: place.topic.as_str().into(), partitions: vec![partition], ..Default::default() };
+    FetchRequest {
+        max_bytes: range.bytes_max,
+        isolation_level: i8::from(range.is_committed),
+        topics: vec![topic],
+        ..Default::default()
+    }
+}
+
+impl RangeRecords {
+    fn of(reply: &Reply<FetchApi>, place: &TopicPartition, range: &ReadRange) -> Result<RangeRecords, RequestError> {
+        let subject = format!("partition {place}");
+        let unreadable = |error| RequestError::Unreadable { peer: subject.as_str().into(), api: ApiKey::Fetch, error };
+        let response = reply.body().map_err(unreadable)?;
+        let refused = |code| RequestError::Refused { subject: subject.clone(), code, message: None };
+        let data = response.responses.first().and_then(|topic| topic.partitions.first());
+        let code = ErrorCode::from_code(data.map_or(response.error_code, |data| data.error_code));
+        if code.is_error() {
+            return Err(refused(code));
+        }
+        // A broker sends no partition at all to a client that is over its quota.
+        let data = data.ok_or_else(|| refused(ErrorCode::THROTTLING_QUOTA_EXCEEDED))?;
+        let mut good = Read { parts: Vec::new(), next: Position::at(range.offsets.start) };
+        let damage = read(data, reply.frame(), range.is_committed, &mut good).err();
+        good.parts.retain(|part| part.first_offset() < range.offsets.end);
+        Ok(RangeRecords {
+            reached: good.next.offset,
+            bytes: data.records.map_or(0, |records| records.bytes().len()),
+            place: Arc::new(place.clone()),
+            parts: good.parts,
+            damage: damage.filter(|_| good.next.offset < range.offsets.end),
+        })
+    }
+}
+
+impl Iterator for RangeRecords {
+    type Item = Result<Batch, ConsumeError>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        let opened = match std::mem::take(&mut self.parts) {
+            parts if parts.is_empty() => Err((self.reached, self.damage.take()?)),
+            parts => Batch::open(self.place.clone(), parts, usize::MAX, RECORD_BYTES_MAX),
+        };
+        Some(match opened {
+            Ok((batch, left)) => {
+                self.parts = left;
+                Ok(batch)
+            }
+            Err((offset, error)) => {
+                self.damage = None;
+                Err(ConsumeError::Corrupt { place: (*self.place).clone(), offset, error })
+            }
+        })
+    }
+}
