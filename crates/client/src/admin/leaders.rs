@@ -62,7 +62,9 @@ pub(super) async fn ask<Q: Question>(
         cluster.sleep(pause).await;
     }
     for place in partitions {
-        results.entry(place.clone()).or_insert_with(|| Err(missing(format_args!("partition {place}"))));
+        if !results.contains_key(place) {
+            results.insert(place.clone(), Err(missing(format_args!("partition {place}"))));
+        }
     }
     Ok(results)
 }
@@ -89,13 +91,19 @@ async fn leaders(admin: &Admin, partitions: &BTreeSet<TopicPartition>) -> Result
     let names: Vec<&str> = names.into_iter().collect();
     let reply = admin.ask(&Route::Any, &metadata_request(Some(&names))).await?;
     let response = read(&reply)?;
+    let mut by_name = BTreeMap::new();
+    for topic in &response.topics {
+        by_name.insert(topic.name.as_deref().unwrap_or_default(), topic);
+    }
     let leader = |place: &TopicPartition| {
-        let subject = format_args!("partition {place}").to_string();
-        let topic = response.topics.iter().find(|topic| topic.name.as_deref() == Some(&place.topic));
-        let topic = topic.ok_or_else(|| missing(&subject))?;
-        item(&subject, topic.error_code, None)?;
-        let partition = topic.partitions.iter().find(|partition| partition.partition_index == place.partition);
-        let refused = |code: ErrorCode| RequestError::Refused { subject: subject.clone(), code, message: None };
+        let subject = || format!("partition {place}");
+        let topic = by_name.get(place.topic.as_str()).ok_or_else(|| missing(subject()))?;
+        item(format_args!("partition {place}"), topic.error_code, None)?;
+        // Partitions mostly come in their order.
+        let in_order = usize::try_from(place.partition).ok().and_then(|index| topic.partitions.get(index));
+        let mut candidates = in_order.into_iter().chain(&topic.partitions);
+        let partition = candidates.find(|partition| partition.partition_index == place.partition);
+        let refused = |code: ErrorCode| RequestError::Refused { subject: subject(), code, message: None };
         let partition = partition.ok_or_else(|| refused(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION))?;
         let leader = Some(BrokerId(partition.leader_id)).filter(|id| id.0 >= 0);
         leader.ok_or_else(|| refused(ErrorCode::LEADER_NOT_AVAILABLE))

@@ -15,6 +15,7 @@ pub use brokers::quorum::{Endpoint, Quorum, QuorumDescription, QuorumReplica, Vo
 pub use brokers::reassignments::{Reassignment, Reassignments, Replicas};
 pub use brokers::timings::{RequestTimes, TimeSum, Timings, TimingsDescription};
 pub use brokers::{Broker, Brokers, ClusterId, Registration};
+pub use configs::documented::{Documented, DocumentedSetting};
 pub use configs::features::{Downgrade, Feature, FeatureLevels, Features, Rehearsal};
 pub use configs::versions::{ServedApi, Versions, VersionsDescription};
 pub use configs::{ConfigKind, ConfigResources, Configs, Setting, SettingSource};
@@ -39,6 +40,7 @@ pub use transactions::{
     HangingTransaction, ProducerState, Producers, Transaction, TransactionDescription, TransactionListing, Transactions,
 };
 pub use users::acls::{Acl, AclFilter, Operation, Pattern, ResourceKind};
+pub use users::authorized::{Authorized, Operations};
 pub use users::quotas::{Quota, QuotaEntity, QuotaFilter};
 pub use users::tokens::{NewToken, Token, TokenExpiry, Tokens};
 pub use users::{ScramCredential, User, Users};

@@ -1,5 +1,6 @@
 //! Settings that the cluster stores: those of topics, brokers, their loggers, groups and client metrics.
 
+pub(super) mod documented;
 pub(super) mod features;
 pub(super) mod versions;
 

@@ -1,9 +1,12 @@
 //! How far groups are behind.
 
 use crate::admin::groups::offsets::Offsets;
-use crate::admin::topics::log_offsets::{At, LogOffsets};
-use crate::admin::{Admin, Describe};
+use crate::admin::topics::log_offsets::{At, LogOffset, LogOffsets};
+use crate::admin::{Admin, ByPartition, Describe};
 use crate::cluster::RequestError;
+use crate::group::Committed;
+use crate::partition::TopicPartition;
+use std::collections::BTreeMap;
 
 /// How far a group is behind the end of each partition.
 #[derive(Clone, Debug)]
@@ -40,13 +43,31 @@ impl Describe for Lag {
     async fn describe(self, admin: &Admin) -> Result<Vec<PartitionLag>, RequestError> {
         let offsets = admin.describe(Offsets::of(self.group)).await?;
         let ends = admin.describe(LogOffsets::of(offsets.keys().cloned(), At::Latest)).await?;
-        let mut lags = Vec::new();
-        for (place, end) in ends {
-            let committed = offsets.get(&place).map_or(0, |committed| committed.offset);
-            let end = end?.map_or(committed, |position| position.offset);
-            let records = end.saturating_sub(committed).max(0);
-            lags.push(PartitionLag { topic: place.topic, partition: place.partition, committed, end, records });
-        }
-        Ok(lags)
+        lags(offsets, &ends)
     }
+}
+
+impl Describe for Vec<Lag> {
+    type Description = Vec<Result<Vec<PartitionLag>, RequestError>>;
+
+    /// Reads the end of a partition once, however many groups read it.
+    async fn describe(self, admin: &Admin) -> Result<Self::Description, RequestError> {
+        let offsets = admin.describe(self.into_iter().map(|lag| Offsets::of(lag.group)).collect::<Vec<_>>()).await?;
+        let places: Vec<TopicPartition> = offsets.iter().flatten().flat_map(BTreeMap::keys).cloned().collect();
+        let ends = admin.describe(LogOffsets::of(places, At::Latest)).await?;
+        Ok(offsets.into_iter().map(|offsets| lags(offsets?, &ends)).collect())
+    }
+}
+
+fn lags(
+    offsets: BTreeMap<TopicPartition, Committed>,
+    ends: &ByPartition<Option<LogOffset>>,
+) -> Result<Vec<PartitionLag>, RequestError> {
+    let mut lags = Vec::new();
+    for (place, Committed { offset: committed, .. }) in offsets {
+        let end = ends.get(&place).cloned().transpose()?.flatten().map_or(committed, |position| position.offset);
+        let records = end.saturating_sub(committed).max(0);
+        lags.push(PartitionLag { topic: place.topic, partition: place.partition, committed, end, records });
+    }
+    Ok(lags)
 }

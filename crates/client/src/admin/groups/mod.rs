@@ -5,6 +5,7 @@ pub(super) mod dead_letters;
 pub(super) mod lag;
 pub(super) mod members;
 pub(super) mod offsets;
+mod several;
 pub(super) mod share;
 pub(super) mod streams;
 
@@ -18,6 +19,7 @@ use ottla_messages::delete_groups::DeleteGroupsRequest;
 use ottla_messages::describe_groups::{self, DescribeGroupsRequest};
 use ottla_messages::list_groups::{ListGroupsRequest, ListedGroup};
 use ottla_wire::ErrorCode;
+use several::{ByGroup, Question};
 
 /// Type of a group with the protocol of KIP-848.
 const CONSUMER: &str = "consumer";
@@ -169,6 +171,43 @@ impl Describe for Group {
     }
 }
 
+impl Describe for Vec<Group> {
+    type Description = Vec<Result<GroupDescription, RequestError>>;
+
+    /// Sends one request for hundreds of groups to each coordinator, and another for the classic ones among them.
+    async fn describe(self, admin: &Admin) -> Result<Self::Description, RequestError> {
+        let groups: Vec<&str> = self.iter().map(|group| group.name.as_str()).collect();
+        several::ask::<Group>(admin, &groups).await
+    }
+}
+
+impl Question for Group {
+    type Found = GroupDescription;
+
+    async fn ask(admin: &Admin, route: &Route, groups: &[&str]) -> Result<ByGroup<GroupDescription>, RequestError> {
+        let (mut results, mut others) = (Vec::new(), Vec::new());
+        match admin.once(None, route, &modern_request(groups)).await {
+            Err(error) if is_unsupported(&error) => others.extend(groups.iter().map(|&group| group.to_owned())),
+            reply => {
+                for found in &read(&reply?)?.groups {
+                    match of_modern(found) {
+                        Err(error) if is_unsupported(&error) || error.code() == Some(ErrorCode::GROUP_ID_NOT_FOUND) => {
+                            others.push(found.group_id.to_string());
+                        }
+                        result => results.push((found.group_id.to_string(), result)),
+                    }
+                }
+            }
+        }
+        if !others.is_empty() {
+            let others: Vec<&str> = others.iter().map(String::as_str).collect();
+            let reply = admin.once(None, route, &classic_request(&others)).await?;
+            results.extend(read(&reply)?.groups.iter().map(|found| (found.group_id.to_string(), of_classic(found))));
+        }
+        Ok(results)
+    }
+}
+
 impl Delete for Vec<Group> {
     type Deleted = Vec<Result<(), RequestError>>;
 
@@ -200,17 +239,21 @@ async fn delete(admin: &Admin, group: &Group) -> Result<(), RequestError> {
 }
 
 async fn modern(admin: &Admin, group: &Group) -> Result<GroupDescription, RequestError> {
-    let request = ConsumerGroupDescribeRequest {
-        group_ids: vec![group.name.as_str().into()],
-        ..ConsumerGroupDescribeRequest::default()
-    };
-    let reply = admin.ask(&Route::Group(group.name.clone()), &request).await?;
+    let reply = admin.ask(&Route::Group(group.name.clone()), &modern_request(&[&group.name])).await?;
     let response = read(&reply)?;
     let found = response.groups.iter().find(|found| found.group_id == group.name);
-    let found = found.ok_or_else(|| missing(group.subject()))?;
-    item(group.subject(), found.error_code, found.error_message.as_deref())?;
+    of_modern(found.ok_or_else(|| missing(group.subject()))?)
+}
+
+fn modern_request<'a>(groups: &[&'a str]) -> ConsumerGroupDescribeRequest<'a> {
+    let group_ids = groups.iter().map(|&group| group.into()).collect();
+    ConsumerGroupDescribeRequest { group_ids, ..ConsumerGroupDescribeRequest::default() }
+}
+
+fn of_modern(found: &consumer_group_describe::DescribedGroup<'_>) -> Result<GroupDescription, RequestError> {
+    item(format_args!("group {}", found.group_id), found.error_code, found.error_message.as_deref())?;
     Ok(GroupDescription {
-        name: group.name.clone(),
+        name: found.group_id.to_string(),
         kind: CONSUMER,
         protocol: CONSUMER.to_owned(),
         state: found.group_state.to_string(),
@@ -221,20 +264,26 @@ async fn modern(admin: &Admin, group: &Group) -> Result<GroupDescription, Reques
 }
 
 async fn classic(admin: &Admin, group: &Group) -> Result<GroupDescription, RequestError> {
-    let request =
-        DescribeGroupsRequest { groups: vec![group.name.as_str().into()], ..DescribeGroupsRequest::default() };
-    let reply = admin.ask(&Route::Group(group.name.clone()), &request).await?;
+    let reply = admin.ask(&Route::Group(group.name.clone()), &classic_request(&[&group.name])).await?;
     let response = read(&reply)?;
     let found = response.groups.iter().find(|found| found.group_id == group.name);
-    let found = found.ok_or_else(|| missing(group.subject()))?;
-    item(group.subject(), found.error_code, found.error_message.as_deref())?;
+    of_classic(found.ok_or_else(|| missing(group.subject()))?)
+}
+
+fn classic_request<'a>(groups: &[&'a str]) -> DescribeGroupsRequest<'a> {
+    let groups = groups.iter().map(|&group| group.into()).collect();
+    DescribeGroupsRequest { groups, ..DescribeGroupsRequest::default() }
+}
+
+fn of_classic(found: &describe_groups::DescribedGroup<'_>) -> Result<GroupDescription, RequestError> {
+    item(format_args!("group {}", found.group_id), found.error_code, found.error_message.as_deref())?;
     if found.group_state == DEAD {
-        item(group.subject(), ErrorCode::GROUP_ID_NOT_FOUND.code(), None)?;
+        item(format_args!("group {}", found.group_id), ErrorCode::GROUP_ID_NOT_FOUND.code(), None)?;
     }
     let is_consumer = found.protocol_type == CONSUMER;
     let members = found.members.iter().map(|member| classic_member(member, is_consumer));
     Ok(GroupDescription {
-        name: group.name.clone(),
+        name: found.group_id.to_string(),
         kind: CLASSIC,
         protocol: found.protocol_type.to_string(),
         state: found.group_state.to_string(),

@@ -1,5 +1,6 @@
 //! Offsets that groups have committed: read, set from outside, and forgotten.
 
+use super::several::{self, ByGroup, Question};
 use crate::admin::topics::Topic;
 use crate::admin::topics::log_offsets::{At, LogOffsets};
 use crate::admin::{Admin, Alter, ByPartition, Delete, Describe, item, missing, read};
@@ -10,7 +11,9 @@ use ottla_messages::offset_commit::{
     self, OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
 use ottla_messages::offset_delete::{OffsetDeleteRequest, OffsetDeleteRequestPartition, OffsetDeleteRequestTopic};
-use ottla_messages::offset_fetch::{self, OffsetFetchRequest, OffsetFetchRequestGroup, OffsetFetchResponsePartitions};
+use ottla_messages::offset_fetch::{
+    self, OffsetFetchRequest, OffsetFetchRequestGroup, OffsetFetchResponseGroup, OffsetFetchResponsePartitions,
+};
 use ottla_wire::ApiVersion;
 use ottla_wire::ids::LeaderEpoch;
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,6 +22,8 @@ use std::collections::{BTreeMap, BTreeSet};
 const OUTSIDE: i32 = -1;
 /// OffsetFetch's answer for a partition without an offset.
 const NONE: i64 = -1;
+/// Later versions of OffsetFetch name topics by id only.
+const WITH_NAMES: ApiVersion = ApiVersion(offset_fetch::TOPIC_IDS.since - 1);
 
 /// The offsets of a group.
 #[derive(Clone, Debug)]
@@ -72,30 +77,54 @@ impl Describe for Offsets {
 
     /// Returns all offsets of the group, whatever is mentioned.
     async fn describe(self, admin: &Admin) -> Result<Self::Description, RequestError> {
-        let asked = OffsetFetchRequestGroup {
-            group_id: self.group.as_str().into(),
-            topics: None,
-            ..OffsetFetchRequestGroup::default()
-        };
-        let request = OffsetFetchRequest { groups: vec![asked], ..OffsetFetchRequest::default() };
-        // Later versions name topics by id only.
-        let at_most = Some(ApiVersion(offset_fetch::TOPIC_IDS.since - 1));
-        let reply = admin.ask_in(at_most, &Route::Group(self.group.clone()), &request).await?;
+        let route = Route::Group(self.group.clone());
+        let reply = admin.ask_in(Some(WITH_NAMES), &route, &fetch_request(&[&self.group])).await?;
         let response = read(&reply)?;
-        let subject = || format!("group {}", self.group);
         let group = response.groups.iter().find(|found| found.group_id == self.group);
-        let group = group.ok_or_else(|| missing(subject()))?;
-        item(subject(), group.error_code, None)?;
-        let mut offsets = BTreeMap::new();
-        for topic in &group.topics {
-            for partition in &topic.partitions {
-                let place = TopicPartition::new(topic.name.as_ref(), partition.partition_index);
-                item(format_args!("offset of {place} in {}", subject()), partition.error_code, None)?;
-                offsets.extend(committed(partition).map(|committed| (place, committed)));
-            }
-        }
-        Ok(offsets)
+        fetched(group.ok_or_else(|| missing(format_args!("group {}", self.group)))?)
     }
+}
+
+impl Describe for Vec<Offsets> {
+    type Description = Vec<Result<BTreeMap<TopicPartition, Committed>, RequestError>>;
+
+    /// Sends one request for hundreds of groups to each coordinator.
+    async fn describe(self, admin: &Admin) -> Result<Self::Description, RequestError> {
+        let groups: Vec<&str> = self.iter().map(|offsets| offsets.group.as_str()).collect();
+        several::ask::<Offsets>(admin, &groups).await
+    }
+}
+
+impl Question for Offsets {
+    type Found = BTreeMap<TopicPartition, Committed>;
+
+    async fn ask(admin: &Admin, route: &Route, groups: &[&str]) -> Result<ByGroup<Self::Found>, RequestError> {
+        let reply = admin.once(Some(WITH_NAMES), route, &fetch_request(groups)).await?;
+        Ok(read(&reply)?.groups.iter().map(|group| (group.group_id.to_string(), fetched(group))).collect())
+    }
+}
+
+fn fetch_request<'a>(groups: &[&'a str]) -> OffsetFetchRequest<'a> {
+    let asked = |&group: &&'a str| OffsetFetchRequestGroup {
+        group_id: group.into(),
+        topics: None,
+        ..OffsetFetchRequestGroup::default()
+    };
+    OffsetFetchRequest { groups: groups.iter().map(asked).collect(), ..OffsetFetchRequest::default() }
+}
+
+fn fetched(group: &OffsetFetchResponseGroup<'_>) -> Result<BTreeMap<TopicPartition, Committed>, RequestError> {
+    let name = &group.group_id;
+    item(format_args!("group {name}"), group.error_code, None)?;
+    let mut offsets = BTreeMap::new();
+    for topic in &group.topics {
+        for partition in &topic.partitions {
+            let place = TopicPartition::new(topic.name.as_ref(), partition.partition_index);
+            item(format_args!("offset of {place} in group {name}"), partition.error_code, None)?;
+            offsets.extend(committed(partition).map(|committed| (place, committed)));
+        }
+    }
+    Ok(offsets)
 }
 
 impl Alter for Offsets {

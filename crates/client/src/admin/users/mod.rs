@@ -1,6 +1,7 @@
 //! Credentials of users who log in by SCRAM (KIP-554).
 
 pub(super) mod acls;
+pub(super) mod authorized;
 pub(super) mod quotas;
 pub(super) mod tokens;
 
