@@ -1,0 +1,249 @@
+//! What one round of the survey has learned about a cluster. Facts never change.
+
+use ottla_host::WallClock;
+use ottla_wire::ids::BrokerId;
+use std::sync::Arc;
+
+/// A cluster at one time.
+#[derive(Clone, Default, Debug)]
+pub(crate) struct Facts {
+    pub(crate) at: WallClock,
+    pub(crate) cluster_id: String,
+    /// Sorted by id. Brokers that only a list of replicas names are included.
+    pub(crate) brokers: Vec<BrokerFacts>,
+    /// None with ZooKeeper, or without the right to describe the cluster.
+    pub(crate) quorum: Option<QuorumFacts>,
+    /// Sorted by name.
+    pub(crate) topics: Vec<Arc<TopicFacts>>,
+    /// Sorted by name.
+    pub(crate) groups: Vec<Arc<GroupFacts>>,
+    /// What rounds have noticed, the newest first.
+    pub(crate) changes: Vec<Change>,
+    /// Why the latest round has failed. The facts are then those of an earlier one.
+    pub(crate) fault: Option<String>,
+}
+
+/// A broker.
+#[derive(Clone, Default, Debug)]
+pub(crate) struct BrokerFacts {
+    pub(crate) id: i32,
+    /// Host and port, or empty if the cluster does not report them.
+    pub(crate) address: String,
+    pub(crate) rack: Option<String>,
+    /// Whether it is fenced or missing.
+    pub(crate) is_down: bool,
+    /// Time that it took for a small request of the console, None if it did not respond.
+    pub(crate) response_ms: Option<f64>,
+    pub(crate) disks: Vec<DiskFacts>,
+}
+
+/// A log directory.
+#[derive(Clone, Default, Debug)]
+pub(crate) struct DiskFacts {
+    pub(crate) path: String,
+    pub(crate) has_failed: bool,
+    /// Bytes of the replicas in it.
+    pub(crate) used_bytes: i64,
+    /// Size and free space of its file system, from Kafka 3.3 on.
+    pub(crate) total_bytes: Option<i64>,
+    pub(crate) free_bytes: Option<i64>,
+    /// Bytes per second by which the free space has shrunk over the last minutes.
+    pub(crate) fill_rate: Option<f64>,
+}
+
+/// The controllers.
+#[derive(Clone, Default, Debug)]
+pub(crate) struct QuorumFacts {
+    pub(crate) leader: i32,
+    /// Each voter, and whether it keeps up with the leader.
+    pub(crate) voters: Vec<(i32, bool)>,
+}
+
+/// A topic.
+#[derive(Clone, Default, Debug)]
+pub(crate) struct TopicFacts {
+    pub(crate) name: Arc<str>,
+    pub(crate) is_internal: bool,
+    /// The index is the number of the partition.
+    pub(crate) partitions: Vec<PartitionFacts>,
+    /// None if the settings cannot be read.
+    pub(crate) settings: Option<TopicSettings>,
+}
+
+/// The settings of a topic that pages and findings need.
+#[derive(Clone, Copy, Default, PartialEq, Debug)]
+pub(crate) struct TopicSettings {
+    /// `retention.ms` and `retention.bytes`, if they delete records.
+    pub(crate) retention_ms: Option<i64>,
+    pub(crate) retention_bytes: Option<i64>,
+    pub(crate) is_compacted: bool,
+    pub(crate) min_isr: usize,
+}
+
+/// A partition.
+#[derive(Clone, Default, Debug)]
+pub(crate) struct PartitionFacts {
+    pub(crate) leader: Option<BrokerId>,
+    pub(crate) replicas: Vec<BrokerId>,
+    pub(crate) isr: Vec<BrokerId>,
+    /// None if no leader has responded.
+    pub(crate) log: Option<LogFacts>,
+    /// Size of its largest replica.
+    pub(crate) bytes: Option<i64>,
+    /// Records written per second.
+    pub(crate) rate: f32,
+}
+
+/// The offsets of a partition: `start ≤ stable ≤ end`.
+#[derive(Clone, Copy, Default, Debug)]
+pub(crate) struct LogFacts {
+    pub(crate) start: i64,
+    /// The first offset of the oldest open transaction, or the end.
+    pub(crate) stable: i64,
+    pub(crate) end: i64,
+    /// Age of the record at `stable`, if a transaction is open.
+    pub(crate) held_ms: Option<i64>,
+}
+
+/// The protocol of a group.
+#[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
+pub(crate) enum GroupKind {
+    #[default]
+    Classic,
+    Consumer,
+    Share,
+    Streams,
+}
+
+/// A group of any kind.
+#[derive(Clone, Default, Debug)]
+pub(crate) struct GroupFacts {
+    pub(crate) name: Arc<str>,
+    pub(crate) kind: GroupKind,
+    /// What the members of a classic group are: `consumer`, `connect`, or nothing.
+    pub(crate) protocol: String,
+    /// `stable`, `empty`, `rebalancing` and others, in lower case.
+    pub(crate) state: String,
+    /// None if the group could not be described.
+    pub(crate) members: Option<usize>,
+    /// Members of a stable group that have no partition.
+    pub(crate) idle_members: usize,
+    /// Sorted by topic and partition.
+    pub(crate) positions: Vec<Position>,
+}
+
+/// Where a group reads in a partition.
+#[derive(Clone, Default, Debug)]
+pub(crate) struct Position {
+    pub(crate) topic: Arc<str>,
+    pub(crate) partition: i32,
+    /// The committed offset, or the start offset of a share group.
+    pub(crate) next: i64,
+    /// Kept records that the group has not read. None if the end is unknown.
+    pub(crate) lag: Option<i64>,
+    /// Age of the oldest of these records. None until it is known.
+    pub(crate) behind_ms: Option<i64>,
+    /// Records read per second. None until two rounds have seen the position.
+    pub(crate) rate: Option<f32>,
+}
+
+/// What a change or a finding is about. A user sees it only together with this.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) enum Subject {
+    Broker(i32),
+    Topic(Arc<str>),
+    Group(Arc<str>),
+}
+
+/// A difference between two rounds.
+#[derive(Clone, Debug)]
+pub(crate) struct Change {
+    pub(crate) at: WallClock,
+    pub(crate) subject: Subject,
+    /// The sentence after the name of the subject.
+    pub(crate) what: String,
+}
+
+impl Facts {
+    pub(crate) fn topic(&self, name: &str) -> Option<&Arc<TopicFacts>> {
+        self.topics.binary_search_by(|topic| (*topic.name).cmp(name)).ok().map(|index| &self.topics[index])
+    }
+
+    pub(crate) fn group(&self, name: &str) -> Option<&Arc<GroupFacts>> {
+        self.groups.binary_search_by(|group| (*group.name).cmp(name)).ok().map(|index| &self.groups[index])
+    }
+
+    pub(crate) fn broker(&self, id: i32) -> Option<&BrokerFacts> {
+        self.brokers.iter().find(|broker| broker.id == id)
+    }
+
+    pub(crate) fn partition(&self, topic: &str, partition: i32) -> Option<&PartitionFacts> {
+        self.topic(topic)?.partitions.get(usize::try_from(partition).ok()?)
+    }
+}
+
+impl TopicFacts {
+    /// Returns the number of kept offsets. Compaction and markers make the number of records smaller.
+    pub(crate) fn records(&self) -> i64 {
+        total(&mut self.partitions.iter().map(|partition| partition.log.map(|log| log.end - log.start))).unwrap_or(0)
+    }
+
+    /// Returns the size of one replica of each partition.
+    pub(crate) fn bytes(&self) -> Option<i64> {
+        total(&mut self.partitions.iter().map(|partition| partition.bytes))
+    }
+
+    /// Returns the records written per second.
+    pub(crate) fn rate(&self) -> f64 {
+        self.partitions.iter().map(|partition| f64::from(partition.rate)).sum()
+    }
+
+    pub(crate) fn replicas(&self) -> usize {
+        self.partitions.iter().map(|partition| partition.replicas.len()).min().unwrap_or(0)
+    }
+}
+
+impl GroupFacts {
+    /// Returns the unread records of all partitions, None without a position.
+    pub(crate) fn lag(&self) -> Option<i64> {
+        total(&mut self.positions.iter().map(|position| position.lag))
+    }
+
+    /// Returns the age of the oldest unread record. None while only partitions without lag have a known one.
+    pub(crate) fn behind_ms(&self) -> Option<i64> {
+        let oldest = self.positions.iter().filter_map(|position| position.behind_ms).max()?;
+        (oldest > 0 || self.positions.iter().all(|position| position.behind_ms.is_some())).then_some(oldest)
+    }
+
+    /// Returns its positions, topic by topic.
+    pub(crate) fn by_topic(&self) -> impl Iterator<Item = &[Position]> {
+        self.positions.chunk_by(|left, right| left.topic == right.topic)
+    }
+
+    /// Returns what a list calls its kind: the protocol stands for a classic group of others than consumers.
+    pub(crate) fn kind_name(&self) -> &str {
+        match self.kind {
+            GroupKind::Classic if !matches!(self.protocol.as_str(), "" | "consumer") => &self.protocol,
+            GroupKind::Classic => "classic",
+            GroupKind::Consumer => "consumer",
+            GroupKind::Share => "share",
+            GroupKind::Streams => "streams",
+        }
+    }
+}
+
+impl GroupKind {
+    /// Reads the type in a response to ListGroups, which is empty before Kafka 3.8.
+    pub(crate) fn of(name: &str) -> GroupKind {
+        let kinds = [("consumer", GroupKind::Consumer), ("share", GroupKind::Share), ("streams", GroupKind::Streams)];
+        kinds
+            .into_iter()
+            .find(|(known, _)| known.eq_ignore_ascii_case(name))
+            .map_or(GroupKind::Classic, |(_, kind)| kind)
+    }
+}
+
+/// Returns the sum of the known values, None if there is none.
+pub(crate) fn total(values: &mut dyn Iterator<Item = Option<i64>>) -> Option<i64> {
+    values.flatten().reduce(i64::saturating_add)
+}

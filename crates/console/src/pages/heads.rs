@@ -1,0 +1,169 @@
+//! What all tabs of a topic, a group or a broker have at their top: the name, a summary, buttons and tabs.
+
+use super::menus::{self, Item};
+use crate::cluster::facts::{BrokerFacts, GroupFacts, GroupKind, TopicFacts, TopicSettings};
+use crate::parts::Place;
+use crate::parts::number::{bytes, count, counted, span_ms};
+use crate::parts::text::visible;
+use crate::visit::{Cx, Page, Problem, Resource, Rights};
+use maud::{Markup, html};
+use ottla_wire::ids::BrokerId;
+
+/// The top of the pages of a topic.
+pub(crate) struct TopicHead {
+    pub(crate) name: String,
+    pub(crate) rights: Rights,
+    summary: String,
+}
+
+/// The top of the pages of a group.
+pub(crate) struct GroupHead {
+    pub(crate) name: String,
+    pub(crate) kind: GroupKind,
+    pub(crate) rights: Rights,
+    summary: String,
+}
+
+/// The top of the pages of a broker.
+pub(crate) struct BrokerHead {
+    pub(crate) id: BrokerId,
+    pub(crate) name: String,
+    /// The rights on the cluster.
+    pub(crate) rights: Rights,
+    summary: String,
+}
+
+/// What the three have in common.
+struct Head<'a> {
+    name: &'a str,
+    summary: &'a str,
+    base: String,
+    rights: Rights,
+    tabs: &'static [Item],
+    buttons: &'static [Item],
+}
+
+impl TopicHead {
+    /// Fails if the topic does not exist, or if the user may not describe it.
+    pub(crate) async fn load(cx: &Cx, name: &str) -> Result<TopicHead, Problem> {
+        let rights = cx.rights(Resource::Topic(name)).await?;
+        let summary = cx.view().await?.topic(name).map(|topic| topic_summary(topic)).unwrap_or_default();
+        Ok(TopicHead { name: name.to_owned(), rights, summary })
+    }
+
+    pub(crate) fn of(topic: &TopicFacts, rights: Rights) -> TopicHead {
+        TopicHead { name: topic.name.to_string(), rights, summary: topic_summary(topic) }
+    }
+
+    #[cfg(test)]
+    pub(crate) fn sample() -> TopicHead {
+        let summary = "12 partitions, 8.7 M records, 3.6 GB, kept for 24 h".to_owned();
+        TopicHead { name: "orders".to_owned(), rights: Rights::ALL, summary }
+    }
+
+    pub(crate) fn page(&self, place: &Place, body: Markup) -> Page {
+        let (TopicHead { name, rights, summary }, base) = (self, place.topic(&self.name));
+        Head { name, summary, base, rights: *rights, tabs: menus::TOPIC_TABS, buttons: menus::TOPIC_BUTTONS }
+            .page(place, body)
+    }
+}
+
+impl GroupHead {
+    /// Fails if the group does not exist, or if the user may not describe it.
+    pub(crate) async fn load(cx: &Cx, name: &str) -> Result<GroupHead, Problem> {
+        let rights = cx.rights(Resource::Group(name)).await?;
+        let view = cx.view().await?;
+        let group = view.group(name).ok_or_else(|| Problem::missing(format!("The cluster has no group {name}.")))?;
+        Ok(GroupHead::of(group, rights))
+    }
+
+    pub(crate) fn of(group: &GroupFacts, rights: Rights) -> GroupHead {
+        let members = group.members.map(|members| format!("{}, ", counted(members, "member"))).unwrap_or_default();
+        let summary = format!("{} group, {members}{}", group.kind_name(), group.state);
+        GroupHead { name: group.name.to_string(), kind: group.kind, rights, summary }
+    }
+
+    #[cfg(test)]
+    pub(crate) fn sample() -> GroupHead {
+        let summary = "consumer group, 6 members, stable".to_owned();
+        GroupHead { name: "billing".to_owned(), kind: GroupKind::Consumer, rights: Rights::ALL, summary }
+    }
+
+    pub(crate) fn page(&self, place: &Place, body: Markup) -> Page {
+        let (GroupHead { name, rights, summary, .. }, base) = (self, place.group(&self.name));
+        Head { name, summary, base, rights: *rights, tabs: menus::GROUP_TABS, buttons: menus::GROUP_BUTTONS }
+            .page(place, body)
+    }
+}
+
+impl BrokerHead {
+    /// Fails if `id` is not that of a broker.
+    pub(crate) async fn load(cx: &Cx, id: &str) -> Result<BrokerHead, Problem> {
+        let view = cx.view().await?;
+        let broker = id.parse().ok().and_then(|id| view.broker(id));
+        let broker = broker.ok_or_else(|| Problem::missing(format!("The cluster has no broker {id}.")))?;
+        Ok(BrokerHead::of(broker, cx.rights(Resource::Cluster).await?))
+    }
+
+    pub(crate) fn of(broker: &BrokerFacts, rights: Rights) -> BrokerHead {
+        let rack = broker.rack.as_ref().map(|rack| format!("rack {rack}"));
+        let parts = [Some(broker.address.clone()), rack, broker.is_down.then(|| "down".to_owned())];
+        let summary = parts.into_iter().flatten().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(", ");
+        BrokerHead { id: BrokerId(broker.id), name: format!("Broker {}", broker.id), rights, summary }
+    }
+
+    #[cfg(test)]
+    pub(crate) fn sample() -> BrokerHead {
+        BrokerHead::of(
+            &BrokerFacts { id: 1, address: "kafka-1:9092".to_owned(), ..BrokerFacts::default() },
+            Rights::ALL,
+        )
+    }
+
+    pub(crate) fn page(&self, place: &Place, body: Markup) -> Page {
+        let (BrokerHead { name, rights, summary, .. }, base) = (self, place.broker(self.id));
+        Head { name, summary, base, rights: *rights, tabs: menus::BROKER_TABS, buttons: menus::BROKER_BUTTONS }
+            .page(place, body)
+    }
+}
+
+impl Head<'_> {
+    #[expect(clippy::needless_pass_by_value, reason = "callers pass the result of html!")]
+    fn page(&self, place: &Place, body: Markup) -> Page {
+        let page = html! {
+            div.title {
+                h1 { (visible(self.name)) " " small { (visible(self.summary)) } }
+                (menus::buttons(place, &self.base, self.buttons, self.rights))
+            }
+            (menus::tabs(place, &self.base, self.tabs, self.rights))
+            (body)
+        };
+        Page::new(self.name, page)
+    }
+}
+
+fn topic_summary(topic: &TopicFacts) -> String {
+    let records = topic.records();
+    let mut parts = vec![counted(topic.partitions.len(), "partition")];
+    parts.push(format!("{} record{}", count(records), if records == 1 { "" } else { "s" }));
+    parts.extend(topic.bytes().map(|size| bytes(size).to_string()));
+    parts.extend(topic.settings.map(|settings| match retention(settings) {
+        kept if settings.is_compacted || kept == "forever" => kept.replace("forever", "kept forever"),
+        kept if settings.retention_ms.is_some() => format!("kept for {kept}"),
+        kept => format!("keeps {kept}"),
+    }));
+    parts.join(", ")
+}
+
+/// Returns how long a topic keeps records: `7 d`, `7 d or 1.0 GB a partition`, `compacted`, `forever`.
+pub(crate) fn retention(settings: TopicSettings) -> String {
+    let time = settings.retention_ms.map(|ms| span_ms(ms).to_string());
+    let size = settings.retention_bytes.map(|size| format!("{} a partition", bytes(size)));
+    let limits = time.into_iter().chain(size).collect::<Vec<_>>().join(" or ");
+    match (settings.is_compacted, limits.is_empty()) {
+        (true, true) => "compacted".to_owned(),
+        (true, false) => format!("compacted, {limits}"),
+        (false, true) => "forever".to_owned(),
+        (false, false) => limits,
+    }
+}

@@ -1,0 +1,115 @@
+//! What is around each page: the cluster, the navigation, a notice, and the help for the keys.
+
+use super::menus::{SECTIONS, Section};
+use crate::parts::Place;
+use crate::parts::form::shell;
+use crate::parts::text::{lines, plain, visible};
+use crate::visit::{Notice, Page, Problem};
+use maud::{DOCTYPE, Markup, html};
+use ottla_host::http::StatusCode;
+
+/// What the layout shows beside a page.
+#[derive(Default)]
+pub(crate) struct Around {
+    /// The title and the link of each cluster, and whether it is this one.
+    pub(crate) clusters: Vec<(String, String, bool)>,
+    pub(crate) user: Option<String>,
+    pub(crate) is_read_only: bool,
+    pub(crate) notice: Option<Notice>,
+}
+
+/// Renders a whole document.
+pub(crate) fn document(place: &Place, around: &Around, page: &Page) -> Markup {
+    html! {
+        (DOCTYPE)
+        html lang="en" {
+            head {
+                meta charset="utf-8";
+                meta name="viewport" content="width=device-width";
+                title { (plain(&page.title)) " · Ottla" }
+                link rel="icon" href="/icon.svg";
+                link rel="stylesheet" href="/console.css";
+                script defer src="/console.js" {}
+            }
+            body data-still[page.is_still] {
+                header { (top(place, around, page)) @if !page.is_bare { (navigation(place, page)) } }
+                @if let Some(notice) = &around.notice {
+                    div.notice role="status" { p { (visible(&notice.sentence)) } @if !notice.command.is_empty() { (shell(&notice.command)) } }
+                }
+                main { (page.body) }
+                @if !page.is_bare { (keys()) }
+            }
+        }
+    }
+}
+
+fn top(place: &Place, around: &Around, page: &Page) -> Markup {
+    html! {
+        div.top {
+            a.brand href=(place.link("/")) { "Ottla" }
+            @for (title, link, is_here) in &around.clusters {
+                @if *is_here { span { (visible(title)) } } @else { a.quiet href=(link) { (visible(title)) } }
+            }
+            @if around.is_read_only { small { "read-only" } }
+            span.stale role="status" { "Not current: the console does not respond" }
+            @if !page.is_bare {
+                form action=(place.link("/jump")) role="search" {
+                    input #jump type="search" name="to" placeholder="Jump to…" aria-label="Jump to a topic, group or broker" autocomplete="off";
+                }
+            }
+            @if let Some(user) = &around.user { span { (visible(user)) } }
+        }
+    }
+}
+
+fn navigation(place: &Place, page: &Page) -> Markup {
+    let is_here = |section: &Section| match (page.section, section.path) {
+        (Some(own), path) => own == path,
+        (None, "/") => place.here() == place.link("/"),
+        (None, path) => place.is_within(&place.link(path)),
+    };
+    html! {
+        nav aria-label="Sections" {
+            @for section in SECTIONS {
+                a href=(place.link(section.path)) data-key=(section.key) aria-current=[is_here(section).then_some("page")] { (section.label) }
+            }
+        }
+    }
+}
+
+fn keys() -> Markup {
+    html! {
+        dialog #keys aria-label="Keys" {
+            h2 { "Keys" }
+            dl.facts {
+                dt { kbd { "/" } } dd { "Search this page, or jump to a name" }
+                dt { kbd { "j" } " " kbd { "k" } } dd { "Next and previous row" }
+                @for section in SECTIONS { dt { kbd { "g" } " " kbd { (section.key) } } dd { (section.label) } }
+                dt { kbd { "d" } } dd { "Dense rows" }
+                dt { kbd { "?" } } dd { "This help" }
+            }
+            form method="dialog" { button { "Close" } }
+        }
+    }
+}
+
+/// Returns the page of a failed request. `is_action` tells that a form has sent it.
+pub(crate) fn problem(place: &Place, problem: &Problem, is_action: bool) -> Page {
+    let title = match problem.status {
+        StatusCode::FORBIDDEN => "This is not allowed",
+        StatusCode::NOT_FOUND => "This does not exist",
+        StatusCode::SERVICE_UNAVAILABLE => "A server does not respond",
+        _ => "This did not work",
+    };
+    let may_pass = !is_action && matches!(problem.status, StatusCode::SERVICE_UNAVAILABLE | StatusCode::NOT_FOUND);
+    let body = html! {
+        h1 { (title) }
+        p.problem role="alert" { (lines(&problem.text)) }
+        p.quiet {
+            @if is_action { "Go back to correct the form. Your browser has kept what you typed." }
+            @else if problem.status == StatusCode::SERVICE_UNAVAILABLE { "This page tries again by itself. " a.link href=(place.with(&[])) { "Try now" } }
+            @else { a.link href=(place.link("/")) { "See the cluster" } }
+        }
+    };
+    Page { is_still: !may_pass, ..Page::new(title, body).status(problem.status) }
+}

@@ -1,0 +1,80 @@
+//! The navigation, and the tabs and buttons of topics, groups and brokers, as tables.
+
+use crate::parts::Place;
+use crate::visit::Rights;
+use maud::{Markup, html};
+use ottla_client::admin::Operation;
+
+/// A link of the navigation. `g` and then `key` follows it.
+pub(crate) struct Section {
+    pub(crate) label: &'static str,
+    pub(crate) path: &'static str,
+    pub(crate) key: char,
+}
+
+/// A tab or a button. Its path is appended to that of its topic, group or broker.
+pub(crate) struct Item {
+    pub(crate) label: &'static str,
+    pub(crate) path: &'static str,
+    /// The right without which it is left out: on the topic, on the group, or else on the cluster. None shows it always.
+    pub(crate) needs: Option<Operation>,
+}
+
+pub(crate) const SECTIONS: &[Section] = &[
+    Section { label: "Now", path: "/", key: 'n' },
+    Section { label: "Topics", path: "/topics", key: 't' },
+    Section { label: "Groups", path: "/groups", key: 'g' },
+    Section { label: "Brokers", path: "/brokers", key: 'b' },
+];
+
+/// A link to a topic leads to the first of these.
+pub(crate) const TOPIC_TABS: &[Item] = &[
+    Item { label: "Partitions", path: "/partitions", needs: None },
+    Item { label: "Groups", path: "/groups", needs: None },
+];
+
+pub(crate) const GROUP_TABS: &[Item] = &[
+    // The page of the group itself.
+    Item { label: "Lag and members", path: "", needs: None },
+];
+
+pub(crate) const BROKER_TABS: &[Item] = &[
+    // The page of the broker itself.
+    Item { label: "Disks and partitions", path: "", needs: None },
+];
+
+pub(crate) const TOPIC_BUTTONS: &[Item] = &[];
+
+pub(crate) const GROUP_BUTTONS: &[Item] = &[];
+
+pub(crate) const BROKER_BUTTONS: &[Item] = &[];
+
+/// The buttons above the list of topics, with whole paths.
+pub(crate) const TOPICS_BUTTONS: &[Item] = &[];
+
+/// The buttons above the brokers, with whole paths.
+pub(crate) const BROKERS_BUTTONS: &[Item] = &[];
+
+fn allowed(items: &[Item], rights: Rights) -> impl Iterator<Item = &Item> {
+    items.iter().filter(move |item| item.needs.is_none_or(|operation| rights.allows(operation)))
+}
+
+/// Renders the tabs below `base`.
+pub(crate) fn tabs(place: &Place, base: &str, items: &[Item], rights: Rights) -> Markup {
+    let is_here = |item: &Item| match item.path {
+        "" => place.here() == base,
+        path => place.is_within(&format!("{base}{path}")),
+    };
+    html! {
+        nav.tabs aria-label="Tabs" {
+            @for item in allowed(items, rights) { a href={ (base) (item.path) } aria-current=[is_here(item).then_some("page")] { (item.label) } }
+        }
+    }
+}
+
+/// Renders the buttons for changes below `base`.
+pub(crate) fn buttons(place: &Place, base: &str, items: &[Item], rights: Rights) -> Markup {
+    html! {
+        div.buttons { @if place.may_change { @for item in allowed(items, rights) { a.button href={ (base) (item.path) } { (item.label) } } } }
+    }
+}

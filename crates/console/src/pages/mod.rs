@@ -1,0 +1,27 @@
+//! The pages and actions. Each page has `load`, which waits for brokers, and `render`, a pure function of what was loaded.
+
+#[cfg(test)]
+pub(crate) mod gallery;
+pub(crate) mod heads;
+pub(crate) mod layout;
+pub(crate) mod menus;
+mod see;
+
+use crate::visit::Route;
+
+/// All routes, a table for each folder.
+const ROUTES: &[&[Route]] = &[
+    // The cluster, its topics, groups and brokers.
+    see::ROUTES,
+];
+
+/// The pages of the gallery, a table for each folder.
+#[cfg(test)]
+const SAMPLES: &[&[gallery::Sample]] = &[
+    // The cluster, its topics, groups and brokers.
+    see::SAMPLES,
+];
+
+pub(crate) fn routes() -> impl Iterator<Item = &'static Route> {
+    ROUTES.iter().copied().flatten()
+}

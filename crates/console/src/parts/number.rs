@@ -1,0 +1,170 @@
+//! Numbers with their units, for markup and for sentences.
+
+use maud::{Markup, Render, html};
+use ottla_host::WallClock;
+use std::fmt;
+
+const MONTHS: [&str; 12] = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
+const DAY_MS: i64 = 86_400_000;
+
+/// A quantity as text. In markup, its units are quieter than its digits.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) struct Figure(String);
+
+impl Figure {
+    /// Returns the figure of a value that is not known.
+    pub(crate) fn unknown() -> Figure {
+        Figure("–".to_owned())
+    }
+
+    /// Appends a unit such as ` records`.
+    pub(crate) fn unit(self, unit: &str) -> Figure {
+        Figure(self.0 + unit)
+    }
+
+    /// Appends `/s`.
+    pub(crate) fn per_second(self) -> Figure {
+        let has_unit = self.0.ends_with(char::is_alphabetic);
+        self.unit(if has_unit { "/s" } else { " /s" })
+    }
+}
+
+impl fmt::Display for Figure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
+impl Render for Figure {
+    fn render(&self) -> Markup {
+        let is_value = |word: &str| word.starts_with(|first: char| first.is_ascii_digit() || first == '-');
+        html! { @for word in self.0.split_inclusive(' ') { @if is_value(word) { (word) } @else { i { (word) } } } }
+    }
+}
+
+/// Returns all digits: `1,203,311`.
+pub(crate) fn exact(number: i64) -> Figure {
+    let digits = number.unsigned_abs().to_string();
+    let mut text = String::from(if number < 0 { "-" } else { "" });
+    for (place, digit) in digits.chars().enumerate() {
+        if place > 0 && (digits.len() - place).is_multiple_of(3) {
+            text.push(',');
+        }
+        text.push(digit);
+    }
+    Figure(text)
+}
+
+/// Returns a count that is rounded from 10,000 on: `8.7 M`.
+pub(crate) fn count(number: i64) -> Figure {
+    if number.unsigned_abs() < 10_000 {
+        exact(number)
+    } else {
+        scaled(number as f64, &["", "k", "M", "G", "T", "P", "E"])
+    }
+}
+
+/// Returns a size in powers of 1,000: `3.6 GB`.
+pub(crate) fn bytes(number: i64) -> Figure {
+    if number.unsigned_abs() < 1000 {
+        return exact(number).unit(" B");
+    }
+    scaled(number as f64, &["B", "kB", "MB", "GB", "TB", "PB", "EB"])
+}
+
+/// Returns a rate without its unit of time. Only a rate below 10 has a fraction.
+pub(crate) fn rate(number: f64) -> Figure {
+    match number {
+        ..=0.0 => exact(0),
+        ..0.095 => Figure(format!("{:.2}", number.max(0.01))),
+        ..9.95 => Figure(format!("{number:.1}")),
+        _ => count(number.round() as i64),
+    }
+}
+
+fn scaled(mut number: f64, units: &[&str; 7]) -> Figure {
+    let mut unit = 0;
+    while number.abs() >= 999.95 && unit < 6 {
+        (number, unit) = (number / 1000.0, unit + 1);
+    }
+    Figure(format!("{number:.1} {}", units[unit]))
+}
+
+/// Returns a length of time in at most two units: `2 h 10 min`.
+pub(crate) fn span_ms(ms: i64) -> Figure {
+    let seconds = ms / 1000;
+    let two = |large: i64, unit: &str, small: i64, next: &str| match small {
+        0 => format!("{large} {unit}"),
+        _ if unit == "d" => format!("{large} {unit} {small} {next}"),
+        _ => format!("{large} {unit} {small:02} {next}"),
+    };
+    Figure(match seconds {
+        _ if ms <= 0 => "0 s".to_owned(),
+        0 => format!("{ms} ms"),
+        ..60 => format!("{seconds} s"),
+        60..3600 => two(seconds / 60, "min", seconds % 60, "s"),
+        3600..172_800 => two(seconds / 3600, "h", seconds / 60 % 60, "min"),
+        _ => two(seconds / 86_400, "d", seconds / 3600 % 24, "h"),
+    })
+}
+
+/// Returns a short length of time: `4.1 ms`.
+pub(crate) fn latency_ms(ms: f64) -> Figure {
+    if ms < 1000.0 { rate(ms).unit(" ms") } else { rate(ms / 1000.0).unit(" s") }
+}
+
+/// Returns a time in UTC: `23 Dec 02:57:17.204`.
+pub(crate) fn time(at: WallClock) -> Figure {
+    Figure(format!("{}.{:03}", second(at), at.0.rem_euclid(1000)))
+}
+
+/// Returns a time in UTC without its milliseconds.
+pub(crate) fn second(at: WallClock) -> Figure {
+    let ((_, month, day), seconds) = (date(at), at.0.rem_euclid(DAY_MS) / 1000);
+    let (hour, minute) = (seconds / 3600, seconds / 60 % 60);
+    Figure(format!("{day} {} {hour:02}:{minute:02}:{:02}", MONTHS[month - 1], seconds % 60))
+}
+
+/// Returns year, month from 1, and day in UTC.
+pub(crate) fn date(at: WallClock) -> (i64, usize, i64) {
+    // Years begin in March here, so that a leap day is the last of its year. 400 years have 146,097 days.
+    let days = at.0.div_euclid(DAY_MS) + 719_468;
+    let (era, day_of_era) = (days.div_euclid(146_097), days.rem_euclid(146_097));
+    let year_of_era = (day_of_era - day_of_era / 1460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
+    let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
+    let from_march = (5 * day_of_year + 2) / 153;
+    let month = (from_march + 2) % 12 + 1;
+    (era * 400 + year_of_era + i64::from(month <= 2), month as usize, day_of_year - (153 * from_march + 2) / 5 + 1)
+}
+
+/// Returns a count with its noun: `1 topic`, `10,000 topics`.
+pub(crate) fn counted(number: impl TryInto<i64>, noun: &str) -> String {
+    let number = number.try_into().unwrap_or(i64::MAX);
+    format!("{} {noun}{}", exact(number), if number == 1 { "" } else { "s" })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn figures_are_rounded_for_people() {
+        for (figure, text) in [
+            (exact(-1_203_311), "-1,203,311"),
+            (count(9999), "9,999"),
+            (count(999_960), "1.0 M"),
+            (count(i64::MIN), "-9.2 E"),
+            (bytes(3_600_000_000).per_second(), "3.6 GB/s"),
+            (rate(0.004).per_second(), "0.01 /s"),
+            (span_ms(7_830_000), "2 h 10 min"),
+            (span_ms(DAY_MS), "24 h"),
+            (span_ms(7 * DAY_MS), "7 d"),
+            (time(WallClock(1_797_994_637_204)), "23 Dec 02:57:17.204"),
+            (time(WallClock(951_782_400_000)), "29 Feb 00:00:00.000"),
+            (time(WallClock(-1)), "31 Dec 23:59:59.999"),
+        ] {
+            assert_eq!(figure.to_string(), text);
+        }
+        assert_eq!(span_ms(65_000).render().0, "1 <i>min </i>05 <i>s</i>");
+    }
+}

@@ -1,0 +1,193 @@
+//! What happens once around all handlers: the checks of a request, its audit, the layout, and the security headers.
+
+use super::assets;
+use super::notices::Notices;
+use crate::access::{Access, Denial, Entry, User};
+use crate::cluster::Cluster;
+use crate::pages::layout::{self, Around};
+use crate::pages::routes;
+use crate::parts::Place;
+use crate::visit::{Answer, Cx, Outcome, Page, Problem, Route};
+use ottla_host::Host;
+use ottla_host::http::header::{self, HeaderName, HeaderValue};
+use ottla_host::http::{Handler, Method, Query, Request, Response, StatusCode, escape, response, segments};
+use std::sync::Arc;
+
+/// A page runs only our script, loads only our files, sends only to us, and is in nobody's frame.
+const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; font-src 'self'; img-src 'self'; \
+                      connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
+
+/// Headers of every response, unless it has its own.
+const HEADERS: [(HeaderName, &str); 4] = [
+    (header::CONTENT_SECURITY_POLICY, POLICY),
+    (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
+    // With `no-referrer`, browsers would send `Origin: null` with our own forms.
+    (header::REFERRER_POLICY, "same-origin"),
+    (header::CACHE_CONTROL, "no-store"),
+];
+
+/// All that the ports of a console share.
+pub(super) struct Site {
+    pub(super) host: Host,
+    pub(super) access: Arc<Access>,
+    /// Never empty.
+    pub(super) clusters: Vec<Arc<Cluster>>,
+    pub(super) notices: Notices,
+}
+
+impl Handler for Site {
+    async fn respond(&self, request: Request) -> Response {
+        let mut response = match assets::find(&request) {
+            Some(asset) => asset,
+            None => Box::pin(self.visit(request)).await,
+        };
+        for (name, value) in HEADERS {
+            response.headers_mut().entry(name).or_insert(HeaderValue::from_static(value));
+        }
+        response
+    }
+}
+
+impl Site {
+    async fn visit(&self, request: Request) -> Response {
+        let mut cx = self.context(request);
+        if let Err(denial) = self.access.check(&cx.request) {
+            return deny(&cx, denial);
+        }
+        if cx.request.uri().path() == "/" && !cx.cluster.prefix().is_empty() {
+            return redirect(&cx.place.link("/"));
+        }
+        let route = find(&mut cx);
+        match self.access.user(&cx.request, &cx.cluster).await {
+            Ok(user) => cx.user = user,
+            Err(_) if route.as_ref().is_ok_and(|route| route.is_open) => {}
+            Err(denial) => return deny(&cx, denial),
+        }
+        cx.place.may_change = cx.user.may_change && !cx.options().is_read_only;
+        let outcome = match route {
+            Ok(route) => self.run(&cx, route).await,
+            Err(problem) => Err(problem),
+        };
+        self.finish(&cx, outcome)
+    }
+
+    /// Returns the context of a request before its route and its user are known.
+    fn context(&self, request: Request) -> Cx {
+        let target = request.uri().path_and_query().map_or("/", |target| target.as_str());
+        let first = request.uri().path().split('/').nth(1).unwrap_or_default();
+        let named = self.clusters.iter().find(|cluster| !first.is_empty() && cluster.config.name == first);
+        let cluster = named.unwrap_or(&self.clusters[0]).clone();
+        let below = if named.is_some() { &target[first.len() + 1..] } else { target };
+        let place = Place::new(&cluster.prefix(), below, self.host.clock.wall());
+        let form = Query::parse(std::str::from_utf8(request.body()).ok());
+        let (host, access, user) = (self.host.clone(), self.access.clone(), User::default());
+        Cx { place, host, user, request, form, cluster, access, names: Vec::new(), details: Default::default() }
+    }
+
+    async fn run(&self, cx: &Cx, route: &Route) -> Outcome {
+        let is_change = route.is_action && !route.is_open;
+        let outcome = match is_change {
+            true if cx.options().is_read_only => {
+                Err(Problem::forbidden("This console is read-only (ottla.console.read.only)."))
+            }
+            true if !cx.user.may_change => {
+                Err(Problem::forbidden("You may look, but not change (ottla.console.editors)."))
+            }
+            true | false => (route.handler)(cx).await,
+        };
+        if is_change && cx.place.may_change {
+            // A failed action may have been done in part.
+            cx.cluster.changed();
+        }
+        if let Some(action) = route.audit {
+            let failure = match &outcome {
+                Err(problem) => Some((problem.status, problem.text.as_str())),
+                Ok(Answer::Page(page)) if !page.status.is_success() => Some((page.status, "refused")),
+                Ok(_) => None,
+            };
+            let (Cx { user, request, cluster, names, .. }, detail) = (cx, cx.details.lock().join(", "));
+            self.access.audit(&Entry { user, request, cluster, action, names, detail, failure });
+        }
+        outcome
+    }
+
+    fn finish(&self, cx: &Cx, outcome: Outcome) -> Response {
+        let is_action = cx.request.method() == Method::POST;
+        let page = match outcome {
+            // A refresh would send a GET to the address of the action.
+            Ok(Answer::Page(page)) if is_action => page.still(),
+            Ok(Answer::Page(page)) => page,
+            Err(problem) => layout::problem(&cx.place, &problem, is_action),
+            Ok(Answer::Go { to, notice: None }) => return redirect(&to),
+            Ok(Answer::Go { to, notice: Some(notice) }) => {
+                return redirect(&self.notices.keep(&self.host, cx.user.name.as_deref(), notice, &to));
+            }
+            Ok(Answer::Download { name, bytes }) => {
+                let response = response(StatusCode::OK, "application/octet-stream", bytes);
+                return with(
+                    response,
+                    header::CONTENT_DISPOSITION,
+                    &format!("attachment; filename*=UTF-8''{}", escape(&name)),
+                );
+            }
+            Ok(Answer::Raw(response)) => return response,
+        };
+        html(&cx.place, &self.around(cx), &page)
+    }
+
+    fn around(&self, cx: &Cx) -> Around {
+        let entry = |cluster: &Arc<Cluster>| {
+            let config = &cluster.config;
+            let first_broker = config.bootstrap().split(',').next().unwrap_or_default();
+            let title = if config.options.title.is_empty() { first_broker } else { &config.options.title };
+            (title.to_owned(), cluster.prefix() + "/", Arc::ptr_eq(cluster, &cx.cluster))
+        };
+        Around {
+            clusters: self.clusters.iter().map(entry).collect(),
+            user: cx.user.name.clone(),
+            is_read_only: cx.options().is_read_only,
+            notice: self.notices.find(cx.query("notice"), cx.user.name.as_deref()),
+        }
+    }
+}
+
+/// Returns the row of a request, and puts the names of its path into `cx`.
+fn find(cx: &mut Cx) -> Result<&'static Route, Problem> {
+    let here = cx.place.here();
+    let missing = || Problem::missing("The console has no page at this address.");
+    let segments = segments(&here[cx.cluster.prefix().len()..]).ok_or_else(missing)?;
+    let method = if cx.request.method() == Method::HEAD { &Method::GET } else { cx.request.method() };
+    let mut problem = missing();
+    for route in routes() {
+        let Some(names) = route.names(&segments) else { continue };
+        if route.method() == method {
+            cx.names = names;
+            return Ok(route);
+        }
+        problem =
+            Problem { status: StatusCode::METHOD_NOT_ALLOWED, text: format!("This address takes {}.", route.method()) };
+    }
+    Err(problem)
+}
+
+/// Returns the response to a request that has no user. It names no cluster.
+fn deny(cx: &Cx, denial: Denial) -> Response {
+    match denial {
+        Denial::Refused(text) => {
+            html(&cx.place, &Around::default(), &layout::problem(&cx.place, &Problem::forbidden(text), false).bare())
+        }
+    }
+}
+
+fn html(place: &Place, around: &Around, page: &Page) -> Response {
+    response(page.status, "text/html; charset=utf-8", layout::document(place, around, page).0)
+}
+
+fn redirect(to: &str) -> Response {
+    with(response(StatusCode::SEE_OTHER, "text/plain", ""), header::LOCATION, to)
+}
+
+fn with(mut response: Response, name: HeaderName, value: &str) -> Response {
+    response.headers_mut().extend(HeaderValue::try_from(value).ok().map(|value| (name, value)));
+    response
+}

@@ -1,0 +1,173 @@
+//! The settings of a console and of its clusters.
+
+use ottla_host::http::Origin;
+use ottla_host::setting::{Kind, Setting, Settings, nearest};
+use std::collections::BTreeMap;
+
+const LISTENERS: &str = "ottla.console.listeners";
+/// Begins the settings of a cluster with a name.
+const CLUSTER_PREFIX: &str = "ottla.console.cluster.";
+const BOOTSTRAP: &str = "bootstrap.servers";
+
+ottla_host::settings! { #[derive(Clone)] pub(crate) struct Options {
+    listeners: Vec<String> = Setting::new(LISTENERS, Kind::List, "http://localhost:8080")
+        .doc("URLs of the console; empty for none. If the default port is taken, the next free one is used. A server that starts from a file has a console only if the file sets this."),
+    pub(crate) title: String = Setting::new("ottla.console.title", Kind::String, "").doc("What the top of each page calls the cluster."),
+    pub(crate) is_read_only: bool = Setting::new("ottla.console.read.only", Kind::Boolean, "false").doc("Whether the console refuses every change."),
+} }
+
+/// Why a console cannot start.
+#[derive(Debug, thiserror::Error)]
+#[error("console: {0}")]
+pub struct ConsoleError(pub(crate) String);
+
+/// The checked settings of a console.
+#[derive(Clone)]
+pub struct ConsoleConfig {
+    pub(crate) listeners: Vec<Origin>,
+    /// Whether the user has named the listeners, so that no other port may be taken.
+    pub(crate) is_listener_set: bool,
+    pub(crate) options: Options,
+    /// The cluster without a name comes first.
+    pub(crate) clusters: Vec<ClusterConfig>,
+    /// All settings as they were given.
+    pub(crate) given: BTreeMap<String, String>,
+}
+
+/// The settings of one cluster.
+#[derive(Clone)]
+pub(crate) struct ClusterConfig {
+    /// The first segment of its paths, or empty if its pages are at the root.
+    pub(crate) name: String,
+    /// The settings of the console's own Kafka client.
+    pub(crate) client: BTreeMap<String, String>,
+    pub(crate) options: Options,
+}
+
+impl ConsoleConfig {
+    /// Begins the name of each setting of the console.
+    pub const PREFIX: &str = "ottla.console.";
+
+    /// Checks settings whose config providers are resolved. Names without [`Self::PREFIX`] are settings of the Kafka client.
+    /// `ottla.console.cluster.NAME.X` is the client setting `X`, or the setting `ottla.console.X`, of a further cluster.
+    ///
+    /// # Errors
+    /// A value is wrong, a name is unknown, or no cluster is named.
+    pub fn parse(given: &BTreeMap<String, String>) -> Result<ConsoleConfig, ConsoleError> {
+        check_names(given)?;
+        let options = read(given)?;
+        let origin = |text: &String| {
+            let wrong = || ConsoleError(format!("{LISTENERS} has {text:?}; write a URL such as http://localhost:8080"));
+            Origin::parse(text).ok_or_else(wrong)
+        };
+        Ok(ConsoleConfig {
+            listeners: options.listeners.iter().map(origin).collect::<Result<_, _>>()?,
+            is_listener_set: given.contains_key(LISTENERS),
+            clusters: clusters(given, &options)?,
+            options,
+            given: given.clone(),
+        })
+    }
+
+    /// Returns the declarations of all settings.
+    pub fn rows() -> impl Iterator<Item = &'static Setting> {
+        Options::ROWS.iter()
+    }
+}
+
+impl ClusterConfig {
+    /// Returns `bootstrap.servers`.
+    pub(crate) fn bootstrap(&self) -> &str {
+        self.client.get(BOOTSTRAP).map_or("", String::as_str)
+    }
+}
+
+fn read(given: &BTreeMap<String, String>) -> Result<Options, ConsoleError> {
+    Options::read(given).map_err(|fault| ConsoleError(fault.0))
+}
+
+fn has_row(name: &str) -> bool {
+    ConsoleConfig::rows().any(|row| row.name == name)
+}
+
+/// Refuses an unknown name, because a misspelled restriction would otherwise be off without notice.
+fn check_names(given: &BTreeMap<String, String>) -> Result<(), ConsoleError> {
+    let is_passed_on = |name: &str| name.starts_with(CLUSTER_PREFIX) || name.contains(".ssl.");
+    let is_unknown = |name: &&String| name.starts_with(ConsoleConfig::PREFIX) && !has_row(name) && !is_passed_on(name);
+    let Some(name) = given.keys().find(is_unknown) else { return Ok(()) };
+    let similar = nearest(name, ConsoleConfig::rows().map(|row| row.name));
+    let remedy = similar.map_or_else(|| "remove it".to_owned(), |similar| format!("did you mean {similar}?"));
+    Err(ConsoleError(format!("the setting {name} is unknown; {remedy}")))
+}
+
+fn clusters(given: &BTreeMap<String, String>, options: &Options) -> Result<Vec<ClusterConfig>, ConsoleError> {
+    let mut clusters = Vec::new();
+    if given.contains_key(BOOTSTRAP) {
+        let mut client = given.clone();
+        client.retain(|name, _| !name.starts_with(ConsoleConfig::PREFIX));
+        clusters.push(ClusterConfig { name: String::new(), client, options: options.clone() });
+    }
+    for setting in given.keys().filter_map(|name| name.strip_prefix(CLUSTER_PREFIX)) {
+        let name = setting.split('.').next().unwrap_or_default();
+        if name.is_empty() || !name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte)) {
+            let rule = "the name of a cluster has letters, digits, '-' and '_'";
+            return Err(ConsoleError(format!("{CLUSTER_PREFIX}{setting}: {rule}")));
+        }
+        if clusters.iter().all(|cluster| cluster.name != name) {
+            clusters.push(named(name, given)?);
+        }
+    }
+    if clusters.is_empty() {
+        return Err(ConsoleError(format!("no cluster is named; give --bootstrap-server or set {BOOTSTRAP}")));
+    }
+    Ok(clusters)
+}
+
+fn named(name: &str, given: &BTreeMap<String, String>) -> Result<ClusterConfig, ConsoleError> {
+    let (prefix, mut client, mut own) = (format!("{CLUSTER_PREFIX}{name}."), BTreeMap::new(), given.clone());
+    own.insert("ottla.console.title".to_owned(), name.to_owned());
+    for (setting, value) in given {
+        let Some(setting) = setting.strip_prefix(&prefix) else { continue };
+        let row = format!("{}{setting}", ConsoleConfig::PREFIX);
+        if has_row(&row) {
+            own.insert(row, value.clone())
+        } else {
+            client.insert(setting.to_owned(), value.clone())
+        };
+    }
+    if !client.contains_key(BOOTSTRAP) {
+        return Err(ConsoleError(format!("the cluster {name} has no brokers; set {prefix}{BOOTSTRAP}")));
+    }
+    Ok(ClusterConfig { name: name.to_owned(), client, options: read(&own)? })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::ConsoleConfig;
+
+    fn parse(text: &str) -> Result<ConsoleConfig, String> {
+        ConsoleConfig::parse(&ottla_host::properties::parse(text).unwrap()).map_err(|error| error.0)
+    }
+
+    #[test]
+    fn named_cluster_has_its_own_client_and_overrides_the_console_settings() {
+        let text = "bootstrap.servers=a:1\nsasl.mechanism=PLAIN\nottla.console.cluster.eu.bootstrap.servers=b:1\n\
+                    ottla.console.cluster.eu.read.only=true";
+        let [own, eu] = &parse(text).unwrap().clusters[..] else { panic!("two clusters") };
+        assert_eq!((own.name.as_str(), own.client.len(), own.options.is_read_only), ("", 2, false));
+        assert_eq!((eu.bootstrap(), eu.client.len(), eu.options.is_read_only), ("b:1", 1, true));
+    }
+
+    #[test]
+    fn wrong_settings_name_their_remedy() {
+        for (text, remedy) in [
+            ("", "give --bootstrap-server"),
+            ("ottla.console.readonly=true", "did you mean ottla.console.read.only?"),
+            ("ottla.console.listeners=8080", "such as http://localhost:8080"),
+            ("ottla.console.cluster.eu.read.only=true", "set ottla.console.cluster.eu.bootstrap.servers"),
+            ("ottla.console.cluster.e/u.bootstrap.servers=a:1", "letters, digits"),
+        ] {
+            assert!(parse(text).err().unwrap().contains(remedy), "{text}");
+        }
+    }
+}

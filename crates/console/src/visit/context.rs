@@ -1,0 +1,131 @@
+//! The context of a handler. All that it returns from brokers is what they grant to its user.
+
+use super::Problem;
+use crate::access::{Access, User};
+use crate::cluster::{Cluster, View};
+use crate::parts::Place;
+use crate::parts::form::{CONFIRM, quoted};
+use crate::settings::Options;
+use ottla_client::admin::Authorized;
+use ottla_client::{Admin, Client};
+use ottla_host::Host;
+use ottla_host::http::{Query, Request};
+use parking_lot::Mutex;
+use std::fmt::Display;
+use std::str::FromStr;
+use std::sync::Arc;
+
+/// The operations that brokers allow to a user.
+pub(crate) type Rights = ottla_client::admin::Operations;
+
+/// One request.
+pub(crate) struct Cx {
+    pub(crate) place: Place,
+    pub(crate) host: Host,
+    pub(crate) user: User,
+    pub(crate) request: Request,
+    /// The fields of a POST.
+    pub(crate) form: Query,
+    pub(crate) cluster: Arc<Cluster>,
+    pub(crate) access: Arc<Access>,
+    /// What each `*` of the route stands for.
+    pub(crate) names: Vec<String>,
+    /// What the handler adds to the audit.
+    pub(crate) details: Mutex<Vec<String>>,
+}
+
+/// What rights are about.
+#[derive(Clone, Copy)]
+pub(crate) enum Resource<'a> {
+    Cluster,
+    Topic(&'a str),
+    Group(&'a str),
+}
+
+impl Cx {
+    /// Returns the name for a `*` of the route, counted from 0.
+    pub(crate) fn name(&self, index: usize) -> &str {
+        self.names.get(index).map_or("", String::as_str)
+    }
+
+    /// Returns a parameter of the query, or an empty text.
+    pub(crate) fn query(&self, name: &str) -> &str {
+        self.place.parameter(name)
+    }
+
+    /// Returns a field of the form, or an empty text.
+    pub(crate) fn field(&self, name: &str) -> &str {
+        self.form.get(name).unwrap_or_default()
+    }
+
+    /// Reads a number from the form, or else from the query.
+    pub(crate) fn number<T: FromStr>(&self, name: &str) -> Result<T, Problem> {
+        let text = self.form.get(name).unwrap_or_else(|| self.query(name)).trim();
+        text.parse()
+            .map_err(|_| Problem::bad(format!("The field {name} needs a whole number in its range, not \"{text}\".")))
+    }
+
+    /// Checks that the person has typed `name` into the field of a confirmation.
+    pub(crate) fn confirmed(&self, name: &str) -> Result<(), Problem> {
+        // A name with hidden characters is typed as the page shows it.
+        let typed = self.field(CONFIRM);
+        if typed == name || typed.trim() == crate::parts::text::plain(name).trim() {
+            return Ok(());
+        }
+        Err(Problem::bad(format!("Nothing was changed. Type {name} to confirm.")))
+    }
+
+    /// Adds to the audit entry of this request.
+    pub(crate) fn audit(&self, detail: impl Display) {
+        self.details.lock().push(detail.to_string());
+    }
+
+    /// Returns whether the script has sent the request, and not a person.
+    pub(crate) fn is_refresh(&self) -> bool {
+        self.request.headers().contains_key("x-refresh")
+    }
+
+    pub(crate) fn options(&self) -> &Options {
+        &self.cluster.config.options
+    }
+
+    /// Returns the user's own client.
+    pub(crate) async fn client(&self) -> Result<Client, Problem> {
+        match &self.user.client {
+            Some(client) => Ok(client.clone()),
+            None => Ok(self.cluster.client().await?),
+        }
+    }
+
+    pub(crate) async fn admin(&self) -> Result<Admin, Problem> {
+        Ok(self.client().await?.admin())
+    }
+
+    /// Returns the latest facts, reduced to what the user may see.
+    pub(crate) async fn view(&self) -> Result<View, Problem> {
+        Ok(Box::pin(self.cluster.view(self.user.client.as_ref(), &self.user.seen)).await?)
+    }
+
+    /// Returns the user's rights. Fails if the user may not describe the resource, or if a topic does not exist.
+    pub(crate) async fn rights(&self, resource: Resource<'_>) -> Result<Rights, Problem> {
+        let authorized = match resource {
+            Resource::Cluster => Authorized::cluster(),
+            Resource::Topic(name) => Authorized::topic(name),
+            Resource::Group(name) => Authorized::group(name),
+        };
+        Ok(Box::pin(self.admin().await?.describe(authorized)).await?)
+    }
+
+    /// Returns the command line of one of Ottla's tools for this cluster.
+    pub(crate) fn shell(&self, tool: &str, arguments: &[&str]) -> String {
+        let config = &self.cluster.config;
+        let mut command = format!("ottla {tool} --bootstrap-server {}", quoted(config.bootstrap()));
+        if config.client.get("security.protocol").is_some_and(|protocol| !protocol.eq_ignore_ascii_case("PLAINTEXT")) {
+            command.push_str(" --command-config client.properties");
+        }
+        for argument in arguments {
+            command = command + " " + &quoted(argument);
+        }
+        command
+    }
+}

@@ -1,0 +1,62 @@
+//! A row of the routes: a page or an action.
+
+use super::{Cx, Outcome};
+use crate::parts::name_of_segment;
+use ottla_host::BoxFuture;
+use ottla_host::http::Method;
+
+/// The function behind a row.
+pub(crate) type Handler = for<'a> fn(&'a Cx) -> BoxFuture<'a, Outcome>;
+
+/// A path with its handler. The server checks origin, session and read-only mode, and writes the audit.
+pub(crate) struct Route {
+    /// Each `*` stands for one name.
+    pub(crate) path: &'static str,
+    /// Whether it is a POST. A GET changes nothing.
+    pub(crate) is_action: bool,
+    /// Whether it needs no session and is allowed in read-only mode.
+    pub(crate) is_open: bool,
+    /// What the audit calls it. Every action has that.
+    pub(crate) audit: Option<&'static str>,
+    pub(crate) handler: Handler,
+}
+
+impl Route {
+    pub(crate) const fn page(path: &'static str, handler: Handler) -> Route {
+        Route { path, is_action: false, is_open: false, audit: None, handler }
+    }
+
+    /// Returns a page that the audit records, because it shows records.
+    pub(crate) const fn reading(path: &'static str, audit: &'static str, handler: Handler) -> Route {
+        Route { audit: Some(audit), ..Route::page(path, handler) }
+    }
+
+    pub(crate) const fn action(path: &'static str, audit: &'static str, handler: Handler) -> Route {
+        Route { is_action: true, ..Route::reading(path, audit, handler) }
+    }
+
+    pub(crate) const fn open_page(path: &'static str, handler: Handler) -> Route {
+        Route { is_open: true, ..Route::page(path, handler) }
+    }
+
+    pub(crate) const fn open_action(path: &'static str, audit: &'static str, handler: Handler) -> Route {
+        Route { is_open: true, ..Route::action(path, audit, handler) }
+    }
+
+    pub(crate) fn method(&self) -> Method {
+        if self.is_action { Method::POST } else { Method::GET }
+    }
+
+    /// Returns the name for each `*`, or None if the segments are another path.
+    pub(crate) fn names(&self, segments: &[String]) -> Option<Vec<String>> {
+        let (mut names, mut segments) = (Vec::new(), segments.iter());
+        for part in self.path.split('/').filter(|part| !part.is_empty()) {
+            match segments.next()? {
+                segment if part == "*" => names.push(name_of_segment(segment).to_owned()),
+                segment if part == segment => {}
+                _ => return None,
+            }
+        }
+        segments.next().is_none().then_some(names)
+    }
+}
