@@ -1,0 +1,57 @@
+//! Changes one field of a key or value, and keeps all else as it is stored.
+
+use super::decode::{Decoder, Payload, TREE_BYTES_MAX};
+use super::record::RawRecord;
+use super::{avro, json, protobuf};
+use ottla_client::data::Part;
+use serde_json::Value;
+use std::ops::Range;
+
+/// Returns the key or value in which `field`, such as `value.items[0].amount`, has the typed value.
+/// No error text has anything of the record, because it may be masked.
+pub(crate) fn correct(
+    decoder: &Decoder<'_>,
+    record: &RawRecord<'_>,
+    field: &str,
+    typed: &str,
+) -> Result<(Part, Vec<u8>), String> {
+    let steps: Vec<&str> = field.trim().split(['.', '[', ']']).filter(|step| !step.is_empty()).collect();
+    let (part, path) = match steps.split_first() {
+        Some((&"key", path)) => (Part::Key, path),
+        Some((&"value", path)) => (Part::Value, path),
+        _ => return Err(format!("A field begins with key or value, such as value.{field}.")),
+    };
+    let failed = |why: &str| format!("{field} cannot be corrected in the record at offset {}: {why}.", record.offset);
+    let whole = record.part(part).unwrap_or_default();
+    let (place, new) = match decoder.payload(record, part) {
+        Some((_, Ok((payload, bytes)))) => {
+            let (place, new) = match payload {
+                Payload::Avro(schema) => avro::replacement(schema, bytes, path, typed),
+                Payload::Protobuf(message) => {
+                    protobuf::replaced(message, bytes, path, typed).map(|new| (0..bytes.len(), new))
+                }
+                Payload::Json => in_json(bytes, path, typed),
+            }
+            .map_err(failed)?;
+            let frame = whole.len() - bytes.len();
+            (frame + place.start..frame + place.end, new)
+        }
+        // Text in the place of a number or of bytes with an unknown schema could not be read by any consumer.
+        _ if path.is_empty() && std::str::from_utf8(whole).is_ok_and(|text| !text.starts_with(['\0', '\u{1}'])) => {
+            (0..whole.len(), typed.into())
+        }
+        Some((_, Err(why))) => return Err(failed(&format!("it seems to name a schema, but {why}"))),
+        None => in_json(whole, path, typed).map_err(failed)?,
+    };
+    Ok((part, [&whole[..place.start], &new, &whole[place.end..]].concat()))
+}
+
+/// A string stays a string, unless the typed value is `null`. Anything else takes JSON, or text as a string.
+fn in_json(bytes: &[u8], path: &[&str], typed: &str) -> Result<(Range<usize>, Vec<u8>), &'static str> {
+    let is_json = |text: &&str| text.len() <= TREE_BYTES_MAX && serde_json::from_str::<Value>(text).is_ok();
+    let text = std::str::from_utf8(bytes).ok().filter(is_json).ok_or("it is not JSON and names no schema")?;
+    let place = json::locate(text, path).ok_or("it has no such field")?;
+    let is_string = text[place.clone()].starts_with('"') && typed.trim() != "null" || !is_json(&typed);
+    let new = if is_string { Value::from(json::unquoted(typed)).to_string() } else { typed.trim().to_owned() };
+    Ok((place, new.into()))
+}

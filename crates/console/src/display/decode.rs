@@ -1,0 +1,281 @@
+//! Detects the format of a key or value and decodes it. Everything that leaves this file is masked.
+
+use super::format::Format;
+use super::mask::Mask;
+use super::record::{Body, Hit, MASKED, RawRecord, Shown};
+use super::{avro, internal, protobuf};
+use ottla_client::data::Part;
+use ottla_registry::client::{SchemaId, read_message_path};
+use ottla_registry::schema::Schema;
+use ottla_registry::schema::avro::AvroSchema;
+use prost_reflect::{FileDescriptor, MessageDescriptor};
+use serde_json::Value;
+use std::borrow::Cow;
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// Larger keys and values are shown as text or bytes, because a tree can take fifty times their memory.
+pub(super) const TREE_BYTES_MAX: usize = 2 << 20;
+/// The most schemas that one pass over some records asks for.
+const MISSING_MAX: usize = 16;
+
+/// A schema, ready to decode with.
+#[derive(Debug)]
+pub(crate) enum UsableSchema {
+    Avro(AvroSchema),
+    Protobuf(FileDescriptor),
+    Json,
+}
+
+/// The schemas that were requested from the registry, or why one cannot be had.
+pub(crate) type KnownSchemas = BTreeMap<SchemaId, Result<Arc<UsableSchema>, String>>;
+
+/// Decodes the records of one topic.
+pub(crate) struct Decoder<'d> {
+    pub(crate) topic: &'d str,
+    pub(crate) key_format: Format,
+    pub(crate) value_format: Format,
+    pub(crate) mask: &'d Mask,
+    pub(crate) schemas: &'d KnownSchemas,
+    /// The schemas that records have named and that are not in `schemas`. The caller fetches them and decodes again.
+    pub(crate) missing: RefCell<Vec<SchemaId>>,
+}
+
+/// A decoded key or value.
+#[derive(Debug)]
+pub(crate) struct Decoded<'a> {
+    pub(crate) content: Content<'a>,
+    format: Cow<'static, str>,
+    remark: Option<String>,
+}
+
+/// What a key or value holds.
+#[derive(Debug)]
+pub(crate) enum Content<'a> {
+    Null,
+    /// Fields or a number, with the stored text if that is JSON and nothing in it is masked.
+    Tree(Value, Option<&'a str>),
+    Text(&'a str),
+    Bytes(&'a [u8]),
+    Masked,
+}
+
+/// The payload of a key or value that names a schema.
+pub(super) enum Payload<'s> {
+    Avro(&'s AvroSchema),
+    Protobuf(MessageDescriptor),
+    Json,
+}
+
+impl UsableSchema {
+    /// Prepares a schema of the registry.
+    pub(crate) fn of(schema: Schema) -> Result<UsableSchema, String> {
+        Ok(match schema {
+            Schema::Avro(schema) => UsableSchema::Avro(schema),
+            Schema::Json(_) => UsableSchema::Json,
+            Schema::Protobuf(schema) => UsableSchema::Protobuf(schema.descriptor().map_err(|error| error.to_string())?),
+        })
+    }
+}
+
+impl<'d> Decoder<'d> {
+    /// Returns the format that was chosen for keys or values.
+    pub(crate) fn format(&self, part: Part) -> Format {
+        match part {
+            Part::Key => self.key_format,
+            Part::Value => self.value_format,
+        }
+    }
+
+    /// Returns true if every text that decoding could find in the key or value also stands in its bytes.
+    /// A search can then reject the record without decoding it.
+    pub(crate) fn is_literal(&self, record: &RawRecord<'_>, part: Part) -> bool {
+        let bytes = record.part(part).unwrap_or_default();
+        // Schema ids, the records of internal topics, numbers and Protobuf are detected only if they begin with one of these bytes.
+        let is_binary = matches!(bytes.first(), Some(..b' ' | 0xff));
+        matches!(self.format(part), Format::Detect | Format::Json | Format::Text)
+            && !is_binary
+            && !self.mask.touches(part)
+            && memchr::memchr(b'\\', bytes).is_none()
+            && record.schema_header(part).is_none()
+    }
+
+    /// Decodes and masks a whole record.
+    pub(crate) fn hit(&self, record: &RawRecord<'_>) -> Hit {
+        let RawRecord { partition, offset, timestamp, .. } = *record;
+        let [key, value] = [Part::Key, Part::Value]
+            .map(|part| self.decode(record, part).into_shown(record.part(part).map_or(0, <[u8]>::len)));
+        let headers = record.headers().map(|header| {
+            let body = header.value.map_or(Body::Null, Body::of);
+            let name = String::from_utf8_lossy(header.key).into_owned();
+            (name, if self.mask.hides_header(header.key) { Body::Masked } else { body })
+        });
+        Hit { partition, offset, timestamp, key, value, headers: headers.collect() }
+    }
+
+    /// Returns the value of a header as a filter may see it.
+    pub(crate) fn header<'a>(&self, name: &[u8], value: Option<&'a [u8]>) -> Option<Cow<'a, str>> {
+        if self.mask.hides_header(name) { Some(MASKED.into()) } else { value.map(String::from_utf8_lossy) }
+    }
+
+    /// Decodes and masks the key or the value.
+    pub(crate) fn decode<'a>(&self, record: &RawRecord<'a>, part: Part) -> Decoded<'a> {
+        let Some(bytes) = record.part(part) else { return Decoded::new(Content::Null, "null") };
+        if !self.mask.touches(part) {
+            return match self.format(part) {
+                Format::Detect => self.detect(record, part, bytes),
+                format => read_as(format, bytes).unwrap_or_else(|| {
+                    let remark = Some(format!("It cannot be read as {}.", format.label()));
+                    Decoded { remark, ..self.detect(record, part, bytes) }
+                }),
+            };
+        }
+        // A mask names fields. In any format without names, those fields could be anywhere, so all is hidden.
+        let Decoded { content, format, remark } = self.detect(record, part, bytes);
+        let content = match content {
+            Content::Tree(mut tree, _)
+                if (tree.is_object() || tree.is_array()) && format != Format::Protobuf.label() =>
+            {
+                self.mask.apply(part, &mut tree);
+                if tree == MASKED { Content::Masked } else { Content::Tree(tree, None) }
+            }
+            Content::Tree(..) | Content::Null | Content::Text(_) | Content::Bytes(_) | Content::Masked => {
+                Content::Masked
+            }
+        };
+        Decoded { content, format, remark }
+    }
+
+    fn detect<'a>(&self, record: &RawRecord<'a>, part: Part, bytes: &'a [u8]) -> Decoded<'a> {
+        if let Some((name, tree)) = internal::read(self.topic, record, part) {
+            return Decoded::new(Content::Tree(tree, None), name);
+        }
+        let remark = match self.with_schema(record, part) {
+            Some(Ok(decoded)) => return decoded,
+            Some(Err(remark)) => Some(remark),
+            None => None,
+        };
+        let guessed = guess(bytes);
+        // Most numbers of 8 bytes begin as a schema id does.
+        Decoded { remark: remark.filter(|_| guessed.format != Format::Long.label()), ..guessed }
+    }
+
+    fn with_schema<'a>(&self, record: &RawRecord<'a>, part: Part) -> Option<Result<Decoded<'a>, String>> {
+        let (id, framed) = self.payload(record, part)?;
+        let name = match id {
+            SchemaId::Number(id) => format!("schema {id}"),
+            SchemaId::Guid(guid) => format!("schema {guid:032x}"),
+        };
+        let read = framed.and_then(|(payload, bytes)| {
+            let tree = |tree| Content::Tree(tree, None);
+            let (language, content) = match payload {
+                Payload::Avro(schema) => ("Avro", avro::read(schema, bytes).map(tree)),
+                Payload::Protobuf(message) => ("Protobuf", protobuf::read(message, bytes).map(tree)),
+                Payload::Json => ("JSON", read_as(Format::Json, bytes).map(|decoded| decoded.content)),
+            };
+            Ok(Decoded::new(content.ok_or("its bytes do not follow that schema")?, format!("{language}, {name}")))
+        });
+        Some(read.map_err(|why| format!("It seems to name {name}, but {why}.")))
+    }
+
+    /// Returns the schema that a key or value names, and the bytes that follow this schema.
+    #[expect(clippy::type_complexity, reason = "no id, an id without a usable schema, or both")]
+    pub(super) fn payload<'a>(
+        &self,
+        record: &RawRecord<'a>,
+        part: Part,
+    ) -> Option<(SchemaId, Result<(Payload<'d>, &'a [u8]), String>)> {
+        let (bytes, header) = (record.part(part)?, record.schema_header(part));
+        let mut frame = header.unwrap_or(bytes);
+        let id = SchemaId::read(&mut frame).ok().filter(|id| !matches!(id, SchemaId::Number(..=0)))?;
+        if bytes.len() > TREE_BYTES_MAX {
+            return Some((id, Err("it is too large to be decoded".to_owned())));
+        }
+        let payload = self.schema(id).and_then(|schema| match schema {
+            UsableSchema::Avro(schema) => Ok(Payload::Avro(schema)),
+            UsableSchema::Json => Ok(Payload::Json),
+            UsableSchema::Protobuf(file) => {
+                let message = read_message_path(&mut frame).ok().and_then(|path| protobuf::message_at(file, &path));
+                message.map(Payload::Protobuf).ok_or_else(|| "that schema does not have its message".to_owned())
+            }
+        });
+        Some((id, payload.map(|payload| (payload, if header.is_some() { bytes } else { frame }))))
+    }
+
+    fn schema(&self, id: SchemaId) -> Result<&'d UsableSchema, String> {
+        let Some(known) = self.schemas.get(&id) else {
+            let mut missing = self.missing.borrow_mut();
+            if missing.len() < MISSING_MAX && !missing.contains(&id) {
+                missing.push(id);
+            }
+            return Err("these records name too many schemas".to_owned());
+        };
+        known.as_deref().map_err(String::clone)
+    }
+}
+
+impl<'a> Decoded<'a> {
+    fn new(content: Content<'a>, format: impl Into<Cow<'static, str>>) -> Decoded<'a> {
+        Decoded { content, format: format.into(), remark: None }
+    }
+
+    /// Returns the content as one text, as `keyAsText` and `valueAsText` have it.
+    pub(crate) fn text(&self) -> Option<Cow<'_, str>> {
+        Some(match &self.content {
+            Content::Null => return None,
+            Content::Tree(_, Some(text)) | Content::Text(text) => Cow::Borrowed(*text),
+            Content::Tree(Value::String(text), None) => Cow::Borrowed(text),
+            Content::Tree(tree, None) => tree.to_string().into(),
+            Content::Bytes(bytes) => String::from_utf8_lossy(bytes),
+            Content::Masked => MASKED.into(),
+        })
+    }
+
+    fn into_shown(self, size: usize) -> Shown {
+        let body = match self.content {
+            Content::Null => Body::Null,
+            // The stored text keeps what a tree loses: the digits of long numbers, and names that repeat.
+            Content::Tree(_, Some(text)) => Body::Json(text.to_owned()),
+            Content::Tree(Value::String(text), None) => Body::Text(text),
+            Content::Tree(tree, None) => Body::Json(tree.to_string()),
+            Content::Text(text) => Body::Text(text.to_owned()),
+            Content::Bytes(bytes) => Body::Bytes(bytes.to_vec()),
+            Content::Masked => Body::Masked,
+        };
+        Shown { body, format: self.format.into_owned(), size, remark: self.remark }
+    }
+}
+
+/// Reads bytes that name no schema in the first format that fits.
+fn guess(bytes: &[u8]) -> Decoded<'_> {
+    let is_clean = !bytes.iter().any(|byte| byte.is_ascii_control() && !byte.is_ascii_whitespace());
+    let is_small_number = matches!(bytes.first(), Some(0 | 0xff));
+    let candidates = [
+        (Format::Json, matches!(bytes.trim_ascii_start().first(), Some(b'{' | b'['))),
+        (Format::Text, is_clean),
+        (Format::Int, is_small_number),
+        (Format::Long, is_small_number),
+        (Format::Protobuf, bytes.first().is_some_and(|tag| *tag < b' ')),
+        (Format::Text, !matches!(bytes.first(), Some(0 | 1))),
+    ];
+    let read = candidates.into_iter().filter(|(_, fits)| *fits).find_map(|(format, _)| read_as(format, bytes));
+    read.unwrap_or_else(|| Decoded::new(Content::Bytes(bytes), Format::Bytes.label()))
+}
+
+fn read_as(format: Format, bytes: &[u8]) -> Option<Decoded<'_>> {
+    let content = match format {
+        Format::Json | Format::Protobuf if bytes.len() > TREE_BYTES_MAX => return None,
+        Format::Json => {
+            let text = std::str::from_utf8(bytes).ok()?;
+            Content::Tree(serde_json::from_str(text).ok()?, Some(text))
+        }
+        Format::Text => Content::Text(std::str::from_utf8(bytes).ok()?),
+        Format::Int => Content::Tree(i32::from_be_bytes(bytes.try_into().ok()?).into(), None),
+        Format::Long => Content::Tree(i64::from_be_bytes(bytes.try_into().ok()?).into(), None),
+        Format::Double => Content::Tree(super::json::float(f64::from_be_bytes(bytes.try_into().ok()?)), None),
+        Format::Protobuf => Content::Tree(protobuf::read_without_schema(bytes)?, None),
+        Format::Detect | Format::Bytes => Content::Bytes(bytes),
+    };
+    Some(Decoded::new(content, format.label()))
+}

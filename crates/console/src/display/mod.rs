@@ -1,0 +1,19 @@
+//! Turns the bytes of a record into what a person reads: detects the format, decodes, and masks.
+
+mod avro;
+mod correct;
+mod decode;
+mod format;
+mod internal;
+pub(crate) mod json;
+mod mask;
+mod protobuf;
+mod record;
+#[cfg(test)]
+mod tests;
+
+pub(crate) use correct::correct;
+pub(crate) use decode::{Content, Decoded, Decoder, KnownSchemas, UsableSchema};
+pub(crate) use format::Format;
+pub(crate) use mask::{Mask, Masks};
+pub(crate) use record::{Body, Hit, RawRecord, Shown, hex};

@@ -1,0 +1,210 @@
+//! Decides which window of which partition is read next, and merges the hits of all partitions by time.
+//!
+//! A log can only be read forwards, so a search from the newest record reads windows from the end:
+//! ```text
+//! left.start                  window           left.end
+//!     |───────────────────|█████████████████████|░░░░░░░░ searched ░░░░░░░░|
+//! ```
+//! An offset leaves `left` only when its window was read whole. So a search that is continued from [`Plan::rest`]
+//! neither misses nor repeats a record.
+
+use super::cursor::Cursor;
+use crate::display::Hit;
+use std::collections::VecDeque;
+use std::ops::Range;
+
+#[cfg(test)]
+mod tests;
+
+const WINDOW_OFFSETS_MIN: i64 = 16;
+const WINDOW_BYTES_MAX: i64 = 4 << 20;
+const GROWTH: i64 = 4;
+const FIRST_BYTES_PER_OFFSET: i64 = 1024;
+const FIRST_SLACK_BYTES: i64 = 64 << 10;
+/// The memory that the hits of one search may hold.
+pub(super) const HITS_BYTES_MAX: usize = 16 << 20;
+
+/// The state of one search.
+pub(super) struct Plan {
+    is_backwards: bool,
+    hits_max: usize,
+    partitions: Vec<Partition>,
+    hits: Vec<Hit>,
+    /// The memory of all hits, the pending ones included.
+    weight: usize,
+}
+
+struct Partition {
+    number: i32,
+    /// The offsets that were not searched.
+    left: Range<i64>,
+    /// Offsets of the next window; at least 1.
+    window: i64,
+    bytes_per_offset: i64,
+    /// What is fetched beyond the estimate, because a window begins and ends inside of batches.
+    slack_bytes: i64,
+    /// The time of the record that was searched last. None before the first window.
+    edge: Option<i64>,
+    /// Hits that wait until no other partition can have one that comes before them.
+    pending: VecDeque<Hit>,
+}
+
+/// What to read next.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct Window {
+    pub(super) partition: i32,
+    pub(super) offsets: Range<i64>,
+    pub(super) bytes_max: i32,
+    pub(super) hits_max: usize,
+    pub(super) is_backwards: bool,
+}
+
+/// What a window had.
+#[derive(Debug, Default)]
+pub(super) struct Searched {
+    /// The offset behind what the fetch has brought; greater than the start of the window.
+    pub(super) reached: i64,
+    pub(super) bytes: usize,
+    /// The hits in the order of the log.
+    pub(super) hits: VecDeque<Hit>,
+    /// Whether there may be further hits, which lie beyond `hits` in the direction of the search.
+    pub(super) is_cut: bool,
+    /// The time of the last record in the direction of the search.
+    pub(super) edge: Option<i64>,
+    /// Whether it took so long that the next window should be smaller.
+    pub(super) is_slow: bool,
+}
+
+impl Plan {
+    /// Begins a search backwards.
+    pub(super) fn backwards(spans: Cursor, hits_max: usize) -> Plan {
+        Plan { is_backwards: true, ..Plan::forwards(spans, hits_max) }
+    }
+
+    /// Begins a search forwards.
+    pub(super) fn forwards(spans: Cursor, hits_max: usize) -> Plan {
+        let share = i64::try_from(hits_max / spans.0.len().max(1)).unwrap_or(i64::MAX);
+        let partition = |(number, left)| Partition {
+            number,
+            left,
+            window: share.saturating_mul(2).clamp(WINDOW_OFFSETS_MIN, WINDOW_BYTES_MAX / FIRST_BYTES_PER_OFFSET),
+            bytes_per_offset: FIRST_BYTES_PER_OFFSET,
+            slack_bytes: FIRST_SLACK_BYTES,
+            edge: None,
+            pending: VecDeque::new(),
+        };
+        let partitions = spans.0.into_iter().map(partition).collect();
+        Plan { is_backwards: false, hits_max, partitions, hits: Vec::new(), weight: 0 }
+    }
+
+    /// Takes the hits that are due, and returns the next window. Returns None if all is searched or the hits are enough.
+    pub(super) fn next_window(&mut self) -> Option<Window> {
+        while self.hits.len() < self.hits_max && !self.is_full() {
+            let at = self.foremost(|partition| !partition.left.is_empty() || !partition.pending.is_empty())?;
+            match self.partitions[at].pending.pop_front() {
+                Some(hit) => self.hits.push(hit),
+                None => return Some(self.window(&self.partitions[at])),
+            }
+        }
+        None
+    }
+
+    /// Returns true if the hits take all the memory that they may.
+    pub(super) fn is_full(&self) -> bool {
+        self.weight >= HITS_BYTES_MAX
+    }
+
+    /// Returns the partition whose next record comes first in the order of the search.
+    fn foremost(&self, is_candidate: fn(&Partition) -> bool) -> Option<usize> {
+        let rank = |partition: &Partition| {
+            let time = partition.pending.front().map(|hit| hit.timestamp).or(partition.edge);
+            let time = time.map_or(i64::MAX, |time| if self.is_backwards { time } else { time.saturating_neg() });
+            (time, !partition.pending.is_empty(), -partition.number)
+        };
+        let candidates = self.partitions.iter().enumerate().filter(|(_, partition)| is_candidate(partition));
+        candidates.max_by_key(|(_, partition)| rank(partition)).map(|(at, _)| at)
+    }
+
+    fn window(&self, partition: &Partition) -> Window {
+        let Range { start, end } = partition.left;
+        let size = partition.window.min(end - start);
+        let bytes = size * partition.bytes_per_offset * 9 / 8 + partition.slack_bytes;
+        Window {
+            partition: partition.number,
+            offsets: if self.is_backwards { end - size..end } else { start..start + size },
+            bytes_max: i32::try_from(bytes).unwrap_or(i32::MAX),
+            hits_max: self.hits_max - self.hits.len(),
+            is_backwards: self.is_backwards,
+        }
+    }
+
+    /// Takes in what a window had.
+    pub(super) fn take(&mut self, window: &Window, searched: Searched) {
+        let Some(partition) = self.partitions.iter_mut().find(|own| own.number == window.partition) else { return };
+        let Range { start, end } = window.offsets;
+        assert!(searched.reached > start, "each fetch must pass an offset, or the search would never end");
+        partition.adapt(window, &searched);
+        if self.is_backwards && searched.reached < end {
+            // The newest part of the window is missing, so its hits cannot be shown yet.
+            partition.window = (end - searched.reached).min((searched.reached - start).max((end - start) / GROWTH));
+            return;
+        }
+        partition.edge = searched.edge.or(partition.edge).or(Some(if self.is_backwards { i64::MAX } else { i64::MIN }));
+        self.weight += searched.hits.iter().map(Hit::weight).sum::<usize>();
+        if self.is_backwards {
+            partition.left.end = searched.hits.front().filter(|_| searched.is_cut).map_or(start, |hit| hit.offset);
+            partition.pending.extend(searched.hits.into_iter().rev());
+        } else {
+            let last = searched.hits.back().filter(|_| searched.is_cut);
+            partition.left.start = last.map_or(searched.reached.min(end), |hit| hit.offset + 1);
+            partition.pending.extend(searched.hits);
+        }
+    }
+
+    /// Drops the offsets that a partition's log does not have any more. Returns false if there were none.
+    pub(super) fn keep_within(&mut self, number: i32, log: &Range<i64>) -> bool {
+        let Some(Partition { left, .. }) = self.partitions.iter_mut().find(|own| own.number == number) else {
+            return false;
+        };
+        let start = log.start.clamp(left.start, left.end);
+        let kept = start..log.end.clamp(start, left.end);
+        std::mem::replace(left, kept.clone()) != kept
+    }
+
+    /// Returns true once each partition has had a window. Before that, the order of the hits is unknown.
+    pub(super) fn has_seen_all_partitions(&self) -> bool {
+        self.partitions.iter().all(|partition| partition.edge.is_some() || partition.left.is_empty())
+    }
+
+    /// Ends the search, and returns its hits and the offsets with which it can be continued.
+    pub(super) fn finish(mut self) -> (Vec<Hit>, Cursor) {
+        while self.hits.len() < self.hits_max {
+            let Some(at) = self.foremost(|partition| !partition.pending.is_empty()) else { break };
+            self.hits.extend(self.partitions[at].pending.pop_front());
+        }
+        let rest = self.rest();
+        (self.hits, rest)
+    }
+
+    fn rest(&self) -> Cursor {
+        let rest = |Partition { number, left, pending, .. }: &Partition| match pending.front() {
+            Some(hit) if self.is_backwards => (*number, left.start.min(hit.offset)..hit.offset + 1),
+            Some(hit) => (*number, hit.offset..left.end),
+            None => (*number, left.clone()),
+        };
+        Cursor(self.partitions.iter().map(rest).filter(|(_, range)| !range.is_empty()).collect())
+    }
+}
+
+impl Partition {
+    fn adapt(&mut self, window: &Window, searched: &Searched) {
+        let Range { start, end } = window.offsets;
+        let bytes = i64::try_from(searched.bytes).unwrap_or(i64::MAX);
+        self.bytes_per_offset = (bytes / (searched.reached - start)).clamp(1, WINDOW_BYTES_MAX);
+        if searched.reached < end && bytes >= i64::from(window.bytes_max) {
+            self.slack_bytes = WINDOW_BYTES_MAX.min(self.slack_bytes * 2);
+        }
+        let wanted = if searched.is_slow { (end - start) / 2 } else { (end - start) * GROWTH };
+        self.window = wanted.clamp(1, WINDOW_BYTES_MAX / self.bytes_per_offset);
+    }
+}

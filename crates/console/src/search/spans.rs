@@ -1,0 +1,99 @@
+//! Finds the offsets that a search has to read.
+
+use super::cursor::Cursor;
+use super::error::SearchError;
+use super::query::{Query, Start};
+use ottla_client::admin::LogOffsets;
+use ottla_client::{Admin, At, RequestError, Topic, TopicPartition};
+use std::ops::Range;
+
+/// Where a search reads.
+#[derive(Debug, Default)]
+pub(super) struct Spans {
+    /// What is to be read.
+    pub(super) wanted: Cursor,
+    /// The end of each partition as an empty range.
+    pub(super) ends: Cursor,
+    /// What is left out, and why.
+    pub(super) remarks: Vec<String>,
+}
+
+/// Returns the offsets that the query names and the logs have.
+pub(super) async fn spans(admin: &Admin, query: &Query) -> Result<Spans, SearchError> {
+    let topic = admin.describe(Topic::named(&query.topic)).await?;
+    let mut partitions = query.partitions(i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX))?;
+    let mut spans = Spans::default();
+    for offline in topic.partitions.iter().filter(|own| own.leader.is_none()).map(|own| own.partition) {
+        if let Ok(at) = partitions.binary_search(&offline) {
+            partitions.remove(at);
+            spans.remarks.push(format!("Partition {offline} has no leader and is left out."));
+            spans
+                .ends
+                .0
+                .extend(query.since.iter().flat_map(|since| since.get(offline)).map(|end| (offline, end.clone())));
+        }
+    }
+    let logs = logs(admin, query, &partitions).await?;
+    let times = match query.start {
+        Start::Time(time) if query.rest.is_none() => {
+            offsets(admin, request(query, &partitions, At::Time(time))).await?
+        }
+        Start::Newest | Start::Oldest | Start::Time(_) | Start::Offset(_) => Vec::new(),
+    };
+    for (at, (partition, log)) in partitions.iter().copied().zip(&logs).enumerate() {
+        let wanted = wanted(query, partition, times.get(at).copied().flatten());
+        let start = wanted.start.clamp(log.start, log.end);
+        spans.wanted.0.push((partition, start..wanted.end.clamp(start, log.end)));
+        spans.ends.0.push((partition, log.end..log.end));
+    }
+    if query.is_committed && query.rest.is_none() && query.since.is_none() {
+        let written = offsets(admin, request(query, &partitions, At::Latest)).await?;
+        spans.remarks.extend(held_back(admin, query, &partitions, &written).await?);
+    }
+    Ok(spans)
+}
+
+fn wanted(query: &Query, partition: i32, at_time: Option<i64>) -> Range<i64> {
+    if let Some(rest) = &query.rest {
+        return rest.get(partition).cloned().unwrap_or_default();
+    }
+    let start = match (&query.since, query.start) {
+        (Some(since), _) => since.get(partition).map_or(0, |end| end.end),
+        (None, Start::Newest | Start::Oldest) => 0,
+        (None, Start::Offset(offset)) => offset,
+        (None, Start::Time(_)) => at_time.unwrap_or(i64::MAX),
+    };
+    start..i64::MAX
+}
+
+/// Returns a remark if an open transaction hides records. The stable ends are read after the ends in `written`, so
+/// that records which arrive in between do not look like one.
+async fn held_back(
+    admin: &Admin,
+    query: &Query,
+    partitions: &[i32],
+    written: &[Option<i64>],
+) -> Result<Option<String>, RequestError> {
+    let stable = offsets(admin, request(query, partitions, At::Latest).committed()).await?;
+    let held = partitions.iter().zip(stable.iter().zip(written)).find(|(_, (stable, written))| stable < written);
+    Ok(held
+        .map(|(partition, _)| format!("An open transaction holds back the newest records of partition {partition}.")))
+}
+
+/// Returns the offsets that each of the partitions, in ascending order, has for a reader with the query's isolation.
+pub(super) async fn logs(admin: &Admin, query: &Query, partitions: &[i32]) -> Result<Vec<Range<i64>>, RequestError> {
+    let starts = offsets(admin, request(query, partitions, At::Earliest)).await?;
+    let latest = request(query, partitions, At::Latest);
+    let ends = offsets(admin, if query.is_committed { latest.committed() } else { latest }).await?;
+    let range = |(start, end): (Option<i64>, Option<i64>)| start.unwrap_or(0)..end.max(start).unwrap_or(0);
+    Ok(starts.into_iter().zip(ends).map(range).collect())
+}
+
+fn request(query: &Query, partitions: &[i32], at: At) -> LogOffsets {
+    LogOffsets::of(partitions.iter().map(|partition| TopicPartition::new(&query.topic, *partition)), at)
+}
+
+async fn offsets(admin: &Admin, request: LogOffsets) -> Result<Vec<Option<i64>>, RequestError> {
+    let found = Box::pin(admin.describe(request)).await?;
+    found.into_values().map(|found| Ok(found?.map(|found| found.offset))).collect()
+}
