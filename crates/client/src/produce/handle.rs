@@ -111,10 +111,18 @@ impl Handle {
         self.check_size(item)?;
         let now = self.client.cluster().now();
         let deadline = now + self.buffer.options.max_block;
+        let mut is_fresh = false;
         loop {
             self.take_room(item.size, deadline).await?;
-            if let Some(added) = self.put(item, now)? {
-                return Ok(added);
+            match self.put(item, now) {
+                Ok(Some(added)) => return Ok(added),
+                Ok(None) => {}
+                // The topic may have grown since the last metadata.
+                Err(SendError::NoPartition { .. }) if !is_fresh => {
+                    is_fresh = true;
+                    within(self.cluster().host(), deadline, Box::pin(self.cluster().load())).await;
+                }
+                Err(error) => return Err(error),
             }
             self.find(item.topic, deadline).await?;
         }

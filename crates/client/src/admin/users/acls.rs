@@ -243,6 +243,11 @@ impl AclFilter {
         AclFilter { kind: Some(kind), name: Some(name.into()), ..self }
     }
 
+    /// Selects rules with this name, of any kind unless one is chosen.
+    pub fn named(self, name: impl Into<String>) -> AclFilter {
+        AclFilter { name: Some(name.into()), ..self }
+    }
+
     /// Only rules whose names are read in this way.
     #[must_use]
     pub fn read_as(self, pattern: Pattern) -> AclFilter {
