@@ -9,5 +9,5 @@ mod settings;
 
 pub use connection::ClientError;
 pub use frame::{FrameError, SchemaId, read_message_path, write_id, write_message_path};
-pub use schemas::{Definition, Dependency, Registered, RegistryClient};
+pub use schemas::{Definition, Dependency, Registered, RegistryClient, Wanted};
 pub use settings::ROWS;

@@ -75,6 +75,19 @@ struct Reference {
     version: i32,
 }
 
+/// Names a version of a subject.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub enum Wanted {
+    /// The version that has the schema with this id.
+    Id(i32),
+    /// The version with this number.
+    Number(i32),
+    /// The newest version.
+    Latest,
+    /// The version with this text. It is registered if the subject lacks it and `auto.register.schemas` allows it.
+    Text(Format, String),
+}
+
 impl RegistryClient {
     /// Makes a client from the settings of Confluent's serializers. It connects only when it is used.
     pub fn new(given: &BTreeMap<String, String>) -> Result<RegistryClient, Fault> {
@@ -110,6 +123,32 @@ impl RegistryClient {
         refuse_encryption(&subject, &found.rule_set)?;
         let registered = Registered { id: found.id, schema: self.parse(host, found).await? };
         if is_checked { check(registered, own) } else { Ok(registered) }
+    }
+
+    /// Returns the number and the schema of a version, to write records with it.
+    pub async fn version(&self, host: &Host, subject: &str, wanted: &Wanted) -> Result<(i32, Registered), ClientError> {
+        let target = |end: &str| format!("/subjects/{}{end}", escape(subject));
+        let lookup = target(&format!("?normalize={}", self.settings.normalizes));
+        let found: Found = match wanted {
+            Wanted::Number(number) => self.connection.call(host, &target(&format!("/versions/{number}")), None).await?,
+            Wanted::Latest => self.connection.call(host, &target("/versions/latest"), None).await?,
+            Wanted::Id(id) => {
+                let Found { schema, schema_type, references, .. } =
+                    self.connection.call(host, &SchemaId::Number(*id).target(), None).await?;
+                let (format, references) = (schema_type.unwrap_or_default(), references.unwrap_or_default());
+                let body = json!({"schemaType": format, "schema": schema, "references": references}).to_string();
+                Found { id: *id, ..self.connection.call(host, &lookup, Some(body)).await? }
+            }
+            Wanted::Text(format, text) => {
+                let body = json!({"schemaType": format, "schema": text}).to_string();
+                match self.connection.call(host, &lookup, Some(body.clone())).await {
+                    Err(ClientError::Refused(_)) => self.submit(host, subject, body).await?,
+                    found => found?,
+                }
+            }
+        };
+        refuse_encryption(subject, &found.rule_set)?;
+        Ok((found.version, Registered { id: found.id, schema: self.parse(host, found).await? }))
     }
 
     fn subject(&self, topic: &str, part: Part, own: &Definition) -> Result<String, ClientError> {
