@@ -10,6 +10,7 @@ mod cluster;
 mod pages;
 mod parts;
 mod server;
+mod services;
 mod settings;
 mod visit;
 

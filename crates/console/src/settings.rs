@@ -1,8 +1,10 @@
 //! The settings of a console and of its clusters.
 
+use crate::services::Services;
 use ottla_host::http::Origin;
 use ottla_host::setting::{Kind, Setting, Settings, nearest};
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 const LISTENERS: &str = "ottla.console.listeners";
 /// Begins the settings of a cluster with a name.
@@ -14,6 +16,17 @@ ottla_host::settings! { #[derive(Clone)] pub(crate) struct Options {
         .doc("URLs of the console; empty for none. If the default port is taken, the next free one is used. A server that starts from a file has a console only if the file sets this."),
     pub(crate) title: String = Setting::new("ottla.console.title", Kind::String, "").doc("What the top of each page calls the cluster."),
     pub(crate) is_read_only: bool = Setting::new("ottla.console.read.only", Kind::Boolean, "false").doc("Whether the console refuses every change."),
+    pub(crate) connect_topic: String = Setting::new("ottla.console.connect.topic", Kind::String, "connect-configs")
+        .doc("The workers' config.storage.topic. Seeing connectors takes the right Read on it, and changing them Write."),
+    pub(crate) registry_topic: String = Setting::new("ottla.console.schema.registry.topic", Kind::String, "_schemas")
+        .doc("The registry's kafkastore.topic. Seeing schemas takes the right Read on it, and registering them Write."),
+    ;
+    Setting::new("ottla.console.connect.url", Kind::List, "")
+        .doc("URLs of the workers of one Connect cluster, which are tried in turn. ottla.console.connect.ssl.* are the ssl.* settings for them."),
+    Setting::new("ottla.console.connect.basic.auth.user.info", Kind::Password, "").null().doc("user:password for the workers."),
+    Setting::new("ottla.console.schema.registry.url", Kind::List, "")
+        .doc("URLs of the schema registry's nodes, which are tried in turn. Inside a broker, the default is its own registry. ottla.console.schema.registry.ssl.* are the ssl.* settings for them."),
+    Setting::new("ottla.console.schema.registry.basic.auth.user.info", Kind::Password, "").null().doc("user:password for the schema registry."),
 } }
 
 /// Why a console cannot start.
@@ -42,6 +55,7 @@ pub(crate) struct ClusterConfig {
     /// The settings of the console's own Kafka client.
     pub(crate) client: BTreeMap<String, String>,
     pub(crate) options: Options,
+    pub(crate) services: Arc<Services>,
 }
 
 impl ConsoleConfig {
@@ -105,7 +119,8 @@ fn clusters(given: &BTreeMap<String, String>, options: &Options) -> Result<Vec<C
     if given.contains_key(BOOTSTRAP) {
         let mut client = given.clone();
         client.retain(|name, _| !name.starts_with(ConsoleConfig::PREFIX));
-        clusters.push(ClusterConfig { name: String::new(), client, options: options.clone() });
+        let services = Arc::new(Services::new(given).map_err(ConsoleError)?);
+        clusters.push(ClusterConfig { name: String::new(), client, options: options.clone(), services });
     }
     for setting in given.keys().filter_map(|name| name.strip_prefix(CLUSTER_PREFIX)) {
         let name = setting.split('.').next().unwrap_or_default();
@@ -125,11 +140,13 @@ fn clusters(given: &BTreeMap<String, String>, options: &Options) -> Result<Vec<C
 
 fn named(name: &str, given: &BTreeMap<String, String>) -> Result<ClusterConfig, ConsoleError> {
     let (prefix, mut client, mut own) = (format!("{CLUSTER_PREFIX}{name}."), BTreeMap::new(), given.clone());
+    // The rights of one cluster must not open the workers or the registry of another.
+    own.retain(|name, _| !Services::has_setting(name));
     own.insert("ottla.console.title".to_owned(), name.to_owned());
     for (setting, value) in given {
         let Some(setting) = setting.strip_prefix(&prefix) else { continue };
         let row = format!("{}{setting}", ConsoleConfig::PREFIX);
-        if has_row(&row) {
+        if has_row(&row) || Services::has_setting(&row) {
             own.insert(row, value.clone())
         } else {
             client.insert(setting.to_owned(), value.clone())
@@ -138,7 +155,8 @@ fn named(name: &str, given: &BTreeMap<String, String>) -> Result<ClusterConfig, 
     if !client.contains_key(BOOTSTRAP) {
         return Err(ConsoleError(format!("the cluster {name} has no brokers; set {prefix}{BOOTSTRAP}")));
     }
-    Ok(ClusterConfig { name: name.to_owned(), client, options: read(&own)? })
+    let services = Arc::new(Services::new(&own).map_err(ConsoleError)?);
+    Ok(ClusterConfig { name: name.to_owned(), client, options: read(&own)?, services })
 }
 
 #[cfg(test)]
@@ -156,6 +174,13 @@ mod tests {
         let [own, eu] = &parse(text).unwrap().clusters[..] else { panic!("two clusters") };
         assert_eq!((own.name.as_str(), own.client.len(), own.options.is_read_only), ("", 2, false));
         assert_eq!((eu.bootstrap(), eu.client.len(), eu.options.is_read_only), ("b:1", 1, true));
+    }
+
+    #[test]
+    fn named_cluster_has_only_its_own_workers() {
+        let text = "bootstrap.servers=a:1\nottla.console.connect.url=http://a:2\nottla.console.cluster.eu.bootstrap.servers=b:1";
+        let clusters = parse(text).unwrap().clusters;
+        assert!(clusters[0].services.connect.is_some() && clusters[1].services.connect.is_none());
     }
 
     #[test]

@@ -39,8 +39,8 @@ struct Head<'a> {
     summary: &'a str,
     base: String,
     rights: Rights,
-    tabs: &'static [Item],
-    buttons: &'static [Item],
+    tabs: &'a [Item],
+    buttons: &'a [Item],
 }
 
 impl TopicHead {
@@ -91,8 +91,8 @@ impl GroupHead {
 
     pub(crate) fn page(&self, place: &Place, body: Markup) -> Page {
         let (GroupHead { name, rights, summary, .. }, base) = (self, place.group(&self.name));
-        Head { name, summary, base, rights: *rights, tabs: menus::GROUP_TABS, buttons: menus::GROUP_BUTTONS }
-            .page(place, body)
+        let [tabs, buttons] = &[menus::GROUP_TABS, menus::GROUP_BUTTONS].map(|items| menus::of_kind(items, self.kind));
+        Head { name, summary, base, rights: *rights, tabs, buttons }.page(place, body)
     }
 }
 

@@ -1,5 +1,6 @@
 //! The navigation, and the tabs and buttons of topics, groups and brokers, as tables.
 
+use crate::cluster::facts::GroupKind;
 use crate::parts::Place;
 use crate::visit::Rights;
 use maud::{Markup, html};
@@ -13,6 +14,7 @@ pub(crate) struct Section {
 }
 
 /// A tab or a button. Its path is appended to that of its topic, group or broker.
+#[derive(Clone, Copy)]
 pub(crate) struct Item {
     pub(crate) label: &'static str,
     pub(crate) path: &'static str,
@@ -24,36 +26,66 @@ pub(crate) const SECTIONS: &[Section] = &[
     Section { label: "Now", path: "/", key: 'n' },
     Section { label: "Topics", path: "/topics", key: 't' },
     Section { label: "Groups", path: "/groups", key: 'g' },
+    Section { label: "Streams", path: "/streams", key: 's' },
+    Section { label: "Connectors", path: "/connectors", key: 'c' },
+    Section { label: "Schemas", path: "/schemas", key: 'm' },
     Section { label: "Brokers", path: "/brokers", key: 'b' },
+    Section { label: "Transactions", path: "/transactions", key: 'x' },
 ];
 
 /// A link to a topic leads to the first of these.
 pub(crate) const TOPIC_TABS: &[Item] = &[
     Item { label: "Partitions", path: "/partitions", needs: None },
     Item { label: "Groups", path: "/groups", needs: None },
+    Item { label: "Settings", path: "/settings", needs: Some(Operation::DescribeConfigs) },
+    Item { label: "Schemas", path: "/schemas", needs: None },
 ];
 
 pub(crate) const GROUP_TABS: &[Item] = &[
     // The page of the group itself.
     Item { label: "Lag and members", path: "", needs: None },
+    Item { label: "Dead letters", path: "/dead-letters", needs: Some(Operation::DescribeConfigs) },
+    Item { label: "Settings", path: "/settings", needs: Some(Operation::DescribeConfigs) },
 ];
 
 pub(crate) const BROKER_TABS: &[Item] = &[
     // The page of the broker itself.
     Item { label: "Disks and partitions", path: "", needs: None },
+    Item { label: "Settings", path: "/settings", needs: Some(Operation::DescribeConfigs) },
 ];
 
-pub(crate) const TOPIC_BUTTONS: &[Item] = &[];
+pub(crate) const TOPIC_BUTTONS: &[Item] = &[
+    Item { label: "Add partitions…", path: "/grow", needs: Some(Operation::Alter) },
+    Item { label: "Empty…", path: "/empty", needs: Some(Operation::Delete) },
+    Item { label: "Delete…", path: "/delete", needs: Some(Operation::Delete) },
+];
 
-pub(crate) const GROUP_BUTTONS: &[Item] = &[];
+pub(crate) const GROUP_BUTTONS: &[Item] = &[
+    Item { label: "Move offsets…", path: "/offsets", needs: Some(Operation::Read) },
+    Item { label: "Remove members…", path: "/members", needs: Some(Operation::Read) },
+    Item { label: "Delete…", path: "/delete", needs: Some(Operation::Delete) },
+];
 
 pub(crate) const BROKER_BUTTONS: &[Item] = &[];
 
 /// The buttons above the list of topics, with whole paths.
-pub(crate) const TOPICS_BUTTONS: &[Item] = &[];
+pub(crate) const TOPICS_BUTTONS: &[Item] = &[Item { label: "New topic…", path: "/new-topic", needs: None }];
 
 /// The buttons above the brokers, with whole paths.
-pub(crate) const BROKERS_BUTTONS: &[Item] = &[];
+pub(crate) const BROKERS_BUTTONS: &[Item] = &[
+    Item { label: "Elect leaders…", path: "/leaders", needs: Some(Operation::Alter) },
+    Item { label: "Move replicas…", path: "/replicas", needs: Some(Operation::Alter) },
+];
+
+/// Returns those tabs or buttons of a group that its kind has.
+pub(crate) fn of_kind(items: &[Item], kind: GroupKind) -> Vec<Item> {
+    let fits = |item: &&Item| match item.path {
+        "/dead-letters" => kind == GroupKind::Share,
+        "/members" => matches!(kind, GroupKind::Classic | GroupKind::Consumer),
+        _ => true,
+    };
+    items.iter().filter(fits).copied().collect()
+}
 
 fn allowed(items: &[Item], rights: Rights) -> impl Iterator<Item = &Item> {
     items.iter().filter(move |item| item.needs.is_none_or(|operation| rights.allows(operation)))

@@ -1,10 +1,12 @@
 //! The pages and actions. Each page has `load`, which waits for brokers, and `render`, a pure function of what was loaded.
 
+mod change;
 #[cfg(test)]
 pub(crate) mod gallery;
 pub(crate) mod heads;
 pub(crate) mod layout;
 pub(crate) mod menus;
+mod platform;
 mod see;
 
 use crate::visit::Route;
@@ -13,6 +15,8 @@ use crate::visit::Route;
 const ROUTES: &[&[Route]] = &[
     // The cluster, its topics, groups and brokers.
     see::ROUTES,
+    change::ROUTES,
+    platform::ROUTES,
 ];
 
 /// The pages of the gallery, a table for each folder.
@@ -20,6 +24,8 @@ const ROUTES: &[&[Route]] = &[
 const SAMPLES: &[&[gallery::Sample]] = &[
     // The cluster, its topics, groups and brokers.
     see::SAMPLES,
+    change::SAMPLES,
+    platform::SAMPLES,
 ];
 
 pub(crate) fn routes() -> impl Iterator<Item = &'static Route> {

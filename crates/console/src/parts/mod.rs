@@ -6,5 +6,6 @@ pub(crate) mod picture;
 mod place;
 pub(crate) mod table;
 pub(crate) mod text;
+pub(crate) mod topology;
 
 pub(crate) use place::{Place, name_of_segment, segment};

@@ -21,6 +21,23 @@ pub(crate) fn plain(text: &str) -> String {
     plain
 }
 
+/// Returns the documentation of a setting without the HTML tags that Kafka's has. `<topic>` in a sentence is no such tag.
+pub(crate) fn without_tags(doc: &str) -> String {
+    const INLINE: [&str; 7] = ["a", "b", "code", "em", "i", "strong", "tt"];
+    const BLOCKS: [&str; 6] = ["br", "li", "ol", "p", "pre", "ul"];
+    let mut parts = doc.split('<');
+    let mut text = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        let name = part.trim_start_matches('/').split([' ', '/', '>']).next().unwrap_or_default();
+        match part.split_once('>') {
+            Some((_, rest)) if INLINE.contains(&name) => text += rest,
+            Some((_, rest)) if BLOCKS.contains(&name) => text.extend([" ", rest]),
+            Some(_) | None => text.extend(["<", part]),
+        }
+    }
+    text.split_whitespace().collect::<Vec<_>>().join(" ").replace("&lt;", "<").replace("&gt;", ">")
+}
+
 fn marked(text: &str, needs_mark: fn(char) -> bool) -> Markup {
     html! {
         @for run in text.split_inclusive(needs_mark) {
@@ -54,5 +71,10 @@ mod tests {
         assert_eq!(visible("<b>\u{202e}ü\n").0, format!("&lt;b&gt;{}ü{}", mark("202E"), mark("000A")));
         assert_eq!(lines("a\n\0").0, format!("a\n{}", mark("0000")));
         assert_eq!(plain("a\u{200b}b"), "aU+200Bb");
+    }
+
+    #[test]
+    fn documentation_loses_only_its_tags() {
+        assert_eq!(without_tags("<code>a</code>.<br/>\n<a href=\"x\">b</a> <topic> 1 < 2"), "a. b <topic> 1 < 2");
     }
 }

@@ -1,0 +1,176 @@
+//! Connect's REST interface, as Ottla's and Java's workers serve it.
+
+use super::secrets::{Config, Secrets, is_secret_name};
+use super::service::{Call, Kind, Service, ServiceError, items, text};
+use ottla_host::Host;
+use ottla_host::http::Method;
+use serde_json::{Value, json};
+
+pub(super) const KIND: Kind = Kind { title: "Connect", prefix: "ottla.console.connect." };
+pub(crate) const CLASS: &str = "connector.class";
+const FAILED: &str = "FAILED";
+
+/// A connector with the states of its parts.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) struct Connector {
+    pub(crate) name: String,
+    /// `source`, `sink` or `unknown`.
+    pub(crate) kind: String,
+    /// The connector itself, then its tasks. Empty until a worker has started it.
+    pub(crate) jobs: Vec<Job>,
+}
+
+/// The connector itself or one of its tasks.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) struct Job {
+    pub(crate) task: Option<i64>,
+    /// `RUNNING`, `PAUSED`, `FAILED`, …
+    pub(crate) state: String,
+    pub(crate) worker: String,
+    /// It may repeat secrets of the config.
+    pub(crate) trace: String,
+}
+
+/// A connector class that the workers have.
+pub(crate) struct Plugin {
+    pub(crate) class: String,
+    pub(crate) kind: String,
+    pub(crate) version: String,
+}
+
+/// A setting as a worker has validated it. It has no value, which may be the resolved reference to a secret.
+#[derive(Clone, Default)]
+pub(crate) struct Checked {
+    pub(crate) name: String,
+    pub(crate) doc: String,
+    pub(crate) default: String,
+    pub(crate) is_password: bool,
+    /// Whether it has no default.
+    pub(crate) is_required: bool,
+    /// Whether the plugin calls it of high importance.
+    pub(crate) is_important: bool,
+    pub(crate) choices: Vec<String>,
+    pub(crate) errors: Vec<String>,
+}
+
+impl Connector {
+    fn read(name: &str, status: &Value) -> Connector {
+        let job = |job: &Value| Job {
+            task: job["id"].as_i64(),
+            state: text(&job["state"]),
+            worker: text(&job["worker_id"]),
+            trace: text(&job["trace"]),
+        };
+        let jobs = status.get("connector").into_iter().chain(items(&status["tasks"]));
+        Connector { name: name.to_owned(), kind: text(&status["type"]), jobs: jobs.map(job).collect() }
+    }
+
+    /// Returns the state of the connector itself, in lower case.
+    pub(crate) fn state(&self) -> String {
+        self.jobs.first().map_or_else(|| "starting".to_owned(), |job| job.state.to_lowercase())
+    }
+
+    pub(crate) fn tasks(&self) -> impl Iterator<Item = &Job> {
+        self.jobs.iter().filter(|job| job.task.is_some())
+    }
+
+    pub(crate) fn has_failed(&self) -> bool {
+        self.jobs.iter().any(Job::has_failed)
+    }
+}
+
+impl Job {
+    pub(crate) fn has_failed(&self) -> bool {
+        self.state == FAILED
+    }
+}
+
+/// The workers of one Connect cluster.
+#[derive(Clone, Copy)]
+pub(crate) struct Workers<'a> {
+    pub(crate) host: &'a Host,
+    pub(crate) service: &'a Service,
+}
+
+impl Workers<'_> {
+    async fn get(self, pattern: &str, names: &[&str]) -> Result<Value, ServiceError> {
+        self.service.send(self.host, &Call::get(pattern, names)).await
+    }
+
+    pub(crate) async fn connectors(self) -> Result<Vec<Connector>, ServiceError> {
+        let all = self.get("/connectors?expand=status", &[]).await?;
+        Ok(all.as_object().into_iter().flatten().map(|(name, parts)| Connector::read(name, &parts["status"])).collect())
+    }
+
+    /// A connector without a status has no jobs, whether it is new or does not exist.
+    pub(crate) async fn connector(self, name: &str) -> Result<Connector, ServiceError> {
+        match self.get("/connectors/*/status", &[name]).await {
+            Err(ServiceError::Missing(_)) => Ok(Connector::read(name, &Value::Null)),
+            status => Ok(Connector::read(name, &status?)),
+        }
+    }
+
+    /// Returns the config with its secrets.
+    pub(crate) async fn config(self, name: &str) -> Result<Config, ServiceError> {
+        let config = self.get("/connectors/*/config", &[name]).await?;
+        Ok(config.as_object().into_iter().flatten().map(|(name, value)| (name.clone(), text(value))).collect())
+    }
+
+    /// Returns the secrets of a config. If the workers cannot describe its class, names and values alone decide.
+    pub(crate) async fn secrets(self, config: &Config) -> Result<Secrets, ServiceError> {
+        let class = config.get(CLASS).map_or("", String::as_str);
+        let definitions = match self.get("/connector-plugins/*/config", &[class]).await {
+            Err(ServiceError::Missing(_) | ServiceError::Refused(_)) => Value::Null,
+            definitions => definitions?,
+        };
+        let passwords = items(&definitions).filter(|definition| definition["type"] == "PASSWORD");
+        Ok(Secrets::of(config, &passwords.map(|definition| text(&definition["name"])).collect::<Vec<_>>()))
+    }
+
+    /// Returns each partition of the source, or of Kafka, with its offset, both as JSON.
+    pub(crate) async fn offsets(self, name: &str) -> Result<Vec<(String, String)>, ServiceError> {
+        let offsets = self.get("/connectors/*/offsets", &[name]).await?;
+        Ok(items(&offsets["offsets"]).map(|row| (row["partition"].to_string(), row["offset"].to_string())).collect())
+    }
+
+    pub(crate) async fn topics(self, name: &str) -> Result<Vec<String>, ServiceError> {
+        Ok(items(&self.get("/connectors/*/topics", &[name]).await?[name]["topics"]).map(text).collect())
+    }
+
+    pub(crate) async fn plugins(self) -> Result<Vec<Plugin>, ServiceError> {
+        let plugin = |plugin: &Value| Plugin {
+            class: text(&plugin["class"]),
+            kind: text(&plugin["type"]),
+            version: text(&plugin["version"]),
+        };
+        Ok(items(&self.get("/connector-plugins", &[]).await?).map(plugin).collect())
+    }
+
+    /// Returns the settings that a form for this config has.
+    pub(crate) async fn validate(self, config: &Config) -> Result<Vec<Checked>, ServiceError> {
+        let class = config.get(CLASS).map_or("", String::as_str);
+        let call = Call::new(Method::PUT, "/connector-plugins/*/config/validate", &[class]).with(json!(config));
+        let validated = self.service.send(self.host, &call).await?;
+        let is_shown = |row: &&Value| row["value"]["visible"] != false || items(&row["value"]["errors"]).count() > 0;
+        Ok(items(&validated["configs"]).filter(is_shown).map(checked).collect())
+    }
+}
+
+fn checked(row: &Value) -> Checked {
+    let (definition, value) = (&row["definition"], &row["value"]);
+    let name = text(&value["name"]);
+    let mut choices: Vec<String> = items(&value["recommended_values"]).map(text).collect();
+    if choices.is_empty() && definition["type"] == "BOOLEAN" {
+        choices = vec!["true".to_owned(), "false".to_owned()];
+    }
+    Checked {
+        doc: text(&definition["documentation"]),
+        default: text(&definition["default_value"]),
+        is_password: definition["type"] == "PASSWORD" || is_secret_name(&name),
+        is_required: definition["required"] == true,
+        is_important: definition["importance"] == "HIGH",
+        choices,
+        errors: items(&value["errors"]).map(text).collect(),
+        name,
+    }
+}

@@ -1,0 +1,47 @@
+//! The servers beside the brokers: Connect's workers and the schema registry. Only settings name their addresses.
+
+pub(crate) mod connect;
+pub(crate) mod registry;
+pub(crate) mod secrets;
+mod service;
+
+pub(crate) use service::{Call, Service, ServiceError};
+
+use ottla_client::admin::{Authorized, Operation, Operations};
+use ottla_client::{Admin, RequestError};
+use ottla_wire::ErrorCode;
+use std::collections::BTreeMap;
+
+/// The servers of one cluster. None for one that is not configured.
+pub(crate) struct Services {
+    pub(crate) connect: Option<Service>,
+    pub(crate) registry: Option<Service>,
+}
+
+impl Services {
+    /// Returns whether a setting belongs to one of the servers.
+    pub(crate) fn has_setting(name: &str) -> bool {
+        [connect::KIND, registry::KIND].iter().any(|kind| name.starts_with(kind.prefix))
+    }
+
+    /// Reads the settings of a cluster, and connects to nothing.
+    pub(crate) fn new(settings: &BTreeMap<String, String>) -> Result<Services, String> {
+        Ok(Services {
+            connect: Service::new(&connect::KIND, settings)?,
+            registry: Service::new(&registry::KIND, settings)?,
+        })
+    }
+}
+
+/// Returns a user's rights on the topic that stores the state of a service. A standalone worker has no such topic. It is then
+/// only for those who may alter the cluster, because they could grant themselves any right.
+pub(crate) async fn topic_rights(admin: &Admin, topic: &str) -> Result<Operations, RequestError> {
+    match admin.describe(Authorized::topic(topic)).await {
+        Err(error) if error.code() == Some(ErrorCode::TOPIC_AUTHORIZATION_FAILED) => Ok(Operations::NONE),
+        Err(error) if error.code() == Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) => {
+            let is_admin = admin.describe(Authorized::cluster()).await?.allows(Operation::Alter);
+            Ok(if is_admin { Operations::ALL } else { Operations::NONE })
+        }
+        rights => rights,
+    }
+}
