@@ -20,6 +20,7 @@ mod replication;
 mod shares;
 mod storage;
 mod tasks;
+mod timings;
 mod watched;
 
 pub use authentication::SecurityError;

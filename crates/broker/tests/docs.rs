@@ -223,3 +223,27 @@ fn metrics_are_those_that_the_crates_declare() {
     }
     keep_fresh("metrics.md", "metrics", &text);
 }
+
+/// The table of the manual has the declared metrics, as the test above proves.
+#[test]
+fn dashboard_and_alert_rules_name_only_metrics_that_exist() {
+    // Another test is writing the table.
+    if std::env::var_os(REWRITE).is_some() {
+        return;
+    }
+    let read = |path: &str| std::fs::read_to_string(root().join(path)).expect("the file exists");
+    let manual = read("docs/metrics.md");
+    let (prose, table) = manual.split_once("## All metrics").expect("the page has the table");
+    let rules = read("packaging/monitoring/alerts.yml");
+    let files = read("packaging/monitoring/dashboard.json") + &rules;
+    let metric = Regex::new(r"\b(kafka|ottla|process)_\w+").expect("a pattern");
+    assert!(metric.find_iter(&files).count() > 50, "the queries are found");
+    for name in metric.find_iter(&files).map(|found| found.as_str()) {
+        assert!(table.contains(&format!("| `{name}` |")), "a query names {name}, which is no metric");
+    }
+    for rule in rules.split("- alert: ").skip(1) {
+        let name = rule.lines().next().unwrap_or_default();
+        assert!(prose.contains(&format!("| `{name}` |")), "docs/metrics.md does not list the alert {name}");
+        assert!(rule.contains("description: "), "{name} does not say what to do");
+    }
+}

@@ -6,6 +6,7 @@ use crate::cx::{Cx, Region};
 use crate::api::session::{ClientSession, Stage};
 pub(crate) use crate::api::throttle::{self, Throttle};
 use crate::cx::quotas::Limited;
+use crate::timings::{Stopwatch, Timeline};
 use bytes::Bytes;
 use ottla_messages::api::{Api, ApiInfo, Request};
 use ottla_messages::header::{RequestHeader, ResponseHeader};
@@ -26,6 +27,8 @@ pub(crate) struct Work {
     pub(crate) frame: Bytes,
     /// Memory for the response.
     pub(crate) buffer: Vec<u8>,
+    /// None unless the request is timed.
+    pub(crate) stopwatch: Option<Arc<Stopwatch>>,
 }
 
 /// An encoded response: its own bytes, and where regions of files go between them.
@@ -67,12 +70,27 @@ pub(crate) struct Call<'a, R> {
     pub(crate) operation: Operation,
     /// Whether the client is over a quota.
     pub(crate) throttle: &'a Throttle,
+    /// None unless the request is timed.
+    pub(crate) stopwatch: Option<&'a Stopwatch>,
 }
 
 impl<R> Call<'_, R> {
     /// Reports the request's stage to the connection.
     pub(crate) fn set_stage(&self, stage: Stage) {
         self.peer.pipeline.set_stage(self.slot, stage);
+    }
+
+    /// Adds to the timeline of a timed request. It does nothing for other requests.
+    pub(crate) fn note(&self, change: impl FnOnce(&mut Timeline)) {
+        if let Some(stopwatch) = self.stopwatch {
+            change(&mut stopwatch.lock());
+        }
+    }
+
+    /// Counts the error of one partition in the response to `api`.
+    pub(crate) fn count_error(&self, cx: &Cx, api: &'static str, code: ErrorCode) {
+        cx.meters().count_error(api, code);
+        self.note(|timeline| timeline.error = timeline.error.or(Some(code.name())));
     }
 
     /// Charges bytes sent or received to the client's quota.
@@ -175,6 +193,7 @@ macro_rules! handled_by {
                     regions: &regions,
                     operation: row.operation,
                     throttle: &throttle,
+                    stopwatch: work.stopwatch.as_deref(),
                 };
                 let handled = $handled;
                 let client = (opened.header.client_id.as_deref().unwrap_or_default(), row.operation);

@@ -37,7 +37,13 @@ pub(crate) fn serve(work: Work, row: &'static Row, version: ApiVersion) -> BoxFu
         return row.serve(work, version);
     }
     Box::pin(async move {
-        let copy = || Work { peer: work.peer.clone(), slot: work.slot, frame: work.frame.clone(), buffer: Vec::new() };
+        let copy = || Work {
+            peer: work.peer.clone(),
+            slot: work.slot,
+            frame: work.frame.clone(),
+            buffer: Vec::new(),
+            stopwatch: None,
+        };
         let concerns_brokers = config_changes::concern_brokers(&work.frame);
         let mut own = None;
         if work.peer.cx.forwarding().is_here() || concerns_brokers {

@@ -4,10 +4,10 @@ use crate::api::table::TABLE;
 use ottla_host::metric::{Histogram, Metric, Scrape, SharedCounter, Unit};
 use ottla_wire::ApiVersion;
 
-const REQUESTS: Metric =
+pub(crate) const REQUESTS: Metric =
     Metric::counter("kafka_network_requestmetrics_requests_total", Unit::Requests, "Requests by API and version")
         .with_labels(&["request", "version"]);
-const TOTAL_TIME: Metric = Metric::summary(
+pub(crate) const TOTAL_TIME: Metric = Metric::summary(
     "kafka_network_requestmetrics_totaltimems",
     Unit::Millis,
     "Time from the arrival of a request to its answer",

@@ -58,7 +58,7 @@ pub(crate) struct Served {
 
 /// Serves a frame without its length prefix, or returns why the connection of `peer` would be closed.
 pub(crate) async fn serve(peer: Arc<ClientSession>, frame: Bytes) -> Result<Served, String> {
-    let work = Work { peer, slot: 0, frame, buffer: Vec::new() };
+    let work = Work { peer, slot: 0, frame, buffer: Vec::new(), stopwatch: None };
     let (_, row, version) = table::route(&work)?;
     if !row.key.info().versions.contains(version) {
         return Err(format!("{} is not served in version {}", row.key, version.0));

@@ -2,10 +2,8 @@
 
 use super::Broker;
 use crate::authentication::Encryption;
-use crate::metrics::certificates;
 use crate::net::bind::Bound;
 use crate::net::listener::{Endpoint, accept_all};
-use ottla_host::metric::Scrape;
 use std::sync::Arc;
 
 impl Broker {
@@ -26,7 +24,7 @@ impl Broker {
         }
     }
 
-    /// Reloads a listener's certificates when the settings change, and exports their expiry time as a metric.
+    /// Reloads a listener's certificates when the settings change, and makes their expiry time known.
     fn follow_certificates(&self, name: &Arc<str>, tls: &Arc<Encryption>) {
         let (host, name, shown) = (self.server.host.clone(), name.clone(), tls.clone());
         let listener = self.server.cx.config().listeners.iter().find(|listener| *listener.name == *name).cloned();
@@ -34,8 +32,6 @@ impl Broker {
         self.storage.follow_settings(Box::new(move |config| {
             listener.iter().for_each(|listener| followed.change(&seams, config, listener));
         }));
-        self.shown.metrics.register(Box::new(move |scrape: &mut Scrape<'_>| {
-            certificates::collect(&host, &name, &shown, scrape);
-        }));
+        self.server.cx.timings().add_certificate(name, Box::new(move || shown.expires(&host)));
     }
 }

@@ -3,6 +3,7 @@
 mod accept;
 mod bounds;
 mod dirs;
+mod observed;
 
 use crate::api::own::Own;
 use crate::api::session::ListenerKind;
@@ -12,25 +13,20 @@ use crate::cluster::{
     self, Followers, Following, Home, HomeError, HostOrder, Introduction, MetadataError, Registration,
 };
 use crate::cx::Cx;
-use crate::metrics::groups::GroupCounts;
-use crate::metrics::lag::Lags;
-use crate::metrics::late::Late;
-use crate::metrics::shares::ShareLags;
-use crate::metrics::{self, State};
-use crate::net::bind::{BindError, bind, bind_all, told};
-use crate::net::http::{self, Shown};
+use crate::net::bind::{BindError, bind_all, told};
+use crate::net::http::Shown;
 use crate::net::limits::Limits;
 use crate::net::server::Server;
 use crate::outgoing::{self, OutgoingError};
 use crate::replication::Replicator;
 use crate::storage::Storage;
 use crate::tasks;
+use crate::timings::traces::Collector;
 use arc_swap::ArcSwap;
 use dirs::Opened;
+use ottla_host::Host;
 use ottla_host::java::SystemProperties;
-use ottla_host::metric::Scrape;
 use ottla_host::tasks::TaskHandle;
-use ottla_host::{BoxFuture, Host};
 use ottla_log::LogDir;
 use ottla_log::dir::DirError;
 #[cfg(test)]
@@ -49,8 +45,6 @@ use std::time::Duration;
 const STOP_MAX: Duration = Duration::from_secs(10);
 /// Interval between log messages while startup waits for a quorum leader, and the delay before the first one.
 const PATIENCE: Duration = Duration::from_secs(15);
-/// Connections to the HTTP port that may wait to be accepted.
-const HTTP_BACKLOG: u32 = 128;
 
 /// Maximum time that startup waits for all partitions before it accepts connections. After a quick startup, clients
 /// therefore never see an unopened partition.
@@ -75,6 +69,9 @@ pub enum StartError {
     /// This node could not log in to others.
     #[error(transparent)]
     Outgoing(#[from] OutgoingError),
+    /// A setting of traces cannot be used.
+    #[error("{0}")]
+    Traces(String),
     /// A host with a connection limit override cannot be resolved.
     #[error("max.connections.per.ip.overrides cannot be applied: {0}")]
     Overrides(io::Error),
@@ -124,6 +121,7 @@ impl Broker {
         let Opened { dirs, has_failed, metadata: metadata_dir } = dirs::open(&host, &config)?;
         let home = Home::of(&host, &config, &dirs, &metadata_dir)?;
         outgoing::check(&host, &config)?;
+        let collector = Collector::of(&config).map_err(StartError::Traces)?;
         let demands = Demand::of_all(&host, &config).await?;
         let sockets = bind_all(&host, &config, demands).await?;
         let addresses: Vec<_> = sockets.iter().map(|bound| (bound.name.clone(), bound.address)).collect();
@@ -134,7 +132,8 @@ impl Broker {
         storage.follow_settings(Box::new(move |config| outgoing.change(&seams, config)));
         cx.controller().serve_here_with(Arc::new(Own::new(&cx)));
         let to_controller = (cx.control(), cx.controller().another("isr"));
-        let replicator = Replicator::start(&host, &config, cx.image_cell(), to_controller, storage.throttles());
+        let measured = (storage.throttles(), cx.timings());
+        let replicator = Replicator::start(&host, &config, cx.image_cell(), to_controller, measured);
         replicator.report_directories(&storage, cx.controller().another("directories"));
         storage.replicate_with(replicator);
         let controllers = told(&config, &addresses, ListenerKind::Controller);
@@ -175,6 +174,7 @@ impl Broker {
             broker.server.begin_stop();
             return Err(error.into());
         }
+        broker.trace_to(collector);
         broker.accept(clients);
         broker.shown.accepting.store(true, Ordering::SeqCst);
         Ok(broker)
@@ -331,58 +331,6 @@ impl Broker {
         let image = Arc::new(image);
         self.server.cx.coordinators().apply(&image);
         self.server.cx.image_cell().store(image);
-    }
-
-    /// Opens the HTTP port. A taken port is an error when the user has named it, else a warning.
-    async fn open_http(&mut self, config: &BrokerConfig) -> Result<(), StartError> {
-        let Some(address) = &config.http.address else { return Ok(()) };
-        let socket = match bind(&self.server.host, address, HTTP_BACKLOG).await {
-            Ok(socket) => socket,
-            Err(error) if config.http.configured => {
-                let name = "ottla.http.listener".to_owned();
-                return Err(BindError { name, address: address.to_string(), error }.into());
-            }
-            Err(error) => {
-                tracing::warn!(%address, %error, "no metrics: the HTTP port cannot be opened");
-                return Ok(());
-            }
-        };
-        self.http_address = socket.local_addr().ok();
-        let (cx, storage, server) = (self.server.cx.clone(), self.storage.clone(), self.server.clone());
-        self.shown.metrics.register(Box::new(move |scrape: &mut Scrape<'_>| {
-            metrics::collect(&cx, State::of(&cx, storage.is_open()), scrape);
-            storage.collect_cleaner(scrape);
-            storage.collect_replication(scrape);
-        }));
-        self.shown.metrics.register(Box::new(move |scrape: &mut Scrape<'_>| {
-            let limits = &server.limits;
-            server.meters.put(limits.connections(), limits.in_flight_bytes(), scrape);
-        }));
-        self.show_what_is_behind();
-        let task = http::serve(self.server.host.clone(), socket, self.shown.clone());
-        self.tasks.push(self.server.host.tasks.spawn("http", Box::pin(task)));
-        Ok(())
-    }
-
-    /// Makes every scrape compute consumer lag, count groups and find hanging transactions.
-    fn show_what_is_behind(&self) {
-        let behind = Arc::new((Lags::default(), Late::default(), ShareLags::default(), GroupCounts::default()));
-        let (cx, shown) = (self.server.cx.clone(), behind.clone());
-        let prepare = move || -> BoxFuture<'static, ()> {
-            let (cx, behind) = (cx.clone(), behind.clone());
-            Box::pin(async move {
-                behind.1.refresh(&cx).await;
-                tokio::join!(behind.0.refresh(&cx), behind.2.refresh(&cx), behind.3.refresh(&cx));
-            })
-        };
-        drop(self.shown.prepare.set(Box::new(prepare)));
-        let cx = self.server.cx.clone();
-        self.shown.metrics.register(Box::new(move |scrape: &mut Scrape<'_>| {
-            shown.0.collect(scrape);
-            shown.1.collect(scrape);
-            shown.2.collect(&cx, scrape);
-            shown.3.collect(scrape);
-        }));
     }
 
     /// Returns the address of the HTTP port, if it is open.

@@ -1,6 +1,7 @@
 //! The controller of this node. While it leads the quorum, it decides and commits commands in sequence. It responds
 //! once the local broker has applied the change.
 
+use super::meters::Meters;
 use crate::outgoing::Outgoing;
 use crate::watched::Watched;
 use ottla_host::{Host, Monotonic};
@@ -116,6 +117,7 @@ pub(crate) struct Control {
     report: Notify,
     /// Signals that work is due earlier than the time returned by [`Control::next_duty`].
     duties: Notify,
+    pub(crate) meters: Meters,
 }
 
 impl Control {
@@ -141,6 +143,7 @@ impl Control {
             followed: Watched::new(Offset(-1)),
             report: Notify::new(),
             duties: Notify::new(),
+            meters: Meters::default(),
         }
     }
 
@@ -240,9 +243,11 @@ impl Control {
         let Queued { decided, epoch, committed } = self.append(command, budget)?;
         match committed {
             Some(committed) => {
+                let appended = self.host.clock.monotonic();
                 if let Err(error) = committed.await {
                     return Err(self.give_up(epoch, &error).await);
                 }
+                self.meters.committed(self.host.clock.monotonic().since(appended));
             }
             // The response may depend on uncommitted records of other commands.
             None => self.until_committed(epoch, decided.last).await?,
@@ -284,6 +289,7 @@ impl Control {
             kraft_version: self.kraft_version(),
         };
         let decision = self.rules.decide(image, command, moment)?;
+        self.meters.decided(&decision.records, self.host.clock.monotonic().since(now));
         let decided = |leader: &Leader| Decided {
             answer: decision.answer,
             last: leader.next_offset.plus(-1),

@@ -7,6 +7,7 @@ mod duties;
 mod forward;
 mod introduction;
 mod metadata;
+mod meters;
 mod news;
 mod open;
 pub(crate) mod peers;

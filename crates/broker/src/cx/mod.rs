@@ -6,6 +6,7 @@ pub(crate) mod groups;
 mod internal;
 pub(crate) mod log_dirs;
 mod markers;
+mod meters;
 pub(crate) mod quotas;
 pub(crate) mod rights;
 pub(crate) mod sessions;
@@ -21,9 +22,11 @@ pub(crate) use crate::partitions::{Hosted, count};
 use crate::partitions::{Registry, read_ahead};
 use crate::shares::{Services, Shares};
 pub(crate) use crate::storage::Storage;
+use crate::timings::Timings;
 use arc_swap::ArcSwap;
 use internal::Creating;
 pub(crate) use markers::{TransactionEnd, Unmarked};
+use meters::Meters;
 use ottla_host::disk::read_exact_at;
 use ottla_host::{BoxFuture, Disk, File, Host, Loggers, Monotonic, WallClock};
 use ottla_log::LogDir;
@@ -67,6 +70,8 @@ pub(crate) struct Cx {
     shares: Shares,
     rights: Rights,
     quotas: Quotas,
+    meters: Meters,
+    timings: Arc<Timings>,
     stopping: AtomicBool,
     /// Connections accepted so far.
     connections: AtomicU64,
@@ -89,6 +94,8 @@ impl Cx {
             producer_ids: ProducerIds::default(),
             coordinators,
             creating: Creating::default(),
+            meters: Meters::default(),
+            timings: Arc::new(Timings::new(host.clock.wall())),
             host,
             sessions: Sessions::new(config.network.fetch_sessions_max),
             config,
@@ -212,6 +219,16 @@ impl Cx {
     pub(crate) fn begin_stop(&self) {
         self.stopping.store(true, Ordering::SeqCst);
         self.registry().each(|_, partition| partition.ring());
+    }
+
+    /// Returns the counters that belong to no topic.
+    pub(crate) fn meters(&self) -> &Meters {
+        &self.meters
+    }
+
+    /// Returns where the time of requests goes.
+    pub(crate) fn timings(&self) -> &Arc<Timings> {
+        &self.timings
     }
 
     /// Returns the fetch sessions.

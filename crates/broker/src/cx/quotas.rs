@@ -18,9 +18,17 @@ type Sharer = (Limited, Option<Box<str>>, Option<Box<str>>);
 /// Usage by quota key. Lock order: each is a leaf.
 #[derive(Default)]
 pub(super) struct Quotas {
-    rates: Mutex<BTreeMap<Sharer, Rate>>,
+    rates: Mutex<BTreeMap<Sharer, Usage>>,
     mutations: Mutex<BTreeMap<Sharer, Bucket>>,
     connections: Mutex<BTreeMap<IpAddr, Rate>>,
+}
+
+/// Recent usage under one quota key.
+#[derive(Default)]
+struct Usage {
+    rate: Rate,
+    /// The throttle time of the latest request.
+    throttled: Duration,
 }
 
 /// Quota decision for a partition mutation.
@@ -42,10 +50,11 @@ impl Cx {
         let Some((limit, sharer)) = self.limit(caller, client, limited) else { return Duration::ZERO };
         let (windows, now) = (self.config.quota_windows, self.monotonic());
         let mut rates = self.quotas.rates.lock();
-        let rate = slot(&mut rates, sharer, |rate| rate.is_idle(windows, now));
-        let wait = rate.record(windows, now, (amount, limit.per_second));
+        let usage = slot(&mut rates, sharer, |usage| usage.rate.is_idle(windows, now));
+        let wait = usage.rate.record(windows, now, (amount, limit.per_second));
         // Kafka caps the throttle time of the request quota at one sample window.
-        if limited == Limited::RequestTime { wait.min(windows.length) } else { wait }
+        usage.throttled = if limited == Limited::RequestTime { wait.min(windows.length) } else { wait };
+        usage.throttled
     }
 
     /// Returns the throttle time before the client may fetch `bytes`. Returns None, and charges the bytes, if it may
@@ -54,8 +63,22 @@ impl Cx {
         let (limit, sharer) = self.limit(caller, client, Limited::Fetch)?;
         let (windows, now) = (self.config.quota_windows, self.monotonic());
         let mut rates = self.quotas.rates.lock();
-        let rate = slot(&mut rates, sharer, |rate| rate.is_idle(windows, now));
-        rate.hold(windows, now, (bytes as f64, limit.per_second))
+        let usage = slot(&mut rates, sharer, |usage| usage.rate.is_idle(windows, now));
+        let wait = usage.rate.hold(windows, now, (bytes as f64, limit.per_second));
+        usage.throttled = wait.unwrap_or_default();
+        wait
+    }
+
+    /// Returns the quota keys that were used recently, each with its rate and its latest throttle time.
+    pub(crate) fn quota_usage(&self) -> Vec<(Sharer, f64, Duration)> {
+        let (windows, now) = (self.config.quota_windows, self.monotonic());
+        let mut found = Vec::new();
+        for (sharer, usage) in self.quotas.rates.lock().iter_mut() {
+            if !usage.rate.is_idle(windows, now) {
+                found.push((sharer.clone(), usage.rate.per_second(windows, now), usage.throttled));
+            }
+        }
+        found
     }
 
     /// Returns the most bytes that the caller's client can ever get at once.

@@ -21,6 +21,31 @@ const fn by_state(name: &'static str, doc: &'static str) -> Metric {
     Metric::gauge(name, Unit::Count, doc).with_labels(&["state"])
 }
 
+const fn classic(name: &'static str, doc: &'static str) -> Metric {
+    Metric::gauge(name, Unit::Count, doc)
+}
+
+const CLASSIC: Metric = classic("kafka_coordinator_group_groupmetadatamanager_numgroups", "Classic groups");
+/// The states of classic groups.
+const CLASSIC_STATES: [(&str, Metric); 4] = [
+    ("Empty", classic("kafka_coordinator_group_groupmetadatamanager_numgroupsempty", "Classic groups without members")),
+    ("Stable", classic("kafka_coordinator_group_groupmetadatamanager_numgroupsstable", "Stable classic groups")),
+    (
+        "PreparingRebalance",
+        classic(
+            "kafka_coordinator_group_groupmetadatamanager_numgroupspreparingrebalance",
+            "Classic groups that wait for their members to join",
+        ),
+    ),
+    (
+        "CompletingRebalance",
+        classic(
+            "kafka_coordinator_group_groupmetadatamanager_numgroupscompletingrebalance",
+            "Classic groups that wait for their assignment",
+        ),
+    ),
+];
+
 /// The protocols with a metric of their own, and their states.
 const BY_STATE: [(&str, Metric, &[&str]); 3] = [
     (
@@ -70,6 +95,11 @@ impl GroupCounts {
         for protocol in ["classic", "consumer", "share", "streams"] {
             let counts = found.iter().filter(|((kind, _), _)| *kind == protocol).map(|(_, count)| count);
             scrape.put(&GROUPS, &[protocol], counts.sum::<usize>() as f64);
+        }
+        let classic = |state| found.get(&("classic", state)).copied().unwrap_or(0) as f64;
+        scrape.put(&CLASSIC, &[], CLASSIC_STATES.iter().map(|(state, _)| classic(*state)).sum());
+        for (state, metric) in &CLASSIC_STATES {
+            scrape.put(metric, &[], classic(*state));
         }
         for (protocol, metric, states) in &BY_STATE {
             for state in *states {

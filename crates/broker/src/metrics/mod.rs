@@ -1,9 +1,12 @@
 //! Topic, partition and broker metrics, collected at each scrape and named as by Kafka's JMX exporter.
 
-pub(crate) mod certificates;
+mod cluster;
+pub(crate) mod dirs;
 pub(crate) mod groups;
 pub(crate) mod lag;
 pub(crate) mod late;
+pub(crate) mod rates;
+mod requests;
 mod share_states;
 pub(crate) mod shares;
 mod topics;
@@ -11,7 +14,6 @@ mod topics;
 use crate::cx::Cx;
 use crate::partitions::Meters;
 use ottla_host::metric::{Metric, Scrape, Unit};
-use ottla_metadata::image::{NO_LEADER, Partition};
 use std::sync::atomic::{AtomicU64, Ordering};
 
 const fn of_topic(name: &'static str, unit: Unit, doc: &'static str) -> Metric {
@@ -120,22 +122,6 @@ const OFFLINE: Metric = Metric::gauge(
     Unit::Count,
     "Replicas in failed log directories, or whose logs cannot be opened",
 );
-const UNDER_REPLICATED: Metric = Metric::gauge(
-    "kafka_server_replicamanager_underreplicatedpartitions",
-    Unit::Count,
-    "Partitions led here with fewer replicas in sync than their replication factor",
-);
-const ACTIVE_CONTROLLERS: Metric =
-    Metric::gauge("kafka_controller_kafkacontroller_activecontrollercount", Unit::Count, "1 on the active controller");
-const TOPICS_IN_ALL: Metric =
-    Metric::gauge("kafka_controller_kafkacontroller_globaltopiccount", Unit::Count, "Topics of the cluster");
-const PARTITIONS_IN_ALL: Metric =
-    Metric::gauge("kafka_controller_kafkacontroller_globalpartitioncount", Unit::Count, "Partitions of the cluster");
-const WITHOUT_LEADER: Metric = Metric::gauge(
-    "kafka_controller_kafkacontroller_offlinepartitionscount",
-    Unit::Count,
-    "Partitions without a leader",
-);
 const CORDONED: Metric =
     Metric::gauge("kafka_log_logmanager_cordonedlogdirectorycount", Unit::Count, "Log directories that are cordoned");
 const STATE: Metric = Metric::gauge(
@@ -186,7 +172,8 @@ pub(crate) fn collect(cx: &Cx, state: State, scrape: &mut Scrape<'_>) {
         scrape.put(metric, &[], sum as f64);
     }
     collect_partitions(cx, scrape);
-    collect_cluster(cx, scrape);
+    cluster::collect(cx, scrape);
+    requests::collect(cx, scrape);
     topics::collect(cx, scrape);
     share_states::collect(cx, scrape);
     let settings = cx.storage().settings();
@@ -220,17 +207,4 @@ fn collect_partitions(cx: &Cx, scrape: &mut Scrape<'_>) {
     scrape.put(&PARTITIONS, &[], all as f64);
     scrape.put(&LEADERS, &[], led as f64);
     scrape.put(&OFFLINE, &[], offline as f64);
-}
-
-fn collect_cluster(cx: &Cx, scrape: &mut Scrape<'_>) {
-    let image = cx.image();
-    let partitions = || image.topics().flat_map(|topic| topic.partitions.values());
-    let own = cx.config().node_id;
-    let lacking = |partition: &&Partition| partition.leader == own && partition.is_under_replicated();
-    let leads = cx.control().quorum().is_some_and(|quorum| quorum.leadership().borrow().leader == Some(own));
-    scrape.put(&ACTIVE_CONTROLLERS, &[], f64::from(u8::from(leads)));
-    scrape.put(&TOPICS_IN_ALL, &[], image.topic_count() as f64);
-    scrape.put(&PARTITIONS_IN_ALL, &[], image.partition_count() as f64);
-    scrape.put(&UNDER_REPLICATED, &[], partitions().filter(lacking).count() as f64);
-    scrape.put(&WITHOUT_LEADER, &[], partitions().filter(|partition| partition.leader == NO_LEADER).count() as f64);
 }

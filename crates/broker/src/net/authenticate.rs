@@ -102,7 +102,7 @@ impl Entry<'_> {
             let hint = "Is the client's security.protocol that of the listener?";
             return Err(End::Request(format!("{reason} at listener {}. {hint}", self.session.listener)));
         }
-        let work = Work { peer: self.session.clone(), slot: 0, frame, buffer: Vec::new() };
+        let work = Work { peer: self.session.clone(), slot: 0, frame, buffer: Vec::new(), stopwatch: None };
         let begun = table::serve(work, &self.server.meters).map_err(End::Request)?;
         match begun.future.await {
             Outcome::Answer(answer) => self.send(&answer.bytes).await,

@@ -8,6 +8,9 @@
 //! can add their batches. The first connection to resume writes for all. A connection that is alone, or has read a
 //! large request, does not yield.
 
+mod flight;
+mod watches;
+
 use crate::api::call::{Outcome, Work};
 use crate::api::session::{ClientSession, REQUESTS_MAX, Stage};
 use crate::api::table;
@@ -17,6 +20,7 @@ use crate::net::limits::BytesWait;
 use crate::net::outbox::Outbox;
 use crate::net::server::Server;
 use bytes::{Bytes, BytesMut};
+use flight::{Flight, State};
 use ottla_host::net::Stream;
 use ottla_host::{BoxFuture, Monotonic};
 use std::collections::VecDeque;
@@ -25,6 +29,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
+use watches::Watches;
 
 /// Number of turns after which the connection yields to other tasks.
 const TURNS_MAX: usize = 32;
@@ -37,22 +42,6 @@ const PARTING_MAX: Duration = Duration::from_millis(200);
 const PARTING_READ: usize = 16 << 10;
 /// Unsent responses in bytes (regions of files included) beyond which no further request is begun.
 const OUTBOX_BYTES_MAX: usize = 64 << 20;
-
-/// A request that is still running, or whose response waits for earlier ones.
-struct Flight {
-    state: State,
-    slot: usize,
-    bytes: usize,
-    /// Row of the API table; None for a rejected request.
-    row: Option<usize>,
-    /// When its last bytes were read.
-    arrived: Monotonic,
-}
-
-enum State {
-    Running(BoxFuture<'static, Outcome>),
-    Ended(Outcome),
-}
 
 enum Turn {
     Again,
@@ -70,6 +59,7 @@ pub(crate) struct Connection {
     inbox: Inbox,
     outbox: Outbox,
     flights: VecDeque<Flight>,
+    watches: Watches,
     next_slot: usize,
     /// Bytes reserved from the global limit for the first frame in the inbox.
     front_counted: usize,
@@ -105,6 +95,7 @@ impl Connection {
         let last_read = server.host.clock.monotonic();
         Connection {
             stream,
+            watches: Watches::new(&peer),
             peer,
             inbox: Inbox::of(received),
             outbox: Outbox::default(),
@@ -136,6 +127,7 @@ impl Connection {
             Poll::Ready(Err(error)) => return Turn::End(error.into()),
             Poll::Pending => false,
         };
+        self.watches.sent(&self.peer, self.outbox.sent_count());
         if sent && self.flights.is_empty() {
             match self.ending.take() {
                 None => {}
@@ -187,10 +179,9 @@ impl Connection {
 
     /// Reads once if more requests are allowed. Returns whether bytes arrived.
     fn read(&mut self, task: &mut Context<'_>) -> Result<bool, End> {
-        if self.ending.is_some() || self.flights.len() >= REQUESTS_MAX || self.outbox.bytes() > OUTBOX_BYTES_MAX {
-            return Ok(false);
-        }
-        if self.is_paused(task) {
+        let is_full = self.flights.len() >= REQUESTS_MAX || self.outbox.bytes() > OUTBOX_BYTES_MAX;
+        if self.ending.is_some() || is_full || self.is_paused(task) {
+            self.watches.first_read = None;
             return Ok(false);
         }
         let front = match self.inbox.front(self.server.limits.bounds().request_bytes_max) {
@@ -208,6 +199,9 @@ impl Connection {
             Poll::Ready(Ok(0)) => Err(End::Closed),
             Poll::Ready(Ok(_)) => {
                 self.last_read = self.server.host.clock.monotonic();
+                if front == Front::Nothing || self.watches.first_read.is_none() {
+                    self.watches.first_read = Some(self.last_read);
+                }
                 Ok(true)
             }
             Poll::Ready(Err(error)) => Err(error.into()),
@@ -274,11 +268,7 @@ impl Connection {
         loop {
             self.peer.writes.drive();
             for flight in &mut self.flights {
-                if let State::Running(future) = &mut flight.state
-                    && let Poll::Ready(outcome) = future.as_mut().poll(task)
-                {
-                    flight.state = State::Ended(outcome);
-                }
+                flight.poll(task, &*self.server.host.clock);
             }
             self.peer.writes.drive();
             answered |= self.queue_answers();
@@ -326,7 +316,9 @@ impl Connection {
         self.next_slot = (slot + 1) % REQUESTS_MAX;
         self.peer.pipeline.set_stage(slot, Stage::Working);
         let bytes = frame.len();
-        let work = Work { peer: self.peer.clone(), slot, frame, buffer: self.outbox.buffer() };
+        let stopwatch = self.watches.start(&self.peer, &frame, self.last_read);
+        let buffer = self.outbox.buffer();
+        let work = Work { peer: self.peer.clone(), slot, frame, buffer, stopwatch: stopwatch.clone() };
         self.server.meters.bytes_in.add(bytes as u64);
         let begun = match self.refusal(&work.frame) {
             Some(reason) => Err(reason),
@@ -334,12 +326,11 @@ impl Connection {
         };
         let (state, row) = match begun {
             Err(reason) => (State::Ended(Outcome::Close(reason)), None),
-            Ok(mut begun) => match begun.future.as_mut().poll(&mut Context::from_waker(Waker::noop())) {
-                Poll::Ready(outcome) => (State::Ended(outcome), Some(begun.row)),
-                Poll::Pending => (State::Running(begun.future), Some(begun.row)),
-            },
+            Ok(begun) => (State::Running(begun.future), Some(begun.row)),
         };
-        self.flights.push_back(Flight { state, slot, bytes, row, arrived: self.last_read });
+        let mut flight = Flight { state, slot, bytes, row, arrived: self.last_read, stopwatch };
+        flight.poll(&mut Context::from_waker(Waker::noop()), &*self.server.host.clock);
+        self.flights.push_back(flight);
     }
 
     /// Returns why a request is not served: its client has to log in again first.
@@ -354,7 +345,8 @@ impl Connection {
         let now = self.server.host.clock.monotonic();
         let meters = &self.server.meters;
         while let Some(Flight { state: State::Ended(_), .. }) = self.flights.front() {
-            let Some(Flight { state: State::Ended(outcome), bytes, row, arrived, .. }) = self.flights.pop_front()
+            let Some(Flight { state: State::Ended(outcome), bytes, row, arrived, stopwatch, .. }) =
+                self.flights.pop_front()
             else {
                 break;
             };
@@ -378,6 +370,9 @@ impl Connection {
                     self.drop_flights();
                     break;
                 }
+            }
+            if let Some(stopwatch) = stopwatch {
+                self.watches.queued(stopwatch, now, self.outbox.queued_count());
             }
         }
         true

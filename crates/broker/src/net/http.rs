@@ -1,8 +1,11 @@
 //! The HTTP port: `/metrics` for Prometheus, `/live` and `/ready` for orchestrators and load balancers.
 
-use ottla_host::http::{Handler, Method, Request, Response, Server, StatusCode, response};
+mod spelling;
+
+use ottla_host::http::{Handler, Method, Query, Request, Response, Server, StatusCode, response};
 use ottla_host::net::Listener;
 use ottla_host::{BoxFuture, Host, metric};
+use spelling::Spelling;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
@@ -43,6 +46,16 @@ struct Port {
     shown: Arc<Shown>,
 }
 
+impl Port {
+    async fn metrics(&self, spelling: Option<Spelling>) -> String {
+        if let Some(prepare) = self.shown.prepare.get() {
+            prepare().await;
+        }
+        let text = self.shown.metrics.text(self.host.clock.monotonic());
+        spelling.map(|spelling| spelling.rewrite(&text)).unwrap_or(text)
+    }
+}
+
 impl Handler for Port {
     async fn respond(&self, request: Request) -> Response {
         let text = |status, body: &'static str| response(status, "text/plain", body);
@@ -50,12 +63,10 @@ impl Handler for Port {
             return text(StatusCode::METHOD_NOT_ALLOWED, "only GET\n");
         }
         match request.uri().path() {
-            "/metrics" => {
-                if let Some(prepare) = self.shown.prepare.get() {
-                    prepare().await;
-                }
-                response(StatusCode::OK, metric::CONTENT_TYPE, self.shown.metrics.text(self.host.clock.monotonic()))
-            }
+            "/metrics" => match Query::parse(request.uri().query()).get("names").map(Spelling::named) {
+                Some(None) => text(StatusCode::BAD_REQUEST, "names is confluent or strimzi-reporter\n"),
+                spelling => response(StatusCode::OK, metric::CONTENT_TYPE, self.metrics(spelling.flatten()).await),
+            },
             "/live" => text(StatusCode::OK, "live\n"),
             "/ready" if self.shown.is_ready() => text(StatusCode::OK, "ready\n"),
             "/ready" => text(StatusCode::SERVICE_UNAVAILABLE, "not ready\n"),

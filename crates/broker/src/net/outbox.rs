@@ -58,6 +58,8 @@ pub(crate) struct Outbox {
     holding: bool,
     /// Bytes of all responses held.
     bytes: usize,
+    /// Responses that are sent whole.
+    sent_count: u64,
     spare: Vec<Vec<u8>>,
 }
 
@@ -70,6 +72,16 @@ impl Outbox {
     /// Returns the bytes of responses that are not sent whole.
     pub(crate) fn bytes(&self) -> usize {
         self.bytes
+    }
+
+    /// Returns the number of responses that were sent whole.
+    pub(crate) fn sent_count(&self) -> u64 {
+        self.sent_count
+    }
+
+    /// Returns the number of responses that were ever queued.
+    pub(crate) fn queued_count(&self) -> u64 {
+        self.sent_count + self.answers.len() as u64
     }
 
     /// Returns an empty buffer for a response.
@@ -176,6 +188,7 @@ impl Outbox {
     fn drop_first(&mut self) {
         let Some(mut answer) = self.answers.pop_front() else { return };
         self.bytes -= answer.total();
+        self.sent_count += 1;
         if self.spare.len() < SPARE_MAX && answer.bytes.capacity() <= SPARE_BYTES_MAX {
             answer.bytes.clear();
             self.spare.push(answer.bytes);

@@ -406,12 +406,17 @@ async fn carry_out(
     fetched: Option<FetchedRecords>,
 ) -> Done {
     let id = id_of(&partition);
+    let now = || around.host.clock.monotonic();
+    // When an append of records began, plus the time for which it was throttled.
+    let mut began = None;
     let done = match (effect, fetched) {
         (Effect::Append { .. }, Some(fetched)) => {
             let bytes = fetched.batches.len();
+            let before = (bytes > 0).then(now);
             let appended = partition.append_fetched(fetched).await;
-            if bytes > 0 {
-                around.throttle(&partition, bytes).await;
+            if let Some(before) = before {
+                around.copied_bytes.add(bytes as u64);
+                began = Some(before + around.throttle(&partition, bytes).await);
             }
             appended
         }
@@ -431,6 +436,9 @@ async fn carry_out(
             Event::Failed { epoch, at, code: ErrorCode::UNKNOWN_SERVER_ERROR }
         }
     };
+    if let Some(began) = began {
+        around.timings.record_copy(now().since(began));
+    }
     Done { id, epoch, event }
 }
 

@@ -1,7 +1,7 @@
 //! Replication metrics, under Kafka's names.
 
-use super::Lags;
 use super::isr::IsrChanges;
+use super::{Around, Lags};
 use ottla_host::metric::{Metric, Scrape, Unit};
 
 const SHRINKS: Metric = Metric::counter(
@@ -20,11 +20,17 @@ const LAG: Metric = Metric::gauge(
     "Records by which the partition of this broker that is furthest behind lags its leader",
 )
 .with_labels(&["clientId"]);
+const COPIED: Metric = Metric::counter(
+    "kafka_server_brokertopicmetrics_replicationbytesin_total",
+    Unit::Bytes,
+    "Bytes of batches from leaders",
+);
 
 /// Exports this broker's replication lag and its ISR changes.
-pub(super) fn collect(isr_changes: &IsrChanges, lags: &Lags, scrape: &mut Scrape<'_>) {
+pub(super) fn collect(around: &Around, isr_changes: &IsrChanges, lags: &Lags, scrape: &mut Scrape<'_>) {
     let (shrinks, expansions) = isr_changes.counts();
     scrape.put(&SHRINKS, &[], shrinks as f64);
     scrape.put(&EXPANSIONS, &[], expansions as f64);
+    scrape.put(&COPIED, &[], around.copied_bytes.get() as f64);
     scrape.put(&LAG, &["Replica"], lags.max() as f64);
 }

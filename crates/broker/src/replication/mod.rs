@@ -12,12 +12,13 @@ use crate::cluster::{ActiveController, Control};
 use crate::outgoing::Toward;
 use crate::storage::throttles::Throttles;
 use crate::storage::{Replication, Storage};
+use crate::timings::Timings;
 use arc_swap::ArcSwap;
 use fetcher::{Fetcher, Inbox, Order, id_of};
 use isr::IsrChanges;
 use ottla_client::Identity;
 use ottla_host::Host;
-use ottla_host::metric::Scrape;
+use ottla_host::metric::{Scrape, SharedCounter};
 use ottla_host::tasks::TaskHandle;
 use ottla_metadata::{BrokerConfig, Image};
 use ottla_replica::fetch::PartitionId;
@@ -77,6 +78,9 @@ struct Around {
     image: Arc<ArcSwap<Image>>,
     control: Arc<Control>,
     throttles: Arc<Throttles>,
+    timings: Arc<Timings>,
+    /// Bytes of batches from leaders.
+    copied_bytes: SharedCounter,
 }
 
 impl Around {
@@ -91,18 +95,20 @@ impl Around {
     }
 
     /// Pauses a partition that is out of sync and over its replication quota, or whose disk is nearly full. Other
-    /// partitions continue.
-    async fn throttle(&self, partition: &Partition, bytes: usize) {
+    /// partitions continue. Returns the length of the pause.
+    async fn throttle(&self, partition: &Partition, bytes: usize) -> Duration {
+        let mut paused = Duration::ZERO;
         let lacks_room = || partition.view().log_dir().lacks_room();
         let mut rest = self.throttles.received(partition, self.host.clock.monotonic(), bytes);
         while (!rest.is_zero() || lacks_room()) && !self.is_in_sync(partition) {
             // The limit may be lifted at any time, and space may be freed.
             let rest_min = if lacks_room() { THROTTLE_LOOK_INTERVAL } else { Duration::ZERO };
-            let rest_now = rest.max(rest_min);
-            let until = self.host.clock.monotonic() + rest_now.min(THROTTLE_LOOK_INTERVAL);
-            self.host.tasks.sleep_until(until).await;
+            let pause = rest.max(rest_min).min(THROTTLE_LOOK_INTERVAL);
+            self.host.sleep(pause).await;
+            paused += pause;
             rest = self.throttles.received(partition, self.host.clock.monotonic(), 0);
         }
+        paused
     }
 
     fn is_in_sync(&self, partition: &Partition) -> bool {
@@ -175,7 +181,7 @@ impl Replicator {
         config: &BrokerConfig,
         image: &Arc<ArcSwap<Image>>,
         (control, controller): (&Arc<Control>, ActiveController),
-        throttles: &Arc<Throttles>,
+        (throttles, timings): (&Arc<Throttles>, &Arc<Timings>),
     ) -> Arc<Replicator> {
         let around = Arc::new(Around {
             host: host.clone(),
@@ -186,6 +192,8 @@ impl Replicator {
             image: image.clone(),
             control: control.clone(),
             throttles: throttles.clone(),
+            timings: timings.clone(),
+            copied_bytes: SharedCounter::new(),
         });
         let isr_changes = Arc::<IsrChanges>::default();
         let sending = isr_changes.clone().run(around.clone(), controller);
@@ -272,7 +280,7 @@ impl Replication for Replicator {
     }
 
     fn collect(&self, scrape: &mut Scrape<'_>) {
-        metrics::collect(&self.isr_changes, &self.lags, scrape);
+        metrics::collect(&self.around, &self.isr_changes, &self.lags, scrape);
     }
 }
 

@@ -21,6 +21,7 @@ mod running_settings;
 mod sasl;
 mod shares;
 mod streams_groups;
+mod timings;
 mod topics;
 mod transactional_offsets;
 mod transactions;

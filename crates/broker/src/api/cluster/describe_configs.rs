@@ -6,6 +6,7 @@ use super::config_changes::Refused;
 use crate::api::call::Call;
 use crate::cx::Cx;
 use crate::cx::rights::{Operation, Resource};
+use ottla_client::admin::Timings;
 use ottla_host::loggers::LogLevel;
 use ottla_host::setting::Kind;
 use ottla_messages::describe_configs::{
@@ -78,7 +79,12 @@ fn describe(
                 ));
             }
             match kind {
-                ConfigResource::BROKER => describe_broker(cx, name),
+                ConfigResource::BROKER => {
+                    let mut configs = describe_broker(cx, name)?;
+                    let is_named = resource.configuration_keys.iter().flatten().any(|key| key == Timings::KEY);
+                    configs.extend((is_named && !name.is_empty()).then(|| timings(cx)));
+                    Ok(configs)
+                }
                 ConfigResource::LOGGER => Ok(broker_loggers::describe(cx, name)?.into_iter().map(logger).collect()),
                 _ => describe_client_metrics(cx, name),
             }
@@ -112,6 +118,20 @@ fn logger((name, level): (String, LogLevel)) -> Described {
         source: Source::BrokerLogger,
         synonyms: Vec::new(),
         read_only: false,
+        sensitive: false,
+        doc: String::new(),
+    }
+}
+
+/// Returns this broker's timings as a read-only value. It is no setting, so lists of settings do not have it.
+fn timings(cx: &Cx) -> Described {
+    Described {
+        name: Timings::KEY.into(),
+        kind: Some(Kind::String),
+        value: Some(cx.timings().describe().to_string()),
+        source: Source::Default,
+        synonyms: Vec::new(),
+        read_only: true,
         sensitive: false,
         doc: String::new(),
     }

@@ -14,6 +14,7 @@ use crate::api::session::Stage;
 use crate::cx::rights::{Operation, Resource};
 use crate::cx::sessions::{Audience, Turn, Wanted};
 use crate::cx::{Cx, Hosted, Region, Upto, count};
+use crate::timings::{FETCH_CONSUMER, FETCH_FOLLOWER};
 use look::{Follower, Look, Looked, Place, Replicas, look, note_progress, reading};
 use ottla_messages::fetch::{
     self, FetchRequest, FetchResponse, FetchableTopicResponse, LeaderIdAndEpoch, NodeEndpoint, PartitionData,
@@ -35,6 +36,7 @@ struct Limits {
 pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, FetchRequest<'a>>) -> FetchResponse<'a> {
     let follower = follower(&call.request);
     let audience = if follower.is_some() { Audience::Followers } else { Audience::Consumers };
+    call.note(|timeline| timeline.request = if follower.is_some() { FETCH_FOLLOWER } else { FETCH_CONSUMER });
     let kind = (call.version.can(fetch::TOPIC_IDS), audience);
     let mut turn = match cx.sessions().begin(&call.request, kind, cx.monotonic()) {
         Ok(begun) => begun,
@@ -42,6 +44,7 @@ pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, FetchRequest<'a>>) -> Fet
     };
     call.set_stage(Stage::Settled);
     let mut looked = look_or_wait(cx, &call, &turn, follower).await;
+    call.note(|timeline| timeline.resumed = Some(cx.monotonic()));
     if audience == Audience::Consumers
         && let Some(wait) = hold(cx, &call, &looked)
     {
@@ -225,7 +228,7 @@ fn respond<'a>(cx: &Cx, call: &Call<'a, FetchRequest<'a>>, session_id: i32, look
     let mut regions = call.regions.lock();
     let mut leaders = Leaders::new(cx, call.peer);
     for one in looked {
-        count_fetched(&one);
+        count_fetched(cx, call, &one);
         let data = partition_data(call, &one.item.wanted, one.look, (&mut regions, &mut leaders));
         push(&mut response, call, &one.item.wanted, data);
     }
@@ -239,11 +242,19 @@ fn respond<'a>(cx: &Cx, call: &Call<'a, FetchRequest<'a>>, session_id: i32, look
     response
 }
 
-fn count_fetched(one: &Looked) {
+fn count_fetched(cx: &Cx, call: &Call<'_, FetchRequest<'_>>, one: &Looked) {
+    if one.look.code != ErrorCode::NONE {
+        call.count_error(cx, "Fetch", one.look.code);
+    }
     let Ok(place) = &one.place else { return };
     let meters = &place.hosted.meters;
     count(&meters.fetch_requests, 1);
-    count(&meters.bytes_out, one.look.size() as u64);
+    if follower(&call.request).is_some() {
+        cx.meters().replicated_bytes.add(one.look.size() as u64);
+    } else if one.look.size() > 0 {
+        count(&meters.bytes_out, one.look.size() as u64);
+        call.note(|timeline| timeline.topic = timeline.topic.take().or_else(|| Some(place.hosted.name.clone())));
+    }
     count(&meters.fetch_failures, u64::from(one.look.code != ErrorCode::NONE));
 }
 

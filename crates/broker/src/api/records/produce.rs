@@ -4,6 +4,8 @@
 //! requests it has read with one call per partition. A request with transactional batches blocks later requests of its
 //! connection until those batches are in the log (KIP-890).
 
+mod waits;
+
 use crate::api::call::{Call, Outcome};
 use crate::api::records::leaders::{Leaders, Node};
 use crate::api::records::{self, open_transaction, outcome};
@@ -15,7 +17,6 @@ use crate::cx::{
     AppendError, Cx, FirstBatch, Hosted, Origin, Partition, Promise, Refusal, Ticket, Unavailable, Written, count,
 };
 use bytes::Bytes;
-use ottla_host::Monotonic;
 use ottla_messages::produce::{
     self, BatchIndexAndErrorMessage, LeaderIdAndEpoch, NodeEndpoint, PartitionProduceData, PartitionProduceResponse,
     ProduceRequest, ProduceResponse, TopicProduceData, TopicProduceResponse,
@@ -25,7 +26,7 @@ use ottla_wire::batch::{BatchError, DoorRules, SharedBatch, ValidBatch};
 use ottla_wire::codec::Compression;
 use std::borrow::Cow;
 use std::sync::Arc;
-use std::time::Duration;
+use waits::{await_commits, await_flushes};
 
 /// A batch of the request that has passed the checks.
 struct Batch {
@@ -108,10 +109,18 @@ pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, ProduceRequest<'a>>) -> R
     }
     call.set_stage(Stage::Settled);
     await_flushes(&mut response, &batches).await;
+    call.note(|timeline| {
+        timeline.waits = Some(cx.monotonic());
+        timeline.topic = batches.first().map(|batch| batch.partition.topic().clone());
+    });
     // In durable mode no acknowledgement comes before the journal holds the batch.
     if acks == -1 || (acks == 1 && cx.config().durable_acks) {
-        let timeout = Duration::from_millis(u64::try_from(call.request.timeout_ms).unwrap_or(0));
-        await_commits(cx, &mut response, &batches, (timeout, acks == -1)).await;
+        await_commits(cx, &call, &mut response, &batches).await;
+    }
+    for partition in response.responses.iter().flat_map(|topic| &topic.partition_responses) {
+        if partition.error_code != 0 {
+            call.count_error(cx, "Produce", ErrorCode::from_code(partition.error_code));
+        }
     }
     add_leaders(cx, &call, &mut response);
     call.charge(cx, Limited::Produce, call.frame.len());
@@ -331,41 +340,6 @@ async fn open_transactions(
         }
     }
     await_appends(response, batches).await;
-}
-
-/// Waits for the syncs that `flush.messages` demands.
-async fn await_flushes(response: &mut ProduceResponse<'_>, batches: &[Batch]) {
-    for Batch { partition, progress, topic, at } in batches {
-        let Progress::Written(written) = progress else { continue };
-        if let Err(why) = partition.flush_as_configured(written.next_offset).await {
-            let answer = &mut response.responses[*topic].partition_responses[*at];
-            answer.error_code = outcome::unavailable(why).code();
-            answer.base_offset = -1;
-        }
-    }
-}
-
-/// Waits until every batch is committed, at most `timeout` in all. `is_all`: the producer has asked for `min.insync.replicas`.
-async fn await_commits(
-    cx: &Cx,
-    response: &mut ProduceResponse<'_>,
-    batches: &[Batch],
-    (timeout, is_all): (Duration, bool),
-) {
-    let mut deadline: Option<Monotonic> = None;
-    for Batch { partition, progress, topic, at } in batches {
-        let Progress::Written(written) = progress else { continue };
-        let wait = cx.committed(partition, written, &mut deadline, timeout);
-        let failed = match wait.await {
-            Err(why) => outcome::uncommitted(why),
-            // Every in-sync replica has the batch, but the ISR has shrunk below `min.insync.replicas`.
-            Ok(()) if is_all && partition.lacks_replicas() => ErrorCode::NOT_ENOUGH_REPLICAS_AFTER_APPEND,
-            Ok(()) => continue,
-        };
-        let answer = &mut response.responses[*topic].partition_responses[*at];
-        answer.error_code = failed.code();
-        answer.base_offset = -1;
-    }
 }
 
 /// Adds the current leaders to the response, so that clients need no metadata request (KIP-951).

@@ -110,7 +110,7 @@ fn answer(runtime: &Runtime, cx: &Arc<Cx>, row: &Row, question: &Question) -> Re
     let address = "127.0.0.1:9".parse().expect("an address");
     let peer =
         Arc::new(ClientSession::new(cx.clone(), Identity::ANONYMOUS, (address, address), kind, "PLAINTEXT".into()));
-    let work = Work { peer, slot: 0, frame: question.frame.clone(), buffer: Vec::new() };
+    let work = Work { peer, slot: 0, frame: question.frame.clone(), buffer: Vec::new(), stopwatch: None };
     let Begun { future, .. } = serve(work, &Meters::new()).expect("the row serves it");
     match runtime.block_on(future) {
         Outcome::Answer(answer) => Ok(answer.bytes),

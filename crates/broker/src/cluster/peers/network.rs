@@ -10,7 +10,7 @@ use ottla_host::{Host, Monotonic};
 use ottla_raft::state::event::{Answer, Body, Refusal, Request};
 use ottla_raft::{Call, Destination, Peers, Reply};
 use ottla_wire::ids::{BrokerId, LeaderEpoch};
-use ottla_wire::{DecodeError, ErrorCode};
+use ottla_wire::{DecodeError, Encoder, ErrorCode};
 use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
 use std::collections::BTreeMap;
 use std::io;
@@ -155,17 +155,17 @@ impl Shared {
             Request::Vote { candidate, epoch, voter, last, pre_vote } => {
                 let ballot =
                     Ballot { candidate: *candidate, epoch: *epoch, voter: *voter, last: *last, pre_vote: *pre_vote };
-                let reply = connection.call(&vote::ask(edge, ballot), None, deadline).await?;
+                let reply = self.call(connection, &vote::ask(edge, ballot), deadline).await?;
                 vote::heard(edge, &reply.body()?)?
             }
             Request::BeginEpoch { leader, epoch, voter, endpoints } => {
                 let request = begin_quorum_epoch::ask(edge, (*leader, *epoch), *voter, endpoints);
-                let reply = connection.call(&request, None, deadline).await?;
+                let reply = self.call(connection, &request, deadline).await?;
                 begin_quorum_epoch::heard(edge, &reply.body()?)?
             }
             Request::EndEpoch { leader, epoch, successors, endpoints } => {
                 let request = end_quorum_epoch::ask(edge, (*leader, *epoch), successors, endpoints);
-                let reply = connection.call(&request, None, deadline).await?;
+                let reply = self.call(connection, &request, deadline).await?;
                 end_quorum_epoch::heard(edge, &reply.body()?)?
             }
             Request::Fetch { replica, epoch, from, high_watermark, max_wait, bytes_max } => {
@@ -177,7 +177,7 @@ impl Shared {
                     max_wait: *max_wait,
                     bytes_max: *bytes_max,
                 };
-                let reply = connection.call(&fetch::ask(edge, place), None, deadline).await?;
+                let reply = self.call(connection, &fetch::ask(edge, place), deadline).await?;
                 return Ok(fetch::heard(edge, from.offset, &reply.body()?, reply.frame())?);
             }
             Request::FetchSnapshot { replica, epoch, snapshot, position, bytes_max } => {
@@ -188,15 +188,35 @@ impl Shared {
                     position: *position,
                     bytes_max: *bytes_max,
                 };
-                let reply = connection.call(&fetch_snapshot::ask(edge, piece), None, deadline).await?;
+                let reply = self.call(connection, &fetch_snapshot::ask(edge, piece), deadline).await?;
                 return Ok(fetch_snapshot::heard(edge, &reply.body()?, reply.frame())?);
             }
             Request::UpdateVoter { epoch, voter } => {
-                let reply = connection.call(&update_raft_voter::ask(edge, *epoch, voter), None, deadline).await?;
+                let reply = self.call(connection, &update_raft_voter::ask(edge, *epoch, voter), deadline).await?;
                 update_raft_voter::heard(edge, &reply.body()?)?
             }
         };
         Ok(Reply { answer, bytes: Bytes::new() })
+    }
+
+    /// Sends a request, and counts it and its response.
+    async fn call<R: ottla_messages::api::Request>(
+        &self,
+        connection: &Connection,
+        request: &R,
+        deadline: Monotonic,
+    ) -> Result<ottla_client::Reply<R::Api>, CallError> {
+        let meters = &self.control.meters;
+        meters.requests.add(1);
+        let reply = connection.call(request, None, deadline).await?;
+        meters.responses.add(1);
+        meters.response_bytes.add(reply.frame().len() as u64);
+        // The connection does not reveal the size, and these requests are small and rare.
+        let mut body = Encoder::with_buffer(Vec::new());
+        if request.encode(&mut body, reply.version()).is_ok() {
+            meters.request_bytes.add(body.total() as u64);
+        }
+        Ok(reply)
     }
 
     /// Returns a connection that is open and leads to `address`; others to the node are closed.

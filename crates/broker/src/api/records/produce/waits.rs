@@ -1,0 +1,79 @@
+//! The waits of a produce request between its appends and its response.
+
+use super::{Batch, Progress};
+use crate::api::call::Call;
+use crate::api::records::outcome;
+use crate::cx::Cx;
+use crate::timings::Timeline;
+use ottla_host::Monotonic;
+use ottla_messages::produce::{ProduceRequest, ProduceResponse};
+use ottla_wire::ErrorCode;
+use ottla_wire::ids::BrokerId;
+use std::time::Duration;
+
+/// The longest wait of a timed request for one partition.
+#[derive(Default)]
+struct Longest {
+    time: Duration,
+    /// The replica that ended it.
+    by: Option<BrokerId>,
+    /// When the wait for the previous partition ended.
+    last_end: Option<Monotonic>,
+}
+
+/// Waits for the syncs that `flush.messages` demands.
+pub(super) async fn await_flushes(response: &mut ProduceResponse<'_>, batches: &[Batch]) {
+    for Batch { partition, progress, topic, at } in batches {
+        let Progress::Written(written) = progress else { continue };
+        if let Err(why) = partition.flush_as_configured(written.next_offset).await {
+            let answer = &mut response.responses[*topic].partition_responses[*at];
+            answer.error_code = outcome::unavailable(why).code();
+            answer.base_offset = -1;
+        }
+    }
+}
+
+/// Waits until every batch is committed, at most for the request's timeout in all.
+pub(super) async fn await_commits(
+    cx: &Cx,
+    call: &Call<'_, ProduceRequest<'_>>,
+    response: &mut ProduceResponse<'_>,
+    batches: &[Batch],
+) {
+    let timeout = Duration::from_millis(u64::try_from(call.request.timeout_ms).unwrap_or(0));
+    let mut deadline: Option<Monotonic> = None;
+    let mut longest = Longest::default();
+    for Batch { partition, progress, topic, at } in batches {
+        let Progress::Written(written) = progress else { continue };
+        let committed = cx.committed(partition, written, &mut deadline, timeout).await;
+        call.note(|timeline| longest.note(timeline, cx.monotonic(), committed.ok().and(partition.committed_by())));
+        let failed = match committed {
+            Err(why) => outcome::uncommitted(why),
+            // Every in-sync replica has the batch, but the ISR has shrunk below `min.insync.replicas`.
+            Ok(()) if call.request.acks == -1 && partition.lacks_replicas() => {
+                ErrorCode::NOT_ENOUGH_REPLICAS_AFTER_APPEND
+            }
+            Ok(()) => continue,
+        };
+        let answer = &mut response.responses[*topic].partition_responses[*at];
+        answer.error_code = failed.code();
+        answer.base_offset = -1;
+    }
+    call.note(|timeline| {
+        if longest.by == Some(cx.config().node_id) {
+            // The wait for this broker's own journal is part of the append.
+            timeline.waits = None;
+        } else {
+            timeline.follower = longest.by;
+        }
+    });
+}
+
+impl Longest {
+    fn note(&mut self, timeline: &Timeline, now: Monotonic, by: Option<BrokerId>) {
+        let time = now.since(self.last_end.replace(now).or(timeline.waits).unwrap_or(now));
+        if time >= self.time {
+            (self.time, self.by) = (time, by);
+        }
+    }
+}
