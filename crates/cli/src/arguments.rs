@@ -12,6 +12,7 @@ use crate::tools::{
     consumer_perf_test, delegation_tokens, delete_records, dump_log, e2e_latency, features, get_offsets, groups,
     leader_election, log_dirs, metadata_quorum, producer_perf_test, reassign_partitions, safe_to_stop, secure, share,
     storage, streams_application_reset, streams_groups, topics, transactions, verifiable_consumer, verifiable_producer,
+    why_slow,
 };
 use clap::error::ErrorKind;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
@@ -158,6 +159,8 @@ pub(crate) enum Command {
     StreamsGroups(streams_groups::Arguments),
     /// Say whether a broker may be stopped while clients go on.
     SafeToStop(safe_to_stop::Arguments),
+    /// Say where the time of requests goes, and what to do about it.
+    WhySlow(why_slow::Arguments),
     /// Measure how fast records are read.
     ConsumerPerfTest(consumer_perf_test::Arguments),
     /// Measure how long records take from a producer to a consumer.

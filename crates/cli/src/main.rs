@@ -83,6 +83,7 @@ fn run(arguments: Arguments) -> Result<(), Failure> {
         Some(Command::MetadataQuorum(arguments)) => tools::metadata_quorum::run(&arguments),
         Some(Command::ReassignPartitions(arguments)) => tools::reassign_partitions::run(&arguments),
         Some(Command::StreamsApplicationReset(arguments)) => tools::streams_application_reset::run(&arguments),
+        Some(Command::WhySlow(arguments)) => tools::why_slow::run(&arguments),
         Some(Command::SafeToStop(arguments)) => tools::safe_to_stop::run(&arguments),
         Some(Command::ConsumerPerfTest(arguments)) => tools::consumer_perf_test::run(&arguments),
         Some(Command::E2eLatency(arguments)) => tools::e2e_latency::run(&arguments),

@@ -12,6 +12,7 @@ mod parts;
 mod server;
 mod services;
 mod settings;
+pub mod timings;
 mod visit;
 
 pub use server::Console;

@@ -34,3 +34,4 @@ pub(crate) mod topics;
 pub(crate) mod transactions;
 pub(crate) mod verifiable_consumer;
 pub(crate) mod verifiable_producer;
+pub(crate) mod why_slow;
