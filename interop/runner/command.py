@@ -10,7 +10,7 @@ import shutil
 import tempfile
 
 from . import (answers, cache, client, clients, cluster, compaction, connect, corpus, databases, dependency, exchange, figures, groups,
-               members, promises, registry, registry_figures, security, share, streams, streams_groups, streams_judge,
+               members, monitoring, promises, registry, registry_figures, security, share, streams, streams_groups, streams_judge,
                streams_random, tools, transactions, typed)
 from .bench import bench
 from .servers import Node
@@ -155,6 +155,7 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "registry-figures": lambda _options, folder, tally: registry_figures.run(folder, tally),
     "share": share.run,
     "share-figures": share.run_figures,
+    "monitoring": monitoring.run,
     "kill9": _kill9_lane,
     "cluster": cluster.run,
     "mixed": _mixed_lane,
