@@ -7,7 +7,7 @@ use super::systemd;
 use crate::failure::{Failure, While};
 use crate::tools::storage;
 use ottla_broker::{Broker, StartError};
-use ottla_host::real::{Runtime, raise_file_limit, stop_signal};
+use ottla_host::real::{ProcessMetrics, Runtime, raise_file_limit, stop_signal};
 use ottla_host::{Host, Loggers};
 use ottla_metadata::settings::BrokerConfig;
 use std::io::Write;
@@ -54,6 +54,7 @@ pub(super) fn serve(config: BrokerConfig, start: &Start) -> Result<(), Failure> 
             }
             started = Broker::start(host, config) => started.map_err(|error| explained(&error))?,
         };
+        broker.add_metrics(Box::new(ProcessMetrics));
         tell(&broker, start, formatted, durable);
         systemd::notify(systemd::READY);
         // A broker that lost its metadata must not go on serving: the process ends, and says why.
