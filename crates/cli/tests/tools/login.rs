@@ -11,8 +11,12 @@ const USERS: &str = "org.apache.kafka.common.security.plain.PlainLoginModule req
 
 /// A broker whose clients have to log in. Brokers and controllers have listeners of their own.
 fn start() -> Server {
+    start_with(&[])
+}
+
+fn start_with(more: &[&str]) -> Server {
     let users = format!("listener.name.plaintext.plain.sasl.jaas.config={USERS}");
-    Server::start_with(&[
+    let settings = [
         "listeners=PLAINTEXT://127.0.0.1:0,INTERNAL://127.0.0.1:0,CONTROLLER://127.0.0.1:0",
         "listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT,INTERNAL:PLAINTEXT,CONTROLLER:PLAINTEXT",
         "inter.broker.listener.name=INTERNAL",
@@ -21,7 +25,8 @@ fn start() -> Server {
         "delegation.token.secret.key=known to all nodes",
         "group.initial.rebalance.delay.ms=0",
         &users,
-    ])
+    ];
+    Server::start_with(&[&settings, more].concat())
 }
 
 /// A file with the login of alice.
@@ -52,6 +57,20 @@ fn tools_log_in_as_their_file_says() {
     assert!(table.contains("orders"), "{table}");
     let settings = said(&server, "configs", &["--describe", "--topic", "orders", "--command-config", path]);
     assert_eq!(settings, "Dynamic configs for topic orders are:\n");
+}
+
+#[test]
+fn why_slow_takes_one_right_and_names_it() {
+    let authorizer = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+    let file = login("secret");
+    let arguments = ["--seconds", "1", "--slow-ms", "60000", "--command-config", file.path().to_str().unwrap()];
+    let server = start_with(&[authorizer, "super.users=User:ANONYMOUS"]);
+    let refused = tool(&server, "why-slow", &arguments).output().unwrap();
+    assert_eq!(refused.status.code(), Some(1));
+    assert!(String::from_utf8_lossy(&refused.stderr).contains("needs the right DescribeConfigs on the cluster"));
+    let told = said(&start(), "why-slow", &arguments);
+    assert!(told.contains("No requests of producers or consumers were seen"), "{told}");
+    assert!(told.contains("Broker 1 responds to a small request in "), "{told}");
 }
 
 #[test]
