@@ -1,6 +1,7 @@
 //! What one round of the survey has learned about a cluster. Facts never change.
 
 use ottla_host::WallClock;
+use ottla_wire::Uuid;
 use ottla_wire::ids::BrokerId;
 use std::sync::Arc;
 
@@ -19,6 +20,8 @@ pub(crate) struct Facts {
     pub(crate) groups: Vec<Arc<GroupFacts>>,
     /// What rounds have noticed, the newest first.
     pub(crate) changes: Vec<Change>,
+    /// Whether an earlier round has been there to compare with. Until then, all rates are zero.
+    pub(crate) has_rates: bool,
     /// Why the latest round has failed. The facts are then those of an earlier one.
     pub(crate) fault: Option<String>,
 }
@@ -49,6 +52,7 @@ pub(crate) struct DiskFacts {
     pub(crate) free_bytes: Option<i64>,
     /// Bytes per second by which the free space has shrunk over the last minutes.
     pub(crate) fill_rate: Option<f64>,
+    pub(super) pace: Pace,
 }
 
 /// The controllers.
@@ -63,6 +67,8 @@ pub(crate) struct QuorumFacts {
 #[derive(Clone, Default, Debug)]
 pub(crate) struct TopicFacts {
     pub(crate) name: Arc<str>,
+    pub(super) id: Uuid,
+    /// Whether brokers call it so, or its name begins with two underscores.
     pub(crate) is_internal: bool,
     /// The index is the number of the partition.
     pub(crate) partitions: Vec<PartitionFacts>,
@@ -92,6 +98,14 @@ pub(crate) struct PartitionFacts {
     pub(crate) bytes: Option<i64>,
     /// Records written per second.
     pub(crate) rate: f32,
+    pub(super) pace: Pace,
+}
+
+/// Two earlier readings of a counter, each a time in ms and a value. A rate is the growth since the older one.
+#[derive(Clone, Copy, Default, Debug)]
+pub(super) struct Pace {
+    pub(super) older: (i64, i64),
+    pub(super) newer: (i64, i64),
 }
 
 /// The offsets of a partition: `start ≤ stable ≤ end`.
@@ -145,10 +159,11 @@ pub(crate) struct Position {
     pub(crate) behind_ms: Option<i64>,
     /// Records read per second. None until two rounds have seen the position.
     pub(crate) rate: Option<f32>,
+    pub(super) pace: Pace,
 }
 
 /// What a change or a finding is about. A user sees it only together with this.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) enum Subject {
     Broker(i32),
     Topic(Arc<str>),
@@ -198,6 +213,12 @@ impl TopicFacts {
         self.partitions.iter().map(|partition| f64::from(partition.rate)).sum()
     }
 
+    /// Returns the replicas that must be in sync for a write with `acks=all`.
+    pub(crate) fn min_isr(&self, partition: &PartitionFacts) -> usize {
+        self.settings.map_or(1, |settings| settings.min_isr).min(partition.replicas.len())
+    }
+
+    /// Returns the smallest replication factor of its partitions.
     pub(crate) fn replicas(&self) -> usize {
         self.partitions.iter().map(|partition| partition.replicas.len()).min().unwrap_or(0)
     }
@@ -209,10 +230,19 @@ impl GroupFacts {
         total(&mut self.positions.iter().map(|position| position.lag))
     }
 
-    /// Returns the age of the oldest unread record. None while only partitions without lag have a known one.
+    /// Returns the age of the oldest unread record.
     pub(crate) fn behind_ms(&self) -> Option<i64> {
-        let oldest = self.positions.iter().filter_map(|position| position.behind_ms).max()?;
-        (oldest > 0 || self.positions.iter().all(|position| position.behind_ms.is_some())).then_some(oldest)
+        behind_ms(&self.positions)
+    }
+
+    /// Returns the records read per second.
+    pub(crate) fn rate(&self) -> Option<f64> {
+        self.positions.iter().filter_map(|position| position.rate).map(f64::from).reduce(|sum, rate| sum + rate)
+    }
+
+    pub(crate) fn position(&self, topic: &str, partition: i32) -> Option<&Position> {
+        let found = self.positions.binary_search_by(|it| (&*it.topic, it.partition).cmp(&(topic, partition)));
+        found.ok().map(|index| &self.positions[index])
     }
 
     /// Returns its positions, topic by topic.
@@ -241,6 +271,12 @@ impl GroupKind {
             .find(|(known, _)| known.eq_ignore_ascii_case(name))
             .map_or(GroupKind::Classic, |(_, kind)| kind)
     }
+}
+
+/// Returns the age of the oldest unread record. None while only positions without lag have a known one.
+pub(crate) fn behind_ms(positions: &[Position]) -> Option<i64> {
+    let oldest = positions.iter().filter_map(|position| position.behind_ms).max()?;
+    (oldest > 0 || positions.iter().all(|position| position.behind_ms.is_some())).then_some(oldest)
 }
 
 /// Returns the sum of the known values, None if there is none.

@@ -1,24 +1,36 @@
 //! A cluster as the console knows it: its clients, the survey, and each user's view of the facts.
 
 pub(crate) mod facts;
+pub(crate) mod findings;
+pub(crate) mod history;
+#[cfg(test)]
+pub(crate) mod sample;
+mod survey;
 mod view;
 
 pub(crate) use view::View;
 
 use crate::settings::ClusterConfig;
-use facts::{BrokerFacts, Facts, GroupFacts, GroupKind, PartitionFacts, TopicFacts};
-use ottla_client::admin::{Authorized, Brokers, Operation, Topics};
+use facts::Facts;
+use ottla_client::admin::{Authorized, Operation, Topics};
 use ottla_client::{Client, ConnectError, Groups, RequestError};
-use ottla_host::Host;
+use ottla_host::tasks::TaskHandle;
+use ottla_host::{Host, Monotonic};
 use parking_lot::Mutex;
 use std::any::Any;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
+use survey::{Latest, Survey};
 use tokio::sync::OnceCell;
 use view::Names;
 
 /// Longest time that a page waits for a broker, unless the settings name another.
 const REQUEST_TIMEOUT_MS: u32 = 15_000;
+/// Longest wait of a page for the first round, and for the round after an action.
+const FIRST_ROUND_MAX: Duration = Duration::from_secs(30);
+const CHANGED_ROUND_MAX: Duration = Duration::from_secs(10);
+/// A round that is overdue by this time was left out because nobody looked. A page waits as long for the next one.
+const OVERDUE: Duration = Duration::from_secs(2);
 
 /// A cluster. It has no connection and no task before the first visit.
 pub(crate) struct Cluster {
@@ -26,15 +38,35 @@ pub(crate) struct Cluster {
     host: Host,
     client: OnceCell<Client>,
     kept: Mutex<Vec<Arc<dyn Any + Send + Sync>>>,
+    survey: Arc<Survey>,
+    task: OnceLock<Arc<dyn TaskHandle>>,
+    /// The view of the console's own login.
+    whole: Seen,
 }
 
-/// The latest view of one login.
+/// The latest view of one login, with the start of its round.
 #[derive(Default)]
-pub(crate) struct Seen(Mutex<Option<View>>);
+pub(crate) struct Seen(Mutex<Option<(Option<Monotonic>, View)>>);
+
+/// Why a user has no view.
+pub(crate) enum ViewError {
+    /// No round has succeeded.
+    Survey(String),
+    /// The brokers do not list the user's topics or groups.
+    Names(RequestError),
+}
 
 impl Cluster {
     pub(crate) fn new(host: &Host, config: ClusterConfig) -> Cluster {
-        Cluster { config, host: host.clone(), client: OnceCell::new(), kept: Mutex::default() }
+        Cluster {
+            config,
+            host: host.clone(),
+            client: OnceCell::new(),
+            kept: Mutex::default(),
+            survey: Arc::default(),
+            task: OnceLock::new(),
+            whole: Seen::default(),
+        }
     }
 
     /// Returns `/NAME`, or an empty text if the pages of this cluster are at the root.
@@ -44,12 +76,7 @@ impl Cluster {
 
     /// Returns the settings of the console's own login. Later values replace them.
     pub(crate) fn client_config(&self) -> ottla_client::Config {
-        let mut config = Client::config().set("client.id", "ottla-console");
-        config = config.set("default.api.timeout.ms", REQUEST_TIMEOUT_MS).set("request.timeout.ms", REQUEST_TIMEOUT_MS);
-        for (name, value) in &self.config.client {
-            config = config.set(name, value);
-        }
-        config.set("allow.auto.create.topics", false).host(self.host.clone()).connect_timeout(Duration::ZERO)
+        client_config(&self.host, &self.config)
     }
 
     /// Returns the client with the console's own login. Pages use that of their user.
@@ -69,55 +96,80 @@ impl Cluster {
     }
 
     /// Notes that an action may have changed the cluster, so that the next page waits for newer facts.
-    pub(crate) fn changed(&self) {}
+    pub(crate) fn changed(&self) {
+        self.survey.demand.lock().changed = self.host.clock.monotonic();
+        self.survey.wake.notify_one();
+    }
 
     /// Returns the facts that the login of `user` may see. None stands for the console's own login.
-    pub(crate) async fn view(self: &Arc<Self>, user: Option<&Client>, seen: &Seen) -> Result<View, ConnectError> {
-        let facts = Box::pin(self.facts()).await?;
-        let Some(user) = user else { return Ok(View::whole(Arc::new(facts))) };
-        let view = View::reduced(&facts, &Box::pin(names(user)).await?);
-        *seen.0.lock() = Some(view.clone());
+    pub(crate) async fn view(&self, user: Option<&Client>, seen: &Seen) -> Result<View, ViewError> {
+        let Latest { facts, begun, .. } = self.latest().await;
+        let (facts, seen): (Arc<Facts>, _) = (facts.map_err(ViewError::Survey)?, user.map_or(&self.whole, |_| seen));
+        let earlier = seen.0.lock().clone();
+        let names = match (earlier, user) {
+            (Some((round, view)), _) if round == begun => return Ok(view),
+            (_, Some(user)) => Some(Box::pin(names(user)).await.map_err(ViewError::Names)?),
+            (_, None) => None,
+        };
+        let view = View::new(&facts, names.as_ref(), &self.survey.past);
+        *seen.0.lock() = Some((begun, view.clone()));
         Ok(view)
     }
 
-    async fn facts(&self) -> Result<Facts, ConnectError> {
-        let (admin, mut facts) = (self.client().await?.admin(), Facts::default());
-        for broker in admin.list(Brokers::all()).await? {
-            let address = format!("{}:{}", broker.host, broker.port);
-            facts.brokers.push(BrokerFacts { id: broker.id.0, address, ..BrokerFacts::default() });
-        }
-        for topic in admin.list(Topics::all()).await? {
-            let partitions = topic.partitions.into_iter();
-            let partitions = partitions
-                .map(|it| PartitionFacts {
-                    leader: it.leader,
-                    replicas: it.replicas,
-                    isr: it.isr,
-                    ..Default::default()
-                })
-                .collect();
-            let (name, is_internal) = (topic.name.into(), topic.is_internal);
-            facts.topics.push(Arc::new(TopicFacts { name, is_internal, partitions, settings: None }));
-        }
-        for group in admin.list(Groups::all()).await? {
-            let (name, kind, state) = (group.name.into(), GroupKind::of(&group.kind), group.state.to_lowercase());
-            facts.groups.push(Arc::new(GroupFacts {
-                name,
-                kind,
-                state,
-                protocol: group.protocol,
-                ..Default::default()
-            }));
-        }
-        Ok(facts)
+    /// Returns the latest round. It waits for a newer one after an action, and after a time in which nobody has looked.
+    async fn latest(&self) -> Latest {
+        let now = self.host.clock.monotonic();
+        let changed = {
+            let mut demand = self.survey.demand.lock();
+            demand.looked = now;
+            demand.changed
+        };
+        self.task.get_or_init(|| {
+            let (host, config, options) = (self.host.clone(), self.config.clone(), &self.config.options);
+            let connect = Box::new(move || client_config(&host, &config));
+            let run =
+                self.survey.clone().run(self.host.clone(), connect, options.keeps_history && !options.is_read_only);
+            self.host.tasks.spawn("console survey", Box::pin(run))
+        });
+        self.survey.wake.notify_one();
+        let mut rounds = self.survey.latest.subscribe();
+        let Latest { begun, due, .. } = rounds.borrow().clone();
+        let (after, wait) = match begun {
+            None => (None, FIRST_ROUND_MAX),
+            Some(begun) if begun < changed => (Some(changed), (changed + CHANGED_ROUND_MAX) - now),
+            Some(_) if now - due > OVERDUE => (Some(due), OVERDUE),
+            Some(_) => (None, Duration::ZERO),
+        };
+        self.host
+            .within(wait, async {
+                rounds.wait_for(|latest| latest.begun.is_some() && latest.begun >= after).await.is_ok()
+            })
+            .await;
+        self.survey.latest.borrow().clone()
     }
 
     /// Ends the survey and closes the connections.
     pub(crate) async fn close(&self) {
+        self.task.get().inspect(|task| task.abort());
         if let Some(client) = self.client.get() {
             client.close().await;
         }
     }
+}
+
+impl Drop for Cluster {
+    fn drop(&mut self) {
+        self.task.get().inspect(|task| task.abort());
+    }
+}
+
+fn client_config(host: &Host, cluster: &ClusterConfig) -> ottla_client::Config {
+    let mut config = Client::config().set("client.id", "ottla-console");
+    config = config.set("default.api.timeout.ms", REQUEST_TIMEOUT_MS).set("request.timeout.ms", REQUEST_TIMEOUT_MS);
+    for (name, value) in &cluster.client {
+        config = config.set(name, value);
+    }
+    config.set("allow.auto.create.topics", false).host(host.clone()).connect_timeout(Duration::ZERO)
 }
 
 async fn names(user: &Client) -> Result<Names, RequestError> {

@@ -1,8 +1,12 @@
 //! The facts that one user may see. They are a reduced copy, so that no page or finding can reach another name.
 
-use super::facts::{Change, Facts, GroupFacts, Subject};
+use super::facts::{Change, Facts, GroupFacts, Position, Subject};
+use super::findings::{self, Finding};
+use super::history::Window;
+use super::survey::Past;
+use parking_lot::Mutex;
 use std::ops::Deref;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 /// The names in a user's own responses to Metadata and ListGroups, each list sorted.
 pub(crate) struct Names {
@@ -14,16 +18,75 @@ pub(crate) struct Names {
 
 /// What one user sees of one round. Clones are cheap.
 #[derive(Clone)]
-pub(crate) struct View(Arc<Facts>);
+pub(crate) struct View(Arc<Shared>);
+
+struct Shared {
+    facts: Arc<Facts>,
+    describes_cluster: bool,
+    past: Arc<Mutex<Past>>,
+    findings: OnceLock<Vec<Finding>>,
+    /// For each topic, the indexes of the groups that read it.
+    readers: OnceLock<Vec<Vec<u32>>>,
+}
 
 impl View {
-    /// Returns the view of the login that has made the survey.
-    pub(super) fn whole(facts: Arc<Facts>) -> View {
-        View(facts)
+    /// Returns the view of a user with these names. None stands for the login that has made the survey.
+    pub(super) fn new(facts: &Arc<Facts>, names: Option<&Names>, past: &Arc<Mutex<Past>>) -> View {
+        View(Arc::new(Shared {
+            facts: names.map_or_else(|| facts.clone(), |names| Arc::new(reduce(facts, names))),
+            describes_cluster: names.is_none_or(|names| names.describes_cluster),
+            past: past.clone(),
+            findings: OnceLock::new(),
+            readers: OnceLock::new(),
+        }))
     }
 
-    pub(super) fn reduced(facts: &Facts, names: &Names) -> View {
-        View(Arc::new(reduce(facts, names)))
+    #[cfg(test)]
+    pub(super) fn sample(facts: Facts, own: super::history::History) -> View {
+        View::new(&Arc::new(facts), None, &Arc::new(Mutex::new(Past { own, is_kept: true, ..Past::default() })))
+    }
+
+    /// Returns what needs a person, the worst first.
+    pub(crate) fn findings(&self) -> &[Finding] {
+        self.0.findings.get_or_init(|| findings::find(self))
+    }
+
+    /// Returns the groups that read a topic, each with its positions there.
+    pub(crate) fn readers<'a>(
+        &'a self,
+        topic: &'a str,
+    ) -> impl ExactSizeIterator<Item = (&'a GroupFacts, &'a [Position])> {
+        let index = |name: &str| self.topics.binary_search_by(|topic| (*topic.name).cmp(name)).ok();
+        let readers = self.0.readers.get_or_init(|| {
+            let mut readers = vec![Vec::new(); self.topics.len()];
+            for (number, group) in (0..).zip(&self.groups) {
+                group.by_topic().filter_map(|it| index(&it[0].topic)).for_each(|topic| readers[topic].push(number));
+            }
+            readers
+        });
+        index(topic).map_or(&[][..], |index| &readers[index]).iter().map(move |&number| {
+            let group = &*self.groups[number as usize];
+            (group, group.by_topic().find(|positions| *positions[0].topic == *topic).unwrap_or_default())
+        })
+    }
+
+    /// Returns the history of a figure, the oldest point first. A subject outside of this view has none.
+    pub(crate) fn past(&self, subject: Option<Subject>, figure: &'static str, window: Window) -> Vec<f32> {
+        let is_seen = match &subject {
+            None => self.0.describes_cluster,
+            Some(Subject::Broker(_)) => true,
+            Some(Subject::Topic(name)) => self.topic(name).is_some(),
+            Some(Subject::Group(name)) => self.group(name).is_some(),
+        };
+        if !is_seen {
+            return vec![f32::NAN; window.points as usize];
+        }
+        self.0.past.lock().points(&(subject, figure), window, self.at)
+    }
+
+    /// Returns whether the lag of groups outlives this process.
+    pub(crate) fn is_past_kept(&self) -> bool {
+        self.0.past.lock().is_kept
     }
 }
 
@@ -31,7 +94,7 @@ impl Deref for View {
     type Target = Facts;
 
     fn deref(&self) -> &Facts {
-        &self.0
+        &self.0.facts
     }
 }
 
@@ -65,6 +128,31 @@ fn reduce(facts: &Facts, names: &Names) -> Facts {
         topics: facts.topics.iter().filter(|topic| has(&names.topics, &topic.name)).cloned().collect(),
         groups: facts.groups.iter().filter(|group| has(&names.groups, &group.name)).map(group).collect(),
         changes: facts.changes.iter().filter(is_seen).cloned().collect(),
+        has_rates: facts.has_rates,
         fault: facts.fault.clone(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Names, Subject, View, Window};
+    use crate::cluster::history::{LAG, WRITTEN};
+
+    #[test]
+    fn reduced_view_has_no_other_name_in_facts_findings_or_history() {
+        let whole = crate::cluster::sample::view();
+        let names = Names { topics: vec!["audit".into()], groups: vec!["billing".into()], describes_cluster: false };
+        let view = View::new(&whole.0.facts, Some(&names), &whole.0.past);
+        let all = format!("{:?} {:?}", *view, view.findings());
+        assert!(all.contains("audit") && all.contains("billing"));
+        for other in ["orders", "reporting", "mailer", "/var/lib"] {
+            assert!(format!("{:?}", *whole).contains(other) && !all.contains(other), "{other}");
+        }
+        let known = |view: &View, subject, figure| {
+            !view.past(subject, figure, Window { step_ms: 10_000, points: 1 })[0].is_nan()
+        };
+        for (subject, figure) in [(Some(Subject::Topic("orders".into())), WRITTEN), (None, LAG)] {
+            assert!(known(&whole, subject.clone(), figure) && !known(&view, subject, figure));
+        }
     }
 }

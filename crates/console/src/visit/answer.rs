@@ -1,5 +1,6 @@
 //! What a handler returns: a page, another address, a file, or a problem.
 
+use crate::cluster::ViewError;
 use bytes::Bytes;
 use maud::Markup;
 use ottla_client::{ConnectError, RequestError};
@@ -135,6 +136,15 @@ impl From<RequestError> for Problem {
             ) => Problem::missing(text),
             Some(code) if !code.retriable() => Problem::bad(text),
             Some(_) | None => Problem::unavailable(text),
+        }
+    }
+}
+
+impl From<ViewError> for Problem {
+    fn from(error: ViewError) -> Problem {
+        match error {
+            ViewError::Survey(text) => Problem::unavailable(text),
+            ViewError::Names(error) => error.into(),
         }
     }
 }

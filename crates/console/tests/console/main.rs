@@ -3,4 +3,5 @@
 
 mod change;
 mod frame;
+mod see;
 mod site;

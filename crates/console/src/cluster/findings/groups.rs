@@ -1,0 +1,150 @@
+//! Rules about groups. A group has at most one finding about its lag: the worst.
+
+use super::Finding;
+use crate::cluster::facts::{Facts, GroupFacts, GroupKind, Position, Subject};
+use crate::parts::number::{bytes, count, counted, rate, span_ms};
+use crate::parts::picture::Tone;
+use crate::parts::segment;
+
+const DAY_MS: i64 = 86_400_000;
+/// Less lag is normal for a group that commits seldom.
+const BEHIND_MS: i64 = 120_000;
+/// A group that reads at least this part of what is written keeps its distance.
+const KEEPING_UP: f32 = 0.9;
+/// The part of a topic's records from which one partition counts as its only one, and the least rate for that.
+const ONE_SHARE: f32 = 0.95;
+const ONE_RATE: f32 = 10.0;
+
+fn about(group: &GroupFacts, tone: Tone, what: &str, evidence: String, step: (&'static str, String)) -> Finding {
+    Finding {
+        tone,
+        subject: Some(Subject::Group(group.name.clone())),
+        sentence: format!("{} {what}", group.name),
+        evidence,
+        step,
+    }
+}
+
+fn own_page(group: &GroupFacts, label: &'static str) -> (&'static str, String) {
+    (label, format!("/groups/{}", segment(&group.name)))
+}
+
+/// Returns the step to a setting of the position's topic.
+fn keep_longer(position: &Position, setting: &str) -> (&'static str, String) {
+    ("Keep records longer", format!("/topics/{}/settings?name={setting}", segment(&position.topic)))
+}
+
+pub(super) fn behind(facts: &Facts, findings: &mut Vec<Finding>) {
+    // Each run of the console consumer leaves a group behind that never reads again.
+    let is_left = |group: &GroupFacts| group.members == Some(0) && group.name.starts_with("console-consumer-");
+    for group in facts.groups.iter().filter(|group| !is_left(group) && group.lag() > Some(0)) {
+        let rules = [has_lost, loses_by_time, loses_by_size, falls_behind];
+        findings.extend(rules.into_iter().find_map(|rule| rule(facts, group)));
+    }
+}
+
+/// Returns whether the group reads faster in this partition than records come.
+fn catches_up(facts: &Facts, position: &Position) -> bool {
+    let written = facts.partition(&position.topic, position.partition).map_or(0.0, |partition| partition.rate);
+    position.rate.is_some_and(|read| read > written)
+}
+
+fn has_lost(facts: &Facts, group: &GroupFacts) -> Option<Finding> {
+    let lost =
+        |position: &Position| Some(facts.partition(&position.topic, position.partition)?.log?.start - position.next);
+    let lost = |position: &Position| lost(position).filter(|lost| *lost > 0 && position.lag > Some(0));
+    let first = group.positions.iter().find(|position| lost(position).is_some())?;
+    let total =
+        group.positions.iter().filter(|it| it.topic == first.topic).filter_map(lost).fold(0, i64::saturating_add);
+    let evidence = format!(
+        "{} has deleted {} that the group had not read.",
+        first.topic,
+        count(total).unit(if total == 1 { " record" } else { " records" })
+    );
+    let tone = if group.members == Some(0) { Tone::Warn } else { Tone::Bad };
+    Some(about(group, tone, "has lost records", evidence, keep_longer(first, "retention.ms")))
+}
+
+fn loses_by_time(facts: &Facts, group: &GroupFacts) -> Option<Finding> {
+    let near = group.positions.iter().filter(|position| !catches_up(facts, position)).filter_map(|position| {
+        let (kept, behind) = (facts.topic(&position.topic)?.settings?.retention_ms?, position.behind_ms?);
+        (behind > 0 && is_near_loss(behind, kept)).then_some((kept - behind, behind, kept, position))
+    });
+    let (left, behind, kept, position) = near.min_by_key(|(left, ..)| *left)?;
+    let what =
+        if left > 0 { format!("loses records in {}", span_ms(left)) } else { "is about to lose records".to_owned() };
+    let evidence =
+        format!("It is {} behind in {}, which keeps records for {}.", span_ms(behind), position.topic, span_ms(kept));
+    Some(about(group, Tone::Bad, &what, evidence, keep_longer(position, "retention.ms")))
+}
+
+/// Returns whether retention deletes a record of this age within a day, and within a quarter of its life.
+pub(crate) fn is_near_loss(behind_ms: i64, retention_ms: i64) -> bool {
+    retention_ms - behind_ms < DAY_MS.min(retention_ms / 4)
+}
+
+fn loses_by_size(facts: &Facts, group: &GroupFacts) -> Option<Finding> {
+    group.positions.iter().filter(|position| !catches_up(facts, position)).find_map(|position| {
+        let limit = facts.topic(&position.topic)?.settings?.retention_bytes?;
+        let partition = facts.partition(&position.topic, position.partition)?;
+        let kept = partition.log.map(|log| log.end - log.start).filter(|kept| *kept > 0)?;
+        let unread = (partition.bytes? as f64 * position.lag? as f64 / kept as f64) as i64;
+        (unread > limit / 10 * 9).then(|| {
+            let Position { topic, partition, .. } = position;
+            let evidence =
+                format!("It has not read {} of {topic}-{partition}, which keeps {}.", bytes(unread), bytes(limit));
+            about(group, Tone::Bad, "is about to lose records", evidence, keep_longer(position, "retention.bytes"))
+        })
+    })
+}
+
+/// A group without members is left out: it may be a job that runs once a day, and the rules above cover its loss.
+fn falls_behind(facts: &Facts, group: &GroupFacts) -> Option<Finding> {
+    let slow = group.positions.iter().filter(|_| group.members != Some(0)).filter_map(|position| {
+        let (written, read) = (facts.partition(&position.topic, position.partition)?.rate, position.rate?);
+        (position.behind_ms? >= BEHIND_MS && (read == 0.0 || read < written * KEEPING_UP))
+            .then_some((position, read, written))
+    });
+    let (position, read, written) = slow.max_by_key(|(position, ..)| position.behind_ms)?;
+    let (Position { topic, partition, .. }, behind) = (position, span_ms(position.behind_ms?));
+    let (what, pace) = match read {
+        0.0 => ("does not move on", "It commits no new offset there.".to_owned()),
+        _ => (
+            "falls behind",
+            format!("It reads {} records a second there, and {} are written.", rate(read.into()), rate(written.into())),
+        ),
+    };
+    let evidence = format!("It is {behind} behind in {topic}-{partition}. {pace}");
+    Some(about(group, Tone::Warn, what, evidence, own_page(group, "See the member")))
+}
+
+pub(super) fn one_partition(facts: &Facts, findings: &mut Vec<Finding>) {
+    // The members of a share group read one partition together.
+    for group in facts.groups.iter().filter(|group| group.members > Some(1) && group.kind != GroupKind::Share) {
+        let mut topics = group.by_topic().filter_map(|positions| facts.topic(&positions[0].topic));
+        findings.extend(topics.find_map(|topic| {
+            let all = topic.rate() as f32;
+            let is_only = |rate: f32| topic.partitions.len() > 1 && all >= ONE_RATE && rate >= all * ONE_SHARE;
+            let only = topic.partitions.iter().position(|partition| is_only(partition.rate))?;
+            let evidence = format!(
+                "Partition {only} gets nearly all of the {} records a second of {}, so one member does the work. Producers may use one key.",
+                rate(all.into()),
+                topic.name
+            );
+            let step = ("See the partitions", format!("/topics/{}/partitions", segment(&topic.name)));
+            Some(about(group, Tone::Warn, "reads from one partition only", evidence, step))
+        }));
+    }
+}
+
+pub(super) fn idle_members(facts: &Facts, findings: &mut Vec<Finding>) {
+    for group in facts.groups.iter().filter(|group| group.idle_members > 0) {
+        let what = format!("has {} without a partition", counted(group.idle_members, "member"));
+        let working = group.members.unwrap_or(0).saturating_sub(group.idle_members);
+        let evidence = match working {
+            0 => "No member has one. The topics that they subscribe to may not exist.".to_owned(),
+            _ => format!("The work is done by {}. Add partitions, or run fewer members.", counted(working, "member")),
+        };
+        findings.push(about(group, Tone::Warn, &what, evidence, own_page(group, "See the members")));
+    }
+}

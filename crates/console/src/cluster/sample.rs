@@ -1,0 +1,175 @@
+//! Facts from text, for the scripts of rules and for the gallery.
+//!
+//! A line is a noun, its names, and `key=value` pairs or flags. A `disk` belongs to the broker above it, a `partition` to the
+//! topic, and an `at` to the group.
+
+use super::View;
+use super::facts::{
+    BrokerFacts, Change, DiskFacts, Facts, GroupFacts, GroupKind, LogFacts, PartitionFacts, Position, QuorumFacts,
+    Subject, TopicFacts, TopicSettings,
+};
+use super::history::{self, History};
+use crate::parts::Place;
+use ottla_host::WallClock;
+use ottla_wire::ids::BrokerId;
+use std::sync::Arc;
+
+struct Line<'a>(Vec<&'a str>);
+
+impl Line<'_> {
+    fn text(&self, key: &str) -> Option<&str> {
+        self.0.iter().find_map(|word| word.strip_prefix(key)?.strip_prefix('='))
+    }
+
+    fn has(&self, flag: &str) -> bool {
+        self.0.contains(&flag)
+    }
+
+    /// Reads a number. Lengths of time become ms.
+    fn number(&self, key: &str) -> Option<i64> {
+        let text = self.text(key)?;
+        let units = [
+            ("s", 1000),
+            ("min", 60_000),
+            ("h", 3_600_000),
+            ("d", 86_400_000),
+            ("MB", 1_000_000),
+            ("GB", 1_000_000_000),
+            ("", 1),
+        ];
+        Some(
+            units
+                .iter()
+                .find_map(|(unit, factor)| Some(text.strip_suffix(unit)?.parse::<i64>().ok()? * factor))
+                .unwrap(),
+        )
+    }
+
+    fn brokers(&self, key: &str) -> Option<Vec<BrokerId>> {
+        Some(self.text(key)?.split(',').filter_map(|id| id.parse().ok()).map(BrokerId).collect())
+    }
+}
+
+pub(crate) fn facts(text: &str) -> Facts {
+    let mut facts = Facts { at: Place::sample("/").now, has_rates: true, ..Facts::default() };
+    for line in text.lines().map(|line| Line(line.split_whitespace().collect())).filter(|line| !line.0.is_empty()) {
+        match line.0[0] {
+            "broker" => facts.brokers.push(broker(&line)),
+            "disk" => facts.brokers.last_mut().unwrap().disks.push(disk(&line)),
+            "quorum" => facts.quorum = Some(quorum(&line)),
+            "topic" => facts.topics.push(Arc::new(topic(&line))),
+            "partition" => {
+                let partitions = std::iter::repeat_n(partition(&line), line.number("times").unwrap_or(1) as usize);
+                Arc::make_mut(facts.topics.last_mut().unwrap()).partitions.extend(partitions);
+            }
+            "group" => facts.groups.push(Arc::new(group(&line))),
+            "at" => {
+                let position = position(&line, &facts);
+                Arc::make_mut(facts.groups.last_mut().unwrap()).positions.push(position);
+            }
+            "fault" => facts.fault = Some(line.0[1..].join(" ")),
+            noun => panic!("{noun} is no noun of facts"),
+        }
+    }
+    assert!(facts.topics.is_sorted_by_key(|topic| &topic.name) && facts.groups.is_sorted_by_key(|group| &group.name));
+    facts
+}
+
+fn broker(line: &Line<'_>) -> BrokerFacts {
+    let id = line.0[1].parse().unwrap();
+    let response_ms = (!line.has("down") && !line.has("silent")).then_some(0.3 + f64::from(id) / 10.0);
+    let (address, rack) = (format!("kafka-{id}:9092"), line.text("rack").map(str::to_owned));
+    BrokerFacts { id, address, rack, is_down: line.has("down"), response_ms, ..BrokerFacts::default() }
+}
+
+fn disk(line: &Line<'_>) -> DiskFacts {
+    let (total_bytes, free_bytes) = (line.number("total"), line.number("free"));
+    let (used_bytes, fill_rate) = (line.number("used").unwrap_or(0), line.number("fill").map(|rate| rate as f64));
+    let (path, has_failed) = (line.0[1].to_owned(), line.has("failed"));
+    DiskFacts { path, has_failed, used_bytes, total_bytes, free_bytes, fill_rate, ..DiskFacts::default() }
+}
+
+fn quorum(line: &Line<'_>) -> QuorumFacts {
+    let silent = line.brokers("silent").unwrap_or_default();
+    QuorumFacts {
+        leader: 1,
+        voters: line.brokers("voters").unwrap().iter().map(|id| (id.0, !silent.contains(id))).collect(),
+    }
+}
+
+fn topic(line: &Line<'_>) -> TopicFacts {
+    let settings = TopicSettings {
+        retention_ms: line.number("retention"),
+        retention_bytes: line.number("retention.bytes"),
+        is_compacted: line.has("compacted"),
+        min_isr: line.number("min.isr").unwrap_or(1) as usize,
+    };
+    TopicFacts {
+        name: line.0[1].into(),
+        is_internal: line.0[1].starts_with("__"),
+        settings: Some(settings),
+        ..TopicFacts::default()
+    }
+}
+
+fn partition(line: &Line<'_>) -> PartitionFacts {
+    let replicas = line.brokers("replicas").unwrap_or_else(|| vec![BrokerId(1)]);
+    let isr = line.brokers("isr").unwrap_or_else(|| replicas.clone());
+    let (start, end) = line.text("log").unwrap_or("0..0").split_once("..").unwrap();
+    let (start, end, leader) =
+        (start.parse().unwrap(), end.parse().unwrap(), isr.first().copied().filter(|_| !line.has("leaderless")));
+    let log = leader.map(|_| LogFacts {
+        start,
+        stable: line.number("stable").unwrap_or(end),
+        end,
+        held_ms: line.number("held"),
+    });
+    let (bytes, rate) = (line.number("bytes"), line.number("rate").unwrap_or(0) as f32);
+    PartitionFacts { leader, replicas, isr, log, bytes, rate, ..PartitionFacts::default() }
+}
+
+fn group(line: &Line<'_>) -> GroupFacts {
+    let members = line.number("members").unwrap_or(0) as usize;
+    GroupFacts {
+        name: line.0[1].into(),
+        kind: GroupKind::of(line.text("kind").unwrap_or_default()),
+        protocol: line.text("protocol").unwrap_or("consumer").to_owned(),
+        state: line.text("state").unwrap_or(if members == 0 { "empty" } else { "stable" }).to_owned(),
+        members: Some(members),
+        idle_members: line.number("idle").unwrap_or(0) as usize,
+        positions: Vec::new(),
+    }
+}
+
+fn position(line: &Line<'_>, facts: &Facts) -> Position {
+    let (topic, partition, next) = (line.0[1], line.0[2].parse().unwrap(), line.number("next").unwrap());
+    let lag = facts.partition(topic, partition).unwrap().log.map(|log| log.end - next.max(log.start));
+    let (behind_ms, rate) =
+        (line.number("behind").or(lag.filter(|lag| *lag == 0)), line.number("rate").map(|rate| rate as f32));
+    Position { topic: topic.into(), partition, next, lag, behind_ms, rate, ..Position::default() }
+}
+
+/// Returns the view of a shop in trouble, with an hour of history.
+pub(crate) fn view() -> View {
+    let mut facts = facts(include_str!("sample.txt"));
+    facts.cluster_id = "5L6g3nShT-eMCtK--X86sw".to_owned();
+    for (minutes, subject, what) in [
+        (4, Subject::Group("mailer".into()), "has 5 members, before 2"),
+        (52, Subject::Broker(3), "is back"),
+        (55, Subject::Broker(3), "went down"),
+    ] {
+        facts.changes.push(Change { at: WallClock(facts.at.0 - minutes * 61_000), subject, what: what.to_owned() });
+    }
+    let mut past = History::default();
+    for back in (0..400_u16).rev() {
+        let mut values = history::values(&facts);
+        for (index, ((_, figure), value)) in (0_u16..).zip(&mut values) {
+            // Triangles in place of sines, whose last bit differs between machines.
+            let wave = |period: u16| (f32::from((back + index * 7) % period) / f32::from(period) - 0.5).abs();
+            let trend = if [history::BEHIND, history::LAG].contains(figure) { f32::from(back) / 500.0 } else { 0.0 };
+            *value *= 1.0 - trend - wave(47 + index) * 0.22 - wave(11) * 0.06;
+        }
+        past.record(WallClock(facts.at.0 - i64::from(back) * 10_000), values);
+    }
+    View::sample(facts, past)
+}

@@ -1,0 +1,177 @@
+//! What follows from two rounds: rates, lag, and the list of changes.
+
+use crate::cluster::facts::{Change, Facts, GroupFacts, GroupKind, Pace, Subject, TopicFacts};
+use crate::parts::number::counted;
+use std::sync::Arc;
+
+/// A rate is the mean over at least this time, so that the interval of commits does not show in it.
+const RATE_MS: i64 = 15_000;
+/// The same for the free space of a disk, which jumps when segments are deleted.
+const FILL_MS: i64 = 900_000;
+/// Rounds that are closer, as after an action, give no new rate.
+const APART_MS: i64 = 2000;
+const CHANGES_MAX: usize = 100;
+
+/// Fills in what `facts` has by comparison with the round before.
+pub(super) fn with(before: &Facts, facts: &mut Facts) {
+    let now = facts.at.0;
+    facts.has_rates = before.has_rates || !before.brokers.is_empty() && now - before.at.0 >= APART_MS;
+    for topic in &mut facts.topics {
+        let known = before.topic(&topic.name).filter(|known| known.id == topic.id);
+        for (number, partition) in Arc::make_mut(topic).partitions.iter_mut().enumerate() {
+            let Some(log) = partition.log else { continue };
+            let known = known.and_then(|known| known.partitions.get(number)).filter(|known| known.log.is_some());
+            let (pace, rate) = Pace::next(known.map(|known| known.pace), (now, log.end), RATE_MS);
+            (partition.pace, partition.rate) = (pace, rate.unwrap_or(0.0));
+        }
+    }
+    let mut groups = std::mem::take(&mut facts.groups);
+    for group in &mut groups {
+        positions(before.group(&group.name).map(|known| &**known), Arc::make_mut(group), facts);
+    }
+    facts.groups = groups;
+    disks(before, facts);
+    facts.changes = if before.brokers.is_empty() { Vec::new() } else { changes(before, facts) };
+}
+
+fn positions(known: Option<&GroupFacts>, group: &mut GroupFacts, facts: &Facts) {
+    for position in &mut group.positions {
+        let known = known.and_then(|known| known.position(&position.topic, position.partition));
+        (position.pace, position.rate) =
+            Pace::next(known.map(|known| known.pace), (facts.at.0, position.next), RATE_MS);
+        let log = facts.partition(&position.topic, position.partition).and_then(|partition| partition.log);
+        let unread = log.map(|log| log.end - position.next.clamp(log.start, log.end));
+        // The coordinator of a share group knows the finished records behind its start.
+        position.lag = position.lag.filter(|_| group.kind == GroupKind::Share).or(unread).min(unread);
+    }
+}
+
+fn disks(before: &Facts, facts: &mut Facts) {
+    let now = facts.at.0;
+    for broker in &mut facts.brokers {
+        let known = before.broker(broker.id).map_or(&[][..], |known| &known.disks);
+        for disk in &mut broker.disks {
+            let Some(free) = disk.free_bytes else { continue };
+            let known = known.iter().find(|known| known.path == disk.path && known.free_bytes.is_some());
+            let (pace, rate) = Pace::next(known.map(|known| known.pace), (now, -free), FILL_MS);
+            // A short burst of writes says little about the next hours.
+            (disk.pace, disk.fill_rate) = (pace, rate.filter(|_| now - pace.older.0 >= FILL_MS / 3).map(f64::from));
+        }
+    }
+}
+
+impl Pace {
+    /// Adds the reading of a counter. Returns its growth per second over the last one to two times `span_ms`.
+    fn next(known: Option<Pace>, reading: (i64, i64), span_ms: i64) -> (Pace, Option<f32>) {
+        // A counter that went back belongs to a reset group, a new log, or a disk that was cleared.
+        let Some(known) = known.filter(|known| known.older.1 <= reading.1 && known.newer.0 <= reading.0) else {
+            return (Pace { older: reading, newer: reading }, None);
+        };
+        let is_due = reading.0 - known.newer.0 >= span_ms;
+        let pace = if is_due { Pace { older: known.newer, newer: reading } } else { known };
+        let (ms, grown) = (reading.0 - pace.older.0, reading.1.saturating_sub(pace.older.1).max(0));
+        (pace, (ms >= APART_MS).then(|| grown as f32 * 1000.0 / ms as f32))
+    }
+}
+
+fn changes(before: &Facts, facts: &Facts) -> Vec<Change> {
+    let mut changes = Vec::new();
+    let mut add = |subject: Subject, what: Option<String>| {
+        changes.extend(what.filter(|_| changes.len() < CHANGES_MAX).map(|what| Change { at: facts.at, subject, what }));
+    };
+    for broker in &facts.brokers {
+        let what = match (before.broker(broker.id).map(|known| known.is_down), broker.is_down) {
+            (None, false) => Some("joined the cluster"),
+            (Some(true), false) => Some("is back"),
+            (Some(false), true) => Some("went down"),
+            (None | Some(true), true) | (Some(false), false) => None,
+        };
+        add(Subject::Broker(broker.id), what.map(str::to_owned));
+    }
+    for broker in before.brokers.iter().filter(|broker| facts.broker(broker.id).is_none()) {
+        add(Subject::Broker(broker.id), Some("left the cluster".to_owned()));
+    }
+    for topic in facts.topics.iter().filter(|topic| !topic.is_internal) {
+        add(Subject::Topic(topic.name.clone()), topic_change(before.topic(&topic.name).map(|known| &**known), topic));
+    }
+    for topic in before.topics.iter().filter(|topic| facts.topic(&topic.name).is_none()) {
+        add(Subject::Topic(topic.name.clone()), Some("was deleted".to_owned()));
+    }
+    for group in facts.groups.iter().filter(|_| before.fault.is_none()) {
+        add(Subject::Group(group.name.clone()), group_change(before.group(&group.name).map(|known| &**known), group));
+    }
+    changes.extend(before.changes.iter().take(CHANGES_MAX - changes.len()).cloned());
+    changes
+}
+
+fn topic_change(known: Option<&TopicFacts>, topic: &TopicFacts) -> Option<String> {
+    let partitions = || counted(topic.partitions.len(), "partition");
+    match known.filter(|known| known.id == topic.id) {
+        None => Some(format!("was created with {}", partitions())),
+        Some(known) if known.partitions.len() < topic.partitions.len() => Some(format!("grew to {}", partitions())),
+        Some(known) => (known.settings? != topic.settings?).then(|| "has new settings".to_owned()),
+    }
+}
+
+fn group_change(known: Option<&GroupFacts>, group: &GroupFacts) -> Option<String> {
+    let Some(known) = known else { return Some("is a new group".to_owned()) };
+    match (known.members?, group.members?) {
+        (had, has) if had == has => None,
+        (_, 0) => Some("has no members any more".to_owned()),
+        (had, has) => Some(format!("has {}, before {had}", counted(has, "member"))),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::with;
+    use crate::cluster::facts::Facts;
+    use crate::cluster::sample::facts;
+
+    /// Returns the last of some rounds, each with its second and its text.
+    fn rounds(rounds: &[(i64, &str)]) -> Facts {
+        rounds.iter().fold(Facts::default(), |before, (second, text)| {
+            let mut next = facts(&format!("broker 1\n{text}"));
+            next.at.0 += second * 1000;
+            with(&before, &mut next);
+            next
+        })
+    }
+
+    fn reading(end: i64, next: i64) -> String {
+        format!("topic t\npartition log=100..{end}\ngroup g\nat t 0 next={next}")
+    }
+
+    #[test]
+    fn rates_are_means_over_the_last_rounds() {
+        let facts = rounds(&[(0, &reading(1000, 500)), (5, &reading(1500, 500)), (10, &reading(2000, 700))]);
+        let position = &facts.groups[0].positions[0];
+        assert_eq!((facts.topics[0].rate(), position.rate, position.lag), (100.0, Some(20.0), Some(1300)));
+    }
+
+    #[test]
+    fn rate_is_zero_half_a_minute_after_the_last_record() {
+        let (first, later) = (reading(1000, 0), reading(2000, 0));
+        assert_eq!(rounds(&[(0, &first), (15, &later), (30, &later)]).topics[0].rate(), 0.0);
+    }
+
+    #[test]
+    fn reset_group_has_no_rate_and_deleted_records_are_no_lag() {
+        let facts = rounds(&[(0, &reading(1000, 900)), (5, &reading(1000, 20))]);
+        assert_eq!((facts.groups[0].rate(), facts.groups[0].lag()), (None, Some(900)));
+    }
+
+    #[test]
+    fn changes_come_newest_first() {
+        let facts = rounds(&[
+            (0, "topic a\npartition"),
+            (5, "topic b\npartition"),
+            (10, "broker 2\ntopic b\npartition times=2"),
+        ]);
+        let changes: Vec<&str> = facts.changes.iter().map(|change| change.what.as_str()).collect();
+        assert_eq!(
+            changes,
+            ["joined the cluster", "grew to 2 partitions", "was created with 1 partition", "was deleted"]
+        );
+    }
+}

@@ -1,0 +1,225 @@
+//! The survey: a task that reads the state of a cluster round after round, and publishes each result as facts.
+
+mod ages;
+mod compare;
+mod groups;
+mod kept;
+mod topics;
+
+use super::facts::{Facts, Subject};
+use super::history::{self, BEHIND, History, LAG, Series, Window};
+use ages::Ages;
+use kept::Kept;
+use ottla_client::admin::ClusterId;
+use ottla_client::consume::ReadRange;
+use ottla_client::{Client, ConnectError, RequestError, TopicPartition};
+use ottla_host::{Host, Monotonic, WallClock};
+use parking_lot::Mutex;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::{Notify, watch};
+
+const PAUSE_MIN: Duration = Duration::from_secs(5);
+/// The least pause while nobody looks.
+const PAUSE_IDLE: Duration = Duration::from_secs(60);
+/// A pause is this many times as long as its round, which keeps the survey below 2 % of a core.
+const PAUSE_FACTOR: u32 = 50;
+/// The longest pause for each partition, group and offset. A round that waits for a broker is long but costs nothing.
+const PAUSE_PER_ITEM: Duration = Duration::from_micros(400);
+/// Time after a request for which a person counts as looking.
+const LOOKING: Duration = Duration::from_secs(30);
+/// Records that a round fetches for their time, and the time that it has for them.
+const FETCHES_MAX: usize = 200;
+const FETCHING_MAX: Duration = Duration::from_secs(2);
+
+/// What the task and the pages share.
+#[derive(Default)]
+pub(super) struct Survey {
+    pub(super) latest: watch::Sender<Latest>,
+    pub(super) demand: Mutex<Demand>,
+    /// Has the task look at the demand again.
+    pub(super) wake: Notify,
+    pub(super) past: Arc<Mutex<Past>>,
+}
+
+/// The result of the latest round.
+#[derive(Clone)]
+pub(super) struct Latest {
+    /// An error only if no round has succeeded.
+    pub(super) facts: Result<Arc<Facts>, String>,
+    /// When the round began. None before the first one has ended.
+    pub(super) begun: Option<Monotonic>,
+    /// When the next round begins if a person looks.
+    pub(super) due: Monotonic,
+}
+
+/// When pages have last needed facts.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Demand {
+    pub(super) looked: Monotonic,
+    pub(super) changed: Monotonic,
+}
+
+/// The history of a cluster.
+#[derive(Default)]
+pub(super) struct Past {
+    /// The rounds of this process.
+    pub(super) own: History,
+    /// What the console's topic had at the start.
+    pub(super) earlier: History,
+    pub(super) is_kept: bool,
+}
+
+/// What the task remembers between rounds.
+#[derive(Default)]
+struct Memory {
+    facts: Arc<Facts>,
+    ages: Ages,
+    /// The first topic whose settings the next round reads again.
+    settings_from: usize,
+}
+
+/// Makes the client of the survey. It has connections of its own, so that no page waits behind a large response.
+pub(super) type Connect = Box<dyn Fn() -> ottla_client::Config + Send + Sync>;
+
+impl Default for Latest {
+    fn default() -> Latest {
+        let facts = Err("The console still waits for the first responses of the brokers.".to_owned());
+        Latest { facts, begun: None, due: Monotonic::default() }
+    }
+}
+
+impl Past {
+    /// Returns the points of a series. Those of a group's lag reach back before the start of this process.
+    pub(super) fn points(&self, series: &Series, window: Window, now: WallClock) -> Vec<f32> {
+        let mut points = self.own.points(series, window, now);
+        if matches!(series, (Some(Subject::Group(_)), BEHIND | LAG))
+            && points.first().is_some_and(|first| first.is_nan())
+        {
+            let earlier = self.earlier.points(series, window, now);
+            points
+                .iter_mut()
+                .zip(earlier)
+                .take_while(|(own, _)| own.is_nan())
+                .for_each(|(own, earlier)| *own = earlier);
+        }
+        points
+    }
+}
+
+impl Survey {
+    /// Runs rounds until it is dropped. `keeps` allows the use of the console's topic.
+    pub(super) async fn run(self: Arc<Self>, host: Host, connect: Connect, keeps: bool) {
+        let (mut client, mut memory, mut kept) = (None, Memory::default(), Kept::default());
+        loop {
+            let begun = host.clock.monotonic();
+            let result = Box::pin(connected_round(&host, &connect, &mut client, &mut memory)).await;
+            let (ended, is_good) = (host.clock.monotonic(), result.is_ok());
+            let facts = self.remember(&mut memory, result);
+            let due = ended + pause(ended - begun, &memory.facts);
+            self.latest.send_replace(Latest { facts, begun: Some(begun), due });
+            if let Some(client) = client.as_ref().filter(|_| keeps && is_good) {
+                Box::pin(kept.step(&host, client, &memory.facts, &self.past)).await;
+            }
+            self.wait(&host, begun, due, due.max(ended + PAUSE_IDLE)).await;
+        }
+    }
+
+    fn remember(&self, memory: &mut Memory, result: Result<Facts, ConnectError>) -> Result<Arc<Facts>, String> {
+        memory.facts = Arc::new(match result {
+            Ok(facts) => {
+                let values = history::values(&facts);
+                self.past.lock().own.record(facts.at, values);
+                facts
+            }
+            Err(error) if memory.facts.brokers.is_empty() => return Err(error.to_string()),
+            Err(error) => Facts { fault: Some(error.to_string()), ..Facts::clone(&memory.facts) },
+        });
+        Ok(memory.facts.clone())
+    }
+
+    /// Waits until the next round is due, or until an action has changed the cluster.
+    async fn wait(&self, host: &Host, begun: Monotonic, due: Monotonic, idle_due: Monotonic) {
+        loop {
+            let (demand, now) = (*self.demand.lock(), host.clock.monotonic());
+            let until = if now - demand.looked < LOOKING { due } else { idle_due };
+            if demand.changed > begun || now >= until {
+                return;
+            }
+            host.within(until - now, self.wake.notified()).await;
+        }
+    }
+}
+
+fn pause(round: Duration, facts: &Facts) -> Duration {
+    let partitions: usize = facts.topics.iter().map(|topic| topic.partitions.len()).sum();
+    let offsets: usize = facts.groups.iter().map(|group| 1 + group.positions.len()).sum();
+    let longest = PAUSE_PER_ITEM.saturating_mul(u32::try_from(partitions + offsets).unwrap_or(u32::MAX));
+    round.saturating_mul(PAUSE_FACTOR).clamp(PAUSE_MIN, PAUSE_MIN + longest)
+}
+
+async fn connected_round(
+    host: &Host,
+    connect: &Connect,
+    client: &mut Option<Client>,
+    memory: &mut Memory,
+) -> Result<Facts, ConnectError> {
+    let client = match client {
+        Some(client) => client,
+        None => client.insert(Box::pin(connect().connect()).await?),
+    };
+    Ok(round(host, client, memory).await?)
+}
+
+/// Reads the cluster once. Only the lists of brokers and topics are needed; other figures stay unknown if their request fails.
+async fn round(host: &Host, client: &Client, memory: &mut Memory) -> Result<Facts, RequestError> {
+    let (admin, before) = (client.admin(), memory.facts.clone());
+    let mut facts = Facts { cluster_id: admin.describe(ClusterId).await?, ..Facts::default() };
+    let mut topics = Box::pin(topics::list(&admin, &before)).await?;
+    facts.brokers = Box::pin(topics::brokers(host, &admin, &mut topics)).await?;
+    facts.quorum = Box::pin(topics::quorum(host, &admin)).await;
+    Box::pin(topics::settings(client, &mut topics, &before, &mut memory.settings_from)).await;
+    // The ends are read after the groups, so that no group is ahead of an end.
+    match Box::pin(groups::list(&admin, &topics, &before)).await {
+        Ok(groups) => facts.groups = groups,
+        Err(error) => (facts.groups, facts.fault) = (before.groups.clone(), Some(error.to_string())),
+    }
+    facts.at = host.clock.wall();
+    Box::pin(topics::offsets(&admin, &mut topics, &facts.brokers, &before)).await;
+    facts.topics = topics.into_iter().map(Arc::new).collect();
+    compare::with(&before, &mut facts);
+    let wanted = memory.ages.wanted(&facts, FETCHES_MAX);
+    host.within(FETCHING_MAX, Box::pin(fetch_times(client, wanted, &mut memory.ages, &facts))).await;
+    memory.ages.fill(&mut facts);
+    Ok(facts)
+}
+
+async fn fetch_times(client: &Client, wanted: Vec<(TopicPartition, i64)>, ages: &mut Ages, facts: &Facts) {
+    for (place, offset) in wanted {
+        // A fetch that hangs counts as failed, so that the next round goes on with the others.
+        ages.learn(&place, offset, Err(facts.at));
+        if let Some(time) = time_of(client, &place, offset).await {
+            ages.learn(&place, offset, Ok(time));
+        }
+    }
+}
+
+/// Returns the timestamp of the first record at or behind an offset, or `i64::MAX` if only markers are there.
+async fn time_of(client: &Client, place: &TopicPartition, mut offset: i64) -> Option<i64> {
+    /// Batches of markers that are passed over.
+    const MARKERS_MAX: usize = 4;
+    for _ in 0..MARKERS_MAX {
+        let range = ReadRange { offsets: offset..i64::MAX, bytes_max: 1, is_committed: false };
+        let mut fetched = client.read_range(place, &range).await.ok()?;
+        if fetched.bytes == 0 {
+            return Some(i64::MAX);
+        }
+        for batch in fetched.by_ref() {
+            if let Some(record) = batch.ok()?.records().find(|record| record.offset >= offset) {
+                return Some(record.timestamp).filter(|time| *time > 0);
+            }
+        }
+        offset = fetched.reached;
+    }
+    None
+}

@@ -1,0 +1,209 @@
+//! The requests of a round about brokers and topics.
+
+use crate::cluster::facts::{
+    BrokerFacts, DiskFacts, Facts, LogFacts, PartitionFacts, QuorumFacts, TopicFacts, TopicSettings,
+};
+use ottla_client::admin::{At, Brokers, LogDir, LogDirs, LogOffsets, Quorum, QuorumReplica, Topics, Versions};
+use ottla_client::{Admin, Client, RequestError, Route, TopicPartition};
+use ottla_host::Host;
+use ottla_messages::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource, DescribeConfigsResult};
+use ottla_wire::ids::BrokerId;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// A broker that takes longer for a small request gets no other one in this round.
+const RESPONSE_MAX: Duration = Duration::from_secs(5);
+/// Topics in one request for settings. A round reads those of new topics, and one such part of the others.
+const SETTINGS_MAX: usize = 500;
+const SETTINGS: [&str; 4] = ["cleanup.policy", "min.insync.replicas", "retention.bytes", "retention.ms"];
+/// DescribeConfigs' number for a topic.
+const TOPIC: i8 = 2;
+/// A voter that has not fetched for this long does not keep up.
+const VOTER_SILENCE_MS: i64 = 10_000;
+/// Partitions in one request for offsets.
+const PARTITIONS_MAX: usize = 5000;
+
+pub(super) fn find(topics: &[TopicFacts], name: &str) -> Option<usize> {
+    topics.binary_search_by(|topic| (*topic.name).cmp(name)).ok()
+}
+
+fn partition<'a>(topics: &'a mut [TopicFacts], place: &TopicPartition) -> Option<&'a mut PartitionFacts> {
+    let index = find(topics, &place.topic)?;
+    topics[index].partitions.get_mut(usize::try_from(place.partition).ok()?)
+}
+
+/// Returns the topics with their replicas, and with the settings of the round before.
+pub(super) async fn list(admin: &Admin, before: &Facts) -> Result<Vec<TopicFacts>, RequestError> {
+    let mut topics = Vec::new();
+    for topic in admin.list(Topics::all()).await? {
+        let known = before.topic(&topic.name).filter(|known| known.id == topic.id);
+        let partitions = topic.partitions.into_iter().map(|it| PartitionFacts {
+            leader: it.leader,
+            replicas: it.replicas,
+            isr: it.isr,
+            ..PartitionFacts::default()
+        });
+        topics.push(TopicFacts {
+            id: topic.id,
+            is_internal: topic.is_internal || topic.name.starts_with("__"),
+            partitions: partitions.collect(),
+            settings: known.and_then(|known| known.settings),
+            name: known.map_or_else(|| Arc::from(topic.name), |known| known.name.clone()),
+        });
+    }
+    Ok(topics)
+}
+
+/// Returns the brokers with their disks, and adds the sizes of replicas to `topics`.
+pub(super) async fn brokers(
+    host: &Host,
+    admin: &Admin,
+    topics: &mut [TopicFacts],
+) -> Result<Vec<BrokerFacts>, RequestError> {
+    let listed = match admin.list(Brokers::all().with_fenced()).await {
+        Ok(listed) => listed,
+        // Kafka before 4.0 lists no fenced brokers.
+        Err(_) => admin.list(Brokers::all()).await?,
+    };
+    let mut brokers: Vec<BrokerFacts> = Vec::new();
+    for found in listed {
+        let address = format!("{}:{}", found.host, found.port);
+        let mut broker =
+            BrokerFacts { id: found.id.0, address, rack: found.rack, is_down: found.is_fenced, ..Default::default() };
+        if !broker.is_down {
+            broker.response_ms = host.within(RESPONSE_MAX, response_ms(host, admin, found.id)).await.flatten();
+        }
+        if broker.response_ms.is_some() {
+            let dirs = admin.describe(LogDirs::of([found.id])).await.into_iter().flat_map(|dirs| dirs.into_values());
+            broker.disks = dirs.flatten().flatten().map(|dir| disk(dir, topics)).collect();
+        }
+        brokers.insert(brokers.partition_point(|other| other.id < broker.id), broker);
+    }
+    for id in topics.iter().flat_map(|topic| &topic.partitions).flat_map(|partition| &partition.replicas) {
+        if let Err(place) = brokers.binary_search_by_key(&id.0, |broker| broker.id) {
+            brokers.insert(place, BrokerFacts { id: id.0, is_down: true, ..BrokerFacts::default() });
+        }
+    }
+    Ok(brokers)
+}
+
+/// Measures the second of two requests, because the first may have to connect and to log in.
+async fn response_ms(host: &Host, admin: &Admin, id: BrokerId) -> Option<f64> {
+    admin.describe(Versions::of(id)).await.ok()?;
+    let since = host.clock.monotonic();
+    admin.describe(Versions::of(id)).await.ok()?;
+    Some((host.clock.monotonic() - since).as_secs_f64() * 1000.0)
+}
+
+fn disk(dir: LogDir, topics: &mut [TopicFacts]) -> DiskFacts {
+    let mut used_bytes = 0_i64;
+    for replica in &dir.replicas {
+        used_bytes = used_bytes.saturating_add(replica.bytes);
+        if let Some(partition) = partition(topics, &replica.place) {
+            partition.bytes = partition.bytes.max(Some(replica.bytes));
+        }
+    }
+    let (total_bytes, free_bytes) = (dir.total_bytes, dir.usable_bytes);
+    DiskFacts {
+        path: dir.path,
+        has_failed: dir.error.is_some(),
+        used_bytes,
+        total_bytes,
+        free_bytes,
+        ..DiskFacts::default()
+    }
+}
+
+pub(super) async fn quorum(host: &Host, admin: &Admin) -> Option<QuorumFacts> {
+    let quorum = host.within(RESPONSE_MAX, admin.describe(Quorum)).await?.ok()?;
+    // Times are compared with that of the leader, whose clock has made them. Kafka before 3.3 reports only offsets.
+    let now = quorum.voters.iter().filter_map(|voter| voter.fetched_ms).max();
+    let keeps_up = |voter: &QuorumReplica| match now {
+        _ if voter.id == quorum.leader => true,
+        Some(now) => voter.fetched_ms.is_some_and(|fetched| now - fetched < VOTER_SILENCE_MS),
+        None => voter.end >= quorum.high_watermark,
+    };
+    Some(QuorumFacts {
+        leader: quorum.leader.0,
+        voters: quorum.voters.iter().map(|voter| (voter.id.0, keeps_up(voter))).collect(),
+    })
+}
+
+/// Reads the settings of new topics, and those of the next part of all topics.
+pub(super) async fn settings(client: &Client, topics: &mut [TopicFacts], before: &Facts, from: &mut usize) {
+    let part = if *from < topics.len() { *from..*from + SETTINGS_MAX } else { 0..SETTINGS_MAX };
+    *from = part.end;
+    let is_new = |topic: &TopicFacts| before.topic(&topic.name).is_none_or(|known| known.id != topic.id);
+    let due = topics.iter().enumerate().filter(|(index, topic)| part.contains(index) || is_new(topic));
+    let names: Vec<Arc<str>> = due.map(|(_, topic)| topic.name.clone()).collect();
+    for some in names.chunks(SETTINGS_MAX) {
+        let resources = some.iter().map(|name| DescribeConfigsResource {
+            resource_type: TOPIC,
+            resource_name: (&**name).into(),
+            configuration_keys: Some(SETTINGS.map(Into::into).into()),
+        });
+        let request = DescribeConfigsRequest { resources: resources.collect(), ..DescribeConfigsRequest::default() };
+        let Ok(reply) = client.call(&Route::Any, &request).await else { return };
+        for result in reply.body().iter().flat_map(|response| &response.results) {
+            if let Some(index) = find(topics, &result.resource_name) {
+                topics[index].settings = (result.error_code == 0).then(|| settings_of(result));
+            }
+        }
+    }
+}
+
+fn settings_of(result: &DescribeConfigsResult<'_>) -> TopicSettings {
+    let text = |name| result.configs.iter().find(|found| found.name == name).and_then(|found| found.value.as_deref());
+    let [policy, min_isr, bytes, ms] = SETTINGS.map(|name| text(name).unwrap_or_default());
+    let limit =
+        |text: &str| text.parse().ok().filter(|limit| (0..i64::MAX).contains(limit) && policy.contains("delete"));
+    TopicSettings {
+        retention_ms: limit(ms),
+        retention_bytes: limit(bytes),
+        is_compacted: policy.contains("compact"),
+        min_isr: min_isr.parse().unwrap_or(1),
+    }
+}
+
+/// Reads the offsets of each partition whose leader responds.
+pub(super) async fn offsets(admin: &Admin, topics: &mut [TopicFacts], brokers: &[BrokerFacts], before: &Facts) {
+    let responds = |id: BrokerId| brokers.iter().any(|broker| broker.id == id.0 && broker.response_ms.is_some());
+    let mut places = Vec::new();
+    for topic in topics.iter() {
+        let led = (0..).zip(&topic.partitions).filter(|(_, partition)| partition.leader.is_some_and(responds));
+        places.extend(led.map(|(number, _)| TopicPartition::new(&*topic.name, number)));
+    }
+    for some in places.chunks(PARTITIONS_MAX) {
+        let mut unsettled = Vec::new();
+        for (place, end) in read(admin, LogOffsets::of(some.iter().cloned(), At::Latest)).await {
+            let known = before.partition(&place.topic, place.partition).and_then(|known| known.log);
+            if let Some(partition) = partition(topics, &place) {
+                let start = known.map_or(0, |known| known.start.min(end));
+                partition.log = Some(LogFacts { start, stable: end, end, held_ms: None });
+            }
+            // A transaction cannot have begun in a partition that has not grown.
+            if end > 0 && known.is_none_or(|known| known.stable != end) {
+                unsettled.push(place);
+            }
+        }
+        let stables = read(admin, LogOffsets::of(unsettled, At::Latest).committed()).await;
+        let starts = read(admin, LogOffsets::of(some.iter().cloned(), At::Earliest)).await;
+        set(topics, stables, |log, stable| log.stable = stable.min(log.end));
+        set(topics, starts, |log, start| {
+            (log.start, log.stable) = (start.min(log.end), log.stable.max(start.min(log.end)))
+        });
+    }
+}
+
+fn set(topics: &mut [TopicFacts], offsets: Vec<(TopicPartition, i64)>, set: fn(&mut LogFacts, i64)) {
+    for (place, offset) in offsets {
+        if let Some(log) = partition(topics, &place).and_then(|partition| partition.log.as_mut()) {
+            set(log, offset);
+        }
+    }
+}
+
+async fn read(admin: &Admin, offsets: LogOffsets) -> Vec<(TopicPartition, i64)> {
+    let found = Box::pin(admin.describe(offsets)).await.unwrap_or_default();
+    found.into_iter().filter_map(|(place, found)| Some((place, found.ok()??.offset.max(0)))).collect()
+}

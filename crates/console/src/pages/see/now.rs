@@ -1,0 +1,99 @@
+//! *Now*: what needs a person, the traffic, the groups furthest behind, and recent changes.
+
+use super::{cells, groups, past, welcome};
+use crate::cluster::View;
+use crate::cluster::facts::{Change, GroupFacts, Subject};
+use crate::cluster::history::{LAG, READ, Traffic, WRITTEN};
+use crate::parts::number::{Figure, bytes, count, counted, exact, second};
+use crate::parts::picture::{Plot, plot};
+use crate::parts::text::visible;
+use crate::parts::{Place, table};
+use crate::visit::{Cx, Outcome, Page, Resource, Rights};
+use maud::{Markup, html};
+
+const FINDINGS_SHOWN: usize = 12;
+/// The same after a click on the link below them.
+const FINDINGS_MAX: usize = 500;
+const GROUPS_SHOWN: usize = 8;
+const CHANGES_SHOWN: usize = 8;
+
+pub(super) async fn show(cx: &Cx) -> Outcome {
+    let view = cx.view().await?;
+    let rights = if welcome::is_due(&view) { cx.rights(Resource::Cluster).await? } else { Rights::NONE };
+    Ok(render(&cx.place, &view, rights).into())
+}
+
+pub(super) fn render(place: &Place, view: &View, rights: Rights) -> Page {
+    if welcome::is_due(view) {
+        return welcome::render(place, rights);
+    }
+    let topics = view.topics.iter().filter(|topic| !topic.is_internal).count();
+    let shown = if place.query.flag("all") { FINDINGS_MAX } else { FINDINGS_SHOWN };
+    let headline = match view.findings().len() {
+        0 => "Nothing needs you".to_owned(),
+        1 => "1 thing needs you".to_owned(),
+        things => format!("{} things need you", exact(things as i64)),
+    };
+    let body = html! {
+        h1 { (headline) " " small { "in " (counted(topics, "topic")) ", " (counted(view.groups.len(), "group")) ", " (counted(view.brokers.len(), "broker")) } }
+        (cells::findings(place, &view.findings().iter().take(shown).collect::<Vec<_>>()))
+        @if shown == FINDINGS_SHOWN && view.findings().len() > shown { p.empty { a.link href=(place.with(&[("all", "true")])) { "Show more" } } }
+        section { (past::heading(place, "Cluster")) (plots(place, view)) }
+        section { (furthest_behind(place, view)) }
+        section { (changes(place, view)) }
+    };
+    Page::new("Now", body)
+}
+
+fn plots(place: &Place, view: &View) -> Markup {
+    let (traffic, window) = (Traffic::of(view), past::window(place));
+    let flow: fn(f64) -> Figure = |rate| bytes(rate as i64).per_second();
+    let one = |title, figure, value, scale| {
+        let points = &view.past(None, figure, window);
+        plot(&Plot { title, value: cells::known(value, scale), points, step_ms: window.step_ms, scale })
+    };
+    html! {
+        div.plots {
+            (one("Written", WRITTEN, traffic.written, flow))
+            (one("Read by groups", READ, traffic.read, flow))
+            (one("Unread records", LAG, Some(traffic.lag as f64), |lag| count(lag as i64)))
+        }
+    }
+}
+
+fn furthest_behind(place: &Place, view: &View) -> Markup {
+    let mut worst: Vec<(Option<i64>, &GroupFacts)> = Vec::new();
+    for group in view.groups.iter().filter(|group| group.lag() > Some(0)) {
+        let behind = group.behind_ms();
+        worst.insert(worst.partition_point(|(other, _)| *other >= behind), (behind, group));
+        worst.truncate(GROUPS_SHOWN);
+    }
+    html! {
+        h2 { "Groups furthest behind " small { a href=(place.link("/groups")) { "all " (exact(view.groups.len() as i64)) } } }
+        @if worst.is_empty() {
+            p.quiet { @if view.groups.is_empty() { "No group reads here yet." } @else { "Every group has read all of its records." } }
+        } @else {
+            (table::plain(&groups::COLUMNS, html! { @for (_, group) in worst { (groups::row(place, view, group)) } }))
+        }
+    }
+}
+
+fn changes(place: &Place, view: &View) -> Markup {
+    html! {
+        @if !view.changes.is_empty() {
+            h2 { "Recent changes " small { "UTC" } }
+            dl.facts {
+                @for Change { at, subject, what } in view.changes.iter().take(CHANGES_SHOWN) {
+                    dt { (second(*at)) }
+                    dd {
+                        a href=(cells::link(place, subject)) { b { @match subject {
+                            Subject::Broker(id) => { "Broker " (id) },
+                            Subject::Topic(name) | Subject::Group(name) => (visible(name)),
+                        } } }
+                        " " (what)
+                    }
+                }
+            }
+        }
+    }
+}
