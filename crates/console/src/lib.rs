@@ -7,6 +7,7 @@
 
 mod access;
 mod cluster;
+mod login;
 mod pages;
 mod parts;
 mod server;
@@ -15,5 +16,6 @@ mod settings;
 pub mod timings;
 mod visit;
 
+pub use login::{Logins, ScramUsers, StoredUsers};
 pub use server::Console;
 pub use settings::{ConsoleConfig, ConsoleError};

@@ -1,5 +1,6 @@
 //! The settings of a console and of its clusters.
 
+use crate::login::{LoginOptions, StoredUsers, is_free_setting};
 use crate::services::Services;
 use ottla_host::http::Origin;
 use ottla_host::setting::{Kind, Setting, Settings, nearest};
@@ -10,6 +11,9 @@ const LISTENERS: &str = "ottla.console.listeners";
 /// Begins the settings of a cluster with a name.
 const CLUSTER_PREFIX: &str = "ottla.console.cluster.";
 const BOOTSTRAP: &str = "bootstrap.servers";
+/// A page waits at most 15 s for a broker.
+const CLIENT_DEFAULTS: [(&str, &str); 3] =
+    [("client.id", "ottla-console"), ("default.api.timeout.ms", "15000"), ("request.timeout.ms", "15000")];
 
 ottla_host::settings! { #[derive(Clone)] pub(crate) struct Options {
     listeners: Vec<String> = Setting::new(LISTENERS, Kind::List, "http://localhost:8080")
@@ -18,6 +22,8 @@ ottla_host::settings! { #[derive(Clone)] pub(crate) struct Options {
     pub(crate) keeps_history: bool = Setting::new("ottla.console.history.enable", Kind::Boolean, "true")
         .doc("Whether the console keeps the lag of groups in the topic `__ottla_console`, which it creates. A read-only console does not."),
     pub(crate) is_read_only: bool = Setting::new("ottla.console.read.only", Kind::Boolean, "false").doc("Whether the console refuses every change."),
+    pub(crate) audit_topic: String = Setting::new("ottla.console.audit.topic", Kind::String, "")
+        .doc("A topic that gets a copy of the audit, as JSON. The log has the audit in any case."),
     pub(crate) connect_topic: String = Setting::new("ottla.console.connect.topic", Kind::String, "connect-configs")
         .doc("The workers' config.storage.topic. Seeing connectors takes the right Read on it, and changing them Write."),
     pub(crate) registry_topic: String = Setting::new("ottla.console.schema.registry.topic", Kind::String, "_schemas")
@@ -47,6 +53,7 @@ pub struct ConsoleConfig {
     pub(crate) clusters: Vec<ClusterConfig>,
     /// All settings as they were given.
     pub(crate) given: BTreeMap<String, String>,
+    pub(crate) stored_users: Option<StoredUsers>,
 }
 
 /// The settings of one cluster.
@@ -56,6 +63,8 @@ pub(crate) struct ClusterConfig {
     pub(crate) name: String,
     /// The settings of the console's own Kafka client.
     pub(crate) client: BTreeMap<String, String>,
+    /// The `ottla.console.*` settings as they hold for this cluster.
+    pub(crate) settings: BTreeMap<String, String>,
     pub(crate) options: Options,
     pub(crate) services: Arc<Services>,
 }
@@ -82,16 +91,33 @@ impl ConsoleConfig {
             clusters: clusters(given, &options)?,
             options,
             given: given.clone(),
+            stored_users: None,
         })
+    }
+
+    /// Lets the SCRAM users of the broker in this process log in where a cluster has no SASL.
+    #[must_use]
+    pub fn with_users(self, users: StoredUsers) -> ConsoleConfig {
+        ConsoleConfig { stored_users: Some(users), ..self }
     }
 
     /// Returns the declarations of all settings.
     pub fn rows() -> impl Iterator<Item = &'static Setting> {
-        Options::ROWS.iter()
+        Options::ROWS.iter().chain(LoginOptions::ROWS)
     }
 }
 
 impl ClusterConfig {
+    /// Returns the client settings with the console's defaults. They hold for the clients of its users too.
+    pub(crate) fn client_settings(&self) -> BTreeMap<String, String> {
+        let mut settings = self.client.clone();
+        for (name, value) in CLIENT_DEFAULTS {
+            settings.entry(name.to_owned()).or_insert_with(|| value.to_owned());
+        }
+        settings.insert("allow.auto.create.topics".to_owned(), "false".to_owned());
+        settings
+    }
+
     /// Returns `bootstrap.servers`.
     pub(crate) fn bootstrap(&self) -> &str {
         self.client.get(BOOTSTRAP).map_or("", String::as_str)
@@ -108,7 +134,7 @@ fn has_row(name: &str) -> bool {
 
 /// Refuses an unknown name, because a misspelled restriction would otherwise be off without notice.
 fn check_names(given: &BTreeMap<String, String>) -> Result<(), ConsoleError> {
-    let is_passed_on = |name: &str| name.starts_with(CLUSTER_PREFIX) || name.contains(".ssl.");
+    let is_passed_on = |name: &str| name.starts_with(CLUSTER_PREFIX) || name.contains(".ssl.") || is_free_setting(name);
     let is_unknown = |name: &&String| name.starts_with(ConsoleConfig::PREFIX) && !has_row(name) && !is_passed_on(name);
     let Some(name) = given.keys().find(is_unknown) else { return Ok(()) };
     let similar = nearest(name, ConsoleConfig::rows().map(|row| row.name));
@@ -122,7 +148,13 @@ fn clusters(given: &BTreeMap<String, String>, options: &Options) -> Result<Vec<C
         let mut client = given.clone();
         client.retain(|name, _| !name.starts_with(ConsoleConfig::PREFIX));
         let services = Arc::new(Services::new(given).map_err(ConsoleError)?);
-        clusters.push(ClusterConfig { name: String::new(), client, options: options.clone(), services });
+        clusters.push(ClusterConfig {
+            name: String::new(),
+            client,
+            settings: given.clone(),
+            options: options.clone(),
+            services,
+        });
     }
     for setting in given.keys().filter_map(|name| name.strip_prefix(CLUSTER_PREFIX)) {
         let name = setting.split('.').next().unwrap_or_default();
@@ -144,11 +176,13 @@ fn named(name: &str, given: &BTreeMap<String, String>) -> Result<ClusterConfig, 
     let (prefix, mut client, mut own) = (format!("{CLUSTER_PREFIX}{name}."), BTreeMap::new(), given.clone());
     // The rights of one cluster must not open the workers or the registry of another.
     own.retain(|name, _| !Services::has_setting(name));
+    // Passwords for this cluster must not go to the brokers of another.
+    own.retain(|name, _| !name.starts_with("ottla.console.login.client."));
     own.insert("ottla.console.title".to_owned(), name.to_owned());
     for (setting, value) in given {
         let Some(setting) = setting.strip_prefix(&prefix) else { continue };
         let row = format!("{}{setting}", ConsoleConfig::PREFIX);
-        if has_row(&row) || Services::has_setting(&row) {
+        if has_row(&row) || Services::has_setting(&row) || is_free_setting(&row) {
             own.insert(row, value.clone())
         } else {
             client.insert(setting.to_owned(), value.clone())
@@ -158,7 +192,7 @@ fn named(name: &str, given: &BTreeMap<String, String>) -> Result<ClusterConfig, 
         return Err(ConsoleError(format!("the cluster {name} has no brokers; set {prefix}{BOOTSTRAP}")));
     }
     let services = Arc::new(Services::new(&own).map_err(ConsoleError)?);
-    Ok(ClusterConfig { name: name.to_owned(), client, options: read(&own)?, services })
+    Ok(ClusterConfig { name: name.to_owned(), client, options: read(&own)?, services, settings: own })
 }
 
 #[cfg(test)]

@@ -1,79 +1,110 @@
 //! Who may use the console: the checks of each request, its user, and the audit.
 
-mod origin;
+mod audit;
+mod cookies;
+mod gate;
+mod sessions;
 
-use crate::cluster::{Cluster, Seen};
+pub(crate) use audit::Entry;
+pub(crate) use cookies::{Cookie, site_of};
+pub(crate) use gate::{Gate, User};
+
+use crate::cluster::Cluster;
+use crate::login::{Demand, is_loopback_host, is_same_origin};
 use crate::settings::ConsoleConfig;
-use ottla_client::Client;
+use audit::Audit;
 use ottla_host::Host;
-use ottla_host::http::{Method, Request, StatusCode};
+use ottla_host::http::header::HOST;
+use ottla_host::http::{Method, Peer, Request};
+use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 
 /// The rules of one console.
-pub(crate) struct Access {}
-
-/// The person behind a request.
-#[derive(Clone, Default)]
-pub(crate) struct User {
-    /// None without a login.
-    pub(crate) name: Option<String>,
-    /// The client that brokers know as this user. None stands for the console's own.
-    pub(crate) client: Option<Client>,
-    pub(crate) may_change: bool,
-    pub(crate) seen: Arc<Seen>,
+pub(crate) struct Access {
+    /// One for each cluster.
+    gates: Vec<Arc<Gate>>,
+    audit: Audit,
 }
+
+/// The place in `ottla.console.listeners` of the listener that a request has come in by. It is an extension of the request.
+#[derive(Clone, Copy)]
+pub(crate) struct ListenerIndex(pub(crate) usize);
 
 /// Why a request is not served.
 pub(crate) enum Denial {
     /// A sentence for the person.
     Refused(String),
-}
-
-/// A line of the audit.
-pub(crate) struct Entry<'a> {
-    pub(crate) user: &'a User,
-    pub(crate) request: &'a Request,
-    pub(crate) cluster: &'a Cluster,
-    /// What the row of the route calls it, such as `delete topic`.
-    pub(crate) action: &'static str,
-    /// The names in the path.
-    pub(crate) names: &'a [String],
-    /// What the handler has added.
-    pub(crate) detail: String,
-    /// The status and the text of a failure.
-    pub(crate) failure: Option<(StatusCode, &'a str)>,
+    /// The request has no session, or its session has ended.
+    NoSession,
 }
 
 impl Access {
-    /// Checks that the listeners may be opened.
-    pub(crate) fn open(_host: &Host, config: &ConsoleConfig) -> Result<Access, String> {
-        match config.listeners.iter().find(|listener| listener.is_encrypted || !origin::is_loopback(&listener.host)) {
-            Some(listener) => Err(format!("{listener} needs a login; use http://localhost:{}", listener.port)),
-            None => Ok(Access {}),
+    /// Checks that each listener may be opened for each cluster.
+    pub(crate) fn open(host: &Host, config: &ConsoleConfig) -> Result<Access, String> {
+        let mut gates = Vec::new();
+        for cluster in &config.clusters {
+            let named =
+                |error| if cluster.name.is_empty() { error } else { format!("cluster {}: {error}", cluster.name) };
+            gates.push(Arc::new(Gate::new(host, config, cluster).map_err(named)?));
         }
+        for listener in config.listeners.iter().filter(|one| !one.is_encrypted && !crate::login::is_loopback(&one.host))
+        {
+            tracing::warn!(
+                "passwords and sessions cross the network unencrypted at {listener}: use https:// with \
+                 ottla.console.ssl.keystore.location, or a proxy that encrypts"
+            );
+        }
+        Ok(Access { gates, audit: Audit::new(host) })
+    }
+
+    /// Returns the logins and sessions of a cluster.
+    pub(crate) fn gate(&self, cluster: &Cluster) -> &Arc<Gate> {
+        self.gates.iter().find(|gate| gate.name == cluster.config.name).expect("each cluster has a gate")
+    }
+
+    /// Returns what the listener of a request demands for a cluster.
+    pub(crate) fn demand(&self, request: &Request, cluster: &Cluster) -> Demand {
+        let index = request.extensions().get::<ListenerIndex>();
+        index.and_then(|index| self.gate(cluster).demands.get(index.0)).copied().unwrap_or(Demand::Login)
     }
 
     /// Refuses a request that a page of another site may have caused.
-    pub(crate) fn check(&self, request: &Request) -> Result<(), Denial> {
+    pub(crate) fn check(&self, request: &Request, cluster: &Cluster) -> Result<(), Denial> {
         let refused = |text: &str| Err(Denial::Refused(text.to_owned()));
-        if !origin::names_loopback(request.headers()) {
+        let host = request.headers().get(HOST).and_then(|value| value.to_str().ok()).unwrap_or_default();
+        // A foreign domain can be pointed at 127.0.0.1. With a login, it gets no cookie.
+        if self.demand(request, cluster) == Demand::Nothing
+            && !(is_loopback_host(host) && peer_of(request).is_loopback())
+        {
             return refused("This console has no login, so it serves only the names localhost, 127.0.0.1 and [::1].");
         }
-        if !matches!(*request.method(), Method::GET | Method::HEAD) && !origin::is_same(request.headers()) {
+        if !matches!(*request.method(), Method::GET | Method::HEAD) && !is_same_origin(request.headers()) {
             return refused("This request does not come from a page of the console. Open the page and try again.");
         }
         Ok(())
     }
 
     /// Returns the user of a request.
-    pub(crate) async fn user(&self, _request: &Request, _cluster: &Cluster) -> Result<User, Denial> {
-        Ok(User { may_change: true, ..User::default() })
+    pub(crate) async fn user(&self, request: &Request, cluster: &Cluster) -> Result<User, Denial> {
+        match self.demand(request, cluster) {
+            Demand::Nothing => self.gate(cluster).anonymous().await.map_err(|error| Denial::Refused(error.to_string())),
+            Demand::Login => self.gate(cluster).user_of(request).await.ok_or(Denial::NoSession),
+        }
     }
 
-    /// Records a change or a read of records.
+    /// Records a change, a login or a read of records.
     pub(crate) fn audit(&self, entry: &Entry<'_>) {
-        let Entry { action, names, detail, .. } = entry;
-        let (user, result) = (entry.user.name.as_deref(), entry.failure.map_or("done", |(_, text)| text));
-        tracing::info!(target: "audit", user, cluster = entry.cluster.config.name, ?names, ?detail, ?result, "console: {action}");
+        self.audit.record(entry, peer_of(entry.request));
     }
+
+    /// Ends all sessions, and waits until the audit topic has all entries.
+    pub(crate) async fn close(&self) {
+        self.gates.iter().for_each(|gate| gate.end_all());
+        self.audit.flush().await;
+    }
+}
+
+/// Returns the address that a request has come from.
+pub(crate) fn peer_of(request: &Request) -> IpAddr {
+    request.extensions().get::<Peer>().map_or(Ipv4Addr::UNSPECIFIED.into(), |peer| peer.address.ip().to_canonical())
 }

@@ -37,7 +37,7 @@ pub(super) fn demand(listener: &Origin, entry: Entry, can_check: bool) -> Result
 }
 
 /// Returns whether a name or address always stands for this machine. Other names can be pointed anywhere.
-pub(super) fn is_loopback(host: &str) -> bool {
+pub(crate) fn is_loopback(host: &str) -> bool {
     host.eq_ignore_ascii_case("localhost") || host.parse().is_ok_and(|ip: IpAddr| ip.to_canonical().is_loopback())
 }
 

@@ -57,7 +57,9 @@ fn top(place: &Place, around: &Around, page: &Page) -> Markup {
                     input #jump type="search" name="to" placeholder="Jump to…" aria-label="Jump to a topic, group or broker" autocomplete="off";
                 }
             }
-            @if let Some(user) = &around.user { span { (visible(user)) } }
+            @if let Some(user) = &around.user {
+                form.inline method="post" action=(place.link("/logout")) { (visible(user)) " " button.act { "Log out" } }
+            }
         }
     }
 }
@@ -91,6 +93,15 @@ fn keys() -> Markup {
             form method="dialog" { button { "Close" } }
         }
     }
+}
+
+/// Returns the page of a form that was sent without a session.
+pub(crate) fn session_ended(place: &Place) -> Page {
+    let body = html! {
+        h1 { "Your session has ended" }
+        p.problem role="alert" { "Nothing was changed. " a.link href=(place.link("/login")) { "Log in" } " and send the form again." }
+    };
+    Page::new("Your session has ended", body).bare().status(StatusCode::UNAUTHORIZED)
 }
 
 /// Returns the page of a failed request. `is_action` tells that a form has sent it.

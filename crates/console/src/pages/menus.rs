@@ -30,6 +30,7 @@ pub(crate) const SECTIONS: &[Section] = &[
     Section { label: "Connectors", path: "/connectors", key: 'c' },
     Section { label: "Schemas", path: "/schemas", key: 'm' },
     Section { label: "Brokers", path: "/brokers", key: 'b' },
+    Section { label: "Access", path: "/access", key: 'a' },
     Section { label: "Transactions", path: "/transactions", key: 'x' },
 ];
 

@@ -8,6 +8,7 @@ pub(crate) mod layout;
 pub(crate) mod menus;
 mod platform;
 mod see;
+mod team;
 
 use crate::visit::Route;
 
@@ -17,6 +18,8 @@ const ROUTES: &[&[Route]] = &[
     see::ROUTES,
     change::ROUTES,
     platform::ROUTES,
+    // Logins and the Access pages.
+    team::ROUTES,
 ];
 
 /// The pages of the gallery, a table for each folder.
@@ -26,6 +29,8 @@ const SAMPLES: &[&[gallery::Sample]] = &[
     see::SAMPLES,
     change::SAMPLES,
     platform::SAMPLES,
+    // Logins and the Access pages.
+    team::SAMPLES,
 ];
 
 pub(crate) fn routes() -> impl Iterator<Item = &'static Route> {

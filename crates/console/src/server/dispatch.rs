@@ -2,7 +2,7 @@
 
 use super::assets;
 use super::notices::Notices;
-use crate::access::{Access, Denial, Entry, User};
+use crate::access::{Access, Denial, Entry, ListenerIndex, User};
 use crate::cluster::Cluster;
 use crate::pages::layout::{self, Around};
 use crate::pages::routes;
@@ -35,11 +35,18 @@ pub(super) struct Site {
     pub(super) notices: Notices,
 }
 
-impl Handler for Site {
-    async fn respond(&self, request: Request) -> Response {
+/// One listener.
+pub(super) struct Port {
+    pub(super) site: Arc<Site>,
+    pub(super) index: ListenerIndex,
+}
+
+impl Handler for Port {
+    async fn respond(&self, mut request: Request) -> Response {
+        request.extensions_mut().insert(self.index);
         let mut response = match assets::find(&request) {
             Some(asset) => asset,
-            None => Box::pin(self.visit(request)).await,
+            None => Box::pin(self.site.visit(request)).await,
         };
         for (name, value) in HEADERS {
             response.headers_mut().entry(name).or_insert(HeaderValue::from_static(value));
@@ -51,7 +58,7 @@ impl Handler for Site {
 impl Site {
     async fn visit(&self, request: Request) -> Response {
         let mut cx = self.context(request);
-        if let Err(denial) = self.access.check(&cx.request) {
+        if let Err(denial) = self.access.check(&cx.request, &cx.cluster) {
             return deny(&cx, denial);
         }
         if cx.request.uri().path() == "/" && !cx.cluster.prefix().is_empty() {
@@ -105,7 +112,10 @@ impl Site {
                 Ok(Answer::Page(page)) if !page.status.is_success() => Some((page.status, "refused")),
                 Ok(_) => None,
             };
-            let (Cx { user, request, cluster, names, .. }, detail) = (cx, cx.details.lock().join(", "));
+            let (Cx { request, cluster, names, .. }, detail) = (cx, cx.details.lock().join(", "));
+            // The response to a login carries the new user.
+            let new_user = if let Ok(Answer::Raw(response)) = &outcome { response.extensions().get() } else { None };
+            let user = new_user.unwrap_or(&cx.user);
             self.access.audit(&Entry { user, request, cluster, action, names, detail, failure });
         }
         outcome
@@ -138,7 +148,9 @@ impl Site {
     fn around(&self, cx: &Cx) -> Around {
         let entry = |cluster: &Arc<Cluster>| {
             let config = &cluster.config;
-            let first_broker = config.bootstrap().split(',').next().unwrap_or_default();
+            // A stranger at the login page learns no address.
+            let first_broker = config.bootstrap().split(',').next().filter(|_| !cx.user.principal.is_empty());
+            let first_broker = first_broker.unwrap_or(if self.clusters.len() > 1 { "main cluster" } else { "" });
             let title = if config.options.title.is_empty() { first_broker } else { &config.options.title };
             (title.to_owned(), cluster.prefix() + "/", Arc::ptr_eq(cluster, &cx.cluster))
         };
@@ -173,6 +185,10 @@ fn find(cx: &mut Cx) -> Result<&'static Route, Problem> {
 /// Returns the response to a request that has no user. It names no cluster.
 fn deny(cx: &Cx, denial: Denial) -> Response {
     match denial {
+        Denial::NoSession if cx.request.method() != Method::POST && !cx.is_refresh() => {
+            redirect(&format!("{}?next={}", cx.place.link("/login"), escape(&cx.place.with(&[]))))
+        }
+        Denial::NoSession => html(&cx.place, &Around::default(), &layout::session_ended(&cx.place)),
         Denial::Refused(text) => {
             html(&cx.place, &Around::default(), &layout::problem(&cx.place, &Problem::forbidden(text), false).bare())
         }

@@ -4,14 +4,15 @@ mod assets;
 mod dispatch;
 mod notices;
 
-use crate::access::Access;
+use crate::access::{Access, ListenerIndex};
 use crate::cluster::Cluster;
 use crate::pages;
 use crate::settings::{ConsoleConfig, ConsoleError};
-use dispatch::Site;
+use dispatch::{Port, Site};
 use ottla_host::http::{Method, Origin, Server};
 use ottla_host::net::Listener;
 use ottla_host::tasks::TaskHandle;
+use ottla_host::tls::TlsSettings;
 use ottla_host::{Host, Tasks};
 use std::io;
 use std::sync::Arc;
@@ -55,11 +56,12 @@ impl Console {
         let clusters = config.clusters.iter().map(|config| Arc::new(Cluster::new(&host, config.clone()))).collect();
         let site = Arc::new(Site { host: host.clone(), access, clusters, notices: Default::default() });
         let mut console = Console { site, urls: Vec::new(), tasks: Vec::new() };
-        for origin in &config.listeners {
+        for (index, origin) in config.listeners.iter().enumerate() {
+            let server = server(&host, config, origin)?;
             let (origin, socket) = listen(&host, origin, if config.is_listener_set { 1 } else { PORTS_TRIED }).await?;
-            let server = Server::new(&host).connections_max(CONNECTIONS_MAX).body_bytes_max(BODY_BYTES_MAX);
+            let port = Arc::new(Port { site: console.site.clone(), index: ListenerIndex(index) });
             console.urls.push(origin.to_string());
-            console.tasks.push(waiting.spawn("console port", Box::pin(server.serve(socket, console.site.clone()))));
+            console.tasks.push(waiting.spawn("console port", Box::pin(server.serve(socket, port))));
         }
         Ok(console)
     }
@@ -79,6 +81,7 @@ impl Console {
     /// Closes the ports and the connections to brokers.
     pub async fn stop(self) {
         self.tasks.iter().for_each(|task| task.abort());
+        self.site.host.within(STOP_MAX, self.site.access.close()).await;
         for cluster in &self.site.clusters {
             self.site.host.within(STOP_MAX, cluster.close()).await;
         }
@@ -98,6 +101,20 @@ fn check_names(config: &ConsoleConfig) -> Result<(), ConsoleError> {
         Some(cluster) => Err(ConsoleError(format!("/{} is a page; give the cluster another name", cluster.name))),
         None => Ok(()),
     }
+}
+
+/// Returns the server of a listener, with the certificate of `ottla.console.ssl.*` for https.
+fn server(host: &Host, config: &ConsoleConfig, origin: &Origin) -> Result<Server, ConsoleError> {
+    let server = Server::new(host).connections_max(CONNECTIONS_MAX).body_bytes_max(BODY_BYTES_MAX);
+    if !origin.is_encrypted {
+        return Ok(server);
+    }
+    let tls = TlsSettings::read(&|name| config.given.get(&format!("{}{name}", ConsoleConfig::PREFIX)).cloned());
+    tls.and_then(|tls| server.tls(tls)).map_err(|error| {
+        ConsoleError(format!(
+            "{origin} cannot be encrypted: {error}. Its key is in ottla.console.ssl.keystore.location"
+        ))
+    })
 }
 
 /// Opens the first free one of `ports` ports from that of `origin` on.
