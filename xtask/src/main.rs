@@ -16,10 +16,15 @@ cargo xtask soak                  the heavy suites in full size, kept in target/
 
 /// Has the test that keeps the tables of `docs/` fresh write them.
 fn docs(root: &Path) -> Result<String, String> {
-    let mut command = Command::new("cargo");
-    command.args(["test", "-q", "-p", "ottla-broker", "--test", "docs", "--", "--test-threads=1"]);
-    let ended = command.current_dir(root).env("OTTLA_REWRITE_DOCS", "1").status().map_err(|error| error.to_string())?;
-    if ended.success() { Ok("the tables are written".to_owned()) } else { Err("the tables are not written".to_owned()) }
+    for test in [["ottla-broker", "--test", "docs"], ["ottla-console", "--lib", "manual_has"]] {
+        let mut command = Command::new("cargo");
+        command.args(["test", "-q", "-p"]).args(test).args(["--", "--test-threads=1"]);
+        let ended = command.current_dir(root).env("OTTLA_REWRITE_DOCS", "1").status();
+        if !ended.map_err(|error| error.to_string())?.success() {
+            return Err("the tables are not written".to_owned());
+        }
+    }
+    Ok("the tables are written".to_owned())
 }
 
 fn main() -> ExitCode {

@@ -5,6 +5,7 @@ mod dashes;
 pub(crate) mod shell;
 
 use crate::output;
+use crate::server::console::ConsoleArguments;
 use crate::server::registry::RegistryArguments;
 use crate::server::{QuickStart, ServerArguments, StopArguments, connect};
 use crate::tools::{
@@ -97,6 +98,8 @@ pub(crate) enum Command {
     ConnectDistributed(connect::WorkerArguments),
     /// Start a single Connect worker with its connectors from Kafka's connect-standalone.properties.
     ConnectStandalone(connect::StandaloneArguments),
+    /// Show a Kafka cluster from 3.0 on in the browser.
+    Console(ConsoleArguments),
     /// Start a schema registry from Confluent's schema-registry.properties.
     SchemaRegistry(RegistryArguments),
     /// Make links to this program with the names of Kafka's scripts.

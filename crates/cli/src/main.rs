@@ -50,6 +50,7 @@ fn run(arguments: Arguments) -> Result<(), Failure> {
         Some(Command::Secure(secure)) => tools::secure::run(&secure),
         Some(Command::ConnectDistributed(arguments)) => server::connect::distributed(&arguments),
         Some(Command::ConnectStandalone(arguments)) => server::connect::standalone(&arguments),
+        Some(Command::Console(arguments)) => server::console::run(&arguments),
         Some(Command::SchemaRegistry(arguments)) => server::registry::run(&arguments),
         Some(Command::Links(arguments)) => arguments::shell::link(&arguments),
         Some(Command::Completions(arguments)) => {

@@ -25,6 +25,8 @@ pub(crate) struct Banner<'a> {
     pub(crate) durable: bool,
     /// Where metrics are served; None when the port was taken.
     pub(crate) metrics: Option<SocketAddr>,
+    /// The URL of the console.
+    pub(crate) console: Option<&'a str>,
     /// The path that this program was started by.
     pub(crate) program: &'a str,
 }
@@ -35,6 +37,9 @@ impl fmt::Display for Banner<'_> {
         let version = env!("CARGO_PKG_VERSION");
         let ready = self.ready_after.as_millis();
         writeln!(f, "ottla {version} · Kafka 4.4 protocol · ready in {ready} ms · {megabytes} MB")?;
+        if let Some(console) = self.console {
+            writeln!(f, "  console     {console}   open it in a browser")?;
+        }
         self.broker_line(f)?;
         if let Some(controller) = self.controller {
             writeln!(f, "  controller  {}   for brokers of the same cluster, not for clients", shown(controller))?;
@@ -100,10 +105,12 @@ mod tests {
             cluster_id: "5L6g3nShT-eMCtK",
             durable: false,
             metrics: Some("127.0.0.1:9404".parse().unwrap()),
+            console: Some("http://localhost:8080"),
             program: "target/release/ottla",
         };
         let expected = "\
 ottla 0.1.0 · Kafka 4.4 protocol · ready in 21 ms · 14 MB
+  console     http://localhost:8080   open it in a browser
   broker      localhost:9092   this machine only; --listen 0.0.0.0:9092 opens it
   controller  localhost:9093   for brokers of the same cluster, not for clients
   data        ./ottla-data     new, cluster 5L6g3nShT-eMCtK; acks survive a crash, not power loss (--durable)

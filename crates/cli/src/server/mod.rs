@@ -2,6 +2,7 @@
 
 mod banner;
 pub(crate) mod connect;
+pub(crate) mod console;
 mod daemon;
 mod holder;
 mod logging;
@@ -93,9 +94,11 @@ pub(crate) fn quick_start(arguments: &QuickStart) -> Result<(), Failure> {
         return nodes::run(arguments, since);
     }
     let loggers = logging::start(arguments.log_format, "warn");
-    let (config, registry) = registry::split(quick::settings(arguments)?)?;
+    let mut settings = quick::settings(arguments)?;
+    let console = console::take(&mut settings)?;
+    let (config, registry) = registry::split(settings)?;
     let data = Some(arguments.data.clone());
-    serve::serve(config, &serve::Start { since, loggers, format_if_empty: true, data, registry })
+    serve::serve(config, &serve::Start { since, loggers, format_if_empty: true, data, registry, console })
 }
 
 /// Runs a broker as its file says.
@@ -104,14 +107,16 @@ pub(crate) fn from_file(arguments: &ServerArguments) -> Result<(), Failure> {
     if let Some(parent) = arguments.parent {
         stop_with(parent)?;
     }
-    let (config, registry) = registry::split(configuration::settings(arguments.file()?, &arguments.overrides)?)?;
+    let mut settings = configuration::settings(arguments.file()?, &arguments.overrides)?;
+    let console = console::take_if_named(&mut settings)?;
+    let (config, registry) = registry::split(settings)?;
     if arguments.daemon {
         return daemon::start(arguments);
     }
     let loggers = logging::start(arguments.log_format, "info");
     serve::serve(
         config,
-        &serve::Start { since, loggers, format_if_empty: arguments.format_if_empty, data: None, registry },
+        &serve::Start { since, loggers, format_if_empty: arguments.format_if_empty, data: None, registry, console },
     )
 }
 

@@ -7,6 +7,7 @@ use super::systemd;
 use crate::failure::{Failure, While};
 use crate::tools::storage;
 use ottla_broker::{Broker, StartError};
+use ottla_console::Console;
 use ottla_host::real::{ProcessMetrics, Runtime, raise_file_limit, stop_signal};
 use ottla_host::{Host, Loggers};
 use ottla_metadata::settings::BrokerConfig;
@@ -30,6 +31,8 @@ pub(super) struct Start {
     pub(super) data: Option<PathBuf>,
     /// The schema registry that runs in this process.
     pub(super) registry: Option<Embedded>,
+    /// The console that runs in this process.
+    pub(super) console: Option<super::console::Embedded>,
 }
 
 /// Serves until SIGTERM or Ctrl-C.
@@ -52,10 +55,21 @@ pub(super) fn serve(config: BrokerConfig, start: &Start) -> Result<(), Failure> 
                 tracing::info!("{name}: stopping before the node has joined its cluster");
                 return Ok(());
             }
-            started = Broker::start(host, config) => started.map_err(|error| explained(&error))?,
+            started = Broker::start(host.clone(), config) => started.map_err(|error| explained(&error))?,
         };
         broker.add_metrics(Box::new(ProcessMetrics));
-        tell(&broker, start, formatted, durable);
+        let console = match &start.console {
+            Some(console) => console.start(&broker, &host).await,
+            None => Ok(None),
+        };
+        let console = match console {
+            Ok(console) => console,
+            Err(failure) => {
+                broker.stop().await;
+                return Err(failure);
+            }
+        };
+        tell(&broker, start, formatted, durable, console.as_ref().map(Console::url));
         systemd::notify(systemd::READY);
         // A broker that lost its metadata must not go on serving: the process ends, and says why.
         let end = async {
@@ -73,6 +87,9 @@ pub(super) fn serve(config: BrokerConfig, start: &Start) -> Result<(), Failure> 
             None => end.await,
         };
         systemd::notify(systemd::STOPPING);
+        if let Some(console) = console {
+            console.stop().await;
+        }
         broker.stop().await;
         ended
     });
@@ -80,13 +97,14 @@ pub(super) fn serve(config: BrokerConfig, start: &Start) -> Result<(), Failure> 
     served
 }
 
-fn tell(broker: &Broker, start: &Start, formatted: bool, durable: bool) {
+fn tell(broker: &Broker, start: &Start, formatted: bool, durable: bool, console: Option<&str>) {
     let ready_after = start.since.elapsed();
     let cluster_id = broker.cluster_id();
     let Some(data) = &start.data else {
         for (name, address) in broker.addresses() {
             tracing::info!("listener {name} on {address}");
         }
+        console.inspect(|url| tracing::info!("console on {url}"));
         tracing::info!("ready in {} ms, cluster {cluster_id}", ready_after.as_millis());
         return;
     };
@@ -102,6 +120,7 @@ fn tell(broker: &Broker, start: &Start, formatted: bool, durable: bool) {
         cluster_id,
         durable,
         metrics: broker.http_address(),
+        console,
         program: &program,
     };
     // A broker that nobody watches serves all the same.

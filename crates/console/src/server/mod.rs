@@ -23,6 +23,8 @@ const CONNECTIONS_MAX: usize = 256;
 const BODY_BYTES_MAX: usize = 4 << 20;
 /// Ports that are tried from the default one on.
 const PORTS_TRIED: u16 = 100;
+/// The usual ports of the schema registry, the REST Proxy and Connect, which may start later.
+const NEIGHBOURS: [u16; 3] = [8081, 8082, 8083];
 /// Longest time that a stop waits for brokers.
 const STOP_MAX: Duration = Duration::from_secs(2);
 
@@ -72,6 +74,11 @@ impl Console {
         self.urls.first().map_or("", String::as_str)
     }
 
+    /// Returns the ports that a console without `ottla.console.listeners` tries, in their order.
+    pub fn default_ports() -> impl Iterator<Item = u16> {
+        ports_from(8080).take(PORTS_TRIED.into())
+    }
+
     /// Returns the method and the path of each page and action. A `*` stands for a name.
     #[must_use]
     pub fn routes() -> Vec<(Method, &'static str)> {
@@ -119,17 +126,22 @@ fn server(host: &Host, config: &ConsoleConfig, origin: &Origin) -> Result<Server
 
 /// Opens the first free one of `ports` ports from that of `origin` on.
 async fn listen(host: &Host, origin: &Origin, ports: u16) -> Result<(Origin, Box<dyn Listener>), ConsoleError> {
-    let mut tried = origin.clone();
-    let opened = loop {
-        match tried.listen(host).await {
-            Err(error) if error.kind() == io::ErrorKind::AddrInUse && tried.port - origin.port + 1 < ports => {
-                tried.port += 1
-            }
-            opened => break opened.and_then(|socket| Ok((socket.local_addr()?.port(), socket))),
+    // The resolver would start a thread.
+    let address = if origin.host == "localhost" { "127.0.0.1" } else { &origin.host };
+    let mut opened = Err(io::ErrorKind::AddrInUse.into());
+    for port in ports_from(origin.port).take(ports.into()) {
+        opened = Origin { host: address.to_owned(), port, ..*origin }.listen(host).await;
+        if !opened.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::AddrInUse) {
+            break;
         }
-    };
+    }
+    let opened = opened.and_then(|socket| Ok((socket.local_addr()?.port(), socket)));
     let remedy = "name another address in ottla.console.listeners";
     let (port, socket) =
         opened.map_err(|error| ConsoleError(format!("cannot listen on {origin}: {error}; {remedy}")))?;
-    Ok((Origin { port, ..tried }, socket))
+    Ok((Origin { port, ..origin.clone() }, socket))
+}
+
+fn ports_from(first: u16) -> impl Iterator<Item = u16> {
+    (first..=u16::MAX).filter(move |port| *port == first || !NEIGHBOURS.contains(port))
 }

@@ -7,17 +7,19 @@ mod report;
 
 pub(super) use plan::NODES_MAX;
 
-use super::{QuickStart, holder};
+use super::{QuickStart, console, holder};
 use crate::failure::{Failure, While};
-use crate::{output, properties};
+use crate::{configuration, output, properties};
 use directories::Directories;
 use ottla_client::admin::Brokers;
 use ottla_client::{Client, Wait};
+use ottla_console::Console;
 use ottla_host::real::{Runtime, stop_signal};
 use plan::{CONTROLLERS, Node};
 use process::Process;
 use report::Banner;
 use rustix::process::Signal;
+use std::collections::BTreeMap;
 use std::fs;
 use std::net::{TcpListener, TcpStream, ToSocketAddrs};
 use std::path::{Path, PathBuf};
@@ -49,8 +51,9 @@ pub(super) fn run(arguments: &QuickStart, since: Instant) -> Result<(), Failure>
     nodes.iter_mut().filter(|node| check_free(&node.metrics).is_err()).for_each(|node| node.metrics.clear());
     let runtime = Runtime::start(1).during(|| "start a thread".to_owned())?;
     let directories = directories::prepare(&runtime.host(), &nodes)?;
-    for node in &nodes {
-        write_settings(node, &nodes, arguments)?;
+    let console = console_listeners(arguments)?;
+    for (index, node) in nodes.iter().enumerate() {
+        write_settings(node, &nodes, arguments, if index == 0 { &console } else { "" })?;
     }
     let (events, inbox) = channel();
     listen_for_signals(runtime, events.clone())?;
@@ -59,7 +62,8 @@ pub(super) fn run(arguments: &QuickStart, since: Instant) -> Result<(), Failure>
         processes.push(Process::start(node, &settings_file(node), arguments.log_format, index, events.clone())?);
     }
     wait_until_ready(&nodes, events)?;
-    Running { nodes, processes, directories, arguments, since, is_ready: false, is_stopping: false }.supervise(&inbox)
+    Running { nodes, processes, directories, arguments, console, since, is_ready: false, is_stopping: false }
+        .supervise(&inbox)
 }
 
 /// A cluster whose processes have been started.
@@ -68,6 +72,8 @@ struct Running<'a> {
     processes: Vec<Process>,
     directories: Directories,
     arguments: &'a QuickStart,
+    /// The listeners of the first node's console, or empty.
+    console: String,
     since: Instant,
     is_ready: bool,
     is_stopping: bool,
@@ -128,6 +134,7 @@ impl Running<'_> {
             processes: self.processes.iter().map(Process::id).collect(),
             directories: &self.directories,
             durable: self.arguments.durable,
+            console: &self.console,
             program: program(),
         }
     }
@@ -162,9 +169,22 @@ fn check_free(address: &str) -> Result<(), Failure> {
     Err(Failure::new(format!("cannot listen on {address}: {by}")))
 }
 
-fn write_settings(node: &Node, nodes: &[Node], arguments: &QuickStart) -> Result<(), Failure> {
+/// Returns the listeners that `--override` names, or else the first free default one.
+fn console_listeners(arguments: &QuickStart) -> Result<String, Failure> {
+    let mut given = BTreeMap::new();
+    configuration::add(&mut given, &arguments.overrides)?;
+    let free = || Console::default_ports().find(|port| TcpListener::bind(("127.0.0.1", *port)).is_ok());
+    Ok(given
+        .remove(console::LISTENERS)
+        .or_else(|| free().map(|port| format!("http://localhost:{port}")))
+        .unwrap_or_default())
+}
+
+fn write_settings(node: &Node, nodes: &[Node], arguments: &QuickStart, console: &str) -> Result<(), Failure> {
     let mut text = String::from("# Written by each start with --nodes; --override changes a setting of all nodes.\n");
-    for (name, value) in node.settings(nodes, arguments)? {
+    let mut settings = node.settings(nodes, arguments)?;
+    settings.insert(console::LISTENERS.to_owned(), console.to_owned());
+    for (name, value) in settings {
         text.push_str(&format!("{name}={}\n", value.replace('\\', "\\\\")));
     }
     let file = settings_file(node);

@@ -20,6 +20,8 @@ pub(super) struct Banner<'a> {
     pub(super) directories: &'a Directories,
     /// Whether acknowledgements wait for the device.
     pub(super) durable: bool,
+    /// The URL of the first node's console, or empty.
+    pub(super) console: &'a str,
     /// The path that this program was started by.
     pub(super) program: String,
 }
@@ -29,6 +31,9 @@ impl fmt::Display for Banner<'_> {
         let (version, ready) = (env!("CARGO_PKG_VERSION"), self.ready_after.as_millis());
         let count = self.nodes.len();
         writeln!(f, "ottla {version} · Kafka 4.4 protocol · {count} nodes ready in {ready} ms")?;
+        if !self.console.is_empty() {
+            writeln!(f, "  console  {}   open it in a browser", self.console)?;
+        }
         for (node, process) in self.nodes.iter().zip(&self.processes) {
             let (broker, data) = (local(&node.broker), node.data.display());
             writeln!(f, "  node {}   {broker}   process {process}   {data}", node.id)?;
@@ -115,6 +120,7 @@ mod tests {
             processes: vec![4711, 4712, 4713],
             directories: &directories,
             durable: false,
+            console: "",
             program: "ottla".to_owned(),
         };
         let expected = "\
