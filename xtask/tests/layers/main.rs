@@ -34,6 +34,8 @@ const TOP: [&str; 3] = ["cli", "sim", "testing"];
 /// Crates, or modules of crates, that neither wait nor look at a clock, a disk, a socket or chance.
 const PURE: &[&str] = &[
     "wire",
+    "balance/plan",
+    "balance/explain",
     "registry/record",
     "registry/rest",
     "registry/schema",

@@ -1,0 +1,42 @@
+//! Why a balance or a drain ends before it is done.
+
+use crate::plan::Refusal;
+use ottla_client::{RequestError, TopicPartition};
+use ottla_wire::ids::BrokerId;
+
+/// Why a command ends before it is done.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    /// A request failed.
+    #[error(transparent)]
+    Request(#[from] RequestError),
+    /// The other brokers cannot take the replicas.
+    #[error(transparent)]
+    Refused(#[from] Refusal),
+    /// The user has asked for the end.
+    #[error("stopped before the end. Finished moves stay; run the command again to go on")]
+    Stopped,
+    /// The cluster is in a state in which the continuous balancer moves nothing.
+    #[error("{0}")]
+    Halted(String),
+    /// No broker has this id.
+    #[error("the cluster has no broker {0}; `ottla cluster list-endpoints --include-fenced-brokers` lists its brokers")]
+    UnknownBroker(BrokerId),
+    /// The topic or its partition does not exist.
+    #[error("the cluster has no partition {0}; `ottla topics --describe` lists its partitions")]
+    UnknownPartition(TopicPartition),
+    /// A setting of a broker can only be changed while the broker runs.
+    #[error("broker {0} is not running, so its cordon cannot be lifted: start it first")]
+    NotRunning(BrokerId),
+    /// Without a cordon, the continuous balancer would undo a drain.
+    #[error("{0}. The balancer would fill the broker again: raise metadata.version, or turn ottla.balancer.enable off")]
+    NoCordon(RequestError),
+    /// Partitions are still on a broker that is to be drained.
+    #[error("the drain is not complete: {left} of the partitions could not move. `ottla explain {first}` shows why")]
+    Incomplete {
+        /// Number of partitions.
+        left: usize,
+        /// One of them.
+        first: TopicPartition,
+    },
+}

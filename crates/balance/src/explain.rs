@@ -1,0 +1,159 @@
+//! Why a partition is as it is, in one sentence, and what to do about it.
+
+use crate::facts::{Facts, Partition, State};
+use crate::words::{bytes, counted, ids, seconds};
+use ottla_wire::ids::BrokerId;
+use std::fmt;
+
+/// Below this many free bytes a disk counts as full.
+const FULL_BYTES: u64 = 128 << 20;
+
+/// The state of a partition.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Explanation {
+    /// What holds, and why.
+    pub sentence: String,
+    /// What the operator should do; None if nothing.
+    pub advice: Option<String>,
+}
+
+/// What a running broker shows of its replica.
+#[derive(Clone, Default, Debug)]
+pub(crate) struct Replica {
+    /// Its size; None if no working log directory has it.
+    pub(crate) bytes: Option<u64>,
+    /// Bytes a second by which it grows.
+    pub(crate) growth: u64,
+    /// Free bytes on its disk.
+    pub(crate) free: Option<u64>,
+    /// A log directory of the broker that is offline.
+    pub(crate) failed_dir: Option<String>,
+    /// The lower of the throttles of this replica and of the leader, in bytes a second.
+    pub(crate) throttle: Option<u64>,
+}
+
+/// What is known of one partition.
+pub(crate) struct Sight<'a> {
+    pub(crate) facts: &'a Facts,
+    pub(crate) partition: &'a Partition,
+    pub(crate) min_isr: usize,
+    pub(crate) replicas: Vec<(BrokerId, Replica)>,
+}
+
+/// A clause about one replica, and what to do.
+type Cause = (String, Option<String>);
+
+impl Sight<'_> {
+    pub(crate) fn explain(&self) -> Explanation {
+        let Partition { place, replicas, isr, leader, .. } = self.partition;
+        let mut behind: Vec<BrokerId> = replicas.clone();
+        behind.retain(|id| leader.is_none() || !isr.contains(id));
+        // Without a leader, the replicas that were in sync last matter most.
+        behind.sort_by_key(|id| !isr.contains(id));
+        let (clauses, advice): (Vec<_>, Vec<_>) = behind.iter().map(|id| self.cause(*id)).unzip();
+        let because = if clauses.is_empty() { String::new() } else { format!(": {}", clauses.join("; ")) };
+        let advice = advice.into_iter().flatten().next().or_else(|| self.general_advice());
+        Explanation { sentence: format!("{place} {}{because}.", self.state()), advice }
+    }
+
+    fn state(&self) -> String {
+        let Partition { replicas, isr, leader, moving, .. } = self.partition;
+        let Some(leader) = leader else { return "has no leader, so it can be neither read nor written".to_owned() };
+        let in_sync = format!("{} of {} in sync", isr.len(), counted(replicas.len(), "replica"));
+        if isr.len() < self.min_isr.min(replicas.len()) {
+            format!("refuses producers with acks=all, with {in_sync} and min.insync.replicas={}", self.min_isr)
+        } else if moving.is_some() {
+            format!("is moving to brokers {}", ids(replicas))
+        } else if isr.len() < replicas.len() {
+            format!("is under-replicated, with {in_sync}")
+        } else if let Some(preferred) = replicas.first().filter(|first| *first != leader) {
+            format!("has {in_sync}, but broker {leader} leads in place of the preferred broker {preferred}")
+        } else {
+            format!("is healthy: broker {leader} leads, with {in_sync}")
+        }
+    }
+
+    fn general_advice(&self) -> Option<String> {
+        let Partition { place, replicas, leader, .. } = self.partition;
+        let election = |kind| {
+            let options = format!("--topic {} --partition {}", place.topic, place.partition);
+            format!("`ottla leader-election --election-type {kind} {options}`")
+        };
+        if leader.is_none() {
+            return Some(format!("If you accept the loss of the newest records, run {}.", election("unclean")));
+        }
+        let is_displaced = self.partition.is_whole() && leader.as_ref() != replicas.first();
+        is_displaced.then(|| format!("Run {}, or wait for the controller to do it.", election("preferred")))
+    }
+
+    fn cause(&self, id: BrokerId) -> Cause {
+        let has_leader = self.partition.leader.is_some();
+        let absent = |how: &str| {
+            let otherwise = if has_leader {
+                format!("If it is gone for good, replace its machine or run `ottla drain {id}`.")
+            } else {
+                "If its data is gone for good, only an unclean election among the others helps.".to_owned()
+            };
+            (format!("broker {id} is {how}"), Some(format!("Start broker {id}. {otherwise}")))
+        };
+        match self.facts.state(id) {
+            State::Fenced => return absent("fenced (stopped, or cut off from the controllers)"),
+            State::Unregistered => return absent("not in the cluster"),
+            State::Open | State::Cordoned => {}
+        }
+        let replica = self.replica(id);
+        if let (None, Some(path)) = (replica.bytes, &replica.failed_dir) {
+            let advice = format!("Repair or replace that disk, then restart broker {id}.");
+            (format!("the log directory {path} of broker {id} is offline"), Some(advice))
+        } else if replica.free.is_some_and(|free| free < FULL_BYTES) {
+            (format!("the disk of broker {id} is full"), Some(format!("Free some space on broker {id}.")))
+        } else if has_leader {
+            self.lag(id, &replica)
+        } else {
+            (format!("broker {id} runs, but may lack acknowledged records"), None)
+        }
+    }
+
+    fn lag(&self, id: BrokerId, replica: &Replica) -> Cause {
+        let leader = self.partition.leader.map(|leader| self.replica(leader)).unwrap_or_default();
+        let lag = leader.bytes.unwrap_or(0).saturating_sub(replica.bytes.unwrap_or(0));
+        let behind = format!("broker {id} is {} behind", bytes(lag));
+        let within = |speed: u64| format!("catches up in about {}", seconds(lag / (speed - leader.growth)));
+        match replica.throttle {
+            _ if lag == 0 => {
+                let advice = format!("If it is not in sync in a minute, read the log of broker {id}.");
+                (format!("broker {id} has as many bytes as the leader and should be in sync soon"), Some(advice))
+            }
+            // A throttled replica copies in bursts, so the throttle predicts better than the sample.
+            Some(rate) if rate > leader.growth => {
+                (format!("{behind}, is throttled to {}/s, and {}", bytes(rate), within(rate)), None)
+            }
+            Some(rate) => {
+                let written = bytes(leader.growth);
+                let clause =
+                    format!("{behind} and is throttled to {}/s, while producers write {written}/s", bytes(rate));
+                let names = "leader.replication.throttled.rate and follower.replication.throttled.rate";
+                (clause, Some(format!("Raise {names} with `ottla configs`.")))
+            }
+            None if replica.growth > leader.growth => (format!("{behind} and {}", within(replica.growth)), None),
+            None => {
+                let advice =
+                    format!("Read the log of broker {id}, and check its disk and its connection to the leader.");
+                (format!("{behind} and is not catching up"), Some(advice))
+            }
+        }
+    }
+
+    fn replica(&self, id: BrokerId) -> Replica {
+        self.replicas.iter().find(|(other, _)| *other == id).map(|(_, replica)| replica.clone()).unwrap_or_default()
+    }
+}
+
+impl fmt::Display for Explanation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}\n{}", self.sentence, self.advice.as_deref().unwrap_or("There is nothing to do."))
+    }
+}
+
+#[cfg(test)]
+mod tests;

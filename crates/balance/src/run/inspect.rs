@@ -1,0 +1,71 @@
+//! Gathers what the explanation of a partition needs.
+
+use super::observe::{growth, items, placement, settings, size, value};
+use super::ways::{FOLLOWER_RATE, FOLLOWER_REPLICAS, LEADER_RATE, LEADER_REPLICAS};
+use crate::cluster::{Cluster, Owner};
+use crate::error::Error;
+use crate::explain::{Explanation, Replica, Sight};
+use ottla_client::admin::Setting;
+use ottla_client::{RequestError, TopicPartition};
+use ottla_wire::ids::BrokerId;
+use std::time::Duration;
+
+/// Time between the two looks at the sizes of replicas.
+const SAMPLE: Duration = Duration::from_secs(1);
+
+/// Explains the state of a partition. Fails if it does not exist.
+pub fn explain(cluster: &dyn Cluster, place: &TopicPartition) -> Result<Explanation, Error> {
+    let facts = placement(cluster)?;
+    let partition = facts.partition(place).ok_or_else(|| Error::UnknownPartition(place.clone()))?;
+    let topic = settings(cluster, Owner::Topic(place.topic.clone()))?;
+    let min_isr = value(&topic, "min.insync.replicas").and_then(|text| text.parse().ok()).unwrap_or(1);
+    let mut replicas = Vec::new();
+    if !partition.is_whole() {
+        let sent = partition.leader.map(|id| throttle(cluster, &topic, [LEADER_REPLICAS, LEADER_RATE], place, id));
+        let sent = sent.transpose()?.flatten();
+        for id in facts.serving().into_iter().filter(|id| partition.is_on(&[*id])) {
+            let received = throttle(cluster, &topic, [FOLLOWER_REPLICAS, FOLLOWER_RATE], place, id)?;
+            replicas
+                .push((id, Replica { throttle: sent.into_iter().chain(received).min(), ..look(cluster, place, id)? }));
+        }
+        cluster.pause(SAMPLE)?;
+        for (id, replica) in &mut replicas {
+            let bytes = look(cluster, place, *id)?.bytes;
+            replica.growth = growth([replica.bytes, bytes].map(Option::unwrap_or_default), SAMPLE);
+            replica.bytes = bytes;
+        }
+    }
+    Ok(Sight { facts: &facts, partition, min_isr, replicas }.explain())
+}
+
+fn look(cluster: &dyn Cluster, place: &TopicPartition, id: BrokerId) -> Result<Replica, RequestError> {
+    let mut seen = Replica::default();
+    for dir in cluster.log_dirs(id)? {
+        if dir.error.is_some() {
+            seen.failed_dir = Some(dir.path);
+        } else if let Some(replica) = dir.replicas.iter().find(|replica| replica.place == *place && !replica.is_future)
+        {
+            (seen.bytes, seen.free) = (Some(size(replica.bytes)), dir.usable_bytes.map(size));
+        }
+    }
+    Ok(seen)
+}
+
+/// Returns the rate of a broker, if the topic's list names its replica.
+fn throttle(
+    cluster: &dyn Cluster,
+    topic: &[Setting],
+    [list, rate]: [&str; 2],
+    place: &TopicPartition,
+    id: BrokerId,
+) -> Result<Option<u64>, RequestError> {
+    let names_it = |entry: &&str| match entry.split_once(':') {
+        Some((partition, broker)) => partition.parse() == Ok(place.partition) && broker.parse() == Ok(id.0),
+        None => *entry == "*",
+    };
+    if !items(topic, list).iter().any(names_it) {
+        return Ok(None);
+    }
+    let rate = value(&settings(cluster, Owner::Broker(id))?, rate).and_then(|text| text.parse::<i64>().ok());
+    Ok(rate.filter(|rate| *rate < i64::MAX).map(i64::unsigned_abs))
+}

@@ -1,0 +1,192 @@
+//! The commands: balance a cluster, drain brokers, and take either back.
+
+use super::mover::Mover;
+use super::observe::{CORDON, balancing_broker, items, measured, placement, settings};
+use super::throttles::Marks;
+use crate::cluster::{Cluster, Edit, Owner};
+use crate::error::Error;
+use crate::facts::{Facts, State};
+use crate::plan::{self, Move, Racks, summary};
+use crate::words::{bytes, counted};
+use ottla_wire::ErrorCode;
+use ottla_wire::ids::BrokerId;
+use std::time::Duration;
+
+/// Plans that one drain makes at most. A further plan finds new topics, and partitions whose move was skipped.
+const DRAIN_ROUNDS: usize = 5;
+/// The controller learns of a cordon with the broker's next heartbeat, 2 s later by default. Until then it places new topics.
+const CORDON_LAG: Duration = Duration::from_millis(2500);
+
+/// What all commands need. Each fails if a request fails or the user stops it, and may then be run again.
+pub struct Job<'a> {
+    /// The cluster.
+    pub cluster: &'a dyn Cluster,
+    /// Bytes a second that each broker sends, and receives, for moves.
+    pub rate: u64,
+    /// How long traffic is measured before a plan.
+    pub sample: Duration,
+    /// Takes the plan and the progress, line by line.
+    pub report: &'a dyn Fn(&str),
+}
+
+impl Job<'_> {
+    /// Reports the plan of a balance and changes nothing. Returns whether it has moves.
+    pub fn plan_balance(&self) -> Result<bool, Error> {
+        let facts = measured(self.cluster, self.sample)?;
+        let moves = self.show_balance(&facts);
+        if !Marks::find(self.cluster, &facts)?.is_empty() {
+            self.say(
+                "A balance or a drain has set throttles. If none is running, `ottla balance --cancel` lifts them.",
+            );
+        }
+        Ok(!moves.is_empty())
+    }
+
+    /// Reports the plan of a balance and carries it out.
+    pub fn balance(&self) -> Result<(), Error> {
+        let mover = self.mover();
+        mover.tidily(|| {
+            let mut facts = measured(self.cluster, self.sample)?;
+            if facts.moving().next().is_some() {
+                mover.resume(&facts)?;
+                facts = measured(self.cluster, self.sample)?;
+            }
+            let moves = self.show_balance(&facts);
+            let planned = moves.len();
+            let done = mover.carry_out(moves, &|_| Ok(()))?;
+            if done.len() < planned {
+                let left = counted(planned - done.len(), "move");
+                return Err(Error::Halted(format!("{left} could not be made; run the command again for a new plan")));
+            }
+            if planned > 0 {
+                self.say(&format!("Moved {}.", summary(&done)));
+            }
+            Ok(())
+        })
+    }
+
+    /// Cancels the moves that a balance or a drain has left under way, and lifts their throttles.
+    pub fn cancel(&self) -> Result<(), Error> {
+        let mover = self.mover();
+        mover.tidily(|| Ok(mover.cancel(&mover.begun(&placement(self.cluster)?)?)?))?;
+        self.say("The moves and throttles of earlier balances and drains are gone from all running brokers.");
+        Ok(())
+    }
+
+    /// Reports the plan of a drain and changes nothing.
+    pub fn plan_drain(&self, brokers: &[BrokerId], racks: Racks) -> Result<(), Error> {
+        self.show_drain(&measured(self.cluster, self.sample)?, brokers, racks).map(drop)
+    }
+
+    /// Reports the plan of a drain and carries it out. When it succeeds, no partition names the brokers.
+    pub fn drain(&self, brokers: &[BrokerId], racks: Racks) -> Result<(), Error> {
+        let mut facts = measured(self.cluster, self.sample)?;
+        let mut moves = self.show_drain(&facts, brokers, racks)?;
+        let mover = self.mover();
+        mover.tidily(|| {
+            // Leaders go before the cordon: the controller refuses even a new order of replicas that names a cordoned broker.
+            if facts.moving().next().is_none() {
+                mover.carry_out(plan::hand_over(&facts, brokers, &moves), &|_| Ok(()))?;
+            }
+            brokers.iter().try_for_each(|id| self.cordon(&facts, *id))?;
+            for _ in 0..DRAIN_ROUNDS {
+                mover.resume(&facts)?;
+                mover.carry_out(moves, &|_| Ok(()))?;
+                facts = measured(self.cluster, Duration::ZERO)?;
+                if !facts.partitions.iter().any(|partition| partition.leader.is_some() && partition.is_on(brokers)) {
+                    break;
+                }
+                facts = measured(self.cluster, self.sample)?;
+                moves = self.show_drain(&facts, brokers, racks)?;
+            }
+            let mut left = facts.partitions.iter().filter(|partition| partition.is_on(brokers));
+            left.next().map_or(Ok(()), |it| Err(Error::Incomplete { left: 1 + left.count(), first: it.place.clone() }))
+        })
+    }
+
+    /// Cancels the moves off the brokers and lifts their cordons. Replicas that have moved stay where they are.
+    pub fn undo_drain(&self, brokers: &[BrokerId]) -> Result<(), Error> {
+        let facts = placement(self.cluster)?;
+        check_known(&facts, brokers)?;
+        if let Some(id) = brokers.iter().find(|id| !facts.state(**id).serves()) {
+            return Err(Error::NotRunning(*id));
+        }
+        let mover = self.mover();
+        let mut begun = mover.begun(&facts)?;
+        begun.retain(|one| brokers.iter().any(|id| one.from.contains(id) && !one.to.contains(id)));
+        mover.tidily(|| Ok(mover.cancel(&begun)?))?;
+        for id in brokers {
+            self.cluster.edit(&Owner::Broker(*id), &[Edit::Unset(CORDON)])?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn mover(&self) -> Mover<'_> {
+        Mover::new(self.cluster, self.rate, self.report)
+    }
+
+    fn cordon(&self, facts: &Facts, id: BrokerId) -> Result<(), Error> {
+        if facts.state(id) != State::Open {
+            return Ok(());
+        }
+        let before = items(&settings(self.cluster, Owner::Broker(id))?, CORDON).join(",");
+        let before = if before.is_empty() { before } else { format!(" {CORDON} was {before}.") };
+        match self.cluster.edit(&Owner::Broker(id), &[Edit::Set(CORDON, "*".to_owned())]) {
+            Ok(()) => {
+                self.say(&format!("Broker {id} is cordoned: it gets no new replicas.{before}"));
+                self.cluster.pause(CORDON_LAG)?;
+            }
+            Err(error) if error.code() != Some(ErrorCode::INVALID_CONFIG) => return Err(error.into()),
+            Err(error) if balancing_broker(self.cluster)?.is_some() => return Err(Error::NoCordon(error)),
+            Err(error) => self.say(&format!("Broker {id} is not cordoned, so new topics may still use it: {error}")),
+        }
+        Ok(())
+    }
+
+    fn show_balance(&self, facts: &Facts) -> Vec<Move> {
+        let moves = plan::balance(facts);
+        self.show(&moves);
+        for id in facts.serving().into_iter().filter(|id| facts.state(*id) == State::Cordoned) {
+            self.say(&format!(
+                "Broker {id} gets nothing, because it is cordoned. `ottla drain {id} --undo` lifts that."
+            ));
+        }
+        let is_open = |id: &BrokerId| facts.state(*id) == State::Open;
+        let mut fixed = facts.partitions.iter().filter(|it| !it.is_whole() || !it.replicas.iter().all(is_open));
+        if let Some(first) = fixed.next() {
+            let (count, first) = (counted(1 + fixed.count(), "partition"), &first.place);
+            self.say(&format!("Left out: {count} moving, out of sync or on a cordoned broker, such as {first}."));
+        } else if moves.is_empty() {
+            self.say("The cluster is balanced.");
+        }
+        moves
+    }
+
+    fn show_drain(&self, facts: &Facts, brokers: &[BrokerId], racks: Racks) -> Result<Vec<Move>, Error> {
+        check_known(facts, brokers)?;
+        let moves = plan::drain(facts, brokers, racks)?;
+        self.show(&moves);
+        for partition in facts.partitions.iter().filter(|it| it.leader.is_none() && it.is_on(brokers)) {
+            self.say(&format!("{} cannot move, because it has no leader.", partition.place));
+        }
+        Ok(moves)
+    }
+
+    fn show(&self, moves: &[Move]) {
+        moves.iter().for_each(|one| self.say(&one.to_string()));
+        if moves.is_empty() {
+            self.say("Plan: nothing moves.");
+        } else {
+            self.say(&format!("Plan: move {}, at {}/s for each broker.", summary(moves), bytes(self.rate)));
+        }
+    }
+
+    fn say(&self, line: &str) {
+        (self.report)(line);
+    }
+}
+
+fn check_known(facts: &Facts, brokers: &[BrokerId]) -> Result<(), Error> {
+    let unknown = brokers.iter().find(|id| facts.broker_at(**id).is_none());
+    unknown.map_or(Ok(()), |id| Err(Error::UnknownBroker(*id)))
+}

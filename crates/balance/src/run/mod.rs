@@ -1,0 +1,16 @@
+//! Reads the facts of a cluster and carries plans out.
+
+mod balancer;
+mod inspect;
+mod job;
+mod mover;
+mod observe;
+mod throttles;
+pub(crate) mod ways;
+
+pub use balancer::Balancer;
+pub use inspect::explain;
+pub use job::Job;
+pub use observe::BALANCER_ENABLE;
+#[cfg(test)]
+pub(crate) use observe::measured;

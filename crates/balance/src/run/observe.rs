@@ -1,0 +1,142 @@
+//! Reads the facts of a cluster.
+
+use crate::cluster::{Cluster, Owner};
+use crate::error::Error;
+use crate::facts::{Broker, Facts, Partition, State};
+use ottla_client::admin::{LogDir, Setting};
+use ottla_client::{RequestError, TopicPartition};
+use ottla_wire::ids::BrokerId;
+use std::time::Duration;
+
+/// The broker's setting that turns the continuous balancer on.
+pub const BALANCER_ENABLE: &str = "ottla.balancer.enable";
+pub(super) const CORDON: &str = "cordoned.log.dirs";
+/// A larger size is a broker's mistake. The bound keeps sums of sizes from overflowing.
+const BYTES_MAX: i64 = 1 << 44;
+
+/// Returns brokers and partitions, without sizes.
+pub(super) fn placement(cluster: &dyn Cluster) -> Result<Facts, RequestError> {
+    let mut facts = Facts::default();
+    for broker in cluster.brokers()? {
+        let state = if broker.is_fenced { State::Fenced } else { State::Open };
+        insert(&mut facts, Broker { id: broker.id, rack: broker.rack, state, capacity: None });
+    }
+    let mut moving = cluster.moving()?;
+    for topic in cluster.topics()? {
+        for partition in topic.partitions {
+            let place = TopicPartition::new(&topic.name, partition.partition);
+            let (moving, mut replicas) = (moving.remove(&place), partition.replicas);
+            if let Some(moving) = &moving {
+                replicas = moving.replicas.iter().copied().filter(|id| !moving.removing.contains(id)).collect();
+            }
+            for id in &replicas {
+                insert(&mut facts, Broker { id: *id, rack: None, state: State::Unregistered, capacity: None });
+            }
+            let (isr, leader) = (partition.isr, partition.leader);
+            facts.partitions.push(Partition { place, replicas, isr, leader, moving, bytes: 0, traffic: 0 });
+        }
+    }
+    for broker in facts.brokers.iter_mut().filter(|broker| broker.state == State::Open) {
+        if is_cordoned(cluster, broker.id)? {
+            broker.state = State::Cordoned;
+        }
+    }
+    Ok(facts)
+}
+
+/// Returns the facts with sizes, and with the traffic during `sample`.
+pub(crate) fn measured(cluster: &dyn Cluster, sample: Duration) -> Result<Facts, Error> {
+    let mut facts = placement(cluster)?;
+    weigh(cluster, &mut facts)?;
+    if sample.is_zero() {
+        return Ok(facts);
+    }
+    cluster.pause(sample)?;
+    let mut later = placement(cluster)?;
+    weigh(cluster, &mut later)?;
+    for partition in &mut later.partitions {
+        let before = facts.partition(&partition.place).map_or(partition.bytes, |before| before.bytes);
+        partition.traffic = growth([before, partition.bytes], sample);
+    }
+    Ok(later)
+}
+
+/// Returns bytes a second. A log that retention has shortened meanwhile counts as idle.
+pub(super) fn growth([before, after]: [u64; 2], time: Duration) -> u64 {
+    (after.saturating_sub(before) as f64 / time.as_secs_f64()) as u64
+}
+
+pub(super) fn size(bytes: i64) -> u64 {
+    bytes.clamp(0, BYTES_MAX).unsigned_abs()
+}
+
+/// Returns the text that holds for a setting.
+pub(super) fn value<'a>(settings: &'a [Setting], name: &str) -> Option<&'a str> {
+    let setting = settings.iter().find(|setting| setting.name == name)?;
+    setting.value.as_deref().or_else(|| setting.synonyms.first()?.1.as_deref())
+}
+
+/// Returns the items of a list.
+pub(super) fn items<'a>(settings: &'a [Setting], name: &str) -> Vec<&'a str> {
+    value(settings, name).unwrap_or_default().split(',').map(str::trim).filter(|item| !item.is_empty()).collect()
+}
+
+pub(super) fn settings(cluster: &dyn Cluster, owner: Owner) -> Result<Vec<Setting>, RequestError> {
+    Ok(cluster.settings(&[owner])?.pop().unwrap_or_default())
+}
+
+/// Returns the broker that runs the continuous balancer: of the serving brokers that have it on, the lowest.
+pub(super) fn balancing_broker(cluster: &dyn Cluster) -> Result<Option<BrokerId>, RequestError> {
+    let mut serving: Vec<BrokerId> = cluster.brokers()?.iter().filter(|it| !it.is_fenced).map(|it| it.id).collect();
+    serving.sort_unstable();
+    for id in serving {
+        if value(&settings(cluster, Owner::Broker(id))?, BALANCER_ENABLE) == Some("true") {
+            return Ok(Some(id));
+        }
+    }
+    Ok(None)
+}
+
+fn insert(facts: &mut Facts, broker: Broker) {
+    if let Err(at) = facts.brokers.binary_search_by_key(&broker.id, |other| other.id) {
+        facts.brokers.insert(at, broker);
+    }
+}
+
+fn is_cordoned(cluster: &dyn Cluster, id: BrokerId) -> Result<bool, RequestError> {
+    let settings = settings(cluster, Owner::Broker(id))?;
+    // Kafka before 4.3 stores the setting without knowing it, and hides its value.
+    if settings.iter().any(|setting| setting.name == CORDON && setting.is_sensitive) {
+        return Ok(true);
+    }
+    Ok(match items(&settings, CORDON).as_slice() {
+        [] => false,
+        ["*"] => true,
+        paths => cluster.log_dirs(id)?.iter().all(|dir| paths.iter().any(|path| is_at(dir, path))),
+    })
+}
+
+fn is_at(dir: &LogDir, path: &str) -> bool {
+    dir.path.trim_end_matches('/') == path.trim_end_matches('/')
+}
+
+/// Fills in the sizes of partitions and the room of brokers.
+fn weigh(cluster: &dyn Cluster, facts: &mut Facts) -> Result<(), RequestError> {
+    for at in 0..facts.brokers.len() {
+        if !facts.brokers[at].state.serves() {
+            continue;
+        }
+        let dirs = cluster.log_dirs(facts.brokers[at].id)?;
+        let working = || dirs.iter().filter(|dir| dir.error.is_none());
+        let free: Option<u64> = working().map(|dir| dir.usable_bytes.map(|free| free.clamp(0, 1 << 52) as u64)).sum();
+        let mut held = 0;
+        for replica in working().flat_map(|dir| &dir.replicas) {
+            held += size(replica.bytes);
+            if let Some(part) = facts.partition_at(&replica.place) {
+                facts.partitions[part].bytes = facts.partitions[part].bytes.max(size(replica.bytes));
+            }
+        }
+        facts.brokers[at].capacity = free.map(|free| free + held);
+    }
+    Ok(())
+}

@@ -1,0 +1,31 @@
+//! Numbers and lists as sentences show them.
+
+use ottla_wire::ids::BrokerId;
+
+/// Returns bytes in decimal units: `1.2 GB`.
+pub(crate) fn bytes(count: u64) -> String {
+    let units = [("TB", 1e12), ("GB", 1e9), ("MB", 1e6), ("kB", 1e3)];
+    match units.iter().find(|(_, size)| count as f64 >= *size) {
+        Some((unit, size)) => format!("{:.1} {unit}", count as f64 / size),
+        None => format!("{count} B"),
+    }
+}
+
+/// Returns a time in the largest unit that it has twice.
+pub(crate) fn seconds(count: u64) -> String {
+    match count {
+        0..120 => format!("{} s", count.max(1)),
+        120..7200 => format!("{} min", count / 60),
+        _ => format!("{} h", count / 3600),
+    }
+}
+
+/// Returns `1 replica` or `2 replicas`.
+pub(crate) fn counted(count: usize, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+}
+
+/// Returns `1,2,3`.
+pub(crate) fn ids(brokers: &[BrokerId]) -> String {
+    brokers.iter().map(ToString::to_string).collect::<Vec<_>>().join(",")
+}
