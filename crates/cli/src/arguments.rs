@@ -160,6 +160,12 @@ pub(crate) enum Command {
     StreamsApplicationReset(streams_application_reset::Arguments),
     /// List, describe and delete streams groups, and move their offsets.
     StreamsGroups(streams_groups::Arguments),
+    /// Plan and make moves that even out replicas, disk use, leaders and traffic between brokers.
+    Balance(crate::tools::balance::Arguments),
+    /// Move all leaders and replicas off a broker, so that it can be switched off.
+    Drain(crate::tools::balance::drain::Arguments),
+    /// Say why a partition is under-replicated, offline or moving, and what to do.
+    Explain(crate::tools::balance::explain::Arguments),
     /// Say whether a broker may be stopped while clients go on.
     SafeToStop(safe_to_stop::Arguments),
     /// Say where the time of requests goes, and what to do about it.

@@ -6,9 +6,12 @@ use crate::output;
 use ottla_host::real::{Runtime, stop_signal};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
 
 /// Exit code of a process that a second signal ends at once.
 const INTERRUPTED: i32 = 130;
+/// Longest time for which a wait does not notice a signal.
+const LOOK_AGAIN: Duration = Duration::from_millis(100);
 
 /// Whether the user wants it to end.
 pub(crate) struct Stop {
@@ -52,5 +55,14 @@ impl Stop {
     /// Whether a signal has come, or nobody reads the output any more.
     pub(crate) fn is_asked(&self) -> bool {
         self.asked.load(Ordering::Relaxed)
+    }
+
+    /// Waits for the time, or until the end is asked for. Returns whether it is.
+    pub(crate) fn is_asked_within(&self, time: Duration) -> bool {
+        let since = Instant::now();
+        while !self.is_asked() && since.elapsed() < time {
+            std::thread::sleep(time.saturating_sub(since.elapsed()).min(LOOK_AGAIN));
+        }
+        self.is_asked()
     }
 }

@@ -1,5 +1,6 @@
 //! `ottla` and `ottla server`: a broker in the foreground until a signal stops it.
 
+mod balancer;
 mod banner;
 pub(crate) mod connect;
 pub(crate) mod console;

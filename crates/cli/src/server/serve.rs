@@ -1,5 +1,6 @@
 //! Runs a broker in the foreground: format if asked, start, tell, wait for a signal, stop.
 
+use super::balancer;
 use super::banner::Banner;
 use super::holder::holder;
 use super::registry::Embedded;
@@ -45,6 +46,7 @@ pub(super) fn serve(config: BrokerConfig, start: &Start) -> Result<(), Failure> 
     let host = Host { loggers: start.loggers.clone(), ..runtime.host() };
     let formatted = if start.format_if_empty { storage::format_if_empty(&host, &config)? } else { false };
     let durable = config.durable_acks;
+    let balancer = balancer::configured(&config);
     let served = runtime.block_on(async {
         let signal = stop_signal().during(|| "listen for signals".to_owned())?;
         tokio::pin!(signal);
@@ -71,6 +73,7 @@ pub(super) fn serve(config: BrokerConfig, start: &Start) -> Result<(), Failure> 
         };
         tell(&broker, start, formatted, durable, console.as_ref().map(Console::url));
         systemd::notify(systemd::READY);
+        let balancer = balancer::start(balancer, &broker)?;
         // A broker that lost its metadata must not go on serving: the process ends, and says why.
         let end = async {
             tokio::select! {
@@ -90,6 +93,7 @@ pub(super) fn serve(config: BrokerConfig, start: &Start) -> Result<(), Failure> 
         if let Some(console) = console {
             console.stop().await;
         }
+        balancer.into_iter().for_each(balancer::Running::stop);
         broker.stop().await;
         ended
     });

@@ -1,6 +1,7 @@
 //! Kafka's tools, a file or folder each.
 
 pub(crate) mod acls;
+pub(crate) mod balance;
 pub(crate) mod broker_api_versions;
 pub(crate) mod client_metrics;
 pub(crate) mod cluster;

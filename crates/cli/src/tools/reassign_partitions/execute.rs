@@ -1,12 +1,12 @@
 //! Beginning and cancelling moves.
 
 use super::plan::{Assignment, Directories, Plan, format};
-use super::state::{Moving, replicas};
-use super::throttle::{self, Ways};
-use super::{Arguments, Ended, moves};
+use super::state::replicas;
+use super::{Arguments, Ended, moves, throttle};
 use crate::connection::Trouble;
 use crate::failure::Failure;
 use crate::output;
+use ottla_balance::{Moving, Ways};
 use ottla_client::admin::{Brokers, Reassignments, Replicas};
 use ottla_client::{Admin, RequestError, TopicPartition, Wait};
 use ottla_wire::error::ErrorCode;

@@ -2,6 +2,7 @@
 
 use crate::failure::Failure;
 use crate::tools::partition_file;
+pub(super) use ottla_balance::Assignment;
 use ottla_client::TopicPartition;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -9,9 +10,6 @@ use std::fmt;
 
 /// The name of "whichever log directory".
 const ANY: &str = "any";
-
-/// The brokers of each partition's replicas.
-pub(super) type Assignment = BTreeMap<TopicPartition, Vec<i32>>;
 
 /// One replica; sorted by broker first.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]

@@ -7,10 +7,7 @@ use ottla_client::admin::{Reassignment, Reassignments};
 use ottla_client::{Admin, RequestError, Topic, TopicPartition, Wait};
 use ottla_wire::error::ErrorCode;
 use ottla_wire::ids::BrokerId;
-use std::collections::{BTreeMap, BTreeSet};
-
-/// The partitions that are moving.
-pub(super) type Moving = BTreeMap<TopicPartition, Reassignment>;
+use std::collections::BTreeSet;
 
 /// The replicas of every partition of these topics; a topic that does not exist has none.
 pub(super) fn replicas(admin: &Admin, topics: &BTreeSet<&str>) -> Result<Assignment, RequestError> {
@@ -29,7 +26,7 @@ pub(super) fn replicas(admin: &Admin, topics: &BTreeSet<&str>) -> Result<Assignm
 }
 
 /// The numbers of brokers.
-pub(super) fn numbers(brokers: &[BrokerId]) -> impl Iterator<Item = i32> {
+fn numbers(brokers: &[BrokerId]) -> impl Iterator<Item = i32> {
     brokers.iter().map(|broker| broker.0)
 }
 

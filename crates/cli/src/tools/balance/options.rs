@@ -1,0 +1,51 @@
+//! The options that `balance`, `drain` and `explain` share.
+
+use crate::connection;
+use crate::failure::Failure;
+use crate::records::Stop;
+use ottla_balance::{Error, Job, Remote};
+use ottla_client::Admin;
+use std::io::Write;
+use std::time::Duration;
+
+#[derive(clap::Args, Debug)]
+pub(super) struct Brokers {
+    /// Brokers to connect to, `host:port,…`.
+    #[arg(long, default_value = "localhost:9092")]
+    bootstrap_server: String,
+    /// Properties of the connection.
+    #[arg(long)]
+    command_config: Option<String>,
+}
+
+#[derive(clap::Args, Debug)]
+pub(super) struct Pace {
+    /// Bytes a second that each broker sends, and receives, for the moves.
+    #[arg(long, default_value_t = 52_428_800, value_parser = clap::value_parser!(u64).range(1..))]
+    throttle: u64,
+    /// How long traffic is measured before the plan; 0 leaves it out of account.
+    #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u64).range(..=3600))]
+    sample_seconds: u64,
+    #[command(flatten)]
+    brokers: Brokers,
+}
+
+impl Brokers {
+    /// Connects and runs `work`. Ctrl-C ends its next pause.
+    pub(super) fn run(&self, work: &dyn Fn(&Remote<'_>) -> Result<(), Error>) -> Result<(), Failure> {
+        let admin = connection::admin(&self.bootstrap_server, self.command_config.as_deref())?;
+        let stop = Stop::listen()?;
+        let remote = Remote { admin, is_stopped_within: &|time| stop.is_asked_within(time) };
+        work(&remote).map_err(|error| Failure::new(error.to_string()))
+    }
+}
+
+impl Pace {
+    /// Like [`Brokers::run`], for a command that moves replicas.
+    pub(super) fn run(&self, work: &dyn Fn(&Job<'_>, &Admin) -> Result<(), Error>) -> Result<(), Failure> {
+        // A closed output must not end the process on the spot. It stops the command, which then lifts its throttles.
+        let report = |line: &str| drop(writeln!(std::io::stdout(), "{line}"));
+        let (rate, sample) = (self.throttle, Duration::from_secs(self.sample_seconds));
+        self.brokers.run(&|cluster| work(&Job { cluster, rate, sample, report: &report }, &cluster.admin))
+    }
+}
