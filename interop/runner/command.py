@@ -13,6 +13,7 @@ from . import (answers, cache, client, clients, cluster, compaction, connect, co
                members, monitoring, promises, registry, registry_figures, security, share, streams, streams_groups, streams_judge,
                streams_random, tools, transactions, typed)
 from .bench import bench
+from .growing import run as growing
 from .servers import Node
 from .tally import Tally
 
@@ -158,6 +159,7 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "monitoring": monitoring.run,
     "kill9": _kill9_lane,
     "cluster": cluster.run,
+    "growing": growing,
     "mixed": _mixed_lane,
 }
 
