@@ -7,9 +7,12 @@
 
 mod access;
 mod cluster;
+mod display;
 mod login;
 mod pages;
 mod parts;
+mod rest;
+mod search;
 mod server;
 mod services;
 mod settings;
@@ -17,5 +20,6 @@ pub mod timings;
 mod visit;
 
 pub use login::{Logins, ScramUsers, StoredUsers};
+pub use rest::{RestConfig, RestProxy};
 pub use server::Console;
 pub use settings::{ConsoleConfig, ConsoleError};

@@ -3,5 +3,6 @@
 
 mod change;
 mod frame;
+mod rest;
 mod see;
 mod site;

@@ -1,0 +1,67 @@
+//! A schema that is ready to write and read the payload behind a schema id.
+
+use super::budget::Budget;
+use super::{avro_read, avro_write, json_schema, protobuf_read, protobuf_write};
+use ottla_registry::client::write_message_path;
+use ottla_registry::schema::avro::AvroSchema;
+use ottla_registry::schema::json::JsonSchema;
+use ottla_registry::schema::{Format, InvalidSchema, Schema};
+use prost_reflect::FileDescriptor;
+use prost_reflect::prost::Message;
+use serde_json::Value;
+
+/// A parsed schema. That of Protobuf is compiled.
+pub(crate) enum Codec {
+    Avro(AvroSchema),
+    Json(JsonSchema),
+    Protobuf(FileDescriptor),
+}
+
+impl Codec {
+    pub(crate) fn new(schema: Schema) -> Result<Codec, InvalidSchema> {
+        Ok(match schema {
+            Schema::Avro(schema) => Codec::Avro(schema),
+            Schema::Json(schema) => Codec::Json(schema),
+            Schema::Protobuf(schema) => Codec::Protobuf(schema.descriptor()?),
+        })
+    }
+
+    pub(crate) fn format(&self) -> Format {
+        match self {
+            Codec::Avro(_) => Format::Avro,
+            Codec::Json(_) => Format::Json,
+            Codec::Protobuf(_) => Format::Protobuf,
+        }
+    }
+
+    /// Returns the name that subjects by record name use.
+    pub(crate) fn record_name(&self) -> Option<String> {
+        match self {
+            Codec::Avro(schema) => schema[schema.root()].name.as_ref().map(ToString::to_string),
+            Codec::Json(schema) => schema.root().json["title"].as_str().map(str::to_owned),
+            Codec::Protobuf(file) => file.messages().next().map(|message| message.full_name().to_owned()),
+        }
+    }
+
+    /// Appends the payload for `value`. Protobuf writes the first message of its file.
+    pub(crate) fn write(&self, value: &Value, out: &mut Vec<u8>) -> Result<(), String> {
+        match self {
+            Codec::Avro(schema) => avro_write::write(schema, value, out),
+            Codec::Json(schema) => json_schema::validate(schema, value).map(|()| out.extend(value.to_string().bytes())),
+            Codec::Protobuf(file) => {
+                let of = file.messages().next().ok_or("the schema has no message")?;
+                write_message_path(&of, out);
+                let message = protobuf_write::message(&of, value, &mut Budget::default())?;
+                message.encode(out).map_err(|error| error.to_string())
+            }
+        }
+    }
+
+    pub(crate) fn read(&self, payload: &[u8]) -> Result<Value, String> {
+        match self {
+            Codec::Avro(schema) => avro_read::read(schema, payload),
+            Codec::Json(_) => serde_json::from_slice(payload).map_err(|error| error.to_string()),
+            Codec::Protobuf(file) => protobuf_read::read(file, payload),
+        }
+    }
+}

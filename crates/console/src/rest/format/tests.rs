@@ -1,0 +1,94 @@
+use super::Codec;
+use ottla_registry::schema::{Format, Schema};
+use proptest::prelude::{any, proptest};
+use serde_json::Value;
+
+const AVRO: &str = r#"{"type":"record","name":"a.R","fields":[{"name":"n","type":"long"},
+    {"name":"u","type":["null","string","R"],"default":null},{"name":"b","type":"bytes","default":""},
+    {"name":"m","type":{"type":"map","values":{"type":"array","items":["null","float"]}},"default":{}}]}"#;
+const PROTOBUF: &str = r#"syntax = "proto3"; import "google/protobuf/timestamp.proto"; import "google/protobuf/struct.proto";
+    import "google/protobuf/duration.proto"; import "google/protobuf/wrappers.proto";
+    message M { int64 big_id = 1; enum E { A = 0; B = 1; } E e = 2; map<int32, bytes> m = 3; oneof o { string s = 4; M inner = 5; }
+    google.protobuf.Timestamp at = 6; google.protobuf.Struct free = 7; google.protobuf.Duration took = 8; google.protobuf.BoolValue ok = 9; }"#;
+
+fn codec(format: Format, text: &str) -> Codec {
+    Codec::new(Schema::parse(format, text, &[]).unwrap()).unwrap()
+}
+
+fn written(codec: &Codec, json: &str) -> Result<Vec<u8>, String> {
+    let mut bytes = Vec::new();
+    codec.write(&serde_json::from_str::<Value>(json).unwrap(), &mut bytes).map(|()| bytes)
+}
+
+fn round_trip(codec: &Codec, json: &str) -> String {
+    codec.read(&written(codec, json).unwrap()).unwrap().to_string()
+}
+
+#[test]
+fn avro_has_the_bytes_of_its_specification_and_names_the_branches_of_unions() {
+    let avro = codec(Format::Avro, AVRO);
+    assert_eq!(written(&avro, r#"{"n":-65,"u":{"string":"a"},"b":"ÿ"}"#).unwrap(), [0x81, 1, 2, 2, b'a', 2, 0xff, 0]);
+    let nested =
+        r#"{"n":1,"u":{"a.R":{"n":2,"u":null,"b":"","m":{}}},"b":"","m":{"k":[null,{"float":0.1},{"float":"NaN"}]}}"#;
+    assert_eq!(round_trip(&avro, nested), nested);
+    assert!(written(&avro, r#"{"n":1,"u":"a"}"#).unwrap_err().starts_with("u: Expected a union"));
+    assert_eq!(written(&avro, r#"{"n":1.5}"#).unwrap_err(), "n: Expected long. Got 1.5");
+}
+
+#[test]
+fn endless_and_huge_values_are_refused() {
+    let endless = codec(Format::Avro, r#"{"type":"record","name":"R","fields":[{"name":"r","type":"R"}]}"#);
+    assert!(endless.read(&[]).unwrap_err().contains("nested"));
+    let nulls = codec(Format::Avro, r#"{"type":"array","items":"null"}"#);
+    assert!(nulls.read(&[0xfe, 0xff, 0xff, 0xff, 0x7f]).unwrap_err().contains("too many"));
+    assert!(written(&codec(Format::Json, r##"{"not":{"$ref":"#"}}"##), "1").unwrap_err().contains("nested"));
+}
+
+#[test]
+fn protobuf_follows_its_json_mapping() {
+    let protobuf = codec(Format::Protobuf, PROTOBUF);
+    assert_eq!(written(&protobuf, r#"{"big_id":150,"e":"B"}"#).unwrap(), [0, 8, 0x96, 1, 16, 1]);
+    assert_eq!(round_trip(&protobuf, "{}"), r#"{"bigId":"0","e":"A","m":{}}"#);
+    let all = r#"{"bigId":"-9007199254740993","e":"B","m":{"1":"AA=="},"s":"","at":"1969-12-31T23:59:59.250Z","free":{"a":[null,1.5,{"b":"c"}]},"took":"-0.000001s","ok":false}"#;
+    assert_eq!(round_trip(&protobuf, all), all);
+    for wrong in [r#"{"x":1}"#, r#"{"s":"","inner":{}}"#, r#"{"bigId":1.5}"#, r#"{"at":"today"}"#, r#"{"e":"C"}"#] {
+        assert!(written(&protobuf, wrong).is_err(), "{wrong}");
+    }
+}
+
+/// Each line has a schema, a value that fits, and one that does not.
+const JSON_CASES: &str = r##"{"type":["integer","null"]} 1.0 1.5
+    {"enum":[1,"a"]} 1.0 "b"
+    {"minimum":1,"exclusiveMinimum":true} 2 1
+    {"exclusiveMaximum":3,"multipleOf":0.1} 0.3 0.35
+    {"maxLength":1,"pattern":"^ä"} "ä" "a"
+    {"items":[{"const":1}],"additionalItems":false} [1] [1,2]
+    {"uniqueItems":true,"minItems":2} [1,2] [{"a":1,"b":2},{"b":2,"a":1}]
+    {"contains":{"type":"string"}} [1,"a"] [1]
+    {"required":["a"],"properties":{"a":{"$ref":"#/definitions/n"}},"definitions":{"n":{"type":"number"}}} {"a":1} {"a":"1"}
+    {"patternProperties":{"^x":true},"additionalProperties":false} {"x1":1} {"y":1}
+    {"dependencies":{"a":["b"],"c":{"required":["d"]}}} {"a":1,"b":1} {"c":1}
+    {"propertyNames":{"maxLength":1}} {"a":1} {"ab":1}
+    {"oneOf":[{"minimum":1},{"maximum":3}]} 4 2
+    {"if":{"type":"string"},"then":{"minLength":1},"else":{"not":{"const":0}}} "a" 0"##;
+
+#[test]
+fn json_schema_admits_only_what_fits() {
+    for line in JSON_CASES.lines() {
+        let [schema, good, bad] = line.split_whitespace().collect::<Vec<_>>()[..] else { panic!("{line}") };
+        let schema = codec(Format::Json, schema);
+        assert_eq!([good, bad].map(|value| written(&schema, value).is_ok()), [true, false], "{line}");
+    }
+}
+
+#[test]
+fn any_bytes_give_a_value_that_can_be_written_again_or_an_error() {
+    let avro = codec(Format::Avro, AVRO);
+    let protobuf = codec(Format::Protobuf, PROTOBUF);
+    proptest!(|(bytes in proptest::collection::vec(0..20_u8, 0..24), flip in any::<u8>())| {
+        if let Ok(value) = avro.read(&bytes) {
+            assert_eq!(round_trip(&avro, &value.to_string()), value.to_string());
+        }
+        drop(protobuf.read(&[&[0, flip], &bytes[..]].concat()));
+    });
+}

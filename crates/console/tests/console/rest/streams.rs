@@ -1,0 +1,166 @@
+//! What a script of whole requests cannot show: streams in both directions, faults of the broker, and `Host`.
+
+use super::proxy::{Proxy, WAIT_MAX};
+use ottla_client::admin::Records;
+use ottla_client::{At, Offsets, Topic, TopicPartition};
+use ottla_testing::ApiKey;
+use ottla_wire::ErrorCode;
+use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
+use tokio::net::TcpStream;
+
+const BINARY: &[(&str, &str)] = &[("Content-Type", "application/vnd.kafka.binary.v2+json")];
+
+/// A connection on which a request is written by hand.
+struct Wire(BufReader<TcpStream>);
+
+impl Wire {
+    async fn open(proxy: &Proxy, method: &str, path: &str, headers: &str) -> Wire {
+        let socket =
+            TcpStream::connect(proxy.proxy.url().trim_start_matches("http://")).await.expect("the proxy listens");
+        let mut wire = Wire(BufReader::new(socket));
+        wire.send(&format!("{method} {} HTTP/1.1\r\n{headers}\r\n\r\n", proxy.path(path))).await;
+        wire
+    }
+
+    async fn follow(proxy: &Proxy, query: &str, id: &str) -> Wire {
+        Wire::open(
+            proxy,
+            "GET",
+            &format!("~/topics/t/records?{query}"),
+            &format!("Accept: text/event-stream\r\nLast-Event-ID: {id}"),
+        )
+        .await
+    }
+
+    async fn send(&mut self, text: &str) {
+        self.0.write_all(text.as_bytes()).await.expect("the connection is open");
+    }
+
+    async fn chunk(&mut self, text: &str) {
+        self.send(&format!("{:x}\r\n{text}\r\n", text.len())).await;
+    }
+
+    /// Returns the rest of the next line that begins with `start`.
+    async fn line(&mut self, start: &str) -> String {
+        let mut lines = (&mut self.0).lines();
+        let found = async {
+            loop {
+                let line = lines.next_line().await.expect("it is text").expect("the line comes before the end");
+                if let Some(rest) = line.strip_prefix(start) {
+                    return rest.to_owned();
+                }
+            }
+        };
+        tokio::time::timeout(WAIT_MAX, found).await.expect("the line comes in time")
+    }
+}
+
+async fn with_topic(settings: &[(&str, &str)]) -> Proxy {
+    let proxy = Proxy::start(&[], settings).await;
+    proxy.client.admin().create(Topic::named("t").partitions(2)).await.expect("the topic is new");
+    proxy
+}
+
+fn record(partition: i32, text: &str) -> String {
+    format!(r#"{{"partition_id":{partition},"value":{{"type":"STRING","data":"{text}"}}}}"#)
+}
+
+async fn write(proxy: &Proxy, records: &[(i32, &str)]) {
+    let body: String = records.iter().map(|(partition, text)| record(*partition, text)).collect();
+    let got = proxy.call("POST ~/topics/t/records", &[], &body).await;
+    assert_eq!(got.text.matches(r#""error_code":200"#).count(), records.len(), "{got:?}");
+}
+
+#[tokio::test]
+async fn results_keep_their_order_and_follow_the_acknowledgements() {
+    let proxy = with_topic(&[]).await;
+    let mut wire = Wire::open(&proxy, "POST", "~/topics/t/records", "Transfer-Encoding: chunked").await;
+    wire.chunk(&record(0, "a")).await;
+    assert!(wire.line("{").await.contains(r#""partition_id":0,"offset":0"#));
+    // The record for partition 0 needs three more tries, while the one behind it is written at once.
+    proxy.broker.answer_for(("t", 0), ApiKey::Produce, ErrorCode::NOT_ENOUGH_REPLICAS).times(3);
+    wire.chunk(&(record(0, "b") + &record(1, "c"))).await;
+    assert!(wire.line("{").await.contains(r#""partition_id":0,"offset":1"#));
+    assert!(wire.line("{").await.contains(r#""partition_id":1,"offset":0"#));
+    proxy.broker.answer(ApiKey::Produce, ErrorCode::POLICY_VIOLATION);
+    wire.chunk(&record(0, "d")).await;
+    assert!(wire.line("{").await.starts_with(r#""error_code":40002"#));
+}
+
+#[tokio::test]
+async fn record_without_an_acknowledgement_is_not_reported_as_written() {
+    let proxy = with_topic(&[("producer.delivery.timeout.ms", "600"), ("producer.request.timeout.ms", "500")]).await;
+    proxy.broker.lose_answer(ApiKey::Produce).always();
+    assert!(
+        proxy.call("POST ~/topics/t/records", &[], &record(0, "a")).await.text.starts_with(r#"{"error_code":50003"#)
+    );
+    let got = proxy.call("POST /topics/t", BINARY, r#"{"records":[{"value":"YQ=="}]}"#).await;
+    assert!(got.text.contains(r#""offset":null,"error_code":50003"#), "{got:?}");
+}
+
+#[tokio::test]
+async fn stream_continues_behind_its_last_event_also_in_a_new_partition() {
+    let proxy = with_topic(&[]).await;
+    write(&proxy, &[(0, "old")]).await;
+    let before_any = Wire::follow(&proxy, "filter=hit", "").await.line("id: ").await;
+    assert!(before_any.ends_with(":1.0"), "{before_any}");
+    write(&proxy, &[(0, "miss"), (0, "hit 1"), (0, "hit 2")]).await;
+    let mut wire = Wire::follow(&proxy, "filter=hit", &before_any).await;
+    let (_, after_first) = (wire.line("id: ").await, wire.line("id: ").await);
+    assert!(wire.line("data: {\"p").await.contains("hit 1"));
+    let mut wire = Wire::follow(&proxy, "filter=hit", &after_first).await;
+    assert!(wire.line("data: {\"p").await.contains("hit 2"));
+    proxy.client.admin().alter(Topic::named("t").partitions(3)).await.unwrap();
+    write(&proxy, &[(2, "hit 3")]).await;
+    let mut wire = Wire::follow(&proxy, "filter=3", &after_first).await;
+    assert!(wire.line("data: {\"p").await.contains("hit 3"));
+}
+
+#[tokio::test]
+async fn stream_does_not_continue_where_records_are_gone() {
+    let proxy = with_topic(&[]).await;
+    let (admin, id) = (proxy.client.admin(), Wire::follow(&proxy, "", "").await.line("id: ").await);
+    write(&proxy, &[(0, "a")]).await;
+    admin.delete(Records::before(TopicPartition::new("t", 0), 1)).await.unwrap();
+    assert_eq!(Wire::follow(&proxy, "", &id).await.line("HTTP/1.1 ").await, "410 Gone");
+    admin.delete(Topic::named("t")).await.unwrap();
+    admin.create(Topic::named("t").partitions(2)).await.unwrap();
+    assert_eq!(Wire::follow(&proxy, "", &id).await.line("HTTP/1.1 ").await, "410 Gone");
+}
+
+#[tokio::test]
+async fn stop_commits_nothing_of_a_read_that_it_cuts_off() {
+    let proxy = with_topic(&[]).await;
+    write(&proxy, &[(0, "a"), (0, "b")]).await;
+    let admin = proxy.client.admin();
+    admin.alter(Offsets::of("g").topic("t", At::Offset(0))).await.unwrap();
+    proxy.call("POST /consumers/g", &[], r#"{"name":"i","consumer.request.timeout.ms":60000}"#).await;
+    proxy
+        .call("POST /consumers/g/instances/i/assignments", &[], r#"{"partitions":[{"topic":"t","partition":0}]}"#)
+        .await;
+    assert!(
+        proxy.call("GET /consumers/g/instances/i/records?max_bytes=1", &[], "").await.text.ends_with(r#""offset":0}]"#)
+    );
+    // This read takes "b" and waits for more. It has begun once another request waits for its turn.
+    let _reading = Wire::open(&proxy, "GET", "/consumers/g/instances/i/records", "Accept: */*").await;
+    let turn = std::time::Duration::from_millis(500);
+    while proxy.host.within(turn, proxy.call("GET /consumers/g/instances/i/assignments", &[], "")).await.is_some() {}
+    proxy.proxy.stop().await;
+    assert_eq!(admin.describe(Offsets::of("g")).await.unwrap()[&TopicPartition::new("t", 0)].offset, 1);
+}
+
+#[tokio::test]
+async fn limits_and_a_foreign_host_are_refused() {
+    let proxy = with_topic(&[("ottla.connections.max", "2")]).await;
+    assert_eq!(proxy.call("POST /topics/t", BINARY, &" ".repeat((16 << 20) + 1)).await.status, 413);
+    let mut held = Vec::new();
+    let refused = loop {
+        let mut wire = Wire::open(&proxy, "GET", "/topics", "Host: shop.example").await;
+        match wire.line("HTTP/1.1 ").await.as_str() {
+            "403 Forbidden" => held.push(wire),
+            status => break (status.to_owned(), wire.line("retry-after: ").await),
+        }
+    };
+    assert!((1..=2).contains(&held.len()));
+    assert_eq!(refused, ("503 Service Unavailable".to_owned(), "1".to_owned()));
+}
