@@ -90,6 +90,8 @@ pub(crate) enum Command {
     Start(QuickStart),
     /// Start a broker or controller from a Kafka server.properties.
     Server(ServerArguments),
+    /// Start a node in a container, with settings from KAFKA_* variables.
+    Container(crate::container::Arguments),
     /// Stop the brokers that this user runs on this machine.
     ServerStop(StopArguments),
     /// Make certificates, an administrator and a server.properties for a start with encryption, logins and rights.

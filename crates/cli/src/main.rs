@@ -3,6 +3,7 @@
 mod arguments;
 mod configuration;
 mod connection;
+mod container;
 mod failure;
 mod output;
 mod properties;
@@ -46,6 +47,7 @@ fn run(arguments: Arguments) -> Result<(), Failure> {
         None => server::quick_start(&arguments.quick),
         Some(Command::Start(start)) => server::quick_start(&start),
         Some(Command::Server(server)) => server::from_file(&server),
+        Some(Command::Container(arguments)) => container::run(&arguments),
         Some(Command::ServerStop(stop)) => server::stop(&stop, started),
         Some(Command::Secure(secure)) => tools::secure::run(&secure),
         Some(Command::ConnectDistributed(arguments)) => server::connect::distributed(&arguments),
@@ -104,6 +106,7 @@ fn started(line: Vec<OsString>) -> Option<Started> {
         None => quickly(arguments.quick),
         Some(Command::Start(quick)) => quickly(quick),
         Some(Command::Server(server)) => Some(Started::FromFile(server)),
+        Some(Command::Container(step)) => step.server().map(Started::FromFile),
         Some(_) => None,
     }
 }

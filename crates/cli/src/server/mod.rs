@@ -14,11 +14,12 @@ mod serve;
 mod stop;
 mod systemd;
 
+pub(crate) use logging::LogFormat;
+pub(crate) use serve::OnReady;
 pub(crate) use stop::{StopArguments, stop};
 
 use crate::configuration;
 use crate::failure::{Failure, While};
-use logging::LogFormat;
 use rustix::process::{Pid, Signal, getppid, set_parent_process_death_signal};
 use std::path::{Path, PathBuf};
 use std::time::Instant;
@@ -47,7 +48,7 @@ pub(crate) struct QuickStart {
 }
 
 /// Start a broker or controller from a Kafka server.properties.
-#[derive(clap::Args, Debug)]
+#[derive(clap::Args, Debug, Default)]
 pub(crate) struct ServerArguments {
     /// The properties file.
     #[arg(long, short)]
@@ -74,6 +75,11 @@ pub(crate) struct ServerArguments {
 }
 
 impl ServerArguments {
+    /// Returns the arguments of a start from this file alone.
+    pub(crate) fn of_file(file: &Path, log_format: LogFormat) -> ServerArguments {
+        ServerArguments { config: Some(file.to_owned()), log_format, ..ServerArguments::default() }
+    }
+
     fn file(&self) -> Result<&Path, Failure> {
         let file = self.config.as_ref().or(self.file.as_ref());
         file.map(PathBuf::as_path).ok_or_else(|| Failure::new("--config names the properties file"))
@@ -99,11 +105,21 @@ pub(crate) fn quick_start(arguments: &QuickStart) -> Result<(), Failure> {
     let console = console::take(&mut settings)?;
     let (config, registry) = registry::split(settings)?;
     let data = Some(arguments.data.clone());
-    serve::serve(config, &serve::Start { since, loggers, format_if_empty: true, data, registry, console })
+    let start = serve::Start { since, loggers, format_if_empty: true, data, registry, console, on_ready: None };
+    serve::serve(config, &start)
 }
 
 /// Runs a broker as its file says.
 pub(crate) fn from_file(arguments: &ServerArguments) -> Result<(), Failure> {
+    from_file_with(arguments, "info", None)
+}
+
+/// Like [`from_file`], with log levels in the syntax of `OTTLA_LOG`.
+pub(crate) fn from_file_with(
+    arguments: &ServerArguments,
+    levels: &str,
+    on_ready: Option<OnReady>,
+) -> Result<(), Failure> {
     let since = Instant::now();
     if let Some(parent) = arguments.parent {
         stop_with(parent)?;
@@ -114,10 +130,18 @@ pub(crate) fn from_file(arguments: &ServerArguments) -> Result<(), Failure> {
     if arguments.daemon {
         return daemon::start(arguments);
     }
-    let loggers = logging::start(arguments.log_format, "info");
+    let loggers = logging::start(arguments.log_format, levels);
     serve::serve(
         config,
-        &serve::Start { since, loggers, format_if_empty: arguments.format_if_empty, data: None, registry, console },
+        &serve::Start {
+            since,
+            loggers,
+            format_if_empty: arguments.format_if_empty,
+            data: None,
+            registry,
+            console,
+            on_ready,
+        },
     )
 }
 

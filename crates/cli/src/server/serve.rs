@@ -12,6 +12,7 @@ use ottla_console::Console;
 use ottla_host::real::{ProcessMetrics, Runtime, raise_file_limit, stop_signal};
 use ottla_host::{Host, Loggers};
 use ottla_metadata::settings::BrokerConfig;
+use ottla_wire::ids::BrokerId;
 use std::io::Write;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -19,6 +20,9 @@ use std::time::{Duration, Instant};
 
 /// How long tasks may take to end after the broker has stopped.
 const LAST_TASKS: Duration = Duration::from_millis(500);
+
+/// Is called once, when the node with this id serves. It must not block.
+pub(crate) type OnReady = Box<dyn Fn(&Broker, BrokerId)>;
 
 /// How a broker is started.
 pub(super) struct Start {
@@ -34,6 +38,8 @@ pub(super) struct Start {
     pub(super) registry: Option<Embedded>,
     /// The console that runs in this process.
     pub(super) console: Option<super::console::Embedded>,
+    /// Reports the start to the user of a container.
+    pub(super) on_ready: Option<OnReady>,
 }
 
 /// Serves until SIGTERM or Ctrl-C.
@@ -45,8 +51,8 @@ pub(super) fn serve(config: BrokerConfig, start: &Start) -> Result<(), Failure> 
     let runtime = Runtime::start(0).during(|| "start threads".to_owned())?;
     let host = Host { loggers: start.loggers.clone(), ..runtime.host() };
     let formatted = if start.format_if_empty { storage::format_if_empty(&host, &config)? } else { false };
-    let durable = config.durable_acks;
     let balancer = balancer::configured(&config);
+    let (id, durable) = (config.node_id, config.durable_acks);
     let served = runtime.block_on(async {
         let signal = stop_signal().during(|| "listen for signals".to_owned())?;
         tokio::pin!(signal);
@@ -74,6 +80,7 @@ pub(super) fn serve(config: BrokerConfig, start: &Start) -> Result<(), Failure> 
         tell(&broker, start, formatted, durable, console.as_ref().map(Console::url));
         systemd::notify(systemd::READY);
         let balancer = balancer::start(balancer, &broker)?;
+        start.on_ready.iter().for_each(|report| report(&broker, id));
         // A broker that lost its metadata must not go on serving: the process ends, and says why.
         let end = async {
             tokio::select! {

@@ -1,0 +1,125 @@
+//! `ottla container`: the start of a node in the container image, by the conventions of Kafka's images.
+
+mod apache;
+mod bitnami;
+mod disk;
+mod format;
+mod levels;
+mod ready;
+mod settings;
+mod single;
+mod sources;
+mod topics;
+mod variables;
+
+use crate::failure::Failure;
+use crate::output;
+use crate::server::{self, LogFormat, OnReady, ServerArguments};
+use disk::Disk;
+use sources::{Image, Sources};
+use std::path::{Path, PathBuf};
+use variables::Variables;
+
+const DEFAULT_DIR: &str = "/etc/kafka/docker";
+const MOUNTED_DIR: &str = "/mnt/shared/config";
+const FINAL_FILE: &str = "/opt/kafka/config/server.properties";
+const CONFLUENT_FILE: &str = "/etc/kafka/kafka.properties";
+const FILE_NAME: &str = "server.properties";
+
+/// Start a node in a container, with settings from KAFKA_* variables.
+#[derive(clap::Args, Debug)]
+pub(crate) struct Arguments {
+    #[command(subcommand)]
+    step: Step,
+    /// How log lines look.
+    #[arg(long, value_enum, default_value_t, global = true)]
+    log_format: LogFormat,
+}
+
+#[derive(clap::Subcommand, Debug)]
+enum Step {
+    /// Write /opt/kafka/config/server.properties, format new log directories, and serve.
+    Run,
+    /// Write server.properties and format new log directories, as `kafka.Kafka setup` does.
+    Setup {
+        /// Directory of the server.properties that applies if there are no other settings.
+        #[arg(long, short = 'D')]
+        default_configs_dir: PathBuf,
+        /// Directory in which the user may have mounted a server.properties.
+        #[arg(long, short = 'M')]
+        mounted_configs_dir: PathBuf,
+        /// Directory to which server.properties is written.
+        #[arg(long, short = 'F')]
+        final_configs_dir: PathBuf,
+    },
+    /// Serve, as `kafka.Kafka start` does.
+    Start {
+        /// The properties file.
+        #[arg(long, short = 'C')]
+        config: PathBuf,
+    },
+    /// Write /etc/kafka/kafka.properties, as Confluent's script `configure` does.
+    Configure,
+    /// Format new log directories and serve from /etc/kafka/kafka.properties, as Confluent's script `launch` does.
+    Launch,
+}
+
+impl Arguments {
+    /// Returns how the step runs a node, or None if it runs none.
+    pub(crate) fn server(&self) -> Option<ServerArguments> {
+        let file = match &self.step {
+            Step::Run => Path::new(FINAL_FILE),
+            Step::Start { config } => config,
+            Step::Launch => Path::new(CONFLUENT_FILE),
+            Step::Setup { .. } | Step::Configure => return None,
+        };
+        Some(ServerArguments::of_file(file, self.log_format))
+    }
+}
+
+/// Runs one step.
+pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
+    let variables = Variables::of_process();
+    let topics = topics::wanted(&variables)?;
+    let sources = |defaults: &Path, mounted: &Path| Sources {
+        variables: &variables,
+        files: &Disk,
+        default_file: defaults.join(FILE_NAME),
+        mounted_file: mounted.join(FILE_NAME),
+    };
+    let usual = sources(DEFAULT_DIR.as_ref(), MOUNTED_DIR.as_ref());
+    match &arguments.step {
+        Step::Run => set_up(&usual, FINAL_FILE.as_ref())?,
+        Step::Setup { default_configs_dir, mounted_configs_dir, final_configs_dir } => {
+            set_up(&sources(default_configs_dir, mounted_configs_dir), &final_configs_dir.join(FILE_NAME))?;
+        }
+        Step::Configure => configure(&usual, Image::Confluent, CONFLUENT_FILE.as_ref())?,
+        Step::Launch => format::if_new(&usual, Image::Confluent, CONFLUENT_FILE.as_ref())?,
+        Step::Start { .. } => {}
+    }
+    let Some(server) = arguments.server() else { return Ok(()) };
+    let (levels, warnings) = levels::directives(&variables);
+    warn(&warnings);
+    let expects_zookeeper = single::expects_zookeeper(&variables);
+    let announce: OnReady = Box::new(move |node, id| ready::announce(node, id, &topics, expects_zookeeper));
+    server::from_file_with(&server, &levels, Some(announce))
+}
+
+fn set_up(sources: &Sources<'_>, file: &Path) -> Result<(), Failure> {
+    let image = sources.image();
+    configure(sources, image, file)?;
+    format::if_new(sources, image, file)
+}
+
+fn configure(sources: &Sources<'_>, image: Image, file: &Path) -> Result<(), Failure> {
+    let plan = settings::plan(sources, image)?;
+    warn(&plan.warnings);
+    disk::write(file, &settings::text(&plan.settings))
+}
+
+/// Prints warnings before the log has started.
+fn warn(warnings: &[String]) {
+    for warning in warnings {
+        output::note(format_args!("WARN {warning}"));
+    }
+}

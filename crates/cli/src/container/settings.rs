@@ -1,0 +1,88 @@
+//! Turns the variables and the mounted files of a container into the settings of its node.
+
+use super::sources::{Files, Image, Sources};
+use super::variables::Settings;
+use super::{apache, bitnami, single};
+use crate::failure::Failure;
+use std::path::Path;
+
+/// The volume of the image.
+const VOLUME: &str = "/var/lib/kafka/data";
+const BITNAMI_VOLUME: &str = "/bitnami/kafka/data";
+/// Where Apache's image keeps data: without any settings, and with settings that name no directory.
+const APACHE_DIRS: [&str; 2] = ["/tmp/kraft-combined-logs", "/tmp/kafka-logs"];
+
+/// The settings of a node, and what its operator should know about them.
+#[derive(Debug)]
+pub(super) struct Plan {
+    pub(super) settings: Settings,
+    pub(super) warnings: Vec<String>,
+}
+
+/// Returns the settings by the rules of an image.
+pub(super) fn plan(sources: &Sources<'_>, image: Image) -> Result<Plan, Failure> {
+    let mut settings = match image {
+        Image::Apache | Image::Confluent => apache::settings(sources)?,
+        Image::Bitnami => bitnami::settings(sources)?,
+    };
+    let mut warnings = Vec::new();
+    if settings.get("process.roles").is_none_or(|roles| roles.trim().is_empty()) {
+        warnings.push(single::complete(&mut settings)?);
+    }
+    settings.retain(|name, _| !name.starts_with("zookeeper."));
+    if ["log.dirs", "log.dir"].iter().all(|name| settings.get(*name).is_none_or(|dirs| dirs.trim().is_empty())) {
+        settings.insert("log.dirs".to_owned(), data_dir(sources.files, image, &mut warnings).to_owned());
+    }
+    Ok(Plan { settings, warnings })
+}
+
+/// Chooses the log directory. The images differ in their defaults, and the user's volume is at one of them.
+fn data_dir(files: &dyn Files, image: Image, warnings: &mut Vec<String>) -> &'static str {
+    let own = if image == Image::Bitnami { BITNAMI_VOLUME } else { VOLUME };
+    let has_data = |dir: &&str| files.exists(&Path::new(dir).join("meta.properties"));
+    // The image has none of Apache's directories, so one that exists is a mount.
+    let is_mounted = |dir: &&str| files.exists(dir.as_ref());
+    let found = [own].into_iter().chain(APACHE_DIRS).find(has_data);
+    if let Some(dir) = found.or_else(|| APACHE_DIRS.into_iter().find(is_mounted)) {
+        return dir;
+    }
+    // Apache's image never writes to its volume by default, so it starts whoever owns the volume.
+    if image == Image::Apache && !files.is_writable(own.as_ref()) {
+        let [_, dir] = APACHE_DIRS;
+        warnings.push(format!(
+            "{own} is not writable, so the data is in {dir} and ends with the container. To keep it, give the volume \
+             to the container's user"
+        ));
+        return dir;
+    }
+    own
+}
+
+/// Returns a properties file that has exactly these settings.
+pub(super) fn text(settings: &Settings) -> String {
+    let mut text = "# Written at each start from the environment and the mounted files.\n".to_owned();
+    for (name, value) in settings {
+        push_escaped(&mut text, name, "=: #!");
+        text.push('=');
+        if value.starts_with(' ') {
+            text.push('\\');
+        }
+        push_escaped(&mut text, value, "");
+        text.push('\n');
+    }
+    text
+}
+
+fn push_escaped(text: &mut String, word: &str, special: &str) {
+    for letter in word.chars() {
+        match letter {
+            '\n' => text.push_str("\\n"),
+            _ if letter.is_ascii_control() => text.push_str(&format!("\\u{:04x}", u32::from(letter))),
+            _ if letter == '\\' || special.contains(letter) => text.extend(['\\', letter]),
+            _ => text.push(letter),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,224 @@
+use super::{Files, Image, Plan, Settings, Sources, plan, text};
+use crate::configuration;
+use crate::container::bitnami::scram_users;
+use crate::container::variables::Variables;
+use crate::failure::Failure;
+use std::path::Path;
+
+const NODE: &str = "KAFKA_PROCESS_ROLES=broker";
+const BITNAMI: &str = "KAFKA_CFG_PROCESS_ROLES=broker,controller KAFKA_CFG_NODE_ID=0 \
+    KAFKA_CFG_CONTROLLER_QUORUM_VOTERS=0@kafka:9093 KAFKA_CFG_CONTROLLER_LISTENER_NAMES=CONTROLLER";
+const MOUNTED: &str = "/mnt/shared/config/server.properties";
+
+/// Paths with their content. A directory with the content `read-only` cannot be written.
+struct Fake<'a>(&'a [(&'a str, &'a str)]);
+
+impl Files for Fake<'_> {
+    fn exists(&self, path: &Path) -> bool {
+        self.read(path).is_ok()
+    }
+
+    fn is_writable(&self, path: &Path) -> bool {
+        !self.read(path).is_ok_and(|content| content == "read-only")
+    }
+
+    fn read(&self, path: &Path) -> Result<String, Failure> {
+        let found = self.0.iter().find(|(name, _)| Path::new(name) == path);
+        found.map(|(_, content)| (*content).to_owned()).ok_or_else(|| Failure::new("no such file"))
+    }
+}
+
+/// Variables are separated by spaces; `~` is a space in a value.
+fn with<T>(variables: &str, files: &[(&str, &str)], rule: impl FnOnce(&Sources<'_>) -> T) -> T {
+    let pairs = variables.split(' ').filter_map(|pair| pair.split_once('='));
+    let variables = Variables::new(pairs.map(|(name, value)| (name.to_owned(), value.replace('~', " "))).collect());
+    let (default_file, mounted_file) = ("/defaults".into(), MOUNTED.into());
+    rule(&Sources { variables: &variables, files: &Fake(files), default_file, mounted_file })
+}
+
+fn tried(variables: &str, files: &[(&str, &str)]) -> Result<Plan, String> {
+    with(variables, files, |sources| plan(sources, sources.image())).map_err(|error| error.to_string())
+}
+
+fn settings(variables: &str, files: &[(&str, &str)]) -> Settings {
+    tried(variables, files).unwrap().settings
+}
+
+/// Returns the settings beyond those that every node of `NODE` has, as lines.
+fn added(variables: &str, files: &[(&str, &str)]) -> Vec<String> {
+    let (plain, all) = (settings(NODE, &[]), settings(&format!("{NODE} {variables}"), files));
+    let added = all.iter().filter(|(name, value)| plain.get(*name) != Some(value));
+    added.map(|(name, value)| format!("{name}={value}")).collect()
+}
+
+#[test]
+fn underscores_become_dots_underscores_and_dashes() {
+    let variables =
+        "KAFKA_A_B=1 KAFKA_C__D=2 KAFKA_E___F=3 KAFKA_G____H=4 KAFKA_SCRAM-SHA-512_X=5 KAFKA_EMPTY= OTHER=6";
+    assert_eq!(added(variables, &[]), ["a.b=1", "c_d=2", "e-f=3", "empty=", "g-.h=4", "scram-sha-512.x=5"]);
+}
+
+#[test]
+fn variables_of_java_and_of_the_start_are_no_settings() {
+    let names = "VERSION HEAP_OPTS LOG4J_OPTS OPTS JMX_OPTS JVM_PERFORMANCE_OPTS GC_LOG_OPTS LOG4J_ROOT_LOGLEVEL \
+        LOG4J_LOGGERS TOOLS_LOG4J_LOGLEVEL JMX_HOSTNAME JMX_PORT CREATE_TOPICS REST_BOOTSTRAP_SERVERS";
+    let variables: String = names.split(' ').map(|name| format!("KAFKA_{name}=x ")).collect();
+    assert_eq!(added(&variables, &[]), [""; 0]);
+}
+
+#[test]
+fn service_links_are_no_settings() {
+    let links = "KAFKA_SERVICE_HOST=a KAFKA_SERVICE_PORT=1 KAFKA_SERVICE_PORT_CLIENT=1 KAFKA_PORT=tcp://a:1 \
+        KAFKA_PORT_9092_TCP_ADDR=a KAFKA_UI_SERVICE_HOST=b KAFKA_UI_PORT=tcp://b:2 KAFKA_SASL_KERBEROS_SERVICE_NAME=k";
+    assert_eq!(added(links, &[]), ["sasl.kerberos.service.name=k"]);
+}
+
+#[test]
+fn variables_win_over_the_mounted_file_and_either_discards_the_defaults() {
+    let defaults = ("/defaults", "process.roles=broker\nonly.default=1");
+    assert_eq!(added("KAFKA_B=3", &[defaults, (MOUNTED, "a=1\nb=2")]), ["a=1", "b=3"]);
+    assert_eq!(added("", &[defaults]), [""; 0]);
+    assert_eq!(settings("KAFKA_HEAP_OPTS=-Xmx1g", &[defaults, (MOUNTED, "\n")])["only.default"], "1");
+}
+
+#[test]
+fn values_are_read_as_in_a_properties_file() {
+    let variables = "KAFKA_A=x\\ny KAFKA_B=one~\\\n~~two\n KAFKA_C=line\n#line KAFKA_D=\\\\d+ KAFKA_E=end\\";
+    assert_eq!(added(variables, &[]), ["a=x\ny", "b=one two", "c=line\n#line", "d=\\d+", "e=end"]);
+    assert!(tried("KAFKA_A=\\user", &[]).unwrap_err().contains("KAFKA_A"));
+}
+
+#[test]
+fn written_file_has_exactly_the_settings() {
+    let awkward = ["", " x ", "a=b:c", "#a", "!a", "\\", "\\\n", "a\r\nb", "\t\u{c}\0", "\\u00", "ä\u{1f600}"];
+    for name in awkward.iter().filter(|name| !name.is_empty()) {
+        for value in awkward {
+            let settings = Settings::from([((*name).to_owned(), value.to_owned()), ("z".to_owned(), "1".to_owned())]);
+            assert_eq!(ottla_host::properties::parse(&text(&settings)).unwrap(), settings);
+        }
+    }
+}
+
+#[test]
+fn listeners_are_derived_from_the_advertised_ones() {
+    let advertised = "KAFKA_ADVERTISED_LISTENERS=A://kafka:1,~TC-0://[::1]:2,";
+    assert_eq!(added(&format!("{advertised} KAFKA_LISTENERS="), &[])[1], "listeners=A://0.0.0.0:1,TC-0://0.0.0.0:2");
+    assert_eq!(added(&format!("{advertised} KAFKA_LISTENERS=A://:7"), &[])[1], "listeners=A://:7");
+}
+
+#[test]
+fn controller_advertises_nothing() {
+    let controller = "KAFKA_PROCESS_ROLES=controller KAFKA_ADVERTISED_LISTENERS=";
+    assert!(!settings(controller, &[]).contains_key("advertised.listeners"));
+    assert!(tried(&format!("{controller}C://a:1"), &[]).unwrap_err().contains("not supported on a KRaft controller"));
+}
+
+#[test]
+fn secrets_become_stores_and_passwords() {
+    let ssl = "KAFKA_LISTENERS=x KAFKA_ADVERTISED_LISTENERS=SASL_SSL://a:1 KAFKA_SSL_KEYSTORE_LOCATION=/old";
+    let names = "KAFKA_SSL_KEYSTORE_FILENAME=k.jks KAFKA_SSL_KEY_CREDENTIALS=pw KAFKA_SSL_TRUSTSTORE_FILENAME=t.jks";
+    let files = [("/etc/kafka/secrets/k.jks", ""), ("/etc/kafka/secrets/pw", "hunter2\n")];
+    let expected = ["ssl.key.password=hunter2", "ssl.keystore.location=/etc/kafka/secrets/k.jks"];
+    assert_eq!(added(&format!("{ssl} {names}"), &files)[2..], expected);
+    let error = tried(&format!("{NODE} {ssl} {names} KAFKA_SSL_CLIENT_AUTH=required"), &files).unwrap_err();
+    assert!(error.starts_with("/etc/kafka/secrets/t.jks file does not exist"), "{error}");
+    let error = tried("KAFKA_ADVERTISED_LISTENERS=SSL://a:1", &[]).unwrap_err();
+    assert!(error.starts_with("KAFKA_SSL_KEYSTORE_FILENAME environment variable not set"), "{error}");
+}
+
+#[test]
+fn secrets_that_kafka_would_not_read_change_no_setting() {
+    let variables =
+        "KAFKA_SSL_KEYSTORE_LOCATION=/own KAFKA_SSL_KEYSTORE_FILENAME=k.jks KAFKA_SSL_KEY_CREDENTIALS=absent";
+    assert_eq!(added(variables, &[("/etc/kafka/secrets/k.jks", "")]), ["ssl.keystore.location=/own"]);
+}
+
+#[test]
+fn data_is_where_the_volume_is() {
+    let dir =
+        |variables: &str, files: &[(&str, &str)]| settings(variables, files).remove("log.dirs").unwrap_or_default();
+    assert_eq!(dir(NODE, &[]), "/var/lib/kafka/data");
+    assert_eq!(dir(BITNAMI, &[]), "/bitnami/kafka/data");
+    assert_eq!(dir(NODE, &[("/tmp/kraft-combined-logs", "")]), "/tmp/kraft-combined-logs");
+    assert_eq!(
+        dir(NODE, &[("/tmp/kafka-logs", ""), ("/var/lib/kafka/data/meta.properties", "")]),
+        "/var/lib/kafka/data"
+    );
+    assert_eq!(dir(&format!("{NODE} KAFKA_LOG_DIR=/own"), &[]), "");
+}
+
+#[test]
+fn only_apaches_start_goes_on_without_its_empty_volume() {
+    let locked = [("/var/lib/kafka/data", "read-only"), ("/var/lib/kafka/data/meta.properties", "")];
+    let apache = tried(NODE, &locked[..1]).unwrap();
+    assert_eq!((apache.settings["log.dirs"].as_str(), apache.warnings.len()), ("/tmp/kafka-logs", 1));
+    assert_eq!(settings(NODE, &locked)["log.dirs"], "/var/lib/kafka/data");
+    let confluent = with(NODE, &locked[..1], |sources| plan(sources, Image::Confluent)).unwrap();
+    assert_eq!(confluent.settings["log.dirs"], "/var/lib/kafka/data");
+}
+
+#[test]
+fn node_without_roles_is_a_cluster_of_its_own() {
+    let two = "KAFKA_LISTENERS=PLAINTEXT://:9093,B://:9092 KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=B:PLAINTEXT,PLAINTEXT:PLAINTEXT";
+    for (variables, voter) in [
+        ("KAFKA_NUM_PARTITIONS=3".to_owned(), "1@localhost:9093"),
+        (format!("{two} KAFKA_BROKER_ID=7 KAFKA_ZOOKEEPER_CONNECT=localhost:2181"), "7@localhost:9094"),
+        ("KAFKA_LISTENERS=PLAINTEXT://:9092,CONTROLLER://:29093".to_owned(), "1@localhost:29093"),
+        ("KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://a:1,PLAINTEXT_HOST://b:2".to_owned(), "1@localhost:9093"),
+    ] {
+        let settings = settings(&variables, &[]);
+        assert_eq!(settings["controller.quorum.voters"], voter);
+        assert_eq!(configuration::checked(&settings).unwrap().warnings, [""; 0], "{variables}");
+    }
+}
+
+#[test]
+fn node_without_roles_never_splits_a_cluster() {
+    assert!(tried("KAFKA_ZOOKEEPER_CONNECT=zookeeper:2181/kafka", &[]).unwrap_err().contains("uses no ZooKeeper"));
+    for quorum in ["VOTERS=1@a:1,2@b:1", "BOOTSTRAP_SERVERS=a:1"] {
+        assert!(tried(&format!("KAFKA_CONTROLLER_QUORUM_{quorum}"), &[]).unwrap_err().contains("KAFKA_PROCESS_ROLES"));
+    }
+}
+
+#[test]
+fn bitnamis_names_have_dots_and_aliases_win() {
+    let variables = "KAFKA_CFG_LISTENER_NAME_SASL_SSL_X=1 KAFKA_CFG_NUM_PARTITIONS=2 KAFKA_NUM_PARTITIONS=3 \
+        KAFKA_MAX_MESSAGE_BYTES=4 KAFKA_ENABLE_KRAFT=yes";
+    let settings = settings(&format!("{BITNAMI} {variables}"), &[]);
+    let names = ["listener.name.sasl_ssl.x", "num.partitions", "message.max.bytes", "offsets.topic.replication.factor"];
+    assert_eq!(names.map(|name| settings[name].as_str()), ["1", "3", "4", "1"]);
+    assert!(!settings.contains_key("enable.kraft"));
+}
+
+#[test]
+fn stray_variable_of_bitnami_keeps_apaches_rules() {
+    assert_eq!(added("KAFKA_CFG_A=1 KAFKA_B=2", &[]), ["b=2", "cfg.a=1"]);
+}
+
+#[test]
+fn bitnamis_mounted_file_replaces_the_variables() {
+    let settings = settings(BITNAMI, &[("/bitnami/kafka/config/server.properties", "process.roles=broker")]);
+    assert_eq!((settings["process.roles"].as_str(), settings.get("node.id")), ("broker", None));
+}
+
+#[test]
+fn bitnamis_users_log_in_and_have_no_default_password() {
+    let sasl = format!("{BITNAMI} KAFKA_CFG_LISTENERS=SASL_PLAINTEXT://:1,CONTROLLER://:2 KAFKA_CLIENT_USERS=a;b");
+    assert!(tried(&sasl, &[]).unwrap_err().contains("set KAFKA_CLIENT_PASSWORDS"));
+    assert!(tried(&format!("{sasl} KAFKA_CLIENT_PASSWORDS=x"), &[]).unwrap_err().contains("one password for each"));
+    let (variables, files) = (format!("{sasl} KAFKA_CLIENT_PASSWORDS_FILE=/pw"), [("/pw", "x,y\"\n")]);
+    let jaas = &settings(&variables, &files)["listener.name.sasl_plaintext.plain.sasl.jaas.config"];
+    assert!(jaas.ends_with(r#"PlainLoginModule required user_a="x" user_b="y\"";"#), "{jaas}");
+    let users = with(&variables, &files, scram_users).unwrap();
+    assert_eq!((users.len(), users[0].as_str()), (4, "SCRAM-SHA-256=[name=a,password=x]"));
+}
+
+#[test]
+fn bitnamis_certificates_are_found_by_name_and_demanded_of_clients() {
+    let variables = format!("{BITNAMI} KAFKA_CFG_LISTENERS=SSL://:1 KAFKA_CERTIFICATE_PASSWORD=x");
+    let (keys, trusted) =
+        ("/opt/bitnami/kafka/config/certs/kafka.keystore.jks", "/bitnami/kafka/config/certs/kafka.truststore.jks");
+    let settings = settings(&variables, &[(keys, ""), (trusted, "")]);
+    let names = ["keystore.location", "truststore.location", "keystore.password", "client.auth"];
+    assert_eq!(names.map(|name| settings[&format!("ssl.{name}")].as_str()), [keys, trusted, "x", "required"]);
+}

@@ -1,0 +1,86 @@
+//! Settings without `process.roles`: the node becomes a cluster of its own.
+//!
+//! Kafka 4 refuses such settings. They come from users of ZooKeeper, as most Testcontainers modules are by default, and
+//! from users of `confluentinc/confluent-local`, which has defaults.
+
+use super::variables::{Settings, Variables, items, set_default};
+use crate::failure::Failure;
+
+/// Settings that let one broker hold Kafka's own topics.
+pub(super) const ONE_REPLICA: [&str; 5] = [
+    "offsets.topic.replication.factor",
+    "transaction.state.log.replication.factor",
+    "transaction.state.log.min.isr",
+    "share.coordinator.state.topic.replication.factor",
+    "share.coordinator.state.topic.min.isr",
+];
+const PROTOCOL_MAP: &str = "listener.security.protocol.map";
+const PROTOCOLS: &str =
+    "PLAINTEXT:PLAINTEXT,PLAINTEXT_HOST:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT,SASL_SSL:SASL_SSL";
+const VOTERS: &str = "controller.quorum.voters";
+/// The first port that is tried for the controller.
+const CONTROLLER_PORT: u16 = 9093;
+
+/// Returns whether the container was set up for a broker with ZooKeeper.
+pub(super) fn expects_zookeeper(variables: &Variables) -> bool {
+    ["KAFKA_ZOOKEEPER_CONNECT", "KAFKA_CFG_ZOOKEEPER_CONNECT"].iter().any(|name| variables.get(name).is_some())
+}
+
+/// Adds what the node lacks to be the only broker and controller. Returns a warning that says so.
+pub(super) fn complete(settings: &mut Settings) -> Result<String, Failure> {
+    refuse_clusters(settings)?;
+    settings.insert("process.roles".to_owned(), "broker,controller".to_owned());
+    let id = settings.get("node.id").or(settings.get("broker.id")).map_or("1", |id| id.trim()).to_owned();
+    set_default(settings, "node.id", &id);
+    if !settings.contains_key("listeners") {
+        set_default(settings, "listeners", "PLAINTEXT://:9092");
+        set_default(settings, "advertised.listeners", "PLAINTEXT://localhost:9092");
+    }
+    let port = add_controller_listener(settings);
+    set_default(settings, VOTERS, &format!("{id}@localhost:{port}"));
+    for name in ONE_REPLICA {
+        set_default(settings, name, "1");
+    }
+    Ok("process.roles is not set, so this node is a cluster of its own, with a controller and without ZooKeeper".into())
+}
+
+/// Refuses settings that other brokers may share. Each of them would silently become a separate cluster.
+fn refuse_clusters(settings: &Settings) -> Result<(), Failure> {
+    let listed = |name: &str| items(settings.get(name).map_or("", String::as_str));
+    let is_local = |server: &str| matches!(server.split([':', '/']).next(), Some("localhost" | "127.0.0.1"));
+    if let Some(server) = listed("zookeeper.connect").find(|server| !is_local(server)) {
+        return Err(Failure::new(format!(
+            "zookeeper.connect names {server}, but Ottla uses no ZooKeeper. If this is the only broker, remove the \
+             setting (KAFKA_ZOOKEEPER_CONNECT). For a cluster, set KAFKA_PROCESS_ROLES and \
+             KAFKA_CONTROLLER_QUORUM_VOTERS"
+        )));
+    }
+    if listed(VOTERS).count() > 1 || listed("controller.quorum.bootstrap.servers").count() > 0 {
+        let text = "Missing required configuration \"process.roles\": set KAFKA_PROCESS_ROLES to broker, controller or \
+                    broker,controller";
+        return Err(Failure::new(text));
+    }
+    Ok(())
+}
+
+/// Adds a listener for the controller on loopback, unless there is one. Returns its port.
+fn add_controller_listener(settings: &mut Settings) -> u16 {
+    set_default(settings, "controller.listener.names", "CONTROLLER");
+    set_default(settings, PROTOCOL_MAP, PROTOCOLS);
+    let text = |name: &str| settings.get(name).cloned().unwrap_or_default();
+    let (names, listeners, protocols) = (text("controller.listener.names"), text("listeners"), text(PROTOCOL_MAP));
+    let name = items(&names).next().unwrap_or_default();
+    let is_own = |item: &&str| item.split(':').next().is_some_and(|first| first.trim().eq_ignore_ascii_case(name));
+    let port_of = |address: &str| address.rsplit_once(':')?.1.trim().parse::<u16>().ok();
+    let voter_port = port_of(&text(VOTERS));
+    if !items(&protocols).any(|pair| is_own(&pair)) {
+        settings.insert(PROTOCOL_MAP.to_owned(), format!("{protocols},{name}:PLAINTEXT"));
+    }
+    if let Some(listener) = items(&listeners).find(is_own) {
+        return port_of(listener).unwrap_or(CONTROLLER_PORT);
+    }
+    let is_free = |port: &u16| items(&listeners).all(|listener| port_of(listener) != Some(*port));
+    let port = voter_port.or_else(|| (CONTROLLER_PORT..u16::MAX).find(is_free)).unwrap_or(CONTROLLER_PORT);
+    settings.insert("listeners".to_owned(), format!("{listeners},{name}://127.0.0.1:{port}"));
+    port
+}
