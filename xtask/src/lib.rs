@@ -4,6 +4,7 @@
 pub mod convert;
 pub mod definition;
 pub mod generate;
+pub mod image;
 mod names;
 pub mod package;
 pub mod soak;

@@ -4,7 +4,7 @@
 use std::env;
 use std::path::Path;
 use std::process::{Command, ExitCode};
-use xtask::{convert, generate, package, soak};
+use xtask::{convert, generate, image, package, soak};
 
 const USAGE: &str = "cargo xtask convert PATH          definitions from Kafka's schema JSON below PATH
 cargo xtask convert --check PATH  compare the definitions with the schemas, prose left out
@@ -12,6 +12,8 @@ cargo xtask generate              Rust of every message from the definitions
 cargo xtask docs                  the tables of docs/ from the declarations
 cargo xtask package [--binary PATH] [--out DIRECTORY]
                                   the tar.gz, the deb and the rpm, in target/package
+cargo xtask image [--binary PATH] [--out DIRECTORY]
+                                  the container image, in target/package
 cargo xtask soak                  the heavy suites in full size, kept in target/soak.md";
 
 /// Has the test that keeps the tables of `docs/` fresh write them.
@@ -38,6 +40,7 @@ fn main() -> ExitCode {
         ["convert", path] => convert::convert(Path::new(path), root).map(|count| format!("{count} messages converted")),
         ["generate"] => generate::write(root).map(|count| format!("{count} files written")),
         ["docs"] => docs(root),
+        ["image", options @ ..] => image::image(root, options),
         ["package", options @ ..] => package::package(root, options),
         ["soak"] => soak::soak(root).map(|count| format!("{count} suites passed, kept in target/soak.md")),
         _ => Err(USAGE.to_owned()),

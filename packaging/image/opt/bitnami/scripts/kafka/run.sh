@@ -1,0 +1,2 @@
+#!/bin/bash
+exec /usr/bin/ottla container run

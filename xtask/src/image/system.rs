@@ -1,0 +1,113 @@
+//! What the image takes from Debian's packages: a shell, small tools, certificates of authorities, and time zones.
+
+use super::tree::{Tree, list};
+use crate::package::shell;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+const AUTHORITIES: &str = "usr/share/ca-certificates/mozilla";
+const ZONES: &str = "usr/share/zoneinfo";
+const LICENCES: &str = "usr/share/common-licenses";
+/// Packages whose files are in the image. Each brings its copyright file.
+const SHIPPED: [&str; 4] = ["bash-static", "busybox-static", "ca-certificates", "tzdata"];
+/// The texts to which those copyright files refer. They are in the package `base-files`.
+const LICENCE_NAMES: [&str; 4] = ["GPL-2", "GPL-3", "LGPL-2.1", "MPL-2.0"];
+
+/// A folder that has the packages' files: `/`, or one into which they were unpacked.
+pub(super) struct System {
+    dir: PathBuf,
+}
+
+impl System {
+    /// Checks that all packages are there.
+    pub(super) fn find(dir: PathBuf) -> Result<System, String> {
+        let mut missing = SHIPPED.to_vec();
+        missing.retain(|package| !dir.join(copyright(package)).exists());
+        missing.extend(Some("base-files").filter(|_| !dir.join(LICENCES).exists()));
+        if missing.is_empty() {
+            return Ok(System { dir });
+        }
+        let (names, variable) = (missing.join(" "), super::SYSTEM_VARIABLE);
+        Err(format!(
+            "the image needs Debian's packages {names}, which are not in {}. Run `apt-get install {names}`, or unpack \
+             {} and base-files into one folder with `dpkg -x` and name it in {variable}",
+            dir.display(),
+            SHIPPED.join(", ")
+        ))
+    }
+
+    /// Adds the files. A tool of BusyBox never replaces what the tree has already.
+    pub(super) fn add_to(&self, tree: &Tree) -> Result<(), String> {
+        let busybox = tree.dir.join("usr/bin/busybox");
+        shell::copy(&self.program("bash-static"), &tree.dir.join("usr/bin/bash"), 0o755)?;
+        shell::copy(&self.program("busybox"), &busybox, 0o755)?;
+        for tool in shell::run(Command::new(&busybox).arg("--list"))?.lines() {
+            tree.link(&format!("usr/bin/{tool}"), Path::new("busybox"))?;
+        }
+        for path in SHIPPED.map(copyright).into_iter().chain(LICENCE_NAMES.map(|name| format!("{LICENCES}/{name}"))) {
+            shell::copy(&self.dir.join(&path), &tree.dir.join(&path), 0o644)?;
+        }
+        self.add_authorities(tree)?;
+        self.add_zones(tree)
+    }
+
+    fn program(&self, name: &str) -> PathBuf {
+        let merged = self.dir.join("usr/bin").join(name);
+        if merged.exists() { merged } else { self.dir.join("bin").join(name) }
+    }
+
+    /// Joins Mozilla's authorities. The bundle in `/etc` is not used, because it has the private ones of this machine.
+    fn add_authorities(&self, tree: &Tree) -> Result<(), String> {
+        let (dir, mut bundle) = (self.dir.join(AUTHORITIES), String::new());
+        for name in list(&dir, &["-name", "*.crt"])? {
+            bundle.push_str(shell::read(&dir.join(name))?.trim_end());
+            bundle.push('\n');
+        }
+        shell::write(&tree.dir.join("etc/ssl/certs/ca-certificates.crt"), bundle, 0o644)
+    }
+
+    /// Adds the zones, in which connectors read the times of databases.
+    fn add_zones(&self, tree: &Tree) -> Result<(), String> {
+        let is_zone = |name: &String| name.starts_with(char::is_uppercase);
+        let dir = self.dir.join(ZONES);
+        for name in list(&dir, &["!", "-type", "d"])?.into_iter().filter(is_zone) {
+            let path = format!("{ZONES}/{name}");
+            match fs::read_link(dir.join(&name)) {
+                Ok(target) => tree.link(&path, &target)?,
+                Err(_) => shell::copy(&dir.join(&name), &tree.dir.join(path), 0o644)?,
+            }
+        }
+        Ok(())
+    }
+}
+
+fn copyright(package: &str) -> String {
+    format!("usr/share/doc/{package}/copyright")
+}
+
+/// Adds the shared libraries of a program from this machine, and returns their number.
+pub(super) fn add_libraries(program: &Path, tree: &Tree) -> Result<usize, String> {
+    // `ldd` fails for some static programs, so its exit code means nothing here.
+    let listed = Command::new("ldd").arg(program).output().map_err(|error| format!("run ldd: {error}"))?;
+    let listed = String::from_utf8_lossy(&listed.stdout);
+    let paths: Vec<&str> = listed.split_whitespace().filter_map(|word| word.strip_prefix('/')).collect();
+    for path in &paths {
+        shell::copy(&Path::new("/").join(path), &tree.dir.join(path), 0o755)?;
+    }
+    Ok(paths.len())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::System;
+
+    #[test]
+    fn missing_packages_are_named_with_the_command_that_installs_them() {
+        let error = System::find(env!("CARGO_MANIFEST_DIR").into()).err().unwrap();
+        assert!(
+            error.contains("apt-get install bash-static busybox-static ca-certificates tzdata base-files"),
+            "{error}"
+        );
+    }
+}
