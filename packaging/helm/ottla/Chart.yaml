@@ -1,0 +1,7 @@
+apiVersion: v2
+name: ottla
+description: A cluster of Ottla, which speaks Apache Kafka's protocol
+type: application
+version: 0.1.0
+appVersion: "0.1.0"
+kubeVersion: ">=1.25.0-0"
