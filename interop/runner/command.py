@@ -10,7 +10,7 @@ import shutil
 import tempfile
 
 from . import (answers, cache, client, clients, cluster, compaction, connect, corpus, databases, dependency, exchange, figures, groups,
-               members, monitoring, promises, registry, registry_figures, security, share, streams, streams_groups, streams_judge,
+               image, members, monitoring, promises, registry, registry_figures, security, share, streams, streams_groups, streams_judge,
                streams_random, tools, transactions, typed)
 from .bench import bench
 from .growing import run as growing
@@ -157,6 +157,9 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "share": share.run,
     "share-figures": share.run_figures,
     "monitoring": monitoring.run,
+    "image": image.run,
+    "image-short": image.run_short,
+    "image-figures": image.run_figures,
     "kill9": _kill9_lane,
     "cluster": cluster.run,
     "growing": growing,
@@ -165,7 +168,8 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
 
 
 # Lanes that look for new differences or measure. They run only if they are named, so that the gate has the same result for the same tree.
-SEARCHES = {"share-figures", "streams-groups-figures", "streams-random", "figures", "connect-java", "connect-figures",
+SEARCHES = {"image-short", "image-figures",
+            "share-figures", "streams-groups-figures", "streams-random", "figures", "connect-java", "connect-figures",
             "databases-short", "databases-debezium", "databases-figures", "registry-figures"}
 
 # The lanes of `.ci/run`, the longest first. docs/testing.md has the reasons.

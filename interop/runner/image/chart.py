@@ -1,0 +1,236 @@
+"""The Helm chart without a cluster: its manifests are checked, and its pods run as containers.
+
+A small kubelet follows the rendered command, variables, mounts, probes and hook. Pods share one loopback here, so those of
+a cluster listen on their own addresses (`bindAddress`).
+"""
+import base64
+import concurrent.futures
+import contextlib
+import functools
+import json
+import pathlib
+import re
+import signal
+import subprocess
+from typing import Any
+
+from .. import cache, servers
+from . import clients
+from .archive import Image, tool
+from .compose import yaml
+from .engine import Container, Engine, Spec, engine, until
+
+CHART = servers.REPOSITORY / "packaging" / "helm" / "ottla"
+NAME, DOMAIN = "shop-ottla", "shop-ottla-nodes.data.svc.cluster.local"
+Manifest = dict[str, Any]
+# The values that most users set.
+POPULAR: Manifest = {
+    "replicaCount": 5, "image": {"repository": "registry.example.com/ottla", "tag": "1.2.3", "pullSecrets": [{"name": "pull"}]},
+    "persistence": {"size": "100Gi", "storageClass": "fast"}, "resources": {"limits": {"memory": "2Gi"}},
+    "config": {"message.max.bytes": 10485760, "log": {"retention": {"hours": 24}}}, "auth": {"existingSecret": "users"},
+    "tls": {"existingSecret": "certificate"}, "nodeSelector": {"disk": "ssd"}, "tolerations": [{"key": "kafka", "operator": "Exists"}],
+    "external": {"type": "LoadBalancer", "addresses": [f"kafka{number}.example.com:9092" for number in range(5)]},
+    "podAnnotations": {"team": "data"}, "podLabels": {"tier": "queue"}, "priorityClassName": "high",
+    "extraEnv": [{"name": "KAFKA_BROKER_RACK", "value": "a"}], "topics": [{"name": "orders"}],
+    "extraVolumes": [{"name": "more", "emptyDir": {}}], "extraVolumeMounts": [{"name": "more", "mountPath": "/more"}],
+    "affinity": {"nodeAffinity": {}}, "topologySpreadConstraints": [{"maxSkew": 1, "topologyKey": "zone", "whenUnsatisfiable": "DoNotSchedule"}],
+}
+SMALLEST: Manifest = {"replicaCount": 1, "tls": {"enabled": False}, "persistence": {"enabled": False}}
+WRONG: list[tuple[Manifest, str]] = [
+    ({"controllerCount": 4}, "controllerCount"),
+    ({"external": {"addresses": ["a:1"]}}, "one HOST:PORT for each"),
+    ({"external": {"addresses": ["a:1", "b:1", "c"]}}, "c is not HOST:PORT"),
+    ({"auth": {"users": {"app": "secret"}}, "tls": {"enabled": False}}, "auth needs tls.enabled"),
+    ({"auth": {"users": {"app": ""}}}, "has no password"),
+]
+
+
+def _helm(folder: pathlib.Path, values: Manifest, *arguments: str) -> subprocess.CompletedProcess[str]:
+    (folder / "values.json").write_text(json.dumps(values))
+    words = [tool("kubernetes-helm=4.2", "helm"), *arguments, str(CHART), "--namespace=data", f"--values={folder / 'values.json'}"]
+    return subprocess.run(words, capture_output=True, text=True, check=False, env=_offline(folder))
+
+
+def _offline(folder: pathlib.Path) -> dict[str, str]:
+    """Returns an environment in which helm and kubectl know no cluster."""
+    return {"HOME": str(folder), "KUBECONFIG": str(folder / "no-cluster")}
+
+
+def _render(folder: pathlib.Path, values: Manifest) -> dict[tuple[str, str], Manifest]:
+    """Returns the manifests by kind and name."""
+    done = _helm(folder, values, "template", "shop")
+    assert done.returncode == 0, done.stderr
+    (folder / "manifests.yaml").write_text(done.stdout)
+    return {(found["kind"], found["metadata"]["name"]): found for found in yaml().safe_load_all(done.stdout) if found}
+
+
+def _manifests_are_valid(_image: Image, folder: pathlib.Path) -> None:
+    validator = cache.python_module("kubernetes_validate", "kubernetes-validate==1.37.0")
+    for values in ({}, POPULAR, SMALLEST):
+        linted = _helm(folder, values, "lint", "--strict")
+        assert linted.returncode == 0, linted.stdout
+        manifests = _render(folder, values)
+        for manifest in manifests.values():
+            validator.validate(manifest, "1.34", strict=True)
+        _selectors_find_the_pods(manifests)
+        (folder / "kustomization.yaml").write_text("resources: [manifests.yaml]\n")
+        read = subprocess.run([tool("kubernetes-client=1.34", "kubectl"), "kustomize", str(folder)], capture_output=True, text=True,
+                              check=False, env=_offline(folder))
+        assert len(list(yaml().safe_load_all(read.stdout))) == len(manifests), read.stderr
+    for values, words in WRONG:
+        assert words in _helm(folder, values, "template", "shop").stderr, values
+
+
+def _selectors_find_the_pods(manifests: dict[tuple[str, str], Manifest]) -> None:
+    nodes = manifests["StatefulSet", NAME]["spec"]
+    labels, test_labels = nodes["template"]["metadata"]["labels"], manifests["Pod", f"{NAME}-test"]["metadata"]["labels"]
+    pods = [labels | {"statefulset.kubernetes.io/pod-name": f"{NAME}-{number}"} for number in range(nodes["replicas"])]
+    ports = [port["name"] for port in nodes["template"]["spec"]["containers"][0]["ports"]]
+    for (kind, name), manifest in manifests.items():
+        if selector := manifest.get("spec", {}).get("selector"):
+            wanted = selector.get("matchLabels", selector).items()
+            count = sum(wanted <= pod.items() for pod in [*pods, test_labels])
+            assert count == (1 if name.endswith("external") else len(pods)), f"{kind} {name} selects {count} pods"
+            assert all(port["targetPort"] in ports for port in manifest["spec"].get("ports", [])), name
+    assert manifests["Service", nodes["serviceName"]]["spec"]["clusterIP"] == "None"
+
+
+class Kubelet:
+    """Runs the pods of rendered manifests."""
+
+    def __init__(self, docker: Engine, manifests: dict[tuple[str, str], Manifest]) -> None:
+        self.docker, self.manifests = docker, manifests
+        self.pod = manifests["StatefulSet", NAME]["spec"]["template"]["spec"]
+        [self.container] = self.pod["containers"]
+
+    def start(self, number: int) -> Container:
+        """Starts a new pod of the StatefulSet. Only its claimed volume is left from the pod before it."""
+        return self._run(f"{NAME}-{number}", self.pod)
+
+    def test(self) -> None:
+        """Runs the pod of `helm test`."""
+        pod = self._run(f"{NAME}-test", self.manifests["Pod", f"{NAME}-test"]["spec"])
+        assert pod.wait() == 0 and "hello" in pod.output(), pod.output() + pod.errors()
+
+    def probe(self, pod: Container, name: str) -> bool:
+        request = self.container[name]["httpGet"]
+        [port] = [port["containerPort"] for port in self.container["ports"] if port["name"] == request["port"]]
+        with contextlib.suppress(OSError), self.docker.network.connect(pod.spec.name, port) as connection:
+            connection.sendall(f"GET {request['path']} HTTP/1.1\r\nHost: pod\r\nConnection: close\r\n\r\n".encode())
+            return connection.recv(12).endswith(b" 200")
+        return False
+
+    def until_ready(self, *pods: Container) -> None:
+        for pod in pods:
+            for name in ("startupProbe", "livenessProbe", "readinessProbe"):
+                pod.until(functools.partial(self.probe, pod, name), name)
+
+    def delete(self, pod: Container) -> str:
+        """Runs the hook before the stop, then sends SIGTERM. Returns what the hook has printed."""
+        hook = pod.execute(*self.container["lifecycle"]["preStop"]["exec"]["command"])
+        pod.send(signal.SIGTERM)
+        assert (hook.returncode, pod.wait()) == (0, 0), hook.stdout + hook.stderr + pod.errors()[-2000:]
+        return hook.stdout + hook.stderr
+
+    def files(self, kind: str, name: str) -> dict[str, str]:
+        data = self.manifests[kind, name]["data"]
+        return {key: base64.b64decode(value).decode() if kind == "Secret" else value for key, value in data.items()}
+
+    def _run(self, name: str, pod: Manifest) -> Container:
+        [container], host = pod["containers"], f"{name}.{DOMAIN}"
+        spec = Spec(host, user=(pod["securityContext"]["runAsUser"], 1000))
+        spec.read_only = {"/"} if container["securityContext"]["readOnlyRootFilesystem"] else set()
+        fields = {"metadata.name": name, "status.podIP": self.docker.network.addresses[host]}
+        for variable in container.get("env", []):
+            source = variable.get("valueFrom", {})
+            if secret := source.get("secretKeyRef"):
+                value = self.files("Secret", secret["name"])[secret["key"]]
+            else:
+                value = fields[source["fieldRef"]["fieldPath"]] if source else _expanded(variable["value"], spec.environment)
+            spec.environment[variable["name"]] = value
+        spec.command = [_expanded(word, spec.environment) for word in container["command"]]
+        volumes = {volume["name"]: volume for volume in pod["volumes"]}
+        for mount in container["volumeMounts"]:
+            spec.mounts[mount["mountPath"]] = self._volume(f"{mount['name']}-{name}", volumes.get(mount["name"]))
+            spec.read_only |= {mount["mountPath"]} if mount.get("readOnly") else set()
+        return self.docker.run(spec)
+
+    def _volume(self, name: str, volume: Manifest | None) -> pathlib.Path:
+        if volume is None:
+            [claim] = self.manifests["StatefulSet", NAME]["spec"]["volumeClaimTemplates"]
+            assert name.startswith(f"{claim['metadata']['name']}-{NAME}"), f"no volume is {name}"
+            return self.docker.volume(name)
+        folder, files = self.docker.volume(f"{name}-{len(self.docker.containers)}"), {}
+        if "configMap" in volume:
+            files = self.files("ConfigMap", volume["configMap"]["name"])
+        elif "secret" in volume:
+            files = self.files("Secret", volume["secret"]["secretName"])
+        for key, text in files.items():
+            (folder / key).write_text(text)
+        return folder
+
+
+def _expanded(text: str, variables: dict[str, str]) -> str:
+    """Replaces `$(NAME)` as Kubernetes does."""
+    return re.sub(r"\$\$|\$\((\w+)\)", lambda match: variables.get(match[1], match[0]) if match[1] else "$", text)
+
+
+def _hosts(count: int) -> list[str]:
+    return [f"{NAME}-{suffix}.{DOMAIN}" for suffix in [*range(count), "test"]]
+
+
+def _one_node(image: Image, folder: pathlib.Path) -> None:
+    for number, values in enumerate([SMALLEST, {"replicaCount": 1}]):
+        with engine(image, folder / str(number), _hosts(1)) as docker:
+            kubelet = Kubelet(docker, _render(folder, values))
+            kubelet.until_ready(kubelet.start(0))
+            kubelet.test()
+
+
+def _cluster(image: Image, folder: pathlib.Path) -> None:
+    password = 'a "secret" \\ $(HOME)'
+    with engine(image, folder, _hosts(4)) as docker:
+        ports = [docker.network.publish(host, 9095) for host in _hosts(4)[:4]]
+        kubelet = Kubelet(docker, _render(folder, {
+            "replicaCount": 4, "bindAddress": "$(POD_IP)", "auth": {"users": {"app": password}}, "logFormat": "json",
+            "external": {"addresses": [f"localhost:{port}" for port in ports]},
+            "config": {"offsets.topic.num.partitions": 1, "message.max.bytes": 10485760},
+            "topics": [{"name": "greetings", "replicationFactor": 3}, {"name": "stock", "partitions": 2, "cleanupPolicy": "compact,delete"}]}))
+        pods = [kubelet.start(0)]
+        pods[0].until(lambda: kubelet.probe(pods[0], "startupProbe"), "startupProbe")
+        assert not kubelet.probe(pods[0], "readinessProbe"), "a node is ready without a quorum"
+        pods += [kubelet.start(number) for number in (1, 2, 3)]
+        kubelet.until_ready(*pods)
+        kubelet.test()
+        client = {"security.protocol": "SASL_SSL", "ssl.ca.pem": kubelet.files("Secret", f"{NAME}-tls")["ca.crt"],
+                  "sasl.mechanism": "PLAIN", "sasl.username": "app", "sasl.password": password}
+        until(lambda: {"greetings", "stock"} <= clients.metadata(ports[0], client).topics.keys(), "the topics of the values")
+        assert clients.is_refused(ports[0], client | {"sasl.password": "wrong"}) and clients.is_refused(ports[0], {})
+        without_certificate = {"security.protocol": "SSL", "ssl.ca.pem": client["ssl.ca.pem"]}
+        assert all(clients.is_refused(docker.network.publish(pods[0].spec.name, port), without_certificate) for port in (9092, 9093, 9094))
+        _replace_pods(kubelet, pods, ports, client)
+
+
+def _replace_pods(kubelet: Kubelet, pods: list[Container], ports: list[int], client: clients.Settings) -> None:
+    """Replaces pod 2. Meanwhile pod 1 is asked to stop, and has to wait for it."""
+    clients.send(ports[0], "four nodes", client)
+    kubelet.delete(pods[2])
+    clients.send(ports[0], "three nodes", client)
+    ask = ["ottla", "safe-to-stop", "--server-config=/opt/kafka/config/server.properties"]
+    until(lambda: "__cluster_metadata" in pods[1].execute(*ask).stdout, "the quorum to miss node 2")
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        stopping = pool.submit(kubelet.delete, pods[1])
+        until(lambda: "wait-seconds" in pods[1].shell("ps -o args") or stopping.done(), "the hook")
+        clients.send(ports[0], "while the hook waits", client)
+        assert not stopping.done(), stopping.result()
+        pods[2] = kubelet.start(2)
+        assert "may be stopped" in stopping.result()
+    kubelet.until_ready(pods[2], kubelet.start(1))
+    assert clients.read(ports[2], 3, client) == ["four nodes", "three nodes", "while the hook waits"]
+
+
+SHORT_CHECKS = [
+    ("chart: helm, kubectl and the schemas of Kubernetes accept it with popular values, and wrong values are named", _manifests_are_valid),
+    ("chart: one node passes `helm test`, without TLS and with it", _one_node),
+]
+CHECKS = [*SHORT_CHECKS, ("chart: four nodes with TLS and logins; a pod that is asked to stop waits for a missing one", _cluster)]

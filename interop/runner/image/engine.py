@@ -1,0 +1,222 @@
+"""Containers without an engine: bubblewrap gives each its own root and its own pid, mount, uts and ipc namespaces.
+
+A plain user can map only one user id, so all files of a container belong to its user. Each file gets as its owner's
+permissions those that the image grants to that user. Root runs the lane in the same way.
+"""
+import contextlib
+import dataclasses
+import json
+import os
+import pathlib
+import re
+import shutil
+import signal
+import subprocess
+import tarfile
+import time
+from collections.abc import Callable, Iterator
+
+from .archive import Image, tool
+from .network import Network, program
+
+# The upper bound of each wait.
+WITHIN_S = 180
+
+
+@dataclasses.dataclass
+class Spec:
+    """The options of `docker run`."""
+
+    name: str = "kafka"
+    environment: dict[str, str] = dataclasses.field(default_factory=dict)
+    # None is the image's command.
+    command: list[str] | None = None
+    # Folders of this machine by their paths in the container; those in `read_only` cannot be written.
+    mounts: dict[str, pathlib.Path] = dataclasses.field(default_factory=dict)
+    read_only: set[str] = dataclasses.field(default_factory=set)
+    # User and group; None is the image's user.
+    user: tuple[int, int] | None = None
+
+
+class Container:
+    """One container. It may be started again after it has ended, and keeps its files until then."""
+
+    def __init__(self, image: Image, network: Network, folder: pathlib.Path, spec: Spec) -> None:
+        self.image, self.network, self.spec = image, network, spec
+        self.root, self._out, self._err = folder / "root", folder / "stdout", folder / "stderr"
+        self._user = spec.user or (int(image.config["User"]),) * 2
+        self._process: subprocess.Popen[bytes] | None = None
+        self._pid = 0
+        self._environment = dict(pair.split("=", 1) for pair in image.config["Env"])
+        self._environment |= {"HOSTNAME": spec.name.split(".")[0], "HOME": "/home/appuser"} | spec.environment
+        self._make_root()
+
+    def start(self, gate: int | None = None) -> None:
+        """Starts the command. With `gate`, it begins when that descriptor can be read."""
+        reader, writer = os.pipe()
+        words = [*self.network.entered(), tool("bubblewrap=0.11", "bwrap"), *self._sandbox(), "--info-fd", str(writer)]
+        words += [] if gate is None else ["--block-fd", str(gate)]
+        with self._out.open("wb") as out, self._err.open("wb") as err:
+            self._process = subprocess.Popen(
+                [*words, "--", *(self.spec.command or self.image.config["Cmd"])], env=self._environment,
+                stdin=subprocess.DEVNULL, stdout=out, stderr=err, pass_fds=[writer] + ([] if gate is None else [gate]))
+        os.close(writer)
+        with os.fdopen(reader) as info:
+            text = info.read()
+        assert text, f"bubblewrap has not started: {self.errors()}"
+        self._pid = json.loads(text)["child-pid"]
+        if gate is None:
+            until(lambda: not self.is_running() or self.first_process() != "bwrap", "the command to begin")
+
+    def is_running(self) -> bool:
+        return self._process is not None and self._process.poll() is None
+
+    def first_process(self) -> str:
+        """Returns the name of the process with the id 1."""
+        try:
+            return pathlib.Path(f"/proc/{self._pid}/comm").read_text().strip()
+        except OSError:
+            return ""
+
+    def resident_bytes(self) -> int:
+        """Returns the memory of the process with the id 1."""
+        return int(pathlib.Path(f"/proc/{self._pid}/statm").read_text().split()[1]) * os.sysconf("SC_PAGE_SIZE")
+
+    def execute(self, *command: str, text: str = "") -> subprocess.CompletedProcess[str]:
+        """Runs a command in the container, as `docker exec` does, with `text` as its input."""
+        inside = [f"--target={self._pid}", "--user", "--mount", "--pid", "--uts", "--ipc", "--root", "--wd", "--preserve-credentials"]
+        words = [*self.network.entered(), program("nsenter"), *inside, *command]
+        return subprocess.run(words, env=self._environment, input=text, capture_output=True, text=True, timeout=WITHIN_S, check=False)
+
+    def until_succeeds(self, *command: str) -> None:
+        """Repeats a command in the container, as a health check does."""
+        self.until(lambda: self.execute(*command).returncode == 0, " ".join(command))
+
+    def shell(self, line: str) -> str:
+        """Returns the output of a line of `sh` that has to succeed."""
+        done = self.execute("sh", "-c", line)
+        assert done.returncode == 0, f"`{line}` ended with {done.returncode}: {done.stdout}{done.stderr}"
+        return done.stdout
+
+    def put(self, path: str, content: str | bytes, mode: int = 0o644) -> None:
+        """Adds a file that root owns, as `docker cp` does."""
+        target = self.root / path.lstrip("/")
+        partial, before = target.with_name(f"{target.name}.partial"), target.parent.stat().st_mode
+        target.parent.chmod(0o700)
+        partial.write_bytes(content.encode() if isinstance(content, str) else content)
+        partial.chmod((mode & 0o7) << 6)
+        partial.rename(target)
+        target.parent.chmod(before)
+
+    def output(self) -> str:
+        return self._out.read_text()
+
+    def errors(self) -> str:
+        return self._err.read_text()
+
+    def until(self, is_done: Callable[[], object], what: str) -> None:
+        """Waits for something that needs the container to run."""
+        until(lambda: is_done() or not self.is_running(), f"{what} in {self.spec.name}", self.errors)
+        assert self.is_running(), f"{self.spec.name} has ended before {what}: {self.output()}{self.errors()[-2000:]}"
+
+    def until_logged(self, pattern: str) -> None:
+        """Waits for a line on standard output."""
+        self.until(lambda: re.search(pattern, self.output()), pattern)
+
+    def send(self, number: signal.Signals) -> None:
+        """Sends a signal to the process with the id 1."""
+        if self.is_running():
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(self._pid, number)
+
+    def wait(self) -> int:
+        """Returns the exit code."""
+        assert self._process is not None
+        return self._process.wait(WITHIN_S)
+
+    def remove(self) -> None:
+        if self._process is not None:
+            self.send(signal.SIGKILL)
+            self.wait()
+        for entry in self.image.entries:
+            if entry.isdir():
+                (self.root / entry.name).chmod(0o700)
+        self.root.chmod(0o700)
+        shutil.rmtree(self.root)
+
+    def _sandbox(self) -> list[str]:
+        def bind(path: str, source: pathlib.Path) -> list[str]:
+            return ["--ro-bind" if path in self.spec.read_only else "--bind", str(source), path]
+
+        words = ["--unshare-user", "--uid", str(self._user[0]), "--gid", str(self._user[1]), "--cap-drop", "ALL"]
+        words += ["--unshare-pid", "--as-pid-1", "--unshare-ipc", "--unshare-uts", "--hostname", self._environment["HOSTNAME"]]
+        words += ["--die-with-parent", *bind("/", self.root), "--proc", "/proc", "--dev", "/dev"]
+        for path, source in sorted(self.spec.mounts.items()):
+            words += bind(path, source)
+        return [*words, "--chdir", self.image.config["WorkingDir"]]
+
+    def _make_root(self) -> None:
+        self.root.mkdir(parents=True)
+        for entry in self.image.entries:
+            path = self.root / entry.name
+            if entry.isdir():
+                path.mkdir()
+            elif entry.issym():
+                path.symlink_to(entry.linkname)
+            else:
+                # Containers share the files that no user may change.
+                (shutil.copyfile if entry.uid else os.link)(self.image.files / entry.name, path)
+        for mount in self.spec.mounts:
+            (self.root / mount.lstrip("/")).mkdir(parents=True, exist_ok=True)
+        (self.root / "etc/hosts").write_text(self.network.hosts())
+        for entry in self.image.entries:
+            if not entry.issym():
+                (self.root / entry.name).chmod(self._permissions(entry))
+        self.root.chmod(0o500)
+
+    def _permissions(self, entry: tarfile.TarInfo) -> int:
+        shift = 6 if entry.uid == self._user[0] else 3 if entry.gid == self._user[1] else 0
+        return (entry.mode >> shift & 0o7) << 6
+
+
+class Engine:
+    """Makes the containers of one network."""
+
+    def __init__(self, image: Image, folder: pathlib.Path, names: list[str]) -> None:
+        self.image, self.folder, self.network = image, folder, Network(names)
+        self.containers: list[Container] = []
+
+    def create(self, spec: Spec) -> Container:
+        self.containers.append(Container(self.image, self.network, self.folder / f"{spec.name}-{len(self.containers)}", spec))
+        return self.containers[-1]
+
+    def run(self, spec: Spec) -> Container:
+        container = self.create(spec)
+        container.start()
+        return container
+
+    def volume(self, name: str) -> pathlib.Path:
+        """Returns the folder of a named volume."""
+        path = self.folder / "volumes" / name
+        path.mkdir(parents=True, exist_ok=True)
+        return path
+
+
+@contextlib.contextmanager
+def engine(image: Image, folder: pathlib.Path, names: list[str] | None = None) -> Iterator[Engine]:
+    """Gives a network with these host names, or with `kafka`. Its containers are removed at the end, and their logs stay."""
+    made = Engine(image, folder, names or ["kafka"])
+    try:
+        yield made
+    finally:
+        for container in made.containers:
+            container.remove()
+        made.network.close()
+
+
+def until(is_done: Callable[[], object], what: str, log: Callable[[], str] = str) -> None:
+    deadline, pause = time.monotonic() + WITHIN_S, 0.005
+    while not is_done():
+        assert time.monotonic() < deadline, f"waited {WITHIN_S} s for {what}: {log()[-2000:]}"
+        time.sleep(pause)
+        pause = min(0.5, pause * 1.5)
