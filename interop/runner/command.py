@@ -10,7 +10,7 @@ import shutil
 import tempfile
 
 from . import (answers, cache, client, clients, cluster, compaction, connect, corpus, databases, dependency, exchange, figures, groups,
-               image, members, monitoring, promises, registry, registry_figures, security, share, streams, streams_groups, streams_judge,
+               image, members, monitoring, packages, promises, registry, registry_figures, security, share, streams, streams_groups, streams_judge,
                streams_random, tools, transactions, typed)
 from .bench import bench
 from .growing import run as growing
@@ -142,6 +142,8 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "databases-debezium": databases.run_with_debezium,
     "databases-figures": databases.run_figures,
     "golden": _golden_lane,
+    "packages": packages.run,
+    "packages-short": packages.run_short,
     "promises": lambda _options, _folder, tally: promises.run(tally),
     "streams-groups": streams_groups.run,
     "streams-groups-figures": streams_groups.run_figures,

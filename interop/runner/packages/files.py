@@ -1,0 +1,56 @@
+"""The results of `cargo xtask package`, and the commands that pages show."""
+import dataclasses
+import os
+import pathlib
+import re
+import subprocess
+
+from .. import cache, servers
+from . import machine
+
+
+@dataclasses.dataclass(frozen=True)
+class Packages:
+    """One run's folder."""
+
+    folder: pathlib.Path
+
+    @staticmethod
+    def build(folder: pathlib.Path, umask: int = 0o022) -> "Packages":
+        """Packs `OTTLA_BIN`, or builds the program that is shipped."""
+        machine.install("rpmbuild", "rpm")
+        given = ["--binary", os.environ["OTTLA_BIN"]] if "OTTLA_BIN" in os.environ else []
+        subprocess.run([*servers.xtask(), "package", "--out", str(folder), *given], check=True, stdout=subprocess.DEVNULL, umask=umask)
+        return Packages(folder)
+
+    def one(self, ending: str) -> pathlib.Path:
+        """The file whose name ends so."""
+        return next(self.folder.glob(f"*{ending}"))
+
+    def is_static(self) -> bool:
+        """Whether the program needs no loader."""
+        headers = subprocess.run(["readelf", "--program-headers", "--wide", str(self.one(".debug"))], capture_output=True, check=True)
+        return b"INTERP" not in headers.stdout
+
+    def suite(self) -> str:
+        """The oldest Debian that runs the program."""
+        return machine.OLDEST_SUITE if self.is_static() else machine.OWN_SUITE
+
+    def earlier_deb(self) -> pathlib.Path:
+        """The deb that `OTTLA_EARLIER_DEB` names, or else this one with a lower version and other default settings."""
+        if "OTTLA_EARLIER_DEB" in os.environ:
+            return pathlib.Path(os.environ["OTTLA_EARLIER_DEB"])
+        tree, earlier = self.folder.with_name("earlier"), self.folder.with_name("earlier.deb")
+        cache.output(["dpkg-deb", "--raw-extract", str(self.one(".deb")), str(tree)])
+        control = tree / "DEBIAN/control"
+        control.write_text(re.sub("Version: .*", "Version: 0.0.1-1", control.read_text()))
+        with (tree / "etc/kafka/server.properties").open("a") as settings:
+            settings.write("# An earlier release.\n")
+        cache.output(["dpkg-deb", "-Znone", "--build", str(tree), str(earlier)])
+        return earlier
+
+
+def commands(page: str, heading: str) -> list[str]:
+    """The lines of the first block of commands below a heading of a page in docs."""
+    section = (servers.REPOSITORY / "docs" / page).read_text().partition(f"# {heading}\n")[2]
+    return section.split("```\n")[1].replace("\\\n", "").splitlines()
