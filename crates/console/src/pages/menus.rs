@@ -36,6 +36,7 @@ pub(crate) const SECTIONS: &[Section] = &[
 
 /// A link to a topic leads to the first of these.
 pub(crate) const TOPIC_TABS: &[Item] = &[
+    Item { label: "Records", path: "/records", needs: Some(Operation::Read) },
     Item { label: "Partitions", path: "/partitions", needs: None },
     Item { label: "Groups", path: "/groups", needs: None },
     Item { label: "Settings", path: "/settings", needs: Some(Operation::DescribeConfigs) },
@@ -56,6 +57,7 @@ pub(crate) const BROKER_TABS: &[Item] = &[
 ];
 
 pub(crate) const TOPIC_BUTTONS: &[Item] = &[
+    Item { label: "Write a record…", path: "/write", needs: Some(Operation::Write) },
     Item { label: "Add partitions…", path: "/grow", needs: Some(Operation::Alter) },
     Item { label: "Empty…", path: "/empty", needs: Some(Operation::Delete) },
     Item { label: "Delete…", path: "/delete", needs: Some(Operation::Delete) },

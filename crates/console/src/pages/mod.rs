@@ -7,6 +7,7 @@ pub(crate) mod heads;
 pub(crate) mod layout;
 pub(crate) mod menus;
 mod platform;
+mod records;
 mod see;
 mod team;
 
@@ -16,6 +17,7 @@ use crate::visit::Route;
 const ROUTES: &[&[Route]] = &[
     // The cluster, its topics, groups and brokers.
     see::ROUTES,
+    records::ROUTES,
     change::ROUTES,
     platform::ROUTES,
     // Logins and the Access pages.
@@ -27,6 +29,7 @@ const ROUTES: &[&[Route]] = &[
 const SAMPLES: &[&[gallery::Sample]] = &[
     // The cluster, its topics, groups and brokers.
     see::SAMPLES,
+    records::SAMPLES,
     change::SAMPLES,
     platform::SAMPLES,
     // Logins and the Access pages.

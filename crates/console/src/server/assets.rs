@@ -9,6 +9,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 const ASSETS: &[(&str, &str, &[u8])] = &[
     ("/console.css", CSS, include_bytes!("../../assets/console.css")),
     ("/console.css", CSS, include_bytes!("../../assets/forms.css")),
+    ("/console.css", CSS, include_bytes!("../../assets/records.css")),
     ("/console.css", CSS, include_bytes!("../../assets/team.css")),
     ("/console.js", SCRIPT, include_bytes!("../../assets/console.js")),
     ("/icon.svg", "image/svg+xml", include_bytes!("../../assets/icon.svg")),

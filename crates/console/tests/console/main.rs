@@ -5,4 +5,5 @@ mod change;
 mod frame;
 mod rest;
 mod see;
+mod records;
 mod site;

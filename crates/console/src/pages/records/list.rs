@@ -1,0 +1,229 @@
+//! The tab Records: the search, its progress and its hits.
+//!
+//! A request searches for at most a second. The script then fetches the URL of the rest, until a page is full, its time is
+//! over or the person stops. So the server keeps nothing, and a closed tab ends its search.
+
+use super::code::{self, Connection};
+use super::content;
+use super::source::{self, CHOOSING, READING, passing};
+use crate::display::{Format, Hit};
+use crate::pages::heads::TopicHead;
+use crate::parts::Place;
+use crate::parts::form::{Field, choices};
+use crate::parts::number::{count, counted, exact};
+use crate::parts::text::visible;
+use crate::search::{Found, Limits, Marks, Query, Start};
+use crate::visit::{Answer, Cx, Outcome, Page, Problem};
+use maud::{Markup, html};
+use ottla_host::http::StatusCode;
+use std::time::Duration;
+
+const FIRST_SLICE: Duration = Duration::from_millis(400);
+const SLICE: Duration = Duration::from_secs(1);
+const FOLLOW_PAUSE: Duration = Duration::from_secs(1);
+/// Bytes of a key or value in a row that is unfolded.
+const UNFOLDED_BYTES: usize = 2048;
+const STARTS: [(&str, &str); 4] =
+    [("newest", "newest first"), ("oldest", "oldest first"), ("time", "from a time"), ("offset", "from an offset")];
+
+/// A search so far. The URL of its rest carries the sums.
+#[derive(Default)]
+pub(super) struct Progress {
+    pub(super) query: Query,
+    pub(super) found: Found,
+    /// The offsets of the whole search.
+    pub(super) total: i64,
+    /// The hits on this page and the time for them, with those of earlier requests.
+    pub(super) hits: usize,
+    pub(super) spent: Duration,
+}
+
+pub(super) async fn show(cx: &Cx) -> Outcome {
+    if cx.is_refresh() && !(cx.query("rest").is_empty() && cx.query("since").is_empty()) {
+        return Ok(Page::new(cx.name(0), results(&cx.place, &search(cx).await?)).still().into());
+    }
+    if let Some(shorter) = without_defaults(&cx.place) {
+        return Ok(Answer::go(shorter));
+    }
+    let head = TopicHead::load(cx, cx.name(0)).await?;
+    let progress = match search(cx).await {
+        Err(problem) if problem.status != StatusCode::BAD_REQUEST => return Err(problem),
+        progress => progress,
+    };
+    Ok(render(&cx.place, &head, &Connection::of(cx), &progress).into())
+}
+
+/// Returns the URL without the fields that a form has sent empty, so that it is short enough to pass on.
+fn without_defaults(place: &Place) -> Option<String> {
+    let has_no_at = matches!(place.parameter("from"), "newest" | "oldest");
+    let is_default = |name: &&str| match (*name, place.query.get(name)) {
+        ("at", Some(_)) if has_no_at => true,
+        ("from", Some("newest")) | (_, Some("")) => true,
+        _ => false,
+    };
+    let defaults: Vec<_> = CHOOSING.into_iter().chain(READING).filter(is_default).map(|name| (name, "")).collect();
+    (!defaults.is_empty()).then(|| place.with(&defaults))
+}
+
+fn is_following(place: &Place) -> bool {
+    place.parameter("follow") == "true"
+}
+
+async fn search(cx: &Cx) -> Result<Progress, Problem> {
+    let (mut query, sum) = (source::query(cx)?, |name| cx.query(name).parse::<u32>().unwrap_or(0));
+    let (mut limits, earlier) = (Limits::PAGE, sum("found") as usize);
+    if is_following(&cx.place) {
+        query.start = Start::Newest;
+    } else {
+        limits.hits = limits.hits.saturating_sub(earlier).max(1);
+    }
+    if query.since.is_some() {
+        cx.host.sleep(FOLLOW_PAUSE).await;
+    }
+    if cx.query("wait").is_empty() {
+        limits.time = if cx.is_refresh() { SLICE } else { FIRST_SLICE };
+    }
+    let began = cx.host.clock.monotonic();
+    let found = source::find(cx, &query, limits).await?;
+    let spent = Duration::from_millis(sum("spent").into()) + cx.host.clock.monotonic().since(began);
+    let total = cx.query("total").parse().unwrap_or(0).max(found.total);
+    Ok(Progress { query, total, hits: earlier + found.hits.len(), spent, found })
+}
+
+pub(super) fn render(
+    place: &Place,
+    head: &TopicHead,
+    connection: &Connection,
+    progress: &Result<Progress, Problem>,
+) -> Page {
+    let is_written = |hit: &&Hit| place.parameter("written") == format!("{}-{}", hit.partition, hit.offset);
+    let body = html! {
+        (form(place))
+        @match progress {
+            Ok(progress) => {
+                @if let Some(hit) = progress.found.hits.iter().find(is_written) { (code::same_step(connection, &head.name, hit)) }
+                (results(place, progress))
+            }
+            Err(problem) => p.problem.bad role="alert" { (visible(&problem.text)) },
+        }
+    };
+    head.page(place, body).still().status(progress.as_ref().map_or_else(|problem| problem.status, |_| StatusCode::OK))
+}
+
+fn form(place: &Place) -> Markup {
+    let given = |name| place.parameter(name);
+    let formats = Format::ALL.map(|(_, name, label)| (name, label));
+    let has_more = READING.iter().chain(&["partition", "partitions"]).any(|name| !given(name).is_empty());
+    html! {
+        form.search action=(place.here()) {
+            div.bar {
+                select name="from" aria-label="Order" { (choices(&STARTS, given("from"))) }
+                input.at name="at" value=(given("at")) placeholder="2026-12-23 02:57, or offset" aria-label="Time in UTC, or offset";
+                input name="key" value=(given("key")) placeholder="Whole key" aria-label="Key" spellcheck="false";
+                input type="search" name="filter" value=(given("filter")) placeholder="Any text, or value.amount > 900" aria-label="Filter" spellcheck="false";
+                button.go { "Find" }
+                button.scripted name="follow" value="true" { "Follow" }
+            }
+            details open[has_more] {
+                summary { "Partition, formats, transactions" }
+                div.bar {
+                    (Field::new("partition", "Partition").value(given("partition")).placeholder("any").number())
+                    (Field::new("partitions", "Look for the key").value(given("partitions")).select(&[("", "in its own partition"), ("all", "in all partitions")]))
+                    (Field::new("key_format", "Format of keys").value(given("key_format")).select(&formats))
+                    (Field::new("value_format", "Format of values").value(given("value_format")).select(&formats))
+                    (Field::new("isolation", "Aborted and open transactions").value(given("isolation")).select(&[("", "left out"), ("read_uncommitted", "shown")]))
+                }
+            }
+        }
+    }
+}
+
+fn results(place: &Place, progress: &Progress) -> Markup {
+    let marks = Marks::of(&progress.query.filter);
+    html! {
+        div #progress .bar data-status { @if is_following(place) { (following(place, progress)) } @else { (status(place, progress)) } }
+        div #remarks data-status[!progress.found.remarks.is_empty()] { @for remark in &progress.found.remarks { p.warn { (visible(remark)) } } }
+        div.record-heads aria-hidden="true" { span.when { "Time, UTC" } span.n { "Partition" } span.n { "Offset" } span { "Key" } span.value { "Value" } }
+        div #hits data-more=[more(place, progress)] data-at=[is_following(place).then_some("start")] {
+            @for hit in &progress.found.hits { (row(place, &progress.query.topic, hit, &marks)) }
+        }
+        div #further .bar data-status { @if !is_following(place) { (further(place, progress)) } }
+    }
+}
+
+/// Returns the URL that the script fetches next.
+fn more(place: &Place, Progress { found, total, hits, spent, .. }: &Progress) -> Option<String> {
+    if is_following(place) {
+        return Some(place.with(&[("since", &found.ends.to_string()), ("found", &hits.to_string())]));
+    }
+    let goes_on = !found.rest.is_empty() && *hits < Limits::PAGE.hits && *spent < Limits::PAGE.time;
+    let [rest, total, hits, spent] =
+        [found.rest.to_string(), total.to_string(), hits.to_string(), spent.as_millis().to_string()];
+    // Hits that fill the memory of one request fill the page too.
+    (goes_on && !found.is_full)
+        .then(|| place.with(&[("rest", &rest), ("total", &total), ("found", &hits), ("spent", &spent), ("wait", "")]))
+}
+
+fn following(place: &Place, progress: &Progress) -> Markup {
+    let skipped = progress.query.since.as_ref().map_or(0, |_| progress.found.rest.count());
+    html! {
+        small.running role="status" {
+            "Following. New records appear at the top."
+            @if skipped > 0 { " They come too fast to show all: " (count(skipped)) " were just left out." }
+        }
+        button.running type="button" data-stop { "Stop" }
+        small.stopped { "Stopped. " a.link href=(place.with(&[("since", ""), ("found", "")])) { "Follow again" } }
+    }
+}
+
+fn status(place: &Place, progress: &Progress) -> Markup {
+    let Progress { query, found, total, hits, .. } = progress;
+    let (searched, is_narrowed) = (total - found.rest.count(), query.key.is_some() || !query.filter.is_empty());
+    let link = |path: &str| passing(place, passing(place, place.topic(&query.topic) + path, &CHOOSING), &READING);
+    let anew = ["rest", "total", "found", "spent", "wait"].map(|name| (name, ""));
+    html! {
+        @if is_narrowed && *total > 0 { progress value=(searched) max=(total) aria-label="Searched" {} }
+        small role="status" {
+            @if let ([(partition, _)], true) = (&found.ends.0[..], query.is_by_key()) { "This key belongs to partition " (partition) ": " }
+            @if *total == 0 { "no records here yet" }
+            @else if !is_narrowed { (exact(*hits as i64)) " of " (count(*total)) " records" }
+            @else { (count(searched)) " of " (count(*total)) " records searched, " (exact(*hits as i64)) " found" }
+        }
+        button.running type="button" data-stop { "Stop" }
+        @if query.is_by_key() { a.link href=(place.with(&[&anew[..], &[("partitions", "all")]].concat())) { "Search all partitions" } }
+        @if *hits > 0 {
+            span.end {
+                a.link href=(link("/download")) { "Download" }
+                @if place.may_change { a.link href=(link("/send-again")) { @if is_narrowed { "Send all hits again…" } @else { "Send all again…" } } }
+            }
+        }
+    }
+}
+
+/// Renders the link to the next page. Without script, that page takes its whole time in one request.
+fn further(place: &Place, Progress { found, total, .. }: &Progress) -> Markup {
+    let (rest, total) = (found.rest.to_string(), total.to_string());
+    let link = |wait| place.with(&[("rest", &rest), ("total", &total), ("found", ""), ("spent", ""), ("wait", wait)]);
+    html! {
+        @if !found.rest.is_empty() {
+            a.button.stopped.scripted href=(link("")) { "Continue" }
+            a.button.unscripted href=(link("true")) { "Continue" }
+            small.stopped { (counted(found.rest.count(), "record")) " to go" }
+        }
+    }
+}
+
+fn row(place: &Place, topic: &str, hit: &Hit, marks: &Marks) -> Markup {
+    let (Hit { partition, offset, .. }, topic) = (hit, place.topic(topic));
+    let link = |path: String| passing(place, path, &READING);
+    html! {
+        details.record {
+            summary { (content::cells(hit, marks)) }
+            (content::parts(hit, marks, UNFOLDED_BYTES))
+            div.bar {
+                @if place.may_change { a.button href=(link(format!("{topic}/send-again?partition={partition}&offset={offset}"))) { "Send again…" } }
+                a.link href=(link(format!("{topic}/records/{partition}/{offset}"))) { "Open this record" }
+            }
+        }
+    }
+}

@@ -1,0 +1,247 @@
+//! Finding, writing, sending again and downloading records.
+
+use crate::site::{Got, Site};
+use ottla_client::consume::ReadRange;
+use ottla_client::{NewRecord, Topic, TopicPartition, partition_of_key};
+use ottla_host::http::{Method, escape, request};
+use ottla_testing::Broker;
+
+type Stored = (Option<Vec<u8>>, Option<Vec<u8>>, Vec<String>);
+
+async fn create(site: &Site, topic: &str, partitions: i32) {
+    site.client.admin().create(Topic::named(topic).partitions(partitions)).await.unwrap();
+}
+
+/// Writes orders whose times follow their numbers, for ten customers.
+async fn orders(site: &Site, count: i64) {
+    create(site, "orders", 3).await;
+    let producer = site.client.producer().set("batch.size", 700).set("compression.type", "lz4").start().await.unwrap();
+    let order = |n| {
+        let value = format!(r#"{{"id":"order-{n}","amount":{n}}}"#);
+        NewRecord::to("orders").key(format!("customer-{}", n % 10)).value(value).timestamp(1_700_000_000_000 + n * 1000)
+    };
+    producer.send_all(&Vec::from_iter((0..count).map(order))).await.unwrap();
+}
+
+async fn write(site: &Site, record: NewRecord<'_, &[u8], &[u8]>) {
+    site.client.producer().start().await.unwrap().send(record).await.unwrap();
+}
+
+fn record<'a>(topic: &'a str, value: &'a [u8]) -> NewRecord<'a, &'a [u8], &'a [u8]> {
+    NewRecord::to(topic).key(b"k".as_slice()).value(value)
+}
+
+async fn stored(site: &Site, topic: &str) -> Vec<Stored> {
+    let range = ReadRange { offsets: 0..i64::MAX, bytes_max: 1 << 20, is_committed: true };
+    let mut all = Vec::new();
+    for batch in site.client.read_range(&TopicPartition::new(topic, 0), &range).await.unwrap() {
+        all.extend(batch.unwrap().records().map(|record| {
+            let names = record.headers.iter().map(|header| String::from_utf8_lossy(header.key).into_owned());
+            (record.key.map(Vec::from), record.value.map(Vec::from), names.collect())
+        }));
+    }
+    all
+}
+
+/// Returns the text between `before` and the next quote.
+fn attribute(got: &Got, before: &str) -> Option<String> {
+    Some(got.text.split(before).nth(1)?.split('"').next()?.replace("&amp;", "&"))
+}
+
+/// Returns the next page of a list, as the script fetches it.
+async fn more(site: &Site, got: &Got) -> Option<Got> {
+    let mut request = request(Method::GET, &attribute(got, "data-more=\"")?, "").unwrap();
+    request.headers_mut().insert("x-refresh", "1".parse().unwrap());
+    Some(site.send(request).await)
+}
+
+fn numbers(got: &Got) -> Vec<i64> {
+    let text = got.text.replace("</mark>", "");
+    let rows = text.split("<summary><span").skip(1);
+    rows.map(|row| row.split("order-").nth(1).unwrap().split('&').next().unwrap().parse().unwrap()).collect()
+}
+
+/// Returns the numbers of the orders on all pages of a search.
+async fn found(site: &Site, search: &str) -> Vec<i64> {
+    let (mut next, mut all) = (Some(format!("/topics/orders/records?wait=true&{search}")), Vec::new());
+    while let Some(path) = next {
+        let got = site.get(&path).await;
+        assert_eq!(got.status, 200, "{}", got.words());
+        all.extend(numbers(&got));
+        next = attribute(&got, "unscripted\" href=\"");
+    }
+    all
+}
+
+#[tokio::test]
+async fn each_start_finds_its_records_once_and_in_order() {
+    let site = Site::start().await;
+    orders(&site, 450).await;
+    assert_eq!(found(&site, "").await, Vec::from_iter((0..450).rev()));
+    assert_eq!(found(&site, "from=oldest").await, Vec::from_iter(0..450));
+    assert_eq!(found(&site, "from=time&at=2023-11-14+22:20:00").await, Vec::from_iter(400..450));
+    assert_eq!(
+        found(&site, &format!("filter={}", escape("value.amount < 3 || value.amount == 77"))).await,
+        [77, 2, 1, 0]
+    );
+    assert_eq!(found(&site, "filter=order-44%22").await, [44]);
+    assert_eq!(found(&site, "key=customer-7&from=offset&at=0&filter=order-1").await.len(), 11);
+    assert!(found(&site, "from=offset&at=9999").await.is_empty());
+}
+
+#[tokio::test]
+async fn key_is_looked_for_in_its_own_partition_unless_all_are_asked_for() {
+    let site = Site::start().await;
+    create(&site, "orders", 2).await;
+    let own = partition_of_key(b"k", 2).unwrap();
+    write(&site, record("orders", br#"{"id":"order-1"}"#).partition(1 - own)).await;
+    assert!(site.get("/topics/orders/records?key=k").await.words().contains(&format!("belongs to partition {own}")));
+    assert_eq!((found(&site, "key=k").await, found(&site, "key=k&partitions=all").await), (vec![], vec![1]));
+}
+
+#[tokio::test]
+async fn aborted_and_open_records_are_shown_only_on_request() {
+    let site = Site::start().await;
+    create(&site, "orders", 1).await;
+    let mut producer = site.client.transactional("t").start().await.unwrap();
+    for (value, commits) in [("order-1&", true), ("order-2&", false), ("order-3&", true)] {
+        let transaction = producer.begin().await.unwrap();
+        transaction.send(NewRecord::to("orders").value(value)).await.unwrap();
+        if commits {
+            assert_eq!(transaction.commit().await.unwrap(), ottla_client::Outcome::Committed);
+        } else {
+            transaction.abort().await.unwrap();
+        }
+    }
+    let open = producer.begin().await.unwrap();
+    open.send(NewRecord::to("orders").value("order-4&")).await.unwrap();
+    site.until("/topics/orders/records", "order-3").await;
+    assert_eq!((found(&site, "").await, found(&site, "from=oldest").await), (vec![3, 1], vec![1, 3]));
+    assert_eq!(found(&site, "isolation=read_uncommitted").await, [4, 3, 2, 1]);
+    assert!(site.get("/topics/orders/records").await.words().contains("An open transaction holds back"));
+    assert_eq!(site.get("/topics/orders/records/0/2").await.status, 404);
+    assert_eq!(site.get("/topics/orders/records/0/2/value").await.status, 400);
+    assert_eq!(site.post("/topics/orders/send-again", &[("records", "0.2.1"), ("to", "orders")]).await.status, 400);
+}
+
+#[tokio::test]
+async fn following_brings_each_new_record_once() {
+    let site = Site::start().await;
+    orders(&site, 2).await;
+    let first = site.get("/topics/orders/records?follow=true").await;
+    write(&site, record("orders", br#"{"id":"order-9"}"#)).await;
+    let second = more(&site, &first).await.unwrap();
+    let third = more(&site, &second).await.unwrap();
+    assert_eq!([&first, &second, &third].map(numbers), [vec![1, 0], vec![9], vec![]]);
+}
+
+#[tokio::test]
+async fn wrong_search_keeps_its_form_and_names_the_remedy() {
+    let site = Site::start().await;
+    create(&site, "orders", 1).await;
+    let cases = [
+        ("filter=value.a+%3D+1", "write == to compare"),
+        ("from=time&at=noon", "Give the time as"),
+        ("partition=4", "Its last one is 0"),
+        ("key=x&key_format=long", "x is not a 64-bit integer"),
+        ("rest=0.7fffffffffffffff.9", "Begin the search again"),
+    ];
+    for (search, remedy) in cases {
+        let got = site.get(&format!("/topics/orders/records?{search}")).await;
+        assert!(
+            got.status == 400 && got.words().contains(remedy) && got.text.contains("Find</button>"),
+            "{}",
+            got.words()
+        );
+    }
+    assert_eq!(site.get("/topics/absent/records").await.status, 404);
+}
+
+#[tokio::test]
+async fn first_record_creates_its_topic_and_shows_the_same_step_in_code() {
+    let site = Site::before(Broker::with(&[("num.partitions", "1")]).await, &[]).await;
+    let words = site.post("/first-record", &[("topic", "hello"), ("value", "it's me")]).await.words();
+    assert!(
+        words.contains(r"printf '%s\n' 'it'\''s me' | ottla console-producer") && words.contains("KafkaProducer"),
+        "{words}"
+    );
+    let fields = [("key", "7"), ("key_format", "int"), ("value_format", "null"), ("headers", "a: 1\r\nb:")];
+    assert_eq!(site.post("/topics/hello/write", &fields).await.status, 200);
+    assert_eq!(site.post("/topics/hello/write", &[("value", "{"), ("value_format", "json")]).await.status, 400);
+    let expected =
+        [(None, Some(b"it's me".into()), vec![]), (Some(vec![0, 0, 0, 7]), None, vec!["a".into(), "b".into()])];
+    assert_eq!(stored(&site, "hello").await, expected);
+}
+
+#[tokio::test]
+async fn dead_letters_go_back_to_their_topics_with_their_bytes() {
+    let site = Site::start().await;
+    for topic in ["dead", "a", "b"] {
+        create(&site, topic, 1).await;
+    }
+    for (value, origin) in [(b"\xff1", "a"), (b"\xff2", "b"), (b"\xff3", "a")] {
+        write(&site, record("dead", value).header("trace", "1").header("__connect.errors.topic", origin)).await;
+    }
+    let records = attribute(&site.get("/topics/dead/send-again").await, "name=\"records\" value=\"").unwrap();
+    write(&site, record("dead", b"later")).await;
+    let mut fields = vec![("records", records.as_str()), ("without", "__connect.errors.topic")];
+    assert_eq!(site.post("/topics/dead/send-again", &fields).await.status, 400);
+    fields.push(("confirm", "dead"));
+    assert!(site.post("/topics/dead/send-again", &fields).await.words().contains("Sent 3 records to a, b."));
+    let back = |value: &[u8]| (Some(b"k".into()), Some(value.into()), vec!["trace".to_owned()]);
+    assert_eq!(stored(&site, "a").await, [back(b"\xff1"), back(b"\xff3")]);
+    assert_eq!(stored(&site, "b").await, [back(b"\xff2")]);
+}
+
+#[tokio::test]
+async fn nothing_is_sent_if_one_record_cannot_be_corrected() {
+    let site = Site::start().await;
+    create(&site, "t", 1).await;
+    write(&site, record("t", br#"{"n":1}"#)).await;
+    write(&site, record("t", b"text")).await;
+    let fields = [("records", "0.0.2"), ("to", "t"), ("confirm", "t"), ("field", "value.n"), ("typed", "2")];
+    assert!(site.post("/topics/t/send-again", &fields).await.words().contains("at offset 1: it is not JSON"));
+    assert_eq!(stored(&site, "t").await.len(), 2);
+}
+
+#[tokio::test]
+async fn masked_values_are_on_no_page_and_stay_in_topics_with_the_same_mask() {
+    let site = Site::with(&[], &[("ottla.console.mask", "pay.*:value.card,pay.*:headers.token")]).await;
+    for topic in ["pay", "pay-again", "open"] {
+        create(&site, topic, 1).await;
+    }
+    write(&site, record("pay", br#"{"card":"secret","n":1}"#).header("token", "secret")).await;
+    for path in [
+        "records?written=0-0",
+        "records?value_format=bytes",
+        "records/0/0",
+        "records/0/0/value",
+        "download",
+        "send-again",
+    ] {
+        let text = site.get(&format!("/topics/pay/{path}")).await.text;
+        assert!(
+            !text.contains("secret")
+                && !text.contains("73 65 63")
+                && (text.contains("••••") || text.contains("is masked")),
+            "{path}"
+        );
+    }
+    assert_eq!(site.get("/topics/pay/download?filter=secret").await.text, "");
+    let fields = |to| [("records", "0.0.1"), ("to", to), ("field", "value.n"), ("typed", "2")];
+    assert_eq!(site.post("/topics/pay/send-again", &fields("open")).await.status, 403);
+    assert_eq!(site.post("/topics/pay/send-again", &fields("pay-again")).await.status, 200);
+    assert_eq!(stored(&site, "pay-again").await[0].1.as_deref(), Some(br#"{"card":"secret","n":2}"#.as_slice()));
+}
+
+#[tokio::test]
+async fn download_has_all_hits_as_an_attachment() {
+    let site = Site::start().await;
+    orders(&site, 2100).await;
+    let got = site.get("/topics/orders/download").await;
+    assert!(got.header("content-disposition").starts_with("attachment"));
+    let amount = |line| serde_json::from_str::<serde_json::Value>(line).unwrap()["value"]["amount"].as_i64().unwrap();
+    let mut amounts: Vec<i64> = got.text.lines().map(amount).collect();
+    amounts.sort_unstable();
+    assert_eq!(amounts, Vec::from_iter(0..2100));
+}
