@@ -13,6 +13,9 @@ from . import (answers, cache, client, clients, cluster, compaction, connect, co
                image, members, monitoring, packages, promises, registry, registry_figures, security, share, streams, streams_groups, streams_judge,
                streams_random, tools, transactions, typed)
 from .bench import bench
+from .console import figures as console_figures
+from .console import run as run_console
+from .console import run_short as run_console_short
 from .growing import run as growing
 from .servers import Node
 from .tally import Tally
@@ -141,6 +144,9 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "databases-short": databases.run_short,
     "databases-debezium": databases.run_with_debezium,
     "databases-figures": databases.run_figures,
+    "console": run_console,
+    "console-short": run_console_short,
+    "console-figures": console_figures.run,
     "golden": _golden_lane,
     "packages": packages.run,
     "packages-short": packages.run_short,
@@ -170,7 +176,7 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
 
 
 # Lanes that look for new differences or measure. They run only if they are named, so that the gate has the same result for the same tree.
-SEARCHES = {"image-short", "image-figures",
+SEARCHES = {"console-short", "console-figures", "image-short", "image-figures",
             "share-figures", "streams-groups-figures", "streams-random", "figures", "connect-java", "connect-figures",
             "databases-short", "databases-debezium", "databases-figures", "registry-figures"}
 
@@ -200,5 +206,6 @@ def _parse(arguments):
                         help="with --classpath, also compile the Java programs of a directory")
     parser.add_argument("--at-once", type=int, default=1, metavar="N", help="run N lanes side by side (default 1)")
     parser.add_argument("--kafka", metavar="VERSION", help="of the lane client, another release of Apache Kafka, such as 3.9.1")
+    parser.add_argument("--renew", action="store_true", help="of the lane console, keep today's pictures as the right ones")
     parser.add_argument("--keep", action="store_true", help="keep the directories and logs")
     return parser.parse_args(arguments)

@@ -1,0 +1,127 @@
+"""What a story is given: clusters with a console, Kafka clients, and visitors. All of it ends with the story."""
+import contextlib
+import dataclasses
+import pathlib
+import socket
+import subprocess
+from collections.abc import Callable, Iterable
+from typing import Any
+
+from .. import cache
+from ..registry import running, until
+from ..servers import Node, free_ports, ottla_binary
+from .browser import Way
+from .visitor import Visitor
+
+BROKER = {"group.initial.rebalance.delay.ms": "0", "offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "1"}
+PATIENCE_S = 90
+
+
+@dataclasses.dataclass(frozen=True)
+class Story:
+    title: str
+    way: Way
+    tell: Callable[["Stage"], None]
+    is_short: bool
+
+
+STORIES: list[Story] = []
+
+
+def story(title: str, ways: Iterable[Way] = Way, is_short: bool = False) -> Callable[[Callable[["Stage"], None]], None]:
+    """Registers a story. It is told once in each way, each time on a new stage."""
+    return lambda tell: STORIES.extend(Story(f"{title}, {way.value}", way, tell, is_short) for way in ways)
+
+
+def kafka() -> Any:
+    """Returns the module `confluent_kafka`, with `admin`."""
+    module = cache.python_module("confluent_kafka", cache.PYTHON_CLIENTS["librdkafka"][0])
+    __import__("confluent_kafka.admin")
+    return module
+
+
+class Site:
+    """A broker and the address of its console."""
+
+    def __init__(self, node: Node, url: str) -> None:
+        self.node, self.url = node, url
+        # The settings of the story's own Kafka clients.
+        self.client: dict[str, Any] = {"bootstrap.servers": node.address, "log_level": 2}
+
+    def create(self, topic: str, partitions: int = 1, settings: dict[str, str] | None = None) -> None:
+        admin = kafka().admin.AdminClient(self.client)
+        admin.create_topics([kafka().admin.NewTopic(topic, partitions, config=settings or {})])[topic].result(PATIENCE_S)
+
+    def write(self, topic: str, records: Iterable[dict[str, Any]], settings: dict[str, Any] | None = None) -> None:
+        """Writes records, each with the arguments of `Producer.produce`. Keys get the partitions that Java gives them."""
+        producer = kafka().Producer(self.client | {"partitioner": "murmur2_random", "enable.idempotence": True} | (settings or {}))
+        errors: list[object] = []
+        for record in records:
+            while len(producer) >= 50_000:
+                producer.poll(0.05)
+            producer.produce(topic, on_delivery=lambda error, _: error and errors.append(error), **record)
+        assert producer.flush(PATIENCE_S) == 0 and not errors, errors[:1]
+
+    def read(self, topic: str, partition: int = 0) -> list[Any]:
+        """Returns all messages of a partition."""
+        consumer = kafka().Consumer(self.client | {"group.id": "story", "enable.auto.commit": False, "enable.partition.eof": True})
+        with contextlib.closing(consumer):
+            consumer.assign([kafka().TopicPartition(topic, partition, kafka().OFFSET_BEGINNING)])
+            messages = []
+            while not (message := consumer.poll(PATIENCE_S)).error():
+                messages.append(message)
+            assert message.error().code() == kafka().KafkaError._PARTITION_EOF, message.error()
+            return messages
+
+
+class Stage:
+    """One telling of a story."""
+
+    def __init__(self, browser: Any, way: Way, server: str, folder: pathlib.Path, ending: contextlib.ExitStack) -> None:
+        self.browser, self.way, self.server, self.folder, self.ending = browser, way, server, folder, ending
+        self._visitors: list[Visitor] = []
+
+    def site(self, broker: dict[str, str] | None = None, console: dict[str, str] | None = None) -> Site:
+        """Starts a broker with its console. In front of Apache Kafka, the console is a process of its own."""
+        [port] = free_ports(1)
+        own = {"ottla.console.listeners": f"http://127.0.0.1:{port}"} | (console or {})
+        node = Node(self.folder / f"site-{port}", BROKER | (broker or {}) | (own if self.server == "ottla" else {}))
+        self.ending.enter_context(running(node, self.server))
+        if self.server != "ottla":
+            self.console({"bootstrap.servers": node.address} | own)
+        until(f"the console of {node.log}", lambda: _is_open(port))
+        return Site(node, f"http://127.0.0.1:{port}")
+
+    def console(self, settings: dict[str, str]) -> "subprocess.Popen[bytes]":
+        """Starts `ottla console` with these settings, and returns at once."""
+        self.folder.mkdir(parents=True, exist_ok=True)
+        file = self.folder / f"console-{len(list(self.folder.glob('console-*.properties')))}.properties"
+        file.write_text("".join(f"{name}={value}\n" for name, value in settings.items()))
+        with file.with_suffix(".log").open("wb") as log:
+            process = subprocess.Popen([ottla_binary(), "console", "--config", str(file)], stdout=log, stderr=log)
+        self.ending.callback(process.wait)
+        self.ending.callback(process.kill)
+        return process
+
+    def visit(self, url: str, path: str = "/") -> Visitor:
+        """Opens a page in a browser without cookies."""
+        visitor = Visitor(self.browser, self.way, url)
+        self.ending.callback(visitor.context.close)
+        self._visitors.append(visitor)
+        visitor.open(path)
+        return visitor
+
+    def check(self) -> None:
+        for visitor in self._visitors:
+            visitor.check()
+
+    def keep_pictures(self) -> None:
+        """Writes what each visitor sees into the folder of the story."""
+        for number, visitor in enumerate(self._visitors):
+            with contextlib.suppress(Exception):
+                visitor.page.screenshot(path=self.folder / f"visitor-{number}.png", timeout=10_000)
+
+
+def _is_open(port: int) -> bool:
+    with socket.socket() as probe:
+        return probe.connect_ex(("127.0.0.1", port)) == 0
