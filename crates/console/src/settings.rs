@@ -1,5 +1,6 @@
 //! The settings of a console and of its clusters.
 
+use crate::display::Masks;
 use crate::login::{LoginOptions, StoredUsers, is_free_setting};
 use crate::services::Services;
 use ottla_host::http::Origin;
@@ -24,6 +25,8 @@ ottla_host::settings! { #[derive(Clone)] pub(crate) struct Options {
     pub(crate) is_read_only: bool = Setting::new("ottla.console.read.only", Kind::Boolean, "false").doc("Whether the console refuses every change."),
     pub(crate) audit_topic: String = Setting::new("ottla.console.audit.topic", Kind::String, "")
         .doc("A topic that gets a copy of the audit, as JSON. The log has the audit in any case."),
+    pub(crate) masks: Vec<String> = Setting::new("ottla.console.mask", Kind::List, "")
+        .doc("Fields of records that the console hides, each as TOPICS:FIELD, such as payments.*:value.card.number."),
     pub(crate) connect_topic: String = Setting::new("ottla.console.connect.topic", Kind::String, "connect-configs")
         .doc("The workers' config.storage.topic. Seeing connectors takes the right Read on it, and changing them Write."),
     pub(crate) registry_topic: String = Setting::new("ottla.console.schema.registry.topic", Kind::String, "_schemas")
@@ -125,7 +128,9 @@ impl ClusterConfig {
 }
 
 fn read(given: &BTreeMap<String, String>) -> Result<Options, ConsoleError> {
-    Options::read(given).map_err(|fault| ConsoleError(fault.0))
+    let options = Options::read(given).map_err(|fault| ConsoleError(fault.0))?;
+    Masks::parse(&options.masks).map_err(ConsoleError)?;
+    Ok(options)
 }
 
 fn has_row(name: &str) -> bool {

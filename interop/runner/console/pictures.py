@@ -47,6 +47,8 @@ def run(browser: Any, options: argparse.Namespace, folder: pathlib.Path, tally: 
             assert not any(changes), f"{'; '.join(filter(None, changes))}. See {folder}; if that is intended, run with --renew"
 
         passed = [tally.check(f"pictures of {page.stem}, and its accessibility", functools.partial(check, page)) for page in pages]
+    if pages and options.keep:
+        print(f"     the pictures in full size: {folder}")
     return all(passed) and (not pages or bool(tally.check("the kept pictures are small", _check_size)))
 
 

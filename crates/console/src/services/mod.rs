@@ -16,6 +16,8 @@ use std::collections::BTreeMap;
 pub(crate) struct Services {
     pub(crate) connect: Option<Service>,
     pub(crate) registry: Option<Service>,
+    /// The settings of the client that fetches the schemas of records from that registry.
+    pub(crate) decoding: Option<BTreeMap<String, String>>,
 }
 
 impl Services {
@@ -26,11 +28,21 @@ impl Services {
 
     /// Reads the settings of a cluster, and connects to nothing.
     pub(crate) fn new(settings: &BTreeMap<String, String>) -> Result<Services, String> {
-        Ok(Services {
-            connect: Service::new(&connect::KIND, settings)?,
-            registry: Service::new(&registry::KIND, settings)?,
-        })
+        let registry = Service::new(&registry::KIND, settings)?;
+        let decoding = registry.as_ref().map(|_| serializer_settings(settings));
+        Ok(Services { connect: Service::new(&connect::KIND, settings)?, registry, decoding })
     }
+}
+
+/// Returns the settings of the registry under the names that Confluent's serializers have for them.
+fn serializer_settings(settings: &BTreeMap<String, String>) -> BTreeMap<String, String> {
+    let mut own = BTreeMap::from([("max.retries".to_owned(), "0".to_owned())]);
+    for (name, value) in settings.iter().filter(|(_, value)| !value.is_empty()) {
+        own.extend(
+            name.strip_prefix(registry::KIND.prefix).map(|name| (format!("schema.registry.{name}"), value.clone())),
+        );
+    }
+    own
 }
 
 /// Returns a user's rights on the topic that stores the state of a service. A standalone worker has no such topic. It is then

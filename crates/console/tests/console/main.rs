@@ -3,7 +3,7 @@
 
 mod change;
 mod frame;
+mod records;
 mod rest;
 mod see;
-mod records;
 mod site;

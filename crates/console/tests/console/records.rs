@@ -108,7 +108,7 @@ async fn aborted_and_open_records_are_shown_only_on_request() {
         let transaction = producer.begin().await.unwrap();
         transaction.send(NewRecord::to("orders").value(value)).await.unwrap();
         if commits {
-            assert_eq!(transaction.commit().await.unwrap(), ottla_client::Outcome::Committed);
+            assert!(transaction.commit().await.unwrap().is_committed());
         } else {
             transaction.abort().await.unwrap();
         }

@@ -75,7 +75,7 @@ fn form(place: &Place, topic: &str, hits: &[Hit], rest: &Cursor) -> Markup {
     let named: Vec<&str> = origins.iter().flatten().take(NAMES_MAX).map(|name| content::start(name, 249)).collect();
     let (to, hint) = match named[..] {
         [] => (topic, String::new()),
-        [origin] if origins.len() == 1 => (origin, "The headers of the dead letter name this topic.".to_owned()),
+        [origin] if origins.len() == 1 => (origin, "A header names this topic as the origin.".to_owned()),
         _ => ("", format!("Leave it empty to send each dead letter to the topic that it names: {}.", named.join(", "))),
     };
     let names: BTreeSet<&str> = hits.iter().flat_map(|hit| &hit.headers).map(|(name, _)| name.as_str()).collect();

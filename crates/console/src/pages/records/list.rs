@@ -167,11 +167,11 @@ fn more(place: &Place, Progress { found, total, hits, spent, .. }: &Progress) ->
 fn following(place: &Place, progress: &Progress) -> Markup {
     let skipped = progress.query.since.as_ref().map_or(0, |_| progress.found.rest.count());
     html! {
+        button.running type="button" data-stop { "Stop" }
         small.running role="status" {
             "Following. New records appear at the top."
             @if skipped > 0 { " They come too fast to show all: " (count(skipped)) " were just left out." }
         }
-        button.running type="button" data-stop { "Stop" }
         small.stopped { "Stopped. " a.link href=(place.with(&[("since", ""), ("found", "")])) { "Follow again" } }
     }
 }
@@ -183,13 +183,14 @@ fn status(place: &Place, progress: &Progress) -> Markup {
     let anew = ["rest", "total", "found", "spent", "wait"].map(|name| (name, ""));
     html! {
         @if is_narrowed && *total > 0 { progress value=(searched) max=(total) aria-label="Searched" {} }
+        button.running type="button" data-stop { "Stop" }
         small role="status" {
             @if let ([(partition, _)], true) = (&found.ends.0[..], query.is_by_key()) { "This key belongs to partition " (partition) ": " }
             @if *total == 0 { "no records here yet" }
+            @else if !is_narrowed && found.rest.is_empty() { (counted(*hits, "record")) }
             @else if !is_narrowed { (exact(*hits as i64)) " of " (count(*total)) " records" }
             @else { (count(searched)) " of " (count(*total)) " records searched, " (exact(*hits as i64)) " found" }
         }
-        button.running type="button" data-stop { "Stop" }
         @if query.is_by_key() { a.link href=(place.with(&[&anew[..], &[("partitions", "all")]].concat())) { "Search all partitions" } }
         @if *hits > 0 {
             span.end {

@@ -42,7 +42,7 @@ pub(super) fn render(place: &Place, head: &TopicHead, hit: &Hit, is_unmasked: bo
     let body = html! {
         h2 {
             "Offset " (exact(*offset)) " of partition " (partition) " "
-            small { (content::when(hit)) @if *timestamp >= 0 { " UTC, " (date(WallClock(*timestamp)).0) } }
+            small { @if *timestamp >= 0 { (date(WallClock(*timestamp)).0) ", " (content::when(hit)) " UTC" } }
         }
         div.bar {
             @if place.may_change { a.button href=(link(format!("{topic}/send-again?partition={partition}&offset={offset}"))) { "Send again…" } }

@@ -32,7 +32,7 @@ impl From<SearchError> for Problem {
 pub(super) fn searches(cx: &Cx) -> Result<Arc<Searches>, Problem> {
     let kept = cx.cluster.kept::<OnceLock<Result<Arc<Searches>, String>>>();
     let make = || {
-        let registry = cx.cluster.config.registry().map(|given| RegistryClient::new(&given)).transpose();
+        let registry = cx.cluster.config.services.decoding.as_ref().map(RegistryClient::new).transpose();
         let (masks, registry) = (Masks::parse(&cx.options().masks)?, registry.map_err(|fault| fault.0)?);
         Ok(Arc::new(Searches::new(cx.host.clone(), masks, registry)))
     };
