@@ -15,6 +15,7 @@ use crate::parts::text::visible;
 use crate::search::{Found, Limits, Marks, Query, Start};
 use crate::visit::{Answer, Cx, Outcome, Page, Problem};
 use maud::{Markup, html};
+use ottla_client::admin::Operation;
 use ottla_host::http::StatusCode;
 use std::time::Duration;
 
@@ -46,6 +47,10 @@ pub(super) async fn show(cx: &Cx) -> Outcome {
         return Ok(Answer::go(shorter));
     }
     let head = TopicHead::load(cx, cx.name(0)).await?;
+    if !head.rights.allows(Operation::Read) && cx.place.with(&[]) == cx.place.here() {
+        // Each link to a topic leads here.
+        return Ok(Answer::go(cx.place.topic(&head.name) + "/partitions"));
+    }
     let progress = match search(cx).await {
         Err(problem) if problem.status != StatusCode::BAD_REQUEST => return Err(problem),
         progress => progress,
