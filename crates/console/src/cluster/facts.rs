@@ -52,7 +52,7 @@ pub(crate) struct DiskFacts {
     pub(crate) free_bytes: Option<i64>,
     /// Bytes per second by which the free space has shrunk over the last minutes.
     pub(crate) fill_rate: Option<f64>,
-    pub(super) pace: Pace,
+    pub(crate) pace: Pace,
 }
 
 /// The controllers.
@@ -67,7 +67,7 @@ pub(crate) struct QuorumFacts {
 #[derive(Clone, Default, Debug)]
 pub(crate) struct TopicFacts {
     pub(crate) name: Arc<str>,
-    pub(super) id: Uuid,
+    pub(crate) id: Uuid,
     /// Whether brokers call it so, or its name begins with two underscores.
     pub(crate) is_internal: bool,
     /// The index is the number of the partition.
@@ -98,12 +98,12 @@ pub(crate) struct PartitionFacts {
     pub(crate) bytes: Option<i64>,
     /// Records written per second.
     pub(crate) rate: f32,
-    pub(super) pace: Pace,
+    pub(crate) pace: Pace,
 }
 
 /// Two earlier readings of a counter, each a time in ms and a value. A rate is the growth since the older one.
 #[derive(Clone, Copy, Default, Debug)]
-pub(super) struct Pace {
+pub(crate) struct Pace {
     pub(super) older: (i64, i64),
     pub(super) newer: (i64, i64),
 }
@@ -151,6 +151,8 @@ pub(crate) struct GroupFacts {
 pub(crate) struct Position {
     pub(crate) topic: Arc<str>,
     pub(crate) partition: i32,
+    /// Whether the group is stable and no member reads this topic. Its offset is then a leftover of an earlier subscription.
+    pub(crate) is_left: bool,
     /// The committed offset, or the start offset of a share group.
     pub(crate) next: i64,
     /// Kept records that the group has not read. None if the end is unknown.
@@ -159,7 +161,7 @@ pub(crate) struct Position {
     pub(crate) behind_ms: Option<i64>,
     /// Records read per second. None until two rounds have seen the position.
     pub(crate) rate: Option<f32>,
-    pub(super) pace: Pace,
+    pub(crate) pace: Pace,
 }
 
 /// What a change or a finding is about. A user sees it only together with this.

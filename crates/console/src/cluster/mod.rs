@@ -8,21 +8,21 @@ pub(crate) mod sample;
 mod survey;
 mod view;
 
-pub(crate) use view::View;
+pub(crate) use view::{Seen, View};
 
 use crate::settings::ClusterConfig;
 use facts::Facts;
 use ottla_client::admin::{Authorized, Operation, Topics};
 use ottla_client::{Client, ConnectError, Groups, RequestError};
+use ottla_host::Host;
 use ottla_host::tasks::TaskHandle;
-use ottla_host::{Host, Monotonic};
 use parking_lot::Mutex;
 use std::any::Any;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use survey::{Latest, Survey};
 use tokio::sync::OnceCell;
-use view::Names;
+use view::{Names, Views};
 
 /// Longest time that a page waits for a broker, unless the settings name another.
 const REQUEST_TIMEOUT_MS: u32 = 15_000;
@@ -42,11 +42,8 @@ pub(crate) struct Cluster {
     task: OnceLock<Arc<dyn TaskHandle>>,
     /// The view of the console's own login.
     whole: Seen,
+    views: Views,
 }
-
-/// The latest view of one login, with the start of its round.
-#[derive(Default)]
-pub(crate) struct Seen(Mutex<Option<(Option<Monotonic>, View)>>);
 
 /// Why a user has no view.
 pub(crate) enum ViewError {
@@ -66,6 +63,7 @@ impl Cluster {
             survey: Arc::default(),
             task: OnceLock::new(),
             whole: Seen::default(),
+            views: Views::default(),
         }
     }
 
@@ -105,14 +103,15 @@ impl Cluster {
     pub(crate) async fn view(&self, user: Option<&Client>, seen: &Seen) -> Result<View, ViewError> {
         let Latest { facts, begun, .. } = self.latest().await;
         let (facts, seen): (Arc<Facts>, _) = (facts.map_err(ViewError::Survey)?, user.map_or(&self.whole, |_| seen));
-        let earlier = seen.0.lock().clone();
-        let names = match (earlier, user) {
-            (Some((round, view)), _) if round == begun => return Ok(view),
-            (_, Some(user)) => Some(Box::pin(names(user)).await.map_err(ViewError::Names)?),
-            (_, None) => None,
+        if let Some(view) = seen.get(begun) {
+            return Ok(view);
+        }
+        let names = match user {
+            Some(user) => Some(Box::pin(names(user)).await.map_err(ViewError::Names)?),
+            None => None,
         };
         let view = View::new(&facts, names.as_ref(), &self.survey.past);
-        *seen.0.lock() = Some((begun, view.clone()));
+        self.views.keep(begun, &view, seen);
         Ok(view)
     }
 

@@ -146,7 +146,16 @@ fn position(line: &Line<'_>, facts: &Facts) -> Position {
     let lag = facts.partition(topic, partition).unwrap().log.map(|log| log.end - next.max(log.start));
     let (behind_ms, rate) =
         (line.number("behind").or(lag.filter(|lag| *lag == 0)), line.number("rate").map(|rate| rate as f32));
-    Position { topic: topic.into(), partition, next, lag, behind_ms, rate, ..Position::default() }
+    Position {
+        topic: topic.into(),
+        partition,
+        next,
+        lag,
+        behind_ms,
+        rate,
+        is_left: line.has("left"),
+        ..Position::default()
+    }
 }
 
 /// Returns the view of a shop in trouble, with an hour of history.
@@ -167,7 +176,7 @@ pub(crate) fn view() -> View {
             // Triangles in place of sines, whose last bit differs between machines.
             let wave = |period: u16| (f32::from((back + index * 7) % period) / f32::from(period) - 0.5).abs();
             let trend = if [history::BEHIND, history::LAG].contains(figure) { f32::from(back) / 500.0 } else { 0.0 };
-            *value *= 1.0 - trend - wave(47 + index) * 0.22 - wave(11) * 0.06;
+            *value *= 1.0 - trend - (wave(47 + index) * 0.7 + wave(11) * 0.15) * f32::from(back.min(8)) / 8.0;
         }
         past.record(WallClock(facts.at.0 - i64::from(back) * 10_000), values);
     }

@@ -4,9 +4,10 @@ use super::facts::{Change, Facts, GroupFacts, Position, Subject};
 use super::findings::{self, Finding};
 use super::history::Window;
 use super::survey::Past;
+use ottla_host::Monotonic;
 use parking_lot::Mutex;
 use std::ops::Deref;
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, Weak};
 
 /// The names in a user's own responses to Metadata and ListGroups, each list sorted.
 pub(crate) struct Names {
@@ -20,6 +21,14 @@ pub(crate) struct Names {
 #[derive(Clone)]
 pub(crate) struct View(Arc<Shared>);
 
+/// The latest view of one login. It ends with its round, so that an idle session keeps no old facts in memory.
+#[derive(Default)]
+pub(crate) struct Seen(Mutex<(Option<Monotonic>, Weak<Shared>)>);
+
+/// The views of the latest round, which is named by its start.
+#[derive(Default)]
+pub(super) struct Views(Mutex<(Option<Monotonic>, Vec<View>)>);
+
 struct Shared {
     facts: Arc<Facts>,
     describes_cluster: bool,
@@ -27,6 +36,24 @@ struct Shared {
     findings: OnceLock<Vec<Finding>>,
     /// For each topic, the indexes of the groups that read it.
     readers: OnceLock<Vec<Vec<u32>>>,
+}
+
+impl Seen {
+    pub(super) fn get(&self, round: Option<Monotonic>) -> Option<View> {
+        let seen = self.0.lock();
+        seen.1.upgrade().filter(|_| seen.0 == round).map(View)
+    }
+}
+
+impl Views {
+    pub(super) fn keep(&self, round: Option<Monotonic>, view: &View, seen: &Seen) {
+        *seen.0.lock() = (round, Arc::downgrade(&view.0));
+        let mut views = self.0.lock();
+        if views.0 < round {
+            *views = (round, Vec::new());
+        }
+        views.1.push(view.clone());
+    }
 }
 
 impl View {

@@ -55,7 +55,7 @@ pub(crate) fn strip(start: i64, end: i64, next: Option<i64>, tone: Tone) -> Mark
 /// Renders a small line for a table, whose row has the figure as text.
 pub(crate) fn spark(points: &[f32], tone: Tone) -> Markup {
     let (line, _) = paths(points, top(points), (118.0, 17.0), 15.0);
-    html! { svg class={ "spark " (tone.class()) } viewBox="0 0 118 18" preserveAspectRatio="none" aria-hidden="true" { path d=(line) {} } }
+    html! { svg class={ "spark " (tone.class()) } viewBox="0 0 118 18" preserveAspectRatio="none" aria-hidden="true" { @if top(points) > 0.0 { path d=(line) {} } } }
 }
 
 /// Renders a plot with its figure now, its scale and its length of time.

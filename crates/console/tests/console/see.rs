@@ -1,7 +1,8 @@
 //! Now, topics, groups and brokers, with the figures that the survey reads from a broker.
 
 use crate::site::Site;
-use ottla_client::{At, NewRecord, Offsets, Topic, TopicPartition};
+use ottla_client::admin::{Configs, Group};
+use ottla_client::{At, Lag, NewRecord, Offsets, Topic, TopicPartition};
 use ottla_testing::Broker;
 
 const HOUR_MS: i64 = 3_600_000;
@@ -9,14 +10,20 @@ const HOUR_MS: i64 = 3_600_000;
 /// Writes a record for each of the last 22 hours, half an hour earlier. `billing` has read none of them, and `fast` all.
 async fn shop(site: &Site) {
     let (admin, now) = (site.client.admin(), site.host.clock.wall().0);
-    admin.create(Topic::named("orders").partitions(2).set("retention.ms", 24 * HOUR_MS)).await.unwrap();
-    let producer = site.client.producer().start().await.unwrap();
+    admin
+        .create(Topic::named("orders").partitions(2).set("retention.ms", 24 * HOUR_MS))
+        .await
+        .expect("the broker is up");
+    let producer = site.client.producer().start().await.expect("the broker is up");
     for hour in (0..22).rev() {
         let record = NewRecord::to("orders").partition(0).timestamp(now - hour * HOUR_MS - HOUR_MS / 2).value("order");
-        producer.send(record).await.unwrap();
+        producer.send(record).await.expect("the broker is up");
     }
     for (group, at) in [("billing", At::Earliest), ("fast", At::Latest)] {
-        admin.alter(Offsets::of(group).partition(TopicPartition::new("orders", 0), at)).await.unwrap();
+        admin
+            .alter(Offsets::of(group).partition(TopicPartition::new("orders", 0), at))
+            .await
+            .expect("the broker is up");
     }
 }
 
@@ -113,4 +120,46 @@ async fn lag_in_the_topic_of_the_console_is_history_after_a_start() {
     site.client.producer().start().await.unwrap().send(earlier.value(r#"{"billing":[1000,4096]}"#)).await.unwrap();
     site.until("/groups/billing", "4,096 at the upper line").await;
     site.until("/topics/__ottla_console/partitions", "1 partition, 2 records").await;
+}
+
+#[tokio::test]
+async fn marker_at_the_end_is_no_lag_in_time_and_an_open_transaction_is_a_finding() {
+    let site = Site::start().await;
+    let (admin, hour_ago) = (site.client.admin(), site.host.clock.wall().0 - HOUR_MS);
+    admin.create(vec![Topic::named("done"), Topic::named("open")]).await.unwrap();
+    let mut producer = site.client.transactional("tx").set("transaction.timeout.ms", 600_000).start().await.unwrap();
+    let done = producer.begin().await.unwrap();
+    done.send(NewRecord::to("done").timestamp(hour_ago).value("a")).await.unwrap();
+    assert!(matches!(done.commit().await.unwrap(), ottla_client::Outcome::Committed));
+    let open = producer.begin().await.unwrap();
+    open.send(NewRecord::to("open").timestamp(hour_ago).value("b")).await.unwrap();
+    admin.alter(Offsets::of("reader").partition(TopicPartition::new("done", 0), At::Offset(1))).await.unwrap();
+    site.until("/", "A transaction holds the readers of open back").await;
+    site.until("/groups", "reader classic empty 0 0 s 1 done").await;
+}
+
+#[tokio::test]
+async fn share_group_is_listed_with_its_member_and_its_unfinished_records() {
+    let site = Site::start().await;
+    site.client.admin().create(Topic::named("jobs")).await.unwrap();
+    site.client.admin().alter(Configs::group("workers").set("share.auto.offset.reset", "earliest")).await.unwrap();
+    site.client.producer().start().await.unwrap().send(NewRecord::to("jobs").value("a")).await.unwrap();
+    let mut worker = site.client.share_consumer("workers").topics(["jobs"]).start().await.unwrap();
+    let _held = worker.next().await.unwrap();
+    site.until("/groups?kind=share", "workers share stable 1 ").await;
+    site.until("/groups/workers", " 1 0 ").await;
+    assert!(site.get("/groups?kind=classic").await.words().contains("No group matches."));
+}
+
+#[tokio::test]
+async fn client_describes_many_groups_in_the_order_of_their_names() {
+    let site = Site::start().await;
+    shop(&site).await;
+    let (admin, names) = (site.client.admin(), ["fast", "nobody", "billing", "fast"]);
+    let lags = admin.describe(Vec::from(names.map(Lag::of))).await.unwrap();
+    let records: Vec<i64> = lags.into_iter().map(|lags| lags.unwrap().iter().map(|lag| lag.records).sum()).collect();
+    assert_eq!(records, [0, 0, 22, 0]);
+    let groups = admin.describe(Vec::from(names.map(Group::named))).await.unwrap();
+    let found: Vec<Option<&str>> = groups.iter().map(|group| Some(group.as_ref().ok()?.name.as_str())).collect();
+    assert_eq!(found, [Some("fast"), None, Some("billing"), Some("fast")]);
 }

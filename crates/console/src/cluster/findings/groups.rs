@@ -43,6 +43,10 @@ pub(super) fn behind(facts: &Facts, findings: &mut Vec<Finding>) {
     }
 }
 
+fn current(group: &GroupFacts) -> impl Iterator<Item = &Position> {
+    group.positions.iter().filter(|position| !position.is_left)
+}
+
 /// Returns whether the group reads faster in this partition than records come.
 fn catches_up(facts: &Facts, position: &Position) -> bool {
     let written = facts.partition(&position.topic, position.partition).map_or(0.0, |partition| partition.rate);
@@ -53,9 +57,8 @@ fn has_lost(facts: &Facts, group: &GroupFacts) -> Option<Finding> {
     let lost =
         |position: &Position| Some(facts.partition(&position.topic, position.partition)?.log?.start - position.next);
     let lost = |position: &Position| lost(position).filter(|lost| *lost > 0 && position.lag > Some(0));
-    let first = group.positions.iter().find(|position| lost(position).is_some())?;
-    let total =
-        group.positions.iter().filter(|it| it.topic == first.topic).filter_map(lost).fold(0, i64::saturating_add);
+    let first = current(group).find(|position| lost(position).is_some())?;
+    let total = current(group).filter(|it| it.topic == first.topic).filter_map(lost).fold(0, i64::saturating_add);
     let evidence = format!(
         "{} has deleted {} that the group had not read.",
         first.topic,
@@ -66,7 +69,7 @@ fn has_lost(facts: &Facts, group: &GroupFacts) -> Option<Finding> {
 }
 
 fn loses_by_time(facts: &Facts, group: &GroupFacts) -> Option<Finding> {
-    let near = group.positions.iter().filter(|position| !catches_up(facts, position)).filter_map(|position| {
+    let near = current(group).filter(|position| !catches_up(facts, position)).filter_map(|position| {
         let (kept, behind) = (facts.topic(&position.topic)?.settings?.retention_ms?, position.behind_ms?);
         (behind > 0 && is_near_loss(behind, kept)).then_some((kept - behind, behind, kept, position))
     });
@@ -84,7 +87,7 @@ pub(crate) fn is_near_loss(behind_ms: i64, retention_ms: i64) -> bool {
 }
 
 fn loses_by_size(facts: &Facts, group: &GroupFacts) -> Option<Finding> {
-    group.positions.iter().filter(|position| !catches_up(facts, position)).find_map(|position| {
+    current(group).filter(|position| !catches_up(facts, position)).find_map(|position| {
         let limit = facts.topic(&position.topic)?.settings?.retention_bytes?;
         let partition = facts.partition(&position.topic, position.partition)?;
         let kept = partition.log.map(|log| log.end - log.start).filter(|kept| *kept > 0)?;
@@ -100,7 +103,7 @@ fn loses_by_size(facts: &Facts, group: &GroupFacts) -> Option<Finding> {
 
 /// A group without members is left out: it may be a job that runs once a day, and the rules above cover its loss.
 fn falls_behind(facts: &Facts, group: &GroupFacts) -> Option<Finding> {
-    let slow = group.positions.iter().filter(|_| group.members != Some(0)).filter_map(|position| {
+    let slow = current(group).filter(|_| group.members != Some(0)).filter_map(|position| {
         let (written, read) = (facts.partition(&position.topic, position.partition)?.rate, position.rate?);
         (position.behind_ms? >= BEHIND_MS && (read == 0.0 || read < written * KEEPING_UP))
             .then_some((position, read, written))

@@ -55,13 +55,18 @@ impl Ages {
             .collect()
     }
 
+    /// Forgets the topics that were deleted since the round before, also if they were created again.
+    pub(super) fn forget_deleted(&mut self, before: &Facts, facts: &Facts) {
+        self.0
+            .retain(|topic, _| facts.topic(topic).zip(before.topic(topic)).is_some_and(|(new, old)| new.id == old.id));
+    }
+
     /// Remembers the time of a record, or when its fetch has failed.
     pub(super) fn learn(&mut self, place: &TopicPartition, offset: i64, time: Result<i64, WallClock>) {
         let (partitions, number) = (self.0.entry(place.topic.clone()).or_default(), place.partition as usize);
         partitions.resize(partitions.len().max(number + 1), Times::default());
         let times = &mut partitions[number];
         times.failed = time.err();
-        // Behind a marker, the next record may come at any time.
         if let Ok(time) = time {
             let point = Point { offset, time, is_used: false };
             times.points.insert(times.points.partition_point(|known| known.offset < offset), point);
@@ -89,12 +94,9 @@ impl Ages {
                 partition.log = Some(log);
             }
         }
-        self.0.retain(|topic, partitions| {
-            for times in partitions.iter_mut() {
-                times.points.retain_mut(|point| std::mem::take(&mut point.is_used));
-            }
-            facts.topic(topic).is_some()
-        });
+        for times in self.0.values_mut().flatten() {
+            times.points.retain_mut(|point| std::mem::take(&mut point.is_used));
+        }
     }
 
     fn age(&mut self, (topic, number): (&str, i32), partition: &PartitionFacts, offset: i64, now: i64) -> Option<i64> {
@@ -105,7 +107,7 @@ impl Ages {
         if !is_recent(partition, offset) {
             let points = &mut self.0.get_mut(topic)?.get_mut(number as usize)?.points;
             let below = points.iter().rposition(|point| point.offset <= offset)?;
-            // Only markers were there, but records have come since.
+            // Where only markers were, a record may have come since.
             points[below].is_used = points[below].time != i64::MAX || partition.rate == 0.0;
             known.extend(points[below..].iter().take(2).map(|point| (point.offset, point.time.min(now))));
         }

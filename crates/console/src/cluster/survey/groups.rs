@@ -85,9 +85,19 @@ async fn members(admin: &Admin, groups: &mut [GroupFacts]) -> Result<(), Request
     for (group, described) in consumers.into_iter().zip(admin.describe(asked).await?) {
         if let Ok(described) = described {
             (group.members, group.idle_members) = (Some(described.members.len()), idle(&described));
+            mark_left(group, &described);
         }
     }
     Ok(())
+}
+
+fn mark_left(group: &mut GroupFacts, described: &GroupDescription) {
+    let mut read: Vec<&str> =
+        described.members.iter().flat_map(|member| &member.assigned).map(|it| &*it.topic).collect();
+    read.dedup();
+    for position in &mut group.positions {
+        position.is_left = described.state == "Stable" && !read.is_empty() && !read.contains(&&*position.topic);
+    }
 }
 
 /// Counts the members without a partition. Kafka Streams on the classic protocol keeps such members as standbys.

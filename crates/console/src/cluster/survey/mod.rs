@@ -28,9 +28,9 @@ const PAUSE_FACTOR: u32 = 50;
 const PAUSE_PER_ITEM: Duration = Duration::from_micros(400);
 /// Time after a request for which a person counts as looking.
 const LOOKING: Duration = Duration::from_secs(30);
-/// Records that a round fetches for their time, and the time that it has for them.
+/// Records that a round fetches for their time, and the time after which it begins no other fetch.
 const FETCHES_MAX: usize = 200;
-const FETCHING_MAX: Duration = Duration::from_secs(2);
+const FETCHING_MAX: Duration = Duration::from_secs(1);
 
 /// What the task and the pages share.
 #[derive(Default)]
@@ -188,18 +188,18 @@ async fn round(host: &Host, client: &Client, memory: &mut Memory) -> Result<Fact
     Box::pin(topics::offsets(&admin, &mut topics, &facts.brokers, &before)).await;
     facts.topics = topics.into_iter().map(Arc::new).collect();
     compare::with(&before, &mut facts);
-    let wanted = memory.ages.wanted(&facts, FETCHES_MAX);
-    host.within(FETCHING_MAX, Box::pin(fetch_times(client, wanted, &mut memory.ages, &facts))).await;
+    memory.ages.forget_deleted(&before, &facts);
+    Box::pin(fetch_times(host, client, &mut memory.ages, &facts)).await;
     memory.ages.fill(&mut facts);
     Ok(facts)
 }
 
-async fn fetch_times(client: &Client, wanted: Vec<(TopicPartition, i64)>, ages: &mut Ages, facts: &Facts) {
-    for (place, offset) in wanted {
-        // A fetch that hangs counts as failed, so that the next round goes on with the others.
-        ages.learn(&place, offset, Err(facts.at));
-        if let Some(time) = time_of(client, &place, offset).await {
-            ages.learn(&place, offset, Ok(time));
+async fn fetch_times(host: &Host, client: &Client, ages: &mut Ages, facts: &Facts) {
+    let deadline = host.clock.monotonic() + FETCHING_MAX;
+    for (place, offset) in ages.wanted(facts, FETCHES_MAX) {
+        ages.learn(&place, offset, time_of(client, &place, offset).await.ok_or(facts.at));
+        if host.clock.monotonic() >= deadline {
+            return;
         }
     }
 }

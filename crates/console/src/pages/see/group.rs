@@ -22,9 +22,9 @@ use std::sync::Arc;
 
 const PARTITIONS: [Column; 6] = [
     Column::text("Partition").sorted("partition"),
-    Column::text("Kept records, oldest to newest").wide(),
+    Column::text("Kept records"),
     Column::number("Behind").sorted("behind"),
-    Column::number("Records").sorted("records"),
+    Column::number("Records").sorted("records").wide(),
     Column::number("Next offset").wide(),
     Column::text("Member"),
 ];
@@ -116,7 +116,7 @@ fn render(place: &Place, loaded: &Loaded) -> Page {
         (cells::findings_about(place, view, &Subject::Group(group.name.clone())))
         @if cut.range.total > 0 {
             section {
-                h2 { "What it has not read " small { "the filled part of each partition" } }
+                h2 { "What it has not read " small { "each strip is one partition, from its oldest record to its newest" } }
                 (table::table(place, &PARTITIONS, sort, html! { @for row in &cut.rows { (row.render(place, view)) } }))
                 div.bar { (table::pager(place, &cut.range)) }
                 (plots(place, view, group))
@@ -220,13 +220,13 @@ impl PartitionRow<'_> {
         html! {
             tr {
                 td.names { a href=(place.topic(topic)) { (visible(topic)) small { "-" (partition) } } }
-                td.fill.wide { @if let Some(log) = view.partition(topic, *partition).and_then(|it| it.log) { (strip(log.start, log.end, next, tone)) } }
+                td.fill { @if let Some(log) = view.partition(topic, *partition).and_then(|it| it.log) { (strip(log.start, log.end, next, tone)) } }
                 (cells::behind(self.position.and_then(|position| position.behind_ms), tone))
-                (cells::lag(self.position.and_then(|position| position.lag)))
+                td.n.wide { (known(self.position.and_then(|position| position.lag), count)) }
                 td.n.wide { (known(next, exact)) }
                 td.names { @match self.members[..] {
                     [] => small { "none" },
-                    [member] => { (visible(&member.client)) " " small { (visible(&member.host)) } },
+                    [member] => { (visible(&member.client)) small.wide { " " (visible(&member.host)) } },
                     _ => (counted(self.members.len(), "member")),
                 } }
             }

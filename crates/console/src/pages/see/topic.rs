@@ -71,7 +71,7 @@ pub(super) async fn show_groups(cx: &Cx) -> Outcome {
 async fn load(cx: &Cx) -> Result<Loaded, Problem> {
     let head = TopicHead::load(cx, cx.name(0)).await?;
     let mut view = cx.view().await?;
-    if view.topic(&head.name).is_none() {
+    if view.topic(&head.name).is_none() && !cx.is_refresh() {
         // The topic exists, but is newer than the last round.
         cx.cluster.changed();
         view = cx.view().await?;
