@@ -127,10 +127,10 @@ impl Workers<'_> {
         Ok(Secrets::of(config, &passwords.map(|definition| text(&definition["name"])).collect::<Vec<_>>()))
     }
 
-    /// Returns each partition of the source, or of Kafka, with its offset, both as JSON.
+    /// Returns each partition of the source, or of Kafka, with its offset, both as text.
     pub(crate) async fn offsets(self, name: &str) -> Result<Vec<(String, String)>, ServiceError> {
         let offsets = self.get("/connectors/*/offsets", &[name]).await?;
-        Ok(items(&offsets["offsets"]).map(|row| (row["partition"].to_string(), row["offset"].to_string())).collect())
+        Ok(items(&offsets["offsets"]).map(offset).collect())
     }
 
     pub(crate) async fn topics(self, name: &str) -> Result<Vec<String>, ServiceError> {
@@ -153,6 +153,15 @@ impl Workers<'_> {
         let validated = self.service.send(self.host, &call).await?;
         let is_shown = |row: &&Value| row["value"]["visible"] != false || items(&row["value"]["errors"]).count() > 0;
         Ok(items(&validated["configs"]).filter(is_shown).map(checked).collect())
+    }
+}
+
+/// A sink's offsets are Kafka's. Those of a source are JSON of its own.
+fn offset(row: &Value) -> (String, String) {
+    let (partition, offset) = (&row["partition"], &row["offset"]);
+    match (partition["kafka_topic"].as_str(), offset.get("kafka_offset")) {
+        (Some(topic), Some(offset)) => (format!("{topic}-{}", partition["kafka_partition"]), offset.to_string()),
+        _ => (partition.to_string(), offset.to_string()),
     }
 }
 

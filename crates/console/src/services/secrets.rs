@@ -26,6 +26,8 @@ const IN_NAMES: [&str; 15] = [
 const IN_VALUES: [&str; 7] = ["password=", "pwd=", "secret=", "token=", "key=", "bearer ", "authorization:"];
 /// A shorter secret is not looked for in other texts, where the gaps would spell it.
 const SEARCHED_BYTES_MIN: usize = 4;
+/// Secrets of one kind that are looked for in one value, or in one word of a foreign text.
+const IN_WORD_MAX: usize = 8;
 
 /// The settings of a connector.
 pub(crate) type Config = BTreeMap<String, String>;
@@ -69,9 +71,14 @@ impl Secrets {
         config.iter().map(|(name, value)| (name.clone(), shown(name, value))).collect()
     }
 
-    /// Returns a trace or an error without the secrets that it repeats.
+    /// Returns a trace or an error without the secrets that it repeats, and without those of an earlier config in its URLs.
     pub(crate) fn hide_in_text(&self, text: &str) -> String {
-        self.values.iter().fold(text.to_owned(), |text, secret| text.replace(secret, HIDDEN))
+        let text = self.values.iter().fold(text.to_owned(), |text, secret| text.replace(secret, HIDDEN));
+        let hide = |word: &str| {
+            let secrets = inside(word.trim_end()).into_iter().filter(|secret| !secret.is_empty()).take(IN_WORD_MAX);
+            secrets.fold(word.to_owned(), |word, secret| word.replacen(secret, HIDDEN, IN_WORD_MAX))
+        };
+        text.split_inclusive(char::is_whitespace).map(hide).collect()
     }
 }
 
@@ -90,7 +97,7 @@ fn is_reference(value: &str) -> bool {
 fn inside(value: &str) -> Vec<&str> {
     let lower = value.to_ascii_lowercase();
     let mut found = Vec::new();
-    for (at, mark) in IN_VALUES.iter().flat_map(|mark| lower.match_indices(mark)) {
+    for (at, mark) in IN_VALUES.iter().flat_map(|mark| lower.match_indices(mark).take(IN_WORD_MAX)) {
         let rest = value[at + mark.len()..].trim_start_matches(['"', '\'', ' ']);
         found.extend(rest.split(['&', ';', '"', '\'', ' ']).next());
     }
@@ -123,5 +130,9 @@ mod tests {
         assert!(open.iter().all(|(name, value)| shown[*name] == *value), "{shown:?}");
         let trace = secrets.hide_in_text("hunter1 hunter2 hunter3 hunter4 hunter5 hunter6 for me");
         assert_eq!(trace, format!("{}for me", "[hidden] ".repeat(6)));
+        assert_eq!(
+            secrets.hide_in_text("at db://me:older@db?token=oldest\n"),
+            "at db://me:[hidden]@db?token=[hidden]\n"
+        );
     }
 }

@@ -181,11 +181,11 @@ pub(super) fn render(place: &Place, data: &Data) -> Page {
             @if data.members > 0 {
                 p.warn { "The group has " (counted(data.members, "member")) ". Offsets can move only after all have stopped." }
             }
-            form.fields method="get" action=(place.here()) {
+            form.fields.paired method="get" action=(place.here()) {
                 (Field::new("topic", "Topic").value(given("topic")).placeholder("all that it reads").text())
                 (Field::new("partition", "Partition").value(given("partition")).placeholder("all").number())
                 (Field::new("to", "Move to").value(given("to")).select(&TARGETS[..TARGETS.len() - usize::from(is_share)]))
-                (Field::new("at", "Value").value(given("at")).hint("For a time, such as 2026-11-24 03:00, or a number.").text())
+                (Field::new("at", "Value").value(given("at")).hint("Such as 2026-11-24 03:00, or a number.").text())
                 div { button.go[data.plan.is_none()] { "Preview" } }
             }
         }
@@ -227,7 +227,7 @@ fn preview(place: &Place, data: &Data, plan: &BTreeMap<TopicPartition, PlannedOf
                 td.wide.fill { (strip(planned.start, planned.end, Some(planned.offset), Tone::Calm)) }
                 td.n { @if let Some(now) = data.now.get(partition) { (exact(*now)) } @else { i { "none" } } }
                 td.n { (exact(planned.offset)) }
-                td { (effect(step(row), planned.correction)) }
+                td.wrap { (effect(step(row), planned.correction)) }
             }
         }
     };

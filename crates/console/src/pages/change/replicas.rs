@@ -54,6 +54,7 @@ pub(super) fn render(place: &Place, data: &Data) -> Page {
         h1 { "Move replicas" }
         @if !data.moves.is_empty() { h2 { "Moves under way" } (moves(place, data)) }
         section.action {
+            @if !data.moves.is_empty() { h2 { "Another move" } }
             p { "This page moves the partitions of one topic. " code { "ottla balance" } " and " code { "ottla drain" }
                 " plan and throttle moves for a whole cluster." }
             form.fields method="get" action=(place.here()) {

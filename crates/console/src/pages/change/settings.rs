@@ -198,7 +198,10 @@ fn forms(place: &Place, data: &Data, setting: &Setting) -> Markup {
         (form::post(place.here(), change, Submit::Go("Change")))
         @if may_reset {
             h2 { "Reset" }
-            p { "The value of " (source(setting.source)) " is removed, and the one that it overrides holds again." }
+            p { "The value of " (source(setting.source)) " is removed. "
+                @if let Some((name, Some(next), from)) = setting.synonyms.get(1) {
+                    "Then " (visible(name)) " = " (visible(next)) " holds, set by " (source(*from)) "."
+                } }
             @let fields = html! { (form::hidden("scope", scope)) (shared) };
             (form::post(format!("{}/reset", place.here()), fields, Submit::Go("Reset")))
         }

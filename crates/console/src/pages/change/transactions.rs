@@ -147,7 +147,7 @@ pub(super) fn render(place: &Place, data: &Data) -> Page {
         h2 { "Open " small { "the coordinator aborts each after its timeout" } }
         @if data.open.is_empty() { p.empty { "No transaction is open." } } @else { (open_table(place, data)) }
         @if data.listed > DESCRIBED_MAX { p.quiet { "The table has " (data.open.len()) " of them." } }
-        p.quiet {
+        p.empty {
             "A transaction counts as hanging after " (timeout) " without a record, if no coordinator knows it. "
             a.link href=(place.with(&[])) { "Look again" }
         }
@@ -170,12 +170,12 @@ fn open_table(place: &Place, data: &Data) -> Markup {
             @let age = found.started_ms.map_or(0, |start| place.now.0.saturating_sub(start).max(0));
             @let timeout = i64::try_from(found.timeout.as_millis()).unwrap_or(i64::MAX);
             tr {
-                td.name { a href=(place.link(&format!("/transactions/{}", segment(id)))) { (visible(id)) } }
+                td.name { a.link href=(place.link(&format!("/transactions/{}", segment(id)))) { (visible(id)) } }
                 td.n.warn[age > timeout / 2] { (span_ms(age)) }
                 td.n.wide { (span_ms(timeout)) }
                 td.n.wide { (found.producer.0) i { " epoch " (found.producer_epoch) } }
                 td.wide { (visible(&found.state)) }
-                td { (partitions(place, found, PARTITIONS_SHOWN)) }
+                td.wrap { (partitions(place, found, PARTITIONS_SHOWN)) }
             }
         }
     };

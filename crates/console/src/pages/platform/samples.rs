@@ -129,9 +129,7 @@ fn one_connector(place: &Place) -> Page {
         ("connection.url", "jdbc:postgresql://warehouse/shop"),
         ("topics", "orders"),
     ];
-    let offset = |at| {
-        (format!(r#"{{"kafka_partition":{at},"kafka_topic":"orders"}}"#), r#"{"kafka_offset":8733486}"#.to_owned())
-    };
+    let offset = |partition| (format!("orders-{partition}"), "8733486".to_owned());
     let data = connectors::page::Data {
         connector: warehouse(),
         config: config.map(|(name, value)| (name.to_owned(), value.to_owned())).into(),

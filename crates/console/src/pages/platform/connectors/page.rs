@@ -60,7 +60,8 @@ pub(crate) fn render(place: &Place, data: &Data) -> Page {
     let body = html! {
         div.title { h1 {
             (visible(&connector.name)) " "
-            small { (visible(&connector.kind)) " connector, " (counted(connector.tasks().count(), "task")) ", " (state(&connector.state())) }
+            small { (visible(&connector.kind)) " connector, " (counted(connector.tasks().count(), "task")) ", " (state(&connector.state()))
+                @if connector.tasks().any(Job::has_failed) { span.bad { " with a failed task" } } }
         }
         @if place.may_change && data.may_write { (buttons(place, connector)) } }
         @for job in connector.jobs.iter().filter(|job| !job.trace.is_empty()) { (trace(job)) }
@@ -68,7 +69,7 @@ pub(crate) fn render(place: &Place, data: &Data) -> Page {
         (jobs(connector))
         @if !data.topics.is_empty() {
             h2 { "Topics" }
-            p { @for (at, topic) in data.topics.iter().enumerate() { @if at > 0 { ", " } a href=(place.topic(topic)) { (visible(topic)) } } }
+            p { @for (at, topic) in data.topics.iter().enumerate() { @if at > 0 { ", " } a.link href=(place.topic(topic)) { (visible(topic)) } } }
         }
         h2 { "Offsets " small { "where it continues" } }
         @match &data.offsets {

@@ -4,7 +4,7 @@ use super::owners;
 use crate::cluster::facts::GroupKind;
 use crate::visit::{Cx, Problem};
 use ottla_client::admin::{Group, StreamsGroup, StreamsGroupDescription, Tasks};
-use ottla_client::{Lag, TopicPartition};
+use ottla_client::{Committed, Offsets, TopicPartition};
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(crate) struct Application {
@@ -16,8 +16,8 @@ pub(crate) struct Application {
     pub(crate) steps: Vec<Step>,
     pub(crate) members: Vec<Member>,
     pub(crate) restores: Vec<Restore>,
-    /// Records that are not processed yet, in each partition with an offset.
-    pub(crate) lag: BTreeMap<TopicPartition, i64>,
+    /// Records that are not processed yet, in each partition with an offset. None while its end is unknown.
+    pub(crate) lag: BTreeMap<TopicPartition, Option<i64>>,
     /// The internal topics that it uses.
     pub(crate) internal: Vec<String>,
     /// Topics with the names of its internal topics that its topology does not use.
@@ -60,7 +60,10 @@ impl Application {
     pub(super) async fn load(cx: &Cx) -> Result<Application, Problem> {
         let (name, admin, view) = (cx.name(0), cx.admin().await?, cx.view().await?);
         let kind = view.group(name).ok_or_else(|| Problem::missing(format!("There is no application {name}.")))?.kind;
-        let lags = admin.describe(Lag::of(name)).await?.into_iter();
+        let lag = |(place, committed): (TopicPartition, Committed)| {
+            let log = view.partition(&place.topic, place.partition).and_then(|partition| partition.log);
+            (place, log.map(|log| log.end.saturating_sub(committed.offset.max(log.start)).max(0)))
+        };
         let named = owners::internal_topics(&view).filter(|(_, owner)| *owner == Some(name));
         let mut application = Application {
             name: name.to_owned(),
@@ -69,7 +72,7 @@ impl Application {
             steps: Vec::new(),
             members: Vec::new(),
             restores: Vec::new(),
-            lag: lags.map(|lag| (TopicPartition::new(lag.topic, lag.partition), lag.records)).collect(),
+            lag: admin.describe(Offsets::of(name)).await?.into_iter().map(lag).collect(),
             internal: named.map(|(topic, _)| topic.name.to_string()).collect(),
             orphans: Vec::new(),
             bytes: BTreeMap::new(),
@@ -106,7 +109,7 @@ impl Application {
     /// Returns the records of a topic that are not processed; None without an offset.
     pub(super) fn behind(&self, topic: &str) -> Option<i64> {
         let lags = self.lag.iter().filter(|(place, _)| place.topic == topic);
-        lags.map(|(_, records)| *records).reduce(i64::saturating_add)
+        lags.filter_map(|(_, records)| *records).reduce(i64::saturating_add)
     }
 
     fn whole(&self) -> Step {
@@ -200,7 +203,7 @@ pub(crate) fn sample() -> Application {
             offset: 610_000,
             end: 940_000,
         }],
-        lag: lag.into_iter().map(|(topic, records)| (TopicPartition::new(topic, 0), records)).collect(),
+        lag: lag.into_iter().map(|(topic, records)| (TopicPartition::new(topic, 0), Some(records))).collect(),
         internal: names(&[by_customer, seen, totals]),
         orphans: names(&[old]),
         bytes: [(totals, 412_000_000), (seen, 9_100_000), (old, 88_000_000)]

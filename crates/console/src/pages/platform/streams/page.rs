@@ -119,7 +119,7 @@ fn restores(application: &Application) -> Markup {
     let columns = [
         Column::text("Task"),
         Column::text("Member").wide(),
-        Column::text("Read"),
+        Column::text("Read").wide(),
         Column::number("Records left"),
         Column::text("Meanwhile"),
     ];
@@ -128,7 +128,7 @@ fn restores(application: &Application) -> Markup {
             tr {
                 td { (visible(&restore.task)) }
                 td.wide { (visible(&restore.client)) }
-                td { progress value=(restore.offset) max=(restore.end) aria-label="Part that is read" {} }
+                td.wide { progress value=(restore.offset) max=(restore.end) aria-label="Part that is read" {} }
                 td.n { (count(restore.end - restore.offset)) }
                 td.wrap.warn[restore.is_active] { @if restore.is_active { "it processes nothing" } @else { "another member processes" } }
             }
