@@ -18,12 +18,30 @@ pub(crate) struct Facts {
     pub(crate) topics: Vec<Arc<TopicFacts>>,
     /// Sorted by name.
     pub(crate) groups: Vec<Arc<GroupFacts>>,
+    /// Empty without the right to see connectors.
+    pub(crate) connect: ConnectFacts,
     /// What rounds have noticed, the newest first.
     pub(crate) changes: Vec<Change>,
     /// Whether an earlier round has been there to compare with. Until then, all rates are zero.
     pub(crate) has_rates: bool,
     /// Why the latest round has failed. The facts are then those of an earlier one.
     pub(crate) fault: Option<String>,
+}
+
+/// What needs a person in the cluster's Connect.
+#[derive(Clone, Default, Debug)]
+pub(crate) struct ConnectFacts {
+    pub(crate) failed: Vec<FailedConnector>,
+    /// Why no worker has listed the connectors.
+    pub(crate) fault: Option<String>,
+}
+
+/// A connector that has failed itself, or has a failed task.
+#[derive(Clone, Debug)]
+pub(crate) struct FailedConnector {
+    pub(crate) name: String,
+    pub(crate) tasks: usize,
+    pub(crate) failed_tasks: usize,
 }
 
 /// A broker.

@@ -10,6 +10,7 @@ mod view;
 
 pub(crate) use view::{Seen, View};
 
+use crate::services::topic_rights;
 use crate::settings::ClusterConfig;
 use facts::Facts;
 use ottla_client::admin::{Authorized, Operation, Topics};
@@ -107,7 +108,7 @@ impl Cluster {
             return Ok(view);
         }
         let names = match user {
-            Some(user) => Some(Box::pin(names(user)).await.map_err(ViewError::Names)?),
+            Some(user) => Some(Box::pin(names(user, &self.config)).await.map_err(ViewError::Names)?),
             None => None,
         };
         let view = View::new(&facts, names.as_ref(), &self.survey.past);
@@ -126,8 +127,12 @@ impl Cluster {
         self.task.get_or_init(|| {
             let (host, config, options) = (self.host.clone(), self.config.clone(), &self.config.options);
             let connect = Box::new(move || client_config(&host, &config));
-            let run =
-                self.survey.clone().run(self.host.clone(), connect, options.keeps_history && !options.is_read_only);
+            let run = self.survey.clone().run(
+                self.host.clone(),
+                connect,
+                self.config.clone(),
+                options.keeps_history && !options.is_read_only,
+            );
             self.host.tasks.spawn("console survey", Box::pin(run))
         });
         self.survey.wake.notify_one();
@@ -171,11 +176,13 @@ fn client_config(host: &Host, cluster: &ClusterConfig) -> ottla_client::Config {
     config.set("allow.auto.create.topics", false).host(host.clone()).connect_timeout(Duration::ZERO)
 }
 
-async fn names(user: &Client) -> Result<Names, RequestError> {
+async fn names(user: &Client, config: &ClusterConfig) -> Result<Names, RequestError> {
     let admin = user.admin();
     Ok(Names {
         topics: admin.list(Topics::all()).await?.into_iter().map(|topic| topic.name).collect(),
         groups: admin.list(Groups::all()).await?.into_iter().map(|group| group.name).collect(),
         describes_cluster: admin.describe(Authorized::cluster()).await?.allows(Operation::Describe),
+        sees_connectors: config.services.connect.is_some()
+            && topic_rights(&admin, &config.options.connect_topic).await?.allows(Operation::Read),
     })
 }

@@ -5,8 +5,8 @@
 
 use super::View;
 use super::facts::{
-    BrokerFacts, Change, DiskFacts, Facts, GroupFacts, GroupKind, LogFacts, PartitionFacts, Position, QuorumFacts,
-    Subject, TopicFacts, TopicSettings,
+    BrokerFacts, Change, DiskFacts, Facts, FailedConnector, GroupFacts, GroupKind, LogFacts, PartitionFacts, Position,
+    QuorumFacts, Subject, TopicFacts, TopicSettings,
 };
 use super::history::{self, History};
 use crate::parts::Place;
@@ -67,6 +67,11 @@ pub(crate) fn facts(text: &str) -> Facts {
                 let position = position(&line, &facts);
                 Arc::make_mut(facts.groups.last_mut().unwrap()).positions.push(position);
             }
+            "connector" => {
+                let [tasks, failed_tasks] = ["tasks", "failed"].map(|key| line.number(key).unwrap_or(0) as usize);
+                facts.connect.failed.push(FailedConnector { name: line.0[1].to_owned(), tasks, failed_tasks });
+            }
+            "workers" => facts.connect.fault = Some(line.0[1..].join(" ")),
             "fault" => facts.fault = Some(line.0[1..].join(" ")),
             noun => panic!("{noun} is no noun of facts"),
         }

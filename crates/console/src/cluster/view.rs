@@ -15,6 +15,8 @@ pub(crate) struct Names {
     pub(crate) groups: Vec<String>,
     /// Whether the user has the right Describe on the cluster, which DescribeLogDirs and DescribeQuorum need.
     pub(crate) describes_cluster: bool,
+    /// Whether the user has the right Read on the topic that stores connectors.
+    pub(crate) sees_connectors: bool,
 }
 
 /// What one user sees of one round. Clones are cheap.
@@ -154,6 +156,7 @@ fn reduce(facts: &Facts, names: &Names) -> Facts {
         quorum: facts.quorum.clone().filter(|_| names.describes_cluster),
         topics: facts.topics.iter().filter(|topic| has(&names.topics, &topic.name)).cloned().collect(),
         groups: facts.groups.iter().filter(|group| has(&names.groups, &group.name)).map(group).collect(),
+        connect: Some(&facts.connect).filter(|_| names.sees_connectors).cloned().unwrap_or_default(),
         changes: facts.changes.iter().filter(is_seen).cloned().collect(),
         has_rates: facts.has_rates,
         fault: facts.fault.clone(),
@@ -166,9 +169,23 @@ mod tests {
     use crate::cluster::history::{LAG, WRITTEN};
 
     #[test]
+    fn failed_connector_is_only_for_those_who_see_connectors() {
+        let facts = crate::cluster::sample::facts("connector warehouse");
+        for sees_connectors in [false, true] {
+            let names = Names { topics: Vec::new(), groups: Vec::new(), describes_cluster: true, sees_connectors };
+            assert_eq!(super::reduce(&facts, &names).connect.failed.len(), usize::from(sees_connectors));
+        }
+    }
+
+    #[test]
     fn reduced_view_has_no_other_name_in_facts_findings_or_history() {
         let whole = crate::cluster::sample::view();
-        let names = Names { topics: vec!["audit".into()], groups: vec!["billing".into()], describes_cluster: false };
+        let names = Names {
+            topics: vec!["audit".into()],
+            groups: vec!["billing".into()],
+            describes_cluster: false,
+            sees_connectors: false,
+        };
         let view = View::new(&whole.0.facts, Some(&names), &whole.0.past);
         let all = format!("{:?} {:?}", *view, view.findings());
         assert!(all.contains("audit") && all.contains("billing"));

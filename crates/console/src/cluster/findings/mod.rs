@@ -1,6 +1,7 @@
 //! Rules that turn facts into findings: a sentence, its evidence, and the next step.
 
 mod brokers;
+mod connectors;
 mod groups;
 mod topics;
 
@@ -19,6 +20,8 @@ const RULES: &[fn(&Facts, &mut Vec<Finding>)] = &[
     brokers::quorum,
     groups::behind,
     topics::held_by_transaction,
+    connectors::failed,
+    connectors::unreachable,
     brokers::out_of_sync,
     groups::one_partition,
     groups::idle_members,

@@ -2,12 +2,14 @@
 
 mod ages;
 mod compare;
+mod connectors;
 mod groups;
 mod kept;
 mod topics;
 
 use super::facts::{Facts, Subject};
 use super::history::{self, BEHIND, History, LAG, Series, Window};
+use crate::settings::ClusterConfig;
 use ages::Ages;
 use kept::Kept;
 use ottla_client::admin::ClusterId;
@@ -109,11 +111,15 @@ impl Past {
 
 impl Survey {
     /// Runs rounds until it is dropped. `keeps` allows the use of the console's topic.
-    pub(super) async fn run(self: Arc<Self>, host: Host, connect: Connect, keeps: bool) {
+    pub(super) async fn run(self: Arc<Self>, host: Host, connect: Connect, config: ClusterConfig, keeps: bool) {
         let (mut client, mut memory, mut kept) = (None, Memory::default(), Kept::default());
         loop {
             let begun = host.clock.monotonic();
-            let result = Box::pin(connected_round(&host, &connect, &mut client, &mut memory)).await;
+            let mut result = Box::pin(connected_round(&host, &connect, &mut client, &mut memory)).await;
+            if let (Ok(facts), Some(client)) = (&mut result, &client) {
+                facts.connect =
+                    Box::pin(connectors::read(&host, &client.admin(), &config, &memory.facts.connect)).await;
+            }
             let (ended, is_good) = (host.clock.monotonic(), result.is_ok());
             let facts = self.remember(&mut memory, result);
             let due = ended + pause(ended - begun, &memory.facts);

@@ -103,12 +103,7 @@ async fn load(cx: &Cx, command: impl FnOnce(usize) -> String) -> Result<Data, Pr
     let head = TopicHead::load(cx, name).await?;
     let partitions = partitions(cx, name).await?;
     let view = cx.view().await?;
-    let readers = view
-        .groups
-        .iter()
-        .filter(|group| group.positions.iter().any(|position| *position.topic == *name))
-        .map(|group| group.name.to_string())
-        .collect();
+    let readers = view.readers(name).map(|(group, _)| group.name.to_string()).collect();
     Ok(Data { head, partitions, readers, command: command(partitions) })
 }
 

@@ -56,16 +56,6 @@ fn letters(group: &str, to: &str) -> (DeadLetters, Command) {
     }
 }
 
-/// Returns None if `run` takes too long.
-async fn in_time<T>(cx: &Cx, run: impl Future<Output = T>) -> Option<T> {
-    let late = cx.host.tasks.sleep_until(cx.host.clock.monotonic() + RUN_MAX);
-    tokio::select! {
-        biased;
-        done = run => Some(done),
-        () = late => None,
-    }
-}
-
 fn problem(error: RedriveError) -> Problem {
     match error {
         RedriveError::Request(error) => error.into(),
@@ -84,7 +74,7 @@ pub(super) async fn show(cx: &Cx) -> Outcome {
     let topic = settings.into_iter().find(|setting| setting.name == "errors.deadletterqueue.topic.name");
     let topic = topic.and_then(|setting| setting.value).filter(|topic| !topic.is_empty());
     let ((letters, command), mut report) = (letters(name, cx.query("to").trim()), Report::default());
-    let sent = in_time(cx, letters.preview(&admin, &mut |letter| report.note(letter))).await;
+    let sent = cx.host.within(RUN_MAX, letters.preview(&admin, &mut |letter| report.note(letter))).await;
     let preview = match sent {
         Some(Ok(sent)) => Ok(Report { sent, ..report }),
         Some(Err(error)) => Err(problem(error).text),
@@ -167,7 +157,7 @@ pub(super) async fn send_back(cx: &Cx) -> Outcome {
     let (name, admin) = (cx.name(0), cx.admin().await?);
     cx.confirmed(name)?;
     let ((letters, command), mut report) = (letters(name, cx.field("to").trim()), Report::default());
-    let sent = in_time(cx, letters.send_back(&admin, &mut |letter| report.note(letter))).await;
+    let sent = cx.host.within(RUN_MAX, letters.send_back(&admin, &mut |letter| report.note(letter))).await;
     let cut = || Problem::unavailable("The time is over, and a part of the records is sent. Send again to continue.");
     report.sent = sent.ok_or_else(cut)?.map_err(problem)?;
     let mut sentence = format!("{} went back.", counted(report.records(), "record"));

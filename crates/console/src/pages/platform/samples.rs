@@ -4,7 +4,7 @@ use super::connectors::config::{self, Row, Stage, Value};
 use super::schemas::list::Subject;
 use super::streams::application;
 use super::{connectors, dead_letters, schemas, streams};
-use crate::cluster::facts::{Facts, GroupFacts, GroupKind, PartitionFacts, Position, TopicFacts};
+use crate::cluster::facts::{GroupFacts, GroupKind};
 use crate::pages::gallery::Sample;
 use crate::pages::heads::GroupHead;
 use crate::parts::{Place, table};
@@ -13,7 +13,6 @@ use crate::services::registry::{AVRO, Schema, Version};
 use crate::visit::{Page, Rights};
 use ottla_client::TopicPartition;
 use ottla_client::admin::{NotSent, SentBack, WhyNotSent};
-use std::sync::Arc;
 
 const TRACE: &str = "org.apache.kafka.connect.errors.ConnectException: Exiting WorkerSinkTask due to unrecoverable exception.\n\
     \tat org.apache.kafka.connect.runtime.WorkerSinkTask.deliverMessages(WorkerSinkTask.java:636)\n\
@@ -63,28 +62,12 @@ fn letters(place: &Place) -> Page {
 }
 
 fn applications(place: &Place) -> Page {
-    let topic = |(name, bytes): (&str, i64)| {
-        let partitions = vec![PartitionFacts { bytes: Some(bytes), ..PartitionFacts::default() }];
-        Arc::new(TopicFacts { name: name.into(), partitions, ..TopicFacts::default() })
-    };
-    let group = |(name, kind, lag): (&str, GroupKind, i64)| {
-        let positions = vec![Position { lag: Some(lag), ..Position::default() }];
-        Arc::new(GroupFacts { name: name.into(), kind, state: "stable".into(), positions, ..GroupFacts::default() })
-    };
-    let topics = [
-        ("fraud-eu-totals-changelog", 7_000_000),
-        ("fraud-totals-changelog", 412_000_000),
-        ("ranking-top-changelog", 88_000_000),
-    ];
-    let groups = [
-        ("billing", GroupKind::Classic, 5),
-        ("fraud", GroupKind::Streams, 48_200),
-        ("fraud-eu", GroupKind::Classic, 0),
-    ];
-    streams::list::render(
-        place,
-        &Facts { topics: topics.map(topic).into(), groups: groups.map(group).into(), ..Facts::default() },
-    )
+    let facts =
+        "topic fraud-eu-totals-changelog\npartition bytes=7MB\ntopic fraud-totals-changelog\npartition bytes=412MB
+        topic orders\npartition log=0..50000\ntopic ranking-top-changelog\npartition bytes=88MB
+        group billing members=6\ngroup fraud kind=streams members=2\nat orders 0 next=1800
+        group fraud-eu members=1\nat orders 0 next=50000";
+    streams::list::render(place, &crate::cluster::sample::facts(facts))
 }
 
 fn one_application(place: &Place) -> Page {

@@ -7,7 +7,9 @@ use ottla_host::http::{Handler, Method, Origin, Request, Response, Server, Statu
 use ottla_testing::Broker;
 use parking_lot::Mutex;
 use serde_json::{Value, json};
+use std::net::Ipv4Addr;
 use std::sync::Arc;
+use tokio::net::TcpSocket;
 
 const PAGE: &str = "/connectors/%3Cimg%3E%2Fa";
 
@@ -52,15 +54,14 @@ impl Handler for Worker {
 async fn start(settings: &[(&str, &str)], login: &str) -> (Site, Arc<Worker>) {
     let (broker, worker) = (Broker::with(settings).await, Arc::new(Worker::default()));
     let host = ottla_host::real::host_of_caller().expect("tests run in tokio");
-    let mut urls = Vec::new();
-    for is_up in [false, true] {
-        let socket =
-            Origin::parse("http://127.0.0.1:0").expect("it is a URL").listen(&host).await.expect("a port is free");
-        urls.push(format!("http://{}", socket.local_addr().expect("it listens")));
-        if is_up {
-            tokio::spawn(Server::new(&host).serve(socket, worker.clone()));
-        }
-    }
+    // The socket keeps its port from other servers, and refuses each connection.
+    let stopped = TcpSocket::new_v4().expect("a socket is free");
+    stopped.bind((Ipv4Addr::LOCALHOST, 0).into()).expect("a port is free");
+    let socket = Origin::parse("http://127.0.0.1:0").expect("it is a URL").listen(&host).await.expect("a port is free");
+    let urls =
+        [stopped.local_addr(), socket.local_addr()].map(|address| format!("http://{}", address.expect("it is bound")));
+    let serve = Server::new(&host).serve(socket, worker.clone());
+    tokio::spawn(async move { (serve.await, stopped) });
     let settings =
         [("ottla.console.connect.url", &*urls.join(",")), ("ottla.console.connect.basic.auth.user.info", login)];
     (Site::before(broker, &settings).await, worker)
@@ -73,6 +74,7 @@ async fn pages_have_no_secret_and_no_markup_of_the_worker() {
         (site.get("/connectors").await, site.get(PAGE).await, site.get(&format!("{PAGE}/config")).await);
     shows(&list, 200, "<img>/a running 1 of 1 failed");
     shows(&page, 200, "Task 0 has failed login [hidden]/[hidden] </pre><img> refused");
+    shows(&site.until("/", "The connector <img>/a has failed").await, 200, "It has lost 1 of 1 task.");
     let refused = submit(&site, &form, &format!("{PAGE}/config"), &[("set.size", "big"), ("set.pin", "hunter3")]).await;
     shows(&refused, 400, "<img> big with \"[hidden]\"");
     shows(&refused, 400, "Type this secret again");

@@ -7,8 +7,8 @@ use ottla_client::admin::Topics;
 use ottla_messages::streams_group_heartbeat::{StreamsGroupHeartbeatRequest, Subtopology, TopicInfo, Topology};
 
 async fn topics(site: &Site) -> Vec<String> {
-    let topics = site.client.admin().list(Topics::all().without_internal()).await.expect("the broker is up");
-    topics.into_iter().map(|topic| topic.name).collect()
+    let topics = site.client.admin().list(Topics::all()).await.expect("the broker is up");
+    topics.into_iter().map(|topic| topic.name).filter(|name| !name.starts_with("__")).collect()
 }
 
 async fn heartbeat(site: &Site, request: StreamsGroupHeartbeatRequest<'_>) {
