@@ -22,5 +22,5 @@ pub(crate) use error::SearchError;
 pub(crate) use filter::Marks;
 pub(crate) use matcher::Matcher;
 pub(crate) use originals::{Correction, ORIGINALS_MAX, Original};
-pub(crate) use query::{Query, Start};
+pub(crate) use query::{Query, Start, time};
 pub(crate) use run::{Found, Limits, Searches};

@@ -105,7 +105,7 @@ fn start(from: &str, at: &str) -> Result<Start, String> {
 }
 
 /// Reads ms since 1970, a time with a zone, or a day or time in UTC.
-fn time(text: &str) -> Option<i64> {
+pub(crate) fn time(text: &str) -> Option<i64> {
     let in_utc = || TimeZone::UTC.to_timestamp(text.parse::<DateTime>().ok()?).ok();
     text.parse().ok().or_else(|| text.parse::<Timestamp>().ok().or_else(in_utc).map(Timestamp::as_millisecond))
 }

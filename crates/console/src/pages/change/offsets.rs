@@ -138,9 +138,7 @@ impl Wanted<'_> {
 }
 
 fn time(text: &str) -> Option<Target> {
-    Timestamp::from_millisecond(jiff::tz::TimeZone::UTC.to_timestamp(text.parse().ok()?).ok()?.as_millisecond())
-        .ok()
-        .map(Target::Time)
+    Timestamp::from_millisecond(crate::search::time(text)?).ok().map(Target::Time)
 }
 
 pub(super) async fn ask(cx: &Cx) -> Outcome {
