@@ -25,8 +25,6 @@ use survey::{Latest, Survey};
 use tokio::sync::OnceCell;
 use view::{Names, Views};
 
-/// Longest time that a page waits for a broker, unless the settings name another.
-const REQUEST_TIMEOUT_MS: u32 = 15_000;
 /// Longest wait of a page for the first round, and for the round after an action.
 const FIRST_ROUND_MAX: Duration = Duration::from_secs(30);
 const CHANGED_ROUND_MAX: Duration = Duration::from_secs(10);
@@ -168,12 +166,8 @@ impl Drop for Cluster {
 }
 
 fn client_config(host: &Host, cluster: &ClusterConfig) -> ottla_client::Config {
-    let mut config = Client::config().set("client.id", "ottla-console");
-    config = config.set("default.api.timeout.ms", REQUEST_TIMEOUT_MS).set("request.timeout.ms", REQUEST_TIMEOUT_MS);
-    for (name, value) in &cluster.client {
-        config = config.set(name, value);
-    }
-    config.set("allow.auto.create.topics", false).host(host.clone()).connect_timeout(Duration::ZERO)
+    let config = Client::config().host(host.clone()).connect_timeout(Duration::ZERO);
+    cluster.client_settings().iter().fold(config, |config, (name, value)| config.set(name, value))
 }
 
 async fn names(user: &Client, config: &ClusterConfig) -> Result<Names, RequestError> {

@@ -72,6 +72,10 @@ impl Brokers {
         })
     }
 
+    pub(super) fn user_setting(&self, name: &str) -> Option<&str> {
+        self.user_settings.get(name).map(String::as_str)
+    }
+
     pub(super) fn is_own_anonymous(&self) -> bool {
         entry(&self.own_settings) == Ok(Entry::Open) && self.entry == Entry::Open
     }

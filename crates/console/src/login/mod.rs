@@ -221,6 +221,11 @@ impl Logins {
         self.provider.as_ref().map(Provider::name)
     }
 
+    /// Returns a setting of the clients by which users reach the brokers.
+    pub(crate) fn client_setting(&self, name: &str) -> Option<&str> {
+        self.brokers.user_setting(name)
+    }
+
     /// Returns whether the server's own client is as anonymous as a user without a login.
     pub(crate) fn is_own_anonymous(&self) -> bool {
         self.brokers.is_own_anonymous()

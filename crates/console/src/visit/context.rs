@@ -118,9 +118,10 @@ impl Cx {
 
     /// Returns the command line of one of Ottla's tools for this cluster.
     pub(crate) fn shell(&self, tool: &str, arguments: &[&str]) -> String {
-        let config = &self.cluster.config;
-        let mut command = format!("ottla {tool} --bootstrap-server {}", quoted(config.bootstrap()));
-        if config.client.get("security.protocol").is_some_and(|protocol| !protocol.eq_ignore_ascii_case("PLAINTEXT")) {
+        let setting = |name| self.access.gate(&self.cluster).logins.client_setting(name);
+        let mut command =
+            format!("ottla {tool} --bootstrap-server {}", quoted(setting("bootstrap.servers").unwrap_or_default()));
+        if setting("security.protocol").is_some_and(|protocol| !protocol.eq_ignore_ascii_case("PLAINTEXT")) {
             command.push_str(" --command-config client.properties");
         }
         for argument in arguments {

@@ -7,3 +7,4 @@ mod records;
 mod rest;
 mod see;
 mod site;
+mod team;

@@ -68,11 +68,11 @@ pub(super) async fn show(cx: &Cx) -> Outcome {
 }
 
 fn render(place: &Place, quotas: Listed<Vec<(QuotaEntity, Values)>>, may_alter: bool) -> Page {
-    let add = html! { @if may_alter { a.button href=(place.link("/access/quota")) { "Set a quota…" } } };
+    let button = (may_alter && quotas.is_ok()).then_some(("Set a quota…", "/access/quota"));
     let body = match quotas {
         Err(why) => html! { p.empty { (why) } },
         Ok(quotas) if quotas.is_empty() => {
-            html! { p.empty { "There are no quotas, so no client is slowed down." } div.bar { (add) } }
+            html! { p.empty { "There are no quotas, so no client is slowed down." } }
         }
         Ok(quotas) => {
             let lines = quotas.into_iter().map(|(entity, values)| Line { name: name_of(&entity), entity, values });
@@ -83,13 +83,13 @@ fn render(place: &Place, quotas: Listed<Vec<(QuotaEntity, Values)>>, may_alter: 
             columns.push(Column::number("Actions"));
             let rows = html! { @for line in &cut.rows { (row(place, line, may_alter)) } };
             html! {
-                (table::bar(place, &cut.range, "Find a user or a client", add))
+                (table::bar(place, &cut.range, "Find a user or a client", html! {}))
                 (table::table(place, &columns, "name", rows))
                 p.quiet { "Each broker counts for itself, and delays the clients that are above a quota." }
             }
         }
     };
-    tabs::page(place, "Quotas", &body)
+    tabs::page(place, "Quotas", button, &body)
 }
 
 fn row(place: &Place, line: &Line, may_alter: bool) -> Markup {

@@ -69,13 +69,14 @@ fn render(place: &Place, data: &Data) -> Page {
     let body = html! {
         (ask(place, data))
         @if let Some(question) = &data.question { (answer(place, data, question)) }
-        h2 { "Rules" }
+        h2 { "Rules " small { "all ACLs of the cluster" } }
         @match &data.acls {
             Ok(acls) => (list(place, acls, data.may_alter)),
             Err(why) => p.empty { (why) },
         }
     };
-    tabs::page(place, "Rights", &body)
+    let button = (data.may_alter && data.acls.is_ok()).then_some(("Add a rule…", "/access/add-rule"));
+    tabs::page(place, "Rights", button, &body)
 }
 
 fn ask(place: &Place, data: &Data) -> Markup {
@@ -119,7 +120,7 @@ fn answer(place: &Place, data: &Data, question: &Question) -> Markup {
         h2 { (visible(&sentence)) }
         div.answer { (table::plain(&columns, rows)) }
         @if question.lacks_address(acls) { p.warn { "Some rules hold only for certain addresses. Name one to have them counted." } }
-        @if data.own_rights.is_none() { p.quiet { "Users in super.users may do everything. Brokers do not reveal who they are." } }
+        @if data.own_rights.is_none() { p.quiet { "This answer counts only the rules. A user in the brokers' super.users may do everything." } }
     }
 }
 
@@ -152,7 +153,7 @@ fn reason_row(place: &Place, data: &Data, question: &Question, row: &(Operation,
         td.wrap {
             (visible(&why)) " "
             @if let (true, Some(acl)) = (data.may_alter, deciding) {
-                a.act href=(rule::link(place, "/access/remove-rule", acl)) { "Remove…" }
+                a.act href=(rule::link(place, "/access/remove-rule", acl)) { "Remove the rule…" }
             } @else if data.may_alter && data.acls.is_ok() && !is_allowed {
                 a.act href=(rule::link(place, "/access/add-rule", &question.allowance(*operation))) { "Allow…" }
             }
@@ -161,9 +162,8 @@ fn reason_row(place: &Place, data: &Data, question: &Question, row: &(Operation,
 }
 
 fn list(place: &Place, acls: &[Acl], may_alter: bool) -> Markup {
-    let add = html! { @if may_alter { a.button href=(place.link("/access/add-rule")) { "Add a rule…" } } };
     if acls.is_empty() {
-        return html! { p.empty { "There are no rules yet." } div.bar { (add) } };
+        return html! { p.empty { "There are no rules yet." } };
     }
     let cut = table::cut(place, acls.iter().map(|acl| Line { acl, clause: rule::clause(acl) }).collect(), "user");
     let columns = [
@@ -171,7 +171,7 @@ fn list(place: &Place, acls: &[Acl], may_alter: bool) -> Markup {
         Column::text("Operation"),
         Column::text("On").sorted("resource"),
         Column::text("From").wide(),
-        Column::number("Rule"),
+        Column::number("Actions"),
     ];
     let rows = html! { @for Line { acl, .. } in &cut.rows { tr {
         td.name { (visible(rule::who(&acl.principal))) }
@@ -180,7 +180,7 @@ fn list(place: &Place, acls: &[Acl], may_alter: bool) -> Markup {
         td.wide { @if acl.host == "*" { i { "any address" } } @else { (visible(&acl.host)) } }
         td.n { @if may_alter { a.act href=(rule::link(place, "/access/remove-rule", acl)) { "Remove…" } } }
     } } };
-    html! { (table::bar(place, &cut.range, "Find a user or a name", add)) (table::table(place, &columns, "user", rows)) }
+    html! { (table::bar(place, &cut.range, "Find a user or a name", html! {})) (table::table(place, &columns, "user", rows)) }
 }
 
 #[cfg(test)]

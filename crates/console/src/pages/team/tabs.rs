@@ -14,10 +14,13 @@ const TABS: [(&str, &str); 4] =
 /// A list, or the sentence that says why the brokers do not give it.
 pub(super) type Listed<T> = Result<T, &'static str>;
 
-/// Returns a page below the tabs.
-pub(super) fn page(place: &Place, tab: &str, body: &Markup) -> Page {
+/// Returns a page below the tabs. `button` is the label and the path of what the user may add there.
+pub(super) fn page(place: &Place, tab: &str, button: Option<(&str, &str)>, body: &Markup) -> Page {
     let markup = html! {
-        h1 { "Access" }
+        div.title {
+            h1 { "Access" }
+            @if let Some((label, path)) = button { a.button href=(place.link(path)) { (label) } }
+        }
         nav.tabs aria-label="Access" {
             @for (label, path) in TABS {
                 a href=(place.link(path)) aria-current=[(label == tab).then_some("page")] { (label) }

@@ -35,11 +35,11 @@ pub(super) async fn show(cx: &Cx) -> Outcome {
 }
 
 fn render(place: &Place, tokens: Listed<Vec<Token>>, own: &str) -> Page {
-    let add = html! { @if place.may_change { a.button href=(place.link("/access/new-token")) { "Create a token…" } } };
+    let button = (place.may_change && tokens.is_ok()).then_some(("Create a token…", "/access/new-token"));
     let purpose = "A delegation token lets a job log in as its owner for a while, without the owner's password.";
     let body = match tokens {
         Err(why) => html! { p.empty { (why) } },
-        Ok(tokens) if tokens.is_empty() => html! { p.empty { "You see no token. " (purpose) } div.bar { (add) } },
+        Ok(tokens) if tokens.is_empty() => html! { p.empty { "You see no token. " (purpose) } },
         Ok(tokens) => {
             let cut = table::cut(place, tokens, "owner");
             let columns = [
@@ -52,13 +52,13 @@ fn render(place: &Place, tokens: Listed<Vec<Token>>, own: &str) -> Page {
             ];
             let rows = html! { @for token in &cut.rows { (row(place, token, own)) } };
             html! {
-                (table::bar(place, &cut.range, "Find an owner", add))
+                (table::bar(place, &cut.range, "Find an owner", html! {}))
                 (table::table(place, &columns, "owner", rows))
                 p.quiet { (purpose) }
             }
         }
     };
-    tabs::page(place, "Tokens", &body)
+    tabs::page(place, "Tokens", button, &body)
 }
 
 fn row(place: &Place, token: &Token, own: &str) -> Markup {

@@ -39,23 +39,23 @@ pub(super) async fn show(cx: &Cx) -> Outcome {
 }
 
 fn render(place: &Place, users: Listed<Vec<Line>>, may_alter: bool) -> Page {
-    let add = html! { @if may_alter { a.button href=(place.link("/access/password")) { "Add a user…" } } };
+    let button = (may_alter && users.is_ok()).then_some(("Add a user…", "/access/password"));
     let body = match users {
         Err(why) => html! { p.empty { (why) } },
-        Ok(users) if users.is_empty() => html! { p.empty { "No user has a SCRAM password yet." } div.bar { (add) } },
+        Ok(users) if users.is_empty() => html! { p.empty { "No user has a SCRAM password yet." } },
         Ok(users) => {
             let cut = table::cut(place, users, "name");
             let columns =
                 [Column::text("User").sorted("name"), Column::text("Logs in by").wide(), Column::number("Actions")];
             let rows = html! { @for line in &cut.rows { (row(place, line, may_alter)) } };
             html! {
-                (table::bar(place, &cut.range, "Find a user", add))
+                (table::bar(place, &cut.range, "Find a user", html! {}))
                 (table::table(place, &columns, "name", rows))
                 p.quiet { "Users of PLAIN, of certificates and of an identity provider are not stored in the cluster." }
             }
         }
     };
-    tabs::page(place, "Users", &body)
+    tabs::page(place, "Users", button, &body)
 }
 
 fn row(place: &Place, Line(name, mechanisms): &Line, may_alter: bool) -> Markup {

@@ -1,0 +1,78 @@
+//! Logins at an identity provider.
+
+use super::browser::Browser;
+use super::provider::Provider;
+use super::world::{PASSWORD, World, config, logged_in, start, until};
+use ottla_client::Topic;
+use ottla_console::Console;
+use ottla_testing::Broker;
+use serde_json::{Value, json};
+
+fn settings(provider: &Provider) -> Vec<(&str, &str)> {
+    vec![("oidc.issuer", &provider.url), ("oidc.client.id", "console"), ("oidc.client.secret", "s+t")]
+}
+
+/// Goes to the provider, and returns the way back.
+async fn approved(browser: &mut Browser, provider: &Provider, claims: Value) -> String {
+    provider.approve(browser.get_once("/login/provider?next=%2Ftopics").await.header("location"), claims)
+}
+
+/// Starts a console on all addresses for a cluster without SASL.
+async fn open_console(broker: &Broker, provider: &Provider) -> Console {
+    let settings = [settings(provider), vec![("listeners", "http://0.0.0.0:0")]].concat();
+    start(&config(&[("bootstrap.servers", broker.address())], &settings)).await.unwrap()
+}
+
+#[tokio::test]
+async fn person_gets_the_rights_of_the_groups_user_by_a_token_that_ends_with_the_session() {
+    let (world, provider) = (World::start().await, Provider::start().await);
+    world.admin.create(Topic::named("payments")).await.unwrap();
+    let console =
+        world.console(&[settings(&provider), vec![("oidc.group.users", "ops:admin,dev:alice")]].concat()).await;
+    let (mut dana, mut admin) = (Browser::at(console.url()), logged_in(&console, "admin").await);
+    let back = approved(&mut dana, &provider, json!({"sub": "admin", "groups": ["sales"]})).await;
+    assert!(dana.get(&back).await.words().contains("admin is in none of the groups"));
+    let back = approved(&mut dana, &provider, json!({"sub": "dana", "groups": ["dev"]})).await;
+    let topics = dana.get(&back).await.words();
+    assert!(topics.contains("dana") && topics.contains("orders") && !topics.contains("payments"), "{topics}");
+    assert!(admin.get("/access/tokens").await.words().contains("alice"));
+    dana.post("/logout", &[]).await;
+    until("the token ends", async || !admin.get("/access/tokens").await.words().contains("alice")).await;
+}
+
+#[tokio::test]
+async fn token_with_any_fault_logs_nobody_in() {
+    let (broker, provider) = (Broker::start().await, Provider::start().await);
+    let console = open_console(&broker, &provider).await;
+    let faults =
+        [("forged", json!(1)), ("nonce", json!("x")), ("aud", json!("x")), ("iss", json!("x")), ("exp", json!(5))];
+    for (claim, value) in faults.into_iter().chain([("azp", json!("x")), ("sub", json!("")), ("harmless", json!(1))]) {
+        let (mut browser, mut claims) = (Browser::at(console.url()), json!({"sub": "dana"}));
+        claims[claim] = value;
+        let back = approved(&mut browser, &provider, claims).await;
+        browser.get_once(&back).await;
+        assert_eq!(browser.is_logged_in().await, claim == "harmless", "{claim}");
+    }
+}
+
+#[tokio::test]
+async fn code_counts_only_in_the_browser_that_has_asked_for_it() {
+    let (broker, provider) = (Broker::start().await, Provider::start().await);
+    let console = open_console(&broker, &provider).await;
+    let (mut dana, mut other) = (Browser::at(console.url()), Browser::at(console.url()));
+    let back = approved(&mut dana, &provider, json!({"sub": "dana"})).await;
+    assert_eq!(other.get_once(&back).await.status, 401, "without a cookie");
+    let own = approved(&mut other, &provider, json!({"sub": "other"})).await;
+    assert_eq!(other.get_once(&back).await.status, 401, "with the state of another browser");
+    assert_eq!(other.get_once(&own.replace("code=1", "code=0")).await.status, 401, "with another's code");
+    assert_eq!(other.get_once(&own).await.header("location"), "/topics");
+    assert_eq!(other.post("/access/quota", &[]).await.status, 403, "nobody is an editor");
+}
+
+#[tokio::test]
+async fn console_without_the_form_takes_no_password() {
+    let (world, provider) = (World::start().await, Provider::start().await);
+    let console = world.console(&[settings(&provider), vec![("login.form", "false")]].concat()).await;
+    let got = Browser::at(console.url()).log_in("admin", PASSWORD).await;
+    assert!(got.status == 401 && got.words().contains("Log in with 127.0.0.1") && !got.text.contains("<form"));
+}
