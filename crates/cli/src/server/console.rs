@@ -1,6 +1,7 @@
 //! The web console: `ottla console` as a process of its own, or inside a broker.
 
 use super::logging::{self, LogFormat};
+use super::logins;
 use crate::failure::{Failure, While};
 use crate::{configuration, connection, output};
 use ottla_broker::Broker;
@@ -10,6 +11,7 @@ use ottla_host::properties::providers::Resolved;
 use ottla_host::real::{Runtime, raise_file_limit, stop_signal};
 use ottla_host::tasks::TaskHandle;
 use ottla_host::{BoxFuture, Host, Monotonic, Tasks};
+use ottla_metadata::BrokerConfig;
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
@@ -126,13 +128,19 @@ fn own_registry(settings: &Settings) -> Option<String> {
 
 impl Embedded {
     /// Opens the console's port. Only an address that the user has named is a reason to end the broker.
-    pub(super) async fn start(&self, broker: &Broker, host: &Host) -> Result<Option<Console>, Failure> {
+    pub(super) async fn start(
+        &self,
+        broker: &Broker,
+        own: &BrokerConfig,
+        host: &Host,
+    ) -> Result<Option<Console>, Failure> {
         let Some(mut settings) = broker.own_client_settings() else {
             tracing::warn!("a node without the broker role has no console; set {LISTENERS} on a broker");
             return Ok(None);
         };
         settings.extend(self.settings.clone());
-        let config = checked(&settings, &self.source)?;
+        logins::complete(&mut settings, own, broker);
+        let config = checked(&settings, &self.source)?.with_users(logins::stored_users(broker));
         let tasks = Arc::new(OnFirstUse { broker: host.tasks.clone(), own: OnceLock::new() });
         match Box::pin(Console::start_beside(&*host.tasks, Host { tasks, ..host.clone() }, &config)).await {
             Ok(console) => Ok(Some(console)),

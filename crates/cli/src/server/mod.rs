@@ -7,6 +7,7 @@ pub(crate) mod console;
 mod daemon;
 mod holder;
 mod logging;
+mod logins;
 mod nodes;
 mod quick;
 pub(crate) mod registry;

@@ -53,6 +53,7 @@ pub(super) fn serve(config: BrokerConfig, start: &Start) -> Result<(), Failure> 
     let formatted = if start.format_if_empty { storage::format_if_empty(&host, &config)? } else { false };
     let balancer = balancer::configured(&config);
     let (id, durable) = (config.node_id, config.durable_acks);
+    let own = config.clone();
     let served = runtime.block_on(async {
         let signal = stop_signal().during(|| "listen for signals".to_owned())?;
         tokio::pin!(signal);
@@ -67,7 +68,7 @@ pub(super) fn serve(config: BrokerConfig, start: &Start) -> Result<(), Failure> 
         };
         broker.add_metrics(Box::new(ProcessMetrics));
         let console = match &start.console {
-            Some(console) => console.start(&broker, &host).await,
+            Some(console) => console.start(&broker, &own, &host).await,
             None => Ok(None),
         };
         let console = match console {

@@ -2,7 +2,7 @@
 
 use super::settings::CLIENT_PREFIX;
 use super::user::{LoginError, OwnedToken};
-use ottla_client::admin::NewToken;
+use ottla_client::admin::{NewToken, Token};
 use ottla_client::{Client, Config, ConnectError, RequestError};
 use ottla_host::Host;
 use ottla_wire::ErrorCode;
@@ -42,6 +42,8 @@ pub(super) struct Brokers {
     /// They have no `sasl.*`, so a user's client cannot fall back to the server's login.
     user_settings: Settings,
     own: OnceCell<Client>,
+    /// Whom the brokers take the own client for.
+    own_principal: OnceCell<String>,
     anonymous: OnceCell<Client>,
 }
 
@@ -68,6 +70,7 @@ impl Brokers {
             own_settings: own.clone(),
             user_settings,
             own: OnceCell::new(),
+            own_principal: OnceCell::new(),
             anonymous: OnceCell::new(),
         })
     }
@@ -106,11 +109,11 @@ impl Brokers {
 
     /// Creates a delegation token that `user` owns (KIP-373), and logs in with it.
     pub(super) async fn with_token(&self, user: &str, life_ms: i64) -> Result<(Client, OwnedToken), LoginError> {
-        let requester = self.shared(&self.own, &self.own_settings).await?;
-        let (admin, owner) = (requester.admin(), format!("User:{user}"));
-        let created = self.step(Box::pin(admin.create(NewToken::living(life_ms).owner(&owner)))).await?;
-        let token = created.map_err(|error| no_token(&owner, &error))?;
-        let owned = OwnedToken { host: self.host.clone(), requester, hmac: token.hmac.clone() };
+        let owner = format!("User:{user}");
+        // Only its owner and its renewers may end a token. A token of our own is the only way to learn our principal.
+        let learn = || async { Ok(self.create(NewToken::living(life_ms), &owner).await?.0.owner) };
+        let renewer = self.own_principal.get_or_try_init(learn).await?;
+        let (token, owned) = self.create(NewToken::living(life_ms).owner(&owner).renewer(renewer), &owner).await?;
         if token.owner != owner {
             // Such a token would give the user the rights of the server.
             return Err(LoginError::Unavailable(
@@ -130,6 +133,14 @@ impl Brokers {
         }
         let text = "The brokers refuse the delegation token of this login. Their listener needs SCRAM in sasl.enabled.mechanisms.";
         Err(LoginError::Unavailable(text.to_owned()))
+    }
+
+    async fn create(&self, wanted: NewToken, for_whom: &str) -> Result<(Token, OwnedToken), LoginError> {
+        let renewer = self.shared(&self.own, &self.own_settings).await?;
+        let created = self.step(Box::pin(renewer.admin().create(wanted))).await?;
+        let token = created.map_err(|error| no_token(for_whom, &error))?;
+        let hmac = token.hmac.clone();
+        Ok((token, OwnedToken { host: self.host.clone(), renewer, hmac }))
     }
 
     /// Returns a client with this login, or None if the brokers refuse it.

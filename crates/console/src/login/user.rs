@@ -57,16 +57,16 @@ pub(super) enum Proof {
 pub(super) struct OwnedToken {
     pub(super) host: Host,
     /// The client that has created the token. A client that logs in with a token may not end it.
-    pub(super) requester: Client,
+    pub(super) renewer: Client,
     pub(super) hmac: TokenHmac,
 }
 
 impl Drop for OwnedToken {
     fn drop(&mut self) {
-        let (admin, expiry) = (self.requester.admin(), TokenExpiry::ending(self.hmac.clone(), -1));
+        let (admin, expiry) = (self.renewer.admin(), TokenExpiry::ending(self.hmac.clone(), -1));
         let end = async move {
             if let Err(error) = admin.alter(expiry).await {
-                tracing::debug!(%error, "the delegation token of a login was not ended and runs out by itself");
+                tracing::warn!(%error, "the delegation token of a login was not ended and runs out by itself");
             }
         };
         self.host.tasks.spawn("end delegation token", Box::pin(end));

@@ -62,8 +62,7 @@ fn render(place: &Place, tokens: Listed<Vec<Token>>, own: &str) -> Page {
 }
 
 fn row(place: &Place, token: &Token, own: &str) -> Markup {
-    let may_renew =
-        place.may_change && [&token.owner, &token.requester].into_iter().chain(&token.renewers).any(|one| one == own);
+    let may_renew = place.may_change && (token.owner == own || token.renewers.iter().any(|one| one == own));
     let left = |at: i64| number::span_ms(at.saturating_sub(place.now.0).max(0));
     html! { tr {
         td.name { (visible(who(&token.owner))) }
@@ -88,11 +87,11 @@ pub(super) async fn show_form(cx: &Cx) -> Outcome {
 }
 
 pub(super) async fn create(cx: &Cx) -> Outcome {
+    let own = &cx.user.principal;
     let life_ms = i64::from(cx.number::<u32>("hours")?.max(1)) * HOUR_MS;
-    let owner =
-        Some(cx.field("owner").trim()).filter(|owner| !owner.is_empty()).map_or(cx.user.principal.clone(), principal);
+    let owner = Some(cx.field("owner").trim()).filter(|owner| !owner.is_empty()).map_or(own.clone(), principal);
     cx.audit(format_args!("owner {owner}"));
-    let token = cx.admin().await?.create(NewToken::living(life_ms).owner(&owner)).await?;
+    let token = cx.admin().await?.create(NewToken::living(life_ms).owner(&owner).renewer(own)).await?;
     cx.audit(format_args!("token {}", token.id));
     let login = format!(
         "sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username=\"{}\" password=\"{}\" \
@@ -100,7 +99,15 @@ pub(super) async fn create(cx: &Cx) -> Outcome {
         token.id,
         token.hmac.password().reveal()
     );
-    let arguments = ["--create", "--max-life-time-period", &life_ms.to_string(), "--owner-principal", &owner];
+    let arguments = [
+        "--create",
+        "--max-life-time-period",
+        &life_ms.to_string(),
+        "--owner-principal",
+        &owner,
+        "--renewer-principal",
+        own,
+    ];
     let markup = html! {
         h1 { "The token is created" }
         p { "It speaks for " b { (visible(who(&token.owner))) } " until " (number::time(WallClock(token.expires))) " UTC." }
@@ -157,7 +164,7 @@ pub(super) fn sample(place: &Place) -> Page {
         hmac: ottla_wire::sasl::token::TokenHmac::new(b"secret"),
         owner: principal(owner),
         requester: principal("admin"),
-        renewers: Vec::new(),
+        renewers: vec![principal("admin")],
         issued: place.now.0,
         expires: place.now.0 + hours * HOUR_MS,
         ends: place.now.0 + 7 * hours * HOUR_MS,
