@@ -52,8 +52,9 @@ def unpack(archive: pathlib.Path, folder: pathlib.Path) -> Image:
     with tarfile.open(layer, "r|gz") as stream:
         for entry in stream:
             entries.append(entry)
-            if entry.isfile():
-                stream.extract(entry, files, set_attrs=False, filter="data")
+            if entry.isfile() and (content := stream.extractfile(entry)):
+                (files / entry.name).parent.mkdir(parents=True, exist_ok=True)
+                (files / entry.name).write_bytes(content.read())
     return Image(archive, json.loads(config.read_text())["config"], entries, files)
 
 
@@ -68,8 +69,9 @@ def _both_formats_are_one_image(image: Image, folder: pathlib.Path) -> None:
     # This copy compares the layer with the checksum of its uncompressed form, as `docker load` does.
     _skopeo("copy", f"docker-archive:{image.archive}", f"dir:{folder / 'copy'}")
     [tag] = json.loads(_skopeo("list-tags", f"docker-archive:{image.archive}"))["Tags"]
-    version = cache.output([servers.ottla_binary(), "--version"]).split()[1] if os.environ.get("OTTLA_BIN") else tag.split(":")[1]
-    assert tag.endswith(f"ottla:{version}"), tag
+    # The chart pulls the image by its appVersion.
+    chart = (servers.REPOSITORY / "packaging/helm/ottla/Chart.yaml").read_text()
+    assert f'appVersion: "{tag.removeprefix("ottla:")}"' in chart, tag
 
 
 def _builds_are_equal(image: Image, folder: pathlib.Path) -> None:

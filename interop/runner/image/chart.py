@@ -22,6 +22,7 @@ from .engine import Container, Engine, Spec, engine, until
 
 CHART = servers.REPOSITORY / "packaging" / "helm" / "ottla"
 NAME, DOMAIN = "shop-ottla", "shop-ottla-nodes.data.svc.cluster.local"
+SAFE_TO_STOP = ["ottla", "safe-to-stop", "--server-config=/opt/kafka/config/server.properties"]
 Manifest = dict[str, Any]
 # The values that most users set.
 POPULAR: Manifest = {
@@ -183,7 +184,8 @@ def _one_node(image: Image, folder: pathlib.Path) -> None:
     for number, values in enumerate([SMALLEST, {"replicaCount": 1}]):
         with engine(image, folder / str(number), _hosts(1)) as docker:
             kubelet = Kubelet(docker, _render(folder, values))
-            kubelet.until_ready(kubelet.start(0))
+            kubelet.until_ready(pod := kubelet.start(0))
+            pod.shell(" ".join(SAFE_TO_STOP))
             kubelet.test()
 
 
@@ -194,13 +196,17 @@ def _cluster(image: Image, folder: pathlib.Path) -> None:
         kubelet = Kubelet(docker, _render(folder, {
             "replicaCount": 4, "bindAddress": "$(POD_IP)", "auth": {"users": {"app": password}}, "logFormat": "json",
             "external": {"addresses": [f"localhost:{port}" for port in ports]},
-            "config": {"offsets.topic.num.partitions": 1, "message.max.bytes": 10485760},
+            "config": {"offsets.topic.num.partitions": 1, "message.max.bytes": 10485760, "allow.everyone.if.no.acl.found": True,
+                       "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"},
             "topics": [{"name": "greetings", "replicationFactor": 3}, {"name": "stock", "partitions": 2, "cleanupPolicy": "compact,delete"}]}))
         pods = [kubelet.start(0)]
         pods[0].until(lambda: kubelet.probe(pods[0], "startupProbe"), "startupProbe")
         assert not kubelet.probe(pods[0], "readinessProbe"), "a node is ready without a quorum"
         pods += [kubelet.start(number) for number in (1, 2, 3)]
         kubelet.until_ready(*pods)
+        # From this ACL on, only super users may act as nodes of the cluster.
+        pods[0].shell(f"kafka-acls --bootstrap-server {pods[0].spec.name}:9094 --command-config /mnt/shared/config/admin.properties "
+                      "--add --allow-principal User:app --operation IdempotentWrite --cluster")
         kubelet.test()
         client = {"security.protocol": "SASL_SSL", "ssl.ca.pem": kubelet.files("Secret", f"{NAME}-tls")["ca.crt"],
                   "sasl.mechanism": "PLAIN", "sasl.username": "app", "sasl.password": password}
@@ -216,8 +222,7 @@ def _replace_pods(kubelet: Kubelet, pods: list[Container], ports: list[int], cli
     clients.send(ports[0], "four nodes", client)
     kubelet.delete(pods[2])
     clients.send(ports[0], "three nodes", client)
-    ask = ["ottla", "safe-to-stop", "--server-config=/opt/kafka/config/server.properties"]
-    until(lambda: "__cluster_metadata" in pods[1].execute(*ask).stdout, "the quorum to miss node 2")
+    until(lambda: "__cluster_metadata" in pods[1].execute(*SAFE_TO_STOP).stdout, "the quorum to miss node 2")
     with concurrent.futures.ThreadPoolExecutor() as pool:
         stopping = pool.submit(kubelet.delete, pods[1])
         until(lambda: "wait-seconds" in pods[1].shell("ps -o args") or stopping.done(), "the hook")

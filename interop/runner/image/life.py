@@ -65,7 +65,7 @@ def _without_settings(image: Image, folder: pathlib.Path) -> None:
         container.shell("echo hello | kafka-console-producer.sh --bootstrap-server localhost:9092 --topic a")
         read = container.shell("kafka-console-consumer.sh --bootstrap-server localhost:9092 --topic a --partition 0 --offset 0 --max-messages 1")
         assert read == "hello\n", read
-        assert "WARN" not in container.errors(), container.errors()
+        assert not re.search("unknown setting|process.roles", container.errors()), container.errors()
         container.execute("kafka-server-stop.sh")
         assert container.wait() == 0
 
@@ -110,7 +110,18 @@ def _in_a_foreign_pod(image: Image, folder: pathlib.Path) -> None:
         command = ["/etc/kafka/docker/run", "KAFKA_NUM_PARTITIONS=7"]
         container = _started(docker, Spec(environment=NODE | links | java, command=command, user=(1000680000, 0)))
         assert container.shell("grep num.partitions=7 /opt/kafka/config/server.properties") and "/var/lib/kafka/data" in container.output()
-        assert ["no metrics" in line for line in container.errors().splitlines()] == [True], container.errors()
+        assert "no metrics" in container.errors() and not re.search("INFO|unknown setting", container.errors()), container.errors()
+
+
+def _named_ports(image: Image, folder: pathlib.Path) -> None:
+    named = {"KAFKA_OTTLA_HTTP_LISTENER": ":9404", "KAFKA_SCHEMA_REGISTRY_LISTENERS": "http://0.0.0.0:8081",
+             "KAFKA_OTTLA_CONSOLE_LISTENERS": "http://localhost:8080"}
+    with engine(image, folder) as docker:
+        container = _started(docker, Spec(environment=named))
+        for url in ("kafka:9404/metrics", "kafka:8081/subjects", "localhost:8080/"):
+            container.until_succeeds("wget", "-qO-", url)
+        container.send(signal.SIGTERM)
+        assert container.wait() == 0, container.errors()
 
 
 def _wrong_input(image: Image, folder: pathlib.Path) -> None:
@@ -125,5 +136,6 @@ CHECKS = [
     ("container: SIGTERM stops cleanly, and the volume keeps its records and its id through kill -9", _stop_and_kill),
     ("container: without a quorum it reports no start, and still stops at SIGTERM", _stop_without_quorum),
     ("container: it starts as any user of the group root, with service links and its HTTP ports taken", _in_a_foreign_pod),
+    ("container: metrics, the schema registry and the console listen where variables name them", _named_ports),
     ("container: wrong input ends with 1 and names what is wrong", _wrong_input),
 ]

@@ -148,6 +148,7 @@ def _replay(module: Module, image: Image, folder: pathlib.Path) -> None:
             container.put(module.path, script, 0o755)
         _wait(container, module.wait)
         clients.round_trip(port, settings)
+        container.until_logged(STARTED)
         has_zookeeper = "zookeeper-server-start" in module.script
         counts = [len(re.findall(line, container.output())) for line in (UNFENCED, STARTED, STARTED_WITH_ZOOKEEPER)]
         assert counts == [1, 1, has_zookeeper], container.output()
