@@ -4,7 +4,7 @@ use super::error::SearchError;
 use super::filter::{Filter, TooCostly};
 use super::plan::{HITS_BYTES_MAX, Searched, Window};
 use super::query::Query;
-use crate::display::{Decoder, Hit, KnownSchemas, Mask, RawRecord};
+use crate::display::{Decoder, Format, Hit, KnownSchemas, Mask, RawRecord};
 use ottla_client::consume::RangeRecords;
 use ottla_client::data::Part;
 use ottla_client::{Batch, ConsumeError};
@@ -122,7 +122,8 @@ impl Pass<'_> {
     fn has_key(&self, record: &RawRecord<'_>) -> bool {
         let Some(key) = &self.matcher.key else { return true };
         record.key == Some(key)
-            || !self.decoder.is_literal(record, Part::Key)
+            || self.decoder.key_format == Format::Detect
+                && !self.decoder.is_literal(record, Part::Key)
                 && self.decoder.decode(record, Part::Key).text().as_deref() == self.matcher.query.key.as_deref()
     }
 

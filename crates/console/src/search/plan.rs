@@ -18,6 +18,8 @@ mod tests;
 
 const WINDOW_OFFSETS_MIN: i64 = 16;
 const WINDOW_BYTES_MAX: i64 = 4 << 20;
+/// The offsets of the first windows of all partitions together, in a search with a key or a filter.
+const SPARSE_OFFSETS: i64 = 200_000;
 const GROWTH: i64 = 4;
 const FIRST_BYTES_PER_OFFSET: i64 = 1024;
 const FIRST_SLACK_BYTES: i64 = 64 << 10;
@@ -95,6 +97,14 @@ impl Plan {
         };
         let partitions = spans.0.into_iter().map(partition).collect();
         Plan { is_backwards: false, hits_max, partitions, hits: Vec::new(), weight: 0 }
+    }
+
+    /// Begins with larger windows, because few records are expected to be hits.
+    pub(super) fn expect_few_hits(&mut self) {
+        let share = SPARSE_OFFSETS / i64::try_from(self.partitions.len().max(1)).unwrap_or(i64::MAX);
+        for partition in &mut self.partitions {
+            partition.window = partition.window.max(share.min(WINDOW_BYTES_MAX / FIRST_BYTES_PER_OFFSET));
+        }
     }
 
     /// Takes the hits that are due, and returns the next window. Returns None if all is searched or the hits are enough.

@@ -72,6 +72,11 @@ impl Query {
         self.key.as_deref().map(|key| self.key_format.encode(key)).transpose()
     }
 
+    /// Returns true if it has a key or a filter.
+    pub(crate) fn is_narrowed(&self) -> bool {
+        self.key.is_some() || !self.filter.is_empty()
+    }
+
     /// Returns true if the key alone chooses the partition.
     pub(crate) fn is_by_key(&self) -> bool {
         self.key.is_some() && !self.is_key_anywhere && self.partition.is_none()

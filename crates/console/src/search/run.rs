@@ -101,6 +101,9 @@ impl Searches {
             Start::Newest => Plan::backwards(spans.wanted, limits.hits),
             Start::Oldest | Start::Time(_) | Start::Offset(_) => Plan::forwards(spans.wanted, limits.hits),
         };
+        if query.is_narrowed() {
+            plan.expect_few_hits();
+        }
         let turn = self.turn().await;
         let deadline = self.host.clock.monotonic() + limits.time;
         while let Some(window) = plan.next_window() {

@@ -183,7 +183,7 @@ fn following(place: &Place, progress: &Progress) -> Markup {
 
 fn status(place: &Place, progress: &Progress) -> Markup {
     let Progress { query, found, total, hits, .. } = progress;
-    let (searched, is_narrowed) = (total - found.rest.count(), query.key.is_some() || !query.filter.is_empty());
+    let (searched, is_narrowed) = (total - found.rest.count(), query.is_narrowed());
     let link = |path: &str| passing(place, passing(place, place.topic(&query.topic) + path, &CHOOSING), &READING);
     let anew = ["rest", "total", "found", "spent", "wait"].map(|name| (name, ""));
     html! {
