@@ -59,8 +59,8 @@ class Site:
         for record in records:
             while len(producer) >= 50_000:
                 producer.poll(0.05)
-            producer.produce(topic, on_delivery=lambda error, _: error and errors.append(error), **record)
-        assert producer.flush(PATIENCE_S) == 0 and not errors, errors[:1]
+            producer.produce(topic, on_delivery=lambda error, _: errors.append(error), **record)
+        assert producer.flush(PATIENCE_S) == 0 and not any(errors), next(filter(None, errors), "no response")
 
     def read(self, topic: str, partition: int = 0) -> list[Any]:
         """Returns all messages of a partition."""

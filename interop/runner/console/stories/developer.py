@@ -31,7 +31,7 @@ def _(stage: Stage) -> None:
     _orders(site)
     me = stage.visit(site.url)
     me.follow("Topics")
-    me.fill("Find", "ord")
+    me.fill("Part of a name", "ord")
     with me.page.expect_navigation():
         me.page.keyboard.press("Enter")
     me.sees("shop.orders")

@@ -44,7 +44,7 @@ class Case:
     @property
     def name(self) -> str:
         """The content as far as Kafka's clients take it as a name."""
-        return self.content[:4 * NAME_LETTERS_MAX].decode(errors="replace").replace("\0", "\1")[:NAME_LETTERS_MAX]
+        return self.content[:4 * NAME_LETTERS_MAX].decode(errors="replace").replace("\0", "\1")[:NAME_LETTERS_MAX].strip() or self.topic
 
 
 @story("hostile records and names change no page's elements, open no dialog and reach no other host", ways=[Way.MOUSE])
@@ -96,7 +96,7 @@ def _write(site: Site, case: Case) -> None:
     site.create(case.topic)
     start = case.content[:20_000]
     first = {"key": start, "value": start, "headers": [(case.name, start), ("__connect.errors.topic", b"harmless")]}
-    records = [first, {"value": case.content}, {"value": b"last", "headers": [("__connect.errors.topic", case.name)]}]
+    records: list[dict[str, Any]] = [first, {"value": case.content}, {"value": b"last", "headers": [("__connect.errors.topic", case.name)]}]
     for record in records:
         site.write(case.topic, [record], {"compression.type": case.compression, "message.max.bytes": RECORD_BYTES_MAX})
 

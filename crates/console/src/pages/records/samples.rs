@@ -73,7 +73,8 @@ fn hits() -> Vec<Hit> {
 }
 
 fn records(place: &Place, hits: Vec<Hit>, left: i64) -> Page {
-    let query = Query::parse("orders", &|name| Some(place.parameter(name).to_owned())).unwrap();
+    let query =
+        Query::parse("orders", &|name| Some(place.parameter(name).to_owned())).expect("the samples have right URLs");
     let (total, count) = (if left > 0 { 8_700_000 } else { 1 }, hits.len());
     let found = Found { hits, rest: Cursor(vec![(7, 0..left)]), ends: Cursor(vec![(7, 0..0)]), ..Found::default() };
     let producer = "ottla console-producer --bootstrap-server localhost:9092".to_owned();
