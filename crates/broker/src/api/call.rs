@@ -8,7 +8,7 @@ pub(crate) use crate::api::throttle::{self, Throttle};
 use crate::cx::quotas::Limited;
 use crate::timings::{Stopwatch, Timeline};
 use bytes::Bytes;
-use ottla_messages::api::{Api, ApiInfo, Request};
+use ottla_messages::api::{Api, ApiInfo, ApiKey, Request};
 use ottla_messages::header::{RequestHeader, ResponseHeader};
 use ottla_wire::encoder::Cut;
 use ottla_wire::{ApiVersion, Cursor, EncodeError, Encoder, ErrorCode};
@@ -127,9 +127,11 @@ pub(crate) fn open<'a>(frame: &'a Bytes, info: &ApiInfo, version: ApiVersion) ->
     }
 }
 
-/// Returns whether a response to `R` contains NOT_CONTROLLER.
+/// Returns whether a response to `R` says that this node is not the active controller. DescribeQuorum has a code of its own
+/// for that. A broker of Apache Kafka forwards to a former leader until an envelope is refused.
 pub(crate) fn is_misplaced<R: Request>(response: &<R::Api as Api>::Response<'_>) -> bool {
     R::Api::has_error(response, ErrorCode::NOT_CONTROLLER)
+        || (R::Api::KEY == ApiKey::DescribeQuorum && R::Api::has_error(response, ErrorCode::NOT_LEADER_OR_FOLLOWER))
 }
 
 /// Encodes length, header and the body that `encode` writes.

@@ -10,6 +10,7 @@ use bytes::Bytes;
 use ottla_host::Runtime;
 use ottla_messages::api::{Api, ApiKey};
 use ottla_messages::create_topics::{CreatableTopic, CreateTopicsApi, CreateTopicsRequest};
+use ottla_messages::describe_quorum::{DescribeQuorumRequest, RequestPartitionData, RequestTopicData};
 use ottla_messages::envelope::{EnvelopeApi, EnvelopeRequest, EnvelopeResponse};
 use ottla_messages::frame::{Head, read_response};
 use ottla_messages::records::metadata::MetadataRecord;
@@ -21,7 +22,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Lets brokers forward, and alice create topics from one address.
+/// Lets brokers forward, and alice create topics and describe the cluster from one address.
 fn rules() -> Image {
     let acl = |id: u8, resource_type: ResourceType, name: &str, principal: &str, host: &str, operation: Operation| {
         let acl = Acl {
@@ -39,7 +40,8 @@ fn rules() -> Image {
     let brokers =
         acl(1, ResourceType::Cluster, "kafka-cluster", "User:ANONYMOUS", "10.0.0.2", Operation::ClusterAction);
     let alice = acl(2, ResourceType::Topic, "t", "User:alice", "10.1.2.3", Operation::Create);
-    image.apply(&[brokers, alice]).expect("records fit");
+    let looks = acl(3, ResourceType::Cluster, "kafka-cluster", "User:alice", "10.1.2.3", Operation::Describe);
+    image.apply(&[brokers, alice, looks]).expect("records fit");
     image
 }
 
@@ -79,6 +81,21 @@ fn opened(runtime: &Runtime, cx: &Arc<Cx>, envelope: &EnvelopeRequest<'_>) -> En
     let (id, mut body) = read_response(&served.response, ApiKey::Envelope, version).expect("a header");
     assert_eq!(id, 7);
     EnvelopeApi::decode(&mut body, version).expect("a response").into_owned()
+}
+
+#[test]
+fn forwarded_describe_quorum_is_refused_by_a_node_that_does_not_lead() {
+    let runtime = Runtime::start(1).expect("threads");
+    let cx = cx(&runtime);
+    cx.image_cell().store(Arc::new(rules()));
+    let partitions = vec![RequestPartitionData::default()];
+    let topics = vec![RequestTopicData { topic_name: "__cluster_metadata".into(), partitions }];
+    let head = Head { api: ApiKey::DescribeQuorum, version: ApiVersion(2), correlation_id: 42, client_id: None };
+    let request = frame(&head, |out| DescribeQuorumRequest { topics }.encode(out, head.version).expect("it fits"));
+    let principal = DefaultPrincipalData { type_: "User".into(), name: "alice".into(), token_authenticated: false };
+    let forwarded = Forwarded { frame: &request, principal, address: "10.1.2.3".parse().expect("an address") };
+    let response = opened(&runtime, &cx, &forwarded.envelope().expect("it fits"));
+    assert_eq!(response.error_code, ErrorCode::NOT_CONTROLLER.code());
 }
 
 #[test]
