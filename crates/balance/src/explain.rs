@@ -91,6 +91,8 @@ impl Sight<'_> {
         let absent = |how: &str| {
             let otherwise = if has_leader {
                 format!("If it is gone for good, replace its machine or run `ottla drain {id}`.")
+            } else if self.partition.replicas.len() == 1 {
+                "If its data is gone for good, replace its machine; the partition then begins empty.".to_owned()
             } else {
                 "If its data is gone for good, only an unclean election among the others helps.".to_owned()
             };
