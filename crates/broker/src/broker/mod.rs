@@ -18,6 +18,7 @@ use crate::net::http::Shown;
 use crate::net::limits::Limits;
 use crate::net::server::Server;
 use crate::outgoing::{self, OutgoingError};
+use crate::own_client;
 use crate::replication::Replicator;
 use crate::storage::Storage;
 use crate::tasks;
@@ -351,14 +352,14 @@ impl Broker {
         &self.addresses
     }
 
-    /// Returns [`outgoing::client_settings`] with the port that the listener really has, for clients in this process.
+    /// Returns [`own_client::client_settings`] with the port that the listener really has, for clients in this process.
     #[must_use]
     pub fn own_client_settings(&self) -> Option<BTreeMap<String, String>> {
         let config = self.server.cx.config();
         let endpoints = told(config, &self.addresses, ListenerKind::Broker);
         let own = endpoints.iter().find(|endpoint| endpoint.listener == config.inter_broker_listener)?;
         let host = if own.host.is_empty() { "localhost" } else { &own.host };
-        Some(outgoing::settings_toward(config, host, own.port))
+        Some(own_client::settings_toward(config, host, own.port))
     }
 
     /// Hands over this broker's leaderships, if there are other brokers and a controller.
