@@ -47,5 +47,6 @@ fi
 /usr/share/bash-completion/completions/ottla
 /usr/share/fish/vendor_completions.d/ottla.fish
 /usr/share/zsh/site-functions/_ottla
+/usr/share/ottla
 /usr/share/man/man1/ottla.1.gz
 %license /usr/share/doc/ottla

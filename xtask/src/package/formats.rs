@@ -87,6 +87,9 @@ impl Release<'_> {
         let page = share.join("man/man1/ottla.1");
         shell::write(&page, &self.manual, 0o644)?;
         archive::gzip(&page, 9)?;
+        for name in ["alerts.yml", "dashboard.json"] {
+            shell::copy(&self.root.join("packaging/monitoring").join(name), &share.join("ottla").join(name), 0o644)?;
+        }
         shell::copy(&self.root.join("LICENSE"), &share.join("doc/ottla/copyright"), 0o644)?;
         shell::write(&share.join("doc/ottla/licences.txt"), &self.licences, 0o644)
     }
