@@ -14,8 +14,10 @@ from . import (answers, cache, client, clients, cluster, compaction, connect, co
                streams_random, tools, transactions, typed)
 from .bench import bench
 from .console import figures as console_figures
+from .console import releases as console_releases
 from .console import run as run_console
 from .console import run_short as run_console_short
+from .console import scale as console_scale
 from .growing import run as growing
 from .servers import Node
 from .tally import Tally
@@ -147,6 +149,8 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "console": run_console,
     "console-short": run_console_short,
     "console-figures": console_figures.run,
+    "console-kafka": console_releases.run,
+    "console-scale": console_scale.run,
     "golden": _golden_lane,
     "packages": packages.run,
     "packages-short": packages.run_short,
@@ -178,7 +182,8 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
 # Lanes that look for new differences or measure. They run only if they are named, so that the gate has the same result for the same tree.
 SEARCHES = {"console-short", "console-figures", "image-short", "image-figures",
             "share-figures", "streams-groups-figures", "streams-random", "figures", "connect-java", "connect-figures",
-            "databases-short", "databases-debezium", "databases-figures", "registry-figures"}
+            "databases-short", "databases-debezium", "databases-figures", "registry-figures",
+            "console-scale"}
 
 # The lanes of `.ci/run`, the longest first. docs/testing.md has the reasons.
 GATE = ["answers", "connect", "databases-short", "registry", "java", "librdkafka", "kill9", "promises"]
@@ -205,7 +210,7 @@ def _parse(arguments):
     parser.add_argument("--sources", type=pathlib.Path, metavar="DIRECTORY",
                         help="with --classpath, also compile the Java programs of a directory")
     parser.add_argument("--at-once", type=int, default=1, metavar="N", help="run N lanes side by side (default 1)")
-    parser.add_argument("--kafka", metavar="VERSION", help="of the lane client, another release of Apache Kafka, such as 3.9.1")
+    parser.add_argument("--kafka", metavar="VERSION", help="of the lanes client and console-kafka, another release of Apache Kafka, such as 3.9.1")
     parser.add_argument("--renew", action="store_true", help="of the lane console, keep today's pictures as the right ones")
     parser.add_argument("--keep", action="store_true", help="keep the directories and logs")
     return parser.parse_args(arguments)
