@@ -103,6 +103,13 @@ class Stage:
         self.ending.callback(process.kill)
         return process
 
+    def console_of(self, node: Node, settings: dict[str, str] | None = None) -> str:
+        """Starts `ottla console` in front of a node, and returns its URL when it listens."""
+        [port] = free_ports(1)
+        self.console({"bootstrap.servers": node.address, "ottla.console.listeners": f"http://127.0.0.1:{port}"} | (settings or {}))
+        until(f"the console of {node.log}", lambda: _is_open(port))
+        return f"http://127.0.0.1:{port}"
+
     def visit(self, url: str, path: str = "/") -> Visitor:
         """Opens a page in a browser without cookies."""
         visitor = Visitor(self.browser, self.way, url)
