@@ -147,7 +147,7 @@ class Story:
         assert self.held(4) == 0
         self.tool("drain 4 --undo")
         if self.fourth.server == "ottla":
-            wait("the balancer moves", lambda: self.held(4) and "balancer: Moved" in self.fourth.log.read_text())
+            wait("the balancer moves", lambda: re.search(r"balancer: Moved [1-9]", self.fourth.log.read_text()))
         else:
             wait("the cordon is lifted", lambda: self.tool("balance --execute", code=None) and self.held(4))
         self.check_share()
