@@ -1,5 +1,6 @@
 //! What one round of the survey has learned about a cluster. Facts never change.
 
+use crate::timings::Window;
 use ottla_host::WallClock;
 use ottla_wire::Uuid;
 use ottla_wire::ids::BrokerId;
@@ -55,7 +56,13 @@ pub(crate) struct BrokerFacts {
     pub(crate) is_down: bool,
     /// Time that it took for a small request of the console, None if it did not respond.
     pub(crate) response_ms: Option<f64>,
+    /// The same in the round before.
+    pub(crate) earlier_response_ms: Option<f64>,
     pub(crate) disks: Vec<DiskFacts>,
+    /// Its recent requests. None for Apache Kafka, or without the right DescribeConfigs on the cluster.
+    pub(crate) timings: Option<Window>,
+    /// When the certificate of each TLS listener expires. They come with the timings.
+    pub(crate) certificates: Vec<(String, WallClock)>,
 }
 
 /// A log directory.
@@ -212,8 +219,20 @@ impl Facts {
         self.brokers.iter().find(|broker| broker.id == id)
     }
 
+    /// Returns the time of the slowest 1 % of produce requests on the broker where it is longest.
+    pub(crate) fn produce_ms(&self) -> Option<f64> {
+        self.brokers.iter().filter_map(BrokerFacts::produce_ms).reduce(f64::max)
+    }
+
     pub(crate) fn partition(&self, topic: &str, partition: i32) -> Option<&PartitionFacts> {
         self.topic(topic)?.partitions.get(usize::try_from(partition).ok()?)
+    }
+}
+
+impl BrokerFacts {
+    /// Returns the time of its slowest 1 % of produce requests, None if it had none.
+    pub(crate) fn produce_ms(&self) -> Option<f64> {
+        Some(self.timings.as_ref()?.produce?.slowest_ms())
     }
 }
 

@@ -21,6 +21,8 @@ pub(crate) const BEHIND: &str = "behind";
 pub(crate) const LAG: &str = "lag";
 /// Time in ms that a broker takes for a small request.
 pub(crate) const RESPONSE: &str = "response";
+/// Time in ms of the slowest 1 % of produce requests, on one broker or on the slowest one.
+pub(crate) const PRODUCE: &str = "produce";
 
 /// A figure of a subject, or of the whole cluster.
 pub(crate) type Series = (Option<Subject>, &'static str);
@@ -204,7 +206,9 @@ pub(crate) fn values(facts: &Facts) -> Vec<(Series, f32)> {
     add(None, WRITTEN, traffic.written);
     add(None, READ, traffic.read);
     add(None, LAG, Some(traffic.lag as f64));
+    add(None, PRODUCE, facts.produce_ms());
     for broker in &facts.brokers {
+        add(Some(Subject::Broker(broker.id)), PRODUCE, broker.produce_ms());
         add(Some(Subject::Broker(broker.id)), RESPONSE, broker.response_ms);
     }
     for topic in &facts.topics {

@@ -172,11 +172,13 @@ fn client_config(host: &Host, cluster: &ClusterConfig) -> ottla_client::Config {
 
 async fn names(user: &Client, config: &ClusterConfig) -> Result<Names, RequestError> {
     let admin = user.admin();
+    let rights = admin.describe(Authorized::cluster()).await?;
     Ok(Names {
         topics: admin.list(Topics::all()).await?.into_iter().map(|topic| topic.name).collect(),
         groups: admin.list(Groups::all()).await?.into_iter().map(|group| group.name).collect(),
-        describes_cluster: admin.describe(Authorized::cluster()).await?.allows(Operation::Describe),
         sees_connectors: config.services.connect.is_some()
             && topic_rights(&admin, &config.options.connect_topic).await?.allows(Operation::Read),
+        describes_cluster: rights.allows(Operation::Describe),
+        describes_configs: rights.allows(Operation::DescribeConfigs),
     })
 }

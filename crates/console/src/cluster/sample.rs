@@ -1,7 +1,7 @@
 //! Facts from text, for the scripts of rules and for the gallery.
 //!
-//! A line is a noun, its names, and `key=value` pairs or flags. A `disk` belongs to the broker above it, a `partition` to the
-//! topic, and an `at` to the group.
+//! A line is a noun, its names, and `key=value` pairs or flags. A `disk`, `timings` or `certificate` belongs to the
+//! broker above it, a `partition` to the topic, and an `at` to the group. `timings` has a broker's text, with `;` between lines.
 
 use super::View;
 use super::facts::{
@@ -10,6 +10,8 @@ use super::facts::{
 };
 use super::history::{self, History};
 use crate::parts::Place;
+use crate::timings::Window;
+use ottla_client::admin::TimingsDescription;
 use ottla_host::WallClock;
 use ottla_wire::ids::BrokerId;
 use std::sync::Arc;
@@ -56,6 +58,14 @@ pub(crate) fn facts(text: &str) -> Facts {
         match line.0[0] {
             "broker" => facts.brokers.push(broker(&line)),
             "disk" => facts.brokers.last_mut().unwrap().disks.push(disk(&line)),
+            "timings" => {
+                let reading = TimingsDescription::parse(&line.0[1..].join(" ").replace("; ", "\n"));
+                facts.brokers.last_mut().unwrap().timings = Some(Window::between(&Default::default(), &reading));
+            }
+            "certificate" => {
+                let end = WallClock(facts.at.0 + line.number("left").unwrap());
+                facts.brokers.last_mut().unwrap().certificates.push((line.0[1].to_owned(), end));
+            }
             "quorum" => facts.quorum = Some(quorum(&line)),
             "topic" => facts.topics.push(Arc::new(topic(&line))),
             "partition" => {
@@ -83,8 +93,18 @@ pub(crate) fn facts(text: &str) -> Facts {
 fn broker(line: &Line<'_>) -> BrokerFacts {
     let id = line.0[1].parse().unwrap();
     let response_ms = (!line.has("down") && !line.has("silent")).then_some(0.3 + f64::from(id) / 10.0);
+    let response_ms = line.number("response").map(|ms| ms as f64).or(response_ms);
+    let earlier_response_ms = line.number("before").map(|ms| ms as f64);
     let (address, rack) = (format!("kafka-{id}:9092"), line.text("rack").map(str::to_owned));
-    BrokerFacts { id, address, rack, is_down: line.has("down"), response_ms, ..BrokerFacts::default() }
+    BrokerFacts {
+        id,
+        address,
+        rack,
+        is_down: line.has("down"),
+        response_ms,
+        earlier_response_ms,
+        ..BrokerFacts::default()
+    }
 }
 
 fn disk(line: &Line<'_>) -> DiskFacts {

@@ -2,7 +2,7 @@
 
 use super::facts::{Change, Facts, GroupFacts, Position, Subject};
 use super::findings::{self, Finding};
-use super::history::Window;
+use super::history::{PRODUCE, Window};
 use super::survey::Past;
 use ottla_host::Monotonic;
 use parking_lot::Mutex;
@@ -17,6 +17,8 @@ pub(crate) struct Names {
     pub(crate) describes_cluster: bool,
     /// Whether the user has the right Read on the topic that stores connectors.
     pub(crate) sees_connectors: bool,
+    /// Whether the user has the right DescribeConfigs on the cluster, which the timings of brokers need.
+    pub(crate) describes_configs: bool,
 }
 
 /// What one user sees of one round. Clones are cheap.
@@ -102,6 +104,7 @@ impl View {
     /// Returns the history of a figure, the oldest point first. A subject outside of this view has none.
     pub(crate) fn past(&self, subject: Option<Subject>, figure: &'static str, window: Window) -> Vec<f32> {
         let is_seen = match &subject {
+            _ if figure == PRODUCE => self.brokers.iter().any(|broker| broker.timings.is_some()),
             None => self.0.describes_cluster,
             Some(Subject::Broker(_)) => true,
             Some(Subject::Topic(name)) => self.topic(name).is_some(),
@@ -149,6 +152,9 @@ fn reduce(facts: &Facts, names: &Names) -> Facts {
     if !names.describes_cluster {
         brokers.iter_mut().for_each(|broker| broker.disks.clear());
     }
+    for broker in brokers.iter_mut().filter(|_| !names.describes_configs) {
+        (broker.timings, broker.certificates) = (None, Vec::new());
+    }
     Facts {
         at: facts.at,
         cluster_id: facts.cluster_id.clone(),
@@ -166,13 +172,19 @@ fn reduce(facts: &Facts, names: &Names) -> Facts {
 #[cfg(test)]
 mod tests {
     use super::{Names, Subject, View, Window};
-    use crate::cluster::history::{LAG, WRITTEN};
+    use crate::cluster::history::{LAG, PRODUCE, WRITTEN};
 
     #[test]
     fn failed_connector_is_only_for_those_who_see_connectors() {
         let facts = crate::cluster::sample::facts("connector warehouse");
         for sees_connectors in [false, true] {
-            let names = Names { topics: Vec::new(), groups: Vec::new(), describes_cluster: true, sees_connectors };
+            let names = Names {
+                topics: Vec::new(),
+                groups: Vec::new(),
+                describes_cluster: true,
+                sees_connectors,
+                describes_configs: true,
+            };
             assert_eq!(super::reduce(&facts, &names).connect.failed.len(), usize::from(sees_connectors));
         }
     }
@@ -185,17 +197,20 @@ mod tests {
             groups: vec!["billing".into()],
             describes_cluster: false,
             sees_connectors: false,
+            describes_configs: false,
         };
         let view = View::new(&whole.0.facts, Some(&names), &whole.0.past);
         let all = format!("{:?} {:?}", *view, view.findings());
         assert!(all.contains("audit") && all.contains("billing"));
-        for other in ["orders", "reporting", "mailer", "/var/lib"] {
+        for other in ["orders", "reporting", "mailer", "/var/lib", "Latency", "CLIENTS"] {
             assert!(format!("{:?}", *whole).contains(other) && !all.contains(other), "{other}");
         }
         let known = |view: &View, subject, figure| {
             !view.past(subject, figure, Window { step_ms: 10_000, points: 1 })[0].is_nan()
         };
-        for (subject, figure) in [(Some(Subject::Topic("orders".into())), WRITTEN), (None, LAG)] {
+        for (subject, figure) in
+            [(Some(Subject::Topic("orders".into())), WRITTEN), (None, LAG), (Some(Subject::Broker(1)), PRODUCE)]
+        {
             assert!(known(&whole, subject.clone(), figure) && !known(&view, subject, figure));
         }
     }

@@ -32,8 +32,6 @@ pub enum Response {
 pub struct Cause {
     /// The broker to look at.
     pub broker: BrokerId,
-    /// What it is slow at.
-    pub kind: CauseKind,
     /// What it adds to an average request, in ms.
     pub average_ms: f64,
     /// One sentence without a full stop.
@@ -42,19 +40,6 @@ pub struct Cause {
     pub evidence: String,
     /// What to do.
     pub remedy: &'static str,
-}
-
-/// What a broker is slow at.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum CauseKind {
-    /// It does not respond at all.
-    Silent,
-    /// Even small requests take long.
-    Respond,
-    /// As a follower, it holds up producers at other brokers.
-    Copy,
-    /// One stage of its own requests takes long.
-    Stage,
 }
 
 /// A stage that can be a cause by itself: its place, the sentence after "Broker N", and the remedy.
@@ -125,16 +110,16 @@ pub fn causes(brokers: &[Measured], slow_ms: f64) -> Vec<Cause> {
 }
 
 fn response(one: &Measured, slow_ms: f64) -> Option<Cause> {
-    let (kind, average_ms, words, evidence, remedy) = match &one.response {
-        Response::Never(reason) => (CauseKind::Silent, f64::INFINITY, "does not respond", format!("{reason}."), SILENT),
+    let (average_ms, words, evidence, remedy) = match &one.response {
+        Response::Never(reason) => (f64::INFINITY, "does not respond", format!("{reason}."), SILENT),
         Response::After(time) if *time >= slow_ms => {
             let evidence = format!("A small request takes {}.", millis(*time));
-            (CauseKind::Respond, *time, "is slow to respond", evidence, RESPOND)
+            (*time, "is slow to respond", evidence, RESPOND)
         }
         Response::After(_) => return None,
     };
     let sentence = format!("Broker {} {words}", one.broker);
-    Some(Cause { broker: one.broker, kind, average_ms, sentence, evidence, remedy })
+    Some(Cause { broker: one.broker, average_ms, sentence, evidence, remedy })
 }
 
 fn stages(of: (BrokerId, &str), latency: &Latency, (rules, slow_ms): (&[Rule], f64), found: &mut Vec<Cause>) {
@@ -151,7 +136,6 @@ fn stage((broker, requests): (BrokerId, &str), latency: &Latency, (at, words, re
     let (average, slowest) = (millis(latency.average[at]), millis(latency.slowest[at]));
     Cause {
         broker,
-        kind: CauseKind::Stage,
         average_ms: latency.average[at],
         sentence: format!("Broker {broker} {words}"),
         evidence: format!("That takes {average} for its {requests} on average, and {slowest} for the slowest 1 %."),
@@ -184,7 +168,6 @@ fn slow_copy(follower: BrokerId, brokers: &[Measured], slow_ms: f64) -> Option<C
     let (wait, slowest) = (millis(average), millis(slowest));
     Some(Cause {
         broker: follower,
-        kind: CauseKind::Copy,
         average_ms: average,
         sentence: format!("Broker {follower} is slow to copy"),
         evidence: format!("Producers with acks=all wait {wait} for it at {place}, the slowest 1 % {slowest}.{disk}"),

@@ -5,7 +5,7 @@ mod causes;
 #[cfg(test)]
 mod tests;
 
-pub use causes::{Cause, CauseKind, Measured, Response, causes};
+pub use causes::{Cause, Measured, Response, causes};
 use ottla_client::admin::{RequestTimes, TimeSum, TimingsDescription};
 use ottla_wire::ids::BrokerId;
 

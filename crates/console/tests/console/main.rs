@@ -8,3 +8,4 @@ mod rest;
 mod see;
 mod site;
 mod team;
+mod timings;

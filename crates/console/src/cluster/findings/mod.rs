@@ -3,6 +3,7 @@
 mod brokers;
 mod connectors;
 mod groups;
+mod timings;
 mod topics;
 
 pub(crate) use groups::is_near_loss;
@@ -18,7 +19,9 @@ const RULES: &[fn(&Facts, &mut Vec<Finding>)] = &[
     brokers::down,
     brokers::disks,
     brokers::quorum,
+    timings::certificates,
     groups::behind,
+    timings::slow,
     topics::held_by_transaction,
     connectors::failed,
     connectors::unreachable,

@@ -5,6 +5,7 @@ mod compare;
 mod connectors;
 mod groups;
 mod kept;
+mod timings;
 mod topics;
 
 use super::facts::{Facts, Subject};
@@ -77,6 +78,7 @@ pub(super) struct Past {
 struct Memory {
     facts: Arc<Facts>,
     ages: Ages,
+    readings: timings::Readings,
     /// The first topic whose settings the next round reads again.
     settings_from: usize,
 }
@@ -183,6 +185,7 @@ async fn round(host: &Host, client: &Client, memory: &mut Memory) -> Result<Fact
     let mut facts = Facts { cluster_id: admin.describe(ClusterId).await?, ..Facts::default() };
     let mut topics = Box::pin(topics::list(&admin, &before)).await?;
     facts.brokers = Box::pin(topics::brokers(host, &admin, &mut topics)).await?;
+    Box::pin(memory.readings.fill(host, &admin, &mut facts.brokers, &before)).await;
     facts.quorum = Box::pin(topics::quorum(host, &admin)).await;
     Box::pin(topics::settings(client, &mut topics, &before, &mut memory.settings_from)).await;
     // The ends are read after the groups, so that no group is ahead of an end.

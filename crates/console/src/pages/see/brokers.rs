@@ -4,14 +4,16 @@ use super::cells::{self, known};
 use super::past;
 use crate::cluster::View;
 use crate::cluster::facts::{BrokerFacts, Subject, total};
-use crate::cluster::history::RESPONSE;
+use crate::cluster::history::{PRODUCE, RESPONSE};
 use crate::pages::menus::{BROKERS_BUTTONS, buttons};
 use crate::parts::Place;
-use crate::parts::number::{bytes, exact, latency_ms, rate};
+use crate::parts::number::{bytes, exact, latency_ms, rate, span_ms};
 use crate::parts::picture::{Tone, spark};
 use crate::parts::text::visible;
+use crate::timings::{Window, average_ms};
 use crate::visit::{Cx, Outcome, Page, Resource, Rights};
-use maud::{Markup, html};
+use maud::{Markup, Render, html};
+use ottla_client::admin::TimeSum;
 use ottla_wire::ids::BrokerId;
 
 /// Renders one cell.
@@ -30,6 +32,20 @@ const ROWS: &[(&str, Cell)] = &[
     (past::SPARK_LABEL, |view, it| {
         spark(&view.past(Some(Subject::Broker(it.broker.id)), RESPONSE, past::SPARK), Tone::Calm)
     }),
+    ("Produce, on average", |_, it| timed(it, |window| Some(window.produce?.average.iter().sum()))),
+    ("Produce, slowest 1 %", |_, it| timed(it, |_| it.broker.produce_ms())),
+    ("… read from the socket", |_, it| stage(it, 0)),
+    ("… queue behind other requests", |_, it| stage(it, 1)),
+    ("… append", |_, it| stage(it, 2)),
+    ("… replicate", |_, it| stage(it, 3)),
+    ("… send the response", |_, it| stage(it, 4)),
+    ("… over the last 5 min", |view, it| {
+        let points = || view.past(Some(Subject::Broker(it.broker.id)), PRODUCE, past::SPARK);
+        html! { @if it.broker.timings.is_some() { (spark(&points(), Tone::Calm)) } }
+    }),
+    ("Fetch, slowest 1 %", |_, it| timed(it, |window| Some(window.fetch?.slowest_ms()))),
+    ("Producers wait for its copy", awaited),
+    ("Its write of a copy", |_, it| timed(it, |window| average_ms(window.copies))),
     ("Leads partitions", |_, it| html! { (exact(it.leads)) }),
     ("Preferred leader, but follows", |_, it| trouble(it.displaced)),
     ("Follows partitions", |_, it| html! { (exact(it.replicas - it.leads)) }),
@@ -44,6 +60,10 @@ const ROWS: &[(&str, Cell)] = &[
             @if it.broker.disks.iter().any(|disk| disk.has_failed) { span.bad { "a disk has failed" } }
             @else { (known(it.broker.disks.iter().filter_map(|disk| disk.free_bytes).min(), bytes)) }
         }
+    }),
+    ("First certificate ends in", |view, it| {
+        let end = it.broker.certificates.iter().map(|(_, end)| end.0).min();
+        html! { @if let Some(end) = end { (span_ms(end.saturating_sub(view.at.0))) } }
     }),
 ];
 
@@ -80,6 +100,9 @@ pub(super) fn render(place: &Place, view: &View, rights: Rights) -> Page {
                 @if cells.iter().any(|cell| !cell.0.is_empty()) { tr { th scope="row" { (label) } @for cell in cells { td { (cell) } } } }
             } }
         } }
+        @if view.brokers.iter().any(|broker| broker.response_ms.is_some() && broker.timings.is_none()) {
+            p.quiet { "The stages of requests and the end of certificates come from Ottla's brokers only, and take the right DescribeConfigs on the cluster." }
+        }
         (quorum(view))
     };
     Page::new("Brokers", body)
@@ -100,6 +123,25 @@ fn loads(view: &View) -> Vec<Load<'_>> {
         }
     }
     loads
+}
+
+/// Renders a time from a broker's timings. A row is left out if no broker has timings.
+fn timed(it: &Load<'_>, time: impl Fn(&Window) -> Option<f64>) -> Markup {
+    it.broker.timings.as_ref().map_or_else(Markup::default, |window| known(time(window), latency_ms).render())
+}
+
+fn stage(it: &Load<'_>, at: usize) -> Markup {
+    timed(it, |window| Some(window.produce?.slowest[at]))
+}
+
+/// Renders the average wait at all leaders, of the produce requests that this follower was the last to confirm.
+fn awaited(view: &View, it: &Load<'_>) -> Markup {
+    let mut all = TimeSum::default();
+    let waits = view.brokers.iter().flat_map(|leader| &leader.timings).flat_map(|window| &window.waits);
+    for (_, sum) in waits.filter(|(follower, _)| follower.0 == it.broker.id) {
+        all = TimeSum { count: all.count.saturating_add(sum.count), micros: all.micros.saturating_add(sum.micros) };
+    }
+    if all.count > 0 { known(average_ms(all), latency_ms).render() } else { timed(it, |_| None) }
 }
 
 fn trouble(number: i64) -> Markup {

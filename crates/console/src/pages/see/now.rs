@@ -3,8 +3,8 @@
 use super::{cells, groups, past, welcome};
 use crate::cluster::View;
 use crate::cluster::facts::{Change, GroupFacts, Subject};
-use crate::cluster::history::{LAG, READ, Traffic, WRITTEN};
-use crate::parts::number::{Figure, bytes, count, counted, exact, second};
+use crate::cluster::history::{LAG, PRODUCE, READ, Traffic, WRITTEN};
+use crate::parts::number::{Figure, bytes, count, counted, exact, latency_ms, second};
 use crate::parts::picture::{Plot, plot};
 use crate::parts::text::visible;
 use crate::parts::{Place, table};
@@ -57,6 +57,9 @@ fn plots(place: &Place, view: &View) -> Markup {
             (one("Written", WRITTEN, traffic.written, flow))
             (one("Read by groups", READ, traffic.read, flow))
             (one("Unread records", LAG, Some(traffic.lag as f64), |lag| count(lag as i64)))
+            @if view.brokers.iter().any(|broker| broker.timings.is_some()) {
+                (one("Produce, slowest 1 %", PRODUCE, view.produce_ms(), latency_ms))
+            }
         }
     }
 }

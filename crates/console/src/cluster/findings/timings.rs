@@ -1,0 +1,57 @@
+//! Rules about slow brokers and their certificates.
+
+use super::Finding;
+use crate::cluster::facts::{Facts, Subject};
+use crate::parts::number::{second, span_ms};
+use crate::parts::picture::Tone;
+use crate::timings::{Measured, Response, causes};
+use ottla_wire::ids::BrokerId;
+
+/// A cause is a finding if it adds this much to an average request. Single slow requests need nobody.
+const SLOW_MS: f64 = 100.0;
+const DAY_MS: i64 = 86_400_000;
+const CERTIFICATE_DAYS: i64 = 14;
+/// A certificate that ends sooner is the worst kind of finding.
+const URGENT_DAYS: i64 = 3;
+
+pub(super) fn slow(facts: &Facts, findings: &mut Vec<Finding>) {
+    let mut brokers = Vec::new();
+    for broker in &facts.brokers {
+        let Some(latest) = broker.response_ms else { continue };
+        // A broker is slow to respond only if two rounds agree.
+        let response = Response::After(latest.min(broker.earlier_response_ms.unwrap_or(0.0)));
+        brokers.push(Measured { broker: BrokerId(broker.id), response, window: broker.timings.clone() });
+    }
+    for cause in causes(&brokers, SLOW_MS).into_iter().filter(|cause| cause.average_ms >= SLOW_MS) {
+        findings.push(Finding {
+            tone: Tone::Warn,
+            subject: Some(Subject::Broker(cause.broker.0)),
+            sentence: cause.sentence,
+            evidence: format!("{} {}", cause.evidence, cause.remedy),
+            step: ("Compare brokers", "/brokers".to_owned()),
+        });
+    }
+}
+
+pub(super) fn certificates(facts: &Facts, findings: &mut Vec<Finding>) {
+    for broker in &facts.brokers {
+        for (listener, end) in &broker.certificates {
+            let left_ms = end.0.saturating_sub(facts.at.0);
+            if left_ms >= CERTIFICATE_DAYS * DAY_MS {
+                continue;
+            }
+            let when = if left_ms > 0 { format!("ends in {}", span_ms(left_ms)) } else { "has ended".to_owned() };
+            findings.push(Finding {
+                tone: if left_ms < URGENT_DAYS * DAY_MS { Tone::Bad } else { Tone::Warn },
+                subject: Some(Subject::Broker(broker.id)),
+                sentence: format!("A certificate of broker {} {when}", broker.id),
+                evidence: format!(
+                    "From {} UTC on, clients refuse listener {listener}. Renew it with ottla secure --renew or at your own \
+                     authority. The running broker takes the new file.",
+                    second(*end)
+                ),
+                step: ("Compare brokers", "/brokers".to_owned()),
+            });
+        }
+    }
+}
