@@ -1,11 +1,12 @@
 """`ottla why-slow` on a cluster in which one disk, and then one follower's process, really is slow."""
 import pathlib
 import re
+import subprocess
 import time
 
-from ..servers import Node
+from ..servers import Node, free_ports, ottla_binary
 from ..tally import Tally
-from .world import SYNC_MS, Watched, load, repeated, tool
+from .world import SYNC_MS, Watched, load, repeated, scrape, tool, until
 
 # Above what a busy test machine adds, and below what the faults add.
 SLOW_MS = 500
@@ -25,6 +26,7 @@ def run(folder: pathlib.Path, tally: Tally) -> bool:
             "why-slow names a follower whose process hardly runs, and rules out its disk": _starved,
             "why-slow names a broker that does not respond": _frozen,
             "why-slow names a slow disk, both behind a follower and behind a leader": _slow_disk,
+            "the console finds the same, and shows the stages": _console,
         }
         return all(tally.check(name, lambda check=check: check(cluster)) for name, check in checks.items())
     finally:
@@ -91,4 +93,22 @@ def _slow_disk(cluster: Watched) -> None:
     assert _causes(text) == {"Broker 3 is slow to copy", "Broker 3 is slow to append"}, text
     found = re.search(r"Its disk takes (\d+) ms for a write, that of broker [24] takes", text)
     assert found and int(found[1]) >= SYNC_MS, text
-    (cluster.node(3).directory / "why-slow.txt").write_text(text)
+
+
+def _console(cluster: Watched) -> None:
+    address = f"127.0.0.1:{free_ports(1)[0]}"
+    command = [ottla_binary(), "console", "--bootstrap-server", cluster.address, "--override", f"ottla.console.listeners=http://{address}"]
+
+    def page(path: str) -> str:
+        try:
+            return scrape(address, path)
+        except OSError as error:
+            return str(error)
+
+    with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as console:
+        try:
+            with load(cluster.address, "synced", 3):
+                until("Now names the follower", lambda: "Broker 3 is slow to copy" in page("/"), lambda: page("/"))
+                assert "Produce, slowest 1 %" in page("/") and "Producers wait for its copy" in page("/brokers")
+        finally:
+            console.kill()
