@@ -1,5 +1,6 @@
 //! Reads the body of a request. That happens after the login, so a stranger's body takes no memory.
 
+use super::json;
 use crate::rest::error::{RestError, TOO_LARGE};
 use ottla_host::Host;
 use ottla_host::http::{HeaderMap, Upload, header};
@@ -37,7 +38,7 @@ pub(crate) async fn read_json(host: &Host, mut upload: Upload) -> Result<Value, 
     if bytes.trim_ascii().is_empty() {
         return Ok(Value::Null);
     }
-    serde_json::from_slice(&bytes).map_err(|error| RestError::bad(format_args!("The body is not JSON: {error}")))
+    json::parse(&bytes)
 }
 
 /// Reads and drops the rest of a body.

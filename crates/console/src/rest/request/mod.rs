@@ -3,6 +3,7 @@
 mod body;
 mod call;
 mod fields;
+mod json;
 mod offsets;
 mod route;
 mod sites;

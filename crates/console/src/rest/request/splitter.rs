@@ -1,5 +1,6 @@
 //! Cuts a stream of concatenated JSON objects into single ones, however the bytes arrive.
 
+use super::json;
 use crate::rest::error::{RestError, TOO_LARGE};
 use serde_json::Value;
 
@@ -55,9 +56,7 @@ impl Splitter {
             }
             if self.depth == 0 && self.start < self.scanned {
                 let object = &self.buffer[std::mem::replace(&mut self.start, self.scanned)..self.scanned];
-                return serde_json::from_slice(object)
-                    .map(Some)
-                    .map_err(|error| RestError::bad(format_args!("Error processing JSON: {error}")));
+                return json::parse(object).map(Some);
             }
         }
         Ok(None)

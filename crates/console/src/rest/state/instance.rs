@@ -5,6 +5,7 @@
 //! enters `unreturned` when it is taken, with no wait in between, and leaves it only with a complete response.
 
 use super::schemas::Schemas;
+use crate::login::User;
 use crate::rest::error::{BAD_CONSUMER, ILLEGAL_STATE, RestError, SERIALIZATION};
 use crate::rest::format::Format;
 use base64::Engine;
@@ -13,6 +14,7 @@ use ottla_client::{Client, Committed, Consumer, Event, Held, Partitions, Record,
 use ottla_host::{Host, Monotonic};
 use serde_json::Value;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 
@@ -45,7 +47,8 @@ pub(crate) struct Reading {
 /// A consumer, and what it has taken but not returned.
 pub(crate) struct Instance {
     host: Host,
-    client: Client,
+    /// The login that has created the instance. Its delegation token would end with the last handle.
+    user: Arc<User>,
     group: String,
     settings: BTreeMap<String, String>,
     pub(crate) reading: Reading,
@@ -76,7 +79,7 @@ impl Instance {
     /// Starts a consumer that reads nothing yet.
     pub(crate) async fn start(
         host: &Host,
-        client: &Client,
+        user: &Arc<User>,
         group: &str,
         settings: BTreeMap<String, String>,
         reading: Reading,
@@ -87,9 +90,9 @@ impl Instance {
         let is_automatic =
             settings.get("enable.auto.commit").is_none_or(|text| text.trim().eq_ignore_ascii_case("true"));
         Ok(Instance {
-            consumer: start(client, group, &settings, None).await?,
+            consumer: start(&user.client, group, &settings, None).await?,
             host: host.clone(),
-            client: client.clone(),
+            user: user.clone(),
             group: group.to_owned(),
             settings,
             reading,
@@ -299,7 +302,7 @@ impl Instance {
     /// Replaces the consumer, because only a new one can take a pattern or give up its subscription.
     async fn restart(&mut self, pattern: Option<&str>) -> Result<(), RestError> {
         self.commit_if_automatic().await;
-        let new = start(&self.client, &self.group, &self.settings, pattern).await?;
+        let new = start(&self.user.client, &self.group, &self.settings, pattern).await?;
         let old = std::mem::replace(&mut self.consumer, new);
         (self.unreturned, self.rest, self.revoked, self.failure) = (BTreeMap::new(), None, None, None);
         drop(Box::pin(old.close()).await);
@@ -334,11 +337,15 @@ async fn shown(schemas: &Schemas, format: Format, record: &Record<'_>) -> Result
     Ok(format!(r#"{{"topic":{topic},"key":{key},"value":{value},"partition":{partition},"offset":{offset}}}"#))
 }
 
-async fn part(schemas: &Schemas, format: Format, bytes: Option<&[u8]>) -> Result<Value, RestError> {
-    let Some(bytes) = bytes else { return Ok(Value::Null) };
+/// Returns the JSON text of a key or a value. JSON stays as it was written, so that no number changes.
+async fn part(schemas: &Schemas, format: Format, bytes: Option<&[u8]>) -> Result<String, RestError> {
+    let Some(bytes) = bytes else { return Ok("null".to_owned()) };
     match format {
-        Format::Binary | Format::Text => Ok(BASE64_STANDARD.encode(bytes).into()),
-        Format::Json => serde_json::from_slice(bytes).map_err(|error| RestError::new(SERIALIZATION, error)),
-        Format::Registered(_) => schemas.read(bytes).await,
+        Format::Binary | Format::Text => Ok(format!("\"{}\"", BASE64_STANDARD.encode(bytes))),
+        Format::Json => match serde_json::from_slice::<Value>(bytes) {
+            Ok(_) => Ok(String::from_utf8_lossy(bytes).into_owned()),
+            Err(error) => Err(RestError::new(SERIALIZATION, error)),
+        },
+        Format::Registered(_) => Ok(schemas.read(bytes).await?.to_string()),
     }
 }

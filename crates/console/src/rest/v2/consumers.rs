@@ -35,7 +35,7 @@ pub(super) async fn create(call: &Call) -> Outcome {
     }
     let group = call.name("group");
     let instance =
-        Box::pin(Instance::start(&service.host, &call.user.client, group, settings, reading(call, fields)?)).await?;
+        Box::pin(Instance::start(&service.host, &call.user, group, settings, reading(call, fields)?)).await?;
     service.instances.insert(key(call, &name), instance)?;
     let url = format!("{}/consumers/{}/instances/{}", call.base, escape(group), escape(&name));
     Ok(Answer::Json(json!({"instance_id": name, "base_uri": url})))
