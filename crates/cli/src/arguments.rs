@@ -7,6 +7,7 @@ pub(crate) mod shell;
 use crate::output;
 use crate::server::console::ConsoleArguments;
 use crate::server::registry::RegistryArguments;
+use crate::server::rest::RestArguments;
 use crate::server::{QuickStart, ServerArguments, StopArguments, connect};
 use crate::tools::{
     acls, broker_api_versions, client_metrics, cluster, configs, console_consumer, console_producer, consumer_groups,
@@ -28,6 +29,7 @@ const SCRIPTS: &[(&str, &str)] = &[
     ("kafka-server-start", "server"),
     ("kafka-server-stop", "server-stop"),
     ("kafka-storage", "storage"),
+    ("kafka-rest-start", "kafka-rest"),
     ("schema-registry-start", "schema-registry"),
     ("kafka-topics", "topics"),
     ("kafka-transactions", "transactions"),
@@ -104,6 +106,8 @@ pub(crate) enum Command {
     Console(ConsoleArguments),
     /// Start a schema registry from Confluent's schema-registry.properties.
     SchemaRegistry(RegistryArguments),
+    /// Start a REST proxy from Confluent's kafka-rest.properties.
+    KafkaRest(RestArguments),
     /// Make links to this program with the names of Kafka's scripts.
     Links(shell::LinkArguments),
     /// Print the script by which a shell completes the commands and options of this program.

@@ -27,6 +27,8 @@ pub(crate) struct Banner<'a> {
     pub(crate) metrics: Option<SocketAddr>,
     /// The URL of the console.
     pub(crate) console: Option<&'a str>,
+    /// The URL of the REST proxy.
+    pub(crate) rest: Option<&'a str>,
     /// The path that this program was started by.
     pub(crate) program: &'a str,
 }
@@ -45,6 +47,9 @@ impl fmt::Display for Banner<'_> {
             writeln!(f, "  controller  {}   for brokers of the same cluster, not for clients", shown(controller))?;
         }
         self.data_line(f)?;
+        if let Some(rest) = self.rest {
+            writeln!(f, "  REST proxy  {rest}")?;
+        }
         if let Some(metrics) = self.metrics {
             writeln!(f, "  metrics     http://{}/metrics", shown(metrics))?;
         }
@@ -106,6 +111,7 @@ mod tests {
             durable: false,
             metrics: Some("127.0.0.1:9404".parse().unwrap()),
             console: Some("http://localhost:8080"),
+            rest: Some("http://localhost:8082"),
             program: "target/release/ottla",
         };
         let expected = "\
@@ -114,6 +120,7 @@ ottla 0.1.0 · Kafka 4.4 protocol · ready in 21 ms · 14 MB
   broker      localhost:9092   this machine only; --listen 0.0.0.0:9092 opens it
   controller  localhost:9093   for brokers of the same cluster, not for clients
   data        ./ottla-data     new, cluster 5L6g3nShT-eMCtK; acks survive a crash, not power loss (--durable)
+  REST proxy  http://localhost:8082
   metrics     http://localhost:9404/metrics
 try   target/release/ottla console-producer --topic hello
       target/release/ottla console-consumer --topic hello --from-beginning

@@ -119,11 +119,16 @@ pub(super) fn take_if_named(settings: &mut Settings) -> Result<Option<Embedded>,
 }
 
 /// Returns the URL of the schema registry in the same process.
-fn own_registry(settings: &Settings) -> Option<String> {
+pub(super) fn own_registry(settings: &Settings) -> Option<String> {
     let origin = Origin::parse(settings.get("schema.registry.listeners")?.split(',').next()?)?;
     let is_everywhere = matches!(origin.host.as_str(), "" | "0.0.0.0" | "::");
     let host = if is_everywhere { "localhost".to_owned() } else { origin.host };
     (origin.port != 0).then(|| Origin { host, ..origin }.to_string())
+}
+
+/// Returns a host with threads of its own, which start with its first task.
+pub(super) fn threads_on_first_use(broker: &Host) -> Host {
+    Host { tasks: Arc::new(OnFirstUse { broker: broker.tasks.clone(), own: OnceLock::new() }), ..broker.clone() }
 }
 
 impl Embedded {
@@ -141,8 +146,7 @@ impl Embedded {
         settings.extend(self.settings.clone());
         logins::complete(&mut settings, own, broker);
         let config = checked(&settings, &self.source)?.with_users(logins::stored_users(broker));
-        let tasks = Arc::new(OnFirstUse { broker: host.tasks.clone(), own: OnceLock::new() });
-        match Box::pin(Console::start_beside(&*host.tasks, Host { tasks, ..host.clone() }, &config)).await {
+        match Box::pin(Console::start_beside(&*host.tasks, threads_on_first_use(host), &config)).await {
             Ok(console) => Ok(Some(console)),
             Err(error) if self.settings.contains_key(LISTENERS) => {
                 Err(Failure::new(self.source.hide(&error.to_string())))

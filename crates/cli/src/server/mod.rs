@@ -11,6 +11,7 @@ mod logins;
 mod nodes;
 mod quick;
 pub(crate) mod registry;
+pub(crate) mod rest;
 mod serve;
 mod stop;
 mod systemd;
@@ -103,10 +104,11 @@ pub(crate) fn quick_start(arguments: &QuickStart) -> Result<(), Failure> {
     }
     let loggers = logging::start(arguments.log_format, "warn");
     let mut settings = quick::settings(arguments)?;
+    let rest = rest::take(&mut settings)?;
     let console = console::take(&mut settings)?;
     let (config, registry) = registry::split(settings)?;
     let data = Some(arguments.data.clone());
-    let start = serve::Start { since, loggers, format_if_empty: true, data, registry, console, on_ready: None };
+    let start = serve::Start { since, loggers, format_if_empty: true, data, registry, console, rest, on_ready: None };
     serve::serve(config, &start)
 }
 
@@ -126,6 +128,7 @@ pub(crate) fn from_file_with(
         stop_with(parent)?;
     }
     let mut settings = configuration::settings(arguments.file()?, &arguments.overrides)?;
+    let rest = rest::take_if_named(&mut settings)?;
     let console = console::take_if_named(&mut settings)?;
     let (config, registry) = registry::split(settings)?;
     if arguments.daemon {
@@ -141,6 +144,7 @@ pub(crate) fn from_file_with(
             data: None,
             registry,
             console,
+            rest,
             on_ready,
         },
     )

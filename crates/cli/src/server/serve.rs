@@ -8,7 +8,7 @@ use super::systemd;
 use crate::failure::{Failure, While};
 use crate::tools::storage;
 use ottla_broker::{Broker, StartError};
-use ottla_console::Console;
+use ottla_console::{Console, RestProxy};
 use ottla_host::real::{ProcessMetrics, Runtime, raise_file_limit, stop_signal};
 use ottla_host::{Host, Loggers};
 use ottla_metadata::settings::BrokerConfig;
@@ -38,8 +38,16 @@ pub(super) struct Start {
     pub(super) registry: Option<Embedded>,
     /// The console that runs in this process.
     pub(super) console: Option<super::console::Embedded>,
+    /// The REST proxy that runs in this process.
+    pub(super) rest: Option<super::rest::Embedded>,
     /// Reports the start to the user of a container.
     pub(super) on_ready: Option<OnReady>,
+}
+
+/// The HTTP servers beside a broker.
+struct Ports {
+    console: Option<Console>,
+    rest: Option<RestProxy>,
 }
 
 /// Serves until SIGTERM or Ctrl-C.
@@ -67,18 +75,14 @@ pub(super) fn serve(config: BrokerConfig, start: &Start) -> Result<(), Failure> 
             started = Broker::start(host.clone(), config) => started.map_err(|error| explained(&error))?,
         };
         broker.add_metrics(Box::new(ProcessMetrics));
-        let console = match &start.console {
-            Some(console) => console.start(&broker, &own, &host).await,
-            None => Ok(None),
-        };
-        let console = match console {
-            Ok(console) => console,
+        let ports = match Box::pin(Ports::open(start, &own, &broker, &host)).await {
+            Ok(ports) => ports,
             Err(failure) => {
                 broker.stop().await;
                 return Err(failure);
             }
         };
-        tell(&broker, start, formatted, durable, console.as_ref().map(Console::url));
+        tell(&broker, start, formatted, durable, &ports);
         systemd::notify(systemd::READY);
         let balancer = balancer::start(balancer, &broker)?;
         start.on_ready.iter().for_each(|report| report(&broker, id));
@@ -98,9 +102,7 @@ pub(super) fn serve(config: BrokerConfig, start: &Start) -> Result<(), Failure> 
             None => end.await,
         };
         systemd::notify(systemd::STOPPING);
-        if let Some(console) = console {
-            console.stop().await;
-        }
+        Box::pin(ports.close()).await;
         balancer.into_iter().for_each(balancer::Running::stop);
         broker.stop().await;
         ended
@@ -109,7 +111,30 @@ pub(super) fn serve(config: BrokerConfig, start: &Start) -> Result<(), Failure> 
     served
 }
 
-fn tell(broker: &Broker, start: &Start, formatted: bool, durable: bool, console: Option<&str>) {
+impl Ports {
+    async fn open(start: &Start, config: &BrokerConfig, broker: &Broker, host: &Host) -> Result<Ports, Failure> {
+        let mut ports = Ports { console: None, rest: None };
+        if let Some(console) = &start.console {
+            ports.console = console.start(broker, config, host).await?;
+        }
+        if let Some(rest) = &start.rest {
+            ports.rest = rest.start(config, broker, host).await?;
+        }
+        Ok(ports)
+    }
+
+    async fn close(self) {
+        if let Some(console) = self.console {
+            console.stop().await;
+        }
+        if let Some(rest) = self.rest {
+            rest.stop().await;
+        }
+    }
+}
+
+fn tell(broker: &Broker, start: &Start, formatted: bool, durable: bool, ports: &Ports) {
+    let (console, rest) = (ports.console.as_ref().map(Console::url), ports.rest.as_ref().map(RestProxy::url));
     let ready_after = start.since.elapsed();
     let cluster_id = broker.cluster_id();
     let Some(data) = &start.data else {
@@ -117,6 +142,7 @@ fn tell(broker: &Broker, start: &Start, formatted: bool, durable: bool, console:
             tracing::info!("listener {name} on {address}");
         }
         console.inspect(|url| tracing::info!("console on {url}"));
+        rest.inspect(|url| tracing::info!("REST proxy on {url}"));
         tracing::info!("ready in {} ms, cluster {cluster_id}", ready_after.as_millis());
         return;
     };
@@ -133,6 +159,7 @@ fn tell(broker: &Broker, start: &Start, formatted: bool, durable: bool, console:
         durable,
         metrics: broker.http_address(),
         console,
+        rest: rest.as_deref(),
         program: &program,
     };
     // A broker that nobody watches serves all the same.

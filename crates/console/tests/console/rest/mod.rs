@@ -4,9 +4,12 @@ mod proxy;
 mod script;
 mod streams;
 
+use ottla_console::RestConfig;
 use proxy::Proxy;
 use serde_json::Value;
 
+const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/rest-proxy.md");
+const TABLE: &str = "<!-- A test writes this table from the settings' rows. -->\n";
 const DESCRIPTION: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/rest-proxy.openapi.json");
 
 macro_rules! scripts {
@@ -24,10 +27,31 @@ scripts!(topics, configs, acls, produce, schemas, consumers, groups, guards, log
 #[tokio::test]
 async fn description_in_the_docs_is_that_of_the_routes() {
     let served = Proxy::start(&[], &[]).await.call("GET /openapi.json", &[], "").await.text;
+    check_fresh(DESCRIPTION, &served);
+}
+
+#[test]
+fn page_has_each_setting() {
+    let page = std::fs::read_to_string(PAGE).unwrap();
+    let (before, rest) = page.split_once(TABLE).unwrap();
+    let rows = RestConfig::rows()
+        .iter()
+        .map(|row| format!("| `{}` | {} | {} |\n", row.name, row.default.text().unwrap_or_default(), row.help()));
+    let after = &rest[rest.find("\n## ").unwrap()..];
+    check_fresh(
+        PAGE,
+        &format!("{before}{TABLE}\n| setting | default | |\n|---|---|---|\n{}{after}", rows.collect::<String>()),
+    );
+}
+
+fn check_fresh(file: &str, text: &str) {
     if std::env::var_os("OTTLA_REWRITE_DOCS").is_some() {
-        std::fs::write(DESCRIPTION, &served).unwrap();
+        std::fs::write(file, text).expect("the docs can be written");
     }
-    assert!(std::fs::read_to_string(DESCRIPTION).unwrap() == served, "run this test with OTTLA_REWRITE_DOCS=1");
+    assert!(
+        std::fs::read_to_string(file).is_ok_and(|found| found == text),
+        "{file} is stale: run this test with OTTLA_REWRITE_DOCS=1"
+    );
 }
 
 #[test]
