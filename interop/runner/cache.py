@@ -16,6 +16,8 @@ PYTHON_CLIENTS = {
     "librdkafka": ["confluent-kafka==2.16.1"],
     "registry": ["confluent-kafka[avro,json,protobuf]==2.16.1"],
     "aiokafka": ["aiokafka==0.14.0"],
+    "rest": ["confluent-kafka[avro,json,protobuf]==2.16.1", "requests==2.32.5"],
+    "schemathesis": ["schemathesis==4.32.5"],
 }
 
 

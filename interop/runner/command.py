@@ -10,7 +10,7 @@ import shutil
 import tempfile
 
 from . import (answers, cache, client, clients, cluster, compaction, connect, corpus, databases, dependency, exchange, figures, groups,
-               image, members, monitoring, packages, promises, registry, registry_figures, security, share, streams, streams_groups, streams_judge,
+               image, members, monitoring, packages, promises, registry, registry_figures, rest, security, share, streams, streams_groups, streams_judge,
                streams_random, tools, transactions, typed)
 from .bench import bench
 from .console import figures as console_figures
@@ -165,6 +165,7 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "security": security.run,
     "figures": lambda _options, folder, tally: figures.run(folder, tally),
     "registry": registry.run,
+    "rest": rest.run,
     "registry-figures": lambda _options, folder, tally: registry_figures.run(folder, tally),
     "share": share.run,
     "share-figures": share.run_figures,
