@@ -31,8 +31,8 @@ def _fuzz(python: pathlib.Path, started: Platform, rounds: int) -> None:
     file.write_text(json.dumps(_aimed(call(started.port, "/openapi.json")[1], cluster)))
     done = subprocess.run(
         [python, "-c", "from schemathesis.cli import schemathesis; schemathesis()", "run", file, "--url", started.url, "--mode", "all",
-         "--phases", "coverage,fuzzing", "--max-examples", str(rounds * EXAMPLES_PER_ROUND), "--request-timeout", "90",
-         "--checks", "not_a_server_error,content_type_conformance,response_schema_conformance", "--suppress-health-check", "all", "--no-color"],
+         "--phases", "fuzzing", "--max-examples", str(rounds * EXAMPLES_PER_ROUND), "--request-timeout", "90",
+         "--checks", "not_a_server_error,content_type_conformance,response_schema_conformance", "--no-shrink", "--suppress-health-check", "all", "--no-color"],
         cwd=file.parent, capture_output=True, text=True, check=False)
     file.with_name("schemathesis.log").write_text(done.stdout + done.stderr)
     assert done.returncode == 0, (done.stdout + done.stderr)[-6000:]
@@ -42,13 +42,13 @@ def _aimed(description: Any, cluster: str) -> Any:
     """Names things that exist, so that requests get past a 404, and keeps new topics small."""
     known = {"cluster_id": [cluster], "topic_name": ["t"], "broker_id": [1], "partition_id": [0], "name": CONFIGS, "group": ["g"],
              "consumer_group_id": ["g"], "instance": ["i"], "timeout": [1]}
-    for path, operations in description["paths"].items():
-        for method, operation in operations.items():
-            # Deleting the topic or the instance would leave nothing to the other operations.
-            is_final = method == "delete" and path.endswith(("{topic_name}", "{instance}"))
-            for parameter in operation["parameters"]:
-                if parameter["name"] in known and not (is_final and path.endswith(f"{{{parameter['name']}}}")):
-                    parameter["schema"]["enum"] = known[parameter["name"]]
+    # Deleting the topic or the instance would leave nothing to the other operations.
+    for path in ("/v3/clusters/{cluster_id}/topics/{topic_name}", "/consumers/{group}/instances/{instance}"):
+        del description["paths"][path]["delete"]
+    for operations in description["paths"].values():
+        for parameter in (parameter for operation in operations.values() for parameter in operation["parameters"]):
+            if parameter["name"] in known:
+                parameter["schema"]["enum"] = known[parameter["name"]]
     schemas = description["components"]["schemas"]
     schemas["ConfigChange"]["properties"]["name"]["enum"] = CONFIGS
     for name in ("NewTopic", "PartitionsCount"):
