@@ -5,7 +5,7 @@ use crate::parts::Place;
 use crate::parts::form::{self, Field, Submit};
 use crate::parts::table::{self, Column, Key, Row};
 use crate::parts::text::{plain, visible};
-use crate::visit::{Answer, Cx, Outcome, Page, Problem};
+use crate::visit::{Answer, Cx, Outcome, Page, Problem, Resource};
 use maud::{Markup, html};
 use ottla_client::admin::{Operation, User, Users};
 use ottla_wire::ErrorCode;
@@ -27,8 +27,12 @@ impl Row for Line {
 }
 
 pub(super) async fn show(cx: &Cx) -> Outcome {
-    let found = cx.admin().await?.list(Users::all()).await;
-    let users = tabs::listed(found, "You may not see the users; that takes Describe on the cluster.")?.map(|users| {
+    let without_right = "You may not see the users; that takes Describe on the cluster.";
+    // Apache Kafka 4.4 never responds if it refuses the list of all users, which blocks the user's connection.
+    if !cx.rights(Resource::Cluster).await?.allows(Operation::Describe) {
+        return Ok(render(&cx.place, Err(without_right), false).into());
+    }
+    let users = tabs::listed(cx.admin().await?.list(Users::all()).await, without_right)?.map(|users| {
         let mut lines = Vec::new();
         for (name, credentials) in users {
             lines.push(Line(name, credentials.iter().flatten().filter_map(|one| one.mechanism).collect()));
