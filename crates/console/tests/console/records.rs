@@ -1,4 +1,5 @@
 //! Finding, writing, sending again and downloading records.
+#![expect(clippy::unwrap_used, reason = "a failed step of a helper fails its test")]
 
 use crate::site::{Got, Site};
 use ottla_client::consume::ReadRange;
