@@ -21,6 +21,7 @@ from .console import scale as console_scale
 from .growing import run as growing
 from .servers import Node
 from .tally import Tally
+from .team import run as run_team
 
 SERVERS = ("ottla", "kafka")
 
@@ -177,6 +178,7 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "cluster": cluster.run,
     "growing": growing,
     "mixed": _mixed_lane,
+    "console-team": run_team,
 }
 
 

@@ -1,5 +1,5 @@
 """A team shares one console. People log in with their Kafka user or their identity provider, and get what the ACLs allow."""
-from ...console_team import SECRET, World
+from ...team import SECRET, World
 from ..stage import Stage, story
 from ..visitor import Visitor
 
