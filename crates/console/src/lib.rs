@@ -3,7 +3,6 @@
 //! The console is a Kafka client. A request passes `server`, which finds its row in the routes of `pages`. A page loads its data
 //! through a `visit` and renders it with `parts`. Lists come from the survey in `cluster`.
 #![forbid(unsafe_code)]
-#![allow(dead_code, unused_imports, reason = "pages use the rest of the frame")]
 
 mod access;
 mod cluster;

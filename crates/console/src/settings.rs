@@ -51,7 +51,6 @@ pub struct ConsoleConfig {
     pub(crate) listeners: Vec<Origin>,
     /// Whether the user has named the listeners, so that no other port may be taken.
     pub(crate) is_listener_set: bool,
-    pub(crate) options: Options,
     /// The cluster without a name comes first.
     pub(crate) clusters: Vec<ClusterConfig>,
     /// All settings as they were given.
@@ -92,7 +91,6 @@ impl ConsoleConfig {
             listeners: options.listeners.iter().map(origin).collect::<Result<_, _>>()?,
             is_listener_set: given.contains_key(LISTENERS),
             clusters: clusters(given, &options)?,
-            options,
             given: given.clone(),
             stored_users: None,
         })

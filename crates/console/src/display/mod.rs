@@ -13,7 +13,7 @@ mod record;
 mod tests;
 
 pub(crate) use correct::correct;
-pub(crate) use decode::{Content, Decoded, Decoder, KnownSchemas, UsableSchema};
+pub(crate) use decode::{Content, Decoder, KnownSchemas, UsableSchema};
 pub(crate) use format::Format;
 pub(crate) use mask::{Mask, Masks};
 pub(crate) use record::{Body, Hit, RawRecord, Shown, hex};
