@@ -33,6 +33,7 @@ def tool(package: str, name: str) -> str:
 
 def build(folder: pathlib.Path, umask: int = 0o022) -> pathlib.Path:
     """Runs `cargo xtask image` and returns the archive. Without OTTLA_BIN it has the static program that is shipped."""
+    cache.debian_program("zstd", "zstd")
     binary = ["--binary", os.environ["OTTLA_BIN"]] if os.environ.get("OTTLA_BIN") else []
     environment = os.environ | {"OTTLA_IMAGE_SYSTEM": str(cache.debian_packages(*PACKAGES))}
     command = [*servers.xtask(), "image", *binary, "--out", str(folder)]
@@ -49,7 +50,8 @@ def unpack(archive: pathlib.Path, folder: pathlib.Path) -> Image:
     manifest = json.loads((copy / "manifest.json").read_text())
     config, layer = (copy / blob["digest"].removeprefix("sha256:") for blob in (manifest["config"], *manifest["layers"]))
     entries = []
-    with tarfile.open(layer, "r|gz") as stream:
+    with (subprocess.Popen(["zstd", "--decompress", "--stdout", str(layer)], stdout=subprocess.PIPE) as zstd,
+          tarfile.open(fileobj=zstd.stdout, mode="r|") as stream):
         for entry in stream:
             entries.append(entry)
             if entry.isfile() and (content := stream.extractfile(entry)):

@@ -6,6 +6,7 @@ mod tree;
 
 use crate::package::{Options, VERSION, archive, binary, licences, shell};
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use system::System;
 use tree::Tree;
 
@@ -19,6 +20,7 @@ pub fn image(root: &Path, words: &[&str]) -> Result<String, String> {
     let options = Options::parse(root, words)?;
     // A missing package must not show up only after the long build.
     let system = System::find(std::env::var_os(SYSTEM_VARIABLE).map_or_else(|| "/".into(), PathBuf::from))?;
+    shell::run(Command::new("zstd").arg("--version"))?;
     let (epoch, work) = (archive::epoch(root)?, options.out.join("image.partial"));
     shell::remove(&work)?;
     let program = binary::program(root, options.binary.as_deref(), &work)?.stripped;
@@ -31,7 +33,7 @@ pub fn image(root: &Path, words: &[&str]) -> Result<String, String> {
     let layer = work.join("layer.tar");
     tree.pack(&layer, epoch)?;
     let layout = work.join("layout");
-    let digest = oci::write(&layout, &layer, if is_static { 9 } else { 1 }, epoch)?;
+    let digest = oci::write(&layout, &layer, if is_static { 19 } else { 1 }, epoch)?;
     let file = options.out.join(format!("ottla-{VERSION}-image-{}.tar", oci::architecture()));
     archive::settle(&layout, epoch)?;
     archive::tar(&layout, &file, epoch)?;

@@ -1,7 +1,7 @@
 //! The image layout of the Open Container Initiative, with the `manifest.json` that older releases of Docker read instead.
 
 use super::tree::USER;
-use crate::package::{VERSION, archive, shell};
+use crate::package::{VERSION, shell};
 use serde_json::{Value, json};
 use std::path::Path;
 use std::process::Command;
@@ -42,12 +42,14 @@ impl Blob {
 pub(super) fn write(layout: &Path, layer: &Path, level: u8, epoch: u64) -> Result<String, String> {
     let created = shell::run(Command::new("date").args(["--utc", &format!("--date=@{epoch}"), "+%FT%TZ"]))?;
     let config = Blob::of_json(layout, &config(&sha256(layer)?, created.trim()))?;
-    let layer = Blob::of_file(layout, &archive::gzip(layer, level)?)?;
+    // Zstandard makes the layer a fifth smaller than gzip does.
+    shell::run(Command::new("zstd").args(["--quiet", "--single-thread", "--rm", &format!("-{level}")]).arg(layer))?;
+    let layer = Blob::of_file(layout, &layer.with_added_extension("zst"))?;
     let manifest = json!({
         "schemaVersion": 2,
         "mediaType": format!("{MEDIA_TYPE}.manifest.v1+json"),
         "config": config.descriptor("config.v1+json"),
-        "layers": [layer.descriptor("layer.v1.tar+gzip")],
+        "layers": [layer.descriptor("layer.v1.tar+zstd")],
     });
     let manifest = Blob::of_json(layout, &manifest)?;
     let mut entry = manifest.descriptor("manifest.v1+json");

@@ -50,11 +50,6 @@ impl Options {
         }
         Ok(options)
     }
-
-    /// Returns the level of gzip.
-    pub(crate) fn level(&self) -> u8 {
-        if self.binary.is_some() { 1 } else { 9 }
-    }
 }
 
 impl Release<'_> {
@@ -71,7 +66,8 @@ pub fn package(root: &Path, words: &[&str]) -> Result<String, String> {
     for program in ["objcopy", "dpkg-deb", "rpmbuild"] {
         shell::run(Command::new(program).arg("--version"))?;
     }
-    let (epoch, licences, level) = (archive::epoch(root)?, licences::text(root)?, options.level());
+    let (epoch, licences) = (archive::epoch(root)?, licences::text(root)?);
+    let level = if options.binary.is_some() { 1 } else { 9 };
     let work = options.out.join("package.partial");
     shell::remove(&work)?;
     let program = binary::program(root, options.binary.as_deref(), &work)?;
