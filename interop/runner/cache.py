@@ -131,6 +131,17 @@ def debian_packages(*packages):
     return _made(f"debian-{packages[0]}-{_digest_text(' '.join(packages))}", f"fetching {packages[0]}", unpack)
 
 
+def debian_program(program: str, package: str) -> None:
+    """Installs a package of Debian on this machine if its program is missing. That needs root."""
+    if not shutil.which(program):
+        # Lanes run side by side, and apt refuses to run twice at once.
+        with (folder() / "apt-lock").open("w") as lock:
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            _announce(f"installing {package}")
+            _run(["apt-get", "-q", "update"])
+            _run(["env", "DEBIAN_FRONTEND=noninteractive", "apt-get", "-qy", "install", "--no-install-recommends", package])
+
+
 def prepared(name, make):
     """A folder that `make` writes once, at the path that it is given."""
     return _made(name, f"preparing {name}", make)

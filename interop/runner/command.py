@@ -10,8 +10,8 @@ import shutil
 import tempfile
 
 from . import (answers, cache, client, clients, cluster, compaction, connect, corpus, databases, dependency, exchange, figures, groups,
-               image, members, monitoring, packages, promises, registry, registry_figures, rest, security, share, streams, streams_groups, streams_judge,
-               streams_random, tools, transactions, typed)
+               image, members, monitoring, packages, promises, registry, registry_figures, rest, security, share, streams,
+               streams_groups, streams_judge, streams_random, tools, transactions, typed)
 from .bench import bench
 from .console import figures as console_figures
 from .console import releases as console_releases
@@ -91,6 +91,10 @@ def _client_lane(name):
         options, folder, lambda node: clients.run_all(name, node, folder, tally))
 
 
+def _part(run, only):
+    return lambda options, folder, tally: run(argparse.Namespace(**{**vars(options), "only": only}), folder, tally)
+
+
 def _cross_lane(options, folder, tally):
     return _with_node(options, folder, lambda node: clients.run_cross(node, folder, tally))
 
@@ -152,6 +156,7 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "console-figures": console_figures.run,
     "console-kafka": console_releases.run,
     "console-scale": console_scale.run,
+    "console-team": run_team,
     "golden": _golden_lane,
     "packages": packages.run,
     "packages-short": packages.run_short,
@@ -166,11 +171,13 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "security": security.run,
     "figures": lambda _options, folder, tally: figures.run(folder, tally),
     "registry": registry.run,
-    "rest": rest.run,
     "registry-figures": lambda _options, folder, tally: registry_figures.run(folder, tally),
+    "rest": rest.run,
+    "rest-short": _part(rest.run, "scripts"),
     "share": share.run,
     "share-figures": share.run_figures,
     "monitoring": monitoring.run,
+    "monitoring-short": _part(monitoring.run, "rules"),
     "image": image.run,
     "image-short": image.run_short,
     "image-figures": image.run_figures,
@@ -178,18 +185,16 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "cluster": cluster.run,
     "growing": growing,
     "mixed": _mixed_lane,
-    "console-team": run_team,
 }
 
 
-# Lanes that look for new differences or measure. They run only if they are named, so that the gate has the same result for the same tree.
-SEARCHES = {"console-short", "console-figures", "image-short", "image-figures",
-            "share-figures", "streams-groups-figures", "streams-random", "figures", "connect-java", "connect-figures",
-            "databases-short", "databases-debezium", "databases-figures", "registry-figures",
-            "console-scale"}
+# Lanes that look for new differences, measure, or are a part of another. They run only if they are named, so that the gate has the same result for the same tree.
+SEARCHES = {name for name in LANES if name.endswith(("figures", "-short"))} | {
+    "streams-random", "connect-java", "databases-debezium", "console-scale"}
 
 # The lanes of `.ci/run`, the longest first. docs/testing.md has the reasons.
-GATE = ["answers", "connect", "databases-short", "registry", "java", "librdkafka", "kill9", "promises"]
+GATE = ["console-short", "answers", "connect", "packages-short", "image-short", "databases-short", "registry", "rest-short", "java",
+        "librdkafka", "kill9", "monitoring-short", "promises"]
 
 
 def _parse(arguments):

@@ -48,7 +48,13 @@ const SUITES: &[(&str, &str)] = &[
     ("Connectors for databases beside Debezium", "interop/run databases-debezium"),
     ("Connectors for databases: 100 kills each", "interop/run databases --only kills --rounds 100"),
     ("Figures of Connect and the schema registry", "interop/run connect-figures databases-figures registry-figures"),
-    ("Figures of the container image", "interop/run image-figures"),
+    ("Figures of the container image and the console", "interop/run image-figures console-figures console-scale"),
+    (
+        "A build in another folder gives the same packages",
+        "set -e; cargo xtask package; other=$(mktemp -d); git clone -q . $other; \
+         (cd $other; CARGO_TARGET_DIR=$other/target cargo xtask package); \
+         cmp target/package/SHA256SUMS $other/target/package/SHA256SUMS; rm -rf $other",
+    ),
     ("Share groups: 30 kills", "interop/run share --only kills --rounds 30"),
     ("Figures of share groups and streams groups", "interop/run share-figures streams-groups-figures"),
     ("Comparison with Apache Kafka and the floor", "cargo run --release -p ottla-bench -- compare --rounds 5"),

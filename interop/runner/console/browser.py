@@ -81,10 +81,7 @@ def _npm_package(package: str) -> pathlib.Path:
 def _program() -> tuple[str, dict[str, str]]:
     """Returns the browser on PATH. Without one, root installs Debian's, and another user unpacks it into the cache."""
     if not (shutil.which("chromium") or shutil.which("chromium-browser")) and os.geteuid() == 0:
-        apt = ["apt-get", "-qq", "-o", "DPkg::Lock::Timeout=300"]
-        subprocess.run([*apt, "update"], check=True)
-        subprocess.run([*apt, "install", "--no-install-recommends", "chromium"], check=True, stdout=subprocess.DEVNULL,
-                       env=os.environ | {"DEBIAN_FRONTEND": "noninteractive"})
+        cache.debian_program("chromium", "chromium")
     found = shutil.which("chromium") or shutil.which("chromium-browser")
     if found:
         return found, {}

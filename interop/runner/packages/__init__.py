@@ -25,7 +25,7 @@ def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool
     def booted() -> pathlib.Path:
         return machine.debian(packages.suite(), "systemd", "dbus", "openssh-server", "ca-certificates")
 
-    machine.install("ssh-keygen", "openssh-client")
+    cache.debian_program("ssh-keygen", "openssh-client")
     parts: dict[str, Callable[[], bool]] = {
         "installed": lambda: _installed(packages, folder, tally),
         "twice": lambda: tally.check("packing twice gives the same bytes, whatever the umask is", lambda: single.expect(

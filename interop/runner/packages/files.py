@@ -18,7 +18,7 @@ class Packages:
     @staticmethod
     def build(folder: pathlib.Path, umask: int = 0o022) -> "Packages":
         """Packs `OTTLA_BIN`, or builds the program that is shipped."""
-        machine.install("rpmbuild", "rpm")
+        cache.debian_program("rpmbuild", "rpm")
         given = ["--binary", os.environ["OTTLA_BIN"]] if "OTTLA_BIN" in os.environ else []
         subprocess.run([*servers.xtask(), "package", "--out", str(folder), *given], check=True, stdout=subprocess.DEVNULL, umask=umask)
         return Packages(folder)

@@ -18,17 +18,10 @@ OWN_SUITE = platform.freedesktop_os_release().get("VERSION_CODENAME", "stable")
 OLDEST_SUITE = "bullseye"
 
 
-def install(program: str, package: str) -> None:
-    """Installs a Debian package on this machine if its program is missing."""
-    if not shutil.which(program):
-        line = f"apt-get -q update && DEBIAN_FRONTEND=noninteractive apt-get -qy install --no-install-recommends {package}"
-        cache.output(["sh", "-c", line], within_s=900)
-
-
 def debian(suite: str, *packages: str) -> pathlib.Path:
     """A minimal system with some packages. It stays in the cache and is only copied."""
     def make(partial: pathlib.Path) -> None:
-        install("debootstrap", "debootstrap")
+        cache.debian_program("debootstrap", "debootstrap")
         included = [f"--include={','.join(packages)}"] if packages else []
         cache.output(["debootstrap", "--variant=minbase", *included, suite, str(partial)], within_s=1800)
         shutil.rmtree(partial / "var/cache/apt/archives")
@@ -64,7 +57,7 @@ class Machine:
         """Boots systemd if the system has it. Without the name of a network namespace, the machine has only loopback."""
         has_systemd = (self.root / "lib/systemd/systemd").exists()
         first = ["/lib/systemd/systemd"] if has_systemd else ["sleep", "infinity"]
-        install("ip", "iproute2")
+        cache.debian_program("ip", "iproute2")
         network = ["nsenter", f"--net=/run/netns/{space}"] if space else ["unshare", "--net"]
         with _control_group(self.root.name) if has_systemd else contextlib.nullcontext("/dev/null") as members:
             command = [*network, "sh", "-c", f'ip link set lo up && echo 0 >{members} && exec "$@"', "-", "unshare", "--mount",
