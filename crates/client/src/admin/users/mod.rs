@@ -92,7 +92,8 @@ impl List for Users {
 
     async fn list(self, admin: &Admin) -> Result<Self::Found, RequestError> {
         let names = self.names.as_ref();
-        let users = names.map(|names| names.iter().map(|name| UserName { name: name.as_str().into() }).collect());
+        // An empty list stands for all users, as null does. Kafka 4.4 never responds if it refuses a request with null.
+        let users = Some(names.into_iter().flatten().map(|name| UserName { name: name.as_str().into() }).collect());
         let reply = admin.ask(&Route::Any, &DescribeUserScramCredentialsRequest { users }).await?;
         let response = read(&reply)?;
         item("the list of users", response.error_code, response.error_message.as_deref())?;
