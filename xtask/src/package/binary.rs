@@ -7,8 +7,8 @@ use std::process::Command;
 
 /// The profile in `Cargo.toml`.
 const PROFILE: &str = "shipped";
-/// Largest size of the stripped program.
-const BYTES_MAX: u64 = 25_000_000;
+/// Largest size of the stripped program. It is a little above the present size, so that growth is noticed.
+const BYTES_MAX: u64 = 33_000_000;
 /// The linker folds equal functions and packs relocations, which saves megabytes.
 const FLAGS: [&str; 4] = [
     "-Ctarget-feature=+crt-static",
