@@ -1,7 +1,6 @@
 """One machine: each kind of package is installed, serves a record, is upgraded and removed."""
 import configparser
 import pathlib
-import shutil
 import socket
 import subprocess
 
@@ -96,12 +95,13 @@ def without_libraries(packages: Packages, folder: pathlib.Path) -> None:
     (folder / "etc/hosts").write_text("127.0.0.1 broker\n")
     (folder / "etc/nsswitch.conf").write_text("hosts: myhostname [NOTFOUND=return] resolve [UNAVAIL=return]\n")
     (folder / "proc").mkdir()
+    (folder / "dev").mkdir()
     tool = f"chroot {folder} /bin/ottla"
-    line = (f"ip link set lo up; mount -t proc proc {folder}/proc; {tool} --listen broker:9092 >/dev/null & "
+    line = (f"ip link set lo up; mount -t proc proc {folder}/proc; mount --rbind /dev {folder}/dev; "
+            f"{tool} --listen broker:9092 >/dev/null & "
             f"echo first | {tool} console-producer --bootstrap-server broker:9092 --topic hello; "
             f"{tool} {READ.removeprefix('ottla ')} 1 --bootstrap-server broker:9092")
     expect("the record", cache.output(["unshare", "--net", "--mount", "--pid", "--kill-child", "sh", "-ec", line]), "first\n")
-    shutil.rmtree(folder)
 
 
 def with_systemd(packages: Packages, machine: Machine) -> None:
