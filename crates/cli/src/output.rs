@@ -50,6 +50,12 @@ pub(crate) fn table(columns: &[&str], rows: &[Vec<String>]) {
     }
 }
 
+/// Returns a count with its noun: `1 record`, `2 records`.
+pub(crate) fn counted(count: impl Into<i64>, noun: &str) -> String {
+    let count = count.into();
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+}
+
 /// A float or double as Java prints it: `1024.0`, and `2.048E7` from ten millions on.
 pub(crate) fn java_double<F: Into<f64> + Copy + fmt::Debug + fmt::LowerExp>(value: F) -> String {
     let size = value.into().abs();

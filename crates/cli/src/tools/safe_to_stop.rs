@@ -4,7 +4,7 @@ use super::topics::min_isr;
 use crate::failure::Failure;
 use crate::{configuration, connection, output};
 use ottla_client::admin::{PartitionDescription, Quorum, QuorumDescription, Topics};
-use ottla_client::{Admin, Wait};
+use ottla_client::{Admin, RequestError, Wait};
 use ottla_wire::ids::BrokerId;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -72,10 +72,8 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
     }
     found.iter().for_each(|objection| output::line(&objection.text));
     if !found.is_empty() {
-        return Err(Failure::new(format!(
-            "broker {broker} must not be stopped now: {} partitions would suffer",
-            found.len()
-        )));
+        let partitions = output::counted(found.len() as i64, "partition");
+        return Err(Failure::new(format!("broker {broker} must not be stopped now: {partitions} would suffer")));
     }
     output::line(format_args!("broker {broker} may be stopped"));
     Ok(())
@@ -117,17 +115,21 @@ fn objections(admin: &Admin, broker: BrokerId) -> Result<Vec<Objection>, Failure
             found.push(Objection { text, may_pass: partition.isr.len() < partition.replicas.len() });
         }
     }
-    // A user without rights on the cluster and a cluster with ZooKeeper have no quorum to describe.
-    if let Ok(quorum) = admin.describe(Quorum).wait()
-        && let Some(left) = voters_left(&quorum, broker)
-    {
-        let text = format!(
-            "__cluster_metadata-0 would have no leader: {left} of {} controllers would run",
-            quorum.voters.len()
-        );
-        found.push(Objection { text, may_pass: true });
-    }
+    found.extend(objection_of_quorum(admin.describe(Quorum).wait(), broker));
     Ok(found)
+}
+
+fn objection_of_quorum(described: Result<QuorumDescription, RequestError>, node: BrokerId) -> Option<Objection> {
+    let text = match described {
+        Ok(quorum) => {
+            let (left, all) = (voters_left(&quorum, node)?, quorum.voters.len());
+            format!("__cluster_metadata-0 would have no leader: {left} of {all} controllers would run")
+        }
+        Err(error) if error.may_pass() => format!("__cluster_metadata-0 has no leader that responds: {error}"),
+        // A user without rights on the cluster and a cluster with ZooKeeper have no quorum to describe.
+        Err(_) => return None,
+    };
+    Some(Objection { text, may_pass: true })
 }
 
 /// Returns how many voters would run without this one, if they are no majority because another is missing.
@@ -155,8 +157,11 @@ fn harm(partition: &PartitionDescription, broker: BrokerId, min_isr: usize) -> O
 
 #[cfg(test)]
 mod tests {
-    use super::{BrokerId, Harm, PartitionDescription, QuorumDescription, harm, voters_left};
+    use super::{
+        BrokerId, Harm, PartitionDescription, QuorumDescription, RequestError, harm, objection_of_quorum, voters_left,
+    };
     use ottla_client::admin::QuorumReplica;
+    use ottla_wire::ErrorCode;
     use ottla_wire::ids::LeaderEpoch;
 
     fn partition(replicas: &[i32], isr: &[i32]) -> PartitionDescription {
@@ -210,5 +215,15 @@ mod tests {
             [None; 4]
         );
         assert_eq!([of(&[now, now, long_ago]), of(&[now, now, None])], [Some(1); 2]);
+    }
+
+    #[test]
+    fn quorum_without_a_leader_is_a_reason_and_one_that_the_user_may_not_see_is_none() {
+        let objects = |code| {
+            let refused = RequestError::Refused { subject: "the quorum".to_owned(), code, message: None };
+            objection_of_quorum(Err(refused), BrokerId(1)).is_some()
+        };
+        assert!(objects(ErrorCode::REQUEST_TIMED_OUT) && objects(ErrorCode::NOT_LEADER_OR_FOLLOWER));
+        assert!(!objects(ErrorCode::CLUSTER_AUTHORIZATION_FAILED));
     }
 }

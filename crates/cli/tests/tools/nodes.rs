@@ -15,6 +15,8 @@ const PORTS: std::ops::Range<u16> = 20_000..32_000;
 /// Two for each node.
 const PORTS_NEEDED: u16 = 6;
 const ORDERS: usize = 20;
+const SAFE: &str = "broker 1 may be stopped\n";
+const NO_MAJORITY: &str = "__cluster_metadata-0 would have no leader: 1 of 3 controllers would run";
 
 fn ottla(arguments: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_ottla"));
@@ -76,14 +78,15 @@ impl Cluster {
         command
     }
 
-    /// Waits until `safe-to-stop` for node 1 ends with an exit code; what it printed.
-    fn until_safe_to_stop_ends_with(&self, code: i32) -> String {
+    /// Waits until `safe-to-stop` for node 1 ends with an exit code and prints what is expected. Replicas and controllers are
+    /// missed after different times, so their lines come in any order.
+    fn until_safe_to_stop(&self, code: i32, is_expected: impl Fn(&str) -> bool) {
         let since = Instant::now();
         loop {
             let done = self.tool("safe-to-stop", &["1"]).output().unwrap();
             let said = printed(&done);
-            if done.status.code() == Some(code) {
-                return said;
+            if done.status.code() == Some(code) && is_expected(&said) {
+                return;
             }
             assert!(since.elapsed() < PATIENCE, "exit code {:?}: {said}\n{}", done.status.code(), self.log());
             sleep(Duration::from_millis(200));
@@ -141,7 +144,7 @@ impl Drop for Node {
 fn a_cluster_goes_on_without_a_node_and_says_what_is_wrong_with_it() {
     let cluster = Cluster::start();
     assert!(cluster.tool("topics", &["--create", "--topic", "orders"]).output().unwrap().status.success());
-    assert_eq!(cluster.until_safe_to_stop_ends_with(0), "broker 1 may be stopped\n");
+    cluster.until_safe_to_stop(0, |said| said == SAFE);
     cluster.order(0..ORDERS / 2);
 
     let used = cluster.directory(1).join("server.properties");
@@ -154,9 +157,8 @@ fn a_cluster_goes_on_without_a_node_and_says_what_is_wrong_with_it() {
     let settings = settings.to_str().unwrap();
     fs::copy(cluster.directory(3).join("server.properties"), settings).unwrap();
     kill_process(Pid::from_raw(cluster.processes[2]).unwrap(), Signal::KILL).unwrap();
-    let harm = cluster.until_safe_to_stop_ends_with(1);
-    assert!(harm.contains("orders-0 would refuse acks=all: 1 of 2 replicas"), "{harm}");
-    assert!(harm.contains("broker 1 must not be stopped now"), "{harm}");
+    let harm = ["orders-0 would refuse acks=all: 1 of 2 replicas", NO_MAJORITY, "broker 1 must not be stopped now"];
+    cluster.until_safe_to_stop(1, |said| harm.iter().all(|line| said.contains(line)));
     cluster.order(ORDERS / 2..ORDERS);
     let meta = fs::read_to_string(cluster.directory(3).join("meta.properties")).unwrap();
     let lost = meta.lines().find_map(|line| line.strip_prefix("directory.id=")).unwrap();
@@ -173,7 +175,7 @@ fn a_cluster_goes_on_without_a_node_and_says_what_is_wrong_with_it() {
     assert!(formatted.status.success(), "{}", printed(&formatted));
     let log = File::create(cluster.data.path().join("third")).unwrap();
     let _third = Node(ottla(&["server", "--config", settings]).stderr(log).spawn().unwrap());
-    cluster.until_safe_to_stop_ends_with(0);
+    cluster.until_safe_to_stop(1, |said| said.contains(NO_MAJORITY) && !said.contains("orders-0"));
     let count = ORDERS.to_string();
     let arguments = ["--topic", "orders", "--from-beginning", "--max-messages", &count, "--timeout-ms", "60000"];
     let read = cluster.tool("console-consumer", &arguments).output().unwrap();
@@ -186,4 +188,5 @@ fn a_cluster_goes_on_without_a_node_and_says_what_is_wrong_with_it() {
     assert!(removed.starts_with("Removed"), "{removed}");
     let added = quorum(&["--command-config", settings, "add-controller"]);
     assert!(added.starts_with("Added controller 3"), "{added}");
+    cluster.until_safe_to_stop(0, |said| said == SAFE);
 }

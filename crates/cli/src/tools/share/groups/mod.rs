@@ -76,9 +76,3 @@ fn settings(admin: &Admin, group: &str) -> Result<Properties, RequestError> {
     let settings = admin.describe(Configs::group(group)).wait()?.into_iter();
     Ok(settings.filter_map(|setting| Some((setting.name, setting.value.filter(|value| !value.is_empty())?))).collect())
 }
-
-/// Returns a count with its noun: `1 record`, `2 records`.
-fn counted(count: impl Into<i64>, noun: &str) -> String {
-    let count = count.into();
-    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
-}

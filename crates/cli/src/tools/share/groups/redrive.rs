@@ -1,8 +1,9 @@
 //! `--redrive`: sends the records of a group's dead letters back, each once.
 
-use super::{Arguments, counted};
+use super::Arguments;
 use crate::failure::Failure;
 use crate::output;
+use crate::output::counted;
 use ottla_client::admin::{DeadLetters, NotSent, RangeError, RedriveError, SentBack};
 use ottla_client::{Client, Wait};
 use std::time::Duration;

@@ -36,7 +36,7 @@ pub(super) fn print(client: &Client, name: &str, timeout: Duration) -> Result<()
         rows.push([place.to_string(), number, oldest.unwrap_or_else(|| "-".to_owned()), queue.cell(&rules)]);
         sentences.extend(queue.reason(&rules, now).map(|reason| format!("{place}: {reason}")));
     }
-    output::line(format_args!("Share group {name} has {}.", super::counted(group.members.len() as i64, "member")));
+    output::line(format_args!("Share group {name} has {}.", output::counted(group.members.len() as i64, "member")));
     if rows.is_empty() {
         output::line("It has no partitions: no member has subscribed to a topic that exists.");
         return Ok(());

@@ -1,7 +1,7 @@
 //! Why the first unfinished record of a partition is not finished, from facts alone.
 
 use crate::connection::Properties;
-use crate::tools::share::groups::counted;
+use crate::output::counted;
 use ottla_client::admin::{DeliveryState, ShareRange};
 
 /// The settings of a group that bear on a stuck queue. Those that the broker does not show are absent.
