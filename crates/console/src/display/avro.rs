@@ -4,8 +4,7 @@
 
 use super::json::{float, short_float};
 use base64::prelude::{BASE64_STANDARD, Engine};
-use ottla_registry::schema::avro::{AvroSchema, Kind, Type, TypeId};
-use prost_reflect::prost::encoding::{decode_varint, encode_varint};
+use ottla_registry::schema::avro::{AvroSchema, Block, Cursor, Kind, Type, TypeId, write_long};
 use serde_json::{Map, Value};
 use std::ops::Range;
 
@@ -21,7 +20,7 @@ const DECIMAL_DIGITS: u64 = 38;
 struct Reader<'a> {
     schema: &'a AvroSchema,
     size: usize,
-    rest: &'a [u8],
+    cursor: Cursor<'a>,
     memory_left: usize,
     depth: usize,
     /// The bytes and the type of the value that was looked for.
@@ -38,7 +37,7 @@ pub(super) fn read(schema: &AvroSchema, bytes: &[u8]) -> Option<Value> {
         return Some(binary(&schema[schema.root()], bytes));
     }
     let mut reader = Reader::new(schema, bytes);
-    reader.value(schema.root(), None).filter(|_| reader.rest.is_empty())
+    reader.value(schema.root(), None).filter(|_| reader.cursor.remaining() == 0)
 }
 
 /// Returns the place of the field at `path`, and the bytes that give it the typed value.
@@ -53,7 +52,7 @@ pub(super) fn replacement(
     let (place, id) = reader.found.ok_or("it has no such field")?;
     let written = match &schema[id].kind {
         Kind::Union(branches) => {
-            let present = Reader::new(schema, &bytes[place.clone()]).count();
+            let present = Cursor::new(&bytes[place.clone()]).count();
             let null = branches.iter().position(|branch| schema[*branch].kind == Kind::Null);
             null.into_iter().chain(present).chain(0..branches.len()).find_map(|at| {
                 Some([long(i64::try_from(at).ok()?), write(&schema[*branches.get(at)?], typed)?].concat())
@@ -67,17 +66,17 @@ pub(super) fn replacement(
 impl<'a> Reader<'a> {
     fn new(schema: &'a AvroSchema, bytes: &'a [u8]) -> Reader<'a> {
         let memory_left = MEMORY_MAX.min((bytes.len() + 16) * MEMORY_PER_BYTE_MAX);
-        Reader { schema, size: bytes.len(), rest: bytes, memory_left, depth: 0, found: None }
+        Reader { schema, size: bytes.len(), cursor: Cursor::new(bytes), memory_left, depth: 0, found: None }
     }
 
     fn value(&mut self, id: TypeId, wanted: Wanted<'_>) -> Option<Value> {
         self.spend(size_of::<Value>())?;
         self.depth = Some(self.depth + 1).filter(|depth| *depth <= DEPTH_MAX)?;
-        let start = self.size - self.rest.len();
+        let start = self.size - self.cursor.remaining();
         let value = self.content(&self.schema[id], wanted)?;
         self.depth -= 1;
         if wanted.is_some_and(<[_]>::is_empty) {
-            self.found = Some((start..self.size - self.rest.len(), id));
+            self.found = Some((start..self.size - self.cursor.remaining(), id));
         }
         Some(value)
     }
@@ -85,15 +84,15 @@ impl<'a> Reader<'a> {
     fn content(&mut self, of: &'a Type, wanted: Wanted<'_>) -> Option<Value> {
         Some(match &of.kind {
             Kind::Null => Value::Null,
-            Kind::Boolean => (self.take(1)? != [0]).into(),
-            Kind::Int | Kind::Long => self.long()?.into(),
-            Kind::Float => short_float(f32::from_le_bytes(self.take(4)?.try_into().ok()?)),
-            Kind::Double => float(f64::from_le_bytes(self.take(8)?.try_into().ok()?)),
-            Kind::Bytes => binary(of, self.bytes()?),
-            Kind::Fixed(size) => binary(of, self.take(*size)?),
-            Kind::String => String::from_utf8_lossy(self.bytes()?).into(),
+            Kind::Boolean => self.cursor.boolean()?.into(),
+            Kind::Int | Kind::Long => self.cursor.long()?.into(),
+            Kind::Float => short_float(self.cursor.float()?),
+            Kind::Double => float(self.cursor.double()?),
+            Kind::Bytes => binary(of, self.cursor.bytes()?),
+            Kind::Fixed(size) => binary(of, self.cursor.fixed(*size)?),
+            Kind::String => self.cursor.string()?.into(),
             Kind::Enum { symbols, .. } => {
-                let symbol = symbols.get(self.count()?)?;
+                let symbol = symbols.get(self.cursor.count()?)?;
                 self.spend(symbol.len())?;
                 symbol.as_str().into()
             }
@@ -108,7 +107,7 @@ impl<'a> Reader<'a> {
             Kind::Array(items) => self.array(*items, wanted)?,
             Kind::Map(values) => self.map(*values, wanted)?,
             Kind::Union(branches) => {
-                let branch = *branches.get(self.count()?)?;
+                let branch = *branches.get(self.cursor.count()?)?;
                 self.value(branch, wanted)?
             }
         })
@@ -126,7 +125,7 @@ impl<'a> Reader<'a> {
     fn map(&mut self, of: TypeId, wanted: Wanted<'_>) -> Option<Value> {
         let mut members = Map::new();
         self.blocks(wanted, &mut |reader, wanted| {
-            let name = String::from_utf8_lossy(reader.bytes()?).into_owned();
+            let name = reader.cursor.string()?;
             reader.value(of, step(wanted, &name)).map(|value| drop(members.insert(name, value)))
         })?;
         Some(members.into())
@@ -134,34 +133,13 @@ impl<'a> Reader<'a> {
 
     fn blocks(&mut self, wanted: Wanted<'_>, item: &mut dyn FnMut(&mut Self, Wanted<'_>) -> Option<()>) -> Option<()> {
         loop {
-            let count = self.long()?;
-            if count == 0 {
+            let Block { items, has_size } = self.cursor.block()?;
+            if items == 0 {
                 return Some(());
             }
-            if count < 0 {
-                self.long()?;
-            }
-            // A negative count is followed by the size of the block, which a replacement inside would make wrong.
-            (0..count.unsigned_abs()).try_for_each(|_| item(self, wanted.filter(|_| count > 0)))?;
+            // A replacement inside of a block would make its size wrong.
+            (0..items).try_for_each(|_| item(self, wanted.filter(|_| !has_size)))?;
         }
-    }
-
-    fn bytes(&mut self) -> Option<&'a [u8]> {
-        let length = self.count()?;
-        self.take(length)
-    }
-
-    fn count(&mut self) -> Option<usize> {
-        self.long()?.try_into().ok()
-    }
-
-    fn long(&mut self) -> Option<i64> {
-        let zigzag = decode_varint(&mut self.rest).ok()?;
-        Some((zigzag >> 1).cast_signed() ^ -(zigzag & 1).cast_signed())
-    }
-
-    fn take(&mut self, length: usize) -> Option<&'a [u8]> {
-        self.rest.split_off(..length)
     }
 
     fn spend(&mut self, bytes: usize) -> Option<()> {
@@ -224,6 +202,6 @@ fn decimal(of: &Type, word: &str) -> Option<Vec<u8>> {
 
 fn long(number: i64) -> Vec<u8> {
     let mut out = Vec::new();
-    encode_varint(((number << 1) ^ (number >> 63)).cast_unsigned(), &mut out);
+    write_long(number, &mut out);
     out
 }

@@ -2,14 +2,14 @@
 
 use super::budget::Budget;
 use super::real::{double, float};
-use ottla_registry::schema::avro::{AvroSchema, Kind, TypeId};
+use ottla_registry::schema::avro::{AvroSchema, Cursor, Kind, TypeId};
 use serde_json::{Map, Value};
 
 const DAMAGED: &str = "the bytes do not fit the Avro schema";
 
 struct Reader<'a> {
     schema: &'a AvroSchema,
-    rest: &'a [u8],
+    cursor: Cursor<'a>,
     budget: Budget,
 }
 
@@ -18,7 +18,7 @@ pub(super) fn read(schema: &AvroSchema, bytes: &[u8]) -> Result<Value, String> {
     if schema[schema.root()].kind == Kind::Bytes {
         return Ok(text_of_bytes(bytes));
     }
-    Reader { schema, rest: bytes, budget: Budget::default() }.value(schema.root())
+    Reader { schema, cursor: Cursor::new(bytes), budget: Budget::default() }.value(schema.root())
 }
 
 impl<'a> Reader<'a> {
@@ -33,21 +33,21 @@ impl<'a> Reader<'a> {
                 Value::Object(entries)
             }
             Kind::Array(item) => {
-                while let count @ 1.. = self.block().ok_or(DAMAGED)? {
+                while let count @ 1.. = self.cursor.block().ok_or(DAMAGED)?.items {
                     (0..count).try_for_each(|_| self.value(*item).map(|value| items.push(value)))?;
                 }
                 Value::Array(items)
             }
             Kind::Map(item) => {
-                while let count @ 1.. = self.block().ok_or(DAMAGED)? {
+                while let count @ 1.. = self.cursor.block().ok_or(DAMAGED)?.items {
                     for _ in 0..count {
-                        let key = String::from_utf8_lossy(self.sized().ok_or(DAMAGED)?).into_owned();
+                        let key = self.cursor.string().ok_or(DAMAGED)?;
                         self.entry(&mut entries, key, *item)?;
                     }
                 }
                 Value::Object(entries)
             }
-            Kind::Union(branches) => match *self.size().and_then(|at| branches.get(at)).ok_or(DAMAGED)? {
+            Kind::Union(branches) => match *self.cursor.count().and_then(|at| branches.get(at)).ok_or(DAMAGED)? {
                 branch if self.schema[branch].kind == Kind::Null => Value::Null,
                 branch => {
                     self.entry(&mut entries, self.schema[branch].full_name(), branch)?;
@@ -70,43 +70,16 @@ impl<'a> Reader<'a> {
     fn scalar(&mut self, kind: &Kind) -> Option<Value> {
         Some(match kind {
             Kind::Null => Value::Null,
-            Kind::Boolean => (self.take(1)? != [0]).into(),
-            Kind::Int | Kind::Long => self.long()?.into(),
-            Kind::Float => float(f32::from_le_bytes(self.take(4)?.try_into().ok()?)),
-            Kind::Double => double(f64::from_le_bytes(self.take(8)?.try_into().ok()?)),
-            Kind::Bytes => text_of_bytes(self.sized()?),
-            Kind::String => String::from_utf8_lossy(self.sized()?).into(),
-            Kind::Enum { symbols, .. } => symbols.get(self.size()?)?.as_str().into(),
-            Kind::Fixed(size) => text_of_bytes(self.take(*size)?),
+            Kind::Boolean => self.cursor.boolean()?.into(),
+            Kind::Int | Kind::Long => self.cursor.long()?.into(),
+            Kind::Float => float(self.cursor.float()?),
+            Kind::Double => double(self.cursor.double()?),
+            Kind::Bytes => text_of_bytes(self.cursor.bytes()?),
+            Kind::String => self.cursor.string()?.into(),
+            Kind::Enum { symbols, .. } => symbols.get(self.cursor.count()?)?.as_str().into(),
+            Kind::Fixed(size) => text_of_bytes(self.cursor.fixed(*size)?),
             Kind::Record { .. } | Kind::Array(_) | Kind::Map(_) | Kind::Union(_) => return None,
         })
-    }
-
-    /// Returns the number of items in the next block. A negative number is followed by the block's size.
-    fn block(&mut self) -> Option<u64> {
-        let count = self.long()?;
-        if count < 0 {
-            self.long()?;
-        }
-        Some(count.unsigned_abs())
-    }
-
-    fn sized(&mut self) -> Option<&'a [u8]> {
-        let size = self.size()?;
-        self.take(size)
-    }
-
-    fn size(&mut self) -> Option<usize> {
-        self.long()?.try_into().ok()
-    }
-
-    fn take(&mut self, count: usize) -> Option<&'a [u8]> {
-        self.rest.split_off(..count)
-    }
-
-    fn long(&mut self) -> Option<i64> {
-        let zigzag = prost_reflect::prost::encoding::decode_varint(&mut self.rest).ok()?;
-        Some((zigzag >> 1).cast_signed() ^ -(zigzag & 1).cast_signed())
     }
 }
 

@@ -1,7 +1,7 @@
 //! Writes Avro's binary encoding from Avro's JSON encoding, in which a union names its branch.
 
 use super::budget::Budget;
-use ottla_registry::schema::avro::{AvroSchema, Field, Kind, TypeId};
+use ottla_registry::schema::avro::{AvroSchema, Field, Kind, TypeId, write_bytes, write_long};
 use serde_json::Value;
 
 /// How a value spells its unions.
@@ -40,16 +40,16 @@ impl Writer<'_> {
                 let items = value.as_array().ok_or_else(wrong)?;
                 self.block(items.len());
                 items.iter().try_for_each(|value| self.value(*item, value, unions))?;
-                self.long(0);
+                write_long(0, self.out);
             }
             Kind::Map(item) => {
                 let entries = value.as_object().ok_or_else(wrong)?;
                 self.block(entries.len());
                 for (key, value) in entries {
-                    self.sized(key.as_bytes());
+                    write_bytes(key.as_bytes(), self.out);
                     self.value(*item, value, unions)?;
                 }
-                self.long(0);
+                write_long(0, self.out);
             }
             Kind::Union(branches) => self.union(branches, value, unions)?,
             kind => {
@@ -88,7 +88,7 @@ impl Writer<'_> {
                 names.join(", ")
             ));
         };
-        self.long(position as i64);
+        write_long(position as i64, self.out);
         self.value(branches[position], inner, unions)
     }
 
@@ -96,13 +96,15 @@ impl Writer<'_> {
         match kind {
             Kind::Null => value.as_null()?,
             Kind::Boolean => self.out.push(value.as_bool()?.into()),
-            Kind::Int => self.long(i32::try_from(value.as_i64()?).ok()?.into()),
-            Kind::Long => self.long(value.as_i64()?),
+            Kind::Int => write_long(i32::try_from(value.as_i64()?).ok()?.into(), self.out),
+            Kind::Long => write_long(value.as_i64()?, self.out),
             Kind::Float => self.out.extend((real(value)? as f32).to_le_bytes()),
             Kind::Double => self.out.extend(real(value)?.to_le_bytes()),
-            Kind::Bytes => self.sized(&bytes(value)?),
-            Kind::String => self.sized(value.as_str()?.as_bytes()),
-            Kind::Enum { symbols, .. } => self.long(symbols.iter().position(|symbol| value == symbol)? as i64),
+            Kind::Bytes => write_bytes(&bytes(value)?, self.out),
+            Kind::String => write_bytes(value.as_str()?.as_bytes(), self.out),
+            Kind::Enum { symbols, .. } => {
+                write_long(symbols.iter().position(|symbol| value == symbol)? as i64, self.out)
+            }
             Kind::Fixed(size) => self.out.extend(bytes(value).filter(|bytes| bytes.len() == *size)?),
             Kind::Record { .. } | Kind::Array(_) | Kind::Map(_) | Kind::Union(_) => return None,
         }
@@ -111,17 +113,8 @@ impl Writer<'_> {
 
     fn block(&mut self, count: usize) {
         if count > 0 {
-            self.long(count as i64);
+            write_long(count as i64, self.out);
         }
-    }
-
-    fn sized(&mut self, bytes: &[u8]) {
-        self.long(bytes.len() as i64);
-        self.out.extend_from_slice(bytes);
-    }
-
-    fn long(&mut self, number: i64) {
-        prost_reflect::prost::encoding::encode_varint(((number << 1) ^ (number >> 63)).cast_unsigned(), self.out);
     }
 }
 

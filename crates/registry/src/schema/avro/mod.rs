@@ -1,11 +1,13 @@
 //! Avro schemas, read and written as Avro's Java library does.
 
+mod binary;
 mod compare;
 mod model;
 mod parse;
 mod print;
 mod validate;
 
+pub use binary::{Block, Cursor, write_bytes, write_long};
 pub use model::{AvroSchema, Field, Kind, Name, Type, TypeId};
 
 pub(super) use compare::compare;

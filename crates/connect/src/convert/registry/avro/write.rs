@@ -5,8 +5,7 @@ use super::settings::{Avro, UNION};
 use crate::convert::registry::mapping::{Budget, Mapped, bad, chosen, position};
 use crate::data::json::{Format, in_field};
 use crate::data::{BadRecord, Decimal, Schema, Type, Value};
-use ottla_registry::schema::avro::{AvroSchema, Field, Kind, TypeId};
-use prost_reflect::prost::encoding::encode_varint;
+use ottla_registry::schema::avro::{AvroSchema, Field, Kind, TypeId, write_bytes, write_long};
 
 pub(super) struct Writer<'a> {
     pub(super) settings: &'a Avro,
@@ -28,7 +27,7 @@ impl Writer<'_> {
         let fitting =
             branches.iter().enumerate().filter_map(|(at, branch)| Some((self.distance(*branch, schema, value)?, at)));
         let (_, at) = fitting.min().ok_or_else(|| self.mismatch(id, value))?;
-        self.long(at as i64);
+        write_long(at as i64, self.out);
         self.single(branches[at], schema, value)
     }
 
@@ -69,15 +68,16 @@ impl Writer<'_> {
             (Kind::Boolean, Value::Boolean(flag), _) => self.out.push((*flag).into()),
             (kind @ (Kind::Int | Kind::Long), _, _) => {
                 let number = value.as_i64().filter(|number| *kind == Kind::Long || i32::try_from(*number).is_ok());
-                self.long(number.ok_or_else(|| self.mismatch(id, value))?);
+                write_long(number.ok_or_else(|| self.mismatch(id, value))?, self.out);
             }
             (Kind::Float, Value::Float32(number), _) => self.out.extend(number.to_le_bytes()),
             (Kind::Double, Value::Float32(number), _) => self.out.extend(f64::from(*number).to_le_bytes()),
             (Kind::Double, Value::Float64(number), _) => self.out.extend(number.to_le_bytes()),
-            (Kind::String, Value::String(text), _) => self.sized(text.as_bytes()),
+            (Kind::String, Value::String(text), _) => write_bytes(text.as_bytes(), self.out),
             (Kind::Enum { symbols, .. }, Value::String(text), _) => {
-                self.long(
-                    symbols.iter().position(|symbol| symbol == text).ok_or_else(|| self.mismatch(id, value))? as i64
+                write_long(
+                    symbols.iter().position(|symbol| symbol == text).ok_or_else(|| self.mismatch(id, value))? as i64,
+                    self.out,
                 );
             }
             (Kind::Bytes | Kind::Fixed(_), Value::Bytes(bytes), _) => self.binary(id, bytes)?,
@@ -100,7 +100,7 @@ impl Writer<'_> {
     /// Writes the key of an entry in a map or in an array of entries, and returns the type of its value.
     fn key(&mut self, map: TypeId, keys: &Schema, key: &Value) -> Mapped<TypeId> {
         if let (Kind::Map(values), Some(text)) = (&self.avro[map].kind, key.as_str()) {
-            self.sized(text.as_bytes());
+            write_bytes(text.as_bytes(), self.out);
             return Ok(*values);
         }
         if let Kind::Array(entry) = self.avro[map].kind
@@ -142,7 +142,7 @@ impl Writer<'_> {
             Kind::Fixed(size) if size != bytes.len() => {
                 return Err(bad(format!("{} bytes are no fixed of {size}", bytes.len())));
             }
-            Kind::Bytes if id != self.avro.root() => self.sized(bytes),
+            Kind::Bytes if id != self.avro.root() => write_bytes(bytes, self.out),
             _ => self.out.extend_from_slice(bytes),
         }
         Ok(())
@@ -150,20 +150,11 @@ impl Writer<'_> {
 
     fn block<T>(&mut self, items: &[T], write: impl Fn(&mut Self, &T) -> Mapped<()>) -> Mapped<()> {
         if !items.is_empty() {
-            self.long(items.len() as i64);
+            write_long(items.len() as i64, self.out);
         }
         items.iter().try_for_each(|item| write(self, item))?;
-        self.long(0);
+        write_long(0, self.out);
         Ok(())
-    }
-
-    fn sized(&mut self, bytes: &[u8]) {
-        self.long(bytes.len() as i64);
-        self.out.extend_from_slice(bytes);
-    }
-
-    fn long(&mut self, number: i64) {
-        encode_varint(((number << 1) ^ (number >> 63)).cast_unsigned(), self.out);
     }
 
     fn mismatch(&self, id: TypeId, value: &Value) -> BadRecord {
