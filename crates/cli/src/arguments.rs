@@ -6,9 +6,7 @@ pub(crate) mod shell;
 
 use crate::output;
 use crate::server::console::ConsoleArguments;
-use crate::server::registry::RegistryArguments;
-use crate::server::rest::RestArguments;
-use crate::server::{QuickStart, ServerArguments, StopArguments, connect};
+use crate::server::{QuickStart, ServerArguments, ServiceArguments, StopArguments, connect};
 use crate::tools::{
     acls, broker_api_versions, client_metrics, cluster, configs, console_consumer, console_producer, consumer_groups,
     consumer_perf_test, delegation_tokens, delete_records, dump_log, e2e_latency, features, get_offsets, groups,
@@ -105,9 +103,9 @@ pub(crate) enum Command {
     /// Show a Kafka cluster from 3.0 on in the browser.
     Console(ConsoleArguments),
     /// Start a schema registry from Confluent's schema-registry.properties.
-    SchemaRegistry(RegistryArguments),
+    SchemaRegistry(ServiceArguments),
     /// Start a REST proxy from Confluent's kafka-rest.properties.
-    KafkaRest(RestArguments),
+    KafkaRest(ServiceArguments),
     /// Make links to this program with the names of Kafka's scripts.
     Links(shell::LinkArguments),
     /// Print the script by which a shell completes the commands and options of this program.

@@ -19,7 +19,7 @@ pub(super) struct Running {
 }
 
 /// Returns the balancer that the settings ask for.
-pub(super) fn configured(config: &BrokerConfig) -> Option<Balancer> {
+fn configured(config: &BrokerConfig) -> Option<Balancer> {
     config.given.get(BALANCER_ENABLE).filter(|text| text.trim().eq_ignore_ascii_case("true"))?;
     let interval = Duration::from_millis(config.number("ottla.balancer.interval.ms").unsigned_abs());
     let rate = config.number("ottla.balancer.throttle.bytes.per.second").unsigned_abs();
@@ -27,8 +27,8 @@ pub(super) fn configured(config: &BrokerConfig) -> Option<Balancer> {
 }
 
 /// Starts the balancer, if there is one and the node is a broker.
-pub(super) fn start(balancer: Option<Balancer>, broker: &Broker) -> Result<Option<Running>, Failure> {
-    let Some((balancer, settings)) = balancer.and_then(|it| Some((it, broker.own_client_settings()?))) else {
+pub(super) fn start(config: &BrokerConfig, broker: &Broker) -> Result<Option<Running>, Failure> {
+    let Some((balancer, settings)) = configured(config).and_then(|it| Some((it, broker.own_client_settings()?))) else {
         return Ok(None);
     };
     let ((stop, stopped), (ends, ended)) = (sync_channel(0), sync_channel(0));

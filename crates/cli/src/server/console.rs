@@ -96,7 +96,7 @@ fn is_off(settings: &Settings) -> bool {
     settings.get(LISTENERS).is_some_and(|listeners| listeners.trim().is_empty())
 }
 
-/// Takes the console's settings out of those of a quick start, which has a console unless they turn it off.
+/// Takes the console's settings out of those of a broker. Returns None if they turn it off.
 pub(super) fn take(settings: &mut Settings) -> Result<Option<Embedded>, Failure> {
     let (source, is_off) = (configuration::resolved(settings)?, is_off(settings));
     settings.retain(|name, _| !name.starts_with(ConsoleConfig::PREFIX));
@@ -110,12 +110,6 @@ pub(super) fn take(settings: &mut Settings) -> Result<Option<Embedded>, Failure>
     early.insert(BOOTSTRAP.to_owned(), LOCAL.to_owned());
     checked(&early, &source)?;
     Ok((!is_off).then_some(Embedded { source, settings: own }))
-}
-
-/// Like [`take`], for a server's file. An upgrade opens no port that the file does not name.
-pub(super) fn take_if_named(settings: &mut Settings) -> Result<Option<Embedded>, Failure> {
-    settings.entry(LISTENERS.to_owned()).or_default();
-    take(settings)
 }
 
 /// Returns the URL of the schema registry in the same process.
@@ -188,23 +182,10 @@ impl Drop for OnFirstUse {
 
 #[cfg(test)]
 mod tests {
-    use super::{Settings, take, take_if_named};
+    use super::{Settings, take};
 
     fn settings(text: &str) -> Settings {
         ottla_host::properties::parse(text).unwrap()
-    }
-
-    #[test]
-    fn quick_start_has_a_console_and_a_file_only_if_it_names_one() {
-        for (text, quickly, from_file) in [
-            ("", true, false),
-            ("ottla.console.listeners=", false, false),
-            ("ottla.console.listeners=http://localhost:1", true, true),
-        ] {
-            let mut file = settings(text);
-            assert_eq!(take(&mut settings(text)).unwrap().is_some(), quickly, "{text}");
-            assert_eq!((take_if_named(&mut file).unwrap().is_some(), file.len()), (from_file, 0), "{text}");
-        }
     }
 
     #[test]

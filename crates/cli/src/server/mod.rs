@@ -2,6 +2,7 @@
 
 mod balancer;
 mod banner;
+mod beside;
 pub(crate) mod connect;
 pub(crate) mod console;
 mod daemon;
@@ -13,11 +14,13 @@ mod quick;
 pub(crate) mod registry;
 pub(crate) mod rest;
 mod serve;
+mod service;
 mod stop;
 mod systemd;
 
 pub(crate) use logging::LogFormat;
 pub(crate) use serve::OnReady;
+pub(crate) use service::ServiceArguments;
 pub(crate) use stop::{StopArguments, stop};
 
 use crate::configuration;
@@ -103,12 +106,9 @@ pub(crate) fn quick_start(arguments: &QuickStart) -> Result<(), Failure> {
         return nodes::run(arguments, since);
     }
     let loggers = logging::start(arguments.log_format, "warn");
-    let mut settings = quick::settings(arguments)?;
-    let rest = rest::take(&mut settings)?;
-    let console = console::take(&mut settings)?;
-    let (config, registry) = registry::split(settings)?;
+    let (config, beside) = beside::split(quick::settings(arguments)?)?;
     let data = Some(arguments.data.clone());
-    let start = serve::Start { since, loggers, format_if_empty: true, data, registry, console, rest, on_ready: None };
+    let start = serve::Start { since, loggers, format_if_empty: true, data, beside, on_ready: None };
     serve::serve(config, &start)
 }
 
@@ -128,26 +128,14 @@ pub(crate) fn from_file_with(
         stop_with(parent)?;
     }
     let mut settings = configuration::settings(arguments.file()?, &arguments.overrides)?;
-    let rest = rest::take_if_named(&mut settings)?;
-    let console = console::take_if_named(&mut settings)?;
-    let (config, registry) = registry::split(settings)?;
+    beside::close_unnamed_ports(&mut settings);
+    let (config, beside) = beside::split(settings)?;
     if arguments.daemon {
         return daemon::start(arguments);
     }
     let loggers = logging::start(arguments.log_format, levels);
-    serve::serve(
-        config,
-        &serve::Start {
-            since,
-            loggers,
-            format_if_empty: arguments.format_if_empty,
-            data: None,
-            registry,
-            console,
-            rest,
-            on_ready,
-        },
-    )
+    let format_if_empty = arguments.format_if_empty;
+    serve::serve(config, &serve::Start { since, loggers, format_if_empty, data: None, beside, on_ready })
 }
 
 /// Asks the system for a SIGTERM when the parent process ends, however it ends.

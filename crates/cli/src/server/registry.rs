@@ -1,7 +1,6 @@
 //! The schema registry: `ottla schema-registry` as a process of its own, or inside a broker.
 
-use super::daemon;
-use super::logging::{self, LogFormat};
+use super::{ServiceArguments, logging};
 use crate::configuration;
 use crate::failure::{Failure, While};
 use ottla_broker::Broker;
@@ -12,7 +11,6 @@ use ottla_metadata::settings::{BrokerConfig, SecurityProtocol};
 use ottla_registry::{Registry, RegistryConfig, RegistryError};
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
-use std::path::PathBuf;
 use std::pin::pin;
 use std::time::{Duration, Instant};
 
@@ -28,22 +26,6 @@ const EMBEDDED_THREADS: usize = 2;
 
 type Settings = BTreeMap<String, String>;
 
-/// Start a schema registry from Confluent's schema-registry.properties.
-#[derive(clap::Args, Debug)]
-pub(crate) struct RegistryArguments {
-    /// The properties file.
-    file: PathBuf,
-    /// A setting that replaces the file's, `key=value`; may be repeated.
-    #[arg(long = "override")]
-    overrides: Vec<String>,
-    /// How log lines look.
-    #[arg(long, value_enum, default_value_t)]
-    log_format: LogFormat,
-    /// Run in the background, with the output in schema-registry.out in LOG_DIR. The start script takes it as -daemon.
-    #[arg(long)]
-    daemon: bool,
-}
-
 /// The registry of a broker, before the broker has its ports.
 pub(super) struct Embedded {
     /// The broker's whole file.
@@ -56,13 +38,11 @@ pub(super) struct Embedded {
 }
 
 /// Serves until SIGTERM or Ctrl-C.
-pub(crate) fn run(arguments: &RegistryArguments) -> Result<(), Failure> {
-    let source = configuration::resolved(&configuration::settings(&arguments.file, &arguments.overrides)?)?;
+pub(crate) fn run(arguments: &ServiceArguments) -> Result<(), Failure> {
+    let source = arguments.settings()?;
     let config = checked(&source.values, &source)?;
     if arguments.daemon {
-        let mut command = daemon::command("schema-registry", arguments.log_format)?;
-        command.arg(&arguments.file).args(arguments.overrides.iter().flat_map(|setting| ["--override", setting]));
-        return daemon::detach(&mut command, "schema registry", "schema-registry.out");
+        return arguments.detach("schema-registry", "schema registry");
     }
     let loggers = logging::start(arguments.log_format, "info");
     config.warnings().iter().for_each(|warning| tracing::warn!("{warning}"));

@@ -1,8 +1,7 @@
 //! The REST proxy: `ottla kafka-rest` as a process of its own, or inside a broker.
 
 use super::console::{own_registry, threads_on_first_use};
-use super::logging::{self, LogFormat};
-use super::{daemon, logins};
+use super::{ServiceArguments, logging, logins};
 use crate::configuration;
 use crate::failure::{Failure, While};
 use ottla_broker::Broker;
@@ -12,33 +11,17 @@ use ottla_host::properties::providers::Resolved;
 use ottla_host::real::{Runtime, raise_file_limit, stop_signal};
 use ottla_metadata::settings::BrokerConfig;
 use std::collections::BTreeMap;
-use std::path::PathBuf;
 
 /// Begins the proxy's settings in a broker's file.
 const PREFIX: &str = "ottla.rest.";
 /// The console's settings that decide who may log in, here too.
 const SHARED: [&str; 3] = ["ottla.console.login.", "ottla.console.oidc.", "ottla.console.editors"];
 const LISTENERS: &str = "listeners";
+pub(super) const EMBEDDED_LISTENERS: &str = "ottla.rest.listeners";
 /// What a quick start tries in turn. The port behind 8082 is that of Connect, so the second one is any free port.
 const QUICK_LISTENERS: [&str; 2] = ["http://localhost:8082", "http://localhost:0"];
 
 type Settings = BTreeMap<String, String>;
-
-/// Start a REST proxy from Confluent's kafka-rest.properties.
-#[derive(clap::Args, Debug)]
-pub(crate) struct RestArguments {
-    /// The properties file.
-    file: PathBuf,
-    /// A setting that replaces the file's, `key=value`; may be repeated.
-    #[arg(long = "override")]
-    overrides: Vec<String>,
-    /// How log lines look.
-    #[arg(long, value_enum, default_value_t)]
-    log_format: LogFormat,
-    /// Run in the background, with the output in kafka-rest.out in LOG_DIR. The start script takes it as -daemon.
-    #[arg(long)]
-    daemon: bool,
-}
 
 /// The proxy of a broker, before the broker has its ports.
 pub(super) struct Embedded {
@@ -50,13 +33,11 @@ pub(super) struct Embedded {
 }
 
 /// Serves until SIGTERM or Ctrl-C.
-pub(crate) fn run(arguments: &RestArguments) -> Result<(), Failure> {
-    let source = configuration::resolved(&configuration::settings(&arguments.file, &arguments.overrides)?)?;
+pub(crate) fn run(arguments: &ServiceArguments) -> Result<(), Failure> {
+    let source = arguments.settings()?;
     let config = checked(&source.values, &source)?;
     if arguments.daemon {
-        let mut command = daemon::command("kafka-rest", arguments.log_format)?;
-        command.arg(&arguments.file).args(arguments.overrides.iter().flat_map(|setting| ["--override", setting]));
-        return daemon::detach(&mut command, "REST proxy", "kafka-rest.out");
+        return arguments.detach("kafka-rest", "REST proxy");
     }
     let loggers = logging::start(arguments.log_format, "info");
     config.warnings().iter().for_each(|warning| tracing::warn!("{warning}"));
@@ -81,10 +62,9 @@ fn checked(settings: &Settings, source: &Resolved) -> Result<RestConfig, Failure
     RestConfig::parse(settings).map_err(|error| Failure::new(source.hide(&format!("REST proxy: {error}"))))
 }
 
-/// Takes the proxy's settings out of those of a quick start, which has a proxy unless they turn it off. The settings
-/// of the console must still be there.
+/// Takes the proxy's settings out of those of a broker. Returns None if they turn it off.
 pub(super) fn take(all: &mut Settings) -> Result<Option<Embedded>, Failure> {
-    let is_off = all.get(&format!("{PREFIX}{LISTENERS}")).is_some_and(|listeners| listeners.trim().is_empty());
+    let is_off = all.get(EMBEDDED_LISTENERS).is_some_and(|listeners| listeners.trim().is_empty());
     let source = (!is_off).then(|| configuration::resolved(all)).transpose()?;
     all.retain(|name, _| !name.starts_with(PREFIX));
     let Some(source) = source else { return Ok(None) };
@@ -101,12 +81,6 @@ pub(super) fn take(all: &mut Settings) -> Result<Option<Embedded>, Failure> {
     Ok(Some(Embedded { source, settings, warnings }))
 }
 
-/// Like [`take`], for a server's file. An upgrade opens no port that the file does not name.
-pub(super) fn take_if_named(all: &mut Settings) -> Result<Option<Embedded>, Failure> {
-    all.entry(format!("{PREFIX}{LISTENERS}")).or_default();
-    take(all)
-}
-
 impl Embedded {
     /// Opens the proxy's port. Only an address that the user has named is a reason to end the broker.
     pub(super) async fn start(
@@ -117,7 +91,7 @@ impl Embedded {
     ) -> Result<Option<RestProxy>, Failure> {
         self.warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
         let Some(own) = broker.own_client_settings() else {
-            tracing::warn!("a node without the broker role has no REST proxy; set {PREFIX}{LISTENERS} on a broker");
+            tracing::warn!("a node without the broker role has no REST proxy; set {EMBEDDED_LISTENERS} on a broker");
             return Ok(None);
         };
         let mut settings: Settings = own.into_iter().map(|(name, value)| (format!("client.{name}"), value)).collect();
@@ -148,21 +122,8 @@ impl Embedded {
 
 #[cfg(test)]
 mod tests {
-    use super::{take, take_if_named};
+    use super::take;
     use ottla_host::properties::parse;
-
-    #[test]
-    fn quick_start_has_a_proxy_and_a_file_only_if_it_names_one() {
-        for (text, quickly, from_file) in [
-            ("", true, false),
-            ("ottla.rest.listeners=", false, false),
-            ("ottla.rest.listeners=http://localhost:1", true, true),
-        ] {
-            let mut file = parse(text).unwrap();
-            assert_eq!(take(&mut file.clone()).unwrap().is_some(), quickly, "{text}");
-            assert_eq!((take_if_named(&mut file).unwrap().is_some(), file.len()), (from_file, 0), "{text}");
-        }
-    }
 
     #[test]
     fn proxy_shares_the_logins_of_the_console_and_has_no_registry_by_default() {

@@ -2,8 +2,8 @@
 
 use super::balancer;
 use super::banner::Banner;
+use super::beside::Beside;
 use super::holder::holder;
-use super::registry::Embedded;
 use super::systemd;
 use crate::failure::{Failure, While};
 use crate::tools::storage;
@@ -34,20 +34,18 @@ pub(super) struct Start {
     pub(super) format_if_empty: bool,
     /// The data directory of a quick start, which shows a banner; None for a server with a file, which logs.
     pub(super) data: Option<PathBuf>,
-    /// The schema registry that runs in this process.
-    pub(super) registry: Option<Embedded>,
-    /// The console that runs in this process.
-    pub(super) console: Option<super::console::Embedded>,
-    /// The REST proxy that runs in this process.
-    pub(super) rest: Option<super::rest::Embedded>,
+    /// The servers that run in this process, too.
+    pub(super) beside: Beside,
     /// Reports the start to the user of a container.
     pub(super) on_ready: Option<OnReady>,
 }
 
-/// The HTTP servers beside a broker.
-struct Ports {
+/// What has been started beside a broker, and ends before it.
+#[derive(Default)]
+struct Services {
     console: Option<Console>,
     rest: Option<RestProxy>,
+    balancer: Option<balancer::Running>,
 }
 
 /// Serves until SIGTERM or Ctrl-C.
@@ -59,7 +57,6 @@ pub(super) fn serve(config: BrokerConfig, start: &Start) -> Result<(), Failure> 
     let runtime = Runtime::start(0).during(|| "start threads".to_owned())?;
     let host = Host { loggers: start.loggers.clone(), ..runtime.host() };
     let formatted = if start.format_if_empty { storage::format_if_empty(&host, &config)? } else { false };
-    let balancer = balancer::configured(&config);
     let (id, durable) = (config.node_id, config.durable_acks);
     let own = config.clone();
     let served = runtime.block_on(async {
@@ -75,16 +72,14 @@ pub(super) fn serve(config: BrokerConfig, start: &Start) -> Result<(), Failure> 
             started = Broker::start(host.clone(), config) => started.map_err(|error| explained(&error))?,
         };
         broker.add_metrics(Box::new(ProcessMetrics));
-        let ports = match Box::pin(Ports::open(start, &own, &broker, &host)).await {
-            Ok(ports) => ports,
-            Err(failure) => {
-                broker.stop().await;
-                return Err(failure);
-            }
-        };
-        tell(&broker, start, formatted, durable, &ports);
+        let mut services = Services::default();
+        if let Err(failure) = Box::pin(services.start(&start.beside, &own, &broker, &host)).await {
+            Box::pin(services.stop()).await;
+            broker.stop().await;
+            return Err(failure);
+        }
+        tell(&broker, start, formatted, durable, &services);
         systemd::notify(systemd::READY);
-        let balancer = balancer::start(balancer, &broker)?;
         start.on_ready.iter().for_each(|report| report(&broker, id));
         // A broker that lost its metadata must not go on serving: the process ends, and says why.
         let end = async {
@@ -97,13 +92,12 @@ pub(super) fn serve(config: BrokerConfig, start: &Start) -> Result<(), Failure> 
                 fault = broker.failed() => Err(Failure::new(format!("the broker cannot go on: {fault}"))),
             }
         };
-        let ended = match &start.registry {
+        let ended = match &start.beside.registry {
             Some(registry) => Box::pin(registry.serve(&broker, end)).await,
             None => end.await,
         };
         systemd::notify(systemd::STOPPING);
-        Box::pin(ports.close()).await;
-        balancer.into_iter().for_each(balancer::Running::stop);
+        Box::pin(services.stop()).await;
         broker.stop().await;
         ended
     });
@@ -111,30 +105,37 @@ pub(super) fn serve(config: BrokerConfig, start: &Start) -> Result<(), Failure> 
     served
 }
 
-impl Ports {
-    async fn open(start: &Start, config: &BrokerConfig, broker: &Broker, host: &Host) -> Result<Ports, Failure> {
-        let mut ports = Ports { console: None, rest: None };
-        if let Some(console) = &start.console {
-            ports.console = console.start(broker, config, host).await?;
+impl Services {
+    async fn start(
+        &mut self,
+        beside: &Beside,
+        config: &BrokerConfig,
+        broker: &Broker,
+        host: &Host,
+    ) -> Result<(), Failure> {
+        if let Some(console) = &beside.console {
+            self.console = console.start(broker, config, host).await?;
         }
-        if let Some(rest) = &start.rest {
-            ports.rest = rest.start(config, broker, host).await?;
+        if let Some(rest) = &beside.rest {
+            self.rest = rest.start(config, broker, host).await?;
         }
-        Ok(ports)
+        self.balancer = balancer::start(config, broker)?;
+        Ok(())
     }
 
-    async fn close(self) {
+    async fn stop(self) {
         if let Some(console) = self.console {
             console.stop().await;
         }
         if let Some(rest) = self.rest {
             rest.stop().await;
         }
+        self.balancer.into_iter().for_each(balancer::Running::stop);
     }
 }
 
-fn tell(broker: &Broker, start: &Start, formatted: bool, durable: bool, ports: &Ports) {
-    let (console, rest) = (ports.console.as_ref().map(Console::url), ports.rest.as_ref().map(RestProxy::url));
+fn tell(broker: &Broker, start: &Start, formatted: bool, durable: bool, services: &Services) {
+    let (console, rest) = (services.console.as_ref().map(Console::url), services.rest.as_ref().map(RestProxy::url));
     let ready_after = start.since.elapsed();
     let cluster_id = broker.cluster_id();
     let Some(data) = &start.data else {
