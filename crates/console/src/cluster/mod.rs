@@ -23,7 +23,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use survey::{Latest, Survey};
 use tokio::sync::OnceCell;
-use view::{Names, Views};
+use view::Names;
 
 /// Longest wait of a page for the first round, and for the round after an action.
 const FIRST_ROUND_MAX: Duration = Duration::from_secs(30);
@@ -41,7 +41,6 @@ pub(crate) struct Cluster {
     task: OnceLock<Arc<dyn TaskHandle>>,
     /// The view of the console's own login.
     whole: Seen,
-    views: Views,
 }
 
 /// Why a user has no view.
@@ -62,7 +61,6 @@ impl Cluster {
             survey: Arc::default(),
             task: OnceLock::new(),
             whole: Seen::default(),
-            views: Views::default(),
         }
     }
 
@@ -110,7 +108,7 @@ impl Cluster {
             None => None,
         };
         let view = View::new(&facts, names.as_ref(), &self.survey.past);
-        self.views.keep(begun, &view, seen);
+        self.survey.views.keep(begun, &view, seen);
         Ok(view)
     }
 

@@ -50,13 +50,17 @@ impl Seen {
 }
 
 impl Views {
+    /// Drops the views of earlier rounds, and with them their facts.
+    pub(super) fn begin(&self, round: Monotonic) {
+        *self.0.lock() = (Some(round), Vec::new());
+    }
+
     pub(super) fn keep(&self, round: Option<Monotonic>, view: &View, seen: &Seen) {
         *seen.0.lock() = (round, Arc::downgrade(&view.0));
         let mut views = self.0.lock();
-        if views.0 < round {
-            *views = (round, Vec::new());
+        if views.0 == round {
+            views.1.push(view.clone());
         }
-        views.1.push(view.clone());
     }
 }
 
@@ -171,8 +175,20 @@ fn reduce(facts: &Facts, names: &Names) -> Facts {
 
 #[cfg(test)]
 mod tests {
-    use super::{Names, Subject, View, Window};
+    use super::{Monotonic, Names, Seen, Subject, View, Views, Window};
     use crate::cluster::history::{LAG, PRODUCE, WRITTEN};
+
+    #[test]
+    fn next_round_frees_the_facts_of_a_view_although_nobody_looks() {
+        let (views, seen, first) = (Views::default(), Seen::default(), Monotonic::default());
+        views.begin(first);
+        views.keep(Some(first), &crate::cluster::sample::view(), &seen);
+        assert!(seen.get(Some(first)).is_some());
+        views.begin(first + std::time::Duration::from_secs(5));
+        assert!(seen.get(Some(first)).is_none());
+        views.keep(Some(first), &crate::cluster::sample::view(), &seen);
+        assert!(seen.get(Some(first)).is_none(), "a view that was made too late is not kept");
+    }
 
     #[test]
     fn failed_connector_is_only_for_those_who_see_connectors() {

@@ -10,6 +10,7 @@ mod topics;
 
 use super::facts::{Facts, Subject};
 use super::history::{self, BEHIND, History, LAG, Series, Window};
+use super::view::Views;
 use crate::settings::ClusterConfig;
 use ages::Ages;
 use kept::Kept;
@@ -43,6 +44,7 @@ pub(super) struct Survey {
     /// Has the task look at the demand again.
     pub(super) wake: Notify,
     pub(super) past: Arc<Mutex<Past>>,
+    pub(super) views: Views,
 }
 
 /// The result of the latest round.
@@ -125,6 +127,7 @@ impl Survey {
             let (ended, is_good) = (host.clock.monotonic(), result.is_ok());
             let facts = self.remember(&mut memory, result);
             let due = ended + pause(ended - begun, &memory.facts);
+            self.views.begin(begun);
             self.latest.send_replace(Latest { facts, begun: Some(begun), due });
             if let Some(client) = client.as_ref().filter(|_| keeps && is_good) {
                 Box::pin(kept.step(&host, client, &memory.facts, &self.past)).await;
