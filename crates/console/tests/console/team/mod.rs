@@ -6,6 +6,7 @@ mod addresses;
 mod browser;
 mod identity;
 mod provider;
+mod proxy;
 mod rights;
 mod sessions;
 mod world;
