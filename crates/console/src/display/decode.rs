@@ -3,7 +3,7 @@
 use super::format::Format;
 use super::mask::Mask;
 use super::record::{Body, Hit, MASKED, RawRecord, Shown};
-use super::{avro, internal, protobuf};
+use super::{avro, internal, members, protobuf};
 use ottla_client::data::Part;
 use ottla_registry::client::{SchemaId, read_message_path};
 use ottla_registry::schema::Schema;
@@ -99,6 +99,15 @@ impl<'d> Decoder<'d> {
             && !self.mask.touches(part)
             && memchr::memchr(b'\\', bytes).is_none()
             && record.schema_header(part).is_none()
+    }
+
+    /// Returns these members of a value that is a plain JSON object. For any other value, the caller must use `decode`.
+    pub(crate) fn members(&self, record: &RawRecord<'_>, names: &[String]) -> Option<Value> {
+        let bytes = record.value.filter(|bytes| bytes.len() <= TREE_BYTES_MAX)?;
+        if self.value_format == Format::Text || !self.is_literal(record, Part::Value) {
+            return None;
+        }
+        members::read(std::str::from_utf8(bytes).ok()?, names)
     }
 
     /// Decodes and masks a whole record.

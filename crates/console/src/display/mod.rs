@@ -7,6 +7,7 @@ mod format;
 mod internal;
 pub(crate) mod json;
 mod mask;
+mod members;
 mod protobuf;
 mod record;
 #[cfg(test)]

@@ -19,6 +19,8 @@ const MATCHED_BYTES_PER_STEP: usize = 2;
 struct Evaluation<'e> {
     decoder: &'e Decoder<'e>,
     record: &'e RawRecord<'e>,
+    /// The members of the value that are read. None stands for all of it.
+    members: Option<&'e [String]>,
     /// The key, the value, both as text, and the headers. Each is made when it is first read.
     properties: [OnceCell<Value>; 5],
     steps: Cell<usize>,
@@ -29,10 +31,11 @@ type Outcome<'v> = Option<Cow<'v, Value>>;
 /// Returns true if the expression is true for the record. An error counts as false.
 pub(super) fn is_true(
     expression: &Expression,
+    members: Option<&[String]>,
     decoder: &Decoder<'_>,
     record: &RawRecord<'_>,
 ) -> Result<bool, TooCostly> {
-    let evaluation = Evaluation { decoder, record, properties: Default::default(), steps: Cell::new(0) };
+    let evaluation = Evaluation { decoder, record, members, properties: Default::default(), steps: Cell::new(0) };
     let truth = evaluation.truth(expression, &[]);
     if evaluation.steps.get() > STEPS_MAX { Err(TooCostly) } else { Ok(truth == Some(true)) }
 }
@@ -87,7 +90,10 @@ impl Evaluation<'_> {
         let [key, value, key_text, value_text, headers] = &self.properties;
         Cow::Borrowed(match property {
             Property::Decoded(Part::Key) => key.get_or_init(|| decoded(Part::Key)),
-            Property::Decoded(Part::Value) => value.get_or_init(|| decoded(Part::Value)),
+            Property::Decoded(Part::Value) => value.get_or_init(|| {
+                let members = self.members.and_then(|names| self.decoder.members(self.record, names));
+                members.unwrap_or_else(|| decoded(Part::Value))
+            }),
             Property::Text(Part::Key) => key_text.get_or_init(|| text(Part::Key)),
             Property::Text(Part::Value) => value_text.get_or_init(|| text(Part::Value)),
             Property::Headers => headers.get_or_init(|| self.headers()),

@@ -87,6 +87,17 @@ impl Expression {
         reads
     }
 
+    /// Returns the names of the members of the value that it reads. None if it also reads the value in another way.
+    pub(super) fn members_of_value(&self) -> Option<Vec<String>> {
+        let is_value = |inner: &Expression| matches!(inner, Expression::Record(Property::Decoded(Part::Value)));
+        let (mut uses, mut names) = (0, Vec::new());
+        self.visit(&mut |inner| match inner {
+            Expression::Member(outer, name) if is_value(outer) => names.extend(name.text().map(str::to_owned)),
+            _ => uses += usize::from(is_value(inner)),
+        });
+        (uses == names.len()).then_some(names)
+    }
+
     /// Calls `visitor` for this expression and all inside of it.
     pub(super) fn visit(&self, visitor: &mut dyn FnMut(&Expression)) {
         visitor(self);

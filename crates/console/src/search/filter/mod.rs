@@ -21,8 +21,17 @@ pub(super) enum Filter {
     All,
     /// The text is in the key, the value or a header.
     Text(String, Box<Finder<'static>>),
-    /// The expression is true. It can only be true if each text is in its part of the record.
-    Expression(Expression, Vec<(Part, Finder<'static>)>),
+    /// The expression is true.
+    Expression(Expression, Shortcuts),
+}
+
+/// What spares the decoding of a whole record.
+#[derive(Debug)]
+pub(super) struct Shortcuts {
+    /// The expression can only be true if each text is in its part of the record.
+    needed: Vec<(Part, Finder<'static>)>,
+    /// All that the expression reads of the value, if that is known.
+    members: Option<Vec<String>>,
 }
 
 /// The expression needs more steps for a record than it may take.
@@ -51,7 +60,8 @@ impl Filter {
             Ok(expression) if expression.is_condition() && expression.reads_record() => {
                 let mut needed = Vec::new();
                 collect_needed(&expression, &mut needed);
-                Ok(Filter::Expression(expression, needed))
+                let members = expression.members_of_value();
+                Ok(Filter::Expression(expression, Shortcuts { needed, members }))
             }
             Err(why) if parse::begins_as_expression(typed) => {
                 Err(format!("The filter is wrong: {why}. To look for it as plain text, put it in quotes."))
@@ -75,11 +85,11 @@ impl Filter {
                 };
                 Ok(has(Part::Value) || has(Part::Key) || record.headers().any(in_header))
             }
-            Filter::Expression(expression, needed) => {
+            Filter::Expression(expression, Shortcuts { needed, members }) => {
                 if needed.iter().any(|(part, finder)| !is_in(finder, *part) && decoder.is_literal(record, *part)) {
                     return Ok(false);
                 }
-                evaluate::is_true(expression, decoder, record)
+                evaluate::is_true(expression, members.as_deref(), decoder, record)
             }
         }
     }

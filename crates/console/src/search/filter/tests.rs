@@ -85,6 +85,15 @@ fn nested_loops_end_at_the_budget() {
 }
 
 #[test]
+fn only_the_members_that_a_filter_names_are_decoded() {
+    let members = |typed| super::parse::parse(typed).unwrap().members_of_value();
+    assert_eq!(members("value.a > 1 && value['b'].c == key.d"), Some(vec!["a".to_owned(), "b".to_owned()]));
+    assert_eq!([members("size(value) > value.a"), members("value[key] == 1")], [None, None]);
+    let read = |rules| with(rules, br#"{"a":1,"b":2}"#, |decoder, record| decoder.members(record, &["b".to_owned()]));
+    assert_eq!([read(&[]), read(&["t:value.b"])], [Some(serde_json::json!({"b": 2})), None]);
+}
+
+#[test]
 fn marks_are_the_text_or_the_fields() {
     assert_eq!(Marks::of("paid").text, "paid");
     assert_eq!(Marks::of("value.amount > 1 && value.status == 'x'").fields, ["amount", "status"]);
@@ -99,10 +108,25 @@ proptest! {
         text in "[ab17]{1,2}",
     ) {
         let filter = Filter::parse(&format!("{field}{}", test.replace('_', &text))).unwrap();
-        let Filter::Expression(expression, needed) = &filter else { panic!("{filter:?}") };
-        assert_eq!(needed.len(), 1);
+        let Filter::Expression(expression, shortcuts) = &filter else { panic!("{filter:?}") };
+        assert_eq!(shortcuts.needed.len(), 1);
         with(&[], value.as_bytes(), |decoder, record| {
-            assert_eq!(filter.takes(decoder, record), evaluate::is_true(expression, decoder, record));
+            assert_eq!(filter.takes(decoder, record), evaluate::is_true(expression, None, decoder, record));
+        });
+    }
+
+    #[test]
+    fn passing_over_members_never_changes_a_result(
+        value in r#" ?\{("[abc]":(1|2|"1"|null|\[1\]|\{"a":2\}),){0,3}("[ab]":2)?\}[ x]?"#,
+        typed in prop::sample::select(vec![
+            "value.a > 1", "!has(value.a)", "value.a == value['b']", "value.b.a == 2", "value.a > 0 && size(value) > 1",
+            "'c' in value || value.a == 1", "value.a[0] == 1", "value[string(value.b)] == 1",
+        ]),
+    ) {
+        let filter = Filter::parse(typed).unwrap();
+        let Filter::Expression(expression, _) = &filter else { panic!("{filter:?}") };
+        with(&[], value.as_bytes(), |decoder, record| {
+            assert_eq!(filter.takes(decoder, record), evaluate::is_true(expression, None, decoder, record));
         });
     }
 
