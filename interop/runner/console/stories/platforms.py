@@ -8,7 +8,7 @@ from ...servers import Node, free_ports
 from ...streams_groups import java
 from ..browser import Way
 from ..shell import confirm, run, shown, tool
-from ..stage import BROKER, PATIENCE_S, Stage, story
+from ..stage import BROKER, PATIENCE_S, Stage, kafka, story
 
 ORDER = '{"type":"record","name":"Order","fields":[{"name":"id","type":"long"}%s]}'
 
@@ -154,6 +154,10 @@ def _word_count(stage: Stage, protocol: str, tool_of_groups: str) -> None:
     me.follow("Reset…")
     run(shown(me))
     until("its topics are gone", lambda: "count-" not in tool(address, "topics", "--list"))
+    # The coordinator removes the offsets of deleted topics a moment later.
+    admin, asked = kafka().admin.AdminClient(site.client), [kafka().ConsumerGroupTopicPartitions("count")]
+    until("their offsets are gone", lambda: all(
+        place.topic == "lines" for place in admin.list_consumer_group_offsets(asked)["count"].result(PATIENCE_S).topic_partitions))
     # The lag is the one record of the input.
     assert re.search(r"lines +0 +(0 +1 +)?1\b", tool(address, tool_of_groups, "--describe --group count"))
 
