@@ -6,6 +6,7 @@ mod deleted;
 mod full;
 mod heard;
 mod joining;
+mod lagging;
 mod misplaced;
 mod near;
 mod raised;

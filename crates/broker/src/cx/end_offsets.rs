@@ -1,4 +1,4 @@
-//! The high watermarks of partitions, from whichever brokers lead them.
+//! The start offsets and high watermarks of partitions, from whichever brokers lead them.
 
 use super::Cx;
 use futures_util::future::join_all;
@@ -12,71 +12,83 @@ use std::time::Duration;
 
 /// The time that a leader may take.
 const ANSWER_MAX: Duration = Duration::from_secs(10);
-/// The timestamp that selects the latest offset, and the replica id of a client.
-const LATEST: i64 = -1;
+/// The replica id of a client.
 const CLIENT: i32 = -1;
 
 type Partition = (Uuid, i32);
 type Ends = BTreeMap<Partition, Result<i64, ErrorCode>>;
 
+/// An end of a log, with the timestamp that selects it in ListOffsets.
+#[derive(Clone, Copy)]
+pub(crate) enum End {
+    Start = -2,
+    HighWatermark = -1,
+}
+
 impl Cx {
-    /// Returns the high watermark of each partition, or the error of ListOffsets.
-    pub(crate) async fn end_offsets(&self, partitions: &BTreeSet<Partition>) -> Ends {
+    /// Returns this end of each partition, or the error of ListOffsets.
+    pub(crate) async fn end_offsets(&self, partitions: &BTreeSet<Partition>, end: End) -> Ends {
         let image = self.image().clone();
         let mut by_leader = BTreeMap::<BrokerId, Vec<Partition>>::new();
         for (topic, index) in partitions {
             let fact = image.topic_by_id(topic).and_then(|topic| topic.partitions.get(&PartitionIndex(*index)));
             by_leader.entry(fact.map_or(NO_LEADER, |fact| fact.leader)).or_default().push((*topic, *index));
         }
-        let ends = join_all(by_leader.iter().map(|(leader, led)| self.ends_at(&image, *leader, led))).await;
+        let ends = join_all(by_leader.iter().map(|(leader, led)| self.ends_at(&image, *leader, led, end))).await;
         ends.into_iter().flatten().collect()
     }
 
-    async fn ends_at(&self, image: &Image, leader: BrokerId, partitions: &[Partition]) -> Ends {
+    async fn ends_at(&self, image: &Image, leader: BrokerId, partitions: &[Partition], end: End) -> Ends {
         if leader == self.config.node_id {
-            return partitions.iter().map(|partition| (*partition, self.end_here(*partition))).collect();
+            return partitions.iter().map(|partition| (*partition, self.end_here(*partition, end))).collect();
         }
         let (known, otherwise) = match leader {
             NO_LEADER => (None, ErrorCode::LEADER_NOT_AVAILABLE),
-            _ => (self.ask_leader(image, leader, partitions).await, ErrorCode::NETWORK_EXCEPTION),
+            _ => (self.ask_leader(image, leader, partitions, end).await, ErrorCode::NETWORK_EXCEPTION),
         };
-        let end = |partition| known.as_ref().and_then(|known| known.get(partition)).copied().unwrap_or(Err(otherwise));
-        partitions.iter().map(|partition| (*partition, end(partition))).collect()
+        let found =
+            |partition| known.as_ref().and_then(|known| known.get(partition)).copied().unwrap_or(Err(otherwise));
+        partitions.iter().map(|partition| (*partition, found(partition))).collect()
     }
 
-    fn end_here(&self, (topic, index): Partition) -> Result<i64, ErrorCode> {
+    fn end_here(&self, (topic, index): Partition, end: End) -> Result<i64, ErrorCode> {
         let hosted = self.topic_by_id(topic);
         let partition = hosted.as_ref().and_then(|hosted| hosted.partition(index));
         let partition = partition.filter(|one| one.leads().is_ok()).ok_or(ErrorCode::NOT_LEADER_OR_FOLLOWER)?;
-        if partition.knows_committed() { Ok(partition.watermark().0) } else { Err(ErrorCode::OFFSET_NOT_AVAILABLE) }
+        match end {
+            End::Start => Ok(partition.view().start().0),
+            End::HighWatermark if partition.knows_committed() => Ok(partition.watermark().0),
+            End::HighWatermark => Err(ErrorCode::OFFSET_NOT_AVAILABLE),
+        }
     }
 
     /// Returns None if the leader does not respond.
-    async fn ask_leader(&self, image: &Image, leader: BrokerId, partitions: &[Partition]) -> Option<Ends> {
-        let request = request(image, partitions);
+    async fn ask_leader(&self, image: &Image, leader: BrokerId, partitions: &[Partition], end: End) -> Option<Ends> {
+        let request = request(image, partitions, end);
         let connection = self.coordinators.brokers().connection(leader).await.ok()?;
         let reply = connection.call(&request, None, self.monotonic() + ANSWER_MAX).await.ok()?;
         let mut ends = Ends::new();
         for topic in reply.body().ok()?.topics {
             let id = image.topic(&topic.name)?.id;
             for one in topic.partitions {
-                let end = if one.error_code == 0 { Ok(one.offset) } else { Err(ErrorCode::from_code(one.error_code)) };
-                ends.insert((id, one.partition_index), end);
+                let found =
+                    if one.error_code == 0 { Ok(one.offset) } else { Err(ErrorCode::from_code(one.error_code)) };
+                ends.insert((id, one.partition_index), found);
             }
         }
         Some(ends)
     }
 }
 
-fn request<'a>(image: &'a Image, partitions: &[Partition]) -> ListOffsetsRequest<'a> {
-    let latest = |(_, index): &Partition| ListOffsetsPartition {
+fn request<'a>(image: &'a Image, partitions: &[Partition], end: End) -> ListOffsetsRequest<'a> {
+    let asked = |(_, index): &Partition| ListOffsetsPartition {
         partition_index: *index,
-        timestamp: LATEST,
+        timestamp: end as i64,
         ..ListOffsetsPartition::default()
     };
     let topics = partitions.chunk_by(|left, right| left.0 == right.0).filter_map(|same| {
         let name = (*image.topic_by_id(&same[0].0)?.name).into();
-        Some(ListOffsetsTopic { name, partitions: same.iter().map(latest).collect() })
+        Some(ListOffsetsTopic { name, partitions: same.iter().map(asked).collect() })
     });
     ListOffsetsRequest { replica_id: CLIENT, topics: topics.collect(), ..ListOffsetsRequest::default() }
 }

@@ -1,7 +1,7 @@
 //! The context available to request handlers.
 
 pub(crate) mod create;
-mod end_offsets;
+pub(crate) mod end_offsets;
 pub(crate) mod groups;
 mod internal;
 pub(crate) mod log_dirs;

@@ -1,18 +1,17 @@
 //! Consumer lag under kafka_exporter's metric names. Committed offsets come from the coordinators; end offsets and
-//! timestamps come from the logs.
+//! timestamps come from whichever brokers have the partitions.
 //!
-//! Only the coordinator reports a group, and only the leader reports a partition's lag, so that sums over brokers are
-//! correct.
+//! Only the coordinator reports a group, so that sums over brokers are correct.
 
+use super::times::time_in_cluster;
 use crate::cx::Cx;
+use crate::cx::end_offsets::End;
 use crate::cx::groups::{Answer, Command, Surveyed};
-use crate::cx::{Partition, Reading, Upto};
-use ottla_host::disk::read_exact_at;
 use ottla_host::metric::{Metric, Scrape, Unit};
-use ottla_wire::batch::{StoredBatches, ValidBatch};
+use ottla_wire::Uuid;
 use ottla_wire::ids::Offset;
 use parking_lot::Mutex;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -24,10 +23,6 @@ const LOOKS_MAX: usize = 2000;
 const LOOKS_TIME_MAX: Duration = Duration::from_secs(1);
 /// Time limit of a refresh, so that a coordinator with a stalled disk cannot block the scrape.
 const REFRESH_TIME_MAX: Duration = Duration::from_secs(3);
-/// Bytes of a log that are read for one look-up, unless the batch is larger.
-const LOOK_BYTES: u32 = 4096;
-/// Maximum decompressed batch size for a timestamp lookup. For a larger batch, the first record's timestamp is used.
-const UNFOLDED_BYTES_MAX: usize = 1 << 20;
 
 const fn of_partition(name: &'static str, unit: Unit, doc: &'static str) -> Metric {
     Metric::gauge(name, unit, doc).with_labels(&["consumergroup", "topic", "partition"])
@@ -80,8 +75,10 @@ struct Group {
 struct Behind {
     place: Place,
     offset: i64,
-    /// None if another broker leads the partition.
+    /// None if no leader has reported the partition's end.
     lag: Option<i64>,
+    /// The first offset that the group has not read and the partition still has.
+    unread: Option<i64>,
     /// None if it has not been looked up yet.
     lag_ms: Option<i64>,
 }
@@ -101,27 +98,19 @@ impl Lags {
     async fn find(&self, cx: &Cx) {
         let before = self.found.lock().clone();
         let mut found = Found { groups: survey(cx).await, times: BTreeMap::new() };
+        measure(cx, &mut found.groups).await;
         let deadline = cx.monotonic() + LOOKS_TIME_MAX;
         let now = cx.wall().0;
         let mut looks = LOOKS_MAX;
         for behind in found.groups.iter_mut().flat_map(|group| &mut group.offsets) {
-            let (topic, index) = &behind.place;
-            let hosted = cx.topic(topic);
-            let partition = hosted.as_ref().and_then(|hosted| hosted.partition(*index));
-            let Some(partition) = partition.filter(|partition| partition.leads().is_ok()) else { continue };
-            let lag = (partition.watermark().0 - behind.offset).max(0);
-            behind.lag = Some(lag);
-            if lag == 0 {
-                behind.lag_ms = Some(0);
-                continue;
-            }
-            let unread = behind.offset.max(partition.view().start().0);
+            let Some(unread) = behind.unread else { continue };
             let key = (behind.place.clone(), unread);
             let known = found.times.get(&key).or_else(|| before.times.get(&key)).copied();
             let time = match known {
                 None if looks > 0 && cx.monotonic() < deadline => {
                     looks -= 1;
-                    time_at(cx, partition, Offset(unread)).await
+                    time_in_cluster(cx, (&behind.place.0, behind.place.1), Offset(unread), deadline + LOOKS_TIME_MAX)
+                        .await
                 }
                 known => known,
             };
@@ -139,7 +128,7 @@ impl Lags {
         let found = self.found.lock().clone();
         for group in &found.groups {
             scrape.put(&MEMBERS, &[&group.id], group.members as f64);
-            let mut sums: BTreeMap<&str, (i64, i64)> = BTreeMap::new();
+            let mut sums: BTreeMap<&str, (i64, Option<i64>)> = BTreeMap::new();
             for behind in &group.offsets {
                 let (topic, index) = &behind.place;
                 let index = index.to_string();
@@ -149,7 +138,7 @@ impl Lags {
                 sum.0 += behind.offset;
                 if let Some(lag) = behind.lag {
                     scrape.put(&LAG, &labels, lag as f64);
-                    sum.1 += lag;
+                    *sum.1.get_or_insert(0) += lag;
                 }
                 if let Some(ms) = behind.lag_ms {
                     scrape.put(&LAG_SECONDS, &labels, ms as f64 / 1000.0);
@@ -157,9 +146,30 @@ impl Lags {
             }
             for (topic, (offset, lag)) in sums {
                 scrape.put(&CURRENT_SUM, &[&group.id, topic], offset as f64);
-                scrape.put(&LAG_SUM, &[&group.id, topic], lag as f64);
+                if let Some(lag) = lag {
+                    scrape.put(&LAG_SUM, &[&group.id, topic], lag as f64);
+                }
             }
         }
+    }
+}
+
+/// Compares each offset with the ends of its partition.
+async fn measure(cx: &Cx, groups: &mut [Group]) {
+    let image = cx.image().clone();
+    let mut offsets: Vec<((Uuid, i32), &mut Behind)> = (groups.iter_mut().flat_map(|group| &mut group.offsets))
+        .filter_map(|behind| Some(((image.topic(&behind.place.0)?.id, behind.place.1), behind)))
+        .collect();
+    let all: BTreeSet<_> = offsets.iter().map(|(partition, _)| *partition).collect();
+    let (ends, mut lagging) = (cx.end_offsets(&all, End::HighWatermark).await, BTreeSet::new());
+    for (partition, behind) in &mut offsets {
+        behind.lag = ends.get(partition).and_then(|end| end.ok()).map(|end| (end - behind.offset).max(0));
+        behind.lag_ms = behind.lag.filter(|lag| *lag == 0);
+        lagging.extend((behind.lag > Some(0)).then_some(*partition));
+    }
+    let starts = cx.end_offsets(&lagging, End::Start).await;
+    for (partition, behind) in offsets.into_iter().filter(|(_, behind)| behind.lag > Some(0)) {
+        behind.unread = starts.get(&partition).and_then(|start| start.ok()).map(|start| start.max(behind.offset));
     }
 }
 
@@ -193,34 +203,9 @@ fn shown(surveyed: Surveyed) -> Option<Group> {
     if surveyed.offsets.is_empty() && surveyed.members == 0 {
         return None;
     }
-    let behind = |(topic, index, offset)| Behind { place: (topic, index), offset, lag: None, lag_ms: None };
+    let behind =
+        |(topic, index, offset)| Behind { place: (topic, index), offset, lag: None, unread: None, lag_ms: None };
     let mut offsets: Vec<Behind> = surveyed.offsets.into_iter().map(behind).collect();
     offsets.sort_by(|left, right| left.place.cmp(&right.place));
     Some(Group { id: surveyed.group, members: surveyed.members, offsets })
-}
-
-/// Returns the timestamp of the first record at or after `offset` in ms since 1970, or None if it cannot be read.
-pub(super) async fn time_at(cx: &Cx, partition: &Arc<Partition>, offset: Offset) -> Option<i64> {
-    let reading = Reading { from: offset, max_bytes: LOOK_BYTES, at_least_one: true, upto: Upto::Watermark };
-    let slice = partition.read(reading).ok()?;
-    cx.read_ahead(partition, &slice).await;
-    let file = slice.file.as_ref().filter(|_| slice.length > 0)?;
-    let mut bytes = vec![0; slice.length as usize];
-    read_exact_at(&**file, &mut bytes, slice.position).ok()?;
-    if slice.is_valid() { first_time(&bytes, offset) } else { None }
-}
-
-fn first_time(bytes: &[u8], offset: Offset) -> Option<i64> {
-    for batch in StoredBatches::new(bytes) {
-        let bytes = batch.and_then(|(header, bytes)| header.to_current(bytes)).ok()?;
-        let batch = ValidBatch::trusted(&bytes).ok()?;
-        if batch.next_offset() <= offset {
-            continue;
-        }
-        let mut unfolded = Vec::new();
-        let Ok(records) = batch.records(&mut unfolded, UNFOLDED_BYTES_MAX) else { return Some(batch.base_timestamp()) };
-        let mut unread = records.filter_map(Result::ok).filter(|record| record.offset >= offset);
-        return Some(unread.next().map_or(batch.base_timestamp(), |record| record.timestamp));
-    }
-    None
 }

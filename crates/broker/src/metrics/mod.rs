@@ -9,6 +9,7 @@ pub(crate) mod rates;
 mod requests;
 mod share_states;
 pub(crate) mod shares;
+mod times;
 mod topics;
 
 use crate::cx::Cx;

@@ -3,7 +3,7 @@
 //! Only the leader reports a share partition, so that sums over brokers are correct. It reports those that were fetched
 //! since it began to lead, also after their last member has gone.
 
-use super::lag::time_at;
+use super::times::time_at;
 use crate::cx::{Cx, Partition};
 use futures_util::future::join_all;
 use ottla_coordinator::share::ShareKey;

@@ -3,6 +3,7 @@
 use super::refusal::{Refusal, admit};
 use crate::api::call::Call;
 use crate::cx::Cx;
+use crate::cx::end_offsets::End;
 use crate::cx::groups::share::{Answer, Command};
 use crate::cx::rights::Resource;
 use crate::cx::share_states::{StateError, Summary};
@@ -89,7 +90,7 @@ async fn look_up<'a>(cx: &Cx, group: &Arc<str>, topics: Vec<Known<'a>>) -> Vec<T
     let has_lag = |summary: &Summary| summary.start >= 0 && summary.complete_count >= 0;
     let lagging = partitions.iter().zip(&summaries).filter(|(_, summary)| summary.as_ref().is_ok_and(has_lag));
     let lagging = lagging.map(|(partition, _)| *partition).collect();
-    let ends = cx.end_offsets(&lagging).await;
+    let ends = cx.end_offsets(&lagging, End::HighWatermark).await;
     let mut shown =
         partitions.iter().zip(summaries).map(|(one, summary)| shown(one.1, summary, ends.get(one).copied()));
     let topic = |(topic_name, topic_id, list): Known<'a>| Topic {
