@@ -1,10 +1,13 @@
 """The broker under test: Ottla or Apache Kafka, started on free ports in a directory of its own."""
+import fcntl
+import functools
 import os
 import pathlib
 import random
 import signal
 import socket
 import subprocess
+import tempfile
 import time
 import uuid
 import base64
@@ -15,6 +18,8 @@ REPOSITORY = cache.INTEROP.parent
 # The first start of Apache Kafka on a loaded machine takes minutes.
 READY_WITHIN_S = {"kafka": 240, "ottla": 60}
 STOPPED_WITHIN_S = 120
+# The ports that this process has given out.
+_CLAIMED: set[int] = set()
 
 
 class Node:
@@ -165,15 +170,35 @@ def random_id():
 
 def free_ports(count):
     """Ports that nobody listens on, below those that Linux gives to outgoing connections: no client takes one while its server is down."""
-    sockets = []
-    while len(sockets) < count:
-        each = socket.socket()
-        try:
-            each.bind(("127.0.0.1", random.randrange(12000, 32000)))
-            sockets.append(each)
-        except OSError:
-            each.close()
-    ports = [each.getsockname()[1] for each in sockets]
-    for each in sockets:
-        each.close()
+    ports = []
+    while len(ports) < count:
+        port = random.randrange(12000, 32000)
+        if _is_free(port) and _claim(port):
+            ports.append(port)
     return ports
+
+
+def _is_free(port: int) -> bool:
+    with socket.socket() as probe:
+        try:
+            probe.bind(("127.0.0.1", port))
+        except OSError:
+            return False
+    return True
+
+
+def _claim(port: int) -> bool:
+    """Locks the port's byte in a file until this process ends, so that no lane gets a port whose server has not started yet or is down."""
+    if port in _CLAIMED:
+        return False
+    try:
+        fcntl.lockf(_claims(), fcntl.LOCK_EX | fcntl.LOCK_NB, 1, port)
+    except OSError:
+        return False
+    _CLAIMED.add(port)
+    return True
+
+
+@functools.cache
+def _claims() -> int:
+    return os.open(pathlib.Path(tempfile.gettempdir()) / f"ottla-ports-{os.getuid()}", os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW, 0o600)

@@ -50,6 +50,8 @@ class Site:
 
     def create(self, topic: str, partitions: int = 1, settings: dict[str, str] | None = None) -> None:
         admin = kafka().admin.AdminClient(self.client)
+        # Apache Kafka 3.0 opens its port before it names a controller, and librdkafka would not ask again.
+        until("a controller", lambda: admin.list_topics(timeout=PATIENCE_S).controller_id >= 0)
         admin.create_topics([kafka().admin.NewTopic(topic, partitions, config=settings or {})])[topic].result(PATIENCE_S)
 
     def write(self, topic: str, records: Iterable[dict[str, Any]], settings: dict[str, Any] | None = None) -> None:
