@@ -215,7 +215,9 @@ impl Cluster {
 
 fn request(names: Option<&Vec<Arc<str>>>, allow_auto_topic_creation: bool) -> MetadataRequest<'_> {
     let topic = |name: &'_ Arc<str>| MetadataRequestTopic { name: Some(name.to_string().into()), ..Default::default() };
-    let topics = names.map(|names| names.iter().map(topic).collect());
+    // A name that no request can hold must not stop the metadata of all other topics.
+    let fits = |name: &&Arc<str>| i16::try_from(name.len()).is_ok();
+    let topics = names.map(|names| names.iter().filter(fits).map(topic).collect());
     MetadataRequest { topics, allow_auto_topic_creation, ..MetadataRequest::default() }
 }
 

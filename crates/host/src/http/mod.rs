@@ -15,7 +15,7 @@ pub use message::{Head, Request, Response, basic, request, response};
 pub use origin::Origin;
 pub use passwords::{PasswordError, Passwords, User, login_section};
 pub use server::{Handler, Peer, Server};
-pub use stream::HttpStream;
+pub use stream::{HttpStream, disconnected};
 pub use streamed::{Sink, Upload, events, streamed};
 pub use target::{Query, escape, segments, unescape};
 

@@ -30,13 +30,14 @@ const REFUSAL_MAX: Duration = Duration::from_secs(10);
 const HANDSHAKE_MAX: Duration = Duration::from_secs(30);
 /// Pause after a failed accept, as when the process has no file descriptor left.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
-const HEAD_BYTES_MAX: usize = 16 << 10;
+/// An address of the console may hold an offset for each of thousands of partitions.
+const HEAD_BYTES_MAX: usize = 64 << 10;
 /// Bytes of a refused body that are read and dropped. Closing with unread bytes resets the connection and loses the response.
 const DISCARDED_BYTES_MAX: usize = 64 << 20;
 
 /// The routes of a server.
 pub trait Handler: Send + Sync + 'static {
-    /// Returns the response. The future runs to its end even if the client disconnects.
+    /// Returns the response. The future runs to its end even if the client disconnects; [`super::disconnected`] reports that.
     fn respond(&self, request: Request) -> impl Future<Output = Response> + Send;
 
     /// Returns a response if the head alone rules the request out. The body then takes no memory.
@@ -152,12 +153,13 @@ impl Server {
         let (stream, progress) = (HttpStream::new(self.encrypt(stream).await?), Progress::default());
         let service = service_fn(|mut request: hyper::Request<Incoming>| {
             request.extensions_mut().insert(peer);
+            request.extensions_mut().insert(stream.clone());
             self.respond(request, handler, &progress)
         });
         let mut builder = http1::Builder::new();
         // With `half_close`, hyper does not read during a request, so that a disconnect cannot cancel a handler.
         builder.max_buf_size(HEAD_BYTES_MAX).half_close(true).keep_alive(handler.is_some());
-        let mut connection = pin!(builder.serve_connection(stream, service));
+        let mut connection = pin!(builder.serve_connection(stream.clone(), service));
         let mut limit = CONNECTION_AGE_MAX;
         loop {
             tokio::select! {

@@ -6,12 +6,22 @@ use crate::consume::consumer::event::Event;
 use crate::consume::positions::Ends;
 use crate::group::GroupMember;
 use crate::partition::TopicPartition;
+use ottla_wire::Uuid;
 
 impl Consumer {
     /// Returns the next offset to be handed out, None while it is being looked for.
     #[must_use]
     pub fn position(&self, place: &TopicPartition) -> Option<Position> {
         self.shared.state.lock().positions.position(place)
+    }
+
+    /// Returns the id of a topic that the consumer reads, None if brokers do not know the topic. It changes when the topic is
+    /// deleted and created again, and positions are those of the new topic from then on.
+    #[must_use]
+    pub fn topic_id(&self, topic: &str) -> Option<Uuid> {
+        let metadata = self.shared.cluster.metadata();
+        self.shared.state.lock().identify(&metadata);
+        metadata.topic(topic).map(|topic| topic.id)
     }
 
     /// Returns the ends of a partition's log as the last answer had them, and when that was.

@@ -3,6 +3,7 @@
 use super::budget::Budget;
 use ottla_registry::schema::avro::{AvroSchema, Field, Kind, TypeId, write_bytes, write_long};
 use serde_json::Value;
+use std::cell::LazyCell;
 
 /// How a value spells its unions.
 #[derive(Clone, Copy)]
@@ -46,6 +47,7 @@ impl Writer<'_> {
                 let entries = value.as_object().ok_or_else(wrong)?;
                 self.block(entries.len());
                 for (key, value) in entries {
+                    self.budget.spend(key.len())?;
                     write_bytes(key.as_bytes(), self.out);
                     self.value(*item, value, unions)?;
                 }
@@ -63,10 +65,14 @@ impl Writer<'_> {
     }
 
     fn record(&mut self, fields: &[Field], value: &Value, unions: Unions) -> Result<(), String> {
+        let unknown = LazyCell::new(|| unknown(fields, value).filter(|_| matches!(unions, Unions::Named)));
         for Field { name, of, default, .. } in fields {
             let written = match (value.get(name), default) {
                 (Some(given), _) => self.value(*of, given, unions),
-                (None, Some(default)) => self.value(*of, default, Unions::First),
+                (None, Some(default)) => match *unknown {
+                    Some(unknown) => return Err(format!("Unknown field: {unknown}. Is it meant to be {name}?")),
+                    None => self.value(*of, default, Unions::First),
+                },
                 (None, None) => return Err(format!("Expected field name not found: {name}")),
             };
             written.map_err(|error| format!("{name}: {error}"))?;
@@ -116,6 +122,11 @@ impl Writer<'_> {
             write_long(count as i64, self.out);
         }
     }
+}
+
+/// Returns a name in `value` that is none of the fields. Where a field is missing too, that name is probably misspelled.
+fn unknown<'v>(fields: &[Field], value: &'v Value) -> Option<&'v String> {
+    value.as_object()?.keys().find(|name| fields.iter().all(|field| field.name != **name))
 }
 
 /// Reads a string in which each character stands for one byte.

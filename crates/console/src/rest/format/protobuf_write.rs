@@ -10,6 +10,7 @@ use std::str::FromStr;
 /// Returns the message for `value`. Fields may have their own names or their JSON names.
 pub(super) fn message(of: &MessageDescriptor, value: &Value, budget: &mut Budget) -> Result<DynamicMessage, String> {
     let plain = to_plain(of.full_name(), value);
+    budget.spend(plain.as_ref().map_or(0, memory))?;
     let entries = plain.as_ref().unwrap_or(value).as_object();
     let mut message = DynamicMessage::new(of.clone());
     for (name, value) in entries.ok_or_else(|| format!("Expected {}. Got {value}", of.full_name()))? {
@@ -31,6 +32,17 @@ pub(super) fn message(of: &MessageDescriptor, value: &Value, budget: &mut Budget
         Some(field) => Err(format!("Message missing required fields: {}", field.name())),
         None => Ok(message),
     }
+}
+
+/// Returns about the bytes that a value takes in memory.
+fn memory(value: &Value) -> usize {
+    let inner = match value {
+        Value::String(text) => text.len(),
+        Value::Array(items) => items.iter().map(memory).sum(),
+        Value::Object(entries) => entries.iter().map(|(name, value)| name.len() + memory(value)).sum(),
+        Value::Null | Value::Bool(_) | Value::Number(_) => 0,
+    };
+    size_of::<Value>() + inner
 }
 
 /// Returns all that a field holds: a map, a list or one value.

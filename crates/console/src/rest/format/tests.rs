@@ -33,6 +33,8 @@ fn avro_has_the_bytes_of_its_specification_and_names_the_branches_of_unions() {
     assert_eq!(round_trip(&avro, nested), nested);
     assert!(written(&avro, r#"{"n":1,"u":"a"}"#).unwrap_err().starts_with("u: Expected a union"));
     assert_eq!(written(&avro, r#"{"n":1.5}"#).unwrap_err(), "n: Expected long. Got 1.5");
+    assert_eq!(written(&avro, r#"{"n":1,"v":null}"#).unwrap_err(), "Unknown field: v. Is it meant to be u?");
+    assert!(written(&avro, r#"{"n":1,"u":null,"b":"","m":{},"more":1}"#).is_ok());
 }
 
 #[test]
@@ -42,6 +44,21 @@ fn endless_and_huge_values_are_refused() {
     let nulls = codec(Format::Avro, r#"{"type":"array","items":"null"}"#);
     assert!(nulls.read(&[0xfe, 0xff, 0xff, 0xff, 0x7f]).unwrap_err().contains("too many"));
     assert!(written(&codec(Format::Json, r##"{"not":{"$ref":"#"}}"##), "1").unwrap_err().contains("nested"));
+}
+
+#[test]
+fn small_value_that_defaults_or_nesting_make_huge_is_refused() {
+    let field = format!(
+        r#"{{"name":"m","type":{{"type":"map","values":"null"}},"default":{{"{}":null}}}}"#,
+        "k".repeat(1 << 20)
+    );
+    let maps = codec(
+        Format::Avro,
+        &format!(r#"{{"type":"array","items":{{"type":"record","name":"R","fields":[{field}]}}}}"#),
+    );
+    assert!(written(&maps, &format!("[{}{{}}]", "{},".repeat(200))).unwrap_err().contains("too many"));
+    let deep = format!(r#"{{"free":{{"a":{}"{}"{}}}}}"#, "[".repeat(40), "x".repeat(4 << 20), "]".repeat(40));
+    assert!(written(&codec(Format::Protobuf, PROTOBUF), &deep).unwrap_err().contains("too many"));
 }
 
 #[test]

@@ -12,6 +12,7 @@ use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use ottla_client::{Client, Committed, Consumer, Event, Held, Partitions, Record, Revocation, Start, TopicPartition};
 use ottla_host::{Host, Monotonic};
+use ottla_wire::Uuid;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -59,6 +60,8 @@ pub(crate) struct Instance {
     automatic: Option<(Monotonic, Duration)>,
     /// The first offset of each partition that was taken from the consumer and not returned.
     unreturned: BTreeMap<TopicPartition, i64>,
+    /// The ids that the topics of `unreturned` had then.
+    topic_ids: BTreeMap<String, Uuid>,
     /// A batch that the last read has not used up, with the offset to go on at.
     rest: Option<(Held, i64)>,
     /// Partitions that leave at the next read, so that the caller can commit their records before.
@@ -100,6 +103,7 @@ impl Instance {
             used: now,
             automatic: is_automatic.then_some((now + interval, interval)),
             unreturned: BTreeMap::new(),
+            topic_ids: BTreeMap::new(),
             rest: None,
             revoked: None,
             failure: None,
@@ -146,6 +150,7 @@ impl Instance {
 
     /// Goes on at `offset`.
     pub(crate) fn seek(&mut self, place: TopicPartition, offset: i64) {
+        self.notice_new_topic(&place.topic);
         self.consumer.seek(&place, Start::Offset(offset));
         self.forget(&place);
         // A commit may come before the consumer has taken up the new position.
@@ -157,6 +162,10 @@ impl Instance {
     pub(crate) async fn commit(&mut self) -> Result<(), RestError> {
         let mut offsets = BTreeMap::new();
         for place in self.consumer.assignment() {
+            // A topic that was deleted would hold up the others.
+            if !self.notice_new_topic(&place.topic) {
+                continue;
+            }
             let committed = match (self.unreturned.get(&place), self.consumer.position(&place)) {
                 (Some(offset), _) => Committed { offset: *offset, ..Committed::default() },
                 (None, Some(position)) => {
@@ -207,6 +216,9 @@ impl Instance {
         }
         let leaving = self.revoked.take().map(|revoked| revoked.partitions().clone()).unwrap_or_default();
         let assigned = self.consumer.assignment();
+        for place in self.unreturned.keys().cloned().collect::<Vec<_>>() {
+            self.notice_new_topic(&place.topic);
+        }
         for (place, offset) in self.unreturned.clone() {
             let is_next = self.rest.as_ref().is_some_and(|(held, next)| *held.place() == place && *next == offset);
             let is_there = self.consumer.position(&place).is_some_and(|position| position.offset == offset);
@@ -239,6 +251,7 @@ impl Instance {
             };
             match event {
                 Event::Records(held) => {
+                    self.notice_new_topic(&held.place().topic);
                     let first = held.records().next().map_or(held.end().offset, |record| record.offset);
                     self.unreturned.entry(held.place().clone()).or_insert(first);
                     self.rest = Some((held, first));
@@ -285,6 +298,17 @@ impl Instance {
     fn forget(&mut self, place: &TopicPartition) {
         self.unreturned.remove(place);
         self.rest.take_if(|(held, _)| held.place() == place).into_iter().for_each(|(held, _)| held.done());
+    }
+
+    /// Drops what was taken of an earlier topic of this name, whose offsets mean nothing in the new one. Returns whether the
+    /// topic exists.
+    fn notice_new_topic(&mut self, topic: &str) -> bool {
+        let Some(id) = self.consumer.topic_id(topic) else { return false };
+        if self.topic_ids.insert(topic.to_owned(), id).is_some_and(|known| known != id) {
+            let gone: Vec<_> = self.unreturned.keys().filter(|place| place.topic == topic).cloned().collect();
+            gone.iter().for_each(|place| self.forget(place));
+        }
+        true
     }
 
     async fn commit_if_automatic(&mut self) {

@@ -7,7 +7,7 @@ use crate::rest::request::{Answer, Call, Fields, Outcome, offset_at};
 use crate::rest::state::{Instance, Reading, Source};
 use jiff::Timestamp;
 use ottla_client::{At, Committed, Partitions, TopicPartition};
-use ottla_host::http::{StatusCode, escape, response};
+use ottla_host::http::{StatusCode, disconnected, escape, response};
 use serde_json::{Map, Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::DerefMut;
@@ -103,7 +103,12 @@ pub(super) async fn records(call: &Call) -> Outcome {
         (reading.wait, reading.first_wait) = (reading.wait.min(timeout), timeout);
     }
     reading.bytes_max = bytes_max.map_or(reading.bytes_max, |bytes| reading.bytes_max.min(bytes as usize));
-    let json = Box::pin(instance.read(&call.service.schemas, reading)).await?;
+    // Records must not count as returned to a client that has given up. The next read gets those that this one has taken.
+    let json = tokio::select! {
+        biased;
+        () = disconnected(&call.request) => return Err(RestError::bad("The client has closed the connection.")),
+        json = Box::pin(instance.read(&call.service.schemas, reading)) => json?,
+    };
     Ok(Answer::Raw(response(StatusCode::OK, format.media_type(), json)))
 }
 

@@ -2,7 +2,7 @@
 
 use super::topics::of_topic;
 use crate::rest::error::{
-    FORBIDDEN, KAFKA_ERROR, NO_KEY_SCHEMA, NO_LOGIN, NO_VALUE_SCHEMA, RETRIABLE, RestError, UNPROCESSABLE,
+    FORBIDDEN, KAFKA_ERROR, NO_KEY_SCHEMA, NO_LOGIN, NO_VALUE_SCHEMA, RETRIABLE, RestError, TOO_LARGE, UNPROCESSABLE,
     WRONG_MEDIA_TYPE,
 };
 use crate::rest::format::{Format, V2_MEDIA_TYPE};
@@ -17,6 +17,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 const FIELDS: [&str; 5] = ["records", "key_schema", "key_schema_id", "value_schema", "value_schema_id"];
+/// Most bytes of a request's encoded keys and values. The defaults of a schema can make them much larger than the body.
+const ENCODED_BYTES_MAX: usize = 64 << 20;
 
 /// Encodes the keys or the values of a request.
 struct Encoder {
@@ -35,9 +37,16 @@ pub(super) async fn produce(call: &Call) -> Outcome {
     }
     let partition = call.optional("partition_id").map(|_| call.number("partition_id")).transpose()?;
     let (keys, values) = (Encoder::new(call, Part::Key, format).await?, Encoder::new(call, Part::Value, format).await?);
+    let mut bytes = 0;
     let encode = |record: Fields<'_>| {
         let partition = record.only(&["key", "value", "partition"])?.get("partition")?.or(partition);
-        Ok(Outgoing { partition, key: keys.encode(record)?, value: values.encode(record)?, ..Outgoing::default() })
+        let (key, value) = (keys.encode(record)?, values.encode(record)?);
+        bytes += key.iter().chain(&value).map(Vec::len).sum::<usize>();
+        if bytes > ENCODED_BYTES_MAX {
+            let text = format!("The encoded records have more than {} MiB.", ENCODED_BYTES_MAX >> 20);
+            return Err(RestError::new(TOO_LARGE, text));
+        }
+        Ok(Outgoing { partition, key, value, ..Outgoing::default() })
     };
     let outgoing: Vec<Outgoing> = records.into_iter().map(encode).collect::<Result<_, RestError>>()?;
     let (status, offsets) = results(queue(call, &outgoing).await?).await;

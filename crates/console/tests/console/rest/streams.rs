@@ -150,6 +150,26 @@ async fn stop_commits_nothing_of_a_read_that_it_cuts_off() {
 }
 
 #[tokio::test]
+async fn records_of_a_read_whose_client_has_left_come_again() {
+    let proxy = with_topic(&[]).await;
+    write(&proxy, &[(0, "a"), (0, "b")]).await;
+    let instance = r#"{"name":"i","consumer.request.timeout.ms":60000,"auto.offset.reset":"earliest"}"#;
+    proxy.call("POST /consumers/g", &[], instance).await;
+    proxy
+        .call("POST /consumers/g/instances/i/assignments", &[], r#"{"partitions":[{"topic":"t","partition":0}]}"#)
+        .await;
+    let read = async || proxy.call("GET /consumers/g/instances/i/records?max_bytes=1", &[], "").await.text;
+    assert!(read().await.ends_with(r#""offset":0}]"#));
+    // This read takes "b" and waits for more.
+    let reading = Wire::open(&proxy, "GET", "/consumers/g/instances/i/records", "Accept: */*").await;
+    let turn = std::time::Duration::from_millis(500);
+    while proxy.host.within(turn, proxy.call("GET /consumers/g/instances/i/assignments", &[], "")).await.is_some() {}
+    drop(reading);
+    write(&proxy, &[(0, "c")]).await;
+    assert!(read().await.ends_with(r#""offset":1}]"#));
+}
+
+#[tokio::test]
 async fn limits_and_a_foreign_host_are_refused() {
     let proxy = with_topic(&[("ottla.connections.max", "2")]).await;
     assert_eq!(proxy.call("POST /topics/t", BINARY, &" ".repeat((16 << 20) + 1)).await.status, 413);
@@ -163,4 +183,37 @@ async fn limits_and_a_foreign_host_are_refused() {
     };
     assert!((1..=2).contains(&held.len()));
     assert_eq!(refused, ("503 Service Unavailable".to_owned(), "1".to_owned()));
+}
+
+#[tokio::test]
+async fn offset_in_a_deleted_topic_is_not_committed_for_its_successor_and_holds_up_no_other() {
+    let proxy = with_topic(&[("client.metadata.max.age.ms", "200")]).await;
+    let (admin, place) = (proxy.client.admin(), TopicPartition::new("t", 0));
+    admin.create(Topic::named("gone").partitions(1)).await.unwrap();
+    admin.alter(Offsets::of("g").topic("gone", At::Offset(0))).await.unwrap();
+    write(&proxy, &[(0, "a"), (0, "b")]).await;
+    let instance = r#"{"name":"i","auto.offset.reset":"earliest","auto.commit.enable":"false"}"#;
+    proxy.call("POST /consumers/g", &[], instance).await;
+    let assigned = r#"{"partitions":[{"topic":"t","partition":0},{"topic":"gone","partition":0}]}"#;
+    proxy.call("POST /consumers/g/instances/i/assignments", &[], assigned).await;
+    let read = proxy.call("GET /consumers/g/instances/i/records?max_bytes=1&timeout=60000", &[], "").await;
+    assert!(read.text.ends_with(r#""offset":0}]"#), "{read:?}");
+    admin.delete(Topic::named("gone")).await.unwrap();
+    admin.delete(Topic::named("t")).await.unwrap();
+    admin.create(Topic::named("t").partitions(2)).await.unwrap();
+    let commits_the_new_start = async {
+        while admin.describe(Offsets::of("g")).await.unwrap().get(&place).is_none_or(|it| it.offset != 0) {
+            proxy.call("POST /consumers/g/instances/i/offsets", &[], "").await;
+        }
+    };
+    tokio::time::timeout(WAIT_MAX, commits_the_new_start).await.expect("the instance notices the new topic");
+}
+
+#[tokio::test]
+async fn subscription_to_a_name_that_no_request_can_hold_disturbs_nobody_else() {
+    let proxy = with_topic(&[]).await;
+    proxy.call("POST /consumers/g", &[], r#"{"name":"i"}"#).await;
+    let subscription = format!(r#"{{"topics":["{}"]}}"#, "x".repeat(40_000));
+    proxy.call("POST /consumers/g/instances/i/subscription", &[], &subscription).await;
+    write(&proxy, &[(0, "a")]).await;
 }
