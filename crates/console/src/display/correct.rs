@@ -7,6 +7,9 @@ use ottla_client::data::Part;
 use serde_json::Value;
 use std::ops::Range;
 
+/// Protobuf creates a message for each step, and encodes them by recursion.
+const STEPS_MAX: usize = 64;
+
 /// Returns the key or value in which `field`, such as `value.items[0].amount`, has the typed value.
 /// No error text has anything of the record, because it may be masked.
 pub(crate) fn correct(
@@ -16,6 +19,9 @@ pub(crate) fn correct(
     typed: &str,
 ) -> Result<(Part, Vec<u8>), String> {
     let steps: Vec<&str> = field.trim().split(['.', '[', ']']).filter(|step| !step.is_empty()).collect();
+    if steps.len() > STEPS_MAX {
+        return Err(format!("A field has at most {STEPS_MAX} steps."));
+    }
     let (part, path) = match steps.split_first() {
         Some((&"key", path)) => (Part::Key, path),
         Some((&"value", path)) => (Part::Value, path),

@@ -110,6 +110,12 @@ impl<'d> Decoder<'d> {
         members::read(std::str::from_utf8(bytes).ok()?, names)
     }
 
+    /// Returns why the schema that the value names cannot be used. Most numbers of 8 bytes only seem to name one.
+    pub(crate) fn schema_fault(&self, record: &RawRecord<'_>) -> Option<String> {
+        record.value.filter(|bytes| bytes.len() != size_of::<i64>() && self.value_format == Format::Detect)?;
+        self.payload(record, Part::Value)?.1.err()
+    }
+
     /// Decodes and masks a whole record.
     pub(crate) fn hit(&self, record: &RawRecord<'_>) -> Hit {
         let RawRecord { partition, offset, timestamp, .. } = *record;

@@ -70,7 +70,7 @@ impl Mask {
 
     /// Returns true if the value of the header is hidden.
     pub(crate) fn hides_header(&self, name: &[u8]) -> bool {
-        let hides = |own: &Option<String>| own.as_ref().is_none_or(|own| own.as_bytes() == name);
+        let hides = |own: &Option<String>| own.as_ref().is_none_or(|own| own.as_bytes().eq_ignore_ascii_case(name));
         self.0.iter().any(|hidden| matches!(hidden, Hidden::Header(own) if hides(own)))
     }
 

@@ -54,6 +54,12 @@ fn corrected(value: &[u8], field: &str, typed: &str) -> Result<Vec<u8>, String> 
 }
 
 #[test]
+fn field_with_endless_steps_is_refused() {
+    let error = corrected(b"{}", &format!("value{}", ".n".repeat(10_000)), "1").unwrap_err();
+    assert_eq!(error, "A field has at most 64 steps.");
+}
+
+#[test]
 fn formats_are_detected() {
     let cases: [(&[u8], &str); 12] = [
         (br#"{"n":1.10,"big":12345678901234567890123}"#, r#"JSON: {"n":1.10,"big":12345678901234567890123}"#),

@@ -107,7 +107,7 @@ impl Pass<'_> {
         if (self.is_dropped)() || !self.has_key(record) {
             return false;
         }
-        self.matcher.filter.takes(&self.decoder, record).unwrap_or_else(|TooCostly| {
+        let is_taken = self.matcher.filter.takes(&self.decoder, record).unwrap_or_else(|TooCostly| {
             let RawRecord { offset, partition, .. } = record;
             self.remark.get_or_insert_with(|| {
                 format!(
@@ -115,7 +115,12 @@ impl Pass<'_> {
                 )
             });
             false
-        })
+        });
+        if !is_taken && self.remark.is_none() {
+            let remark = |why| format!("The filter may miss records whose schema cannot be used: {why}.");
+            self.remark = self.decoder.schema_fault(record).map(remark);
+        }
+        is_taken
     }
 
     /// A key also counts if it is shown as the typed text, as a string in Avro or a number is.

@@ -211,7 +211,7 @@ async fn masked_values_are_on_no_page_and_stay_in_topics_with_the_same_mask() {
     for topic in ["pay", "pay-again", "open"] {
         create(&site, topic, 1).await;
     }
-    write(&site, record("pay", br#"{"card":"secret","n":1}"#).header("token", "secret")).await;
+    write(&site, record("pay", br#"{"card":"secret","n":1}"#).header("Token", "secret")).await;
     for path in [
         "records?written=0-0",
         "records?value_format=bytes",
@@ -233,6 +233,35 @@ async fn masked_values_are_on_no_page_and_stay_in_topics_with_the_same_mask() {
     assert_eq!(site.post("/topics/pay/send-again", &fields("open")).await.status, 403);
     assert_eq!(site.post("/topics/pay/send-again", &fields("pay-again")).await.status, 200);
     assert_eq!(stored(&site, "pay-again").await[0].1.as_deref(), Some(br#"{"card":"secret","n":2}"#.as_slice()));
+}
+
+#[tokio::test]
+async fn offer_to_send_again_names_the_records_that_it_leaves_out() {
+    let site = Site::start().await;
+    create(&site, "t", 1).await;
+    write(&site, record("t", b"committed")).await;
+    let mut producer = site.client.transactional("open").start().await.unwrap();
+    let transaction = producer.begin().await.unwrap();
+    transaction.send(NewRecord::to("t").value("open")).await.unwrap();
+    let page = site.get("/topics/t/send-again").await.words();
+    assert!(page.contains("holds back"), "{page}");
+}
+
+#[tokio::test]
+async fn filter_reports_records_whose_schema_it_lacks() {
+    let site = Site::start().await;
+    create(&site, "t", 1).await;
+    write(&site, record("t", b"\0\0\0\0\x07\x04hi")).await;
+    write(&site, record("t", b"\0\0\0\0\x07\x0ahello")).await;
+    let lines = site.get("/topics/t/download?filter=value.s%3D%3D1").await.text;
+    assert!(lines.contains("The filter may miss records"), "{lines}");
+}
+
+#[tokio::test]
+async fn address_has_room_for_a_cursor_of_thousands_of_partitions() {
+    let site = Site::start().await;
+    create(&site, "t", 1).await;
+    assert_eq!(site.get(&format!("/topics/t/records?unknown={}", "0".repeat(50_000))).await.status, 200);
 }
 
 #[tokio::test]

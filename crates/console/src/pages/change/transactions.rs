@@ -228,11 +228,12 @@ pub(super) async fn ask_terminate(cx: &Cx) -> Outcome {
 
 /// Brokers do not report the rights on a transactional id, so the form is shown to each user.
 pub(super) fn render_terminate(place: &Place, Open { id, found }: &Open, command: &str) -> Page {
+    let fields = html! { (form::hidden("started", &started(found))) (form::confirm(id)) };
     let question = Question {
         title: "Abort the transaction",
         consequence: html! { p { "Its records are never delivered to readers with read_committed. Its producer is fenced, and must start again." } },
         lacks: None,
-        form: form::post(place.here(), form::confirm(id), Submit::Danger("Abort the transaction")),
+        form: form::post(place.here(), fields, Submit::Danger("Abort the transaction")),
         command,
     };
     let body = html! {
@@ -250,10 +251,16 @@ pub(super) fn render_terminate(place: &Place, Open { id, found }: &Open, command
     Page::new(id, body).still()
 }
 
+/// Returns what tells a transaction from the next one of its producer.
+fn started(found: &TransactionDescription) -> String {
+    found.started_ms.unwrap_or(-1).to_string()
+}
+
 pub(super) async fn terminate(cx: &Cx) -> Outcome {
     let (id, admin) = (cx.name(0), cx.admin().await?);
     cx.confirmed(id)?;
-    if admin.describe(Transaction::of(id)).await?.state != OPEN[0] {
+    let found = admin.describe(Transaction::of(id)).await?;
+    if found.state != OPEN[0] || cx.field("started") != started(&found) {
         return Err(Problem::bad(format!(
             "The transaction of {id} has ended by itself, so its producer is left alone."
         )));

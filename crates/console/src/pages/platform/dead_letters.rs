@@ -1,5 +1,6 @@
 //! The tab Dead letters of a share group: what sending them back would do, and the redrive itself.
 
+use crate::display::Masks;
 use crate::pages::change::action::{Command, Question, lacks};
 use crate::pages::heads::GroupHead;
 use crate::parts::Place;
@@ -153,9 +154,21 @@ fn preview(place: &Place, report: &Report) -> Markup {
     }
 }
 
+/// Refuses a target that would show what is masked in a topic of the group. Without a target, records go where they came from.
+async fn check_masks(cx: &Cx, group: &str, to: &str) -> Result<(), Problem> {
+    let (view, masks) = (cx.view().await?, Masks::parse(&cx.options().masks).map_err(Problem::bad)?);
+    let mut read =
+        view.group(group).into_iter().flat_map(|group| group.by_topic()).map(|positions| &*positions[0].topic);
+    read.find(|source| !to.is_empty() && !masks.of(source).is_kept_by(&masks.of(to))).map_or(Ok(()), |source| {
+        let why = format!("{source} has masked fields that {to} would show (ottla.console.mask)");
+        Err(Problem::forbidden(format!("Nothing was sent, because {why}.")))
+    })
+}
+
 pub(super) async fn send_back(cx: &Cx) -> Outcome {
     let (name, admin) = (cx.name(0), cx.admin().await?);
     cx.confirmed(name)?;
+    check_masks(cx, name, cx.field("to").trim()).await?;
     let ((letters, command), mut report) = (letters(name, cx.field("to").trim()), Report::default());
     let sent = cx.host.within(RUN_MAX, letters.send_back(&admin, &mut |letter| report.note(letter))).await;
     let cut = || Problem::unavailable("The time is over, and a part of the records is sent. Send again to continue.");

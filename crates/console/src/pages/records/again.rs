@@ -27,6 +27,8 @@ pub(super) struct Chosen {
     pub(super) hits: Vec<Hit>,
     /// What the search has left.
     pub(super) rest: Cursor,
+    /// Why the search has left records out.
+    pub(super) remarks: Vec<String>,
 }
 
 pub(super) async fn show(cx: &Cx) -> Outcome {
@@ -36,20 +38,22 @@ pub(super) async fn show(cx: &Cx) -> Outcome {
         // The oldest go first, so that a second round keeps the order of each partition.
         query.start = if query.start == Start::Newest { Start::Oldest } else { query.start };
         let found = source::find(cx, &query, Limits { hits: ORIGINALS_MAX, ..Limits::PAGE }).await?;
-        Chosen { hits: found.hits, rest: found.rest }
+        Chosen { hits: found.hits, rest: found.rest, remarks: found.remarks }
     } else {
         Chosen {
             hits: vec![one::load(cx, cx.number("partition")?, cx.number("offset")?).await?],
             rest: Cursor::default(),
+            remarks: Vec::new(),
         }
     };
     Ok(render(&cx.place, &head, &chosen).into())
 }
 
-pub(super) fn render(place: &Place, head: &TopicHead, Chosen { hits, rest }: &Chosen) -> Page {
+pub(super) fn render(place: &Place, head: &TopicHead, Chosen { hits, rest, remarks }: &Chosen) -> Page {
     let marks = Marks::default();
     let further = place.with(&[("rest", &rest.to_string())]);
     let body = html! {
+        @for remark in remarks { p.warn { (visible(remark)) } }
         @match &hits[..] {
             [] => { h2 { "Send again" } p.empty { "No record was found." } }
             [hit] => {

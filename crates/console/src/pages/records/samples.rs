@@ -89,5 +89,5 @@ fn records(place: &Place, hits: Vec<Hit>, left: i64) -> Page {
 
 fn chosen(place: &Place, count: i64) -> Page {
     let hits = (0..count).rev().map(letter).collect();
-    again::render(place, &TopicHead::sample(), &Chosen { hits, rest: Cursor::default() })
+    again::render(place, &TopicHead::sample(), &Chosen { hits, rest: Cursor::default(), remarks: Vec::new() })
 }

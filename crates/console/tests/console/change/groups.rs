@@ -50,7 +50,8 @@ async fn group_with_a_member_changes_only_after_its_removal() {
 
 #[tokio::test]
 async fn dead_letter_goes_back_once_and_the_start_moves() {
-    let (site, path) = (Site::start().await, "/groups/workers/dead-letters");
+    let masks = [("ottla.console.mask", "jobs|nowhere:value.card")];
+    let (site, path) = (Site::with(&[], &masks).await, "/groups/workers/dead-letters");
     let admin = site.client.admin();
     filled(&site, "jobs", 1).await;
     admin.create(Topic::named("dlq.jobs").set("errors.deadletterqueue.group.enable", true)).await.unwrap();
@@ -61,6 +62,8 @@ async fn dead_letter_goes_back_once_and_the_start_moves() {
     worker.next().await.unwrap().unwrap().reject();
     worker.close().await.unwrap();
     site.until(path, "jobs 1 no other group").await;
+    site.until("/groups/workers", "jobs").await;
+    shows(&site.post(path, &[("confirm", "workers"), ("to", "open")]).await, 403, "jobs has masked fields");
     shows(&site.post(path, &[("confirm", "workers"), ("to", "nowhere")]).await, 400, "nowhere does not exist");
     shows(&site.post(path, &[("confirm", "workers")]).await, 200, "1 record went back.");
     shows(&site.post(path, &[("confirm", "workers")]).await, 200, "0 records went back.");

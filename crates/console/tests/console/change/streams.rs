@@ -67,4 +67,7 @@ async fn streams_group_shows_its_topology_and_is_reset_after_it_has_stopped() {
     shows(&submit(&site, &form, "/streams/shop/reset", &[("confirm", "shop")]).await, 200, "shop is reset");
     assert_eq!(committed(&site, "shop").await, [0]);
     assert_eq!(topics(&site).await, ["orders", "shop-old-changelog"]);
+    // A reset that has failed half way is repeated, although some of its topics are gone.
+    let form = site.get("/streams/shop/reset").await;
+    shows(&submit(&site, &form, "/streams/shop/reset", &[("confirm", "shop")]).await, 200, "shop is reset");
 }

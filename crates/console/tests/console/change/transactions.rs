@@ -1,6 +1,6 @@
 //! Open and hanging transactions.
 
-use super::{filled, shows};
+use super::{filled, shows, submit};
 use crate::site::Site;
 use ottla_client::admin::LogOffsets;
 use ottla_client::{At, Connection, Identity, NewRecord, TopicPartition};
@@ -32,7 +32,10 @@ async fn transaction_that_its_coordinator_knows_does_not_hang_and_is_aborted_by_
     shows(&page, 200, "Ongoing orders-0");
     shows(&site.post("/transactions/orders/0/0", &[("confirm", "orders-0")]).await, 404, "No transaction hangs");
     assert_eq!(stable_end(&site).await, 0);
-    shows(&site.post("/transactions/pay%2F1", &[("confirm", "pay/1")]).await, 200, "is aborted");
+    let earlier = [("confirm", "pay/1"), ("started", "1")];
+    shows(&site.post("/transactions/pay%2F1", &earlier).await, 400, "has ended by itself");
+    let form = site.get("/transactions/pay%2F1").await;
+    shows(&submit(&site, &form, "/transactions/pay%2F1", &[("confirm", "pay/1")]).await, 200, "is aborted");
     assert!(!transaction.commit().await.is_ok_and(|outcome| outcome.is_committed()));
     assert_eq!(stable_end(&site).await, 2);
 }

@@ -10,6 +10,7 @@ use crate::visit::{Answer, Cx, Outcome, Page, Problem, Resource};
 use maud::{Markup, html};
 use ottla_client::admin::Operation;
 use ottla_client::{At, Offsets, Topic};
+use ottla_host::http::StatusCode;
 use ottla_wire::ErrorCode;
 
 const RIGHTS: &str = "Read on the group and Delete on its internal topics";
@@ -40,8 +41,12 @@ fn command(application: &Application) -> Command {
 /// Half a reset would count records twice, so all rights are checked before anything changes.
 async fn may_reset(cx: &Cx, application: &Application) -> Result<bool, Problem> {
     for topic in &application.internal {
-        if !cx.rights(Resource::Topic(topic)).await?.allows(Operation::Delete) {
-            return Ok(false);
+        match cx.rights(Resource::Topic(topic)).await {
+            Ok(rights) if rights.allows(Operation::Delete) => {}
+            Ok(_) => return Ok(false),
+            // An earlier reset has deleted it.
+            Err(problem) if problem.status == StatusCode::NOT_FOUND => {}
+            Err(problem) => return Err(problem),
         }
     }
     Ok(cx.rights(Resource::Group(&application.name)).await?.allows(Operation::Read))
