@@ -31,6 +31,11 @@ pub enum Error {
     /// Without a cordon, the continuous balancer would undo a drain.
     #[error("{0}. The balancer would fill the broker again: raise metadata.version, or turn ottla.balancer.enable off")]
     NoCordon(RequestError),
+    /// A drained broker has a replica of a topic that the metadata does not show.
+    #[error(
+        "broker {0} still has {1}, whose topic is new or hidden. Run the command again as a user who may describe all topics"
+    )]
+    Hidden(BrokerId, TopicPartition),
     /// Partitions are still on a broker that is to be drained.
     #[error("the drain is not complete: {left} of the partitions could not move. `ottla explain {first}` shows why")]
     Incomplete {

@@ -60,7 +60,7 @@ impl Sight<'_> {
         let Partition { replicas, isr, leader, moving, .. } = self.partition;
         let Some(leader) = leader else { return "has no leader, so it can be neither read nor written".to_owned() };
         let in_sync = format!("{} of {} in sync", isr.len(), counted(replicas.len(), "replica"));
-        if isr.len() < self.min_isr.min(replicas.len()) {
+        if isr.len() < self.min_isr.min(moving.as_ref().map_or(replicas, |moving| &moving.replicas).len()) {
             format!("refuses producers with acks=all, with {in_sync} and min.insync.replicas={}", self.min_isr)
         } else if moving.is_some() {
             format!("is moving to brokers {}", ids(replicas))

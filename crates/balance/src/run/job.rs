@@ -99,6 +99,7 @@ impl Job<'_> {
                 facts = measured(self.cluster, self.sample)?;
                 moves = self.show_drain(&facts, brokers, racks)?;
             }
+            self.check_nothing_hidden(&facts, brokers)?;
             let mut left = facts.partitions.iter().filter(|partition| partition.is_on(brokers));
             left.next().map_or(Ok(()), |it| Err(Error::Incomplete { left: 1 + left.count(), first: it.place.clone() }))
         })
@@ -115,7 +116,8 @@ impl Job<'_> {
         let mut begun = mover.begun(&facts)?;
         begun.retain(|one| brokers.iter().any(|id| one.from.contains(id) && !one.to.contains(id)));
         mover.tidily(|| Ok(mover.cancel(&begun)?))?;
-        for id in brokers {
+        // The cordon of single disks is the operator's.
+        for id in brokers.iter().filter(|id| facts.state(**id) == State::Cordoned) {
             self.cluster.edit(&Owner::Broker(*id), &[Edit::Unset(CORDON)])?;
         }
         Ok(())
@@ -125,12 +127,24 @@ impl Job<'_> {
         Mover::new(self.cluster, self.rate, self.report)
     }
 
+    /// Metadata leaves out the topics that the user may not describe, but log directories do not.
+    fn check_nothing_hidden(&self, facts: &Facts, brokers: &[BrokerId]) -> Result<(), Error> {
+        for id in brokers.iter().filter(|id| facts.state(**id).serves()) {
+            let mut held = self.cluster.log_dirs(*id)?.into_iter().flat_map(|dir| dir.replicas);
+            if let Some(hidden) = held.find(|replica| facts.partition(&replica.place).is_none()) {
+                return Err(Error::Hidden(*id, hidden.place));
+            }
+        }
+        Ok(())
+    }
+
     fn cordon(&self, facts: &Facts, id: BrokerId) -> Result<(), Error> {
         if facts.state(id) != State::Open {
             return Ok(());
         }
         let before = items(&settings(self.cluster, Owner::Broker(id))?, CORDON).join(",");
-        let before = if before.is_empty() { before } else { format!(" {CORDON} was {before}.") };
+        let before =
+            if before.is_empty() { before } else { format!(" {CORDON} was {before}; set that again after --undo.") };
         match self.cluster.edit(&Owner::Broker(id), &[Edit::Set(CORDON, "*".to_owned())]) {
             Ok(()) => {
                 self.say(&format!("Broker {id} is cordoned: it gets no new replicas.{before}"));

@@ -128,7 +128,9 @@ fn weigh(cluster: &dyn Cluster, facts: &mut Facts) -> Result<(), RequestError> {
         }
         let dirs = cluster.log_dirs(facts.brokers[at].id)?;
         let working = || dirs.iter().filter(|dir| dir.error.is_none());
-        let free: Option<u64> = working().map(|dir| dir.usable_bytes.map(|free| free.clamp(0, 1 << 52) as u64)).sum();
+        let own = if dirs.len() > 1 { settings(cluster, Owner::Broker(facts.brokers[at].id))? } else { Vec::new() };
+        let open = working().filter(|dir| !items(&own, CORDON).iter().any(|path| is_at(dir, path)));
+        let free: Option<u64> = open.map(|dir| dir.usable_bytes.map(|free| free.clamp(0, 1 << 52) as u64)).sum();
         let mut held = 0;
         for replica in working().flat_map(|dir| &dir.replicas) {
             held += size(replica.bytes);

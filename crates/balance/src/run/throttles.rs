@@ -23,6 +23,8 @@ const TOPICS_AT_ONCE: usize = 200;
 pub(super) struct Marks {
     /// Topics with our entries for leaders and for followers.
     topics: Vec<(String, [Vec<String>; 2])>,
+    /// Topics whose replicas the operator throttles all. Only our rates on the new brokers mark our moves there.
+    starred: Vec<String>,
     brokers: Vec<BrokerId>,
 }
 
@@ -72,6 +74,9 @@ impl Marks {
         for names in names.chunks(TOPICS_AT_ONCE) {
             let owners: Vec<Owner> = names.iter().map(|name| Owner::Topic((*name).to_owned())).collect();
             for (name, settings) in names.iter().zip(cluster.settings(&owners)?) {
+                if LISTS.into_iter().all(|list| items(&settings, list) == ["*"]) {
+                    marks.starred.push((*name).to_owned());
+                }
                 let ours = |list| items(&settings, list).into_iter().filter(|it| partition_of(it).is_some());
                 let lists: [Vec<String>; 2] = LISTS.map(|list| ours(list).map(str::to_owned).collect());
                 if lists.iter().any(|list| !list.is_empty()) {
@@ -94,6 +99,9 @@ impl Marks {
     /// Whether a balance or a drain has begun the reassignment of this partition.
     pub(super) fn owns(&self, partition: &Partition) -> bool {
         let Some(moving) = &partition.moving else { return false };
+        if self.starred.contains(&partition.place.topic) {
+            return !moving.adding.is_empty() && moving.adding.iter().all(|id| self.brokers.contains(id));
+        }
         let Some((_, [leaders, followers])) = self.topics.iter().find(|(name, _)| *name == partition.place.topic)
         else {
             return false;

@@ -15,7 +15,7 @@ const GB: u64 = 1_000_000_000;
 const RACKS: i32 = 3;
 
 fn node(id: i32) -> Node {
-    Node { rack: Some(format!("rack-{}", id % RACKS)), is_fenced: false, disk: 2000 * GB }
+    Node { rack: Some(format!("rack-{}", id % RACKS)), is_fenced: false, disk: 2000 * GB, spare: None }
 }
 
 /// Returns brokers in three racks, with topics of 20 partitions that differ a hundredfold in size and traffic.
@@ -194,12 +194,61 @@ fn drain_goes_elsewhere_when_a_new_broker_dies() {
     assert_at_rest(&world);
 }
 
-#[test]
-fn drain_is_incomplete_while_a_partition_has_no_leader() {
-    let world = grown();
-    let only = vec![BrokerId(1)];
+/// Like [`grown`], with the topic `single`, whose only replica is on broker 1.
+fn with_single() -> World {
+    let (world, only) = (grown(), vec![BrokerId(1)]);
     let log = Log { replicas: only.clone(), isr: only, leader: Some(BrokerId(1)), bytes: 1, traffic: 0 };
     world.0.borrow_mut().logs.insert(TopicPartition::new("single", 0), log);
+    world
+}
+
+#[test]
+fn drain_does_not_succeed_while_the_broker_has_a_topic_that_the_user_cannot_see() {
+    let world = with_single();
+    world.0.borrow_mut().hidden = "single";
+    let ended = job(&world).drain(&[BrokerId(1)], Racks::KeepApart);
+    assert!(matches!(ended, Err(Error::Hidden(BrokerId(1), place)) if place.topic == "single"));
+}
+
+#[test]
+fn partition_stays_if_its_move_would_stop_producers() {
+    let world = with_single();
+    world.0.borrow_mut().set(Owner::Topic("single".to_owned()), "min.insync.replicas", "2");
+    assert!(matches!(job(&world).drain(&[BrokerId(1)], Racks::KeepApart), Err(Error::Incomplete { left: 1, .. })));
+    world.0.borrow_mut().set(Owner::Topic("single".to_owned()), "min.insync.replicas", "1");
+    job(&world).drain(&[BrokerId(1)], Racks::KeepApart).unwrap();
+}
+
+#[test]
+fn cordoned_disk_is_no_room_and_outlasts_an_undo() {
+    let world = grown();
+    world.0.borrow_mut().nodes.get_mut(&BrokerId(7)).unwrap().spare = Some(1000 * GB);
+    let room = || measured(&world, Duration::ZERO).unwrap().brokers[6].capacity;
+    assert_eq!(room(), Some(3000 * GB));
+    world.0.borrow_mut().set(Owner::Broker(BrokerId(7)), "cordoned.log.dirs", "/spare");
+    job(&world).undo_drain(&[BrokerId(7)]).unwrap();
+    assert_eq!(room(), Some(2000 * GB));
+}
+
+#[test]
+fn cancel_finds_moves_in_topics_that_the_operator_throttles_entirely() {
+    let start = grown();
+    for (topic, list) in
+        ["topic-000", "topic-001"].into_iter().flat_map(|it| [(it, LEADER_REPLICAS), (it, FOLLOWER_REPLICAS)])
+    {
+        start.0.borrow_mut().set(Owner::Topic(topic.to_owned()), list, "*");
+    }
+    start.0.borrow_mut().event = Some(|state| state.killed_at = Some(0));
+    let before = start.0.borrow().settings.clone();
+    assert!(Job { rate: GB / 100, ..job(&start) }.balance().is_err() && !start.0.borrow().moving.is_empty());
+    start.0.borrow_mut().killed_at = None;
+    job(&start).cancel().unwrap();
+    assert_eq!((start.0.borrow().moving.len(), &start.0.borrow().settings), (0, &before));
+}
+
+#[test]
+fn drain_is_incomplete_while_a_partition_has_no_leader() {
+    let world = with_single();
     world.0.borrow_mut().fence(BrokerId(1));
     assert!(matches!(job(&world).drain(&[BrokerId(1)], Racks::KeepApart), Err(Error::Incomplete { left: 1, .. })));
     assert_eq!(held(&world, 1), 1);

@@ -19,6 +19,8 @@ pub(super) struct Node {
     pub(super) rack: Option<String>,
     pub(super) is_fenced: bool,
     pub(super) disk: u64,
+    /// The size of a second disk `/spare`, which stays empty.
+    pub(super) spare: Option<u64>,
 }
 
 #[derive(Clone)]
@@ -40,6 +42,8 @@ pub(super) struct State {
     pub(super) settings: BTreeMap<Owner, BTreeMap<&'static str, String>>,
     /// Each with the bytes that are copied.
     pub(super) moving: BTreeMap<TopicPartition, (Reassignment, u64)>,
+    /// A topic that the user may not describe.
+    pub(super) hidden: &'static str,
     pub(super) now: Duration,
     pub(super) requests: usize,
     /// From this request on, the process that sends them is dead.
@@ -181,7 +185,8 @@ impl Cluster for World {
 
     fn topics(&self) -> Result<Vec<TopicDescription>, RequestError> {
         let mut topics: Vec<TopicDescription> = Vec::new();
-        for (place, log) in &self.request()?.logs {
+        let state = self.request()?;
+        for (place, log) in state.logs.iter().filter(|(place, _)| place.topic != state.hidden) {
             if place.partition == 0 {
                 let name = place.topic.clone();
                 topics.push(TopicDescription { name, id: Uuid::ZERO, is_internal: false, partitions: Vec::new() });
@@ -217,7 +222,15 @@ impl Cluster for World {
         }
         let total = state.nodes[&broker].disk as i64;
         let usable_bytes = Some(total - replicas.iter().map(|replica| replica.bytes).sum::<i64>());
-        Ok(vec![LogDir { path: "/data".to_owned(), error: None, total_bytes: Some(total), usable_bytes, replicas }])
+        let data = LogDir { path: "/data".to_owned(), error: None, total_bytes: Some(total), usable_bytes, replicas };
+        let spare = state.nodes[&broker].spare.map(|bytes| Some(bytes as i64)).map(|bytes| LogDir {
+            path: "/spare".to_owned(),
+            error: None,
+            total_bytes: bytes,
+            usable_bytes: bytes,
+            replicas: Vec::new(),
+        });
+        Ok([data].into_iter().chain(spare).collect())
     }
 
     fn settings(&self, owners: &[Owner]) -> Result<Vec<Vec<Setting>>, RequestError> {
