@@ -201,8 +201,11 @@ fn collect_partitions(cx: &Cx, scrape: &mut Scrape<'_>) {
         scrape.put(&LOG_START, &labels, view.start().0 as f64);
         scrape.put(&LOG_END, &labels, view.end().0 as f64);
         scrape.put(&SEGMENTS, &labels, view.segment_count() as f64);
-        scrape.put(&CURRENT, &labels, partition.watermark().0 as f64);
-        scrape.put(&OLDEST, &labels, view.start().0 as f64);
+        // Dashboards for kafka_exporter add these up, so a partition has them only once.
+        if partition.leads().is_ok() {
+            scrape.put(&CURRENT, &labels, partition.watermark().0 as f64);
+            scrape.put(&OLDEST, &labels, view.start().0 as f64);
+        }
     });
     cx.registry().each_topic(|topic| offline += topic.broken_count() as u64);
     scrape.put(&PARTITIONS, &[], all as f64);

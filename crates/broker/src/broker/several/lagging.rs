@@ -39,26 +39,32 @@ async fn lagging(sim: Sim) -> Cluster {
     cluster
 }
 
-/// Returns the values of a metric of groups on a node, in the order of the partitions.
+/// Returns the values of a metric on a node, in the order of the partitions.
 async fn shown(cluster: &Cluster, node: &str, name: &str) -> Vec<i64> {
     let endpoint = HttpEndpoint::new(&format!("http://{node}:9404/metrics"), &|_| None).expect("it is a URL");
     let page = endpoint.get(&cluster.client.host()).await.expect("the node has metrics");
-    let (page, start) = (String::from_utf8_lossy(&page), format!("kafka_consumergroup_{name}{{"));
+    let (page, start) = (String::from_utf8_lossy(&page), format!("kafka_{name}{{"));
     let value = |line: &str| line.rsplit(' ').next()?.parse::<f64>().ok().map(|value| value as i64);
     page.lines().filter(|line| line.starts_with(&start)).filter_map(value).collect()
 }
 
 async fn minutes(cluster: &Cluster) -> Vec<i64> {
-    shown(cluster, "a", "lag_seconds").await.into_iter().map(|seconds| seconds / 60).collect()
+    shown(cluster, "a", "consumergroup_lag_seconds").await.into_iter().map(|seconds| seconds / 60).collect()
 }
 
 #[test]
 fn coordinator_alone_shows_the_lag_in_partitions_of_all_brokers() {
     Sim::run(1, async |sim: Sim| {
         let cluster = lagging(sim).await;
-        assert_eq!((shown(&cluster, "a", "lag").await, shown(&cluster, "a", "lag_sum").await), (vec![2; 4], vec![8]));
+        assert_eq!(
+            (shown(&cluster, "a", "consumergroup_lag").await, shown(&cluster, "a", "consumergroup_lag_sum").await),
+            (vec![2; 4], vec![8])
+        );
         assert_eq!(minutes(&cluster).await, [20; 4]);
-        assert_eq!([shown(&cluster, "b", "lag").await, shown(&cluster, "c", "lag").await], [[0; 0]; 2]);
+        assert_eq!(
+            [shown(&cluster, "b", "consumergroup_lag").await, shown(&cluster, "c", "consumergroup_lag").await],
+            [[0; 0]; 2]
+        );
     });
 }
 
@@ -79,6 +85,20 @@ fn partitions_without_a_leader_are_left_out() {
         let cluster = lagging(sim).await;
         [2, 3].into_iter().for_each(|id| cluster.broker(id).crash(Crash::Process));
         cluster.sim.sleep(30 * SECOND).await;
-        assert_eq!((shown(&cluster, "a", "lag").await, minutes(&cluster).await), (vec![2; 2], vec![20; 2]));
+        assert_eq!(
+            (shown(&cluster, "a", "consumergroup_lag").await, minutes(&cluster).await),
+            (vec![2; 2], vec![20; 2])
+        );
+    });
+}
+
+#[test]
+fn only_the_leader_shows_the_end_of_a_partition() {
+    Sim::run(1, async |sim: Sim| {
+        let (cluster, mut ends) = (lagging(sim).await, Vec::new());
+        for node in ["b", "c"] {
+            ends.push(shown(&cluster, node, "topic_partition_current_offset").await);
+        }
+        assert_eq!(ends, [vec![3, 3], vec![3]]);
     });
 }
