@@ -39,8 +39,9 @@ impl Cluster {
         let data = tempfile::tempdir().unwrap();
         let first = free_ports();
         let listen = format!("127.0.0.1:{first}");
-        // The ports of metrics are always the same, and another cluster may start at this moment.
-        let mut child = ottla(&["--nodes", "3", "--listen", &listen, "--override", "ottla.http.listener=", "--data"])
+        // The ports of metrics and of the console are always the same, and another broker may start at this moment.
+        let mut child = ottla(&["--nodes", "3", "--listen", &listen, "--override", "ottla.http.listener="])
+            .args(["--override", "ottla.console.listeners=", "--data"])
             .arg(data.path().join("data"))
             .stdout(Stdio::piped())
             .stderr(File::create(data.path().join("log")).unwrap())
