@@ -87,6 +87,9 @@ def _founded(site: Site) -> None:
     site.type("Three machines")
     site.until_whole(3)
     expect("the record at each node", [site.read(name) for name in NAMES[:3]], ["hello\n"] * 3)
+    expect("a second copy", site.machines["desk"].tried(commands(PAGE, "Three machines")[2]).returncode, 1)
+    until("the node may stop", lambda: site.machines["kafka1"].tried(
+        "cd /var/lib/ottla && ottla safe-to-stop --server-config /etc/kafka/server.properties").returncode == 0)
     expect("the replicas", "ReplicationFactor: 3" in site.tool("topics --describe --topic hello"), True)
 
 

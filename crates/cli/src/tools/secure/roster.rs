@@ -68,6 +68,10 @@ impl FromStr for Address {
 }
 
 impl Address {
+    fn is_loopback(&self) -> bool {
+        self.host == "localhost" || self.host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
+    }
+
     /// Returns `host:port` of the listener for clients.
     pub(super) fn clients(&self) -> String {
         self.at(self.port)
@@ -137,6 +141,12 @@ impl Roster {
                 address.host
             ))),
             Some(former) => Ok(former.clone()),
+            None if !address.is_loopback() && self.controllers().all(|own| own.address.is_loopback()) => {
+                let host = &address.host;
+                Err(Failure::new(format!(
+                    "{host} cannot reach a controller on loopback: begin a cluster with --host NAME"
+                )))
+            }
             None => self.add(address),
         }
     }

@@ -46,9 +46,6 @@ super.users=User:admin;User:CN=node
 
 /// Returns the lines of a cluster that keeps serving while one node is missing, as far as it has the machines for that.
 fn replication(roster: &Roster, machine: &Machine) -> String {
-    if machine.is_in_root {
-        return String::new();
-    }
     let (replicas, in_sync) = (roster.replicas, roster.replicas.saturating_sub(1).max(1));
     let mut text = "\n".to_owned();
     for topics in ["default", "offsets.topic", "transaction.state.log", "share.coordinator.state.topic"] {
@@ -57,7 +54,7 @@ fn replication(roster: &Roster, machine: &Machine) -> String {
     for name in ["min.insync.replicas", "transaction.state.log.min.isr", "share.coordinator.state.topic.min.isr"] {
         let _ = writeln!(text, "{name}={in_sync}");
     }
-    if machine.is_controller {
+    if machine.is_controller && !machine.is_in_root {
         text +=
             "# The replacement of a lost controller takes over its vote.\ncontroller.quorum.auto.join.enable=true\n";
     }

@@ -77,6 +77,22 @@ fn single_machine_is_joined_and_renewed_with_all_its_names() {
     assert_eq!(certified_hosts(&renewed).unwrap(), ["127.0.0.1", "127.0.0.7", "alias", "kafka1", "localhost"]);
     assert_eq!(value(&dir, "kafka2/server.properties", "controller.quorum.bootstrap.servers"), "kafka1:9093");
     assert!(secure(&dir, "--join kafka1").unwrap_err().contains("only controller"));
+    for file in ["server.properties", "kafka2/server.properties"] {
+        assert_eq!(
+            value(&dir, file, "offsets.topic.replication.factor"),
+            "1",
+            "two brokers cannot hold the default of 3"
+        );
+    }
+}
+
+#[test]
+fn cluster_on_loopback_is_joined_only_from_this_machine() {
+    let outer = tempfile::tempdir().unwrap();
+    let dir = outer.path().join("new");
+    secure(&dir, "--host localhost").unwrap();
+    assert!(secure(&dir, "--join kafka2").unwrap_err().contains("cannot reach a controller on loopback"));
+    secure(&dir, "--join localhost:19092").unwrap();
 }
 
 #[test]
