@@ -11,6 +11,8 @@ const VOLUME: &str = "/var/lib/kafka/data";
 const BITNAMI_VOLUME: &str = "/bitnami/kafka/data";
 /// Where Apache's image keeps data: without any settings, and with settings that name no directory.
 const APACHE_DIRS: [&str; 2] = ["/tmp/kraft-combined-logs", "/tmp/kafka-logs"];
+/// Where the data is if the volume cannot be written. It is none of Apache's directories, so it is never taken for a mount.
+const FALLBACK_DIR: &str = "/tmp/ottla-logs";
 
 /// The settings of a node, and what its operator should know about them.
 #[derive(Debug)]
@@ -47,13 +49,12 @@ fn data_dir(files: &dyn Files, image: Image, warnings: &mut Vec<String>) -> &'st
         return dir;
     }
     // Apache's image never writes to its volume by default, so it starts whoever owns the volume.
-    if image == Image::Apache && !files.is_writable(own.as_ref()) {
-        let [_, dir] = APACHE_DIRS;
+    if image == Image::Apache && (has_data(&FALLBACK_DIR) || !files.is_writable(own.as_ref())) {
         warnings.push(format!(
-            "{own} is not writable, so the data is in {dir} and ends with the container. To keep it, give the volume \
-             to the container's user"
+            "{own} was not writable at the first start, so the data is in {FALLBACK_DIR} and ends with the container. To keep \
+             data, give the volume to the container's user and make a new container"
         ));
-        return dir;
+        return FALLBACK_DIR;
     }
     own
 }

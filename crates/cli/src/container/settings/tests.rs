@@ -150,8 +150,11 @@ fn data_is_where_the_volume_is() {
 #[test]
 fn only_apaches_start_goes_on_without_its_empty_volume() {
     let locked = [("/var/lib/kafka/data", "read-only"), ("/var/lib/kafka/data/meta.properties", "")];
-    let apache = tried(NODE, &locked[..1]).unwrap();
-    assert_eq!((apache.settings["log.dirs"].as_str(), apache.warnings.len()), ("/tmp/kafka-logs", 1));
+    // The warning stays after a restart, also if the volume has become writable.
+    for files in [locked[0], ("/tmp/ottla-logs/meta.properties", "")] {
+        let apache = tried(NODE, &[files]).unwrap();
+        assert_eq!((apache.settings["log.dirs"].as_str(), apache.warnings.len()), ("/tmp/ottla-logs", 1));
+    }
     assert_eq!(settings(NODE, &locked)["log.dirs"], "/var/lib/kafka/data");
     let confluent = with(NODE, &locked[..1], |sources| plan(sources, Image::Confluent)).unwrap();
     assert_eq!(confluent.settings["log.dirs"], "/var/lib/kafka/data");
