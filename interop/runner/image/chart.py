@@ -82,6 +82,19 @@ def _manifests_are_valid(_image: Image, folder: pathlib.Path) -> None:
         assert words in _helm(folder, values, "template", "shop").stderr, values
 
 
+def _values_keep_the_cluster_whole(_image: Image, folder: pathlib.Path) -> None:
+    def cluster_id(count: int) -> str:
+        [container] = _render(folder, {"replicaCount": count})["StatefulSet", NAME]["spec"]["template"]["spec"]["containers"]
+        return str(next(variable["value"] for variable in container["env"] if variable["name"] == "CLUSTER_ID"))
+
+    assert cluster_id(1) != cluster_id(3) == cluster_id(5), "the id must follow the number of controllers"
+    manifests = _render(folder, {"config": {"super.users": "User:admin"}, "tls": {"days": 30}})
+    settings = manifests["ConfigMap", NAME]["data"]["server.properties"]
+    assert re.findall("super.users=(.*)", settings)[-1] == f"User:CN={NAME};User:admin", settings
+    authority = base64.b64decode(manifests["Secret", f"{NAME}-tls"]["data"]["ca.crt"]).decode()
+    cache.output(["openssl", "x509", "-noout", "-checkend", str(3000 * 86400)], authority)
+
+
 def _selectors_find_the_pods(manifests: dict[tuple[str, str], Manifest]) -> None:
     nodes = manifests["StatefulSet", NAME]["spec"]
     labels, test_labels = nodes["template"]["metadata"]["labels"], manifests["Pod", f"{NAME}-test"]["metadata"]["labels"]
@@ -236,6 +249,7 @@ def _replace_pods(kubelet: Kubelet, pods: list[Container], ports: list[int], cli
 
 SHORT_CHECKS = [
     ("chart: helm, kubectl and the schemas of Kubernetes accept it with popular values, and wrong values are named", _manifests_are_valid),
+    ("chart: no value loses the nodes' rights, their authority, or the volumes of another quorum", _values_keep_the_cluster_whole),
     ("chart: one node passes `helm test`, without TLS and with it", _one_node),
 ]
 CHECKS = [*SHORT_CHECKS, ("chart: four nodes with TLS and logins; a pod that is asked to stop waits for a missing one", _cluster)]

@@ -12,9 +12,11 @@ clusterDomain: cluster.local
 # The number of nodes. Run `ottla balance` after raising it, and `ottla drain` before lowering it.
 replicaCount: 3
 # The first so many nodes are controllers too. The default is 3, or 1 with fewer than three nodes.
-# It cannot change after the installation: Kubernetes refuses such an upgrade.
+# It cannot change after the installation: Kubernetes refuses such an upgrade. To grow a cluster that began with fewer than
+# three nodes, set it to 1.
 controllerCount: null
-# The default is made from the namespace and the name. It cannot change while the volumes exist.
+# The default is made from the namespace, the name and the number of controllers, so that a node refuses the volume of
+# another quorum. It cannot change while the volumes exist.
 clusterId: ""
 
 # Settings of server.properties, such as `log.retention.hours: 24`.

@@ -27,12 +27,15 @@ data:
     ssl.truststore.location=/etc/kafka/secrets/ca.crt
     listener.name.internal.ssl.client.auth=required
     listener.name.controller.ssl.client.auth=required
-    super.users=User:CN={{ include "ottla.name" . }}
     {{- end }}
     {{- if include "ottla.usersSecret" . }}
     sasl.enabled.mechanisms=PLAIN
     {{- end }}
     {{- include "ottla.properties" (dict "prefix" "" "settings" .Values.config) | nindent 4 }}
+    {{- if .Values.tls.enabled }}
+    {{- $given := get .Values.config "super.users" | default (dig "super" "users" "" .Values.config) }}
+    super.users={{ list (printf "User:CN=%s" (include "ottla.name" .)) $given | compact | join ";" }}
+    {{- end }}
   # For tools inside of a pod, on port 9094.
   admin.properties: |
     security.protocol={{ $between }}

@@ -15,7 +15,7 @@
 {{- if $before }}
 {{- $ca = buildCustomCert (index $before "ca.crt") (index $before "ca.key") }}
 {{- else }}
-{{- $ca = genCAWithKey (printf "%s-ca" $name) (int .Values.tls.days) (genPrivateKey "ecdsa") }}
+{{- $ca = genCAWithKey (printf "%s-ca" $name) (int (max 3650 .Values.tls.days)) (genPrivateKey "ecdsa") }}
 {{- end }}
 {{- $own := genSignedCertWithKey $name (uniq $ips) (uniq $hosts) (int .Values.tls.days) $ca (genPrivateKey "ecdsa") }}
 apiVersion: v1

@@ -88,7 +88,7 @@ spec:
             - name: POD_IP
               valueFrom: {fieldRef: {fieldPath: status.podIP}}
             - name: CLUSTER_ID
-              value: {{ .Values.clusterId | default (printf "%sA" (printf "%s/%s" .Release.Namespace $name | sha256sum | trunc 21)) | quote }}
+              value: {{ .Values.clusterId | default (printf "%sA" (printf "%s/%s/%d" .Release.Namespace $name $controllers | sha256sum | trunc 21)) | quote }}
             - name: KAFKA_CONTROLLER_QUORUM_VOTERS
               value: {{ join "," $voters | quote }}
             - name: KAFKA_LISTENERS
