@@ -142,7 +142,9 @@ def ottla_binary():
 def xtask() -> list[str]:
     """Command line of `cargo xtask`. The gate has built it beside `OTTLA_BIN`."""
     built = pathlib.Path(os.environ.get("OTTLA_BIN", "/")).absolute().parent / "xtask"
-    return [str(built)] if built.is_file() else ["cargo", "run", "--quiet", "--manifest-path", str(REPOSITORY / "xtask/Cargo.toml"), "--"]
+    if built.is_file():
+        return ["env", f"CARGO_MANIFEST_DIR={REPOSITORY / 'xtask'}", str(built)]
+    return ["cargo", "run", "--quiet", "--manifest-path", str(REPOSITORY / "xtask/Cargo.toml"), "--"]
 
 
 def cargo_profile(binary):

@@ -32,7 +32,9 @@ fn docs(root: &Path) -> Result<String, String> {
 fn main() -> ExitCode {
     let words: Vec<String> = env::args().skip(1).collect();
     let words: Vec<&str> = words.iter().map(String::as_str).collect();
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap_or(Path::new("."));
+    // Clones may share a target folder, so another one may have compiled this program.
+    let own = env::var_os("CARGO_MANIFEST_DIR").unwrap_or_else(|| env!("CARGO_MANIFEST_DIR").into());
+    let root = Path::new(&own).parent().unwrap_or(Path::new("."));
     let done = match words.as_slice() {
         ["convert", "--check", path] => {
             convert::check(Path::new(path), root).map(|count| format!("{count} messages are equal"))

@@ -24,8 +24,8 @@ KEPT = cache.INTEROP / "console" / "pictures"
 VERSION = KEPT / "chromium-version.txt"
 SIZES = {"wide": {"width": 1280, "height": 800}, "narrow": {"width": 390, "height": 800}}
 CHANGED_MAX = 0.002
-# Another Chromium may draw its own controls differently or break a line elsewhere.
-CHANGED_MAX_WITH_OTHER_VERSION = 0.03
+# Another Chromium may draw its own controls differently or break a line elsewhere, which moves all below it.
+CHANGED_MAX_WITH_OTHER_VERSION = 0.15
 COLOUR_TOLERANCE = 40
 KEPT_BYTES_MAX = 3_000_000
 

@@ -23,7 +23,7 @@ def debian(suite: str, *packages: str) -> pathlib.Path:
     def make(partial: pathlib.Path) -> None:
         cache.debian_program("debootstrap", "debootstrap")
         included = [f"--include={','.join(packages)}"] if packages else []
-        cache.output(["debootstrap", "--variant=minbase", *included, suite, str(partial)], within_s=1800)
+        cache.output(["unshare", "--mount", "--pid", "--kill-child", "debootstrap", "--variant=minbase", *included, suite, str(partial)], within_s=1800)
         shutil.rmtree(partial / "var/cache/apt/archives")
         (partial / "var/cache/apt/archives/partial").mkdir(parents=True)
 

@@ -32,7 +32,7 @@ def _(stage: Stage) -> None:
     me = stage.visit(site.url)
     me.follow("Topics")
     me.fill("Part of a name", "ord")
-    with me.page.expect_navigation():
+    with me.page.expect_event("load"):
         me.page.keyboard.press("Enter")
     me.sees("shop.orders")
     me.lacks("shop.returns")
