@@ -210,13 +210,18 @@ impl Broker {
         let (host, cx) = (&self.server.host, &self.server.cx);
         let config = cx.config();
         self.until_led().await?;
-        // A sole controller has no other controller to register with.
-        let has_others = cx.control().quorum().is_some_and(|quorum| quorum.status().voters.len() > 1);
-        if config.roles.controller && has_others {
+        if let Some(quorum) = cx.control().quorum().filter(|_| config.roles.controller) {
             let endpoints = told(config, &self.addresses, ListenerKind::Controller);
             let introduced =
                 cluster::introduce(host.clone(), config.node_id, cx.controller().another("controller"), endpoints);
-            host.tasks.spawn("controller registration", Box::pin(introduced));
+            // A sole controller has no other controller to register with, until one joins.
+            let has_others = quorum.until_others(config.node_id);
+            let registration = async move {
+                if has_others.await {
+                    introduced.await;
+                }
+            };
+            host.tasks.spawn("controller registration", Box::pin(registration));
         }
         if config.quorum.joins_by_itself {
             self.join_quorum(&home);

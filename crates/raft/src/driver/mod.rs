@@ -184,6 +184,12 @@ impl Quorum {
         self.status.borrow().clone()
     }
 
+    /// Returns true as soon as the voters are not just this node, and false if the quorum stops before.
+    pub fn until_others(&self, own: BrokerId) -> impl Future<Output = bool> + use<> {
+        let mut status = self.status.clone();
+        async move { status.wait_for(|status| status.voters.ids().ne([own])).await.is_ok() }
+    }
+
     /// Describes the quorum with all of its replicas.
     ///
     /// # Errors

@@ -1,6 +1,8 @@
 //! Controllers join the voter set automatically, even after returning with an empty disk.
 
-use super::{DIR, NAMES, SECOND, ask, format_for, start_with};
+use super::{DIR, LOGIN, NAMES, SASL, SECOND, ask, format_for, start_with};
+use ottla_client::{Connection, Identity, Security};
+use ottla_messages::describe_cluster::DescribeClusterRequest;
 use ottla_messages::describe_quorum::{DescribeQuorumRequest, RequestPartitionData, RequestTopicData};
 use ottla_raft::format::Quorum;
 use ottla_raft::state::ids::Endpoint;
@@ -31,6 +33,18 @@ pub(super) async fn voters(sim: &Sim, client: &Node, broker: &str) -> BTreeMap<i
     voters.map(|voter| (voter.replica_id, voter.replica_directory_id)).collect()
 }
 
+/// Returns how many controllers have registered, according to the metadata log of the founder.
+async fn registered(sim: &Sim, client: &Node) -> usize {
+    let settings =
+        BTreeMap::from([("security.protocol", SASL), ("sasl.mechanism", "PLAIN"), ("sasl.jaas.config", LOGIN)]);
+    let security = Security::read(&|name| settings.get(name).map(|value| (*value).to_owned()));
+    let identity = Identity::new("admin").secured(security.expect("the settings are right"));
+    let connection = Connection::open(&client.host(), ("a", 9093), &identity, sim.now() + SECOND).await;
+    let request = DescribeClusterRequest { endpoint_type: 2, ..DescribeClusterRequest::default() };
+    let reply = connection.expect("it takes the login").call(&request, None, sim.now() + SECOND).await;
+    reply.expect("it responds").body().expect("a whole response").brokers.len()
+}
+
 #[test]
 fn controllers_join_the_quorum_by_themselves_and_again_with_an_empty_disk() {
     Sim::run(1, async |sim: Sim| {
@@ -50,6 +64,8 @@ fn controllers_join_the_quorum_by_themselves_and_again_with_an_empty_disk() {
             sim.sleep(SECOND).await;
             joined = voters(&sim, &client, "a").await;
         }
+        sim.sleep(10 * SECOND).await;
+        assert_eq!(registered(&sim, &client).await, NAMES.len(), "the founder and those that have joined");
         nodes[2].crash(Crash::Process);
         nodes[2].restart();
         nodes[2].host().disk.remove_dir_all(Path::new(DIR)).expect("a disk that works");
