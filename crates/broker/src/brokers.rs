@@ -64,6 +64,11 @@ impl Brokers {
         self.connections.lock().insert(broker, connection.clone());
         Ok(connection)
     }
+
+    /// Like [`Brokers::connection`], but None also if that takes until `deadline`.
+    pub(crate) async fn connection_until(&self, broker: BrokerId, deadline: Monotonic) -> Option<Arc<Connection>> {
+        self.host.within(deadline - self.host.clock.monotonic(), self.connection(broker)).await?.ok()
+    }
 }
 
 /// Returns the host and port of a broker on one of its listeners.

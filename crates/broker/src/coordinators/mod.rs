@@ -38,6 +38,8 @@ pub(crate) struct Coordinators {
     markers: Arc<MarkerWriter>,
     /// Connections for requests that must not wait behind markers.
     brokers: Brokers,
+    /// Connections for the fetches of metrics. A quota may mute them, which must not hold up transactions.
+    lookups: Brokers,
 }
 
 impl Coordinators {
@@ -62,12 +64,18 @@ impl Coordinators {
             host: host.clone(),
             markers: Arc::new(markers),
             brokers: Brokers::new(host, config, outgoing, "transactions"),
+            lookups: Brokers::new(host, config, outgoing, "metrics"),
         }
     }
 
     /// Returns the connections to coordinators on other brokers.
     pub(crate) fn brokers(&self) -> &Brokers {
         &self.brokers
+    }
+
+    /// Returns the connections on which metrics fetch records.
+    pub(crate) fn lookups(&self) -> &Brokers {
+        &self.lookups
     }
 
     /// Returns the client of the share coordinators, on this broker and on others.
@@ -80,6 +88,7 @@ impl Coordinators {
     pub(crate) fn apply(&self, image: &Arc<Image>) {
         self.markers.brokers.follow(image);
         self.brokers.follow(image);
+        self.lookups.follow(image);
         self.groups.apply(image);
         for (_, shard) in self.transactions.apply(image) {
             self.host.tasks.spawn("marker driver", Box::pin(markers::drive(self.markers.clone(), shard)));

@@ -2,16 +2,14 @@
 
 use super::Cx;
 use futures_util::future::join_all;
+use ottla_host::Monotonic;
 use ottla_messages::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
 use ottla_metadata::Image;
 use ottla_metadata::image::NO_LEADER;
 use ottla_wire::ids::{BrokerId, PartitionIndex};
 use ottla_wire::{ErrorCode, Uuid};
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
-/// The time that a leader may take.
-const ANSWER_MAX: Duration = Duration::from_secs(10);
 /// The replica id of a client.
 const CLIENT: i32 = -1;
 
@@ -26,25 +24,35 @@ pub(crate) enum End {
 }
 
 impl Cx {
-    /// Returns this end of each partition, or the error of ListOffsets.
-    pub(crate) async fn end_offsets(&self, partitions: &BTreeSet<Partition>, end: End) -> Ends {
+    /// Returns this end of each partition, or the error of ListOffsets. Leaders have until `deadline`.
+    pub(crate) async fn end_offsets(&self, partitions: &BTreeSet<Partition>, end: End, deadline: Monotonic) -> Ends {
         let image = self.image().clone();
         let mut by_leader = BTreeMap::<BrokerId, Vec<Partition>>::new();
         for (topic, index) in partitions {
             let fact = image.topic_by_id(topic).and_then(|topic| topic.partitions.get(&PartitionIndex(*index)));
             by_leader.entry(fact.map_or(NO_LEADER, |fact| fact.leader)).or_default().push((*topic, *index));
         }
-        let ends = join_all(by_leader.iter().map(|(leader, led)| self.ends_at(&image, *leader, led, end))).await;
+        let ends =
+            join_all(by_leader.iter().map(|(leader, led)| self.ends_at(&image, *leader, led, (end, deadline)))).await;
         ends.into_iter().flatten().collect()
     }
 
-    async fn ends_at(&self, image: &Image, leader: BrokerId, partitions: &[Partition], end: End) -> Ends {
+    async fn ends_at(
+        &self,
+        image: &Image,
+        leader: BrokerId,
+        partitions: &[Partition],
+        (end, deadline): (End, Monotonic),
+    ) -> Ends {
         if leader == self.config.node_id {
             return partitions.iter().map(|partition| (*partition, self.end_here(*partition, end))).collect();
         }
         let (known, otherwise) = match leader {
             NO_LEADER => (None, ErrorCode::LEADER_NOT_AVAILABLE),
-            _ => (self.ask_leader(image, leader, partitions, end).await, ErrorCode::NETWORK_EXCEPTION),
+            _ => (
+                self.ask_leader(image, leader, &request(image, partitions, end), deadline).await,
+                ErrorCode::NETWORK_EXCEPTION,
+            ),
         };
         let found =
             |partition| known.as_ref().and_then(|known| known.get(partition)).copied().unwrap_or(Err(otherwise));
@@ -63,10 +71,15 @@ impl Cx {
     }
 
     /// Returns None if the leader does not respond.
-    async fn ask_leader(&self, image: &Image, leader: BrokerId, partitions: &[Partition], end: End) -> Option<Ends> {
-        let request = request(image, partitions, end);
-        let connection = self.coordinators.brokers().connection(leader).await.ok()?;
-        let reply = connection.call(&request, None, self.monotonic() + ANSWER_MAX).await.ok()?;
+    async fn ask_leader(
+        &self,
+        image: &Image,
+        leader: BrokerId,
+        request: &ListOffsetsRequest<'_>,
+        deadline: Monotonic,
+    ) -> Option<Ends> {
+        let connection = self.coordinators.brokers().connection_until(leader, deadline).await?;
+        let reply = connection.call(request, None, deadline).await.ok()?;
         let mut ends = Ends::new();
         for topic in reply.body().ok()?.topics {
             let id = image.topic(&topic.name)?.id;

@@ -21,8 +21,10 @@ const OFFSETS_MAX: usize = 100_000;
 const LOOKS_MAX: usize = 2000;
 /// Time that one scrape takes for look-ups.
 const LOOKS_TIME_MAX: Duration = Duration::from_secs(1);
+/// Time that a leader has for a response. One that is silent must not cost the lag in the partitions of the others.
+const LEADER_TIME_MAX: Duration = Duration::from_secs(1);
 /// Time limit of a refresh, so that a coordinator with a stalled disk cannot block the scrape.
-const REFRESH_TIME_MAX: Duration = Duration::from_secs(3);
+const REFRESH_TIME_MAX: Duration = Duration::from_secs(5);
 
 const fn of_partition(name: &'static str, unit: Unit, doc: &'static str) -> Metric {
     Metric::gauge(name, unit, doc).with_labels(&["consumergroup", "topic", "partition"])
@@ -109,8 +111,13 @@ impl Lags {
             let time = match known {
                 None if looks > 0 && cx.monotonic() < deadline => {
                     looks -= 1;
-                    time_in_cluster(cx, (&behind.place.0, behind.place.1), Offset(unread), deadline + LOOKS_TIME_MAX)
-                        .await
+                    time_in_cluster(
+                        cx,
+                        (&behind.place.0, behind.place.1),
+                        Offset(unread),
+                        cx.monotonic() + LEADER_TIME_MAX,
+                    )
+                    .await
                 }
                 known => known,
             };
@@ -161,13 +168,14 @@ async fn measure(cx: &Cx, groups: &mut [Group]) {
         .filter_map(|behind| Some(((image.topic(&behind.place.0)?.id, behind.place.1), behind)))
         .collect();
     let all: BTreeSet<_> = offsets.iter().map(|(partition, _)| *partition).collect();
-    let (ends, mut lagging) = (cx.end_offsets(&all, End::HighWatermark).await, BTreeSet::new());
+    let (ends, mut lagging) =
+        (cx.end_offsets(&all, End::HighWatermark, cx.monotonic() + LEADER_TIME_MAX).await, BTreeSet::new());
     for (partition, behind) in &mut offsets {
         behind.lag = ends.get(partition).and_then(|end| end.ok()).map(|end| (end - behind.offset).max(0));
         behind.lag_ms = behind.lag.filter(|lag| *lag == 0);
         lagging.extend((behind.lag > Some(0)).then_some(*partition));
     }
-    let starts = cx.end_offsets(&lagging, End::Start).await;
+    let starts = cx.end_offsets(&lagging, End::Start, cx.monotonic() + LEADER_TIME_MAX).await;
     for (partition, behind) in offsets.into_iter().filter(|(_, behind)| behind.lag > Some(0)) {
         behind.unread = starts.get(&partition).and_then(|start| start.ok()).map(|start| start.max(behind.offset));
     }

@@ -43,7 +43,7 @@ pub(super) async fn time_in_cluster(
     };
     let topics = vec![FetchTopic { topic: topic.into(), partitions: vec![wanted], ..FetchTopic::default() }];
     let request = FetchRequest { max_bytes: bytes_max, topics, ..FetchRequest::default() };
-    let connection = cx.coordinators().brokers().connection(leader).await.ok()?;
+    let connection = cx.coordinators().lookups().connection_until(leader, deadline).await?;
     let reply = connection.call(&request, Some(FETCH_BY_NAME), deadline).await.ok()?;
     let response = reply.body().ok()?;
     let Records::Bytes(bytes) = response.responses.first()?.partitions.first()?.records? else { return None };

@@ -15,6 +15,10 @@ use ottla_messages::describe_share_group_offsets::{
 use ottla_wire::{ErrorCode, Uuid};
 use std::borrow::Cow;
 use std::sync::Arc;
+use std::time::Duration;
+
+/// The time that the leader of a partition has for its end offset.
+const LEADER_TIME_MAX: Duration = Duration::from_secs(10);
 
 type Describing<'a> = Call<'a, DescribeShareGroupOffsetsRequest<'a>>;
 
@@ -90,7 +94,7 @@ async fn look_up<'a>(cx: &Cx, group: &Arc<str>, topics: Vec<Known<'a>>) -> Vec<T
     let has_lag = |summary: &Summary| summary.start >= 0 && summary.complete_count >= 0;
     let lagging = partitions.iter().zip(&summaries).filter(|(_, summary)| summary.as_ref().is_ok_and(has_lag));
     let lagging = lagging.map(|(partition, _)| *partition).collect();
-    let ends = cx.end_offsets(&lagging, End::HighWatermark).await;
+    let ends = cx.end_offsets(&lagging, End::HighWatermark, cx.monotonic() + LEADER_TIME_MAX).await;
     let mut shown =
         partitions.iter().zip(summaries).map(|(one, summary)| shown(one.1, summary, ends.get(one).copied()));
     let topic = |(topic_name, topic_id, list): Known<'a>| Topic {

@@ -93,6 +93,18 @@ fn partitions_without_a_leader_are_left_out() {
 }
 
 #[test]
+fn silent_leader_costs_only_the_lag_in_its_own_partitions() {
+    Sim::run(1, async |sim: Sim| {
+        let cluster = lagging(sim).await;
+        cluster.sim.network().block(cluster.broker(3), cluster.broker(1));
+        assert_eq!(
+            (shown(&cluster, "a", "consumergroup_lag").await, minutes(&cluster).await),
+            (vec![2; 3], vec![20; 3])
+        );
+    });
+}
+
+#[test]
 fn only_the_leader_shows_the_end_of_a_partition() {
     Sim::run(1, async |sim: Sim| {
         let (cluster, mut ends) = (lagging(sim).await, Vec::new());
