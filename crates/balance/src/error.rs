@@ -37,7 +37,9 @@ pub enum Error {
     )]
     Hidden(BrokerId, TopicPartition),
     /// Partitions are still on a broker that is to be drained.
-    #[error("the drain is not complete: {left} of the partitions could not move. `ottla explain {first}` shows why")]
+    #[error(
+        "the drain is not complete: {left} of the partitions could not move. The lines above or `ottla explain {first}` show why"
+    )]
     Incomplete {
         /// Number of partitions.
         left: usize,

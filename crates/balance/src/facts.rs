@@ -46,6 +46,9 @@ pub(crate) struct Partition {
     pub(crate) bytes: u64,
     /// Bytes a second by which the log grows.
     pub(crate) traffic: u64,
+    /// Whether a move would stop its producers. Brokers cap `min.insync.replicas` at the number of replicas, so a new replica
+    /// that is not in sync yet can raise it above the ISR.
+    pub(crate) is_pinned: bool,
 }
 
 impl State {
@@ -113,7 +116,7 @@ impl Facts {
             let [bytes, traffic] =
                 [1_000_000_000, 1_000_000].map(|unit| words.next().map_or(0, |it| it.parse::<u64>().unwrap() * unit));
             let (place, isr, leader) = (TopicPartition::new("t", index), replicas.clone(), Some(replicas[0]));
-            Partition { place, replicas, isr, leader, moving: None, bytes, traffic }
+            Partition { place, replicas, isr, leader, moving: None, bytes, traffic, is_pinned: false }
         };
         Facts {
             brokers: (1..).zip(racks.chars()).map(broker).collect(),

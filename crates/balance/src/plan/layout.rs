@@ -53,7 +53,8 @@ impl<'a> Layout<'a> {
                     nodes[*node].held.push(parts.len());
                     nodes[*node].bytes += partition.bytes;
                 }
-                let is_free = partition.is_whole() && replicas.iter().all(|node| nodes[*node].is_open);
+                let is_free =
+                    partition.is_whole() && !partition.is_pinned && replicas.iter().all(|node| nodes[*node].is_open);
                 parts.push(Part { replicas, is_free, topic: topic.clone(), reasons: [None, None] });
             }
         }

@@ -59,6 +59,10 @@ impl Balancer {
         // A command that runs changes its throttles with each group. Those that stay the same belong to one that was killed.
         if !marks.is_empty() {
             if marks == before {
+                let mover = job.mover();
+                let mut stuck = mover.begun(&facts)?;
+                stuck.retain(|one| one.added().any(|id| !facts.state(id).serves()));
+                mover.cancel(&stuck)?;
                 marks.lift(cluster, &facts)?;
             }
             return Err(Error::Halted("a balance or a drain has set throttles".to_owned()));

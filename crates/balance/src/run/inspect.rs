@@ -1,6 +1,6 @@
 //! Gathers what the explanation of a partition needs.
 
-use super::observe::{growth, items, placement, settings, size, value};
+use super::observe::{growth, items, min_isr, placement, settings, size, value};
 use super::ways::{FOLLOWER_RATE, FOLLOWER_REPLICAS, LEADER_RATE, LEADER_REPLICAS};
 use crate::cluster::{Cluster, Owner};
 use crate::error::Error;
@@ -8,6 +8,7 @@ use crate::explain::{Explanation, Replica, Sight};
 use ottla_client::admin::Setting;
 use ottla_client::{RequestError, TopicPartition};
 use ottla_wire::ids::BrokerId;
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// Time between the two looks at the sizes of replicas.
@@ -15,10 +16,19 @@ const SAMPLE: Duration = Duration::from_secs(1);
 
 /// Explains the state of a partition. Fails if it does not exist.
 pub fn explain(cluster: &dyn Cluster, place: &TopicPartition) -> Result<Explanation, Error> {
+    let fenced =
+        || cluster.brokers().map(|all| all.iter().filter(|it| it.is_fenced).map(|it| it.id).collect::<BTreeSet<_>>());
+    let before = fenced()?;
+    let explanation = explain_once(cluster, place)?;
+    // A request to a silent broker waits until it is fenced. What was read before that is out of date.
+    if fenced()? == before { Ok(explanation) } else { explain_once(cluster, place) }
+}
+
+fn explain_once(cluster: &dyn Cluster, place: &TopicPartition) -> Result<Explanation, Error> {
     let facts = placement(cluster)?;
     let partition = facts.partition(place).ok_or_else(|| Error::UnknownPartition(place.clone()))?;
     let topic = settings(cluster, Owner::Topic(place.topic.clone()))?;
-    let min_isr = value(&topic, "min.insync.replicas").and_then(|text| text.parse().ok()).unwrap_or(1);
+    let min_isr = min_isr(&topic);
     let mut replicas = Vec::new();
     if !partition.is_whole() {
         let sent = partition.leader.map(|id| throttle(cluster, &topic, [LEADER_REPLICAS, LEADER_RATE], place, id));

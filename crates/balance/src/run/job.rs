@@ -5,7 +5,7 @@ use super::observe::{CORDON, balancing_broker, items, measured, placement, setti
 use super::throttles::Marks;
 use crate::cluster::{Cluster, Edit, Owner};
 use crate::error::Error;
-use crate::facts::{Facts, State};
+use crate::facts::{Facts, Partition, State};
 use crate::plan::{self, Move, Racks, summary};
 use crate::words::{bytes, counted};
 use ottla_wire::ErrorCode;
@@ -93,7 +93,7 @@ impl Job<'_> {
                 mover.resume(&facts)?;
                 mover.carry_out(moves, &|_| Ok(()))?;
                 facts = measured(self.cluster, Duration::ZERO)?;
-                if !facts.partitions.iter().any(|partition| partition.leader.is_some() && partition.is_on(brokers)) {
+                if !facts.partitions.iter().any(|it| it.leader.is_some() && !it.is_pinned && it.is_on(brokers)) {
                     break;
                 }
                 facts = measured(self.cluster, self.sample)?;
@@ -160,6 +160,7 @@ impl Job<'_> {
     fn show_balance(&self, facts: &Facts) -> Vec<Move> {
         let moves = plan::balance(facts);
         self.show(&moves);
+        self.show_pinned(&mut facts.partitions.iter());
         for id in facts.serving().into_iter().filter(|id| facts.state(*id) == State::Cordoned) {
             self.say(&format!(
                 "Broker {id} gets nothing, because it is cordoned. `ottla drain {id} --undo` lifts that."
@@ -178,12 +179,23 @@ impl Job<'_> {
 
     fn show_drain(&self, facts: &Facts, brokers: &[BrokerId], racks: Racks) -> Result<Vec<Move>, Error> {
         check_known(facts, brokers)?;
-        let moves = plan::drain(facts, brokers, racks)?;
+        let mut moves = plan::drain(facts, brokers, racks)?;
+        moves.retain(|one| facts.partition(&one.place).is_some_and(|partition| !partition.is_pinned));
         self.show(&moves);
+        self.show_pinned(&mut facts.partitions.iter().filter(|partition| partition.is_on(brokers)));
         for partition in facts.partitions.iter().filter(|it| it.leader.is_none() && it.is_on(brokers)) {
             self.say(&format!("{} cannot move, because it has no leader.", partition.place));
         }
         Ok(moves)
+    }
+
+    fn show_pinned(&self, partitions: &mut dyn Iterator<Item = &Partition>) {
+        let mut pinned = partitions.filter(|partition| partition.is_pinned);
+        let Some(Partition { place, replicas, .. }) = pinned.next() else { return };
+        let (count, least) = (counted(1 + pinned.count(), "partition"), replicas.len());
+        self.say(&format!(
+            "Left out: {count} that would refuse acks=all during a move, such as {place}. Give its topic min.insync.replicas={least}."
+        ));
     }
 
     fn show(&self, moves: &[Move]) {

@@ -1,8 +1,8 @@
 //! Carries moves out in groups, and leaves neither a move nor a throttle behind when it is stopped.
 
-use super::observe::{placement, size, value};
+use super::observe::{placement, size};
 use super::throttles::{self, Marks};
-use crate::cluster::{Cluster, Owner};
+use crate::cluster::Cluster;
 use crate::error::Error;
 use crate::facts::{Facts, Partition, State};
 use crate::plan::{Move, Reason, next_group, summary};
@@ -89,7 +89,6 @@ impl<'a> Mover<'a> {
             }
             let mut group = next_group(&mut left, self.rate);
             group.retain(|one| self.is_still_possible(&facts, one));
-            self.skip_blocking(&facts, &mut group)?;
             if !group.is_empty() {
                 (self.report)(&format!("Moving {}; {} of {total} partitions are done.", summary(&group), done.len()));
                 done.extend(self.see_through(&group, || self.begin(&group))?);
@@ -232,29 +231,6 @@ impl<'a> Mover<'a> {
         (self.report)(&format!("Waiting for {count} begun elsewhere, such as {first}; see `ottla explain {first}`."));
         while !self.cluster.moving()?.is_empty() {
             self.cluster.pause(POLL[1])?;
-        }
-        Ok(())
-    }
-
-    /// Leaves out the moves that would stop producers. Brokers cap `min.insync.replicas` at the number of replicas, so a new
-    /// replica that is not in sync yet can raise it above the ISR.
-    fn skip_blocking(&self, facts: &Facts, group: &mut Vec<Move>) -> Result<(), RequestError> {
-        let mut owners: Vec<Owner> = group.iter().map(|one| Owner::Topic(one.place.topic.clone())).collect();
-        owners.dedup();
-        for (owner, settings) in owners.iter().zip(self.cluster.settings(&owners)?) {
-            let least = value(&settings, "min.insync.replicas").and_then(|text| text.parse().ok()).unwrap_or(1);
-            group.retain(|one| {
-                let (place, count) = (&one.place, one.from.len());
-                let blocks = count < least
-                    && matches!(owner, Owner::Topic(topic) if *topic == place.topic)
-                    && one.added().next().is_some()
-                    && facts.partition(place).is_some_and(Partition::is_whole);
-                if blocks {
-                    let remedy = format!("Give its topic min.insync.replicas={count} first");
-                    (self.report)(&format!("Skipped {place}: it would refuse acks=all while it moves. {remedy}."));
-                }
-                !blocks
-            });
         }
         Ok(())
     }

@@ -11,6 +11,8 @@ use std::time::Duration;
 /// The broker's setting that turns the continuous balancer on.
 pub const BALANCER_ENABLE: &str = "ottla.balancer.enable";
 pub(super) const CORDON: &str = "cordoned.log.dirs";
+/// Topics whose settings one request asks for.
+pub(super) const TOPICS_AT_ONCE: usize = 200;
 /// A larger size is a broker's mistake. The bound keeps sums of sizes from overflowing.
 const BYTES_MAX: i64 = 1 << 44;
 
@@ -33,7 +35,16 @@ pub(super) fn placement(cluster: &dyn Cluster) -> Result<Facts, RequestError> {
                 insert(&mut facts, Broker { id: *id, rack: None, state: State::Unregistered, capacity: None });
             }
             let (isr, leader) = (partition.isr, partition.leader);
-            facts.partitions.push(Partition { place, replicas, isr, leader, moving, bytes: 0, traffic: 0 });
+            facts.partitions.push(Partition {
+                place,
+                replicas,
+                isr,
+                leader,
+                moving,
+                bytes: 0,
+                traffic: 0,
+                is_pinned: false,
+            });
         }
     }
     for broker in facts.brokers.iter_mut().filter(|broker| broker.state == State::Open) {
@@ -49,7 +60,7 @@ pub(crate) fn measured(cluster: &dyn Cluster, sample: Duration) -> Result<Facts,
     let mut facts = placement(cluster)?;
     weigh(cluster, &mut facts)?;
     if sample.is_zero() {
-        return Ok(facts);
+        return Ok(with_pins(cluster, facts)?);
     }
     cluster.pause(sample)?;
     let mut later = placement(cluster)?;
@@ -58,7 +69,26 @@ pub(crate) fn measured(cluster: &dyn Cluster, sample: Duration) -> Result<Facts,
         let before = facts.partition(&partition.place).map_or(partition.bytes, |before| before.bytes);
         partition.traffic = growth([before, partition.bytes], sample);
     }
-    Ok(later)
+    Ok(with_pins(cluster, later)?)
+}
+
+/// Marks the partitions that take records now, and have fewer replicas than `min.insync.replicas`.
+fn with_pins(cluster: &dyn Cluster, mut facts: Facts) -> Result<Facts, RequestError> {
+    let mut topics: Vec<_> =
+        facts.partitions.chunk_by_mut(|left, right| left.place.topic == right.place.topic).collect();
+    for topics in topics.chunks_mut(TOPICS_AT_ONCE) {
+        let owners: Vec<Owner> =
+            topics.iter().map(|partitions| Owner::Topic(partitions[0].place.topic.clone())).collect();
+        for (partitions, settings) in topics.iter_mut().zip(cluster.settings(&owners)?) {
+            let least = min_isr(&settings);
+            partitions.iter_mut().for_each(|it| it.is_pinned = it.is_whole() && it.replicas.len() < least);
+        }
+    }
+    Ok(facts)
+}
+
+pub(super) fn min_isr(topic: &[Setting]) -> usize {
+    value(topic, "min.insync.replicas").and_then(|text| text.parse().ok()).unwrap_or(1)
 }
 
 /// Returns bytes a second. A log that retention has shortened meanwhile counts as idle.

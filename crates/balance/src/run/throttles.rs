@@ -3,7 +3,7 @@
 //! Our numbers begin with two zeros: the rate `0052428800`, the replica `7:003`. Brokers read them as usual and show them as
 //! written. So each throttle carries its owner, and any later command finds ours after a kill -9.
 
-use super::observe::{items, settings};
+use super::observe::{TOPICS_AT_ONCE, items, settings};
 use super::ways::{Assignment, FOLLOWER_RATE, FOLLOWER_REPLICAS, LEADER_RATE, LEADER_REPLICAS, Moving, Ways};
 use crate::cluster::{Cluster, Edit, Owner};
 use crate::facts::{Facts, Partition};
@@ -15,8 +15,6 @@ use ottla_wire::ids::BrokerId;
 const MARK: &str = "00";
 const RATES: [&str; 2] = [LEADER_RATE, FOLLOWER_RATE];
 const LISTS: [&str; 2] = [LEADER_REPLICAS, FOLLOWER_REPLICAS];
-/// Topics whose settings one request asks for.
-const TOPICS_AT_ONCE: usize = 200;
 
 /// Our throttles in a cluster.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]

@@ -220,6 +220,38 @@ fn partition_stays_if_its_move_would_stop_producers() {
 }
 
 #[test]
+fn balance_plans_no_move_that_would_stop_producers() {
+    let world = grown();
+    world.0.borrow_mut().set(Owner::Topic("topic-000".to_owned()), "min.insync.replicas", "4");
+    job(&world).balance().unwrap();
+    assert_balanced(&world);
+    let state = world.0.borrow();
+    let mut moved = state.logs.iter().filter(|(_, log)| log.replicas.contains(&BrokerId(7))).peekable();
+    assert!(moved.peek().is_some() && moved.all(|(place, _)| place.topic == "topic-001"));
+}
+
+#[test]
+fn explanation_is_not_older_than_the_fencing_that_it_has_waited_for() {
+    let world = with_single();
+    world.0.borrow_mut().silent = Some(BrokerId(1));
+    let explanation = crate::explain(&world, &TopicPartition::new("single", 0)).unwrap();
+    assert!(explanation.sentence.contains("has no leader"), "{}", explanation.sentence);
+}
+
+#[test]
+fn balancer_cancels_the_move_of_a_killed_command_to_a_dead_broker() {
+    let world = grown();
+    world.0.borrow_mut().event = Some(|state| {
+        state.killed_at = Some(0);
+        state.fence(BrokerId(7));
+    });
+    job(&world).balance().unwrap_err();
+    world.0.borrow_mut().killed_at = None;
+    assert!(!world.0.borrow().moving.is_empty());
+    assert_eq!((run_balancer(&world, 2), world.0.borrow().moving.len()), (0, 0));
+}
+
+#[test]
 fn cordoned_disk_is_no_room_and_outlasts_an_undo() {
     let world = grown();
     world.0.borrow_mut().nodes.get_mut(&BrokerId(7)).unwrap().spare = Some(1000 * GB);

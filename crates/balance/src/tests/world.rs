@@ -54,6 +54,8 @@ pub(super) struct State {
     pub(super) ends: Option<Duration>,
     /// Happens at the first pause during a move.
     pub(super) event: Option<Event>,
+    /// Is fenced while it is first asked for its settings.
+    pub(super) silent: Option<BrokerId>,
     /// Replicas that were copied whole.
     pub(super) copies: usize,
     pub(super) random: u64,
@@ -234,7 +236,10 @@ impl Cluster for World {
     }
 
     fn settings(&self, owners: &[Owner]) -> Result<Vec<Vec<Setting>>, RequestError> {
-        let state = self.request()?;
+        let mut state = self.request()?;
+        if let Some(id) = state.silent.take_if(|id| owners.contains(&Owner::Broker(*id))) {
+            state.fence(id);
+        }
         let of = |owner: &Owner| {
             let source = if matches!(owner, Owner::Topic(_)) { SettingSource::Topic } else { SettingSource::Broker };
             let setting = |(name, value): (&&str, &String)| Setting {
