@@ -16,7 +16,7 @@ use std::time::{Duration, Instant};
 
 /// Begins the registry's settings in a broker's file.
 const PREFIX: &str = "schema.registry.";
-const LISTENERS: &str = "schema.registry.listeners";
+pub(super) const LISTENERS: &str = "schema.registry.listeners";
 /// This name has the prefix in the registry's own file too.
 const GROUP: &str = "schema.registry.group.id";
 const BOOTSTRAP: &str = "kafkastore.bootstrap.servers";

@@ -142,6 +142,15 @@ impl Drop for Node {
 }
 
 #[test]
+fn refused_setting_leaves_no_directory() {
+    let data = tempfile::tempdir().unwrap();
+    let mut command = ottla(&["--nodes", "3", "--listen", "127.0.0.9:19092", "--override", "node.id=7", "--data"]);
+    let done = command.arg(data.path().join("data")).output().unwrap();
+    assert!(printed(&done).contains("--override node.id: each node"), "{}", printed(&done));
+    assert_eq!(fs::read_dir(data.path()).unwrap().count(), 0);
+}
+
+#[test]
 fn a_cluster_goes_on_without_a_node_and_says_what_is_wrong_with_it() {
     let cluster = Cluster::start();
     assert!(cluster.tool("topics", &["--create", "--topic", "orders"]).output().unwrap().status.success());

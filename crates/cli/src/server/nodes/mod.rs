@@ -49,6 +49,10 @@ pub(super) fn run(arguments: &QuickStart, since: Instant) -> Result<(), Failure>
     }
     // A node without metrics serves all the same.
     nodes.iter_mut().filter(|node| check_free(&node.metrics).is_err()).for_each(|node| node.metrics.clear());
+    // A refused setting must leave no formatted directories, because they fix the ports of the controllers.
+    for node in &nodes {
+        node.settings(&nodes, arguments)?;
+    }
     let runtime = Runtime::start(1).during(|| "start a thread".to_owned())?;
     let directories = directories::prepare(&runtime.host(), &nodes)?;
     let console = console_listeners(arguments)?;

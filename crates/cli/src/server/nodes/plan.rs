@@ -2,7 +2,7 @@
 
 use crate::configuration;
 use crate::failure::Failure;
-use crate::server::QuickStart;
+use crate::server::{QuickStart, registry, rest};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
@@ -156,10 +156,15 @@ impl Node {
             OF_ONE_NODE.contains(&name.as_str()) && (name.as_str(), value.as_str()) != (METRICS, "")
         };
         if let Some((name, _)) = given.iter().find(differs) {
-            let text =
-                format!("--override {name}: each node of a cluster has a value of its own; change it in its file");
+            let text = format!(
+                "--override {name}: each node of a cluster has a value of its own; use --listen and --data, or `ottla server`"
+            );
             return Err(Failure::new(text));
         }
+        // Only one process can have a port.
+        given.retain(|name, _| {
+            self.id == 1 || ![rest::EMBEDDED_LISTENERS, registry::LISTENERS].contains(&name.as_str())
+        });
         settings.extend(given);
         Ok(settings)
     }
@@ -180,6 +185,16 @@ mod tests {
 
     fn planned(line: &str) -> Result<Vec<Node>, Failure> {
         nodes(&arguments(line), &[])
+    }
+
+    #[test]
+    fn only_the_first_node_has_the_proxy_and_the_registry() {
+        let line = "ottla --nodes 3 --override ottla.rest.listeners=http://a:1 --override schema.registry.listeners=http://a:2";
+        let nodes = planned(line).unwrap();
+        let ports = |node: &Node| {
+            node.settings(&nodes, &arguments(line)).unwrap().values().filter(|it| it.contains("//a:")).count()
+        };
+        assert_eq!(nodes.iter().map(ports).collect::<Vec<_>>(), [2, 0, 0]);
     }
 
     #[test]
