@@ -3,6 +3,7 @@
 use crate::display::Masks;
 use crate::login::{LoginOptions, StoredUsers, is_free_setting};
 use crate::services::Services;
+use ottla_client::config::Given;
 use ottla_host::http::Origin;
 use ottla_host::setting::{Kind, Setting, Settings, nearest};
 use std::collections::BTreeMap;
@@ -12,9 +13,9 @@ const LISTENERS: &str = "ottla.console.listeners";
 /// Begins the settings of a cluster with a name.
 const CLUSTER_PREFIX: &str = "ottla.console.cluster.";
 const BOOTSTRAP: &str = "bootstrap.servers";
-/// A page waits at most 15 s for a broker.
+/// A page waits at most 15 s for a broker. A request gets less, or the client would never give up a silent connection.
 const CLIENT_DEFAULTS: [(&str, &str); 3] =
-    [("client.id", "ottla-console"), ("default.api.timeout.ms", "15000"), ("request.timeout.ms", "15000")];
+    [("client.id", "ottla-console"), ("default.api.timeout.ms", "15000"), ("request.timeout.ms", "10000")];
 
 ottla_host::settings! { #[derive(Clone)] pub(crate) struct Options {
     listeners: Vec<String> = Setting::new(LISTENERS, Kind::List, "http://localhost:8080")
@@ -187,6 +188,13 @@ fn named(name: &str, given: &BTreeMap<String, String>) -> Result<ClusterConfig, 
         let row = format!("{}{setting}", ConsoleConfig::PREFIX);
         if has_row(&row) || Services::has_setting(&row) || is_free_setting(&row) {
             own.insert(row, value.clone())
+        } else if !Given::is_known(setting)
+            && let Some(similar) = nearest(&row, ConsoleConfig::rows().map(|row| row.name))
+        {
+            let similar = similar.trim_start_matches(ConsoleConfig::PREFIX);
+            return Err(ConsoleError(format!(
+                "the setting {prefix}{setting} is unknown; did you mean {prefix}{similar}?"
+            )));
         } else {
             client.insert(setting.to_owned(), value.clone())
         };
@@ -245,6 +253,8 @@ mod tests {
         for (text, remedy) in [
             ("", "give --bootstrap-server"),
             ("ottla.console.readonly=true", "did you mean ottla.console.read.only?"),
+            ("ottla.console.cluster.eu.readonly=true", "did you mean ottla.console.cluster.eu.read.only?"),
+            ("ottla.console.cluster.eu.masks=a:key", "did you mean ottla.console.cluster.eu.mask?"),
             ("ottla.console.listeners=8080", "such as http://localhost:8080"),
             ("ottla.console.cluster.eu.read.only=true", "set ottla.console.cluster.eu.bootstrap.servers"),
             ("ottla.console.cluster.e/u.bootstrap.servers=a:1", "letters, digits"),

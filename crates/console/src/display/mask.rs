@@ -38,6 +38,12 @@ impl Masks {
 fn rule_of(rule: &str) -> Result<(Regex, Hidden), String> {
     let (topics, field) = rule.split_once(':').ok_or("write TOPICS:FIELD, such as payments.*:value.card.number")?;
     let (topics, field) = (topics.trim(), field.trim());
+    // A properties file keeps quotes and comments in the value, and the rule would then match nothing.
+    if ["\"", "'", ";", " #", "\t#"].iter().any(|mark| rule.contains(mark))
+        || [":key", ":value", ":headers"].iter().any(|root| field.contains(root))
+    {
+        return Err("write rules without quotes or comments, and with commas between them".to_owned());
+    }
     // `payments*` is a valid regular expression, but it would leave `payments-eu` unmasked.
     if topics.is_empty() || topics.match_indices('*').any(|(at, _)| !topics[..at].ends_with(['.', ')', ']'])) {
         return Err("the topics are a regular expression, so write .* for any text".to_owned());

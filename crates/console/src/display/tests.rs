@@ -143,6 +143,9 @@ fn rule_that_would_hide_less_than_it_seems_is_refused() {
     {
         assert!(masks(rule).is_err(), "{rule}");
     }
+    for rule in [r#""a:value.b""#, "a:value.b # money", "a:value.b;c:key", "a:value.b c:key"] {
+        assert!(masks(rule).unwrap_err().contains("with commas between them"), "{rule}");
+    }
 }
 
 #[test]

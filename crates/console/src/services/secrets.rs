@@ -23,7 +23,18 @@ const IN_NAMES: [&str; 15] = [
     "connectionstring",
 ];
 /// What precedes a secret inside a value, such as a JDBC URL.
-const IN_VALUES: [&str; 7] = ["password=", "pwd=", "secret=", "token=", "key=", "bearer ", "authorization:"];
+const IN_VALUES: [&str; 10] = [
+    "password=",
+    "password =",
+    "password\":",
+    "pwd=",
+    "secret=",
+    "token=",
+    "key=",
+    "api-key:",
+    "bearer ",
+    "authorization:",
+];
 /// A shorter secret is not looked for in other texts, where the gaps would spell it.
 const SEARCHED_BYTES_MIN: usize = 4;
 /// Secrets of one kind that are looked for in one value, or in one word of a foreign text.
@@ -84,7 +95,8 @@ impl Secrets {
 
 pub(crate) fn is_secret_name(name: &str) -> bool {
     let letters = name.to_ascii_lowercase().replace(['.', '_', '-'], "");
-    IN_NAMES.iter().any(|part| letters.contains(part))
+    let last = name.rsplit(['.', '_', '-']).next().unwrap_or_default().to_ascii_lowercase();
+    IN_NAMES.iter().any(|part| letters.contains(part)) || matches!(last.as_str(), "pass" | "pwd")
 }
 
 /// Whether a value only names the place of a secret: `${env:PASSWORD}`.
@@ -103,6 +115,8 @@ fn inside(value: &str) -> Vec<&str> {
     }
     let login = value.split_once("://").and_then(|(_, rest)| rest.rsplit_once('@'));
     found.extend(login.and_then(|(login, _)| Some(login.split_once(':')?.1)));
+    let oracle = value.strip_prefix("jdbc:oracle:").and_then(|rest| rest.rsplit_once('@'));
+    found.extend(oracle.and_then(|(login, _)| Some(login.split_once('/')?.1)));
     found.retain(|secret| !is_reference(secret));
     found
 }
@@ -120,6 +134,12 @@ mod tests {
             ("connection.url", "jdbc:postgresql://db/shop?user=me&Password=hunter4&ssl=true"),
             ("connection.uri", "mongodb://me:hunter5@db"),
             ("producer.override.sasl.jaas.config", "Module required username=\"me\" password=\"hunter6\";"),
+            ("oracle", "jdbc:oracle:thin:me/hunter7@db:1521/shop"),
+            ("ado", "Server=db;Password = hunter8"),
+            ("body", r#"{"password":"hunter9"}"#),
+            ("headers", "X-Api-Key: hunter0"),
+            ("db.pwd", "hunterA"),
+            ("database.pass", "hunterB"),
         ];
         let open = [("key.converter", "Json"), ("ssl.key.password", "${env:PASSWORD}"), ("url", "http://db:80/a")];
         let config: Config =

@@ -38,7 +38,7 @@ pub(super) fn down(facts: &Facts, findings: &mut Vec<Finding>) {
             let evidence = format!("The cluster counts it as alive, but the console cannot reach {}.", broker.address);
             about(broker, Tone::Bad, format!("Broker {id} does not respond"), evidence, "See its partitions")
         } else if replicas == 0 {
-            let evidence = "It has no replicas. Start it again, or unregister it if it is gone for good.".to_owned();
+            let evidence = "It has no replicas that you can see. Start it again, or drain and unregister it if it is gone for good.".to_owned();
             about(broker, Tone::Warn, format!("Broker {id} is down"), evidence, "See the broker")
         } else {
             let evidence = format!(

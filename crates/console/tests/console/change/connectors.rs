@@ -95,6 +95,15 @@ async fn saved_config_keeps_the_secrets_that_are_not_typed() {
 }
 
 #[tokio::test]
+async fn removed_setting_stays_removed_after_a_check() {
+    let ((site, worker), path) = (start(&[], "console:open").await, format!("{PAGE}/config"));
+    let checked = submit(&site, &site.get(&path).await, &path, &[("remove", "url"), ("check", "only")]).await;
+    submit(&site, &checked, &path, &[]).await;
+    let (_, saved) = worker.0.lock().pop().unwrap();
+    assert!(saved.get("url").is_none() && saved["pin"] == "hunter1", "{saved}");
+}
+
+#[tokio::test]
 async fn each_action_is_one_request_and_takes_the_right_write() {
     let (site, worker) = start(&AUTHORIZER, "console:open").await;
     filled(&site, "connect-configs", 0).await;

@@ -94,7 +94,9 @@ impl Draft {
         let declared = workers.secrets(&self.config).await?;
         let mut settings = workers.validate(&named).await.map_err(|error| hidden(error, &declared))?;
         let secrets = declared.and(&self.config, settings.iter().filter(|row| row.is_password).map(|row| &row.name));
-        let unknown = self.config.keys().filter(|name| settings.iter().all(|row| row.name != **name));
+        // A removed setting keeps its empty field, or the next form would bring it back.
+        let removed = self.stored.keys().filter(|name| !self.config.contains_key(*name));
+        let unknown = self.config.keys().chain(removed).filter(|name| settings.iter().all(|row| row.name != **name));
         let unknown: Vec<Checked> = unknown.map(|name| Checked { name: name.clone(), ..Checked::default() }).collect();
         settings.extend(unknown);
         settings.retain(|row| {
