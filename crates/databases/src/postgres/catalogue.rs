@@ -52,6 +52,16 @@ pub(super) async fn captured(connection: &mut Connection, server: &Server) -> Do
     Ok(tables)
 }
 
+/// Returns whether a transaction that may have altered a table is still invisible. Its locks outlive that state.
+pub(super) async fn is_being_altered(connection: &mut Connection, oid: u32, xid: u32) -> Done<bool> {
+    let query = format!(
+        "SELECT 1 FROM pg_locks GROUP BY virtualtransaction \
+         HAVING bool_or(transactionid = '{xid}' AND mode = 'ExclusiveLock') \
+           AND bool_or(relation = {oid} AND mode NOT IN ('AccessShareLock', 'RowShareLock', 'RowExclusiveLock'))"
+    );
+    Ok(!connection.rows::<1>(&query).await?.is_empty())
+}
+
 impl Layout {
     /// Returns a table as it is now. It has no columns if it has been dropped.
     pub(super) async fn read(connection: &mut Connection, server: &Server, oid: u32, id: TableId) -> Done<Layout> {

@@ -18,6 +18,7 @@ def checks(options: argparse.Namespace) -> Checks:
         "a recreated or lost slot stops the task and names the ways on": troubles.slots,
         "the database restarts, and everything goes on": troubles.restart,
         "the replication connection outlasts back-pressure": troubles.back_pressure,
+        "a table is described when the commit that altered it is visible": troubles.late_commit,
         "a silent table lets the slot advance": functools.partial(troubles.quiet_table, options.rounds),
     }
 

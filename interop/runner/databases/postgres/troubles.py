@@ -2,12 +2,13 @@
 import json
 import shutil
 import signal
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 from ...connect.worker import Settings, until
 from ...security import Certificates
 from ...servers import Node
-from ..debezium import ChangesWorker, wait_for_topics
+from ..debezium import JSON, ChangesWorker, read_topics, wait_for_topics
 from ..servers import Postgres
 from .configs import CLASS, WITHOUT_SCHEMAS, config, wait_for_reader
 
@@ -161,6 +162,32 @@ def back_pressure(node: Node) -> None:
             node.process.send_signal(signal.SIGCONT)
         _wait_for_items(node, "pressure", list(range(1, 201)))
         assert database.sql(sender)[0][0] == pid, "the server has ended the connection"
+
+
+def late_commit(node: Node) -> None:
+    """A commit waits for a synchronous standby that does not exist, so the stream has it before the catalogue does."""
+    with (Postgres(node.directory, {"synchronous_standby_names": "absent", "synchronous_commit": "local"}) as database,
+          ChangesWorker(node, "pg-late") as worker, database.connect() as writer, ThreadPoolExecutor() as pool):
+        database.sql(ITEMS)
+        worker.start()
+        worker.configure("late", config(database, "late", {"key.converter.schemas.enable": "false", "key.converter": JSON}))
+        _wait_for_items(node, "late", [1])
+        pid = writer.info.backend_pid
+        commit = pool.submit(writer.execute, "set synchronous_commit = on; create type mood as enum ('calm', 'glad');"
+                             "alter table items add column feeling mood not null default 'calm'; insert into items values (2, 'b', 'glad')")
+        try:
+            until("the commit waits", lambda: database.sql("select 1 from pg_stat_activity where wait_event = 'SyncRep'"))
+            ((since,),) = database.sql("select clock_timestamp()")
+            has_asked = "select 1 from pg_stat_activity where query like '%%virtualtransaction%%' and query_start > %s and pid <> pg_backend_pid()"
+            until("the connector waits or writes", lambda: database.sql(has_asked, since) or worker.offset("late").get("txId"))
+        finally:
+            database.sql("select pg_cancel_backend(%s)", pid)
+        commit.result()
+        _wait_for_items(node, "late", [1, 2])
+        value = read_topics(node, "late.public")["late.public.items"][1].value
+        assert value["payload"]["after"] == {"id": 2, "note": "b", "feeling": "glad"}, value["payload"]["after"]
+        column = value["schema"]["fields"][1]["fields"][2]
+        assert (column["optional"], column.get("default")) == (False, "calm"), column
 
 
 def quiet_table(rounds: int, node: Node) -> None:

@@ -10,9 +10,10 @@ mod tables;
 pub(super) use messages::Messages;
 pub(super) use place::Place;
 
+use super::catalogue;
 use super::server::{CLOCK_US, LOG_END, Server, Stamp, VERSION_14, literal, quote};
 use super::settings::FlushMode;
-use super::wire::pgoutput::{self, Message, Tuple};
+use super::wire::pgoutput::{self, Message, Relation, Tuple};
 use super::wire::{Connection, Received, Replication, Status};
 use crate::changes::{Event, Offset, Operation, Origin, Position, Stream, TableId, Transaction};
 use ottla_connect::{Done, host};
@@ -26,6 +27,9 @@ use tables::Tables;
 const READS_MAX: usize = 16;
 /// The server flushes its log up to the end of a commit, or else in whole pages.
 const PAGE_BYTES: u64 = 8192;
+/// The longest wait until a commit is visible. Its synchronous standby may be this stream, so the wait must end.
+const COMMIT_WAIT: Duration = Duration::from_secs(10);
+const COMMIT_POLL: Duration = Duration::from_millis(20);
 const UNDEFINED_OBJECT: &str = "42704";
 const OLDER_SLOT: &str = "The slot is older than publication.name. Drop the slot, and reset the connector's offsets";
 
@@ -51,6 +55,8 @@ pub(crate) struct PostgresStream {
 struct Open {
     xid: u32,
     upstream: Option<(String, u64)>,
+    /// When the wait for its commit ends, for all its tables.
+    awaited_until: Option<Monotonic>,
 }
 
 /// The flushed log may end inside a record, and keepalives report only the end of the record before it.
@@ -113,7 +119,7 @@ impl PostgresStream {
             Message::Origin { name, lsn } => {
                 self.open.iter_mut().for_each(|open| open.upstream = Some((name.into(), lsn)))
             }
-            Message::Relation(table) => Box::pin(self.tables.learn(&table, &mut self.connection, &self.server)).await?,
+            Message::Relation(table) => Box::pin(self.learn(&table)).await?,
             Message::Type => {}
             Message::Insert { relation, new } => {
                 return self.change(lsn, relation, Operation::Create, [None, Some(new)]).await;
@@ -131,12 +137,34 @@ impl PostgresStream {
     }
 
     async fn begin(&mut self, lsn: u64, xid: u32, micros: i64) -> Done<Event> {
-        (self.open, self.mark, self.micros) = (Some(Open { xid, upstream: None }), Mark { lsn, number: 0 }, micros);
+        self.open = Some(Open { xid, upstream: None, awaited_until: None });
+        (self.mark, self.micros) = (Mark { lsn, number: 0 }, micros);
         if !self.server.settings.xmin_interval.is_zero() {
             Box::pin(self.read_xmin()).await?;
         }
         let id = if self.server.common.has_transaction_metadata { xid.to_string() } else { String::new() };
         Ok(Event::Begin { transaction: Transaction { origin: 0, number: xid.into() }, id, micros })
+    }
+
+    /// The server sends a transaction when its commit is in the log. Other sessions see it later, with a synchronous
+    /// standby much later. Until then the catalogue lacks the keys, types and defaults that the transaction has made.
+    async fn learn(&mut self, relation: &Relation<'_>) -> Done {
+        let (host, table) = (host(), TableId::new(relation.schema, relation.name));
+        if let Some(open) = self.open.as_mut().filter(|_| self.server.captures(&table)) {
+            while catalogue::is_being_altered(&mut self.connection, relation.oid, open.xid).await? {
+                let now = host.clock.monotonic();
+                if now >= *open.awaited_until.get_or_insert(now + COMMIT_WAIT) {
+                    tracing::warn!(
+                        %table,
+                        xid = open.xid,
+                        "a commit is not visible, so records may lack its new types and defaults; check synchronous_standby_names"
+                    );
+                    break;
+                }
+                host.sleep(COMMIT_POLL).await;
+            }
+        }
+        self.tables.learn(relation, &mut self.connection, &self.server).await
     }
 
     async fn read_xmin(&mut self) -> Done {
