@@ -202,8 +202,14 @@ impl Link {
 
     /// Returns None if the table is gone, or if the user has no privilege for it.
     pub(super) async fn create_statement(&mut self, table: &str) -> Done<Option<String>> {
-        match texts(&mut self.connection, &format!("SHOW CREATE TABLE {table}")).await {
-            Ok(rows) => Ok(rows.into_iter().next().map(|[_, statement]| statement)),
+        let rows = self.rows_about_table(&format!("SHOW CREATE TABLE {table}")).await?;
+        Ok(rows.into_iter().flatten().next().map(|[_, statement]| statement))
+    }
+
+    /// Returns None if the table is gone, or if the user has no privilege for it.
+    pub(super) async fn rows_about_table<const N: usize>(&mut self, query: &str) -> Done<Option<Vec<[String; N]>>> {
+        match texts(&mut self.connection, query).await {
+            Ok(rows) => Ok(Some(rows)),
             Err(mysql_async::Error::Server(error)) if NO_TABLE.contains(&error.code) => Ok(None),
             Err(error) => Err(self.server.fault(&error)),
         }

@@ -59,8 +59,8 @@ impl Catalogue {
             return Ok(None);
         }
         // The server lists the primary key first, and then the unique keys without a nullable column.
-        let parts: Vec<[String; 5]> =
-            link.rows(&format!("SHOW INDEX FROM {} WHERE Non_unique = 0", quoted(id))).await?;
+        let query = format!("SHOW INDEX FROM {} WHERE Non_unique = 0", quoted(id));
+        let Some(parts) = link.rows_about_table::<5>(&query).await? else { return Ok(None) };
         let index = |[.., name]: &[String; 5]| {
             columns.iter().position(|column| column.name.eq_ignore_ascii_case(name) && !column.is_nullable)
         };

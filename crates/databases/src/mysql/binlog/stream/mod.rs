@@ -286,8 +286,10 @@ impl Stream for BinlogStream {
         Ok(None)
     }
 
+    /// Between groups, only the changes that announce the tables are queued. The rows of a snapshot wait for them.
     fn position(&self) -> Position {
-        self.position
+        let is_announcing = matches!(self.state, State::Collecting) && !self.queue.is_empty();
+        if is_announcing { Position::default() } else { self.position }
     }
 
     /// The server sends all events and heartbeats by itself, and needs no sign of life.
