@@ -27,6 +27,9 @@ use session::Session;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+/// Shortest rest of a partition whose leader does not know yet that it leads.
+const REST_MIN: Duration = Duration::from_millis(10);
+
 /// A partition as requests name it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct PartitionId {
@@ -182,6 +185,8 @@ struct Copied {
     epoch: LeaderEpoch,
     at: Position,
     phase: Phase,
+    /// When it began to follow in this epoch.
+    since: Monotonic,
     /// What the leader's session has of it.
     asked: Option<(LeaderEpoch, Position)>,
 }
@@ -280,7 +285,7 @@ impl Fetcher {
     /// Takes in what happens to a partition, and returns what has to be done for it.
     pub fn step(&mut self, now: Monotonic, id: PartitionId, event: Event) -> Option<Effect> {
         if let Event::Follow { epoch, at, watermark } = event {
-            return self.follow(id, epoch, at, watermark);
+            return self.follow(now, id, epoch, at, watermark);
         }
         let copied = self.partitions.get_mut(&id)?;
         let (before, backoff) = (*copied, self.backoff);
@@ -291,6 +296,11 @@ impl Fetcher {
                 self.changed.insert(id);
                 return None;
             }
+            // A new leader may learn of its epoch a moment after its followers, and producers wait meanwhile. So the rest
+            // is short at first, and doubles.
+            Event::Answered(
+                found @ Found::Error(ErrorCode::NOT_LEADER_OR_FOLLOWER | ErrorCode::UNKNOWN_LEADER_EPOCH),
+            ) => copied.answered(found, now + now.since(copied.since).max(REST_MIN).min(backoff)),
             Event::Answered(found) => copied.answered(found, now + backoff),
             Event::Moved { epoch, at } => copied.moved(epoch, at),
             Event::Bounds { epoch, start, end } => copied.bounded(epoch, start, end, now + backoff),
@@ -308,7 +318,14 @@ impl Fetcher {
 
     /// A partition starts anew with every leader epoch, also under the same leader. A log without epochs has nothing that the
     /// leader could compare, and is believed up to its high watermark.
-    fn follow(&mut self, id: PartitionId, epoch: LeaderEpoch, at: Position, watermark: Offset) -> Option<Effect> {
+    fn follow(
+        &mut self,
+        now: Monotonic,
+        id: PartitionId,
+        epoch: LeaderEpoch,
+        at: Position,
+        watermark: Offset,
+    ) -> Option<Effect> {
         let known = self.partitions.get(&id);
         if known.is_some_and(|copied| copied.epoch >= epoch) {
             return None;
@@ -316,7 +333,7 @@ impl Fetcher {
         let asked = known.and_then(|copied| copied.asked);
         let must_truncate = at.last_epoch.is_none() && watermark < at.end;
         let phase = if must_truncate { Phase::Working } else { Phase::Fetching };
-        self.partitions.insert(id, Copied { epoch, at, phase, asked });
+        self.partitions.insert(id, Copied { epoch, at, phase, since: now, asked });
         self.changed.insert(id);
         must_truncate.then_some(Effect::Truncate { epoch, to: watermark })
     }

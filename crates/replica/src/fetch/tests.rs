@@ -127,6 +127,7 @@ scripts! {
     out_of_range
     a_fenced_partition_waits_for_metadata
     a_partition_rests_after_an_error
+    a_new_leader_is_asked_again_soon
 }
 
 #[test]
