@@ -86,8 +86,14 @@ impl Crew {
         Member::join(Arc::clone(self), task)
     }
 
-    fn push(&self, member: Arc<Member>) {
+    /// Wakes nobody, so it is for a runner, which looks at the queue again. A runner that it woke would wait on its thread,
+    /// behind a turn that may block, where the watch cannot call it.
+    fn push_quietly(&self, member: Arc<Member>) {
         self.ready.lock().push_back(member);
+    }
+
+    fn push(&self, member: Arc<Member>) {
+        self.push_quietly(member);
         if let Some(first) = self.runners.first() {
             first.wake();
         }
@@ -106,7 +112,7 @@ impl Crew {
         for _ in 0..TURNS_MAX {
             let Some(member) = self.next(runner) else { return Poll::Pending };
             self.watch.taken.fetch_add(1, Ordering::SeqCst);
-            let now = member.turn();
+            let now = member.turn(Crew::push_quietly);
             if now.duration_since(since) > ALONE && self.has_ready() {
                 self.call_another();
                 break;

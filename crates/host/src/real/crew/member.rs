@@ -34,6 +34,8 @@ const WOKEN: u8 = 3;
 /// Ready too, but its own task gives it the turn, since it is heavy.
 const READY_ALONE: u8 = 4;
 
+type Push = fn(&Crew, Arc<Member>);
+
 /// A task of a crew. Whoever moves `state` to READY puts it into the queue, and whoever moves it to READY_ALONE wakes its own
 /// task; so one of the two gives it a turn, once.
 pub(super) struct Member {
@@ -70,9 +72,9 @@ impl Member {
     }
 
     /// Asks for a turn, after `state` was moved to what `ready` says.
-    fn ask(self: Arc<Self>, ready: u8) {
+    fn ask(self: Arc<Self>, ready: u8, push: Push) {
         if ready == READY {
-            Arc::clone(&self.crew).push(self);
+            push(&Arc::clone(&self.crew), self);
         } else if let Some(own) = self.own.get() {
             own.wake_by_ref();
         } else {
@@ -85,13 +87,13 @@ impl Member {
     fn alone(self: &Arc<Self>, context: &Context<'_>) -> Poll<()> {
         self.own.get_or_init(|| context.waker().clone());
         if self.state.load(Ordering::SeqCst) == READY_ALONE {
-            Arc::clone(self).turn();
+            Arc::clone(self).turn(Crew::push);
         }
         if self.has_ended.load(Ordering::SeqCst) { Poll::Ready(()) } else { Poll::Pending }
     }
 
-    /// Has a turn; answers when it ended.
-    pub(super) fn turn(self: Arc<Self>) -> Instant {
+    /// Has a turn, and returns when it ended. If it is ready again, `push` puts it into the queue.
+    pub(super) fn turn(self: Arc<Self>, push: Push) -> Instant {
         self.state.store(RUNNING, Ordering::SeqCst);
         self.crew.watch.begin();
         let begun = Instant::now();
@@ -105,7 +107,7 @@ impl Member {
         } else if self.state.compare_exchange(RUNNING, RESTING, Ordering::SeqCst, Ordering::SeqCst).is_err() {
             let ready = self.ready();
             self.state.store(ready, Ordering::SeqCst);
-            self.ask(ready);
+            self.ask(ready, push);
         }
         ended
     }
@@ -151,7 +153,7 @@ impl Wake for Member {
             _ => None,
         });
         if before == Ok(RESTING) {
-            Arc::clone(self).ask(ready);
+            Arc::clone(self).ask(ready, Crew::push);
         }
     }
 }
