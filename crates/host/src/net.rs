@@ -4,8 +4,14 @@ use crate::disk::File;
 use crate::tasks::BoxFuture;
 use bytes::BytesMut;
 use std::io::{self, IoSlice};
-use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::task::{Context, Poll};
+
+/// Returns whether a name or address always stands for this machine. Other names can be pointed anywhere.
+#[must_use]
+pub fn is_loopback(host: &str) -> bool {
+    host.eq_ignore_ascii_case("localhost") || host.parse().is_ok_and(|ip: IpAddr| ip.to_canonical().is_loopback())
+}
 
 /// The network of a node.
 pub trait Net: Send + Sync {

@@ -16,6 +16,7 @@ use audit::Audit;
 use ottla_host::Host;
 use ottla_host::http::header::HOST;
 use ottla_host::http::{Method, Peer, Request};
+use ottla_host::net::is_loopback;
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 
@@ -47,8 +48,7 @@ impl Access {
                 |error| if cluster.name.is_empty() { error } else { format!("cluster {}: {error}", cluster.name) };
             gates.push(Arc::new(Gate::new(host, config, cluster).map_err(named)?));
         }
-        for listener in config.listeners.iter().filter(|one| !one.is_encrypted && !crate::login::is_loopback(&one.host))
-        {
+        for listener in config.listeners.iter().filter(|one| !one.is_encrypted && !is_loopback(&one.host)) {
             tracing::warn!(
                 "passwords and sessions cross the network unencrypted at {listener}: use https:// with \
                  ottla.console.ssl.keystore.location, or a proxy that encrypts"

@@ -3,7 +3,7 @@
 use super::brokers::Entry;
 use ottla_host::http::header::{HOST, ORIGIN};
 use ottla_host::http::{HeaderMap, Origin};
-use std::net::IpAddr;
+use ottla_host::net::is_loopback;
 
 /// What a listener demands of its visitors.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -34,11 +34,6 @@ pub(super) fn demand(listener: &Origin, entry: Entry, can_check: bool) -> Result
              ottla.console.login.client.bootstrap.servers and ottla.console.login.client.security.protocol"
         )),
     }
-}
-
-/// Returns whether a name or address always stands for this machine. Other names can be pointed anywhere.
-pub(crate) fn is_loopback(host: &str) -> bool {
-    host.eq_ignore_ascii_case("localhost") || host.parse().is_ok_and(|ip: IpAddr| ip.to_canonical().is_loopback())
 }
 
 /// Returns the host of `host`, `host:port` or `[address]:port`.

@@ -11,7 +11,7 @@ mod settings;
 mod stored;
 mod user;
 
-pub(crate) use address::{Demand, is_loopback, is_loopback_host, is_same_origin};
+pub(crate) use address::{Demand, is_loopback_host, is_same_origin};
 pub(crate) use secrets::{Key, random_text};
 pub(crate) use settings::{LoginOptions, is_free_setting};
 pub use stored::{ScramUsers, StoredUsers};

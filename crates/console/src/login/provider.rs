@@ -1,6 +1,6 @@
 //! OpenID Connect: the code flow with PKCE (RFC 7636), and who a provider's token stands for.
 
-use super::address::{host_of, is_loopback};
+use super::address::host_of;
 use super::secrets::Key;
 use super::settings::LoginOptions;
 use super::user::LoginError;
@@ -9,6 +9,7 @@ use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use ottla_client::identity::{self, Expected, Pace, Signature};
 use ottla_host::http::header::{AUTHORIZATION, CONTENT_TYPE, HeaderValue};
 use ottla_host::http::{HttpEndpoint, Method, Response, basic, escape, request};
+use ottla_host::net::is_loopback;
 use ottla_host::{Host, Monotonic, WallClock};
 use ottla_wire::sasl::Secret;
 use parking_lot::Mutex;

@@ -197,7 +197,7 @@ impl State {
     }
 
     fn find(&self, own: u64, host: &str) -> Option<u64> {
-        if host == "localhost" || host.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback()) {
+        if ottla_host::net::is_loopback(host) {
             return Some(own);
         }
         let by_ip = host.parse::<IpAddr>().ok();

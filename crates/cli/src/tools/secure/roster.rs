@@ -2,6 +2,7 @@
 
 use crate::failure::{Failure, While};
 use crate::{properties, text};
+use ottla_host::net::is_loopback;
 use ottla_host::tls::certified_hosts;
 use std::fmt::Write as _;
 use std::net::IpAddr;
@@ -68,10 +69,6 @@ impl FromStr for Address {
 }
 
 impl Address {
-    fn is_loopback(&self) -> bool {
-        self.host == "localhost" || self.host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
-    }
-
     /// Returns `host:port` of the listener for clients.
     pub(super) fn clients(&self) -> String {
         self.at(self.port)
@@ -141,7 +138,7 @@ impl Roster {
                 address.host
             ))),
             Some(former) => Ok(former.clone()),
-            None if !address.is_loopback() && self.controllers().all(|own| own.address.is_loopback()) => {
+            None if !is_loopback(&address.host) && self.controllers().all(|own| is_loopback(&own.address.host)) => {
                 let host = &address.host;
                 Err(Failure::new(format!(
                     "{host} cannot reach a controller on loopback: begin a cluster with --host NAME"
