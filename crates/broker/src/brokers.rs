@@ -13,6 +13,8 @@ use std::time::Duration;
 
 /// Maximum time that a connection may take to open (`socket.connection.setup.timeout.ms` of Kafka's clients).
 const CONNECT_MAX: Duration = Duration::from_secs(10);
+/// Time after which a connection without answers is replaced. Its machine may be gone, and the broker run on another.
+const SILENCE_MAX: Duration = Duration::from_secs(10);
 
 /// The other brokers as the newest image has them.
 pub(crate) struct Brokers {
@@ -54,7 +56,7 @@ impl Brokers {
     /// Why the broker cannot be reached.
     pub(crate) async fn connection(&self, broker: BrokerId) -> Result<Arc<Connection>, String> {
         let known = self.connections.lock().get(&broker).cloned();
-        if let Some(connection) = known.filter(|connection| connection.is_open()) {
+        if let Some(connection) = known.filter(|known| known.is_open() && !known.has_been_silent_for(SILENCE_MAX)) {
             return Ok(connection);
         }
         let (host, port) = address(&self.image(), broker, &self.listener).ok_or("its address is not known")?;

@@ -111,6 +111,14 @@ impl Client {
         self.cluster.once(route, request, self.cluster.deadline()).await
     }
 
+    /// Asks for the metadata of the topics in use, so that the next records go by their present partitions.
+    ///
+    /// # Errors
+    /// No broker responds.
+    pub async fn refresh_metadata(&self) -> Result<(), RequestError> {
+        self.cluster.load().await
+    }
+
     /// Logs in on a new connection and closes it. Open connections outlast a password that was changed or removed.
     ///
     /// # Errors

@@ -27,7 +27,9 @@ mod wait;
 
 pub use admin::{Admin, At, Groups, Lag, Offsets, Topic};
 pub use client::{Client, Config, ConnectError};
-pub use cluster::{AddressError, Metadata, Node, Partition, RequestError, Route, Topic as TopicMetadata};
+pub use cluster::{
+    AddressError, Metadata, Node, Partition, RequestError, Route, Topic as TopicMetadata, check_bootstrap,
+};
 pub use connection::{
     Broken, Call, CallError, Connection, Identity, Lookup, OpenError, Reply, Security, SecurityError,
 };

@@ -38,7 +38,7 @@ pub(crate) struct Coordinators {
     markers: Arc<MarkerWriter>,
     /// Connections for requests that must not wait behind markers.
     brokers: Brokers,
-    /// Connections for the fetches of metrics. A quota may mute them, which must not hold up transactions.
+    /// Connections for the offsets and records that tell a lag. A quota may mute them, which must not hold up transactions.
     lookups: Brokers,
 }
 
@@ -73,7 +73,7 @@ impl Coordinators {
         &self.brokers
     }
 
-    /// Returns the connections on which metrics fetch records.
+    /// Returns the connections on which a lag is looked up.
     pub(crate) fn lookups(&self) -> &Brokers {
         &self.lookups
     }

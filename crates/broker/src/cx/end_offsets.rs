@@ -78,7 +78,7 @@ impl Cx {
         request: &ListOffsetsRequest<'_>,
         deadline: Monotonic,
     ) -> Option<Ends> {
-        let connection = self.coordinators.brokers().connection_until(leader, deadline).await?;
+        let connection = self.coordinators.lookups().connection_until(leader, deadline).await?;
         let reply = connection.call(request, None, deadline).await.ok()?;
         let mut ends = Ends::new();
         for topic in reply.body().ok()?.topics {

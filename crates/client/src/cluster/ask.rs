@@ -122,7 +122,7 @@ impl Cluster {
     }
 
     /// Sends a request on a connection. A broker that does not answer within `request.timeout.ms` loses the connection, so
-    /// that the next request does not wait behind this one.
+    /// that the next request does not wait behind this one. The time counts on across calls with earlier deadlines.
     pub(crate) async fn exchange<R: Request>(
         &self,
         connection: &Connection,
@@ -132,7 +132,9 @@ impl Cluster {
     ) -> Result<Reply<R::Api>, RequestError> {
         let latest = self.answer_until(Monotonic(u64::MAX));
         let reply = connection.call(request, at_most, latest.min(deadline)).await;
-        if matches!(reply, Err(CallError::TimedOut { .. })) && self.now() >= latest {
+        if matches!(reply, Err(CallError::TimedOut { .. }))
+            && (self.now() >= latest || connection.has_been_silent_for(self.request_timeout))
+        {
             connection.give_up();
             self.nodes.give_up(connection.peer());
         }

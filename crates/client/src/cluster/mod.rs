@@ -254,5 +254,13 @@ fn address(text: &str) -> Result<Address, AddressError> {
     if host.is_empty() || host.contains(char::is_whitespace) { Err(wrong()) } else { Ok((host.into(), port)) }
 }
 
+/// Checks a value of `bootstrap.servers`. It connects to nothing.
+///
+/// # Errors
+/// An item is no address.
+pub fn check_bootstrap(servers: &str) -> Result<(), AddressError> {
+    servers.split(',').try_for_each(|text| address(text.trim()).map(drop))
+}
+
 #[cfg(test)]
 mod tests;

@@ -3,6 +3,7 @@
 use super::{Cluster, RequestError, Route, Verdict, address, within};
 use crate::config::{Given, Settings};
 use crate::connection::tests::serve;
+use ottla_host::Monotonic;
 use ottla_messages::api::ApiKey;
 use ottla_messages::api_versions::{ApiVersion as Served, ApiVersionsResponse};
 use ottla_messages::find_coordinator::{Coordinator, FindCoordinatorResponse};
@@ -111,10 +112,14 @@ fn with_cluster(story: impl AsyncFnOnce(&Sim, Arc<Cluster>, Shared, [Node; 2])) 
 }
 
 async fn beat(cluster: &Cluster) -> Result<(), RequestError> {
+    beat_until(cluster, cluster.deadline()).await
+}
+
+async fn beat_until(cluster: &Cluster, deadline: Monotonic) -> Result<(), RequestError> {
     let request = HeartbeatRequest { group_id: "g".into(), ..Default::default() };
     let route = Route::Group("g".to_owned());
     let judge = |response: HeartbeatResponse, _| Verdict::of(response.error_code, None, || ());
-    cluster.ask(&route, &request, cluster.deadline(), judge).await
+    cluster.ask(&route, &request, deadline, judge).await
 }
 
 #[test]
@@ -137,6 +142,34 @@ fn silent_broker_loses_its_connection_and_another_one_is_asked() {
         beat(&cluster).await.unwrap();
         assert_eq!(facts.lock().heartbeats.last(), Some(&1));
         assert!(sim.now().since(begun) < Duration::from_secs(55));
+    });
+}
+
+#[test]
+fn silent_broker_loses_its_connection_also_if_each_call_ends_before_the_request_timeout() {
+    with_cluster(async |sim, cluster, _, brokers| {
+        beat(&cluster).await.unwrap();
+        let connection = cluster.shared(&Route::Group("g".to_owned()), cluster.deadline()).await.unwrap();
+        sim.network().block(&brokers[0], &sim.node("client"));
+        let request = HeartbeatRequest::default();
+        for is_kept in [true, true, false] {
+            cluster.exchange(&connection, &request, None, sim.now() + Duration::from_secs(11)).await.err().unwrap();
+            assert_eq!(connection.is_open(), is_kept);
+        }
+    });
+}
+
+#[test]
+fn late_answer_ends_the_silence() {
+    with_cluster(async |sim, cluster, _, brokers| {
+        beat(&cluster).await.unwrap();
+        let connection = cluster.shared(&Route::Group("g".to_owned()), cluster.deadline()).await.unwrap();
+        sim.network().block(&brokers[0], &sim.node("client"));
+        beat_until(&cluster, sim.now() + Duration::from_secs(2)).await.unwrap_err();
+        assert!(connection.has_been_silent_for(Duration::from_secs(1)));
+        sim.network().heal();
+        sim.sleep(Duration::from_secs(60)).await;
+        assert!(connection.is_open() && !connection.has_been_silent_for(Duration::ZERO));
     });
 }
 

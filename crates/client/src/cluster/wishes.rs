@@ -37,7 +37,7 @@ pub(super) struct Question {
 }
 
 impl Wishes {
-    /// A topic is used now. `may_create` lasts as long as the topic stays in use.
+    /// A topic is used now. `may_create` lasts until the topic is found, or as long as it is watched.
     pub(super) fn touch(&mut self, name: &str, may_create: bool, now: Monotonic) {
         if !self.topics.contains_key(name) {
             self.has_new = true;
@@ -86,6 +86,10 @@ impl Wishes {
     pub(super) fn question(&mut self, now: Monotonic, is_known: impl Fn(&str) -> bool) -> Question {
         self.topics.retain(|_, wish| wish.watches > 0 || wish.until >= now);
         self.has_new = false;
+        // A topic that was found and that nobody watches must not come back when it is deleted.
+        for (name, wish) in &mut self.topics {
+            wish.may_create &= wish.watches > 0 || !is_known(name);
+        }
         let to_create = self.topics.iter().filter(|(name, wish)| wish.may_create && !is_known(name));
         let to_create = to_create.map(|(name, _)| name.clone()).collect();
         Question { all: self.all > 0, names: self.topics.keys().cloned().collect(), to_create }
@@ -97,6 +101,16 @@ mod tests {
     use super::{IDLE_MAX, Question, Wishes};
     use ottla_host::Monotonic;
     use std::time::Duration;
+
+    #[test]
+    fn deleted_topic_is_created_again_only_while_it_is_watched() {
+        let (now, mut wishes) = (Monotonic(0), Wishes::default());
+        wishes.watch("left", true, now);
+        wishes.watch("watched", true, now);
+        wishes.unwatch("left");
+        assert!(wishes.question(now, |_| true).to_create.is_empty());
+        assert_eq!(wishes.question(now, |_| false).to_create, ["watched".into()]);
+    }
 
     #[test]
     fn topic_is_forgotten_when_nobody_has_used_it_for_long() {

@@ -2,6 +2,7 @@
 
 use super::error::Broken;
 use bytes::Bytes;
+use ottla_host::Monotonic;
 use std::collections::VecDeque;
 
 /// Requests without an answer on one connection, beyond which none is sent.
@@ -12,6 +13,8 @@ pub(super) const REQUESTS_MAX: usize = 1000;
 pub(super) struct Inflight {
     requests: VecDeque<Sent>,
     next_id: i32,
+    /// Since when a request that has timed out lacks its answer. Any answer clears it.
+    pub(super) silent_since: Option<Monotonic>,
 }
 
 #[derive(Debug)]
@@ -59,6 +62,7 @@ impl Inflight {
         let Some(at) = oldest.filter(|_| expected == Some(id)) else {
             return Err(Broken::Order { got: id, expected });
         };
+        self.silent_since = None;
         match self.requests[at].state {
             State::Waiting => self.requests[at].state = State::Answered(frame),
             State::Forgotten | State::Answered(_) => drop(self.requests.remove(at)),
@@ -81,6 +85,13 @@ impl Inflight {
             && let Some(sent) = self.requests.iter_mut().find(|sent| sent.id == id)
         {
             sent.state = State::Forgotten;
+        }
+    }
+
+    /// Notes that a request has waited in vain from `since` on, unless its answer has just arrived.
+    pub(super) fn time_out(&mut self, id: i32, since: Monotonic) {
+        if self.requests.iter().any(|sent| sent.id == id && matches!(sent.state, State::Waiting)) {
+            self.silent_since.get_or_insert(since);
         }
     }
 

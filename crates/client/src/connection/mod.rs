@@ -30,7 +30,8 @@ use std::marker::PhantomData;
 use std::ops::Deref;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll, Waker};
+use std::task::{Context, Poll, Waker, ready};
+use std::time::Duration;
 
 /// Kafka's `socket.request.max.bytes`, which answers keep to as well.
 const ANSWER_BYTES_MAX: usize = 100 << 20;
@@ -183,6 +184,14 @@ impl Connection {
         let mut socket = self.socket.lock();
         socket.check(&mut Context::from_waker(&self.waker), &self.bell);
         socket.broken.is_none()
+    }
+
+    /// Returns whether a request that was sent `time` ago or earlier has timed out, and nothing was answered since.
+    /// The connection to a machine that is gone stays open for many minutes.
+    #[must_use]
+    pub fn has_been_silent_for(&self, time: Duration) -> bool {
+        let since = self.socket.lock().inflight.silent_since;
+        since.is_some_and(|since| since + time <= self.host.clock.monotonic())
     }
 
     /// Gives up a peer that has not answered in time. All requests on their way end with an error.
@@ -342,8 +351,8 @@ struct Waiting<'c> {
     api: ApiKey,
     id: i32,
     deadline: Monotonic,
-    /// Made when the caller has to wait.
-    late: Option<BoxFuture<'static, ()>>,
+    /// When the caller began to wait, and the timer of the deadline.
+    late: Option<(Monotonic, BoxFuture<'static, ()>)>,
 }
 
 impl Future for Exchange<'_> {
@@ -370,8 +379,11 @@ impl Waiting<'_> {
             return Poll::Ready(Err(CallError::Broken { peer: connection.peer.clone(), broken }));
         }
         drop(socket);
-        let late = self.late.get_or_insert_with(|| connection.host.tasks.sleep_until(self.deadline));
-        late.as_mut().poll(cx).map(|()| Err(CallError::TimedOut { peer: connection.peer.clone(), api: self.api }))
+        let Host { clock, tasks, .. } = &connection.host;
+        let (since, late) = self.late.get_or_insert_with(|| (clock.monotonic(), tasks.sleep_until(self.deadline)));
+        ready!(late.as_mut().poll(cx));
+        connection.socket.lock().inflight.time_out(self.id, *since);
+        Poll::Ready(Err(CallError::TimedOut { peer: connection.peer.clone(), api: self.api }))
     }
 }
 

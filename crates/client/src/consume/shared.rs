@@ -283,6 +283,18 @@ impl Shared {
         self.work.notify_one();
     }
 
+    /// Assigns and tells under one lock, so that an application that begins to listen learns of it once.
+    pub(super) fn assign_and_tell(&self, partitions: Partitions) {
+        let mut state = self.state.lock();
+        partitions.iter().for_each(|place| state.positions.assign(place, Start::Committed));
+        if let Some(events) = &mut state.events {
+            events.push_back(Event::Assigned(partitions));
+        }
+        drop(state);
+        self.work.notify_one();
+        self.news.notify_one();
+    }
+
     /// Brings records of paused partitions again.
     pub(super) fn resume(&self, partitions: &Partitions) {
         self.state.lock().positions.resume(partitions);

@@ -25,6 +25,8 @@ const JOINED_WITHIN: Duration = Duration::from_secs(5);
 const TOPICS_WITHIN: Duration = Duration::from_secs(5);
 /// Time for a request by which a member leaves.
 const LEFT_WITHIN: Duration = Duration::from_secs(5);
+/// Time for which a member that closes waits for the answer to its first heartbeat.
+const JOIN_GRACE: Duration = Duration::from_secs(1);
 
 /// How a member takes part; each field is the consumer setting of nearly the same name.
 #[derive(Clone)]
@@ -269,11 +271,18 @@ impl Member {
             reason: self.reason.as_deref(),
             has_failed: self.failures > 0,
         };
+        let given_up = async {
+            closed(&self.desk).await;
+            // The coordinator may have added the member already, which can leave only when it has learned of that.
+            if matches!(request, Request::Heartbeat { epoch: 0, .. }) {
+                self.cluster.sleep(JOIN_GRACE).await;
+            }
+        };
         let told = tokio::select! {
             biased;
             told = exchange(&self.cluster, &mut self.connection, &asker, request, patience) => told,
             // The coordinator may hold the answer for long. Its connection goes, so that a farewell does not wait behind it.
-            () = closed(&self.desk) => return Ok(None),
+            () = given_up => return Ok(None),
         };
         let told = match told {
             Ok(told) => told,

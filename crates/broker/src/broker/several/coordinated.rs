@@ -1,12 +1,14 @@
 //! Coordinators while other brokers are down or do not respond.
 
-use super::SECOND;
 use super::separate::Cluster;
+use super::{SECOND, format_disk};
+use ottla_client::Client;
 use ottla_messages::add_partitions_to_txn::{AddPartitionsToTxnRequest, AddPartitionsToTxnTopic};
+use ottla_messages::consumer_group_describe::ConsumerGroupDescribeRequest;
 use ottla_messages::describe_groups::DescribeGroupsRequest;
 use ottla_messages::describe_transactions::DescribeTransactionsRequest;
 use ottla_messages::end_txn::EndTxnRequest;
-use ottla_messages::init_producer_id::InitProducerIdRequest;
+use ottla_messages::init_producer_id::{InitProducerIdRequest, InitProducerIdResponse};
 use ottla_messages::offset_commit::{OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use ottla_messages::offset_fetch::OffsetFetchRequest;
 use ottla_messages::write_txn_markers::{WritableTxnMarker, WritableTxnMarkerTopic, WriteTxnMarkersRequest};
@@ -94,15 +96,17 @@ async fn transact(cluster: &Cluster, partitions: Vec<i32>) {
         transaction_timeout_ms: 60_000,
         ..Default::default()
     };
-    let producer_id = cluster.call(1, 4, &init).await.body().expect("a whole response").producer_id;
+    let reply = cluster.call(1, 4, &init).await;
+    let InitProducerIdResponse { producer_id, producer_epoch, .. } = reply.body().expect("a whole response");
     let add = AddPartitionsToTxnRequest {
         v3_and_below_transactional_id: "x".into(),
         v3_and_below_producer_id: producer_id,
+        v3_and_below_producer_epoch: producer_epoch,
         v3_and_below_topics: vec![AddPartitionsToTxnTopic { name: "t".into(), partitions }],
         ..Default::default()
     };
     cluster.call(1, 3, &add).await;
-    let end = EndTxnRequest { transactional_id: "x".into(), producer_id, producer_epoch: 0, committed: true };
+    let end = EndTxnRequest { transactional_id: "x".into(), producer_id, producer_epoch, committed: true };
     assert_eq!(cluster.call(1, 3, &end).await.body().expect("a whole response").error_code, 0);
 }
 
@@ -125,6 +129,47 @@ fn unresponsive_broker_delays_only_its_own_markers() {
         sim.network().heal();
         sim.sleep(15 * SECOND).await;
         assert_eq!((markers(), &*transaction_state(&cluster).await), ([1, 1, 1], "CompleteCommit"));
+    });
+}
+
+#[test]
+fn markers_reach_a_broker_that_has_moved_from_a_machine_without_power() {
+    Sim::run(1, async |sim: Sim| {
+        let cluster = Cluster::start(sim.clone(), Vec::new()).await;
+        cluster.create("t", &[&[2, 3]]).await;
+        cluster.create(TRANSACTIONS.name, &[&[1]]).await;
+        transact(&cluster, vec![0]).await;
+        sim.sleep(SECOND).await;
+        cluster.broker(2).crash(Crash::Power);
+        let heir = sim.node("e");
+        format_disk(&heir, 2);
+        sim.sleep(15 * SECOND).await;
+        cluster.start_broker_on(&heir, 2, ("advertised.listeners", "PLAINTEXT://e:9092,BROKERS://e:9094"));
+        sim.sleep(15 * SECOND).await;
+        cluster.broker(3).crash(Crash::Process);
+        sim.sleep(15 * SECOND).await;
+        transact(&cluster, vec![0]).await;
+        sim.sleep(40 * SECOND).await;
+        assert_eq!(transaction_state(&cluster).await, "CompleteCommit");
+    });
+}
+
+#[test]
+fn consumer_that_closes_while_it_joins_does_not_stay_in_its_group() {
+    Sim::run(1, async |sim: Sim| {
+        let cluster = with_groups(sim.clone()).await;
+        let client =
+            Client::config().host(cluster.client.host()).bootstrap("a:9092").connect().await.expect("it serves");
+        for step in 0..100 {
+            let consumer = client.consumer("g").topics(["t"]).set("group.protocol", "consumer");
+            let consumer = consumer.start().await.expect("it starts");
+            sim.sleep(step * SECOND / 10_000).await;
+            consumer.close().await.expect("it closes");
+            sim.sleep(SECOND).await;
+            let request = ConsumerGroupDescribeRequest { group_ids: vec!["g".into()], ..Default::default() };
+            let reply = cluster.call(1, 0, &request).await;
+            assert_eq!(reply.body().expect("a whole response").groups[0].members.len(), 0, "step {step}");
+        }
     });
 }
 

@@ -67,6 +67,11 @@ impl Cluster {
         start_with(self.broker(id), id, self.settings.clone());
     }
 
+    /// Starts a broker on another machine, with one more setting.
+    pub(super) fn start_broker_on(&self, node: &Node, id: usize, setting: (&'static str, &'static str)) {
+        start_with(node, id, [&self.settings[..], &[setting]].concat());
+    }
+
     pub(super) async fn connect(&self, id: usize) -> Connection {
         ask(&self.sim, &self.client, NAMES[id - 1]).await.expect("the broker serves")
     }

@@ -4,7 +4,6 @@ pub(super) mod commit;
 pub(super) mod subscribe;
 
 use crate::cluster::within;
-use crate::consume::Start;
 use crate::consume::consumer::event::{Event, Revocation};
 use crate::consume::error::CommitError;
 use crate::consume::shared::Shared;
@@ -62,8 +61,7 @@ async fn apply(shared: &Arc<Shared>, desk: &Desk, effect: Effect, patience: Dura
             let known = shared.state.lock().positions.assigned();
             let news: Partitions = partitions.difference(&known).cloned().collect();
             if !news.is_empty() {
-                shared.assign(&news, Start::Committed);
-                shared.tell(Event::Assigned(news));
+                shared.assign_and_tell(news);
             }
         }
     }

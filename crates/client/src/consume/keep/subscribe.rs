@@ -1,8 +1,6 @@
 //! The task that follows a subscription: topics come and go, and get more partitions.
 
 use crate::cluster::{Metadata, Watch};
-use crate::consume::Start;
-use crate::consume::consumer::event::Event;
 use crate::consume::error::ConsumeError;
 use crate::consume::shared::Shared;
 use crate::group::Partitions;
@@ -121,8 +119,7 @@ fn announce(shared: &Shared, found: &BTreeMap<String, usize>) {
     shared.remove(&known.difference(&all).cloned().collect());
     let news: Partitions = all.difference(&known).cloned().collect();
     if !news.is_empty() {
-        shared.assign(&news, Start::Committed);
-        shared.tell(Event::Assigned(news));
+        shared.assign_and_tell(news);
     }
 }
 
