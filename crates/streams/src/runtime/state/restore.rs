@@ -13,6 +13,7 @@ use ottla_client::{
 };
 use std::collections::BTreeMap;
 use std::rc::Rc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 /// Time after which a reader without records looks whether it has reached the end.
@@ -197,16 +198,15 @@ impl<'a> Restorer<'a> {
         Ok(trusted.map_or(log.start, |known| known.offset))
     }
 
-    /// Reads changelogs up to their goals. The member that has the tasks counts as alive meanwhile. Returns how many records were
-    /// read.
+    /// Reads changelogs up to their goals. The member that has the tasks counts as alive meanwhile.
     pub(in crate::runtime) async fn read(
         &self,
         mut open: BTreeMap<TopicPartition, Open>,
         consumer: &Consumer,
-    ) -> Result<u64, StreamsError> {
+    ) -> Result<(), StreamsError> {
         open.retain(|_, store| store.lag() > 0);
         if open.is_empty() {
-            return Ok(0);
+            return Ok(());
         }
         let mut reader = changelog_reader(self.shared).await?;
         for (place, open) in &mut open {
@@ -226,6 +226,7 @@ impl<'a> Restorer<'a> {
             }
             let done: Vec<_> = open.extract_if(.., |place, open| open.is_complete(&reader, place)).collect();
             for (place, mut open) in done {
+                self.shared.restored.fetch_add(open.records, Ordering::Relaxed);
                 self.settle(&place, &open.store, open.goal())?;
                 open.report_end();
                 records += open.records;
@@ -233,8 +234,7 @@ impl<'a> Restorer<'a> {
             consumer.progress();
         }
         tracing::info!(records, "state is restored from the changelog topics");
-        reader.close().await?;
-        Ok(records)
+        Ok(reader.close().await?)
     }
 
     /// Makes restored rows committed ones, as they are those of the changelog before an offset.

@@ -90,6 +90,8 @@ impl Follower {
     async fn change(&mut self) -> Result<(), StreamsError> {
         let wanted = self.wanted();
         for task in self.tasks.keys().filter(|task| !wanted.contains(task)).copied().collect::<Vec<_>>() {
+            // The group may have moved the task here because of rows that are not on disk yet.
+            self.settle(false)?;
             self.close(task);
         }
         for task in wanted.into_iter().filter(|task| !self.tasks.contains_key(task)).collect::<Vec<_>>() {
@@ -266,8 +268,8 @@ impl Follower {
                 continue;
             }
             for (place, (_, open)) in of_task() {
-                self.restorer().settle(place, &open.store, open.next.max(open.goal()))?;
                 self.shared.restored.fetch_add(open.records, Ordering::Relaxed);
+                self.restorer().settle(place, &open.store, open.next.max(open.goal()))?;
             }
             self.open.values_mut().filter(|(known, _)| *known == task).for_each(|(_, open)| open.report_end());
             self.close(task);

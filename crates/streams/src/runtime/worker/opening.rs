@@ -8,7 +8,6 @@ use crate::runtime::topics::TaskId;
 use crate::runtime::writer::Ending;
 use ottla_client::{Committed, ConsumeError, Partitions, Start, TopicPartition};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::Ordering;
 
 impl Worker {
     /// Opens the tasks that this member has but does not run, with the state that their changelogs have. The other tasks go on
@@ -84,8 +83,7 @@ impl Worker {
         open.retain(|place, _| task_of.get(place).is_none_or(|task| !far.contains_key(task)));
         opened.retain(|task| !far.contains_key(task));
         self.leave_to_follower(&far);
-        let records = restorer.read(open, &self.consumer).await?;
-        shared.restored.fetch_add(records, Ordering::Relaxed);
+        restorer.read(open, &self.consumer).await?;
         Ok(committed)
     }
 
