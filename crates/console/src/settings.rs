@@ -13,7 +13,7 @@ const LISTENERS: &str = "ottla.console.listeners";
 /// Begins the settings of a cluster with a name.
 const CLUSTER_PREFIX: &str = "ottla.console.cluster.";
 const BOOTSTRAP: &str = "bootstrap.servers";
-/// A page waits at most 15 s for a broker. A request gets less, or the client would never give up a silent connection.
+/// A page waits at most 15 s for a broker. A request gets less, so that the same page can still ask another broker.
 const CLIENT_DEFAULTS: [(&str, &str); 3] =
     [("client.id", "ottla-console"), ("default.api.timeout.ms", "15000"), ("request.timeout.ms", "10000")];
 
@@ -25,7 +25,7 @@ ottla_host::settings! { #[derive(Clone)] pub(crate) struct Options {
         .doc("Whether the console keeps the lag of groups in the topic `__ottla_console`, which it creates. A read-only console does not."),
     pub(crate) is_read_only: bool = Setting::new("ottla.console.read.only", Kind::Boolean, "false").doc("Whether the console refuses every change."),
     pub(crate) audit_topic: String = Setting::new("ottla.console.audit.topic", Kind::String, "")
-        .doc("A topic that gets a copy of the audit, as JSON. The log has the audit in any case."),
+        .doc("A topic that gets a copy of the audit, as JSON. The logger `audit` has it in any case."),
     pub(crate) masks: Vec<String> = Setting::new("ottla.console.mask", Kind::List, "")
         .doc("Fields of records that the console hides, each as TOPICS:FIELD, such as payments.*:value.card.number."),
     pub(crate) connect_topic: String = Setting::new("ottla.console.connect.topic", Kind::String, "connect-configs")
@@ -83,6 +83,9 @@ impl ConsoleConfig {
     /// A value is wrong, a name is unknown, or no cluster is named.
     pub fn parse(given: &BTreeMap<String, String>) -> Result<ConsoleConfig, ConsoleError> {
         check_names(given)?;
+        for (name, servers) in given.iter().filter(|(name, _)| name.ends_with(BOOTSTRAP)) {
+            ottla_client::check_bootstrap(servers).map_err(|error| ConsoleError(format!("{name}: {error}")))?;
+        }
         let options = read(given)?;
         let origin = |text: &String| {
             let wrong = || ConsoleError(format!("{LISTENERS} has {text:?}; write a URL such as http://localhost:8080"));
@@ -252,6 +255,7 @@ mod tests {
     fn wrong_settings_name_their_remedy() {
         for (text, remedy) in [
             ("", "give --bootstrap-server"),
+            ("bootstrap.servers=\"a:1\"", "host:port"),
             ("ottla.console.readonly=true", "did you mean ottla.console.read.only?"),
             ("ottla.console.cluster.eu.readonly=true", "did you mean ottla.console.cluster.eu.read.only?"),
             ("ottla.console.cluster.eu.masks=a:key", "did you mean ottla.console.cluster.eu.mask?"),

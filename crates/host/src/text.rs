@@ -75,6 +75,8 @@ fn encoding(bytes: &[u8]) -> (Encoding, &[u8]) {
     }
 }
 
-fn unix_lines(text: &str) -> String {
+/// Returns a text whose lines end in `\n`, whatever they ended in.
+#[must_use]
+pub fn unix_lines(text: &str) -> String {
     text.replace("\r\n", "\n").replace('\r', "\n")
 }

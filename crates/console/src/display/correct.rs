@@ -1,6 +1,7 @@
 //! Changes one field of a key or value, and keeps all else as it is stored.
 
 use super::decode::{Decoder, Payload, TREE_BYTES_MAX};
+use super::format::Format;
 use super::record::RawRecord;
 use super::{avro, json, protobuf};
 use ottla_client::data::Part;
@@ -41,6 +42,9 @@ pub(crate) fn correct(
             .map_err(failed)?;
             let frame = whole.len() - bytes.len();
             (frame + place.start..frame + place.end, new)
+        }
+        _ if path.is_empty() && matches!(decoder.format(part), Format::Int | Format::Long | Format::Double) => {
+            (0..whole.len(), decoder.format(part).encode(typed)?)
         }
         // Text in the place of a number or of bytes with an unknown schema could not be read by any consumer.
         _ if path.is_empty() && std::str::from_utf8(whole).is_ok_and(|text| !text.starts_with(['\0', '\u{1}'])) => {

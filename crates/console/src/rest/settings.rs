@@ -188,6 +188,10 @@ fn client(given: &Texts) -> Result<Texts, String> {
     let servers =
         client.get("bootstrap.servers").or(given.get("bootstrap.servers")).filter(|text| !text.trim().is_empty());
     let servers = servers.ok_or("bootstrap.servers is missing; name a broker, such as localhost:9092")?;
+    ottla_client::check_bootstrap(servers).map_err(|error| error.to_string())?;
+    for prefix in ["client.", "admin."] {
+        of_client(given, prefix, &[])?;
+    }
     let addresses: Vec<&str> = servers.split(',').map(|url| url.rsplit("://").next().unwrap_or(url).trim()).collect();
     client.insert("bootstrap.servers".to_owned(), addresses.join(","));
     Ok(client)
@@ -235,7 +239,7 @@ mod tests {
     }
 
     #[test]
-    fn protection_that_is_missing_stops_the_start() {
+    fn missing_protection_or_a_wrong_value_stops_the_start() {
         for lines in [
             "authentication.method=BASIC",
             "api.endpoints.blocklist=api.v3.topics.delete",
@@ -243,6 +247,8 @@ mod tests {
             "kafka.rest.resource.extension.class=com.example.Security",
             "producer.acks=0",
             "producer.linger.ms=soon",
+            "client.request.timeout.ms=soon",
+            "bootstrap.servers=\"a:1\"",
             "producer.security.protocol=SSL consumer.security.protocol=PLAINTEXT",
         ] {
             assert!(parse(lines).is_err(), "{lines}");

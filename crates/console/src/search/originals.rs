@@ -20,6 +20,7 @@ const FETCH_BYTES: i32 = 1 << 20;
 pub(crate) struct Original {
     pub(crate) partition: i32,
     pub(crate) offset: i64,
+    time: i64,
     pub(crate) key: Option<Vec<u8>>,
     pub(crate) value: Option<Vec<u8>>,
     pub(crate) headers: Vec<(Vec<u8>, Option<Vec<u8>>)>,
@@ -33,7 +34,7 @@ pub(crate) struct Correction {
 }
 
 impl Searches {
-    /// Returns each record of `wanted` once, in the order of the log. It fails if one of them is missing.
+    /// Returns each record of `wanted` once, oldest first. It fails if one of them is missing.
     pub(crate) async fn originals(
         &self,
         client: &Client,
@@ -58,8 +59,21 @@ impl Searches {
             bytes_left -= copies.iter().map(Original::weight).sum::<usize>();
             originals.extend(copies);
         }
-        Ok(originals)
+        Ok(merged(originals))
     }
+}
+
+/// Merges partitions by time. Each keeps the order of its log.
+fn merged(mut originals: Vec<Original>) -> Vec<Original> {
+    for partition in originals.chunk_by_mut(|one, next| one.partition == next.partition) {
+        let mut latest = i64::MIN;
+        for original in partition {
+            latest = latest.max(original.time);
+            original.time = latest;
+        }
+    }
+    originals.sort_by_key(|original| original.time);
+    originals
 }
 
 fn offsets(wanted: &Cursor) -> Result<Vec<(i32, i64)>, String> {
@@ -101,9 +115,10 @@ fn copies(
 
 impl Original {
     fn of(decoder: &Decoder<'_>, record: &RawRecord<'_>, correction: Option<&Correction>) -> Result<Original, String> {
-        let RawRecord { partition, offset, key, value, .. } = *record;
+        let RawRecord { partition, offset, timestamp: time, key, value, .. } = *record;
         let headers = record.headers().map(|header| (header.key.to_vec(), header.value.map(Vec::from))).collect();
-        let mut copy = Original { partition, offset, key: key.map(Vec::from), value: value.map(Vec::from), headers };
+        let mut copy =
+            Original { partition, offset, time, key: key.map(Vec::from), value: value.map(Vec::from), headers };
         match correction.map(|Correction { field, typed }| correct(decoder, record, field, typed)).transpose()? {
             Some((Part::Key, key)) => copy.key = Some(key),
             Some((Part::Value, value)) => copy.value = Some(value),

@@ -6,6 +6,7 @@ use ottla_client::consume::ReadRange;
 use ottla_client::{NewRecord, Topic, TopicPartition, partition_of_key};
 use ottla_host::http::{Method, escape, request};
 use ottla_testing::Broker;
+use std::time::SystemTime;
 
 type Stored = (Option<Vec<u8>>, Option<Vec<u8>>, Vec<String>);
 
@@ -192,6 +193,56 @@ async fn dead_letters_go_back_to_their_topics_with_their_bytes() {
     let back = |value: &[u8]| (Some(b"k".into()), Some(value.into()), vec!["trace".to_owned()]);
     assert_eq!(stored(&site, "a").await, [back(b"\xff1"), back(b"\xff3")]);
     assert_eq!(stored(&site, "b").await, [back(b"\xff2")]);
+}
+
+#[tokio::test]
+async fn records_of_several_partitions_are_sent_oldest_first_and_in_the_order_of_each_log() {
+    let site = Site::start().await;
+    create(&site, "from", 2).await;
+    create(&site, "to", 1).await;
+    let now = SystemTime::UNIX_EPOCH.elapsed().unwrap().as_millis() as i64;
+    for (partition, age, value) in [(1, 30, b"1"), (0, 20, b"2"), (0, 40, b"3"), (1, 10, b"4")] {
+        write(&site, record("from", value).partition(partition).timestamp(now - age)).await;
+    }
+    let records = attribute(&site.get("/topics/from/send-again").await, "name=\"records\" value=\"").unwrap();
+    site.post("/topics/from/send-again", &[("records", &records), ("to", "to"), ("confirm", "from")]).await;
+    let values: Vec<u8> = stored(&site, "to").await.into_iter().flat_map(|(_, value, _)| value.unwrap()).collect();
+    assert_eq!(values, b"1234");
+}
+
+#[tokio::test]
+async fn failed_sending_names_the_records_that_are_missing() {
+    let site = Site::start().await;
+    create(&site, "from", 1).await;
+    create(&site, "open", 1).await;
+    site.client.admin().create(Topic::named("small").partitions(1).set("max.message.bytes", 100)).await.unwrap();
+    for origin in ["open", "small", "small", "open", "small"] {
+        write(&site, record("from", &[7; 200]).header("__connect.errors.topic", origin)).await;
+    }
+    let words = site.post("/topics/from/send-again", &[("records", "0.0.5"), ("confirm", "from")]).await.words();
+    let missing = "2 of 5 records were sent. The others are offsets 1 to 2 of partition 0, offset 4 of partition 0.";
+    assert!(words.contains(missing), "{words}");
+}
+
+#[tokio::test]
+async fn key_goes_to_its_partition_right_after_the_topic_has_grown() {
+    let site = Site::start().await;
+    create(&site, "t", 1).await;
+    site.post("/topics/t/write", &[("key", "a"), ("value", "before")]).await;
+    site.post("/topics/t/grow", &[("partitions", "7"), ("confirm", "t")]).await;
+    let words = site.post("/topics/t/write", &[("key", "a"), ("value", "after")]).await.words();
+    assert_eq!(stored(&site, "t").await.len(), 1, "the key belongs to partition 5 now: {words}");
+    assert!(site.get("/topics/t/records?key=a").await.words().contains("after"));
+}
+
+#[tokio::test]
+async fn corrected_number_stays_a_number() {
+    let site = Site::start().await;
+    create(&site, "t", 1).await;
+    write(&site, record("t", &100_f64.to_be_bytes())).await;
+    let fields = [("records", "0.0.1"), ("to", "t"), ("field", "value"), ("typed", "5.5")];
+    site.post("/topics/t/send-again?value_format=double", &fields).await;
+    assert_eq!(stored(&site, "t").await[1].1, Some(5.5_f64.to_be_bytes().into()));
 }
 
 #[tokio::test]

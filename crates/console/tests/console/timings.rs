@@ -9,7 +9,7 @@ async fn produce_requests_between_two_rounds_show_with_their_stages() {
     site.client.admin().create(Topic::named("orders")).await.unwrap();
     site.until("/brokers", "Produce, slowest 1 % –").await;
     site.client.producer().start().await.unwrap().send(NewRecord::to("orders").value("order")).await.unwrap();
-    let brokers = site.until("/brokers", "ms … replicate").await.words();
+    let brokers = site.until("/brokers", "s … replicate").await.words();
     assert!(!brokers.contains("Ottla's brokers only"), "{brokers}");
     let now = site.get("/").await.words();
     assert!(now.contains("Produce, slowest 1 %") && !now.contains("Produce, slowest 1 % –"), "{now}");

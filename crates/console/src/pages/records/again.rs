@@ -147,7 +147,7 @@ fn correction(cx: &Cx) -> Result<Option<Correction>, Problem> {
 }
 
 fn target<'a>(cx: &'a Cx, searches: &Searches, original: &'a Original) -> Result<&'a str, Problem> {
-    let Original { partition, offset, key, value, headers } = original;
+    let Original { partition, offset, key, value, headers, .. } = original;
     let refused = |why| Problem::bad(format!("Nothing was sent. Offset {offset} of partition {partition} {why}"));
     if key.is_none() && value.is_none() && headers.iter().any(|(name, _)| letters::is_of_share_group(name)) {
         return Err(refused("is a dead letter without a copy of its record. Use ottla share-groups --redrive."));
@@ -187,21 +187,34 @@ async fn produce(cx: &Cx, originals: &[Original], targets: &[&str], keeps_key: b
         match producer.enqueue(record).await {
             Ok(delivery) => deliveries.push((original, delivery)),
             Err(error) => {
-                failure = Some((original, error));
+                failure = Some(error);
                 break;
             }
         }
     }
+    let mut unsent: Vec<_> = originals[deliveries.len()..].iter().map(|one| (one.partition, one.offset)).collect();
     let (mut receipts, mut first_failure) = (Vec::new(), None);
     for (original, delivery) in deliveries {
         match delivery.await {
             Ok(receipt) => receipts.push(receipt),
-            Err(error) => first_failure = first_failure.or(Some((original, error))),
+            Err(error) => {
+                unsent.push((original.partition, original.offset));
+                first_failure.get_or_insert(error);
+            }
         }
     }
-    let Some((Original { partition, offset, .. }, error)) = first_failure.or(failure) else { return Ok(receipts) };
-    let (sent, all) = (receipts.len(), originals.len());
+    let Some(error) = first_failure.or(failure) else { return Ok(receipts) };
     let done =
-        format!("{sent} of {all} records were sent. The first failure is offset {offset} of partition {partition}. ");
+        format!("{} of {} records were sent. The others are {}. ", receipts.len(), originals.len(), places(unsent));
     Err(source::write_problem(&error, &done))
+}
+
+/// Returns `offsets 3 to 5 of partition 0, offset 7 of partition 1`.
+fn places(offsets: Vec<(i32, i64)>) -> String {
+    let ranges = Cursor::of_offsets(offsets).0;
+    let words = ranges.iter().take(NAMES_MAX).map(|(partition, range)| match (range.start, range.end - 1) {
+        (first, last) if first == last => format!("offset {first} of partition {partition}"),
+        (first, last) => format!("offsets {first} to {last} of partition {partition}"),
+    });
+    words.collect::<Vec<_>>().join(", ") + if ranges.len() > NAMES_MAX { ", and more" } else { "" }
 }

@@ -69,7 +69,10 @@ pub(super) fn passing(place: &Place, mut link: String, names: &[&str]) -> String
 
 /// Starts an idempotent producer of the user.
 pub(super) async fn producer(cx: &Cx) -> Result<Producer, Problem> {
-    let config = cx.client().await?.producer().set("max.request.size", REQUEST_BYTES_MAX).set("linger.ms", 0);
+    let client = cx.client().await?;
+    // The client may know a topic from before it grew or was created again.
+    Box::pin(client.refresh_metadata()).await?;
+    let config = client.producer().set("max.request.size", REQUEST_BYTES_MAX).set("linger.ms", 0);
     let config = config.set("request.timeout.ms", WRITE_TIMEOUT_MS / 2).set("delivery.timeout.ms", WRITE_TIMEOUT_MS);
     Ok(Box::pin(config.set("max.block.ms", WRITE_TIMEOUT_MS).start()).await?)
 }

@@ -79,12 +79,17 @@ impl Instances {
         Ok(())
     }
 
-    /// Ends all instances.
-    pub(crate) async fn close(&self) {
+    /// Ends all instances at once, so that a silent coordinator holds up only its own groups.
+    pub(crate) async fn close(self: &Arc<Self>) {
         let keys: Vec<Key> = self.slots.lock().keys().cloned().collect();
+        let (open, mut closed) = tokio::sync::mpsc::channel::<()>(1);
         for key in keys {
-            drop(self.delete(&key).await);
+            let (instances, open) = (self.clone(), open.clone());
+            let close = async move { drop((instances.delete(&key).await, open)) };
+            self.host.tasks.spawn("consumer instance close", Box::pin(close));
         }
+        drop(open);
+        closed.recv().await;
     }
 
     async fn expire(self: Arc<Self>, key: Key, slot: Weak<Slot>) {

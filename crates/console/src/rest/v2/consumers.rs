@@ -6,7 +6,7 @@ use crate::rest::format::Format;
 use crate::rest::request::{Answer, Call, Fields, Outcome, offset_at};
 use crate::rest::state::{Instance, Reading, Source};
 use jiff::Timestamp;
-use ottla_client::{At, Committed, Partitions, TopicPartition};
+use ottla_client::{At, Committed, Partitions, Topic, TopicPartition};
 use ottla_host::http::{StatusCode, disconnected, escape, response};
 use serde_json::{Map, Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -129,6 +129,14 @@ pub(super) async fn commit(call: &Call) -> Outcome {
                 place(entry)?,
                 Committed { offset, leader_epoch: None, metadata: entry.get("metadata")?.unwrap_or_default() },
             );
+        }
+        // The client would wait a minute for a partition that does not exist.
+        let assigned = instance.consumer.assignment();
+        for place in offsets.keys().filter(|place| !assigned.contains(place)) {
+            let topic = call.admin().describe(Topic::named(&place.topic)).await?;
+            if topic.partitions.iter().all(|known| known.partition != place.partition) {
+                return Err(RestError::no_partition());
+            }
         }
         Box::pin(instance.consumer.commit_offsets(&offsets)).await?;
     }

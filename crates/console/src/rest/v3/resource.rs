@@ -104,7 +104,11 @@ pub(super) async fn ask<R: Request, T>(
     request: &R,
     read: impl FnOnce(<R::Api as Api>::Response<'_>) -> Result<T, RestError>,
 ) -> Result<T, RestError> {
-    let reply = Box::pin(client.call(way, request)).await?;
+    let reply = match Box::pin(client.call(way, request)).await {
+        // The connection that has failed is gone, so another broker is asked.
+        Err(error) if matches!(way, Way::Any) && error.may_pass() => Box::pin(client.call(way, request)).await?,
+        reply => reply?,
+    };
     read(reply.body().map_err(|error| RestError::new(KAFKA_ERROR, error))?)
 }
 

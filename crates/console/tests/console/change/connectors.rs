@@ -34,11 +34,12 @@ impl Handler for Worker {
                 json!([{ "name": "pin", "type": "PASSWORD" }])
             }
             (&Method::GET, "config") => {
-                json!({ "connector.class": "Db", "pin": "hunter1", "url": "db://me:hunter2@db", "size": "1" })
+                json!({ "connector.class": "Db", "pin": "hunter1", "url": "db://me:hunter2@db", "size": "1", "end": "\r\n" })
             }
             (&Method::GET, _) => json!({}),
             (_, "validate") => json!({ "configs": [
                 { "definition": { "type": "PASSWORD" }, "value": { "name": "pin", "value": body["pin"] } },
+                { "definition": {}, "value": { "name": "end" } },
                 { "definition": { "documentation": "<img src=//x>" }, "value": { "name": "size", "errors": errors } },
             ] }),
             (method, _) => {
@@ -88,9 +89,12 @@ async fn saved_config_keeps_the_secrets_that_are_not_typed() {
     let ((site, worker), path) = (start(&[], "console:open").await, format!("{PAGE}/config"));
     let form = site.get(&path).await;
     shows(&submit(&site, &form, &path, &[("set.size", "2"), ("check", "only")]).await, 200, "It is not saved yet.");
-    let saved = submit(&site, &form, &path, &[("set.size", "2"), ("remove", "url"), ("further", "a=b=c")]).await;
+    let saved =
+        submit(&site, &form, &path, &[("set.size", "2"), ("set.end", "\r\n"), ("remove", "url"), ("further", "a=b=c")])
+            .await;
     assert!(saved.words().contains("\"pin\":\"[hidden]\"") && !saved.text.contains("hunter"));
-    let config = json!({ "connector.class": "Db", "name": "<img>/a", "pin": "hunter1", "size": "2", "a": "b=c" });
+    let config =
+        json!({ "connector.class": "Db", "name": "<img>/a", "pin": "hunter1", "size": "2", "end": "\r\n", "a": "b=c" });
     assert_eq!(*worker.0.lock(), [(format!("PUT {path}"), config)]);
 }
 

@@ -56,7 +56,7 @@ impl Wire {
 }
 
 async fn with_topic(settings: &[(&str, &str)]) -> Proxy {
-    let proxy = Proxy::start(&[], settings).await;
+    let proxy = Proxy::start(&[("auto.create.topics.enable", "false")], settings).await;
     proxy.client.admin().create(Topic::named("t").partitions(2)).await.expect("the topic is new");
     proxy
 }
@@ -114,6 +114,23 @@ async fn stream_continues_behind_its_last_event_also_in_a_new_partition() {
     write(&proxy, &[(2, "hit 3")]).await;
     let mut wire = Wire::follow(&proxy, "filter=3", &after_first).await;
     assert!(wire.line("data: {\"p").await.contains("hit 3"));
+}
+
+#[tokio::test]
+async fn stream_continues_while_a_leader_cannot_be_asked() {
+    let proxy = with_topic(&[("client.default.api.timeout.ms", "4000")]).await;
+    let id = Wire::follow(&proxy, "", "").await.line("id: ").await;
+    write(&proxy, &[(0, "a")]).await;
+    proxy.broker.answer(ApiKey::ListOffsets, ErrorCode::LEADER_NOT_AVAILABLE).always();
+    assert_eq!(Wire::follow(&proxy, "", &id).await.line("HTTP/1.1 ").await, "200 OK");
+}
+
+#[tokio::test]
+async fn cluster_is_described_although_a_connection_breaks() {
+    let proxy = with_topic(&[]).await;
+    proxy.broker.disconnect(ApiKey::DescribeCluster);
+    let got = proxy.call("GET /v3/clusters", &[], "").await;
+    assert!(got.text.contains("KafkaClusterList"), "{got:?}");
 }
 
 #[tokio::test]

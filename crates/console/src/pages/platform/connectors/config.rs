@@ -15,6 +15,7 @@ use crate::services::{Call, ServiceError};
 use crate::visit::{Answer, Cx, Outcome, Page, Problem};
 use maud::{Markup, html};
 use ottla_host::http::{Method, StatusCode};
+use ottla_host::text::unix_lines;
 use serde_json::json;
 
 const NAME: &str = "name";
@@ -71,10 +72,10 @@ impl Draft {
     /// Applies the fields of a form. `field` lists the settings that it has shown, `secret` those without their values.
     fn fill(&mut self, cx: &Cx) -> Result<(), Problem> {
         for name in cx.form.all("field") {
-            // Browsers send a line break as CR LF.
-            let value = cx.field(&format!("{FIELD}{name}")).replace("\r\n", "\n");
+            // Browsers send each kind of line break as CR LF.
+            let value = unix_lines(cx.field(&format!("{FIELD}{name}")));
             let is_kept = value.is_empty() && cx.form.all("secret").any(|secret| secret == name);
-            if is_kept || self.stored.get(name) == Some(&value) {
+            if is_kept || self.stored.get(name).is_some_and(|stored| unix_lines(stored) == value) {
                 continue;
             }
             match value.is_empty() {

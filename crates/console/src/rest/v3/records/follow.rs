@@ -6,7 +6,7 @@
 
 use super::positions::Positions;
 use crate::login::User;
-use crate::rest::error::{GONE, KAFKA_ERROR, NO_LOGIN, RestError};
+use crate::rest::error::{GONE, KAFKA_ERROR, NO_LOGIN, RETRIABLE, RestError};
 use crate::rest::request::{Answer, Call, Outcome};
 use crate::rest::state::Service;
 use crate::search::{Matcher, Query, Start};
@@ -73,7 +73,12 @@ impl Follower {
         if partitions.last().is_some_and(|last| topic.partitions.iter().all(|known| known.partition != *last)) {
             return Err(RestError::bad("Last-Event-ID has a partition that the topic lacks."));
         }
-        for (partition, first) in self.offsets(&partitions, At::Earliest).await? {
+        // A browser gives up after an error status. The reader waits for leaders, and notices deleted records too.
+        let firsts = match self.offsets(&partitions, At::Earliest).await {
+            Err(error) if error.code == RETRIABLE => BTreeMap::new(),
+            firsts => firsts?,
+        };
+        for (partition, first) in firsts {
             if let Some(offset) = self.positions.get(partition).filter(|offset| *offset < first) {
                 return Err(gone(&self.place(partition), offset));
             }
