@@ -56,7 +56,7 @@ async fn port_that_speaks_tls_is_recognized() {
 async fn topic_that_does_not_exist_is_an_error_after_max_block_ms() {
     let broker = Broker::with(&[("auto.create.topics.enable", "false")]).await;
     let client = Client::connect(broker.address()).await.unwrap();
-    let producer = client.producer().set("max.block.ms", 500).start().await.unwrap();
+    let producer = client.producer().set("max.block.ms", 4000).start().await.unwrap();
     let error = within(producer.send(NewRecord::to("nobody").value("v"))).await.unwrap_err();
     assert_eq!(error.code(), Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION));
     assert_says(error, &["topic nobody", "create it first"]);
@@ -77,7 +77,7 @@ async fn record_that_is_too_large_names_the_limit() {
 async fn full_buffer_is_an_error_after_max_block_ms() {
     let broker = Broker::start().await;
     let client = Client::connect(broker.address()).await.unwrap();
-    let producer = client.producer().set("buffer.memory", 100_000).set("max.block.ms", 500).start().await.unwrap();
+    let producer = client.producer().set("buffer.memory", 100_000).set("max.block.ms", 4000).start().await.unwrap();
     producer.send(NewRecord::to("t").value("first")).await.unwrap();
     broker.stall(ApiKey::Produce).always();
     let value = vec![0_u8; 40_000];

@@ -162,7 +162,7 @@ fn client_without_tls_learns_that_the_listener_speaks_it() {
 #[test]
 fn end_of_a_listeners_certificate_is_a_metric() {
     let runtime = Runtime::start(1).unwrap();
-    let (now, settings) = runtime.block_on(async { (now(), listeners(&Authority::new("ca", now()).unwrap(), "SSL")) });
+    let (settings, now) = runtime.block_on(async { (listeners(&Authority::new("ca", now()).unwrap(), "SSL"), now()) });
     let node = Node::start(&settings.each_ref().map(|(name, value)| (*name, value.as_str())));
     let expires = |listener: &str| {
         node.metric(&format!("ottla_listener_certificate_expiry_timestamp_seconds{{listener=\"{listener}\"}}"))
@@ -176,7 +176,7 @@ fn end_of_a_listeners_certificate_is_a_metric() {
 async fn client_with_tls_gets_no_connection_to_a_listener_without() {
     let authority = Authority::new("ca", now()).unwrap();
     let plain = Broker::start().await;
-    let config = client(plain.address(), "SSL", &authority).set("default.api.timeout.ms", 1000);
+    let config = client(plain.address(), "SSL", &authority).connect_timeout(Duration::ZERO);
     assert!(refusal(config).await.contains("no encrypted connection"));
 }
 

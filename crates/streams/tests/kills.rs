@@ -5,6 +5,7 @@
 mod instance;
 
 use instance::Instance;
+use ottla_client::admin::Topic;
 use ottla_client::{Client, Consumer, NewRecord, Start};
 use ottla_streams::{Streams, StreamsBuilder, Topology};
 use ottla_testing::Broker;
@@ -65,6 +66,8 @@ async fn survive(kills: i64, given: &[(&str, &str)]) {
     ];
     let broker = Broker::with(&settings).await;
     let client = Client::connect(broker.address()).await.unwrap();
+    // An instance does not start without its input.
+    client.admin().create(Topic::named("numbers").partitions(3).replicas(1)).await.unwrap();
     let producer = client.producer().start().await.unwrap();
     for topic in ["copies", "sums"] {
         // The first record makes the topic. It is no number.

@@ -80,6 +80,7 @@ impl Node {
         let host = changed(runtime.host());
         format_new(&host, &config)?;
         let broker = runtime.block_on(Broker::start(host, config))?;
+        runtime.block_on(broker.until_open());
         let address = broker.addresses()[0].1;
         Ok(Node { runtime: Some(runtime), broker: Some(broker), address, dir })
     }
@@ -87,8 +88,14 @@ impl Node {
     /// Returns the value of `listeners` that has the next start use the same ports.
     pub(crate) fn listeners(&self) -> String {
         let addresses = self.broker.as_ref().map(Broker::addresses).unwrap_or_default();
-        let listeners: Vec<String> = addresses.iter().map(|(name, address)| format!("{name}://{address}")).collect();
-        listeners.join(",")
+        // No client knows the controller's port, and another test may take it meanwhile.
+        let listeners = addresses.iter().map(|(name, address)| {
+            format!(
+                "{name}://{}",
+                SocketAddr::new(address.ip(), if &**name == "CONTROLLER" { 0 } else { address.port() })
+            )
+        });
+        listeners.collect::<Vec<_>>().join(",")
     }
 
     /// Returns the value of a metric's series, or None if there is no such series.

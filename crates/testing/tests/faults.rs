@@ -102,8 +102,14 @@ fn delayed_answer_leaves_when_its_time_has_come() {
         let mut beat = std::pin::pin!(client.call(HeartbeatRequest::default()));
         let early = tokio::time::timeout(Duration::from_millis(50), beat.as_mut()).await;
         assert!(early.is_err(), "it came at once");
-        broker.advance(hour);
-        assert!(beat.await.is_ok());
+        // The delay begins only when the broker has its answer.
+        let answer = loop {
+            broker.advance(hour);
+            if let Ok(answer) = tokio::time::timeout(Duration::from_millis(50), beat.as_mut()).await {
+                break answer;
+            }
+        };
+        assert!(answer.is_ok());
     });
 }
 

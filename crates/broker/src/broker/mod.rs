@@ -288,14 +288,19 @@ impl Broker {
         cx.control().until_shown(|| is_unfenced(&cx.image())).await;
     }
 
+    /// Waits until every partition is open or has failed to open.
+    pub async fn until_open(&self) {
+        // Shutdown takes the broker, so it cannot have begun.
+        let _ = self.storage.until_open().await;
+    }
+
     /// Waits briefly for the partitions to open. Any remaining partitions are served as they open.
     async fn until_open_or_late(&self) {
         let host = &self.server.host;
         let late = host.tasks.sleep_until(host.clock.monotonic() + OPENING_MAX);
         tokio::select! {
             biased;
-            // Shutdown cannot have begun yet.
-            _ = self.storage.until_open() => {}
+            () = self.until_open() => {}
             () = late => tracing::info!("partitions are still being opened: each is served as soon as it is open"),
         }
     }

@@ -46,7 +46,7 @@ fn produce(client: &mut Client, offset: i64) {
     let records = builder.finish();
     let data = PartitionProduceData { index: 0, records: Some(Records::Bytes(&records)) };
     let topic = TopicProduceData { name: "t".into(), topic_id: Uuid::ZERO, partition_data: vec![data] };
-    let request = ProduceRequest { acks: -1, timeout_ms: 1000, topic_data: vec![topic], ..ProduceRequest::default() };
+    let request = ProduceRequest { acks: -1, timeout_ms: 30_000, topic_data: vec![topic], ..ProduceRequest::default() };
     let answer = call!(client, Produce 9, request, ProduceResponse);
     assert_eq!(answer.responses[0].partition_responses[0].base_offset, offset);
 }

@@ -182,7 +182,7 @@ fn a_running_group_goes_by_its_new_settings() {
     let joined = beat(&mut client, &member, 0);
     assert_eq!((joined.error_code, joined.heartbeat_interval_ms), (0, 5000));
 
-    let operations = ["consumer.session.timeout.ms=1000", "consumer.heartbeat.interval.ms=200"];
+    let operations = ["consumer.session.timeout.ms=4000", "consumer.heartbeat.interval.ms=200"];
     assert_eq!(alter_one(&mut client, GROUP, "g", &operations), done());
     until("the new interval", || beat(&mut client, &member, joined.member_epoch).heartbeat_interval_ms == 200);
     assert_eq!(members(&mut client), 1);

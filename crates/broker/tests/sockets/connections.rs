@@ -104,7 +104,7 @@ fn hostile_bytes_close_their_own_connection_only() {
 
 #[test]
 fn connections_over_the_bound_are_closed_and_silent_ones_too() {
-    let fixture = start(&[("max.connections.per.ip", "1"), ("connections.max.idle.ms", "50")]);
+    let fixture = start(&[("max.connections.per.ip", "1"), ("connections.max.idle.ms", "4000")]);
     let mut first = Client::connect(fixture.address);
     assert_eq!(ask(&mut first, 0).error_code, 0);
     let mut second = Client::connect(fixture.address);

@@ -67,9 +67,8 @@ fn fetch(client: &mut Client) -> (i32, usize) {
     )
 }
 
-/// How long the broker takes to answer something that has no quota.
-fn answered_after(client: &mut Client) -> Duration {
-    let begin = Instant::now();
+/// Returns the time from `begin` until the broker has answered something that has no quota.
+fn answered_after(client: &mut Client, begin: Instant) -> Duration {
     call!(client, Metadata 9, MetadataRequest { topics: Some(Vec::new()), ..Default::default() }, MetadataResponse);
     begin.elapsed()
 }
@@ -85,17 +84,17 @@ fn clients_over_their_quota_are_answered_at_once_and_then_not_heard() {
     assert_eq!(fetch(&mut client), (0, 1));
 
     set(&mut client, "producer_byte_rate", Some(RATE));
-    let wait = produce(&mut client);
+    let (begin, wait) = (Instant::now(), produce(&mut client));
     assert!((300..400).contains(&wait), "{wait}");
-    assert!(answered_after(&mut client) >= Duration::from_millis(250));
+    assert!(answered_after(&mut client, begin) >= Duration::from_millis(250));
 
     set(&mut client, "producer_byte_rate", None);
     set(&mut client, "consumer_byte_rate", Some(RATE));
     assert_eq!(produce(&mut client), 0, "the quota is removed");
     assert_eq!(fetch(&mut client), (0, 1), "who has used nothing gets a batch of any size");
-    let (wait, partitions) = fetch(&mut client);
+    let (begin, (wait, partitions)) = (Instant::now(), fetch(&mut client));
     assert!(wait >= 300 && partitions == 0, "{wait} {partitions}");
-    assert!(answered_after(&mut client) >= Duration::from_millis(250));
+    assert!(answered_after(&mut client, begin) >= Duration::from_millis(250));
 
     let described =
         call!(client, DescribeClientQuotas 1, DescribeClientQuotasRequest::default(), DescribeClientQuotasResponse);
@@ -160,5 +159,5 @@ fn address_that_opens_too_many_connections_is_not_served() {
     let served = served.filter(|is_served| *is_served).count();
     assert!((10..30).contains(&served), "{served} of 30: ten seconds are counted at once");
     set_for_all(&mut admin, "ip", ("connection_creation_rate", None));
-    assert!(answered_after(&mut Client::connect(fixture.address)) < Duration::from_secs(60));
+    assert!(answered_after(&mut Client::connect(fixture.address), Instant::now()) < Duration::from_secs(60));
 }

@@ -8,8 +8,6 @@ use ottla_messages::describe_configs::{DescribeConfigsRequest, DescribeConfigsRe
 use ottla_messages::list_config_resources::{ListConfigResourcesRequest, ListConfigResourcesResponse};
 use ottla_wire::ErrorCode;
 use std::collections::BTreeMap;
-use std::io::Read;
-use std::net::TcpStream;
 use std::sync::{Arc, Mutex};
 
 const BROKER: i8 = 4;
@@ -32,10 +30,9 @@ fn described(client: &mut Client, (kind, resource): (i8, &str), name: &str) -> (
 
 /// Whether a further connection is served rather than closed.
 fn is_served(fixture: &Fixture) -> bool {
-    let mut stream = TcpStream::connect(fixture.address).expect("the broker listens");
-    stream.set_read_timeout(Some(std::time::Duration::from_millis(300))).expect("a timeout can be set");
-    // A connection that is served waits for a request; one that is refused ends.
-    stream.read(&mut [0; 1]).is_err()
+    let mut client = Client::connect(fixture.address);
+    client.send(ApiKey::ApiVersions, 0, 1, |_, _| Ok(()));
+    client.receive().is_some()
 }
 
 #[test]

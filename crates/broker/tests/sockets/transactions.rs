@@ -108,7 +108,7 @@ fn batch_at(timestamp: i64, who: Who, sequence: i32, value: &str) -> Vec<u8> {
 
 /// Produces one record in the version, and returns the error code.
 pub(super) fn produce(client: &mut Client, version: i16, who: Who, sequence: i32, value: &str) -> i16 {
-    produce_batch(client, version, &batch(who, sequence, value))
+    again(|| produce_batch(client, version, &batch(who, sequence, value)))
 }
 
 fn produce_batch(client: &mut Client, version: i16, records: &[u8]) -> i16 {
@@ -279,6 +279,8 @@ fn a_batch_of_no_ongoing_transaction_is_not_appended() {
     assert_eq!(produce(&mut client, 11, who, 0, "in time"), NONE);
     assert_eq!(end(&mut client, 3, who, false).0, NONE);
     wait_until_stable(&mut client, 2);
+    // The coordinator confirms a repeated end only when it has completed the transaction.
+    assert_eq!(end(&mut client, 3, who, false).0, NONE);
     // The network delivers a batch of the aborted transaction only now.
     assert_eq!(produce(&mut client, 11, who, 1, "late"), ErrorCode::TRANSACTION_ABORTABLE.code());
     // A repetition of what is in the log says so, and appends nothing.

@@ -31,12 +31,12 @@ const INVALID_RECORD: i16 = 87;
 
 /// A run of the world with one good client that goes on through `attack`.
 fn under(attack: impl FnOnce(&Server, &mut Witness)) {
-    under_with(&[], attack);
+    under_with(&[], &[], attack);
 }
 
 /// The same with settings of the broker.
-fn under_with(settings: &[&str], attack: impl FnOnce(&Server, &mut Witness)) {
-    let server = Server::start_with(settings);
+fn under_with(environment: &[(&str, &str)], settings: &[&str], attack: impl FnOnce(&Server, &mut Witness)) {
+    let server = Server::start_with_environment(environment, settings);
     let mut witness = Witness::new(server.address);
     witness.works();
     attack(&server, &mut witness);
@@ -95,7 +95,8 @@ fn ten_thousand_idle_connections_cost_little_and_nobody_waits() {
 fn ten_thousand_wrong_passwords_cost_little_and_nobody_waits() {
     const ROUNDS: usize = 20;
     const EACH: usize = 500;
-    let free = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+    // No other test listens on this host, so the port stays free.
+    let free = TcpListener::bind("127.0.0.2:0").unwrap().local_addr().unwrap();
     let users = "org.apache.kafka.common.security.plain.PlainLoginModule required user_alice=\"secret\";";
     let settings = [
         &*format!("listeners=PLAINTEXT://127.0.0.1:0,CLIENTS://{free},CONTROLLER://127.0.0.1:0"),
@@ -108,7 +109,7 @@ fn ten_thousand_wrong_passwords_cost_little_and_nobody_waits() {
     let mut login = raw::frame(ApiKey::SaslHandshake, 1, 1, |out, version| handshake.encode(out, version));
     let guess = SaslAuthenticateRequest { auth_bytes: b"\0alice\0guessed"[..].into() };
     login.extend(raw::frame(ApiKey::SaslAuthenticate, 2, 2, |out, version| guess.encode(out, version)));
-    under_with(&settings, |server, witness| {
+    under_with(&[("OTTLA_LOG", "info")], &settings, |server, witness| {
         for _ in 0..ROUNDS {
             let mut guessing: Vec<Client> = (0..EACH).map(|_| Client::connect(free)).collect();
             guessing.iter_mut().for_each(|client| client.send_raw(&login));
@@ -120,7 +121,7 @@ fn ten_thousand_wrong_passwords_cost_little_and_nobody_waits() {
         }
         println!("{} wrong passwords: {} MiB", ROUNDS * EACH, server.resident_peak() >> 20);
         let lines = server.log().lines().filter(|line| line.contains("failed authentication")).count();
-        assert!(lines <= ROUNDS * EACH / 50, "{lines} lines");
+        assert!((1..=ROUNDS * EACH / 50).contains(&lines), "{lines} lines");
     });
 }
 

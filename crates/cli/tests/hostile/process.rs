@@ -19,6 +19,7 @@ const LOG: &str = "log";
 
 impl Server {
     /// Starts one with settings, `key=value`.
+    #[allow(dead_code, reason = "only the tests of tools need no environment")]
     pub(crate) fn start_with(settings: &[&str]) -> Server {
         Server::start_with_environment(&[], settings)
     }

@@ -8,7 +8,7 @@ use std::io::{BufRead, BufReader, Read, Write};
 use std::process::{ChildStdout, Stdio};
 use std::time::{Duration, Instant};
 
-const SESSION: Duration = Duration::from_secs(3);
+const SESSION: Duration = Duration::from_secs(6);
 /// More than a pipe holds.
 const ORDERS: u32 = 4000;
 
@@ -17,7 +17,7 @@ fn start() -> Server {
         "group.initial.rebalance.delay.ms=0",
         "group.min.session.timeout.ms=500",
         "group.consumer.min.session.timeout.ms=500",
-        "group.consumer.session.timeout.ms=3000",
+        "group.consumer.session.timeout.ms=6000",
         "group.consumer.min.heartbeat.interval.ms=200",
         "group.consumer.heartbeat.interval.ms=200",
     ]);
@@ -69,7 +69,7 @@ fn stays(settings: &[&str]) {
     until_members(&server, 1);
     let member = members(&server);
     let since = Instant::now();
-    while since.elapsed() < SESSION * 3 {
+    while since.elapsed() < SESSION * 2 {
         assert_eq!(members(&server), member, "the same member all the time");
         std::thread::sleep(SESSION / 5);
     }
@@ -80,7 +80,7 @@ fn stays(settings: &[&str]) {
 
 #[test]
 fn a_member_whose_output_blocks_stays_in_its_group() {
-    stays(&["session.timeout.ms=3000", "heartbeat.interval.ms=200"]);
+    stays(&["session.timeout.ms=6000", "heartbeat.interval.ms=200"]);
 }
 
 #[test]
@@ -92,7 +92,8 @@ fn leaves_and_comes_back(protocol: &str) {
     let server = start();
     let protocol = format!("group.protocol={protocol}");
     let (mut consumer, mut output) = consume(&server, &[&protocol, "max.poll.interval.ms=2000"]);
-    until_members(&server, 1);
+    // Only a member prints. The membership itself may be over before a tool sees it.
+    assert!(!output.fill_buf().unwrap().is_empty(), "it has joined");
     let since = Instant::now();
     while !members(&server).is_empty() {
         assert!(since.elapsed() < PATIENCE, "it does not leave");

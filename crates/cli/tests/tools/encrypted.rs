@@ -19,12 +19,15 @@ fn send(server: &Server, bytes: &[u8]) -> SocketAddr {
 
 /// Waits for a line about a client. A second one would come before that of the next client.
 fn assert_one_line(server: &Server, bytes: &[u8], reason: &str) {
-    let (first, next) = (send(server, bytes).to_string(), send(server, bytes).to_string());
-    let begun = Instant::now();
-    while !server.log().contains(&next) {
-        assert!(begun.elapsed() < PATIENCE, "{}", server.log());
-        std::thread::sleep(Duration::from_millis(10));
-    }
+    let logged = || {
+        let (client, begun) = (send(server, bytes).to_string(), Instant::now());
+        while !server.log().contains(&client) {
+            assert!(begun.elapsed() < PATIENCE, "{}", server.log());
+            std::thread::sleep(Duration::from_millis(10));
+        }
+        client
+    };
+    let (first, _next) = (logged(), logged());
     let log = server.log();
     let lines: Vec<&str> = log.lines().filter(|line| line.contains(&first)).collect();
     assert!(lines.len() == 1 && lines[0].contains(reason), "{log}");

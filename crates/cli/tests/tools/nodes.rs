@@ -41,6 +41,8 @@ impl Cluster {
         let listen = format!("127.0.0.1:{first}");
         // The ports of metrics and of the console are always the same, and another broker may start at this moment.
         let mut child = ottla(&["--nodes", "3", "--listen", &listen, "--override", "ottla.http.listener="])
+            // Two voters of three must keep their leader on a busy machine.
+            .args(["--override", "controller.quorum.fetch.timeout.ms=6000"])
             .args(["--override", "ottla.console.listeners=", "--data"])
             .arg(data.path().join("data"))
             .stdout(Stdio::piped())

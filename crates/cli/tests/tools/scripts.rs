@@ -13,8 +13,9 @@ fn file(text: &str) -> NamedTempFile {
     file
 }
 
+/// No other test listens on this host, so the port stays free.
 fn free_address() -> String {
-    TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string()
+    TcpListener::bind("127.0.0.2:0").unwrap().local_addr().unwrap().to_string()
 }
 
 fn ottla(line: &str, address: &str) -> Command {

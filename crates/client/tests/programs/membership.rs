@@ -79,7 +79,8 @@ async fn raw_assignment_is_revoked_before_the_next_and_other_types_are_refused()
 
 #[tokio::test]
 async fn member_loses_its_work_after_a_session_without_its_coordinator() {
-    let broker = Broker::start().await;
+    // No other test listens on this host, so the port stays closed.
+    let broker = Broker::with(&[("listeners", "PLAINTEXT://127.0.0.2:0,CONTROLLER://127.0.0.1:0")]).await;
     let member = Client::connect(broker.address()).await.unwrap().join("alone", TIMEOUTS, candidate("sr", "a"));
     assert!(matches!(within(member.next()).await, Ok(Change::Assigned(_))));
     drop(broker);

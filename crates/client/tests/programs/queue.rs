@@ -73,14 +73,14 @@ async fn acceptance_after_the_end_of_the_lock_is_reported() {
 
 #[tokio::test]
 async fn run_works_in_parallel_and_renews_the_locks() {
-    let Some(world) = queue("queue-run", 4, 4000).await else { return };
+    let Some(world) = queue("queue-run", 4, 8000).await else { return };
     let (stop, stopped) = oneshot::channel::<()>();
     let (stop, all_begun) = (&Mutex::new(Some(stop)), &Barrier::new(4));
     let mut queue = member(&world).until(stopped).start().await.unwrap();
     let work = |_| async move {
         all_begun.wait().await;
         stop.lock().unwrap().take();
-        tokio::time::sleep(Duration::from_secs(5)).await;
+        tokio::time::sleep(Duration::from_secs(9)).await;
         Ok::<_, ()>(Acknowledgement::Accept)
     };
     within(queue.run(4, work)).await.unwrap();

@@ -53,8 +53,12 @@ fn a_durable_file_takes_aligned_pages() {
     assert_eq!(file.len().unwrap(), 8192);
 }
 
+/// Until its `exec`, a child process has copies of all descriptors, and so holds the locks of other tests.
+static LOCKS: parking_lot::Mutex<()> = parking_lot::Mutex::new(());
+
 #[test]
 fn a_directory_is_locked_once_even_within_the_process() {
+    let _alone = LOCKS.lock();
     let dir = tempfile::tempdir().unwrap();
     let lock = RealDisk::new().lock_dir(dir.path()).unwrap();
     let second = RealDisk::new().lock_dir(dir.path()).unwrap_err();
@@ -65,6 +69,7 @@ fn a_directory_is_locked_once_even_within_the_process() {
 
 #[test]
 fn a_record_lock_of_another_process_excludes_ours() {
+    let _alone = LOCKS.lock();
     let dir = tempfile::tempdir().unwrap();
     let script = "import fcntl,sys;f=open(sys.argv[1],'w');fcntl.lockf(f,fcntl.LOCK_EX|fcntl.LOCK_NB);print('ok',flush=True);sys.stdin.read()";
     let path = dir.path().join(".lock");

@@ -36,7 +36,8 @@ async fn start(broker: &Broker, settings: &[(&str, &str)]) -> Registry {
 
 #[tokio::test]
 async fn follower_forwards_to_each_new_leader_and_serves_without_a_broker() {
-    let mut broker = Broker::start().await;
+    // No other test listens on this host, so the port stays closed after the stop.
+    let mut broker = Broker::with(&[("listeners", "PLAINTEXT://127.0.0.2:0,CONTROLLER://127.0.0.1:0")]).await;
     let follower = start(&broker, &[FOLLOWER]).await;
     for (id, kind) in [(1, "int"), (2, "long")] {
         let leader = start(&broker, &[]).await;
@@ -56,8 +57,9 @@ async fn write_that_timed_out_keeps_its_id() {
     let broker = Broker::start().await;
     let node = start(&broker, &[("kafkastore.timeout.ms", "4000")]).await;
     assert_eq!(register(&node, "int").await, 1);
-    broker.delay(ApiKey::Produce, Duration::from_secs(5));
+    broker.delay(ApiKey::Produce, Duration::from_secs(8));
     assert_eq!(register(&node, "long").await, 50002);
+    broker.advance(Duration::from_secs(4));
     assert_eq!((register(&node, "string").await, register(&node, "long").await), (3, 2));
 }
 

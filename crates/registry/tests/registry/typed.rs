@@ -60,7 +60,8 @@ async fn typed_values_have_confluents_bytes_and_need_the_registry_once() {
     let order = || Order { cents: 3 };
     assert!(write("a", &Avro(order())).unwrap_err().contains("use_registry"));
     let broker = Broker::start().await;
-    let registry = Registry::local(broker.address(), &[]).await.unwrap();
+    // No other test listens on this host, so the port stays free for the restart.
+    let registry = Registry::local(broker.address(), &[("listeners", "http://127.0.0.3:0")]).await.unwrap();
     use_registry(registry.url(), &[("max.retries", "0")]).unwrap();
     let known = || {
         assert_eq!(write("a", &Avro(order())).unwrap(), b"\0\0\0\0\x01\x06");

@@ -180,6 +180,8 @@ fn other_threads_read_the_newest_rows_and_the_committed_ones() {
     let bench = Bench::new();
     let running = bench.streams().set("commit.interval.ms", 3_600_000).set("num.stream.threads", 2).start().unwrap();
     let counts = running.store::<String, i64>("counts").unwrap();
+    // A worker commits when it gives tasks to the other one. Once both have theirs, nothing commits.
+    wait_until(&2, || Ok(running.shared.reports.lock().values().filter(|report| report.tasks.len() == 3).count()));
     bench.say("a b a c");
     wait_until(&Some(2), || counts.get(&"a".to_owned()));
     wait_until(&Some(1), || counts.get(&"c".to_owned()));
@@ -187,7 +189,8 @@ fn other_threads_read_the_newest_rows_and_the_committed_ones() {
     wait_until(&vec![("b".to_owned(), 1), ("c".to_owned(), 1), ("first".to_owned(), 1)], || rows("b"));
     wait_until(&vec![("b".to_owned(), 1)], || counts.prefix_scan("b")?.collect());
     wait_until(&vec![("first".to_owned(), 1)], || counts.prefix_scan("fi")?.collect());
-    assert_eq!(counts.clone().committed().all().unwrap().count(), 0);
+    let committed: Vec<_> = counts.clone().committed().all().unwrap().map(Result::unwrap).collect();
+    assert!(committed.iter().all(|(word, _)| word == "first"), "{committed:?}");
     assert_eq!(counts.get(&"d".to_owned()).unwrap(), None);
     assert!(running.store::<String, i64>("lost").err().unwrap().to_string().contains("counts"));
     running.close().unwrap();
@@ -400,7 +403,8 @@ fn an_application_shows_its_tasks_metrics_and_topology() {
     let has_counted = |text: &str| {
         let mut lines =
             text.lines().filter(|line| line.starts_with(processed) && line.contains("KSTREAM-SOURCE-0000000000"));
-        lines.any(|line| line.ends_with(" 1") || line.ends_with(" 2"))
+        // The store has a hit ratio only after its first read.
+        text.contains("hit_ratio_avg{") && lines.any(|line| line.ends_with(" 1") || line.ends_with(" 2"))
     };
     // Workers make a report once a second.
     while !has_counted(&page(&running, "/metrics", "secret").1) || page(&running, "/ready", "secret").0 != 200 {

@@ -109,6 +109,8 @@ fn the_program_learns_of_each_state() {
     wait_for(&states, State::PendingShutdown);
     assert_eq!(states.iter().collect::<Vec<_>>(), [State::NotRunning]);
 
+    // The first instance may have committed the only line.
+    bench.say("second");
     let (running, states) = told(bench.application(unreadable()));
     wait_for(&states, State::PendingError);
     assert_eq!(states.recv().unwrap(), State::Error);
@@ -205,7 +207,10 @@ fn all_instances_stop_if_the_program_wants_it() {
         let streams = bench.application(panicking(panics).0).set("state.dir", bench.state.path().join(name).display());
         told(streams.on_uncaught(|_| Uncaught::ShutdownApplication))
     };
-    let [(failing, _), (other, states)] = [start(usize::MAX, "failing"), start(0, "other")];
+    // As the only member, the other one would process all lines before it gives a task away.
+    let (failing, states) = start(usize::MAX, "failing");
+    wait_for(&states, State::Running);
+    let (other, states) = start(0, "other");
     wait_for(&states, State::Running);
     bench.runtime.block_on(async {
         let producer = bench.client.producer().start().await.unwrap();
