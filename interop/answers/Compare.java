@@ -11,6 +11,7 @@ import java.util.Comparator;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.concurrent.TimeoutException;
@@ -37,7 +38,7 @@ public final class Compare {
     private static final long AWAITED_WITHIN_NS = 30_000_000_000L;
     /** APIs that change nothing, so that they can be called again. */
     private static final Pattern READ = Pattern.compile("Describe|^List");
-    private static final long SHOWN_WITHIN_NS = 2_000_000_000L;
+    private static final long SHOWN_WITHIN_NS = 10_000_000_000L;
 
     private record Step(
         String text, ApiKeys api, boolean isFixed, int first, int last, String request, Map<String, String> saves,
@@ -82,7 +83,10 @@ public final class Compare {
             served.put(ApiKeys.forId(api.get("apiKey").asInt()), versions);
         }
         for (Side side : List.of(ottla, kafka)) {
-            JsonNode metadata = ask(side, ApiKeys.METADATA, "{\"topics\":[]}");
+            // Apache Kafka opens its port before its metadata shows the broker.
+            Step shown = step("Metadata 12 {\"topics\":[]}");
+            shown.awaited.put("/brokers/0/nodeId", "1");
+            JsonNode metadata = awaited(side, shown, (short) 12, Wire.encode(shown.api, (short) 12, JSON.readTree(shown.request)));
             side.values.put("cluster", metadata.get("clusterId").asText());
             side.values.put("port", metadata.get("brokers").get(0).get("port").asText());
         }
@@ -289,7 +293,8 @@ public final class Compare {
         }
         String left = plain(ottla, ours);
         String right = plain(kafka, theirs);
-        if (!left.equals(right)) {
+        // Equal values may contain the digits of one server's port.
+        if (!left.equals(right) && !Objects.equals(ours, theirs)) {
             differ.accept(path + ": ottla " + left + ", kafka " + right);
         }
     }

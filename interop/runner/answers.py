@@ -15,6 +15,9 @@ SETTINGS = {
     "group.consumer.assignor.offload.enable": "false",
     "group.streams.initial.rebalance.delay.ms": "0",
     "group.streams.assignment.interval.ms": "0",
+    # The records of the stories are from 1970, so retention would delete them in the middle of a story.
+    "log.initial.task.delay.ms": "3600000",
+    "log.retention.check.interval.ms": "3600000",
 }
 # Eligible leader replicas come with a setting of the whole cluster, which would show in every topic.
 FORMAT = {"ottla": [], "kafka": ["--feature", "eligible.leader.replicas.version=0"]}

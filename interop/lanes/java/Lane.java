@@ -199,11 +199,14 @@ public final class Lane {
 
     private void weakAcks() throws Exception {
         create("java-acks", 1, Map.of());
+        int count = 0;
         for (String acks : List.of("0", "1")) {
             sendNumbers("java-acks", 100, Map.of("acks", acks, "enable.idempotence", "false"));
+            count += 100;
+            // Without acks, only reading shows that the broker has appended the records.
+            List<String> values = read("java-acks", 1, count).stream().map(record -> new String(record.value())).toList();
+            same(values, IntStream.range(0, count).mapToObj(number -> "" + number % 100).toList(), "values");
         }
-        List<String> values = read("java-acks", 1, 200).stream().map(record -> new String(record.value())).toList();
-        same(values, IntStream.range(0, 200).mapToObj(number -> "" + number % 100).toList(), "values");
     }
 
     private void idempotent() throws Exception {

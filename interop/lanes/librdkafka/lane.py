@@ -121,7 +121,7 @@ class LibrdkafkaLane:
         expect(KafkaError._UNKNOWN_PARTITION, lambda: consumer.get_watermark_offsets(TopicPartition("rd-nowhere", 0), 10))
         consumer.close()
         failures = []
-        producer = self.producer({"message.timeout.ms": 3000, "topic.metadata.propagation.max.ms": 0})
+        producer = self.producer({"message.timeout.ms": 30000, "topic.metadata.propagation.max.ms": 0})
         producer.produce("rd-nowhere", b"x", on_delivery=lambda error, _: failures.append(error.code()))
         producer.flush(10)
         kit.same(failures, [KafkaError.UNKNOWN_TOPIC_OR_PART], "delivery error")
@@ -137,13 +137,15 @@ class LibrdkafkaLane:
 
     def weak_acks(self):
         self.create("rd-acks")
+        wanted = []
         for acks in (0, 1):
             producer = self.producer({"acks": acks})
             for number in range(100):
-                producer.produce("rd-acks", b"%d %d" % (acks, number))
+                wanted.append(b"%d %d" % (acks, number))
+                producer.produce("rd-acks", wanted[-1])
             kit.same(producer.flush(10), 0, "left in the queue")
-        values = [message.value() for message in self.read("rd-acks", 200)]
-        kit.same(values, [b"%d %d" % (acks, number) for acks in (0, 1) for number in range(100)], "values")
+            # Without acks, only reading shows that the broker has appended the records.
+            kit.same([message.value() for message in self.read("rd-acks", len(wanted))], wanted, "values")
 
     def idempotent(self):
         self.create("rd-idempotent")

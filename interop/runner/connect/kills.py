@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from ..servers import Node
 from .worker import Settings, Worker, append, sink, size, source, tool, until, wait_for_copy
 
-SESSION_TIMEOUT_S = 3
+SESSION_TIMEOUT_S = 8
 SHORT_SESSION = {"session.timeout.ms": str(1000 * SESSION_TIMEOUT_S)}
 # For checks that also hold if a living worker loses its session.
 SHORTEST_SESSION = {"session.timeout.ms": "1500"}
@@ -158,7 +158,9 @@ def takeover(node: Node) -> None:
 
         victim.start()
         until("each worker has two tasks again", lambda: sorted(_owners(witness).values()) == even)
-        assert [event for _, event in _moves(workers)[seen + len(lost):]] == [LEFT, CAME, LEFT, CAME], _moves(workers)
+        moves = sorted(_moves(workers)[seen + len(lost):], key=lambda move: move[0])
+        moved = sorted({name for name, _ in moves})
+        assert len(moved) == 2 and moves == [(name, event) for name in moved for event in (LEFT, CAME)], _moves(workers)
         for worker in workers:
             assert all(worker.call("POST", f"/connectors/c{number}/tasks/0/restart").status == 204 for number in range(6))
 

@@ -1,5 +1,6 @@
 """A file is copied through a topic while workers of both kinds take turns."""
 import json
+import re
 
 from ..servers import Node
 from .worker import PATIENCE_S, Settings, Worker, append, sink, source, until, wait_for_copy, write_properties
@@ -38,6 +39,9 @@ def there_and_back(settings: Settings, node: Node) -> None:
         wait_for_copy(copy, lines.read_text())
         _is_refused(other, "ottla", "has members of another kind, such as Java workers")
         worker.stop()
+        # Java's worker does not wait for the response to its LeaveGroup. Only Ottla's broker has these lines.
+        until("Java's worker has left", lambda: "rebalance begins" not in (log := node.log.read_text())
+              or re.search(r"group=connect-move generation=\d+ reason=a member has left", log))
 
         append(lines, range(LINES, 2 * LINES))
         worker.start("ottla")

@@ -46,7 +46,8 @@ def secrets(node: Node) -> None:
                  "config.providers.env.class": "org.apache.kafka.common.config.provider.EnvVarConfigProvider"}
     copy = node.directory / SECRET / "out"
     lines = node.directory / "secret.in"
-    settings = sink("secret", node.directory / "${env:HIDDEN}" / "out") | {"name": "secret", "errors.restart.backoff.ms": "100"}
+    settings = sink("secret", node.directory / "${env:HIDDEN}" / "out") | {
+        "name": "secret", "errors.restart.backoff.ms": "100", "errors.restart.max": "2"}
     append(lines, range(3))
     with Worker(node, "secret", providers) as worker, Worker(node, "secret", providers | {"listeners": "${env:HIDDEN}"}) as wrong:
         worker.environment = wrong.environment = {"HIDDEN": SECRET, "OTTLA_LOG": "debug"}

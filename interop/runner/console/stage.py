@@ -2,6 +2,7 @@
 import contextlib
 import dataclasses
 import pathlib
+import shutil
 import socket
 import subprocess
 from collections.abc import Callable, Iterable
@@ -88,6 +89,8 @@ class Stage:
         [port] = free_ports(1)
         own = {"ottla.console.listeners": f"http://127.0.0.1:{port}"} | (console or {})
         node = Node(self.folder / f"site-{port}", BROKER | (broker or {}) | (own if self.server == "ottla" else {}))
+        disk = shutil.disk_usage(node.directory)
+        assert disk.free >= disk.total // 50, f"less than 2 % of the disk of {node.directory} is free, which the console reports"
         self.ending.enter_context(running(node, self.server))
         if self.server != "ottla":
             self.console({"bootstrap.servers": node.address} | own)

@@ -72,7 +72,7 @@ def _workload(node: Node, kind: str) -> Topics:
         until("the snapshot is complete", lambda: worker.offset("options").get("snapshot_completed", True))
         for transaction in CHANGES:
             database.sql(transaction)
-        topics = wait_for_topics(node, f"{kind}.options", lambda topics: _ends(topics) == len(CHANGES), lambda: worker.trace("options"))
+        topics = debezium.final_topics(node, f"{kind}.options", lambda topics: _ends(topics) == len(CHANGES), lambda: worker.trace("options"))
     return {name.removeprefix(kind): records for name, records in topics.items()}
 
 

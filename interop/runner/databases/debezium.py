@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple
 
 from .. import cache
-from ..connect.worker import PATIENCE_S, Settings, Worker, until
+from ..connect.worker import PATIENCE_S, Settings, Worker, tool, until
 from ..servers import Node
 
 JSON = "org.apache.kafka.connect.json.JsonConverter"
@@ -77,6 +77,14 @@ def wait_for_topics(node: Node, prefix: str, is_complete: Callable[[Topics], obj
     until(f"the topics of {prefix} are complete", is_read,
           lambda: ({name: len(records) for name, records in topics.items()}, found()), pause_s=1)
     return topics
+
+
+def final_topics(node: Node, prefix: str, is_complete: Callable[[Topics], object], found: Callable[[], object] = str) -> Topics:
+    """Returns all that was written before the records that satisfy `is_complete`."""
+    wait_for_topics(node, prefix, is_complete, found)
+    # Topics are read one after the other, and a commit reaches them one after the other.
+    until("the commits have reached all topics", lambda: "PrepareCommit" not in tool(node, "transactions", "list"))
+    return read_topics(node, prefix)
 
 
 def payload(data: Any) -> Any:

@@ -25,7 +25,6 @@ HEALTH_CHECKS = [
     "cub kafka-ready -b localhost:9092 1 60",
     "nc -z localhost 9092 && nc -zv -w 2 kafka 9092 && nc -zw1 localhost 9092 && ! nc -z localhost 9091",
     "bash -c 'echo > /dev/tcp/localhost/9092'",
-    "wget -qO- localhost:9404/ready | grep -x ready",
 ]
 # Variables, and the words that the error has.
 WRONG = [
@@ -60,6 +59,8 @@ def _without_settings(image: Image, folder: pathlib.Path) -> None:
         assert container.shell("id -un; cat /proc/1/comm").split() == ["appuser", "ottla"]
         for line in HEALTH_CHECKS:
             container.shell(line)
+        # The node reports its start after a short wait for its logs. /ready waits for all of them.
+        container.until_succeeds("sh", "-c", "wget -qO- localhost:9404/ready | grep -x ready")
         container.shell("! cub kafka-ready -b localhost:9092 2 0 && ! touch /usr/bin/x && ! test -w /etc/passwd")
         container.shell("grep -q BEGIN /etc/ssl/certs/ca-certificates.crt && test -f /usr/share/zoneinfo/Europe/Berlin")
         container.shell("echo hello | kafka-console-producer.sh --bootstrap-server localhost:9092 --topic a")

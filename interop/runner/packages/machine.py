@@ -76,7 +76,7 @@ class Machine:
     def _find(self, process: subprocess.Popen[bytes], name: str) -> bool:
         if process.poll() is not None:
             raise RuntimeError(f"{self.root.name} cannot be started: exit code {process.returncode}")
-        for entry in pathlib.Path("/proc").glob("[0-9]*/stat"):
+        for entry in [pathlib.Path("/proc", number, "stat") for number in os.listdir("/proc") if number.isdigit()]:
             with contextlib.suppress(OSError):
                 head, _, fields = entry.read_text().rpartition(") ")
                 if head.endswith(f"({name}") and int(fields.split()[1]) == process.pid:

@@ -31,6 +31,10 @@ class Unit:
 
     def stop(self) -> None:
         """Stops the service, and checks that the stop is clean."""
+        # READY=1 may come while logs are being opened, and a stop in that time is not clean.
+        ready = (r"exec 3<>/dev/tcp/127.0.0.1/9404; printf 'GET /ready HTTP/1.1\r\nHost: node\r\n\r\n' >&3; "
+                 "read -r _ status _ <&3; test $status = 200")
+        until("all logs are open", lambda: self.machine.tried(ready).returncode == 0)
         asked = self.machine.tried(self._as_user("ExecStop"))
         expect("safe-to-stop names the only replica", "hello-0 would have no leader" in asked.stdout, True)
         self.machine.run("kill -TERM $(cat /run/main.pid)")

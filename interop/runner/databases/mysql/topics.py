@@ -57,8 +57,8 @@ def run_workload(node: Node, server: str, kind: str) -> tuple[str, Topics]:
                 db.sql(part)
                 # A schema change shows its table as the catalogue has it when the statement is read.
                 wait_for_statements(node, run, number + 1)
-            topics = debezium.wait_for_topics(node, run, lambda topics: all(is_complete(topics, run, name) for name in VARIANTS),
-                                              lambda: [worker.trace(name) for name in VARIANTS])
+            topics = debezium.final_topics(node, run, lambda topics: all(is_complete(topics, run, name) for name in VARIANTS),
+                                           lambda: [worker.trace(name) for name in VARIANTS])
         return db.SCHEME, debezium.masked({name.removeprefix(f"{run}-"): records for name, records in topics.items()})
 
 

@@ -54,7 +54,7 @@ def _run(node: Node, kind: str) -> Topics:
             database.sql(statements)
             if statements.endswith("(-1);"):
                 debezium.wait_for_topics(node, "pg_", lambda topics: all(_has_word(topics, name, -1) for name in MODES))
-        topics = debezium.wait_for_topics(node, "pg_", _is_complete, lambda: [worker.trace(name) for name in MODES])
+        topics = debezium.final_topics(node, "pg_", _is_complete, lambda: [worker.trace(name) for name in MODES])
     _name_messages(topics)
     return debezium.masked(topics)
 

@@ -42,9 +42,10 @@ OF_MYSQL: Cases = [
 
 
 @contextlib.contextmanager
-def _pair(node: Node, source_kind: type[Database], target_kind: type[Database]) -> Iterator[tuple[Database, Bench]]:
+def _pair(node: Node, source_kind: type[Database], target_kind: type[Database],
+          settings: Settings | None = None) -> Iterator[tuple[Database, Bench]]:
     with (source_kind(node.directory) as source, target_kind(node.directory) as target,
-          Worker(node, f"copy-{target.port}", WORKER | {"session.timeout.ms": "2000"}) as worker):
+          Worker(node, f"copy-{target.port}", WORKER | (settings or {})) as worker):
         worker.start()
         yield source, Bench(node, target, worker)
 
@@ -91,7 +92,7 @@ def kills(source_kind: type[Database], target_kind: type[Database], rounds: int,
     """A second sink has a row for each record, whose trigger counts how often it was written."""
     rows = ROWS_PER_KILL * rounds
     summary = "select count(*), sum(mod(id * 7919 + counter * 104729, 1000003)) from counted"
-    with _pair(node, source_kind, target_kind) as (source, bench):
+    with _pair(node, source_kind, target_kind, {"session.timeout.ms": "2000"}) as (source, bench):
         source.sql("create table counted (id bigint primary key, counter bigint not null)")
         source.sql("insert into counted values " + ", ".join(f"({n}, 0)" for n in range(rows)))
         _create_tally(bench)
