@@ -132,9 +132,10 @@ pub(super) async fn commit(call: &Call) -> Outcome {
         }
         // The client would wait a minute for a partition that does not exist.
         let assigned = instance.consumer.assignment();
-        for place in offsets.keys().filter(|place| !assigned.contains(place)) {
-            let topic = call.admin().describe(Topic::named(&place.topic)).await?;
-            if topic.partitions.iter().all(|known| known.partition != place.partition) {
+        let others: Vec<_> = offsets.keys().filter(|place| !assigned.contains(place)).collect();
+        for places in others.chunk_by(|one, next| one.topic == next.topic) {
+            let topic = call.admin().describe(Topic::named(&places[0].topic)).await?;
+            if places.iter().any(|place| topic.partitions.iter().all(|known| known.partition != place.partition)) {
                 return Err(RestError::no_partition());
             }
         }
