@@ -86,8 +86,8 @@ impl Crew {
         Member::join(Arc::clone(self), task)
     }
 
-    /// Wakes nobody, so it is for a runner, which looks at the queue again. A runner that it woke would wait on its thread,
-    /// behind a turn that may block, where the watch cannot call it.
+    /// Queues a member and wakes no runner. The caller must be a runner, which looks at the queue again. Tokio would run a
+    /// woken runner on the caller's thread, after a turn that may block, and the watch could not move it to another.
     fn push_quietly(&self, member: Arc<Member>) {
         self.ready.lock().push_back(member);
     }

@@ -16,7 +16,7 @@ pub(super) const ROWS: &[Setting] = &[
     Setting::new("replica.socket.receive.buffer.bytes", Kind::Int, "65536").high().without_effect("the operating system sizes socket buffers"),
     Setting::new("replica.fetch.max.bytes", Kind::Int, "1048576").valid(Valid::AtLeast(0)).doc("Bytes of a partition that a follower fetches at once; a larger batch comes alone."),
     Setting::new("replica.fetch.wait.max.ms", Kind::Int, "500").high().doc("How long a leader may keep a follower's fetch waiting for records."),
-    Setting::new("replica.fetch.backoff.ms", Kind::Int, "1000").valid(Valid::AtLeast(0)).doc("Pause before a partition is fetched again after an error."),
+    Setting::new("replica.fetch.backoff.ms", Kind::Int, "1000").valid(Valid::AtLeast(0)).doc("Pause before a partition is fetched again after an error. A new leader is asked sooner."),
     Setting::new("replica.fetch.min.bytes", Kind::Int, "1").high().doc("Bytes that a leader has to have before it answers a follower's fetch in time."),
     Setting::new("replica.fetch.response.max.bytes", Kind::Int, "10485760").valid(Valid::AtLeast(0)).doc("Bytes that a follower fetches at once."),
     Setting::new("num.replica.fetchers", Kind::Int, "1").valid(Valid::AtLeast(1)).high().cluster_wide().doc("Connections over which a broker copies from each leader. A change takes effect for each partition with its next leader epoch."),

@@ -207,7 +207,7 @@ fn all_instances_stop_if_the_program_wants_it() {
         let streams = bench.application(panicking(panics).0).set("state.dir", bench.state.path().join(name).display());
         told(streams.on_uncaught(|_| Uncaught::ShutdownApplication))
     };
-    // As the only member, the other one would process all lines before it gives a task away.
+    // The failing instance joins first. Otherwise the other one could process all lines before it gives a task away.
     let (failing, states) = start(usize::MAX, "failing");
     wait_for(&states, State::Running);
     let (other, states) = start(0, "other");

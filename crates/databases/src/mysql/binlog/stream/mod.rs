@@ -286,7 +286,8 @@ impl Stream for BinlogStream {
         Ok(None)
     }
 
-    /// Between groups, only the changes that announce the tables are queued. The rows of a snapshot wait for them.
+    /// Between groups, only the changes that announce the tables are queued. A snapshot waits for them, unless its
+    /// table has no key.
     fn position(&self) -> Position {
         let is_announcing = matches!(self.state, State::Collecting) && !self.queue.is_empty();
         if is_announcing { Position::default() } else { self.position }
