@@ -220,6 +220,9 @@ pub const ALL: [Bug; 67] = [
     Bug::LostOffsets,
 ];
 
+/// Whether this build can plant bugs and play held locks: a debug build, or the tests of any build.
+pub const IS_BUILT_IN: bool = cfg!(any(debug_assertions, feature = "planted"));
+
 #[cfg(any(debug_assertions, feature = "planted"))]
 mod planting {
     use super::Bug;

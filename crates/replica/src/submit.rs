@@ -121,12 +121,11 @@ impl<T: Weigh, W> Submit<T, W> {
     }
 
     fn try_writer(&self) -> Option<impl std::ops::DerefMut<Target = W>> {
-        let is_held = cfg!(any(debug_assertions, feature = "planted")) && self.held.load(Ordering::SeqCst);
+        let is_held = ottla_host::planted::IS_BUILT_IN && self.held.load(Ordering::SeqCst);
         if is_held { None } else { self.writer.try_lock() }
     }
 
     /// Takes the writer away from everybody until `release`, unless somebody has it.
-    #[cfg(any(debug_assertions, feature = "planted"))]
     pub(crate) fn hold(&self) -> bool {
         let is_free = self.try_writer().is_some();
         if is_free {
@@ -136,7 +135,6 @@ impl<T: Weigh, W> Submit<T, W> {
     }
 
     /// Gives the writer back; whether entries have come meanwhile. The caller drives afterwards, as every holder does.
-    #[cfg(any(debug_assertions, feature = "planted"))]
     pub(crate) fn release(&self) -> bool {
         self.held.store(false, Ordering::SeqCst);
         self.has_entries()

@@ -40,14 +40,12 @@ impl Partition {
     }
 
     /// Plays a thread that holds the writer until `release`; false if another has it. For simulations, in which all runs
-    /// in one thread and nobody is ever found with the lock.
-    #[cfg(any(debug_assertions, feature = "planted"))]
+    /// in one thread and nobody is ever found with the lock. It has no effect in a build without planted bugs.
     pub fn hold(&self) -> bool {
         self.submit.hold()
     }
 
     /// Lets go of the writer and writes what has come meanwhile, as a thread does that has held it. Whether there was any.
-    #[cfg(any(debug_assertions, feature = "planted"))]
     pub fn release(&self) -> bool {
         let had_to_wait = self.submit.release();
         self.drive();

@@ -13,8 +13,7 @@ use std::sync::{Arc, Weak};
 pub(super) const UNIT: usize = 4096;
 /// Maximum size of a block in bytes, large enough that the fixed cost of a write hardly matters. Tests use a small size
 /// so that sections are reused, and so do test builds in release mode.
-pub(super) const BLOCK_MAX: usize =
-    if cfg!(any(test, debug_assertions, feature = "planted")) { 16 << 10 } else { 2 << 20 };
+pub(super) const BLOCK_MAX: usize = if ottla_host::planted::IS_BUILT_IN { 16 << 10 } else { 2 << 20 };
 /// Bytes in front of the entries.
 pub(super) const HEADER: usize = 32;
 const MAGIC: u64 = u64::from_be_bytes(*b"ottlaJ01");
