@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// A question about partitions. It must not matter if a leader is asked twice.
 pub(super) trait Question {
     /// The request for the partitions of one leader.
-    type Request: Request;
+    type Request: Request + Sync;
     /// What the leader knows of a partition.
     type Found;
 

@@ -1,6 +1,7 @@
 //! The admin client: five verbs, and a noun for each kind of thing in a cluster. A noun says what is meant, the verb what is
 //! to become of it, and both together which result there is.
 
+mod ask;
 mod brokers;
 mod configs;
 mod groups;
@@ -46,24 +47,14 @@ pub use users::tokens::{NewToken, Token, TokenExpiry, Tokens};
 pub use users::{ScramCredential, User, Users};
 
 use crate::client::Client;
-use crate::cluster::{Cluster, RequestError, Route};
+use crate::cluster::{Cluster, RequestError};
 use crate::connection::{CallError, Reply};
 use crate::partition::TopicPartition;
-use ottla_messages::api::{Api, Request};
-use ottla_wire::ids::BrokerId;
-use ottla_wire::{ApiVersion, ErrorCode};
+use ottla_messages::api::Api;
+use ottla_wire::ErrorCode;
 use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::sync::Arc;
-
-/// Errors after which the same request may succeed a moment later, perhaps at another broker.
-const PASSING: [ErrorCode; 5] = [
-    ErrorCode::NOT_CONTROLLER,
-    ErrorCode::NOT_COORDINATOR,
-    ErrorCode::COORDINATOR_NOT_AVAILABLE,
-    ErrorCode::COORDINATOR_LOAD_IN_PROGRESS,
-    ErrorCode::CONCURRENT_TRANSACTIONS,
-];
 
 /// A result for each partition of a request.
 pub type ByPartition<T> = BTreeMap<TopicPartition, Result<T, RequestError>>;
@@ -179,83 +170,6 @@ impl Admin {
 
     fn cluster(&self) -> &Arc<Cluster> {
         self.client.cluster()
-    }
-
-    /// Sends a request until the answer is final or time is up.
-    async fn ask<R: Request>(&self, route: &Route, request: &R) -> Result<Reply<R::Api>, RequestError> {
-        self.ask_in(None, route, request).await
-    }
-
-    /// Like [`Admin::ask`], in a version that is not above `at_most`. The answer comes back as it is, because results borrow
-    /// from it.
-    async fn ask_in<R: Request>(
-        &self,
-        at_most: Option<ApiVersion>,
-        route: &Route,
-        request: &R,
-    ) -> Result<Reply<R::Api>, RequestError> {
-        let cluster = self.cluster();
-        let deadline = cluster.deadline();
-        let mut failures = 0;
-        loop {
-            let error = match self.once(at_most, route, request).await {
-                Ok(reply) => {
-                    let response = read(&reply)?;
-                    let has_moved = matches!(route, Route::Leader(..)).then_some(ErrorCode::NOT_LEADER_OR_FOLLOWER);
-                    let mut passing = PASSING.into_iter().chain(has_moved);
-                    let Some(code) = passing.find(|code| R::Api::has_error(&response, *code)) else {
-                        drop(response);
-                        return Ok(reply);
-                    };
-                    RequestError::Refused { subject: route.to_string(), code, message: None }
-                }
-                Err(error) if error.may_pass() => error,
-                Err(error) => return Err(error),
-            };
-            cluster.moved(route);
-            failures += 1;
-            cluster.wait_to_retry(failures, deadline, error).await?;
-        }
-    }
-
-    /// Sends a request to every broker. If one leaves meanwhile, all are asked again, because others have then what it had.
-    async fn ask_all<R: Request>(&self, request: &R) -> Result<Vec<(BrokerId, Reply<R::Api>)>, RequestError> {
-        let cluster = self.cluster();
-        let deadline = cluster.deadline();
-        let mut failures = 0;
-        'again: loop {
-            let mut replies = Vec::new();
-            for broker in self.list(Brokers::all()).await? {
-                match self.ask(&Route::Broker(broker.id), request).await {
-                    Ok(reply) => replies.push((broker.id, reply)),
-                    Err(error) if error.code() == Some(ErrorCode::BROKER_NOT_AVAILABLE) => {
-                        failures += 1;
-                        cluster.wait_to_retry(failures, deadline, error).await?;
-                        continue 'again;
-                    }
-                    Err(error) => return Err(error),
-                }
-            }
-            return Ok(replies);
-        }
-    }
-
-    /// Sends a request once. A broker that is not in the cluster is not waited for.
-    async fn once<R: Request>(
-        &self,
-        at_most: Option<ApiVersion>,
-        route: &Route,
-        request: &R,
-    ) -> Result<Reply<R::Api>, RequestError> {
-        let cluster = self.cluster();
-        if let Route::Broker(id) = route
-            && !cluster.metadata().brokers.contains_key(id)
-        {
-            cluster.load().await?;
-        }
-        let deadline = cluster.answer_until(cluster.deadline());
-        let connection = cluster.shared(route, deadline).await?;
-        Ok(connection.call(request, at_most, deadline).await?)
     }
 
     /// Time that a broker may take for a request that is sent now, in ms.

@@ -132,7 +132,7 @@ impl Connection {
         loop {
             let request = negotiate::request();
             let answer =
-                Exchange::begin(Holder::Borrowed(self), ApiKey::ApiVersions, asked, deadline, |out, version| {
+                Exchange::begin(Holder::Borrowed(self), ApiKey::ApiVersions, asked, deadline, &|out, version| {
                     request.encode(out, version)
                 });
             let frame = match answer.await {
@@ -204,7 +204,18 @@ impl Connection {
     /// The request is encoded and takes its place in the order of requests at once; it leaves when the result is first
     /// polled. Requests are answered in order. Dropping the result gives up the answer, not the request.
     pub fn call<R: Request>(&self, request: &R, at_most: Option<ApiVersion>, deadline: Monotonic) -> Call<'_, R::Api> {
-        Call::begin(Holder::Borrowed(self), request, at_most, deadline)
+        self.call_unnamed(R::Api::KEY, &|out, version| request.encode(out, version), at_most, deadline).named()
+    }
+
+    /// Like [`Connection::call`], for callers that are compiled once for all APIs.
+    pub(crate) fn call_unnamed(
+        &self,
+        api: ApiKey,
+        body: Body<'_>,
+        at_most: Option<ApiVersion>,
+        deadline: Monotonic,
+    ) -> Call<'_, Unnamed> {
+        Call::begin(Holder::Borrowed(self), api, body, at_most, deadline)
     }
 
     /// Like [`Connection::call`], for callers that keep the result for longer than a borrow.
@@ -214,7 +225,8 @@ impl Connection {
         at_most: Option<ApiVersion>,
         deadline: Monotonic,
     ) -> Call<'static, R::Api> {
-        Call::begin(Holder::Shared(self.clone()), request, at_most, deadline)
+        let body: Body<'_> = &|out, version| request.encode(out, version);
+        Call::begin(Holder::Shared(self.clone()), R::Api::KEY, body, at_most, deadline).named()
     }
 
     /// Sends a request that the peer does not answer. The result ends when the request has left.
@@ -226,28 +238,18 @@ impl Connection {
         let api = <R::Api as Api>::KEY;
         let unsupported = || CallError::Unsupported { peer: self.peer.clone(), api };
         let version = self.versions.newest(api, at_most).ok_or_else(unsupported)?;
-        let frame = self.frame(api, version, |out, version| request.encode(out, version))?;
+        let frame = self.frame(api, version, &|out, version| request.encode(out, version))?;
         let id = self.queue(frame, Inflight::skip)?;
         Ok(Told { connection: self.clone(), id })
     }
 
     /// Queues a request; returns its correlation id.
-    fn send(
-        &self,
-        api: ApiKey,
-        version: ApiVersion,
-        body: impl FnOnce(&mut Encoder, ApiVersion) -> Result<(), EncodeError>,
-    ) -> Result<i32, CallError> {
+    fn send(&self, api: ApiKey, version: ApiVersion, body: Body<'_>) -> Result<i32, CallError> {
         let frame = self.frame(api, version, body)?;
         self.queue(frame, Inflight::begin)
     }
 
-    fn frame(
-        &self,
-        api: ApiKey,
-        version: ApiVersion,
-        body: impl FnOnce(&mut Encoder, ApiVersion) -> Result<(), EncodeError>,
-    ) -> Result<Vec<u8>, EncodeError> {
+    fn frame(&self, api: ApiKey, version: ApiVersion, body: Body<'_>) -> Result<Vec<u8>, EncodeError> {
         let client_id = Some(self.client_id.as_str().into());
         let mut out = Encoder::new();
         Head { api, version, correlation_id: 0, client_id }.write(&mut out, body)?;
@@ -272,6 +274,12 @@ impl Connection {
         Ok(id)
     }
 }
+
+/// Writes the body of a request. It is no type parameter, so that the code which sends requests is compiled once.
+type Body<'a> = &'a dyn Fn(&mut Encoder, ApiVersion) -> Result<(), EncodeError>;
+
+/// Stands for the API of a [`Call`] or a [`Reply`] in code that is compiled once for all APIs.
+pub(crate) enum Unnamed {}
 
 /// The connection of a request that waits.
 enum Holder<'c> {
@@ -298,29 +306,33 @@ pub struct Call<'c, A> {
     api: PhantomData<fn() -> A>,
 }
 
-impl<'c, A: Api> Call<'c, A> {
-    fn begin<R: Request<Api = A>>(
+impl<'c> Call<'c, Unnamed> {
+    fn begin(
         connection: Holder<'c>,
-        request: &R,
+        api: ApiKey,
+        body: Body<'_>,
         at_most: Option<ApiVersion>,
         deadline: Monotonic,
-    ) -> Call<'c, A> {
-        let Some(version) = connection.versions.newest(A::KEY, at_most) else {
-            let error = CallError::Unsupported { peer: connection.peer.clone(), api: A::KEY };
+    ) -> Call<'c, Unnamed> {
+        let Some(version) = connection.versions.newest(api, at_most) else {
+            let error = CallError::Unsupported { peer: connection.peer.clone(), api };
             return Call { exchange: Exchange::Refused(Some(error)), version: ApiVersion(0), api: PhantomData };
         };
-        let body = |out: &mut Encoder, version| request.encode(out, version);
-        Call { exchange: Exchange::begin(connection, A::KEY, version, deadline, body), version, api: PhantomData }
+        Call { exchange: Exchange::begin(connection, api, version, deadline, body), version, api: PhantomData }
+    }
+
+    fn named<A: Api>(self) -> Call<'c, A> {
+        Call { exchange: self.exchange, version: self.version, api: PhantomData }
     }
 }
 
-impl<A: Api> Future for Call<'_, A> {
+impl<A> Future for Call<'_, A> {
     type Output = Result<Reply<A>, CallError>;
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
         let version = self.version;
         let answer = Pin::new(&mut self.exchange).poll(cx);
-        answer.map_ok(|frame| Reply::new(version, frame))
+        answer.map_ok(|frame| Reply { version, frame, api: PhantomData })
     }
 }
 
@@ -337,7 +349,7 @@ impl<'c> Exchange<'c> {
         api: ApiKey,
         version: ApiVersion,
         deadline: Monotonic,
-        body: impl FnOnce(&mut Encoder, ApiVersion) -> Result<(), EncodeError>,
+        body: Body<'_>,
     ) -> Exchange<'c> {
         match connection.send(api, version, body) {
             Ok(id) => Exchange::Waiting(Waiting { connection, api, id, deadline, late: None }),
@@ -428,6 +440,13 @@ pub struct Reply<A> {
     version: ApiVersion,
     frame: Bytes,
     api: PhantomData<fn() -> A>,
+}
+
+impl Reply<Unnamed> {
+    /// Returns the same answer as one of `A`, which is the API of its request.
+    pub(crate) fn named<A: Api>(&self) -> Reply<A> {
+        Reply::new(self.version, self.frame.clone())
+    }
 }
 
 impl<A: Api> Reply<A> {

@@ -1,6 +1,7 @@
 //! Requests about many groups at once, each sent to the broker that coordinates them.
 
-use crate::admin::{Admin, PASSING, is_unsupported, item, missing, read};
+use crate::admin::ask::PASSING;
+use crate::admin::{Admin, is_unsupported, item, missing, read};
 use crate::cluster::{RequestError, Route};
 use crate::connection::CallError;
 use ottla_messages::find_coordinator::FindCoordinatorRequest;
