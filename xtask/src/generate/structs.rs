@@ -183,8 +183,13 @@ fn show(versions: Versions) -> String {
 fn owned(of: &Struct) -> String {
     let mut out = String::new();
     writeln!(out, "    /// The same value, holding all it refers to.").expect(INFALLIBLE);
-    writeln!(out, "    #[must_use]\n    pub fn into_owned(self) -> {}<'static> {{\n        {} {{", of.name, of.name)
-        .expect(INFALLIBLE);
+    // Few of these are ever called, and an inline function is compiled only where it is called.
+    writeln!(
+        out,
+        "    #[must_use]\n    #[inline]\n    pub fn into_owned(self) -> {}<'static> {{\n        {} {{",
+        of.name, of.name
+    )
+    .expect(INFALLIBLE);
     for slot in &of.fields {
         writeln!(out, "            {}: {},", slot.name, owned_field(slot)).expect(INFALLIBLE);
     }

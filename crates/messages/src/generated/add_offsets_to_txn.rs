@@ -97,6 +97,7 @@ impl<'a> AddOffsetsToTxnRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> AddOffsetsToTxnRequest<'static> {
         AddOffsetsToTxnRequest {
             transactional_id: owned::text(self.transactional_id),

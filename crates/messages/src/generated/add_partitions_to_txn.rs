@@ -141,6 +141,7 @@ impl<'a> AddPartitionsToTxnRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> AddPartitionsToTxnRequest<'static> {
         AddPartitionsToTxnRequest {
             transactions: self.transactions.into_iter().map(AddPartitionsToTxnTransaction::into_owned).collect(),
@@ -199,6 +200,7 @@ impl<'a> AddPartitionsToTxnTransaction<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> AddPartitionsToTxnTransaction<'static> {
         AddPartitionsToTxnTransaction {
             transactional_id: owned::text(self.transactional_id),
@@ -253,6 +255,7 @@ impl<'a> AddPartitionsToTxnTopic<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> AddPartitionsToTxnTopic<'static> {
         AddPartitionsToTxnTopic {
             name: owned::text(self.name),
@@ -339,6 +342,7 @@ impl<'a> AddPartitionsToTxnResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> AddPartitionsToTxnResponse<'static> {
         AddPartitionsToTxnResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -390,6 +394,7 @@ impl<'a> AddPartitionsToTxnResult<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> AddPartitionsToTxnResult<'static> {
         AddPartitionsToTxnResult {
             transactional_id: owned::text(self.transactional_id),
@@ -447,6 +452,7 @@ impl<'a> AddPartitionsToTxnTopicResult<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> AddPartitionsToTxnTopicResult<'static> {
         AddPartitionsToTxnTopicResult {
             name: owned::text(self.name),

@@ -118,6 +118,7 @@ impl<'a> AddRaftVoterRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> AddRaftVoterRequest<'static> {
         AddRaftVoterRequest {
             cluster_id: self.cluster_id.map(owned::text),
@@ -165,6 +166,7 @@ impl<'a> Listener<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> Listener<'static> {
         Listener {
             name: owned::text(self.name),
@@ -219,6 +221,7 @@ impl<'a> AddRaftVoterResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> AddRaftVoterResponse<'static> {
         AddRaftVoterResponse {
             throttle_time_ms: self.throttle_time_ms,

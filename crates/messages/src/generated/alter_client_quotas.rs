@@ -89,6 +89,7 @@ impl<'a> AlterClientQuotasRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> AlterClientQuotasRequest<'static> {
         AlterClientQuotasRequest {
             entries: self.entries.into_iter().map(RequestEntryData::into_owned).collect(),
@@ -144,6 +145,7 @@ impl<'a> RequestEntryData<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> RequestEntryData<'static> {
         RequestEntryData {
             entity: self.entity.into_iter().map(RequestEntityData::into_owned).collect(),
@@ -202,6 +204,7 @@ impl<'a> OpData<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> OpData<'static> {
         OpData {
             key: owned::text(self.key),
@@ -259,6 +262,7 @@ impl<'a> RequestEntityData<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> RequestEntityData<'static> {
         RequestEntityData {
             entity_type: owned::text(self.entity_type),
@@ -317,6 +321,7 @@ impl<'a> AlterClientQuotasResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> AlterClientQuotasResponse<'static> {
         AlterClientQuotasResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -388,6 +393,7 @@ impl<'a> ResponseEntryData<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ResponseEntryData<'static> {
         ResponseEntryData {
             error_code: self.error_code,
@@ -458,6 +464,7 @@ impl<'a> ResponseEntityData<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ResponseEntityData<'static> {
         ResponseEntityData {
             entity_type: owned::text(self.entity_type),

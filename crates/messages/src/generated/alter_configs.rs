@@ -89,6 +89,7 @@ impl<'a> AlterConfigsRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> AlterConfigsRequest<'static> {
         AlterConfigsRequest {
             resources: self.resources.into_iter().map(AlterConfigsResource::into_owned).collect(),
@@ -144,6 +145,7 @@ impl<'a> AlterConfigsResource<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> AlterConfigsResource<'static> {
         AlterConfigsResource {
             resource_type: self.resource_type,
@@ -208,6 +210,7 @@ impl<'a> AlterableConfig<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> AlterableConfig<'static> {
         AlterableConfig {
             name: owned::text(self.name),
@@ -266,6 +269,7 @@ impl<'a> AlterConfigsResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> AlterConfigsResponse<'static> {
         AlterConfigsResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -338,6 +342,7 @@ impl<'a> AlterConfigsResourceResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> AlterConfigsResourceResponse<'static> {
         AlterConfigsResourceResponse {
             error_code: self.error_code,

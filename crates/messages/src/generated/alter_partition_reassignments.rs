@@ -103,6 +103,7 @@ impl<'a> AlterPartitionReassignmentsRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> AlterPartitionReassignmentsRequest<'static> {
         AlterPartitionReassignmentsRequest {
             timeout_ms: self.timeout_ms,
@@ -147,6 +148,7 @@ impl<'a> ReassignableTopic<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ReassignableTopic<'static> {
         ReassignableTopic {
             name: owned::text(self.name),
@@ -254,6 +256,7 @@ impl<'a> AlterPartitionReassignmentsResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> AlterPartitionReassignmentsResponse<'static> {
         AlterPartitionReassignmentsResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -306,6 +309,7 @@ impl<'a> ReassignableTopicResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ReassignableTopicResponse<'static> {
         ReassignableTopicResponse {
             name: owned::text(self.name),
@@ -365,6 +369,7 @@ impl<'a> ReassignablePartitionResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ReassignablePartitionResponse<'static> {
         ReassignablePartitionResponse {
             partition_index: self.partition_index,

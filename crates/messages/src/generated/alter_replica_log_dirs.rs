@@ -85,6 +85,7 @@ impl<'a> AlterReplicaLogDirsRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> AlterReplicaLogDirsRequest<'static> {
         AlterReplicaLogDirsRequest {
             dirs: self.dirs.into_iter().map(AlterReplicaLogDir::into_owned).collect(),
@@ -135,6 +136,7 @@ impl<'a> AlterReplicaLogDir<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> AlterReplicaLogDir<'static> {
         AlterReplicaLogDir {
             path: owned::text(self.path),
@@ -193,6 +195,7 @@ impl<'a> AlterReplicaLogDirTopic<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> AlterReplicaLogDirTopic<'static> {
         AlterReplicaLogDirTopic {
             name: owned::text(self.name),
@@ -251,6 +254,7 @@ impl<'a> AlterReplicaLogDirsResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> AlterReplicaLogDirsResponse<'static> {
         AlterReplicaLogDirsResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -308,6 +312,7 @@ impl<'a> AlterReplicaLogDirTopicResult<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> AlterReplicaLogDirTopicResult<'static> {
         AlterReplicaLogDirTopicResult {
             topic_name: owned::text(self.topic_name),

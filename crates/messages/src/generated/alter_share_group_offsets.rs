@@ -81,6 +81,7 @@ impl<'a> AlterShareGroupOffsetsRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> AlterShareGroupOffsetsRequest<'static> {
         AlterShareGroupOffsetsRequest {
             group_id: owned::text(self.group_id),
@@ -124,6 +125,7 @@ impl<'a> AlterShareGroupOffsetsRequestTopic<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> AlterShareGroupOffsetsRequestTopic<'static> {
         AlterShareGroupOffsetsRequestTopic {
             topic_name: owned::text(self.topic_name),
@@ -205,6 +207,7 @@ impl<'a> AlterShareGroupOffsetsResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> AlterShareGroupOffsetsResponse<'static> {
         AlterShareGroupOffsetsResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -260,6 +263,7 @@ impl<'a> AlterShareGroupOffsetsResponseTopic<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> AlterShareGroupOffsetsResponseTopic<'static> {
         AlterShareGroupOffsetsResponseTopic {
             topic_name: owned::text(self.topic_name),
@@ -310,6 +314,7 @@ impl<'a> AlterShareGroupOffsetsResponsePartition<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> AlterShareGroupOffsetsResponsePartition<'static> {
         AlterShareGroupOffsetsResponsePartition {
             partition_index: self.partition_index,

@@ -85,6 +85,7 @@ impl<'a> AlterUserScramCredentialsRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> AlterUserScramCredentialsRequest<'static> {
         AlterUserScramCredentialsRequest {
             deletions: self.deletions.into_iter().map(ScramCredentialDeletion::into_owned).collect(),
@@ -136,6 +137,7 @@ impl<'a> ScramCredentialUpsertion<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ScramCredentialUpsertion<'static> {
         ScramCredentialUpsertion {
             name: owned::text(self.name),
@@ -178,6 +180,7 @@ impl<'a> ScramCredentialDeletion<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ScramCredentialDeletion<'static> {
         ScramCredentialDeletion {
             name: owned::text(self.name),
@@ -221,6 +224,7 @@ impl<'a> AlterUserScramCredentialsResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> AlterUserScramCredentialsResponse<'static> {
         AlterUserScramCredentialsResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -280,6 +284,7 @@ impl<'a> AlterUserScramCredentialsResult<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> AlterUserScramCredentialsResult<'static> {
         AlterUserScramCredentialsResult {
             user: owned::text(self.user),

@@ -128,6 +128,7 @@ impl<'a> ApiVersionsRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ApiVersionsRequest<'static> {
         ApiVersionsRequest {
             client_software_name: owned::text(self.client_software_name),
@@ -266,6 +267,7 @@ impl<'a> ApiVersionsResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ApiVersionsResponse<'static> {
         ApiVersionsResponse {
             error_code: self.error_code,
@@ -320,6 +322,7 @@ impl<'a> FinalizedFeatureKey<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> FinalizedFeatureKey<'static> {
         FinalizedFeatureKey {
             name: owned::text(self.name),
@@ -364,6 +367,7 @@ impl<'a> SupportedFeatureKey<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> SupportedFeatureKey<'static> {
         SupportedFeatureKey {
             name: owned::text(self.name),

@@ -116,6 +116,7 @@ impl<'a> BeginQuorumEpochRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> BeginQuorumEpochRequest<'static> {
         BeginQuorumEpochRequest {
             cluster_id: self.cluster_id.map(owned::text),
@@ -161,6 +162,7 @@ impl<'a> LeaderEndpoint<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> LeaderEndpoint<'static> {
         LeaderEndpoint {
             name: owned::text(self.name),
@@ -213,6 +215,7 @@ impl<'a> RequestTopicData<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> RequestTopicData<'static> {
         RequestTopicData {
             topic_name: owned::text(self.topic_name),
@@ -354,6 +357,7 @@ impl<'a> BeginQuorumEpochResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> BeginQuorumEpochResponse<'static> {
         BeginQuorumEpochResponse {
             error_code: self.error_code,
@@ -404,6 +408,7 @@ impl<'a> NodeEndpoint<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> NodeEndpoint<'static> {
         NodeEndpoint {
             node_id: self.node_id,
@@ -456,6 +461,7 @@ impl<'a> ResponseTopicData<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ResponseTopicData<'static> {
         ResponseTopicData {
             topic_name: owned::text(self.topic_name),

@@ -149,6 +149,7 @@ impl<'a> BrokerRegistrationRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> BrokerRegistrationRequest<'static> {
         BrokerRegistrationRequest {
             broker_id: self.broker_id,
@@ -199,6 +200,7 @@ impl<'a> Feature<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> Feature<'static> {
         Feature {
             name: owned::text(self.name),
@@ -247,6 +249,7 @@ impl<'a> Listener<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> Listener<'static> {
         Listener {
             name: owned::text(self.name),

@@ -81,6 +81,7 @@ impl<'a> ConsumerGroupDescribeRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ConsumerGroupDescribeRequest<'static> {
         ConsumerGroupDescribeRequest {
             group_ids: owned::texts(self.group_ids),
@@ -124,6 +125,7 @@ impl<'a> ConsumerGroupDescribeResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ConsumerGroupDescribeResponse<'static> {
         ConsumerGroupDescribeResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -217,6 +219,7 @@ impl<'a> DescribedGroup<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DescribedGroup<'static> {
         DescribedGroup {
             error_code: self.error_code,
@@ -333,6 +336,7 @@ impl<'a> Member<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> Member<'static> {
         Member {
             member_id: owned::text(self.member_id),
@@ -388,6 +392,7 @@ impl<'a> Assignment<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> Assignment<'static> {
         Assignment {
             topic_partitions: self.topic_partitions.into_iter().map(TopicPartitions::into_owned).collect(),
@@ -434,6 +439,7 @@ impl<'a> TopicPartitions<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> TopicPartitions<'static> {
         TopicPartitions {
             topic_id: self.topic_id,

@@ -144,6 +144,7 @@ impl<'a> ConsumerGroupHeartbeatRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ConsumerGroupHeartbeatRequest<'static> {
         ConsumerGroupHeartbeatRequest {
             group_id: owned::text(self.group_id),
@@ -250,6 +251,7 @@ impl<'a> ConsumerGroupHeartbeatResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ConsumerGroupHeartbeatResponse<'static> {
         ConsumerGroupHeartbeatResponse {
             throttle_time_ms: self.throttle_time_ms,

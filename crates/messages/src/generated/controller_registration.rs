@@ -97,6 +97,7 @@ impl<'a> ControllerRegistrationRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ControllerRegistrationRequest<'static> {
         ControllerRegistrationRequest {
             controller_id: self.controller_id,
@@ -143,6 +144,7 @@ impl<'a> Feature<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> Feature<'static> {
         Feature {
             name: owned::text(self.name),
@@ -191,6 +193,7 @@ impl<'a> Listener<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> Listener<'static> {
         Listener {
             name: owned::text(self.name),
@@ -246,6 +249,7 @@ impl<'a> ControllerRegistrationResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ControllerRegistrationResponse<'static> {
         ControllerRegistrationResponse {
             throttle_time_ms: self.throttle_time_ms,

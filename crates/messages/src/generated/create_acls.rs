@@ -85,6 +85,7 @@ impl<'a> CreateAclsRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> CreateAclsRequest<'static> {
         CreateAclsRequest {
             creations: self.creations.into_iter().map(AclCreation::into_owned).collect(),
@@ -165,6 +166,7 @@ impl<'a> AclCreation<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> AclCreation<'static> {
         AclCreation {
             resource_type: self.resource_type,
@@ -228,6 +230,7 @@ impl<'a> CreateAclsResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> CreateAclsResponse<'static> {
         CreateAclsResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -290,6 +293,7 @@ impl<'a> AclCreationResult<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> AclCreationResult<'static> {
         AclCreationResult {
             error_code: self.error_code,

@@ -120,6 +120,7 @@ impl<'a> CreateDelegationTokenRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> CreateDelegationTokenRequest<'static> {
         CreateDelegationTokenRequest {
             owner_principal_type: self.owner_principal_type.map(owned::text),
@@ -169,6 +170,7 @@ impl<'a> CreatableRenewers<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> CreatableRenewers<'static> {
         CreatableRenewers {
             principal_type: owned::text(self.principal_type),
@@ -271,6 +273,7 @@ impl<'a> CreateDelegationTokenResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> CreateDelegationTokenResponse<'static> {
         CreateDelegationTokenResponse {
             error_code: self.error_code,

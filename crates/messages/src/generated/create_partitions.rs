@@ -95,6 +95,7 @@ impl<'a> CreatePartitionsRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> CreatePartitionsRequest<'static> {
         CreatePartitionsRequest {
             topics: self.topics.into_iter().map(CreatePartitionsTopic::into_owned).collect(),
@@ -161,6 +162,7 @@ impl<'a> CreatePartitionsTopic<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> CreatePartitionsTopic<'static> {
         CreatePartitionsTopic {
             name: owned::text(self.name),
@@ -265,6 +267,7 @@ impl<'a> CreatePartitionsResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> CreatePartitionsResponse<'static> {
         CreatePartitionsResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -322,6 +325,7 @@ impl<'a> CreatePartitionsTopicResult<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> CreatePartitionsTopicResult<'static> {
         CreatePartitionsTopicResult {
             name: owned::text(self.name),

@@ -111,6 +111,7 @@ impl<'a> CreateTopicsRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> CreateTopicsRequest<'static> {
         CreateTopicsRequest {
             topics: self.topics.into_iter().map(CreatableTopic::into_owned).collect(),
@@ -179,6 +180,7 @@ impl<'a> CreatableTopic<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> CreatableTopic<'static> {
         CreatableTopic {
             name: owned::text(self.name),
@@ -245,6 +247,7 @@ impl<'a> CreatableTopicConfig<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> CreatableTopicConfig<'static> {
         CreatableTopicConfig {
             name: owned::text(self.name),
@@ -352,6 +355,7 @@ impl<'a> CreateTopicsResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> CreateTopicsResponse<'static> {
         CreateTopicsResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -479,6 +483,7 @@ impl<'a> CreatableTopicResult<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> CreatableTopicResult<'static> {
         CreatableTopicResult {
             name: owned::text(self.name),
@@ -562,6 +567,7 @@ impl<'a> CreatableTopicConfigs<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> CreatableTopicConfigs<'static> {
         CreatableTopicConfigs {
             name: owned::text(self.name),

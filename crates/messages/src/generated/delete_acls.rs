@@ -85,6 +85,7 @@ impl<'a> DeleteAclsRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DeleteAclsRequest<'static> {
         DeleteAclsRequest {
             filters: self.filters.into_iter().map(DeleteAclsFilter::into_owned).collect(),
@@ -165,6 +166,7 @@ impl<'a> DeleteAclsFilter<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DeleteAclsFilter<'static> {
         DeleteAclsFilter {
             resource_type_filter: self.resource_type_filter,
@@ -228,6 +230,7 @@ impl<'a> DeleteAclsResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DeleteAclsResponse<'static> {
         DeleteAclsResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -299,6 +302,7 @@ impl<'a> DeleteAclsFilterResult<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DeleteAclsFilterResult<'static> {
         DeleteAclsFilterResult {
             error_code: self.error_code,
@@ -404,6 +408,7 @@ impl<'a> DeleteAclsMatchingAcl<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DeleteAclsMatchingAcl<'static> {
         DeleteAclsMatchingAcl {
             error_code: self.error_code,

@@ -85,6 +85,7 @@ impl<'a> DeleteGroupsRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DeleteGroupsRequest<'static> {
         DeleteGroupsRequest {
             groups_names: owned::texts(self.groups_names),
@@ -135,6 +136,7 @@ impl<'a> DeleteGroupsResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DeleteGroupsResponse<'static> {
         DeleteGroupsResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -196,6 +198,7 @@ impl<'a> DeletableGroupResult<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DeletableGroupResult<'static> {
         DeletableGroupResult {
             group_id: owned::text(self.group_id),

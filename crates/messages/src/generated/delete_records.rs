@@ -89,6 +89,7 @@ impl<'a> DeleteRecordsRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DeleteRecordsRequest<'static> {
         DeleteRecordsRequest {
             topics: self.topics.into_iter().map(DeleteRecordsTopic::into_owned).collect(),
@@ -140,6 +141,7 @@ impl<'a> DeleteRecordsTopic<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DeleteRecordsTopic<'static> {
         DeleteRecordsTopic {
             name: owned::text(self.name),
@@ -243,6 +245,7 @@ impl<'a> DeleteRecordsResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DeleteRecordsResponse<'static> {
         DeleteRecordsResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -300,6 +303,7 @@ impl<'a> DeleteRecordsTopicResult<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DeleteRecordsTopicResult<'static> {
         DeleteRecordsTopicResult {
             name: owned::text(self.name),

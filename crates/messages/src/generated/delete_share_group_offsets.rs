@@ -81,6 +81,7 @@ impl<'a> DeleteShareGroupOffsetsRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DeleteShareGroupOffsetsRequest<'static> {
         DeleteShareGroupOffsetsRequest {
             group_id: owned::text(self.group_id),
@@ -116,6 +117,7 @@ impl<'a> DeleteShareGroupOffsetsRequestTopic<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DeleteShareGroupOffsetsRequestTopic<'static> {
         DeleteShareGroupOffsetsRequestTopic {
             topic_name: owned::text(self.topic_name),
@@ -166,6 +168,7 @@ impl<'a> DeleteShareGroupOffsetsResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DeleteShareGroupOffsetsResponse<'static> {
         DeleteShareGroupOffsetsResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -221,6 +224,7 @@ impl<'a> DeleteShareGroupOffsetsResponseTopic<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DeleteShareGroupOffsetsResponseTopic<'static> {
         DeleteShareGroupOffsetsResponseTopic {
             topic_name: owned::text(self.topic_name),

@@ -77,6 +77,7 @@ impl<'a> DeleteShareGroupStateRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DeleteShareGroupStateRequest<'static> {
         DeleteShareGroupStateRequest {
             group_id: owned::text(self.group_id),
@@ -176,6 +177,7 @@ impl<'a> DeleteShareGroupStateResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DeleteShareGroupStateResponse<'static> {
         DeleteShareGroupStateResponse {
             results: self.results.into_iter().map(DeleteStateResult::into_owned).collect(),
@@ -224,6 +226,7 @@ impl<'a> DeleteStateResult<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DeleteStateResult<'static> {
         DeleteStateResult {
             topic_id: self.topic_id,
@@ -273,6 +276,7 @@ impl<'a> PartitionResult<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> PartitionResult<'static> {
         PartitionResult {
             partition: self.partition,

@@ -113,6 +113,7 @@ impl<'a> DeleteTopicsRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DeleteTopicsRequest<'static> {
         DeleteTopicsRequest {
             topics: self.topics.into_iter().map(DeleteTopicState::into_owned).collect(),
@@ -153,6 +154,7 @@ impl<'a> DeleteTopicState<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DeleteTopicState<'static> {
         DeleteTopicState {
             name: self.name.map(owned::text),
@@ -204,6 +206,7 @@ impl<'a> DeleteTopicsResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DeleteTopicsResponse<'static> {
         DeleteTopicsResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -285,6 +288,7 @@ impl<'a> DeletableTopicResult<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DeletableTopicResult<'static> {
         DeletableTopicResult {
             name: self.name.map(owned::text),

@@ -119,6 +119,7 @@ impl<'a> DescribeAclsRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DescribeAclsRequest<'static> {
         DescribeAclsRequest {
             resource_type_filter: self.resource_type_filter,
@@ -194,6 +195,7 @@ impl<'a> DescribeAclsResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DescribeAclsResponse<'static> {
         DescribeAclsResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -272,6 +274,7 @@ impl<'a> DescribeAclsResource<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DescribeAclsResource<'static> {
         DescribeAclsResource {
             resource_type: self.resource_type,
@@ -336,6 +339,7 @@ impl<'a> AclDescription<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> AclDescription<'static> {
         AclDescription {
             principal: owned::text(self.principal),

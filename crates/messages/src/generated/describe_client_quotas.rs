@@ -89,6 +89,7 @@ impl<'a> DescribeClientQuotasRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DescribeClientQuotasRequest<'static> {
         DescribeClientQuotasRequest {
             components: self.components.into_iter().map(ComponentData::into_owned).collect(),
@@ -150,6 +151,7 @@ impl<'a> ComponentData<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ComponentData<'static> {
         ComponentData {
             entity_type: owned::text(self.entity_type),
@@ -228,6 +230,7 @@ impl<'a> DescribeClientQuotasResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DescribeClientQuotasResponse<'static> {
         DescribeClientQuotasResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -291,6 +294,7 @@ impl<'a> EntryData<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> EntryData<'static> {
         EntryData {
             entity: self.entity.into_iter().map(EntityData::into_owned).collect(),
@@ -345,6 +349,7 @@ impl<'a> ValueData<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ValueData<'static> {
         ValueData {
             key: owned::text(self.key),
@@ -401,6 +406,7 @@ impl<'a> EntityData<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> EntityData<'static> {
         EntityData {
             entity_type: owned::text(self.entity_type),

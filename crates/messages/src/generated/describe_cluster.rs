@@ -190,6 +190,7 @@ impl<'a> DescribeClusterResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DescribeClusterResponse<'static> {
         DescribeClusterResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -261,6 +262,7 @@ impl<'a> DescribeClusterBroker<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DescribeClusterBroker<'static> {
         DescribeClusterBroker {
             broker_id: self.broker_id,

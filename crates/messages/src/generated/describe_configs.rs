@@ -101,6 +101,7 @@ impl<'a> DescribeConfigsRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DescribeConfigsRequest<'static> {
         DescribeConfigsRequest {
             resources: self.resources.into_iter().map(DescribeConfigsResource::into_owned).collect(),
@@ -167,6 +168,7 @@ impl<'a> DescribeConfigsResource<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DescribeConfigsResource<'static> {
         DescribeConfigsResource {
             resource_type: self.resource_type,
@@ -226,6 +228,7 @@ impl<'a> DescribeConfigsResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DescribeConfigsResponse<'static> {
         DescribeConfigsResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -307,6 +310,7 @@ impl<'a> DescribeConfigsResult<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DescribeConfigsResult<'static> {
         DescribeConfigsResult {
             error_code: self.error_code,
@@ -421,6 +425,7 @@ impl<'a> DescribeConfigsResourceResult<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DescribeConfigsResourceResult<'static> {
         DescribeConfigsResourceResult {
             name: owned::text(self.name),
@@ -496,6 +501,7 @@ impl<'a> DescribeConfigsSynonym<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DescribeConfigsSynonym<'static> {
         DescribeConfigsSynonym {
             name: owned::text(self.name),

@@ -93,6 +93,7 @@ impl<'a> DescribeDelegationTokenRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DescribeDelegationTokenRequest<'static> {
         DescribeDelegationTokenRequest {
             owners: self.owners.map(|list| list.into_iter().map(DescribeDelegationTokenOwner::into_owned).collect()),
@@ -139,6 +140,7 @@ impl<'a> DescribeDelegationTokenOwner<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DescribeDelegationTokenOwner<'static> {
         DescribeDelegationTokenOwner {
             principal_type: owned::text(self.principal_type),
@@ -201,6 +203,7 @@ impl<'a> DescribeDelegationTokenResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DescribeDelegationTokenResponse<'static> {
         DescribeDelegationTokenResponse {
             error_code: self.error_code,
@@ -303,6 +306,7 @@ impl<'a> DescribedDelegationToken<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DescribedDelegationToken<'static> {
         DescribedDelegationToken {
             principal_type: owned::text(self.principal_type),
@@ -366,6 +370,7 @@ impl<'a> DescribedDelegationTokenRenewer<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DescribedDelegationTokenRenewer<'static> {
         DescribedDelegationTokenRenewer {
             principal_type: owned::text(self.principal_type),

@@ -99,6 +99,7 @@ impl<'a> DescribeGroupsRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DescribeGroupsRequest<'static> {
         DescribeGroupsRequest {
             groups: owned::texts(self.groups),
@@ -154,6 +155,7 @@ impl<'a> DescribeGroupsResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DescribeGroupsResponse<'static> {
         DescribeGroupsResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -262,6 +264,7 @@ impl<'a> DescribedGroup<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DescribedGroup<'static> {
         DescribedGroup {
             error_code: self.error_code,
@@ -350,6 +353,7 @@ impl<'a> DescribedGroupMember<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DescribedGroupMember<'static> {
         DescribedGroupMember {
             member_id: owned::text(self.member_id),

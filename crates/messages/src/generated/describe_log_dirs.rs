@@ -93,6 +93,7 @@ impl<'a> DescribeLogDirsRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DescribeLogDirsRequest<'static> {
         DescribeLogDirsRequest {
             topics: self.topics.map(|list| list.into_iter().map(DescribableLogDirTopic::into_owned).collect()),
@@ -143,6 +144,7 @@ impl<'a> DescribableLogDirTopic<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DescribableLogDirTopic<'static> {
         DescribableLogDirTopic {
             topic: owned::text(self.topic),
@@ -209,6 +211,7 @@ impl<'a> DescribeLogDirsResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DescribeLogDirsResponse<'static> {
         DescribeLogDirsResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -308,6 +311,7 @@ impl<'a> DescribeLogDirsResult<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DescribeLogDirsResult<'static> {
         DescribeLogDirsResult {
             error_code: self.error_code,
@@ -378,6 +382,7 @@ impl<'a> DescribeLogDirsTopic<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DescribeLogDirsTopic<'static> {
         DescribeLogDirsTopic {
             name: owned::text(self.name),

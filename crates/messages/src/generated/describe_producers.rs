@@ -77,6 +77,7 @@ impl<'a> DescribeProducersRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DescribeProducersRequest<'static> {
         DescribeProducersRequest {
             topics: self.topics.into_iter().map(TopicRequest::into_owned).collect(),
@@ -119,6 +120,7 @@ impl<'a> TopicRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> TopicRequest<'static> {
         TopicRequest {
             name: owned::text(self.name),
@@ -162,6 +164,7 @@ impl<'a> DescribeProducersResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DescribeProducersResponse<'static> {
         DescribeProducersResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -211,6 +214,7 @@ impl<'a> TopicResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> TopicResponse<'static> {
         TopicResponse {
             name: owned::text(self.name),
@@ -268,6 +272,7 @@ impl<'a> PartitionResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> PartitionResponse<'static> {
         PartitionResponse {
             partition_index: self.partition_index,

@@ -75,6 +75,7 @@ impl<'a> DescribeQuorumRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DescribeQuorumRequest<'static> {
         DescribeQuorumRequest {
             topics: self.topics.into_iter().map(RequestTopicData::into_owned).collect(),
@@ -117,6 +118,7 @@ impl<'a> RequestTopicData<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> RequestTopicData<'static> {
         RequestTopicData {
             topic_name: owned::text(self.topic_name),
@@ -221,6 +223,7 @@ impl<'a> DescribeQuorumResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DescribeQuorumResponse<'static> {
         DescribeQuorumResponse {
             error_code: self.error_code,
@@ -272,6 +275,7 @@ impl<'a> Node<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> Node<'static> {
         Node {
             node_id: self.node_id,
@@ -315,6 +319,7 @@ impl<'a> Listener<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> Listener<'static> {
         Listener {
             name: owned::text(self.name),
@@ -359,6 +364,7 @@ impl<'a> ResponseTopicData<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ResponseTopicData<'static> {
         ResponseTopicData {
             topic_name: owned::text(self.topic_name),
@@ -457,6 +463,7 @@ impl<'a> ResponsePartitionData<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ResponsePartitionData<'static> {
         ResponsePartitionData {
             partition_index: self.partition_index,

@@ -77,6 +77,7 @@ impl<'a> DescribeShareGroupOffsetsRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DescribeShareGroupOffsetsRequest<'static> {
         DescribeShareGroupOffsetsRequest {
             groups: self.groups.into_iter().map(DescribeShareGroupOffsetsRequestGroup::into_owned).collect(),
@@ -128,6 +129,7 @@ impl<'a> DescribeShareGroupOffsetsRequestGroup<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DescribeShareGroupOffsetsRequestGroup<'static> {
         DescribeShareGroupOffsetsRequestGroup {
             group_id: owned::text(self.group_id),
@@ -171,6 +173,7 @@ impl<'a> DescribeShareGroupOffsetsRequestTopic<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DescribeShareGroupOffsetsRequestTopic<'static> {
         DescribeShareGroupOffsetsRequestTopic {
             topic_name: owned::text(self.topic_name),
@@ -214,6 +217,7 @@ impl<'a> DescribeShareGroupOffsetsResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DescribeShareGroupOffsetsResponse<'static> {
         DescribeShareGroupOffsetsResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -271,6 +275,7 @@ impl<'a> DescribeShareGroupOffsetsResponseGroup<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DescribeShareGroupOffsetsResponseGroup<'static> {
         DescribeShareGroupOffsetsResponseGroup {
             group_id: owned::text(self.group_id),
@@ -326,6 +331,7 @@ impl<'a> DescribeShareGroupOffsetsResponseTopic<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DescribeShareGroupOffsetsResponseTopic<'static> {
         DescribeShareGroupOffsetsResponseTopic {
             topic_name: owned::text(self.topic_name),
@@ -407,6 +413,7 @@ impl<'a> DescribeShareGroupOffsetsResponsePartition<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DescribeShareGroupOffsetsResponsePartition<'static> {
         DescribeShareGroupOffsetsResponsePartition {
             partition_index: self.partition_index,

@@ -100,6 +100,7 @@ impl<'a> DescribeTopicPartitionsRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DescribeTopicPartitionsRequest<'static> {
         DescribeTopicPartitionsRequest {
             topics: self.topics.into_iter().map(TopicRequest::into_owned).collect(),
@@ -140,6 +141,7 @@ impl<'a> RequestCursor<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> RequestCursor<'static> {
         RequestCursor {
             topic_name: owned::text(self.topic_name),
@@ -175,6 +177,7 @@ impl<'a> TopicRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> TopicRequest<'static> {
         TopicRequest {
             name: owned::text(self.name),
@@ -226,6 +229,7 @@ impl<'a> DescribeTopicPartitionsResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DescribeTopicPartitionsResponse<'static> {
         DescribeTopicPartitionsResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -272,6 +276,7 @@ impl<'a> ResponseCursor<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ResponseCursor<'static> {
         ResponseCursor {
             topic_name: owned::text(self.topic_name),
@@ -344,6 +349,7 @@ impl<'a> DescribeTopicPartitionsResponseTopic<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DescribeTopicPartitionsResponseTopic<'static> {
         DescribeTopicPartitionsResponseTopic {
             error_code: self.error_code,

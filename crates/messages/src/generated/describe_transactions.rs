@@ -77,6 +77,7 @@ impl<'a> DescribeTransactionsRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DescribeTransactionsRequest<'static> {
         DescribeTransactionsRequest {
             transactional_ids: owned::texts(self.transactional_ids),
@@ -119,6 +120,7 @@ impl<'a> DescribeTransactionsResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DescribeTransactionsResponse<'static> {
         DescribeTransactionsResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -192,6 +194,7 @@ impl<'a> TransactionState<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> TransactionState<'static> {
         TransactionState {
             error_code: self.error_code,
@@ -247,6 +250,7 @@ impl<'a> TopicData<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> TopicData<'static> {
         TopicData {
             topic: owned::text(self.topic),

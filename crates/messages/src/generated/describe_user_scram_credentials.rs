@@ -85,6 +85,7 @@ impl<'a> DescribeUserScramCredentialsRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DescribeUserScramCredentialsRequest<'static> {
         DescribeUserScramCredentialsRequest {
             users: self.users.map(|list| list.into_iter().map(UserName::into_owned).collect()),
@@ -119,6 +120,7 @@ impl<'a> UserName<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> UserName<'static> {
         UserName {
             name: owned::text(self.name),
@@ -180,6 +182,7 @@ impl<'a> DescribeUserScramCredentialsResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DescribeUserScramCredentialsResponse<'static> {
         DescribeUserScramCredentialsResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -250,6 +253,7 @@ impl<'a> DescribeUserScramCredentialsResult<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DescribeUserScramCredentialsResult<'static> {
         DescribeUserScramCredentialsResult {
             user: owned::text(self.user),

@@ -111,6 +111,7 @@ impl<'a> ElectLeadersRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ElectLeadersRequest<'static> {
         ElectLeadersRequest {
             election_type: self.election_type,
@@ -163,6 +164,7 @@ impl<'a> TopicPartitions<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> TopicPartitions<'static> {
         TopicPartitions {
             topic: owned::text(self.topic),
@@ -231,6 +233,7 @@ impl<'a> ElectLeadersResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ElectLeadersResponse<'static> {
         ElectLeadersResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -289,6 +292,7 @@ impl<'a> ReplicaElectionResult<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ReplicaElectionResult<'static> {
         ReplicaElectionResult {
             topic: owned::text(self.topic),
@@ -363,6 +367,7 @@ impl<'a> PartitionResult<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> PartitionResult<'static> {
         PartitionResult {
             partition_id: self.partition_id,

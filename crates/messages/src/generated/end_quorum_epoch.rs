@@ -97,6 +97,7 @@ impl<'a> EndQuorumEpochRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> EndQuorumEpochRequest<'static> {
         EndQuorumEpochRequest {
             cluster_id: self.cluster_id.map(owned::text),
@@ -141,6 +142,7 @@ impl<'a> LeaderEndpoint<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> LeaderEndpoint<'static> {
         LeaderEndpoint {
             name: owned::text(self.name),
@@ -193,6 +195,7 @@ impl<'a> RequestTopicData<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> RequestTopicData<'static> {
         RequestTopicData {
             topic_name: owned::text(self.topic_name),
@@ -380,6 +383,7 @@ impl<'a> EndQuorumEpochResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> EndQuorumEpochResponse<'static> {
         EndQuorumEpochResponse {
             error_code: self.error_code,
@@ -430,6 +434,7 @@ impl<'a> NodeEndpoint<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> NodeEndpoint<'static> {
         NodeEndpoint {
             node_id: self.node_id,
@@ -482,6 +487,7 @@ impl<'a> ResponseTopicData<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ResponseTopicData<'static> {
         ResponseTopicData {
             topic_name: owned::text(self.topic_name),

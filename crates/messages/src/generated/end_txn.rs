@@ -99,6 +99,7 @@ impl<'a> EndTxnRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> EndTxnRequest<'static> {
         EndTxnRequest {
             transactional_id: owned::text(self.transactional_id),

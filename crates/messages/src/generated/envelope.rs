@@ -87,6 +87,7 @@ impl<'a> EnvelopeRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> EnvelopeRequest<'static> {
         EnvelopeRequest {
             request_data: owned::bytes(self.request_data),
@@ -127,6 +128,7 @@ impl<'a> EnvelopeResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> EnvelopeResponse<'static> {
         EnvelopeResponse {
             response_data: self.response_data.map(owned::bytes),

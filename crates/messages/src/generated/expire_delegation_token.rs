@@ -85,6 +85,7 @@ impl<'a> ExpireDelegationTokenRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ExpireDelegationTokenRequest<'static> {
         ExpireDelegationTokenRequest {
             hmac: owned::bytes(self.hmac),

@@ -228,6 +228,7 @@ impl<'a> FetchRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> FetchRequest<'static> {
         FetchRequest {
             cluster_id: self.cluster_id.map(owned::text),
@@ -301,6 +302,7 @@ impl<'a> ForgottenTopic<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ForgottenTopic<'static> {
         ForgottenTopic {
             topic: owned::text(self.topic),
@@ -373,6 +375,7 @@ impl<'a> FetchTopic<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> FetchTopic<'static> {
         FetchTopic {
             topic: owned::text(self.topic),
@@ -683,6 +686,7 @@ impl<'a> NodeEndpoint<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> NodeEndpoint<'static> {
         NodeEndpoint {
             node_id: self.node_id,

@@ -115,6 +115,7 @@ impl<'a> FetchSnapshotRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> FetchSnapshotRequest<'static> {
         FetchSnapshotRequest {
             cluster_id: self.cluster_id.map(owned::text),
@@ -160,6 +161,7 @@ impl<'a> RequestTopicSnapshot<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> RequestTopicSnapshot<'static> {
         RequestTopicSnapshot {
             name: owned::text(self.name),
@@ -364,6 +366,7 @@ impl<'a> NodeEndpoint<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> NodeEndpoint<'static> {
         NodeEndpoint {
             node_id: self.node_id,

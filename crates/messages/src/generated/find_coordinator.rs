@@ -117,6 +117,7 @@ impl<'a> FindCoordinatorRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> FindCoordinatorRequest<'static> {
         FindCoordinatorRequest {
             key: owned::text(self.key),
@@ -241,6 +242,7 @@ impl<'a> FindCoordinatorResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> FindCoordinatorResponse<'static> {
         FindCoordinatorResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -320,6 +322,7 @@ impl<'a> Coordinator<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> Coordinator<'static> {
         Coordinator {
             key: owned::text(self.key),

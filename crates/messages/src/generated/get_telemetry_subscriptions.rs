@@ -139,6 +139,7 @@ impl<'a> GetTelemetrySubscriptionsResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> GetTelemetrySubscriptionsResponse<'static> {
         GetTelemetrySubscriptionsResponse {
             throttle_time_ms: self.throttle_time_ms,

@@ -68,6 +68,7 @@ impl<'a> RequestHeader<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> RequestHeader<'static> {
         RequestHeader {
             request_api_key: self.request_api_key,

@@ -99,6 +99,7 @@ impl<'a> HeartbeatRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> HeartbeatRequest<'static> {
         HeartbeatRequest {
             group_id: owned::text(self.group_id),

@@ -89,6 +89,7 @@ impl<'a> IncrementalAlterConfigsRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> IncrementalAlterConfigsRequest<'static> {
         IncrementalAlterConfigsRequest {
             resources: self.resources.into_iter().map(AlterConfigsResource::into_owned).collect(),
@@ -144,6 +145,7 @@ impl<'a> AlterConfigsResource<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> AlterConfigsResource<'static> {
         AlterConfigsResource {
             resource_type: self.resource_type,
@@ -213,6 +215,7 @@ impl<'a> AlterableConfig<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> AlterableConfig<'static> {
         AlterableConfig {
             name: owned::text(self.name),
@@ -272,6 +275,7 @@ impl<'a> IncrementalAlterConfigsResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> IncrementalAlterConfigsResponse<'static> {
         IncrementalAlterConfigsResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -344,6 +348,7 @@ impl<'a> AlterConfigsResourceResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> AlterConfigsResourceResponse<'static> {
         AlterConfigsResourceResponse {
             error_code: self.error_code,

@@ -146,6 +146,7 @@ impl<'a> InitProducerIdRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> InitProducerIdRequest<'static> {
         InitProducerIdRequest {
             transactional_id: self.transactional_id.map(owned::text),

@@ -77,6 +77,7 @@ impl<'a> InitializeShareGroupStateRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> InitializeShareGroupStateRequest<'static> {
         InitializeShareGroupStateRequest {
             group_id: owned::text(self.group_id),
@@ -184,6 +185,7 @@ impl<'a> InitializeShareGroupStateResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> InitializeShareGroupStateResponse<'static> {
         InitializeShareGroupStateResponse {
             results: self.results.into_iter().map(InitializeStateResult::into_owned).collect(),
@@ -232,6 +234,7 @@ impl<'a> InitializeStateResult<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> InitializeStateResult<'static> {
         InitializeStateResult {
             topic_id: self.topic_id,
@@ -281,6 +284,7 @@ impl<'a> PartitionResult<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> PartitionResult<'static> {
         PartitionResult {
             partition: self.partition,

@@ -150,6 +150,7 @@ impl<'a> JoinGroupRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> JoinGroupRequest<'static> {
         JoinGroupRequest {
             group_id: owned::text(self.group_id),
@@ -203,6 +204,7 @@ impl<'a> JoinGroupRequestProtocol<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> JoinGroupRequestProtocol<'static> {
         JoinGroupRequestProtocol {
             name: owned::text(self.name),
@@ -320,6 +322,7 @@ impl<'a> JoinGroupResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> JoinGroupResponse<'static> {
         JoinGroupResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -388,6 +391,7 @@ impl<'a> JoinGroupResponseMember<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> JoinGroupResponseMember<'static> {
         JoinGroupResponseMember {
             member_id: owned::text(self.member_id),

@@ -107,6 +107,7 @@ impl<'a> LeaveGroupRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> LeaveGroupRequest<'static> {
         LeaveGroupRequest {
             group_id: owned::text(self.group_id),
@@ -163,6 +164,7 @@ impl<'a> MemberIdentity<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> MemberIdentity<'static> {
         MemberIdentity {
             member_id: owned::text(self.member_id),
@@ -237,6 +239,7 @@ impl<'a> LeaveGroupResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> LeaveGroupResponse<'static> {
         LeaveGroupResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -305,6 +308,7 @@ impl<'a> MemberResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> MemberResponse<'static> {
         MemberResponse {
             member_id: owned::text(self.member_id),

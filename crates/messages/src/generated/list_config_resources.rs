@@ -125,6 +125,7 @@ impl<'a> ListConfigResourcesResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ListConfigResourcesResponse<'static> {
         ListConfigResourcesResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -186,6 +187,7 @@ impl<'a> ConfigResource<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ConfigResource<'static> {
         ConfigResource {
             resource_name: owned::text(self.resource_name),

@@ -105,6 +105,7 @@ impl<'a> ListGroupsRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ListGroupsRequest<'static> {
         ListGroupsRequest {
             states_filter: owned::texts(self.states_filter),
@@ -164,6 +165,7 @@ impl<'a> ListGroupsResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ListGroupsResponse<'static> {
         ListGroupsResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -234,6 +236,7 @@ impl<'a> ListedGroup<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ListedGroup<'static> {
         ListedGroup {
             group_id: owned::text(self.group_id),

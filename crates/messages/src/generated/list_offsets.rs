@@ -123,6 +123,7 @@ impl<'a> ListOffsetsRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ListOffsetsRequest<'static> {
         ListOffsetsRequest {
             replica_id: self.replica_id,
@@ -176,6 +177,7 @@ impl<'a> ListOffsetsTopic<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ListOffsetsTopic<'static> {
         ListOffsetsTopic {
             name: owned::text(self.name),
@@ -302,6 +304,7 @@ impl<'a> ListOffsetsResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ListOffsetsResponse<'static> {
         ListOffsetsResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -359,6 +362,7 @@ impl<'a> ListOffsetsTopicResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ListOffsetsTopicResponse<'static> {
         ListOffsetsTopicResponse {
             name: owned::text(self.name),

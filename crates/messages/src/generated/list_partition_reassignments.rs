@@ -90,6 +90,7 @@ impl<'a> ListPartitionReassignmentsRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ListPartitionReassignmentsRequest<'static> {
         ListPartitionReassignmentsRequest {
             timeout_ms: self.timeout_ms,
@@ -133,6 +134,7 @@ impl<'a> ListPartitionReassignmentsTopics<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ListPartitionReassignmentsTopics<'static> {
         ListPartitionReassignmentsTopics {
             name: owned::text(self.name),
@@ -195,6 +197,7 @@ impl<'a> ListPartitionReassignmentsResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ListPartitionReassignmentsResponse<'static> {
         ListPartitionReassignmentsResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -246,6 +249,7 @@ impl<'a> OngoingTopicReassignment<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> OngoingTopicReassignment<'static> {
         OngoingTopicReassignment {
             name: owned::text(self.name),

@@ -118,6 +118,7 @@ impl<'a> ListTransactionsRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ListTransactionsRequest<'static> {
         ListTransactionsRequest {
             state_filters: owned::texts(self.state_filters),
@@ -175,6 +176,7 @@ impl<'a> ListTransactionsResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ListTransactionsResponse<'static> {
         ListTransactionsResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -226,6 +228,7 @@ impl<'a> TransactionState<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> TransactionState<'static> {
         TransactionState {
             transactional_id: owned::text(self.transactional_id),

@@ -145,6 +145,7 @@ impl<'a> MetadataRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> MetadataRequest<'static> {
         MetadataRequest {
             topics: self.topics.map(|list| list.into_iter().map(MetadataRequestTopic::into_owned).collect()),
@@ -208,6 +209,7 @@ impl<'a> MetadataRequestTopic<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> MetadataRequestTopic<'static> {
         MetadataRequestTopic {
             topic_id: self.topic_id,
@@ -326,6 +328,7 @@ impl<'a> MetadataResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> MetadataResponse<'static> {
         MetadataResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -432,6 +435,7 @@ impl<'a> MetadataResponseTopic<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> MetadataResponseTopic<'static> {
         MetadataResponseTopic {
             error_code: self.error_code,
@@ -618,6 +622,7 @@ impl<'a> MetadataResponseBroker<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> MetadataResponseBroker<'static> {
         MetadataResponseBroker {
             node_id: self.node_id,

@@ -132,6 +132,7 @@ impl<'a> OffsetCommitRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> OffsetCommitRequest<'static> {
         OffsetCommitRequest {
             group_id: owned::text(self.group_id),
@@ -199,6 +200,7 @@ impl<'a> OffsetCommitRequestTopic<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> OffsetCommitRequestTopic<'static> {
         OffsetCommitRequestTopic {
             name: owned::text(self.name),
@@ -278,6 +280,7 @@ impl<'a> OffsetCommitRequestPartition<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> OffsetCommitRequestPartition<'static> {
         OffsetCommitRequestPartition {
             partition_index: self.partition_index,
@@ -342,6 +345,7 @@ impl<'a> OffsetCommitResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> OffsetCommitResponse<'static> {
         OffsetCommitResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -411,6 +415,7 @@ impl<'a> OffsetCommitResponseTopic<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> OffsetCommitResponseTopic<'static> {
         OffsetCommitResponseTopic {
             name: owned::text(self.name),

@@ -79,6 +79,7 @@ impl<'a> OffsetDeleteRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> OffsetDeleteRequest<'static> {
         OffsetDeleteRequest {
             group_id: owned::text(self.group_id),
@@ -120,6 +121,7 @@ impl<'a> OffsetDeleteRequestTopic<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> OffsetDeleteRequestTopic<'static> {
         OffsetDeleteRequestTopic {
             name: owned::text(self.name),
@@ -189,6 +191,7 @@ impl<'a> OffsetDeleteResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> OffsetDeleteResponse<'static> {
         OffsetDeleteResponse {
             error_code: self.error_code,
@@ -237,6 +240,7 @@ impl<'a> OffsetDeleteResponseTopic<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> OffsetDeleteResponseTopic<'static> {
         OffsetDeleteResponseTopic {
             name: owned::text(self.name),

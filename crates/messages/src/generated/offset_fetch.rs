@@ -147,6 +147,7 @@ impl<'a> OffsetFetchRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> OffsetFetchRequest<'static> {
         OffsetFetchRequest {
             group_id: owned::text(self.group_id),
@@ -221,6 +222,7 @@ impl<'a> OffsetFetchRequestGroup<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> OffsetFetchRequestGroup<'static> {
         OffsetFetchRequestGroup {
             group_id: owned::text(self.group_id),
@@ -287,6 +289,7 @@ impl<'a> OffsetFetchRequestTopics<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> OffsetFetchRequestTopics<'static> {
         OffsetFetchRequestTopics {
             name: owned::text(self.name),
@@ -346,6 +349,7 @@ impl<'a> OffsetFetchRequestTopic<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> OffsetFetchRequestTopic<'static> {
         OffsetFetchRequestTopic {
             name: owned::text(self.name),
@@ -436,6 +440,7 @@ impl<'a> OffsetFetchResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> OffsetFetchResponse<'static> {
         OffsetFetchResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -491,6 +496,7 @@ impl<'a> OffsetFetchResponseGroup<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> OffsetFetchResponseGroup<'static> {
         OffsetFetchResponseGroup {
             group_id: owned::text(self.group_id),
@@ -555,6 +561,7 @@ impl<'a> OffsetFetchResponseTopics<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> OffsetFetchResponseTopics<'static> {
         OffsetFetchResponseTopics {
             name: owned::text(self.name),
@@ -632,6 +639,7 @@ impl<'a> OffsetFetchResponsePartitions<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> OffsetFetchResponsePartitions<'static> {
         OffsetFetchResponsePartitions {
             partition_index: self.partition_index,
@@ -692,6 +700,7 @@ impl<'a> OffsetFetchResponseTopic<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> OffsetFetchResponseTopic<'static> {
         OffsetFetchResponseTopic {
             name: owned::text(self.name),
@@ -780,6 +789,7 @@ impl<'a> OffsetFetchResponsePartition<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> OffsetFetchResponsePartition<'static> {
         OffsetFetchResponsePartition {
             partition_index: self.partition_index,

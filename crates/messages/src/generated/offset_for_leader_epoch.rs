@@ -104,6 +104,7 @@ impl<'a> OffsetForLeaderEpochRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> OffsetForLeaderEpochRequest<'static> {
         OffsetForLeaderEpochRequest {
             replica_id: self.replica_id,
@@ -155,6 +156,7 @@ impl<'a> OffsetForLeaderTopic<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> OffsetForLeaderTopic<'static> {
         OffsetForLeaderTopic {
             topic: owned::text(self.topic),
@@ -272,6 +274,7 @@ impl<'a> OffsetForLeaderEpochResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> OffsetForLeaderEpochResponse<'static> {
         OffsetForLeaderEpochResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -329,6 +332,7 @@ impl<'a> OffsetForLeaderTopicResult<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> OffsetForLeaderTopicResult<'static> {
         OffsetForLeaderTopicResult {
             topic: owned::text(self.topic),

@@ -286,6 +286,7 @@ impl<'a> ProduceResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ProduceResponse<'static> {
         ProduceResponse {
             responses: self.responses.into_iter().map(TopicProduceResponse::into_owned).collect(),
@@ -340,6 +341,7 @@ impl<'a> NodeEndpoint<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> NodeEndpoint<'static> {
         NodeEndpoint {
             node_id: self.node_id,
@@ -405,6 +407,7 @@ impl<'a> TopicProduceResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> TopicProduceResponse<'static> {
         TopicProduceResponse {
             name: owned::text(self.name),
@@ -540,6 +543,7 @@ impl<'a> PartitionProduceResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> PartitionProduceResponse<'static> {
         PartitionProduceResponse {
             index: self.index,
@@ -647,6 +651,7 @@ impl<'a> BatchIndexAndErrorMessage<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> BatchIndexAndErrorMessage<'static> {
         BatchIndexAndErrorMessage {
             batch_index: self.batch_index,

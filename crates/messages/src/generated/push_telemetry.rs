@@ -89,6 +89,7 @@ impl<'a> PushTelemetryRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> PushTelemetryRequest<'static> {
         PushTelemetryRequest {
             client_instance_id: self.client_instance_id,

@@ -77,6 +77,7 @@ impl<'a> ReadShareGroupStateRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ReadShareGroupStateRequest<'static> {
         ReadShareGroupStateRequest {
             group_id: owned::text(self.group_id),
@@ -180,6 +181,7 @@ impl<'a> ReadShareGroupStateResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ReadShareGroupStateResponse<'static> {
         ReadShareGroupStateResponse {
             results: self.results.into_iter().map(ReadStateResult::into_owned).collect(),
@@ -228,6 +230,7 @@ impl<'a> ReadStateResult<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ReadStateResult<'static> {
         ReadStateResult {
             topic_id: self.topic_id,
@@ -293,6 +296,7 @@ impl<'a> PartitionResult<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> PartitionResult<'static> {
         PartitionResult {
             partition: self.partition,

@@ -77,6 +77,7 @@ impl<'a> ReadShareGroupStateSummaryRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ReadShareGroupStateSummaryRequest<'static> {
         ReadShareGroupStateSummaryRequest {
             group_id: owned::text(self.group_id),
@@ -180,6 +181,7 @@ impl<'a> ReadShareGroupStateSummaryResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ReadShareGroupStateSummaryResponse<'static> {
         ReadShareGroupStateSummaryResponse {
             results: self.results.into_iter().map(ReadStateSummaryResult::into_owned).collect(),
@@ -228,6 +230,7 @@ impl<'a> ReadStateSummaryResult<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ReadStateSummaryResult<'static> {
         ReadStateSummaryResult {
             topic_id: self.topic_id,
@@ -313,6 +316,7 @@ impl<'a> PartitionResult<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> PartitionResult<'static> {
         PartitionResult {
             partition: self.partition,

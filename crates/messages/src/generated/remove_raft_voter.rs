@@ -91,6 +91,7 @@ impl<'a> RemoveRaftVoterRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> RemoveRaftVoterRequest<'static> {
         RemoveRaftVoterRequest {
             cluster_id: self.cluster_id.map(owned::text),
@@ -145,6 +146,7 @@ impl<'a> RemoveRaftVoterResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> RemoveRaftVoterResponse<'static> {
         RemoveRaftVoterResponse {
             throttle_time_ms: self.throttle_time_ms,

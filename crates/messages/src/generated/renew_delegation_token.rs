@@ -85,6 +85,7 @@ impl<'a> RenewDelegationTokenRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> RenewDelegationTokenRequest<'static> {
         RenewDelegationTokenRequest {
             hmac: owned::bytes(self.hmac),

@@ -79,6 +79,7 @@ impl<'a> SaslAuthenticateRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> SaslAuthenticateRequest<'static> {
         SaslAuthenticateRequest {
             auth_bytes: owned::bytes(self.auth_bytes),
@@ -148,6 +149,7 @@ impl<'a> SaslAuthenticateResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> SaslAuthenticateResponse<'static> {
         SaslAuthenticateResponse {
             error_code: self.error_code,

@@ -69,6 +69,7 @@ impl<'a> SaslHandshakeRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> SaslHandshakeRequest<'static> {
         SaslHandshakeRequest {
             mechanism: owned::text(self.mechanism),
@@ -109,6 +110,7 @@ impl<'a> SaslHandshakeResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> SaslHandshakeResponse<'static> {
         SaslHandshakeResponse {
             error_code: self.error_code,

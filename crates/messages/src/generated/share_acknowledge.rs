@@ -113,6 +113,7 @@ impl<'a> ShareAcknowledgeRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ShareAcknowledgeRequest<'static> {
         ShareAcknowledgeRequest {
             group_id: self.group_id.map(owned::text),
@@ -291,6 +292,7 @@ impl<'a> ShareAcknowledgeResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ShareAcknowledgeResponse<'static> {
         ShareAcknowledgeResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -348,6 +350,7 @@ impl<'a> NodeEndpoint<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> NodeEndpoint<'static> {
         NodeEndpoint {
             node_id: self.node_id,
@@ -393,6 +396,7 @@ impl<'a> ShareAcknowledgeTopicResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ShareAcknowledgeTopicResponse<'static> {
         ShareAcknowledgeTopicResponse {
             topic_id: self.topic_id,
@@ -446,6 +450,7 @@ impl<'a> PartitionData<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> PartitionData<'static> {
         PartitionData {
             partition_index: self.partition_index,

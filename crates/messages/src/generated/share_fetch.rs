@@ -156,6 +156,7 @@ impl<'a> ShareFetchRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ShareFetchRequest<'static> {
         ShareFetchRequest {
             group_id: self.group_id.map(owned::text),
@@ -418,6 +419,7 @@ impl<'a> NodeEndpoint<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> NodeEndpoint<'static> {
         NodeEndpoint {
             node_id: self.node_id,

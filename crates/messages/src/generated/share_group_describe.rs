@@ -81,6 +81,7 @@ impl<'a> ShareGroupDescribeRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ShareGroupDescribeRequest<'static> {
         ShareGroupDescribeRequest {
             group_ids: owned::texts(self.group_ids),
@@ -124,6 +125,7 @@ impl<'a> ShareGroupDescribeResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ShareGroupDescribeResponse<'static> {
         ShareGroupDescribeResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -217,6 +219,7 @@ impl<'a> DescribedGroup<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DescribedGroup<'static> {
         DescribedGroup {
             error_code: self.error_code,
@@ -293,6 +296,7 @@ impl<'a> Member<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> Member<'static> {
         Member {
             member_id: owned::text(self.member_id),
@@ -337,6 +341,7 @@ impl<'a> Assignment<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> Assignment<'static> {
         Assignment {
             topic_partitions: self.topic_partitions.into_iter().map(TopicPartitions::into_owned).collect(),
@@ -383,6 +388,7 @@ impl<'a> TopicPartitions<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> TopicPartitions<'static> {
         TopicPartitions {
             topic_id: self.topic_id,

@@ -93,6 +93,7 @@ impl<'a> ShareGroupHeartbeatRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ShareGroupHeartbeatRequest<'static> {
         ShareGroupHeartbeatRequest {
             group_id: owned::text(self.group_id),
@@ -160,6 +161,7 @@ impl<'a> ShareGroupHeartbeatResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ShareGroupHeartbeatResponse<'static> {
         ShareGroupHeartbeatResponse {
             throttle_time_ms: self.throttle_time_ms,

@@ -93,6 +93,7 @@ impl<'a> StreamsGroupDescribeRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> StreamsGroupDescribeRequest<'static> {
         StreamsGroupDescribeRequest {
             group_ids: owned::texts(self.group_ids),
@@ -137,6 +138,7 @@ impl<'a> StreamsGroupDescribeResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> StreamsGroupDescribeResponse<'static> {
         StreamsGroupDescribeResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -273,6 +275,7 @@ impl<'a> DescribedGroup<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DescribedGroup<'static> {
         DescribedGroup {
             error_code: self.error_code,
@@ -343,6 +346,7 @@ impl<'a> TopologyDescription<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> TopologyDescription<'static> {
         TopologyDescription {
             subtopologies: self.subtopologies.into_iter().map(TopologyDescriptionSubtopology::into_owned).collect(),
@@ -382,6 +386,7 @@ impl<'a> TopologyDescriptionGlobalStore<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> TopologyDescriptionGlobalStore<'static> {
         TopologyDescriptionGlobalStore {
             source: TopologyDescriptionNode::into_owned(self.source),
@@ -425,6 +430,7 @@ impl<'a> TopologyDescriptionSubtopology<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> TopologyDescriptionSubtopology<'static> {
         TopologyDescriptionSubtopology {
             subtopology_id: owned::text(self.subtopology_id),
@@ -492,6 +498,7 @@ impl<'a> TopologyDescriptionNode<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> TopologyDescriptionNode<'static> {
         TopologyDescriptionNode {
             name: owned::text(self.name),
@@ -604,6 +611,7 @@ impl<'a> Member<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> Member<'static> {
         Member {
             member_id: owned::text(self.member_id),
@@ -672,6 +680,7 @@ impl<'a> Assignment<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> Assignment<'static> {
         Assignment {
             active_tasks: self.active_tasks.into_iter().map(TaskIds::into_owned).collect(),
@@ -716,6 +725,7 @@ impl<'a> TaskIds<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> TaskIds<'static> {
         TaskIds {
             subtopology_id: owned::text(self.subtopology_id),
@@ -759,6 +769,7 @@ impl<'a> TaskOffset<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> TaskOffset<'static> {
         TaskOffset {
             subtopology_id: owned::text(self.subtopology_id),
@@ -799,6 +810,7 @@ impl<'a> Endpoint<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> Endpoint<'static> {
         Endpoint {
             host: owned::text(self.host),
@@ -842,6 +854,7 @@ impl<'a> Topology<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> Topology<'static> {
         Topology {
             epoch: self.epoch,
@@ -909,6 +922,7 @@ impl<'a> Subtopology<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> Subtopology<'static> {
         Subtopology {
             subtopology_id: owned::text(self.subtopology_id),
@@ -963,6 +977,7 @@ impl<'a> TopicInfo<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> TopicInfo<'static> {
         TopicInfo {
             name: owned::text(self.name),
@@ -1004,6 +1019,7 @@ impl<'a> KeyValue<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> KeyValue<'static> {
         KeyValue {
             key: owned::text(self.key),

@@ -197,6 +197,7 @@ impl<'a> StreamsGroupHeartbeatRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> StreamsGroupHeartbeatRequest<'static> {
         StreamsGroupHeartbeatRequest {
             group_id: owned::text(self.group_id),
@@ -255,6 +256,7 @@ impl<'a> TaskOffset<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> TaskOffset<'static> {
         TaskOffset {
             subtopology_id: owned::text(self.subtopology_id),
@@ -295,6 +297,7 @@ impl<'a> RequestEndpoint<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> RequestEndpoint<'static> {
         RequestEndpoint {
             host: owned::text(self.host),
@@ -338,6 +341,7 @@ impl<'a> RequestTaskIds<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> RequestTaskIds<'static> {
         RequestTaskIds {
             subtopology_id: owned::text(self.subtopology_id),
@@ -381,6 +385,7 @@ impl<'a> Topology<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> Topology<'static> {
         Topology {
             epoch: self.epoch,
@@ -464,6 +469,7 @@ impl<'a> Subtopology<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> Subtopology<'static> {
         Subtopology {
             subtopology_id: owned::text(self.subtopology_id),
@@ -566,6 +572,7 @@ impl<'a> TopicInfo<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> TopicInfo<'static> {
         TopicInfo {
             name: owned::text(self.name),
@@ -607,6 +614,7 @@ impl<'a> KeyValue<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> KeyValue<'static> {
         KeyValue {
             key: owned::text(self.key),
@@ -763,6 +771,7 @@ impl<'a> StreamsGroupHeartbeatResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> StreamsGroupHeartbeatResponse<'static> {
         StreamsGroupHeartbeatResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -834,6 +843,7 @@ impl<'a> EndpointToPartitions<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> EndpointToPartitions<'static> {
         EndpointToPartitions {
             user_endpoint: ResponseEndpoint::into_owned(self.user_endpoint),
@@ -878,6 +888,7 @@ impl<'a> TopicPartition<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> TopicPartition<'static> {
         TopicPartition {
             topic: owned::text(self.topic),
@@ -917,6 +928,7 @@ impl<'a> ResponseEndpoint<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ResponseEndpoint<'static> {
         ResponseEndpoint {
             host: owned::text(self.host),
@@ -960,6 +972,7 @@ impl<'a> ResponseTaskIds<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ResponseTaskIds<'static> {
         ResponseTaskIds {
             subtopology_id: owned::text(self.subtopology_id),
@@ -999,6 +1012,7 @@ impl<'a> Status<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> Status<'static> {
         Status {
             status_code: self.status_code,

@@ -85,6 +85,7 @@ impl<'a> StreamsGroupTopologyDescriptionUpdateRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> StreamsGroupTopologyDescriptionUpdateRequest<'static> {
         StreamsGroupTopologyDescriptionUpdateRequest {
             group_id: owned::text(self.group_id),
@@ -134,6 +135,7 @@ impl<'a> TopologyDescription<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> TopologyDescription<'static> {
         TopologyDescription {
             subtopologies: self.subtopologies.into_iter().map(TopologyDescriptionSubtopology::into_owned).collect(),
@@ -173,6 +175,7 @@ impl<'a> TopologyDescriptionGlobalStore<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> TopologyDescriptionGlobalStore<'static> {
         TopologyDescriptionGlobalStore {
             source: TopologyDescriptionNode::into_owned(self.source),
@@ -216,6 +219,7 @@ impl<'a> TopologyDescriptionSubtopology<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> TopologyDescriptionSubtopology<'static> {
         TopologyDescriptionSubtopology {
             subtopology_id: owned::text(self.subtopology_id),
@@ -283,6 +287,7 @@ impl<'a> TopologyDescriptionNode<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> TopologyDescriptionNode<'static> {
         TopologyDescriptionNode {
             name: owned::text(self.name),
@@ -330,6 +335,7 @@ impl<'a> StreamsGroupTopologyDescriptionUpdateResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> StreamsGroupTopologyDescriptionUpdateResponse<'static> {
         StreamsGroupTopologyDescriptionUpdateResponse {
             throttle_time_ms: self.throttle_time_ms,

@@ -125,6 +125,7 @@ impl<'a> SyncGroupRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> SyncGroupRequest<'static> {
         SyncGroupRequest {
             group_id: owned::text(self.group_id),
@@ -177,6 +178,7 @@ impl<'a> SyncGroupRequestAssignment<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> SyncGroupRequestAssignment<'static> {
         SyncGroupRequestAssignment {
             member_id: owned::text(self.member_id),
@@ -255,6 +257,7 @@ impl<'a> SyncGroupResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> SyncGroupResponse<'static> {
         SyncGroupResponse {
             throttle_time_ms: self.throttle_time_ms,

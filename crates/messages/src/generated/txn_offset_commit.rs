@@ -156,6 +156,7 @@ impl<'a> TxnOffsetCommitRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> TxnOffsetCommitRequest<'static> {
         TxnOffsetCommitRequest {
             transactional_id: owned::text(self.transactional_id),
@@ -225,6 +226,7 @@ impl<'a> TxnOffsetCommitRequestTopic<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> TxnOffsetCommitRequestTopic<'static> {
         TxnOffsetCommitRequestTopic {
             name: owned::text(self.name),
@@ -304,6 +306,7 @@ impl<'a> TxnOffsetCommitRequestPartition<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> TxnOffsetCommitRequestPartition<'static> {
         TxnOffsetCommitRequestPartition {
             partition_index: self.partition_index,
@@ -364,6 +367,7 @@ impl<'a> TxnOffsetCommitResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> TxnOffsetCommitResponse<'static> {
         TxnOffsetCommitResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -433,6 +437,7 @@ impl<'a> TxnOffsetCommitResponseTopic<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> TxnOffsetCommitResponseTopic<'static> {
         TxnOffsetCommitResponseTopic {
             name: owned::text(self.name),

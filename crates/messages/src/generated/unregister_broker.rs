@@ -117,6 +117,7 @@ impl<'a> UnregisterBrokerResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> UnregisterBrokerResponse<'static> {
         UnregisterBrokerResponse {
             throttle_time_ms: self.throttle_time_ms,

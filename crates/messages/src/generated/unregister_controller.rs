@@ -117,6 +117,7 @@ impl<'a> UnregisterControllerResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> UnregisterControllerResponse<'static> {
         UnregisterControllerResponse {
             throttle_time_ms: self.throttle_time_ms,

@@ -103,6 +103,7 @@ impl<'a> UpdateFeaturesRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> UpdateFeaturesRequest<'static> {
         UpdateFeaturesRequest {
             timeout_ms: self.timeout_ms,
@@ -176,6 +177,7 @@ impl<'a> FeatureUpdateKey<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> FeatureUpdateKey<'static> {
         FeatureUpdateKey {
             feature: owned::text(self.feature),
@@ -246,6 +248,7 @@ impl<'a> UpdateFeaturesResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> UpdateFeaturesResponse<'static> {
         UpdateFeaturesResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -307,6 +310,7 @@ impl<'a> UpdatableFeatureResult<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> UpdatableFeatureResult<'static> {
         UpdatableFeatureResult {
             feature: owned::text(self.feature),

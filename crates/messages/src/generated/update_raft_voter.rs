@@ -110,6 +110,7 @@ impl<'a> UpdateRaftVoterRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> UpdateRaftVoterRequest<'static> {
         UpdateRaftVoterRequest {
             cluster_id: self.cluster_id.map(owned::text),
@@ -187,6 +188,7 @@ impl<'a> Listener<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> Listener<'static> {
         Listener {
             name: owned::text(self.name),
@@ -246,6 +248,7 @@ impl<'a> UpdateRaftVoterResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> UpdateRaftVoterResponse<'static> {
         UpdateRaftVoterResponse {
             throttle_time_ms: self.throttle_time_ms,
@@ -311,6 +314,7 @@ impl<'a> CurrentLeader<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> CurrentLeader<'static> {
         CurrentLeader {
             leader_id: self.leader_id,

@@ -101,6 +101,7 @@ impl<'a> VoteRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> VoteRequest<'static> {
         VoteRequest {
             cluster_id: self.cluster_id.map(owned::text),
@@ -145,6 +146,7 @@ impl<'a> RequestTopicData<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> RequestTopicData<'static> {
         RequestTopicData {
             topic_name: owned::text(self.topic_name),
@@ -294,6 +296,7 @@ impl<'a> VoteResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> VoteResponse<'static> {
         VoteResponse {
             error_code: self.error_code,
@@ -344,6 +347,7 @@ impl<'a> NodeEndpoint<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> NodeEndpoint<'static> {
         NodeEndpoint {
             node_id: self.node_id,
@@ -388,6 +392,7 @@ impl<'a> ResponseTopicData<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ResponseTopicData<'static> {
         ResponseTopicData {
             topic_name: owned::text(self.topic_name),

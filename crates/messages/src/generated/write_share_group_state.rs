@@ -77,6 +77,7 @@ impl<'a> WriteShareGroupStateRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> WriteShareGroupStateRequest<'static> {
         WriteShareGroupStateRequest {
             group_id: owned::text(self.group_id),
@@ -264,6 +265,7 @@ impl<'a> WriteShareGroupStateResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> WriteShareGroupStateResponse<'static> {
         WriteShareGroupStateResponse {
             results: self.results.into_iter().map(WriteStateResult::into_owned).collect(),
@@ -312,6 +314,7 @@ impl<'a> WriteStateResult<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> WriteStateResult<'static> {
         WriteStateResult {
             topic_id: self.topic_id,
@@ -361,6 +364,7 @@ impl<'a> PartitionResult<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> PartitionResult<'static> {
         PartitionResult {
             partition: self.partition,

@@ -73,6 +73,7 @@ impl<'a> WriteTxnMarkersRequest<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> WriteTxnMarkersRequest<'static> {
         WriteTxnMarkersRequest {
             markers: self.markers.into_iter().map(WritableTxnMarker::into_owned).collect(),
@@ -137,6 +138,7 @@ impl<'a> WritableTxnMarker<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> WritableTxnMarker<'static> {
         WritableTxnMarker {
             producer_id: self.producer_id,
@@ -191,6 +193,7 @@ impl<'a> WritableTxnMarkerTopic<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> WritableTxnMarkerTopic<'static> {
         WritableTxnMarkerTopic {
             name: owned::text(self.name),
@@ -230,6 +233,7 @@ impl<'a> WriteTxnMarkersResponse<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> WriteTxnMarkersResponse<'static> {
         WriteTxnMarkersResponse {
             markers: self.markers.into_iter().map(WritableTxnMarkerResult::into_owned).collect(),
@@ -278,6 +282,7 @@ impl<'a> WritableTxnMarkerResult<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> WritableTxnMarkerResult<'static> {
         WritableTxnMarkerResult {
             producer_id: self.producer_id,
@@ -327,6 +332,7 @@ impl<'a> WritableTxnMarkerTopicResult<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> WritableTxnMarkerTopicResult<'static> {
         WritableTxnMarkerTopicResult {
             name: owned::text(self.name),
