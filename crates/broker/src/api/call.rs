@@ -11,7 +11,7 @@ use bytes::Bytes;
 use ottla_messages::api::{Api, ApiInfo, ApiKey, Request};
 use ottla_messages::header::{RequestHeader, ResponseHeader};
 use ottla_wire::encoder::Cut;
-use ottla_wire::{ApiVersion, Cursor, EncodeError, Encoder, ErrorCode};
+use ottla_wire::{ApiVersion, Cursor, DecodeError, EncodeError, Encoder, ErrorCode};
 use parking_lot::Mutex;
 use std::sync::Arc;
 
@@ -127,6 +127,12 @@ pub(crate) fn open<'a>(frame: &'a Bytes, info: &ApiInfo, version: ApiVersion) ->
     }
 }
 
+/// Returns the outcome of a request whose body cannot be decoded.
+#[cold]
+pub(crate) fn undecodable(info: &ApiInfo, version: ApiVersion, error: &DecodeError) -> Outcome {
+    Outcome::Close(format!("{} version {}: {error}", info.name, version.0))
+}
+
 /// Returns whether a response to `R` says that this node is not the active controller. DescribeQuorum has a code of its own
 /// for that. A broker of Apache Kafka forwards to a former leader until an envelope is refused.
 pub(crate) fn is_misplaced<R: Request>(response: &<R::Api as Api>::Response<'_>) -> bool {
@@ -134,13 +140,14 @@ pub(crate) fn is_misplaced<R: Request>(response: &<R::Api as Api>::Response<'_>)
         || (R::Api::KEY == ApiKey::DescribeQuorum && R::Api::has_error(response, ErrorCode::NOT_LEADER_OR_FOLLOWER))
 }
 
-/// Encodes length, header and the body that `encode` writes.
+/// Encodes length, header and the body that `encode` writes. `encode` is no type parameter, so that this is compiled once.
 pub(crate) fn answer(
     to: &Opened<'_>,
     info: &ApiInfo,
-    (mut buffer, regions): (Vec<u8>, Vec<Region>),
-    encode: impl FnOnce(&mut Encoder, ApiVersion) -> Result<(), EncodeError>,
+    empty: Answer,
+    encode: &dyn Fn(&mut Encoder, ApiVersion) -> Result<(), EncodeError>,
 ) -> Outcome {
+    let Answer { bytes: mut buffer, regions, is_misplaced, .. } = empty;
     buffer.reserve(ANSWER_BYTES);
     let mut encoder = Encoder::with_buffer(buffer);
     encoder.i32(0);
@@ -156,7 +163,7 @@ pub(crate) fn answer(
     };
     encoder.patch_i32(0, length);
     let (bytes, cuts) = encoder.into_parts();
-    Outcome::Answer(Answer { bytes, cuts, regions, is_misplaced: false })
+    Outcome::Answer(Answer { bytes, cuts, regions, is_misplaced })
 }
 
 /// The function of a table row: decodes a request of module `$api`, calls `$handler`, encodes what it returns.
@@ -181,7 +188,7 @@ macro_rules! handled_by {
                 // Bytes after the request are left unread, as in Kafka: librdkafka sends three after Metadata 13.
                 let request = match <$request>::decode(&mut opened.body, version) {
                     Ok(request) => request,
-                    Err(error) => return Outcome::Close(format!("{} version {}: {error}", info.name, version.0)),
+                    Err(error) => return $crate::api::call::undecodable(info, version, &error),
                 };
                 let regions = parking_lot::Mutex::new(Vec::new());
                 let throttle = $crate::api::call::Throttle::default();
@@ -207,13 +214,8 @@ macro_rules! handled_by {
                 $crate::api::call::throttle::state::<$request>(&mut response, wait_ms);
                 let regions = std::mem::take(&mut *regions.lock());
                 let is_misplaced = row.is_forwarded() && $crate::api::call::is_misplaced::<$request>(&response);
-                let outcome = $crate::api::call::answer(&opened, info, (work.buffer, regions), |out, version| {
-                    response.encode(out, version)
-                });
-                match outcome {
-                    Outcome::Answer(answer) => Outcome::Answer($crate::api::call::Answer { is_misplaced, ..answer }),
-                    Outcome::Silence | Outcome::Close(_) => outcome,
-                }
+                let empty = $crate::api::call::Answer { bytes: work.buffer, cuts: Vec::new(), regions, is_misplaced };
+                $crate::api::call::answer(&opened, info, empty, &|out, version| response.encode(out, version))
             })
         }
     };

@@ -1,6 +1,6 @@
 //! ApiVersions: the APIs in the table, and the features (KIP-35, KIP-511, KIP-584, KIP-1242).
 
-use crate::api::call::{Call, Opened, Outcome, Work, answer};
+use crate::api::call::{Answer, Call, Opened, Outcome, Work, answer};
 use crate::api::session::ListenerKind;
 use crate::api::table::TABLE;
 use crate::cx::Cx;
@@ -118,7 +118,7 @@ pub(crate) fn refuse_version(work: &Work) -> Outcome {
         api_keys: vec![own],
         ..ApiVersionsResponse::default()
     };
-    answer(&opened, info, (Vec::new(), Vec::new()), |out, version| response.encode(out, version))
+    answer(&opened, info, Answer::default(), &|out, version| response.encode(out, version))
 }
 
 #[cfg(test)]
