@@ -13,7 +13,7 @@ def run(folder, tally, release=None):
         cache.RELEASES["broker"] = release
     name = f"what users of ottla-client write first, on Apache Kafka {release or cache.release('broker')}"
     settings = ALONE | {"group.share.min.record.lock.duration.ms": "1000"}
-    return run_on_kafka(folder, lambda node: tally.check(name, lambda: run_test("programs", node)), settings)
+    return run_on_kafka(folder, lambda node: tally.check(name, lambda: run_test("client", "programs::", node)), settings)
 
 
 def run_on_kafka(folder, use, settings=None):
@@ -27,9 +27,9 @@ def run_on_kafka(folder, use, settings=None):
         node.kill()
 
 
-def run_test(name, node):
-    """Runs an integration test of the workspace on a broker."""
-    done = subprocess.run(test_command(name, node), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+def run_test(name, module, node):
+    """Runs a module of an integration test of the workspace on a broker."""
+    done = subprocess.run(test_command(name, node, module), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
     if done.returncode:
         raise AssertionError(done.stdout[-3000:])
 

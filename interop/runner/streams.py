@@ -39,10 +39,10 @@ def take_turns(node, tally):
     """Stops an application of Kafka Streams, has ottla-streams go on with it, and Kafka Streams again."""
     java = "\n".join(cache.java_program(SOURCES, "Shared", "streams"))
     return tally.run_program(client.test_command(
-        "takeover", node, "--nocapture", "--ignored", "java_and_rust_take_turns", KAFKA_STREAMS_APPLICATION=java))
+        "streams", node, "--nocapture", "--ignored", "java_and_rust_take_turns", KAFKA_STREAMS_APPLICATION=java))
 
 
 def run_on_kafka(folder, tally):
     """Runs the examples of ottla-streams."""
     name = f"the examples of ottla-streams on Apache Kafka {cache.release('broker')}: results are right over kill -9"
-    return client.run_on_kafka(folder, lambda node: tally.check(name, lambda: client.run_test("examples", node)), QUICK)
+    return client.run_on_kafka(folder, lambda node: tally.check(name, lambda: client.run_test("streams", "examples::", node)), QUICK)

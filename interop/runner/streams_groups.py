@@ -40,10 +40,10 @@ def java(settings: pathlib.Path) -> list[str]:
 
 def rust(settings: pathlib.Path) -> list[str]:
     """The example of ottla-streams. It is started without Cargo, so that signals reach it."""
-    *build, _ = client.cargo_test("examples")
+    *build, _ = client.cargo_test("streams")
     messages = map(json.loads, cache.output([*build, "--no-run", "--message-format=json"], within_s=3600).splitlines())
-    [program] = (each["executable"] for each in messages if each.get("executable") and each["target"]["name"] == "examples")
-    return ["env", f"OTTLA_STREAMS_SETTINGS={settings}", program, "word_count::instance", "--exact", "--ignored", "--nocapture"]
+    [program] = (each["executable"] for each in messages if each.get("executable") and each["target"]["name"] == "streams")
+    return ["env", f"OTTLA_STREAMS_SETTINGS={settings}", program, "examples::word_count::instance", "--exact", "--ignored", "--nocapture"]
 
 
 APPLICATIONS: dict[str, Application] = {"Kafka Streams": java, "ottla-streams": rust}

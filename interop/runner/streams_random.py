@@ -33,7 +33,7 @@ def _compare(seeds, folder):
     for path in paths:
         if OPTIMIZER_FAILED in path.read_text():
             path.unlink()
-    done = subprocess.run(client.cargo_test("judge", OTTLA_SCENARIOS=folder), text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+    done = subprocess.run(client.cargo_test("streams", "judge::", OTTLA_SCENARIOS=folder), text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
     if done.returncode != 0:
         raise RuntimeError(done.stdout[:4000])
     for path in paths:

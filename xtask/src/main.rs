@@ -18,7 +18,7 @@ cargo xtask soak                  the heavy suites in full size, kept in target/
 
 /// Has the test that keeps the tables of `docs/` fresh write them.
 fn docs(root: &Path) -> Result<String, String> {
-    for test in [["ottla-broker", "--test", "docs"], ["ottla-console", "--lib", "manual_has"]] {
+    for test in [["ottla-broker", "--test=sockets", "docs::"], ["ottla-console", "--lib", "manual_has"]] {
         let mut command = Command::new("cargo");
         command.args(["test", "-q", "-p"]).args(test).args(["--", "--test-threads=1"]);
         let ended = command.current_dir(root).env("OTTLA_REWRITE_DOCS", "1").status();

@@ -17,7 +17,7 @@ import org.apache.kafka.streams.kstream.Produced;
 import org.apache.kafka.streams.kstream.TimeWindows;
 import org.apache.kafka.streams.kstream.WindowedSerdes;
 
-/** The application of `crates/streams/tests/takeover.rs` in Java. It prints its topology, and stops when its input ends. */
+/** The application of `crates/streams/tests/streams/takeover.rs` in Java. It prints its topology, and stops when its input ends. */
 final class Shared {
     private static final Duration WINDOW = Duration.ofSeconds(10);
 

@@ -11,6 +11,7 @@ mod compaction;
 mod configs;
 mod connections;
 mod directories;
+mod docs;
 mod groups;
 mod lag;
 mod moves;

@@ -2,17 +2,15 @@
 
 #![expect(clippy::unwrap_used, reason = "a test fails by unwrap")]
 
-#[allow(dead_code, reason = "memory is looked at elsewhere")]
-#[path = "../hostile/process.rs"]
-mod process;
-
 mod admin;
 mod blocked;
 mod encrypted;
+mod hostile;
 mod login;
 mod nodes;
 mod perf;
 mod pipes;
+mod process;
 mod scripts;
 mod stored;
 mod streams_reset;

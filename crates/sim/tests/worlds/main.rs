@@ -12,6 +12,7 @@ mod log;
 mod partition;
 mod producer;
 mod shares;
+mod stalled_disk;
 mod transactions;
 
 use ottla_host::planted::{self, Bug};

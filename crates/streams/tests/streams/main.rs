@@ -1,0 +1,10 @@
+//! Applications in the test driver and on real brokers.
+
+mod examples;
+mod idle;
+mod instance;
+mod judge;
+mod kills;
+mod processors;
+mod takeover;
+mod topics;

@@ -1,0 +1,4 @@
+//! Primitives and record batches through the public interface.
+
+mod primitives;
+mod vectors;
