@@ -6,6 +6,7 @@ mod groups;
 mod membership;
 mod queue;
 mod records;
+mod redrive;
 mod world;
 
 use ottla_client::{At, Client, CommitError, Groups, Lag, NewRecord, Offsets, Start, Topic, json};

@@ -40,8 +40,17 @@ impl RangeReader {
     /// # Errors
     /// The client's settings do not suit a consumer.
     pub async fn open(admin: &Admin, timeout: Duration) -> Result<RangeReader, RangeError> {
+        RangeReader::open_at_level(admin, timeout, "read_uncommitted").await
+    }
+
+    /// Starts a reader with this `isolation.level`.
+    pub(crate) async fn open_at_level(
+        admin: &Admin,
+        timeout: Duration,
+        level: &str,
+    ) -> Result<RangeReader, RangeError> {
         let reader = admin.client.reader().start_at(Start::Earliest).set("fetch.max.wait.ms", FETCH_WAIT_MS);
-        let reader = reader.set("isolation.level", "read_uncommitted").start().await?;
+        let reader = reader.set("isolation.level", level).start().await?;
         Ok(RangeReader { admin: admin.clone(), reader, timeout })
     }
 

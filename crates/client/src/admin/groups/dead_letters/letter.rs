@@ -1,10 +1,10 @@
 //! Dead letters (KIP-1191), and the records that they stand for.
 
-use crate::admin::topics::ranges::{RangeError, RangeReader};
+use super::outcome::WhyNotSent;
 use crate::consume::Record;
 use crate::partition::TopicPartition;
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::ops::{ControlFlow, Range};
+use ottla_wire::Uuid;
+use std::collections::{BTreeMap, VecDeque};
 
 /// The header that counts how often a record was sent back.
 pub(super) const COUNT: &str = "redrive.count";
@@ -12,8 +12,8 @@ pub(super) const COUNT: &str = "redrive.count";
 pub(super) const LETTER: &str = "redrive.letter";
 /// Letters of a partition among which a second letter for the same record is recognised.
 pub(super) const REMEMBERED: usize = 10_000;
-/// Offsets between two wanted records from which on a new fetch is cheaper than reading on.
-const GAP_MAX: i64 = 1000;
+/// How far a producer's clock may be ahead of the broker's. A topic is not deleted, created and filled in this time.
+const CLOCK_SKEW_MS: i64 = 500;
 
 /// A record by its partition and offset.
 pub(super) type Origin = (TopicPartition, i64);
@@ -29,13 +29,53 @@ pub(super) struct Content {
     pub(super) count: u32,
 }
 
+/// The record that lies at the offset which a letter names. It may be another than the letter was written for: the topic
+/// may have been created anew, or its log may have lost its end.
+pub(super) struct Original {
+    pub(super) content: Content,
+    pub(super) topic_id: Option<Uuid>,
+    /// Negative if it is not known.
+    pub(super) leader_epoch: i32,
+    pub(super) timestamp: i64,
+    pub(super) is_aborted: bool,
+}
+
+/// What tells a letter's record from others at the same offset.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum Identity {
+    /// From the header `__dlq.errors.ottla.record`. One leader epoch writes an offset of a topic once.
+    Exact { topic_id: Uuid, leader_epoch: i32 },
+    /// The letter lacks that header, as those of Apache Kafka do. Its record is older than this time of the letter.
+    Before(i64),
+}
+
+impl Identity {
+    fn admits(self, record: &Original) -> bool {
+        match self {
+            Identity::Exact { topic_id, leader_epoch } => {
+                record.topic_id == Some(topic_id) && epochs_agree(leader_epoch, record.leader_epoch)
+            }
+            Identity::Before(time) => record.timestamp <= time.saturating_add(CLOCK_SKEW_MS),
+        }
+    }
+}
+
+fn epochs_agree(one: i32, other: i32) -> bool {
+    one == other || one < 0 || other < 0
+}
+
 /// A dead letter of the group.
 pub(super) struct Letter {
     /// `dlq.jobs-0@17`.
     pub(super) name: String,
+    /// Its own offset.
+    pub(super) offset: i64,
     pub(super) origin: Origin,
+    identity: Identity,
     /// The key and value that the broker has copied, if it has.
     copy: Option<Content>,
+    /// The copy is of a transaction that was open or aborted when the letter was written.
+    is_uncommitted: bool,
 }
 
 impl Letter {
@@ -45,24 +85,50 @@ impl Letter {
         if text("group")? != group {
             return None;
         }
-        let origin =
-            (TopicPartition::new(text("topic")?, text("partition")?.parse().ok()?), text("offset")?.parse().ok()?);
-        let copy = record.key.or(record.value).map(|_| Content { headers: Vec::new(), ..Content::of(record) });
-        Some(Letter { name: format!("{}-{}@{}", record.topic, record.partition, record.offset), origin, copy })
+        let place = TopicPartition::new(text("topic")?, text("partition")?.parse().ok()?);
+        let mark = text("ottla.record").unwrap_or_default();
+        Some(Letter {
+            name: format!("{}-{}@{}", record.topic, record.partition, record.offset),
+            offset: record.offset,
+            origin: (place, text("offset")?.parse().ok()?),
+            identity: exact_identity(mark).unwrap_or(Identity::Before(record.timestamp)),
+            copy: record.key.or(record.value).map(|_| Content { headers: Vec::new(), ..Content::of(record) }),
+            is_uncommitted: mark.ends_with(":uncommitted"),
+        })
     }
 
-    /// Returns the original, which has its headers, or else the copy. A record that differs from the copy is not the original:
-    /// its topic was deleted and created again.
-    pub(super) fn content(&self, original: Option<Content>) -> Option<Content> {
-        let is_same = |found: &Content| {
-            self.copy.as_ref().is_none_or(|copy| (&copy.key, &copy.value) == (&found.key, &found.value))
-        };
-        original.filter(is_same).or_else(|| self.copy.clone())
+    pub(super) fn has_copy(&self) -> bool {
+        self.copy.is_some()
+    }
+
+    /// Returns the record that the letter was written for, which has its headers, or else the copy.
+    pub(super) fn content(&self, original: Option<&Original>) -> Result<Content, WhyNotSent> {
+        match (original.filter(|record| self.stands_for(record)), &self.copy) {
+            (Some(record), _) if record.is_aborted => Err(WhyNotSent::Aborted),
+            (Some(record), _) => Ok(record.content.clone()),
+            (None, Some(_)) if self.is_uncommitted => Err(WhyNotSent::Aborted),
+            (None, Some(copy)) => Ok(copy.clone()),
+            (None, None) if original.is_some() => Err(WhyNotSent::Replaced),
+            (None, None) => Err(WhyNotSent::Gone),
+        }
+    }
+
+    fn stands_for(&self, record: &Original) -> bool {
+        match (self.identity, &self.copy) {
+            (Identity::Before(_), Some(copy)) => copy.key == record.content.key && copy.value == record.content.value,
+            (Identity::Before(_), None) | (Identity::Exact { .. }, _) => self.identity.admits(record),
+        }
     }
 }
 
+/// Parses `topicId:leaderEpoch`, which more fields may follow.
+fn exact_identity(mark: &str) -> Option<Identity> {
+    let mut fields = mark.split(':');
+    Some(Identity::Exact { topic_id: Uuid::parse(fields.next()?)?, leader_epoch: fields.next()?.parse().ok()? })
+}
+
 impl Content {
-    fn of(record: &Record<'_>) -> Content {
+    pub(super) fn of(record: &Record<'_>) -> Content {
         let headers = record.headers.iter().filter(|header| ![COUNT, LETTER].map(str::as_bytes).contains(&header.key));
         Content {
             key: record.key.map(<[u8]>::to_vec),
@@ -79,48 +145,35 @@ pub(super) fn header<'r>(record: &Record<'r>, name: &str) -> Option<&'r str> {
     std::str::from_utf8(found.value?).ok()
 }
 
-/// Reads those of the records at `offsets` that the partition still holds, within its `extent`.
-pub(super) async fn originals(
-    log: &mut RangeReader,
-    place: &TopicPartition,
-    offsets: &BTreeSet<i64>,
-    extent: Range<i64>,
-) -> Result<BTreeMap<Origin, Content>, RangeError> {
-    let held: Vec<i64> = offsets.iter().copied().filter(|offset| extent.contains(offset)).collect();
-    let mut found = BTreeMap::new();
-    let near = held.chunk_by(|before, after| after - before <= GAP_MAX);
-    let ranges: Vec<Range<i64>> = near.map(|near| near[0]..near[near.len() - 1] + 1).collect();
-    for range in ranges {
-        log.scan(place, range, &mut |record| {
-            if offsets.contains(&record.offset) {
-                found.insert((place.clone(), record.offset), Content::of(&record));
-            }
-            ControlFlow::<()>::Continue(())
-        })
-        .await?;
-    }
-    Ok(found)
-}
-
 /// The records of the last letters of a partition. A new leader may write a letter again that its predecessor has written.
 #[derive(Default)]
 pub(super) struct Seen {
-    origins: BTreeSet<Origin>,
+    /// With the identity in the newest letter for each.
+    origins: BTreeMap<Origin, Identity>,
     order: VecDeque<Origin>,
 }
 
 impl Seen {
-    /// Remembers a record, and returns whether it is new.
-    pub(super) fn insert(&mut self, origin: &Origin) -> bool {
-        if !self.origins.insert(origin.clone()) {
-            return false;
+    /// Returns whether an earlier letter stands for the same record. `original` lies at the offset that both name.
+    pub(super) fn has(&self, letter: &Letter, original: Option<&Original>) -> bool {
+        let Some(earlier) = self.origins.get(&letter.origin) else { return false };
+        if let Identity::Exact { topic_id, leader_epoch } = *earlier
+            && let Identity::Exact { topic_id: other_id, leader_epoch: other_epoch } = letter.identity
+        {
+            return topic_id == other_id && epochs_agree(leader_epoch, other_epoch);
         }
-        self.order.push_back(origin.clone());
+        original.is_none_or(|record| earlier.admits(record) || !letter.identity.admits(record))
+    }
+
+    pub(super) fn insert(&mut self, letter: &Letter) {
+        if self.origins.insert(letter.origin.clone(), letter.identity).is_some() {
+            return;
+        }
+        self.order.push_back(letter.origin.clone());
         if self.order.len() > REMEMBERED
             && let Some(oldest) = self.order.pop_front()
         {
             self.origins.remove(&oldest);
         }
-        true
     }
 }

@@ -1,8 +1,10 @@
 //! The dead letters of a share group (KIP-1191), whose records can be sent back.
 
 mod letter;
+mod originals;
 mod outcome;
 mod redrive;
+mod target;
 
 pub use outcome::{NotSent, RedriveError, SentBack, WhyNotSent};
 

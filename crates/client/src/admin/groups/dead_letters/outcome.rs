@@ -41,6 +41,16 @@ pub enum WhyNotSent {
     Gone,
     /// The record has failed again after each of several redrives.
     TooOften,
+    /// The letter holds no copy, and the record at its offset is another one, or cannot be shown to be the same.
+    Replaced,
+    /// The record's transaction was not committed, so readers with `read_committed` must not get it.
+    Aborted,
+    /// The record would go to another topic, and the group does not read the topic that the letter names.
+    Foreign,
+    /// The record exceeds `max.message.bytes` of the topic that it would go to.
+    TooLarge,
+    /// The topic that the record would go to refuses it as invalid.
+    Invalid,
 }
 
 /// Why dead letters cannot be sent back. Those that were sent before stay sent.
@@ -64,7 +74,7 @@ pub enum RedriveError {
     /// Letters or records cannot be read.
     #[error(transparent)]
     Read(#[from] RangeError),
-    /// The producer or its transaction has failed.
+    /// The producer or its transaction has failed, or a record lies behind a transaction that stays open.
     #[error("The redrive has stopped, and a new run continues it: {0}")]
     Write(Box<dyn std::error::Error + Send + Sync>),
 }
@@ -75,6 +85,13 @@ impl fmt::Display for WhyNotSent {
             WhyNotSent::Repeated => f.write_str("an earlier letter stands for the same record"),
             WhyNotSent::Gone => f.write_str("the record is gone, and the letter holds no copy"),
             WhyNotSent::TooOften => write!(f, "it was sent back {COUNT_MAX} times already"),
+            WhyNotSent::Replaced => {
+                f.write_str("the record at that offset is newer than the letter, which holds no copy")
+            }
+            WhyNotSent::Aborted => f.write_str("its transaction was not committed"),
+            WhyNotSent::Foreign => f.write_str("the group does not read that topic"),
+            WhyNotSent::TooLarge => f.write_str("with the headers of the redrive, it exceeds max.message.bytes"),
+            WhyNotSent::Invalid => f.write_str("the topic refuses it, as a compacted topic does without a key"),
         }
     }
 }

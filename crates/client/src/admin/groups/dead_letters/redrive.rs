@@ -6,22 +6,25 @@
 //! A share group with `read_uncommitted`, the default, also gets aborted records. For it, an aborted record counts as sent. So
 //! while a run is under way, the offset's metadata holds a time that precedes its open transaction. The next run looks from that
 //! time on for records that name the letters of its first chunk, and leaves those letters out.
+//!
+//! A record that its topic may refuse has a transaction of its own. Its refusal then aborts no other record, and it is listed.
 
-use super::letter::{self, COUNT, Content, LETTER, Letter, Origin, REMEMBERED, Seen};
+use super::letter::{self, COUNT, Content, LETTER, Letter, Origin, Original, REMEMBERED, Seen};
+use super::originals::{Originals, find_topic};
 use super::outcome::{COUNT_MAX, NotSent, RedriveError, SentBack, WhyNotSent};
+use super::target::{self, RECORD_BYTES_MAX, Rules};
 use crate::admin::Admin;
 use crate::admin::configs::Configs;
 use crate::admin::groups::Groups;
 use crate::admin::groups::offsets::Offsets;
 use crate::admin::groups::share::ShareOffsets;
-use crate::admin::topics::Topic;
 use crate::admin::topics::log_offsets::At;
 use crate::admin::topics::ranges::RangeReader;
 use crate::cluster::RequestError;
 use crate::group::{Committed, GroupMember, Partitions};
 use crate::partition::TopicPartition;
-use crate::produce::NewRecord;
-use crate::transaction::{Outcome, Transactional};
+use crate::produce::{NewRecord, SendError};
+use crate::transaction::{Outcome, Transaction, Transactional};
 use ottla_wire::error::ErrorCode;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{ControlFlow, Range};
@@ -49,10 +52,29 @@ pub(super) struct Wanted<'a> {
     pub(super) mode: Mode,
 }
 
+/// A letter, and the record that is sent for it.
+struct Parcel {
+    letter: Letter,
+    content: Content,
+    /// Those of the topic that it goes to.
+    rules: Rules,
+}
+
+impl Parcel {
+    fn may_be_refused(&self) -> bool {
+        self.rules.may_refuse(&self.content)
+    }
+}
+
 /// One run for one group.
 pub(super) struct Redrive<'a> {
     admin: &'a Admin,
     log: RangeReader,
+    originals: Originals<'a>,
+    /// The topics from which records may go to another topic; any, if this is empty. A letter can name any topic.
+    sources: BTreeSet<String>,
+    /// By topic.
+    rules: BTreeMap<String, Rules>,
     not_sent: &'a mut (dyn FnMut(NotSent) + Send),
     group: &'a str,
     /// The consumer group that holds the progress, and the transactional id.
@@ -83,12 +105,24 @@ impl Redrive<'_> {
         let partitions = partitions(admin, topic).await?.ok_or_else(|| RedriveError::UnknownTopic(topic.into()))?;
         let producer = match mode {
             Mode::Preview => None,
-            Mode::Send => Some(admin.client.transactional(&name).start().await.map_err(unwritten)?),
+            Mode::Send => Some(start_producer(admin, &name).await?),
         };
         let progress = admin.describe(Offsets::of(&name)).await?;
         let sees_aborted = to.is_none() && setting("share.isolation.level") != Some("read_committed");
-        let (log, sent) = (RangeReader::open(admin, timeout).await?, BTreeMap::new());
-        let mut redrive = Redrive { admin, log, not_sent, group, name, to, sees_aborted, producer, sent };
+        let mut redrive = Redrive {
+            admin,
+            log: RangeReader::open(admin, timeout).await?,
+            originals: Originals::open(admin, timeout).await?,
+            sources: if to.is_some() { topics_of(admin, group).await? } else { BTreeSet::new() },
+            rules: BTreeMap::new(),
+            not_sent,
+            group,
+            name,
+            to,
+            sees_aborted,
+            producer,
+            sent: BTreeMap::new(),
+        };
         for partition in 0..partitions {
             let place = TopicPartition::new(topic, partition);
             redrive.partition(&place, progress.get(&place)).await?;
@@ -114,18 +148,15 @@ impl Redrive<'_> {
         let mut seen = self.seen(place, extent.start.max(next - REMEMBERED as i64)..next).await?;
         let mut killed_at = progress.and_then(|progress| progress.metadata.strip_prefix(SENDING_SINCE)?.parse().ok());
         if killed_at.is_none() {
-            self.commit(&[], place, next..extent.end).await?;
+            self.note_progress(place, next..extent.end).await?;
         }
         while next < extent.end {
             let (letters, end) = self.chunk(place, next..extent.end).await?;
-            let mut records = self.records(letters, &mut seen).await?;
-            let topics: Vec<String> =
-                records.iter().map(|(letter, _)| self.to.unwrap_or(&letter.origin.0.topic).to_owned()).collect();
+            let mut parcels = self.parcels(letters, &mut seen).await?;
             if let Some(since) = killed_at.take().filter(|_| self.sees_aborted) {
-                self.drop_written(&mut records, since).await?;
+                self.drop_written(&mut parcels, since).await?;
             }
-            self.commit(&records, place, end..extent.end).await?;
-            topics.into_iter().for_each(|topic| *self.sent.entry(topic).or_default() += 1);
+            self.send(&parcels, place, end..extent.end).await?;
             next = end;
         }
         Ok(())
@@ -135,7 +166,7 @@ impl Redrive<'_> {
         let (mut seen, group) = (Seen::default(), self.group);
         self.log
             .scan(place, done, &mut |record| {
-                Letter::read(&record, group).map(|letter| seen.insert(&letter.origin));
+                Letter::read(&record, group).inspect(|letter| seen.insert(letter));
                 ControlFlow::<()>::Continue(())
             })
             .await?;
@@ -156,27 +187,35 @@ impl Redrive<'_> {
     }
 
     /// Returns the letters to send, each with its record. The others are listed.
-    async fn records(&mut self, letters: Vec<Letter>, seen: &mut Seen) -> Result<Vec<(Letter, Content)>, RedriveError> {
-        let mut originals = self.originals(&letters).await?;
-        let mut records = Vec::new();
+    async fn parcels(&mut self, letters: Vec<Letter>, seen: &mut Seen) -> Result<Vec<Parcel>, RedriveError> {
+        let originals = self.originals(&letters).await?;
+        let mut parcels = Vec::new();
         for letter in letters {
-            let why = match (seen.insert(&letter.origin), letter.content(originals.remove(&letter.origin))) {
-                (false, _) => WhyNotSent::Repeated,
-                (true, None) => WhyNotSent::Gone,
-                (true, Some(content)) if content.count >= COUNT_MAX => WhyNotSent::TooOften,
-                (true, Some(content)) => {
-                    records.push((letter, content));
-                    continue;
-                }
+            let found = match originals.get(&letter.origin.0) {
+                None => Err(WhyNotSent::Foreign),
+                Some(records) if seen.has(&letter, records.get(&letter.origin.1)) => Err(WhyNotSent::Repeated),
+                Some(records) => letter.content(records.get(&letter.origin.1)),
             };
-            let (place, offset) = letter.origin;
-            (self.not_sent)(NotSent { letter: letter.name, place, offset, why });
+            seen.insert(&letter);
+            match found {
+                Err(why) => self.list(&letter, why),
+                Ok(content) if content.count >= COUNT_MAX => self.list(&letter, WhyNotSent::TooOften),
+                Ok(content) => {
+                    let rules = self.rules_for(&letter).await?;
+                    parcels.push(Parcel { letter, content, rules });
+                }
+            }
         }
-        Ok(records)
+        Ok(parcels)
     }
 
-    /// Also checks that each record has a topic to go to, before a producer would create one.
-    async fn originals(&mut self, letters: &[Letter]) -> Result<BTreeMap<Origin, Content>, RedriveError> {
+    /// Returns the records by partition and offset. A partition from which none may be taken has no entry.
+    ///
+    /// Also checks that each copy has a topic to go to, before a producer would create one.
+    async fn originals(
+        &mut self,
+        letters: &[Letter],
+    ) -> Result<BTreeMap<TopicPartition, BTreeMap<i64, Original>>, RedriveError> {
         let mut wanted: BTreeMap<&TopicPartition, BTreeSet<i64>> = BTreeMap::new();
         for Letter { origin: (place, offset), .. } in letters {
             wanted.entry(place).or_default().insert(*offset);
@@ -186,55 +225,103 @@ impl Redrive<'_> {
         }
         let mut found = BTreeMap::new();
         for (place, offsets) in wanted {
-            if partitions(self.admin, &place.topic).await?.is_some_and(|count| place.partition < count) {
-                let extent = self.log.extent(place).await?;
-                found.extend(letter::originals(&mut self.log, place, &offsets, extent).await?);
-            } else if self.to.is_none() {
-                return Err(RedriveError::UnknownOrigin(place.clone()));
+            let count = partitions(self.admin, &place.topic).await?.unwrap_or(0);
+            if !(0..count).contains(&place.partition) {
+                if self.to.is_none() && letters.iter().any(|letter| letter.origin.0 == *place && letter.has_copy()) {
+                    return Err(RedriveError::UnknownOrigin(place.clone()));
+                }
+                found.insert(place.clone(), BTreeMap::new());
+            } else if self.sources.is_empty() || self.sources.contains(&place.topic) {
+                found.insert(place.clone(), self.originals.read(place, &offsets).await?);
             }
         }
         Ok(found)
     }
 
-    /// Removes the records that a killed run has written since a time.
-    async fn drop_written(&mut self, records: &mut Vec<(Letter, Content)>, since: i64) -> Result<(), RedriveError> {
-        let places: Partitions = records.iter().map(|(letter, _)| letter.origin.0.clone()).collect();
+    async fn rules_for(&mut self, letter: &Letter) -> Result<Rules, RequestError> {
+        let topic = self.to.unwrap_or(&letter.origin.0.topic);
+        if let Some(rules) = self.rules.get(topic) {
+            return Ok(*rules);
+        }
+        let rules = Rules::of(self.admin, topic).await?;
+        self.rules.insert(topic.to_owned(), rules);
+        Ok(rules)
+    }
+
+    fn list(&mut self, letter: &Letter, why: WhyNotSent) {
+        let (place, offset): Origin = letter.origin.clone();
+        (self.not_sent)(NotSent { letter: letter.name.clone(), place, offset, why });
+    }
+
+    fn count(&mut self, letter: &Letter) {
+        *self.sent.entry(self.to.unwrap_or(&letter.origin.0.topic).to_owned()).or_default() += 1;
+    }
+
+    /// Removes the records that a killed run has written since a time. They count as sent.
+    async fn drop_written(&mut self, parcels: &mut Vec<Parcel>, since: i64) -> Result<(), RedriveError> {
+        let places: Partitions = parcels.iter().map(|parcel| parcel.letter.origin.0.clone()).collect();
+        let mut written = Vec::new();
         for place in &places {
             let Some(start) = self.log.offset(place, At::Time(since)).await? else { continue };
             let end = self.log.extent(place).await?.end;
             self.log
                 .scan(place, start..end, &mut |record| {
                     if let Some(name) = letter::header(&record, LETTER) {
-                        records.retain(|(letter, _)| letter.name != name);
+                        written.extend(parcels.extract_if(.., |parcel| parcel.letter.name == name));
                     }
                     ControlFlow::<()>::Continue(())
                 })
                 .await?;
         }
+        written.iter().for_each(|parcel| self.count(&parcel.letter));
         Ok(())
     }
 
-    /// Writes records, and commits that the letters of `place` are done except for those `left`.
+    /// Sends the records of a chunk, after which the letters `left` remain in `place`.
+    async fn send(&mut self, parcels: &[Parcel], place: &TopicPartition, left: Range<i64>) -> Result<(), RedriveError> {
+        if parcels.is_empty() {
+            return self.note_progress(place, left).await;
+        }
+        let lots: Vec<_> = parcels.chunk_by(|one, next| !one.may_be_refused() && !next.may_be_refused()).collect();
+        for (index, lot) in lots.iter().enumerate() {
+            let left = lots.get(index + 1).map_or(left.start, |next| next[0].letter.offset)..left.end;
+            let refusal = match self.commit(lot, place, left.clone()).await? {
+                Outcome::Committed if self.producer.is_some() => None,
+                Outcome::Committed => lot[0].rules.expected_refusal(&lot[0].content, &lot[0].letter.name),
+                Outcome::Aborted(error) => {
+                    Some(target::refusal(&error).filter(|_| lot.len() == 1).ok_or_else(|| unwritten(error))?)
+                }
+            };
+            if let Some(why) = refusal {
+                self.list(&lot[0].letter, why);
+                self.note_progress(place, left).await?;
+            } else {
+                lot.iter().for_each(|parcel| self.count(&parcel.letter));
+            }
+        }
+        Ok(())
+    }
+
+    /// Commits that the letters of `place` are done except for those `left`.
+    async fn note_progress(&mut self, place: &TopicPartition, left: Range<i64>) -> Result<(), RedriveError> {
+        match self.commit(&[], place, left).await? {
+            Outcome::Committed => Ok(()),
+            Outcome::Aborted(error) => Err(unwritten(error)),
+        }
+    }
+
+    /// Writes records and the progress in one transaction. A dry run writes nothing.
     async fn commit(
         &mut self,
-        records: &[(Letter, Content)],
+        parcels: &[Parcel],
         place: &TopicPartition,
         left: Range<i64>,
-    ) -> Result<(), RedriveError> {
-        let Some(producer) = &mut self.producer else { return Ok(()) };
+    ) -> Result<Outcome, RedriveError> {
+        let Some(producer) = &mut self.producer else { return Ok(Outcome::Committed) };
         let transaction = producer.begin().await.map_err(unwritten)?;
-        for (letter, content) in records {
-            let count = (content.count + 1).to_string();
-            let own = || NewRecord::to(&letter.origin.0.topic).partition(letter.origin.0.partition);
-            let record = self.to.map_or_else(own, NewRecord::to).key(&content.key).value(&content.value);
-            let record =
-                content.headers.iter().fold(record, |record, (name, value)| record.raw_header(name, value.as_deref()));
-            drop(
-                transaction
-                    .enqueue(record.header(COUNT, &count).header(LETTER, &letter.name))
-                    .await
-                    .map_err(unwritten)?,
-            );
+        if let Err(error) = write(&transaction, parcels, self.to).await {
+            transaction.abort().await.map_err(unwritten)?;
+            return Ok(Outcome::Aborted(error));
         }
         let now_ms = self.admin.cluster().host().clock.wall().0;
         let metadata =
@@ -242,19 +329,43 @@ impl Redrive<'_> {
         let offsets = BTreeMap::from([(place.clone(), Committed { offset: left.start, leader_epoch: None, metadata })]);
         let outside = GroupMember { group: self.name.clone(), generation: -1, ..GroupMember::default() };
         transaction.offsets(&outside, &offsets).await.map_err(unwritten)?;
-        match transaction.commit().await.map_err(unwritten)? {
-            Outcome::Committed => Ok(()),
-            Outcome::Aborted(error) => Err(unwritten(error)),
+        transaction.commit().await.map_err(unwritten)
+    }
+}
+
+/// The topics decide which records are too large, not the client's defaults.
+async fn start_producer(admin: &Admin, id: &str) -> Result<Transactional, RedriveError> {
+    let config = admin.client.transactional(id).set("max.request.size", RECORD_BYTES_MAX);
+    config.set("buffer.memory", RECORD_BYTES_MAX).start().await.map_err(unwritten)
+}
+
+/// Waits for the acknowledgement of a record that may be refused, so that the error is that of the record.
+async fn write(transaction: &Transaction<'_>, parcels: &[Parcel], to: Option<&str>) -> Result<(), SendError> {
+    for parcel in parcels {
+        let Parcel { letter, content, .. } = parcel;
+        let count = (content.count + 1).to_string();
+        let own = || NewRecord::to(&letter.origin.0.topic).partition(letter.origin.0.partition);
+        let record = to.map_or_else(own, NewRecord::to).key(&content.key).value(&content.value);
+        let record =
+            content.headers.iter().fold(record, |record, (name, value)| record.raw_header(name, value.as_deref()));
+        let delivery = transaction.enqueue(record.header(COUNT, &count).header(LETTER, &letter.name)).await?;
+        if parcel.may_be_refused() {
+            delivery.await?;
         }
     }
+    Ok(())
 }
 
 /// Returns how many partitions a topic has; None if it does not exist.
 async fn partitions(admin: &Admin, topic: &str) -> Result<Option<i32>, RequestError> {
-    match admin.describe(Topic::named(topic)).await {
-        Ok(found) => Ok(i32::try_from(found.partitions.len()).ok()),
-        Err(error) if error.code() == Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) => Ok(None),
-        Err(error) => Err(error),
+    Ok(find_topic(admin, topic).await?.and_then(|found| i32::try_from(found.partitions.len()).ok()))
+}
+
+/// Returns the topics in which a share group has offsets.
+async fn topics_of(admin: &Admin, group: &str) -> Result<BTreeSet<String>, RequestError> {
+    match admin.describe(ShareOffsets::of(group)).await {
+        Err(error) if error.code() == Some(ErrorCode::GROUP_ID_NOT_FOUND) => Ok(BTreeSet::new()),
+        offsets => Ok(offsets?.into_keys().map(|place| place.topic.to_string()).collect()),
     }
 }
 
