@@ -12,6 +12,8 @@
 #![forbid(unsafe_code)]
 
 mod context;
+mod examined;
+mod lost;
 mod partition;
 mod select;
 pub mod session;
@@ -25,7 +27,7 @@ pub use partition::{
     FetchLimits, Progress, RecordLimit, SharePartition, Ticket,
 };
 pub use source::{BatchFacts, RecordFacts, Source};
-pub use stored::{DamagedState, StateUpdate, StoredRange, StoredState};
+pub use stored::{DamagedState, Provenance, StateUpdate, StoredRange, StoredState};
 pub use window::{Holder, Reason};
 
 #[cfg(test)]

@@ -10,13 +10,14 @@
 
 mod acknowledge;
 mod acquire;
+mod examine;
 
 pub use acknowledge::{AcknowledgeError, AcknowledgeType, Acknowledgement};
 pub use acquire::{Acquired, AcquiredRange, FetchLimits, RecordLimit};
 
 use crate::context::Context;
-use crate::select::Examined;
-use crate::stored::{self, DamagedState, StateUpdate, StoredState};
+use crate::examined::Examined;
+use crate::stored::{self, DamagedState, Provenance, StateUpdate, StoredState};
 use crate::window::{Holder, Outcome, Reason, Run, Saved, State, Window};
 use ottla_host::Monotonic;
 use ottla_host::planted::{self, Bug};
@@ -130,6 +131,8 @@ pub struct SharePartition {
     retry_write: Monotonic,
     /// When a record that a fetch had to leave is due.
     next_due: Option<Monotonic>,
+    /// When the last wait for a retry ends; None if no record waits.
+    last_due: Option<Monotonic>,
     /// When the driver's timer ends.
     timer: Option<Monotonic>,
     expired: u64,
@@ -142,8 +145,10 @@ impl SharePartition {
     /// The state contradicts itself.
     pub fn load(cx: &Context<'_>, stored: &StoredState, out: &mut Vec<Effect>) -> Result<SharePartition, DamagedState> {
         let (window, start) = match stored {
-            StoredState::Fresh(start) => (stored::load(cx, *start, &[])?, Start::Unknown),
-            StoredState::Written { start, ranges } => (stored::load(cx, *start, ranges)?, Start::Stored),
+            StoredState::Fresh(start) => (stored::load(cx, *start, &[], Provenance::FormerLeader)?, Start::Unknown),
+            StoredState::Written { start, ranges, provenance } => {
+                (stored::load(cx, *start, ranges, *provenance)?, Start::Stored)
+            }
         };
         let mut partition = SharePartition {
             window,
@@ -154,6 +159,7 @@ impl SharePartition {
             queued: Vec::new(),
             retry_write: Monotonic::default(),
             next_due: None,
+            last_due: None,
             timer: None,
             expired: 0,
         };
@@ -181,11 +187,15 @@ impl SharePartition {
         self.settle(cx, out);
     }
 
-    /// Returns whether nothing would be lost if this value were dropped: no record is held, and everything is written.
+    /// Returns whether nothing would be lost if this value were dropped: no record is held or waits for its retry, and
+    /// everything is written.
     #[must_use]
     pub fn is_idle(&self) -> bool {
         let is_busy = |run: &Run| matches!(run.state, State::Acquired { .. } | State::Archiving { .. });
-        self.writing.is_none() && !self.has_changes() && !self.window.runs().iter().any(is_busy)
+        self.writing.is_none()
+            && self.last_due.is_none()
+            && !self.has_changes()
+            && !self.window.runs().iter().any(is_busy)
     }
 
     /// Returns how far the group is.
@@ -302,6 +312,8 @@ impl SharePartition {
             }
             needs_write = false;
         }
+        let due = |run: &Run| if let State::Available { due } = run.state { Some(due) } else { None };
+        self.last_due = self.window.runs().iter().filter_map(due).max().filter(|due| *due > cx.now);
         self.set_timer(needs_write.then_some(self.retry_write), out);
         if cfg!(debug_assertions) {
             self.window.check();
@@ -329,7 +341,8 @@ impl SharePartition {
     /// Moves the timer only to earlier times. A tick that comes too early is cheaper than a new timer for each fetch.
     fn set_timer(&mut self, retry_write: Option<Monotonic>, out: &mut Vec<Effect>) {
         let lock_end = |run: &Run| if let State::Acquired { until, .. } = run.state { Some(until) } else { None };
-        let first = self.window.runs().iter().filter_map(lock_end).chain(self.next_due).chain(retry_write).min();
+        let waits = [self.next_due, self.last_due, retry_write].into_iter().flatten();
+        let first = self.window.runs().iter().filter_map(lock_end).chain(waits).min();
         if let Some(first) = first.filter(|first| self.timer.is_none_or(|timer| *first < timer)) {
             self.timer = Some(first);
             out.push(Effect::SetTimer(first));

@@ -1,8 +1,8 @@
 //! Selects the records that may be delivered now, in one pass over the unfinished ones.
 
 use crate::context::Context;
-use crate::source::RecordFacts;
-use crate::window::{Run, Saved, State, Window};
+use crate::examined::Examined;
+use crate::window::{Run, State, Window};
 use foldhash::fast::FixedState;
 use ottla_host::Monotonic;
 use ottla_host::planted::{self, Bug};
@@ -55,63 +55,21 @@ pub(crate) fn by_runs(cx: &Context<'_>, window: &Window) -> Selection {
     selection
 }
 
-/// Keys and timestamps of the records that are not settled, from the start of the window up to `end`.
-///
-/// Nothing beyond `end` is selected. So every earlier record of a candidate's key is either listed here or settled.
-#[derive(Default, Debug)]
-pub(crate) struct Examined {
-    /// Sorted by offset.
-    records: Vec<RecordFacts>,
-    end: Offset,
-}
-
-impl Examined {
-    /// Returns the first offset that has to be examined. It is the end of the window if all of the window is examined.
-    pub(crate) fn next_offset(&self, window: &Window) -> Offset {
-        let unsettled = window.runs_from(self.end).iter().find(|run| !is_settled(run));
-        unsettled.map_or(window.end(), |run| run.first).max(self.end)
-    }
-
-    /// Adds the records of the next offsets, which end at `end`.
-    pub(crate) fn extend(&mut self, records: &[RecordFacts], end: Offset) {
-        self.records.extend_from_slice(records);
-        self.end = end;
-    }
-
-    /// Selects single records by key and time. Settled records are forgotten on the way.
-    pub(crate) fn select(&mut self, cx: &Context<'_>, window: &Window) -> Selection {
-        let mut selection = Selection::default();
-        let expected_keys = if cx.settings.orders_by_key { self.records.len() } else { 0 };
-        let mut seen = HashSet::with_capacity_and_hasher(expected_keys, FixedState::default());
-        let mut runs = window.runs().iter().peekable();
-        self.records.retain(|record| {
-            while runs.next_if(|run| run.end <= record.offset).is_some() {}
-            let Some(run) = runs.peek().filter(|run| run.first <= record.offset && !is_settled(run)) else {
-                return false;
-            };
-            let key = record.key.filter(|_| cx.settings.orders_by_key && !is_key_freed_early(cx, run));
-            let is_first_of_key = key.is_none_or(|key| seen.insert(key));
-            if is_first_of_key && let State::Available { due } = run.state {
-                let candidate = Candidate { offsets: record.offset..record.offset.plus(1), deliveries: run.deliveries };
-                selection.add(cx, candidate, due.max(delivery_time(cx, record.timestamp)));
-            }
-            true
-        });
-        if self.records.is_empty() {
-            self.records = Vec::new();
+/// Selects single records by key and time.
+pub(crate) fn by_records(cx: &Context<'_>, window: &Window, examined: &Examined) -> Selection {
+    let mut selection = Selection::default();
+    let mut seen = HashSet::with_capacity_and_hasher(examined.key_count(), FixedState::default());
+    let mut runs = window.cursor();
+    for record in examined.records() {
+        let Some(run) = runs.unsettled(record.offset) else { continue };
+        let key = record.key.filter(|_| cx.settings.orders_by_key && !is_key_freed_early(cx, run));
+        let is_first_of_key = key.is_none_or(|key| seen.insert(key));
+        if is_first_of_key && let State::Available { due } = run.state {
+            let candidate = Candidate { offsets: record.offset..record.offset.plus(1), deliveries: run.deliveries };
+            selection.add(cx, candidate, due.max(delivery_time(cx, record.timestamp)));
         }
-        selection
     }
-}
-
-/// Returns whether no leader will deliver the run's records again, so that they block no key. An end that is not stored
-/// does not count: the next leader would deliver the record after its successor.
-fn is_settled(run: &Run) -> bool {
-    match run.state {
-        State::Void => true,
-        State::Acknowledged | State::Archived | State::Archiving { .. } => run.saved == Saved::Yes,
-        State::Available { .. } | State::Acquired { .. } | State::Changing { .. } => false,
-    }
+    selection
 }
 
 fn is_key_freed_early(cx: &Context<'_>, run: &Run) -> bool {

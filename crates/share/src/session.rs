@@ -9,8 +9,13 @@ use std::sync::Arc;
 pub const INITIAL_EPOCH: i32 = 0;
 /// The epoch that closes a session.
 pub const FINAL_EPOCH: i32 = -1;
-/// Partitions in all sessions together. Clients choose them, and must not be able to exhaust memory.
+/// Partitions that a session may always have, whatever other sessions have and whether they exist or not.
+const PARTITIONS_GRANTED: usize = 500;
+/// Partitions in all sessions together, from which on no session grows beyond what it is granted. Clients choose them,
+/// and must not be able to exhaust memory.
 const PARTITIONS_MAX: usize = 1_000_000;
+/// Sessions that one connection may open. A client has one for each consumer.
+const CONNECTION_SESSIONS_MAX: usize = 200;
 
 /// A partition, by the id of its topic and its index.
 pub type PartitionId = (Uuid, i32);
@@ -39,6 +44,8 @@ pub struct SessionRequest<'a> {
     pub forgotten: &'a [PartitionId],
     /// Whether it has acknowledgements.
     pub acknowledges: bool,
+    /// The number of partitions in the cluster. A session needs no more, apart from a few that are new or deleted.
+    pub existing: usize,
 }
 
 /// A partition that a fetch reads.
@@ -103,7 +110,7 @@ impl<M: Clone> Sessions<M> {
     ) -> Result<(M, Vec<Wanted>), ErrorCode> {
         if request.epoch == FINAL_EPOCH {
             return Ok((self.acknowledge(request.id, FINAL_EPOCH)?, Vec::new()));
-        } else if self.partitions + request.added.len() > PARTITIONS_MAX {
+        } else if !self.has_room_for(request) {
             return Err(ErrorCode::SHARE_SESSION_LIMIT_REACHED);
         }
         let member = match request.epoch {
@@ -187,14 +194,26 @@ impl<M: Clone> Sessions<M> {
         self.partitions
     }
 
+    /// A request that adds nothing always has room, so no session suffers from the partitions of another.
+    fn has_room_for(&self, request: &SessionRequest<'_>) -> bool {
+        let session = self.groups.get(request.id.group).and_then(|members| members.get(request.id.member));
+        let before = session.map_or(0, |session| session.partitions.len());
+        let continued = session.filter(|_| request.epoch != INITIAL_EPOCH);
+        let after = continued.map_or(request.added.len(), |session| session.size_after(request));
+        after <= before.max(PARTITIONS_GRANTED)
+            || (after <= request.existing + PARTITIONS_GRANTED && self.partitions - before + after <= PARTITIONS_MAX)
+    }
+
     /// A member that opens a session again keeps its records, as in Kafka.
     fn open(&mut self, request: &SessionRequest<'_>, new_member: impl FnOnce() -> M) -> Result<M, ErrorCode> {
         if request.acknowledges {
             return Err(ErrorCode::INVALID_REQUEST);
         }
+        let of_connection = self.connections.get(&request.connection).map_or(0, BTreeSet::len);
+        let is_full = self.sessions >= self.sessions_max || of_connection >= CONNECTION_SESSIONS_MAX;
         let member = match self.close(request.id) {
             Some(replaced) => replaced.member,
-            None if self.sessions >= self.sessions_max => return Err(ErrorCode::SHARE_SESSION_LIMIT_REACHED),
+            None if is_full => return Err(ErrorCode::SHARE_SESSION_LIMIT_REACHED),
             None => new_member(),
         };
         let (names, connection): (Names, _) = ((request.id.group.into(), request.id.member.into()), request.connection);
@@ -211,6 +230,13 @@ impl<M: Clone> Sessions<M> {
 }
 
 impl<M> Session<M> {
+    /// Returns an upper bound of its partitions after a request.
+    fn size_after(&self, request: &SessionRequest<'_>) -> usize {
+        let is_listed = |partition: &&PartitionId| self.partitions.contains_key(*partition);
+        let forgotten: BTreeSet<_> = request.forgotten.iter().filter(is_listed).collect();
+        self.partitions.len() - forgotten.len() + request.added.iter().filter(|one| !is_listed(one)).count()
+    }
+
     /// Applies the changes of a request, and returns all partitions.
     fn update(&mut self, request: &SessionRequest<'_>) -> Vec<Wanted> {
         for partition in request.added {

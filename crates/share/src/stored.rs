@@ -37,7 +37,20 @@ pub enum StoredState {
         start: Offset,
         /// Sorted and disjoint. A hole between them holds unfinished records.
         ranges: Vec<StoredRange>,
+        /// Where it comes from.
+        provenance: Provenance,
     },
+}
+
+/// Where a loaded state comes from.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Provenance {
+    /// An earlier leader has left it. Waits are not stored, so they start again.
+    FormerLeader,
+    /// This leader has dropped it while it was idle, so all its waits are over.
+    ThisLeader,
+    /// [`StoredState::cut_back`] has returned it. The share coordinator has its start, but not its ranges.
+    CutBack,
 }
 
 /// One write to the share coordinator.
@@ -63,29 +76,36 @@ pub enum DamagedState {
 }
 
 /// Returns the window that stored ranges describe.
-pub(crate) fn load(cx: &Context<'_>, start: Offset, ranges: &[StoredRange]) -> Result<Window, DamagedState> {
+pub(crate) fn load(
+    cx: &Context<'_>,
+    start: Offset,
+    ranges: &[StoredRange],
+    provenance: Provenance,
+) -> Result<Window, DamagedState> {
     if start.0 < 0 {
         return Err(DamagedState::Start(start));
     }
     let mut window = Window::new(start);
+    let saved = if provenance == Provenance::CutBack { Saved::No } else { Saved::Yes };
     for range in ranges {
         let is_in_order = window.end() <= range.first && range.first <= range.last && range.last.0 < i64::MAX;
-        let state = state_of(cx, range).filter(|_| is_in_order).ok_or(DamagedState::Range(*range))?;
+        let state = state_of(cx, range, provenance).filter(|_| is_in_order).ok_or(DamagedState::Range(*range))?;
         if planted::active(Bug::SkippedHole) {
             window.void(window.end()..range.first);
         }
         window.extend_to(range.first);
         let deliveries = range.deliveries.max(0);
-        window.push(Run { first: range.first, end: range.last.plus(1), state, deliveries, saved: Saved::Yes });
+        window.push(Run { first: range.first, end: range.last.plus(1), state, deliveries, saved });
     }
     Ok(window)
 }
 
 /// Neither the wait of a retry nor the reason of a dead letter is stored, so both derive from the delivery count.
-fn state_of(cx: &Context<'_>, range: &StoredRange) -> Option<State> {
+fn state_of(cx: &Context<'_>, range: &StoredRange, provenance: Provenance) -> Option<State> {
     let is_exhausted = range.deliveries >= cx.settings.delivery_limit;
     let reason = if is_exhausted { Reason::OutOfAttempts } else { Reason::Rejected };
     match range.state {
+        AVAILABLE if provenance == Provenance::ThisLeader => Some(State::READY),
         AVAILABLE => Some(State::Available { due: cx.retry_time(range.deliveries) }),
         ACKNOWLEDGED => Some(State::Acknowledged),
         ARCHIVING => Some(State::Archiving { reason, is_requested: false }),

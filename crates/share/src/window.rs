@@ -112,6 +112,16 @@ impl Run {
         self.saved = Saved::No;
     }
 
+    /// Returns whether no leader will deliver its records again, so that they block no key. An end that is not stored
+    /// does not count: the next leader would deliver the record after its successor.
+    pub(crate) fn is_settled(&self) -> bool {
+        match self.state {
+            State::Void => true,
+            State::Acknowledged | State::Archived | State::Archiving { .. } => self.saved == Saved::Yes,
+            State::Available { .. } | State::Acquired { .. } | State::Changing { .. } => false,
+        }
+    }
+
     fn is_alike(&self, other: &Run) -> bool {
         (self.state, self.deliveries, self.saved) == (other.state, other.deliveries, other.saved)
     }
@@ -120,6 +130,19 @@ impl Run {
 /// Returns the number of offsets in a range.
 pub(crate) fn length(offsets: &Range<Offset>) -> u64 {
     u64::try_from(offsets.end.0.saturating_sub(offsets.start.0)).unwrap_or(0)
+}
+
+/// Looks up the runs of ascending offsets.
+pub(crate) struct Cursor<'a>(&'a [Run]);
+
+impl<'a> Cursor<'a> {
+    /// Returns the run of a record, unless the record is settled.
+    pub(crate) fn unsettled(&mut self, offset: Offset) -> Option<&'a Run> {
+        if self.0.first()?.end <= offset {
+            self.0 = &self.0[self.0.partition_point(|run| run.end <= offset)..];
+        }
+        self.0.first().filter(|run| run.first <= offset && !run.is_settled())
+    }
 }
 
 /// The runs of a share partition. They cover `start..end` without holes.
@@ -151,6 +174,10 @@ impl Window {
     /// Returns the runs for changes of their states.
     pub(crate) fn runs_mut(&mut self) -> &mut [Run] {
         &mut self.runs
+    }
+
+    pub(crate) fn cursor(&self) -> Cursor<'_> {
+        Cursor(&self.runs)
     }
 
     /// Returns the runs that end after `offset`.

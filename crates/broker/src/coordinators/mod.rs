@@ -10,7 +10,7 @@ mod transactions;
 
 pub(crate) use groups::warn_of_bounds;
 pub(crate) use routing::partition_of;
-pub(crate) use share_states::StateClient;
+pub(crate) use share_states::{NOTICE, StateClient};
 
 use crate::brokers::Brokers;
 use crate::markers::{TransactionEnd, Unmarked};

@@ -5,7 +5,7 @@ mod prune;
 mod remote;
 mod requests;
 
-pub(crate) use client::StateClient;
+pub(crate) use client::{NOTICE, StateClient};
 pub(super) use prune::prune;
 
 use super::shards::Kind;

@@ -6,13 +6,18 @@ use super::groups::share::{self, Outcome, Plan, Work};
 use super::groups::{Answer, Command, Fault, Refused};
 use super::share_states::{ShareKey, StateError, Summary};
 use futures_util::future::join_all;
+use ottla_metadata::image::NO_LEADER;
 use ottla_metadata::internal::SHARES;
+use ottla_wire::ids::PartitionIndex;
 use ottla_wire::{ErrorCode, Uuid};
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 /// The most share partitions that one request of a client works on at a time.
 const CONCURRENT_MAX: usize = 1000;
+/// Time that partition leaders have to drop a replaced state before the client gets its response.
+const NOTICE_MAX: Duration = Duration::from_secs(2);
 
 /// The error of each partition whose request has failed.
 pub(crate) type Failures = BTreeMap<(Uuid, i32), StateError>;
@@ -44,12 +49,14 @@ impl Cx {
         Ok((plan.work.partitions(), self.carry_out(group, plan).await?))
     }
 
-    /// Sends the requests of a plan, and reports the outcome to the group.
+    /// Sends the requests of a plan, has the partition leaders drop the former state, and reports the outcome to the group.
     ///
     /// # Errors
     /// The group has not recorded the outcome.
     pub(crate) async fn carry_out(&self, group: &Arc<str>, plan: Plan) -> Result<Failures, Fault> {
         let failures = self.send_work(group, &plan.work).await;
+        // A request that has failed may have taken effect nevertheless.
+        self.notify_leaders(group, &plan.work.partitions()).await;
         let failed = failures.keys().map(|(topic, partition)| (*topic, vec![*partition])).collect();
         self.report(group, Outcome { plan, failed }).await?;
         Ok(failures)
@@ -95,6 +102,22 @@ impl Cx {
             summaries.extend(join_all(keys.iter().map(|key| self.share_states().summary(key))).await);
         }
         summaries
+    }
+
+    /// A leader that misses its notice finds the change by itself, and cannot write until then.
+    async fn notify_leaders(&self, group: &Arc<str>, partitions: &Partitions) {
+        let image = self.image().clone();
+        let mut notices = Vec::new();
+        for (topic, index) in partitions.pairs() {
+            let found = image.topic_by_id(&topic).and_then(|topic| topic.partitions.get(&PartitionIndex(index)));
+            let key = key(group, (topic, index));
+            match found.map_or(NO_LEADER, |partition| partition.leader) {
+                NO_LEADER => {}
+                leader if leader == self.config.node_id => self.shares().discard(&key),
+                leader => notices.push(async move { self.share_states().notify(leader, &key).await }),
+            }
+        }
+        self.host.within(NOTICE_MAX, join_all(notices)).await;
     }
 
     fn has_share_states(&self) -> bool {

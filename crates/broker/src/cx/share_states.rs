@@ -1,6 +1,7 @@
 //! The state of share partitions, and the feature that enables share groups.
 
 use super::Cx;
+pub(crate) use crate::coordinators::NOTICE;
 use crate::coordinators::StateClient;
 pub(crate) use ottla_coordinator::share::*;
 use std::sync::Arc;

@@ -1,7 +1,7 @@
 //! The share sessions and share partitions of this broker, as handlers see them.
 
 use super::Cx;
-pub(crate) use crate::shares::{Confirmation, Fetched, Member, ShareError};
+pub(crate) use crate::shares::{Confirmation, Fetched, Member, Readable, ShareError};
 use crate::shares::{Shares, Wait};
 use std::time::Duration;
 

@@ -10,7 +10,7 @@ use ottla_coordinator::share::ShareKey;
 use ottla_host::metric::{Metric, Scrape, Unit};
 use ottla_share::Progress;
 use ottla_wire::ErrorCode;
-use ottla_wire::ids::Offset;
+use ottla_wire::ids::{LeaderEpoch, Offset};
 use parking_lot::Mutex;
 use std::sync::Arc;
 use std::time::Duration;
@@ -168,10 +168,12 @@ struct Position {
 }
 
 async fn find(cx: &Cx) -> Found {
-    let survey = cx.shares().survey();
+    let survey = cx.shares().survey().await;
     let mut positions: Vec<_> =
         survey.loaded.into_iter().filter_map(|(key, progress)| loaded(cx, key, progress)).collect();
-    positions.extend(join_all(survey.resting.into_iter().map(|key| resting(cx, key))).await.into_iter().flatten());
+    let rested = join_all(survey.resting.into_iter().map(|(key, epoch)| resting(cx, key, epoch))).await;
+    positions.extend(rested.into_iter().flatten());
+    cx.shares().forget_counters();
     let deadline = cx.monotonic() + LOOKS_TIME_MAX;
     let mut shares = Vec::with_capacity(positions.len());
     for Position { key, partition, first, lag, progress } in positions {
@@ -195,13 +197,14 @@ fn loaded(cx: &Cx, key: ShareKey, progress: Progress) -> Option<Position> {
 
 /// Without members, the group's offsets may be changed or deleted, so the share coordinator is asked. The stored start
 /// is one write behind, so the finished records after it are skipped as far as they have no hole.
-async fn resting(cx: &Cx, key: ShareKey) -> Option<Position> {
-    let Some(partition) = led(cx, &key) else {
+async fn resting(cx: &Cx, key: ShareKey, epoch: LeaderEpoch) -> Option<Position> {
+    // Only a load may read in a new leader epoch, because it compares the state with the log first.
+    let Some(partition) = led(cx, &key).filter(|partition| partition.leader_epoch() == epoch) else {
         cx.shares().forget(&key);
         return None;
     };
-    // This broker leads, so the read fences only deposed leaders. The code means that the state was deleted.
-    let stored = cx.share_states().read(&key, partition.leader_epoch().0).await;
+    // The code means that the state was deleted.
+    let stored = cx.share_states().read(&key, epoch.0).await;
     if stored.as_ref().is_err_and(|error| error.code == ErrorCode::INVALID_REQUEST) {
         cx.shares().forget(&key);
     }

@@ -5,6 +5,7 @@ use super::led::LedShare;
 use super::member::Member;
 use super::reader::{Reader, Stop};
 use super::services::{Services, Warning};
+use super::waiting::Waiting;
 use crate::partitions::read_ahead;
 use ottla_log::{Rest, Slice};
 use ottla_metadata::settings::config::shares::ShareSettings;
@@ -59,7 +60,8 @@ enum Look {
 impl Fetch<'_> {
     /// Returns as soon as records are acquired, all partitions have failed, or the time is over.
     pub(super) async fn run(self, wait: Wait<'_>) -> Results {
-        let is_ready = || wait.bytes_min <= 1 || self.has_bytes(wait.bytes_min);
+        let takes_any = wait.bytes_min <= 1;
+        let is_ready = || takes_any || self.has_bytes(wait.bytes_min);
         if wait.time_max.is_zero() || is_ready() {
             let results = self.attempt(Look::All).await;
             if wait.time_max.is_zero() || is_complete(&results) {
@@ -70,7 +72,8 @@ impl Fetch<'_> {
         let deadline = host.clock.monotonic() + wait.time_max;
         let mut timer = host.tasks.sleep_until(deadline);
         let bell = Arc::new(Notify::new());
-        let _places: Vec<_> = self.shares.iter().flatten().map(|share| share.waiting.join(&bell)).collect();
+        let enter = if takes_any { Waiting::join } else { Waiting::watch };
+        let _places: Vec<_> = self.shares.iter().flatten().map(|share| enter(&share.waiting, &bell)).collect();
         while !wait.is_stopping.load(Ordering::SeqCst) && !self.member.is_closed() && !self.has_ended() {
             tokio::select! {
                 biased;
@@ -78,7 +81,7 @@ impl Fetch<'_> {
                 () = bell.notified() => {}
             }
             if is_ready() && !self.member.is_closed() {
-                let results = self.attempt(Look::Changed).await;
+                let results = self.attempt(if takes_any { Look::Changed } else { Look::All }).await;
                 if is_complete(&results) {
                     return results;
                 } else if results.iter().flatten().any(|fetched| fetched.acquired.has_more) {
@@ -144,6 +147,13 @@ impl Fetch<'_> {
             acquired.has_more |= matches!(stop, Some(Stop::Cold(_)));
             if acquired.has_more {
                 share.waiting.announce();
+            }
+            // A busy key has a record for every fetch. The keys behind it would never be reached in a cold log.
+            if let Some(Stop::Cold(slice)) = &stop
+                && acquired.records > 0
+                && self.settings.orders_by_key
+            {
+                read_ahead(&self.services.host, share.partition(), slice).await;
             }
             match stop.filter(|_| acquired.records == 0) {
                 Some(Stop::Cold(slice)) if warm.is_none() => {

@@ -2,9 +2,10 @@
 //! effects in tasks. An idle share partition has neither a task nor a timer.
 
 mod effects;
+mod recheck;
 
 use super::error::ShareError;
-use super::load;
+use super::load::{Load, Loaded, UNRESOLVED};
 use super::member::Member;
 use super::reader::Reader;
 use super::services::Services;
@@ -21,6 +22,7 @@ use ottla_share::{
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::{LeaderEpoch, Offset};
 use parking_lot::Mutex;
+use recheck::Stored;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
@@ -30,6 +32,9 @@ use tokio::sync::oneshot;
 pub(super) trait Owner: Send + Sync {
     /// Removes a share partition that has ended.
     fn remove(&self, share: &LedShare);
+
+    /// Removes a share partition, and remembers it for the metrics.
+    fn put_to_rest(&self, share: &LedShare);
 
     /// Removes a share partition if it is idle and its group has no session.
     fn remove_if_unused(&self, share: &LedShare);
@@ -56,7 +61,7 @@ pub(super) struct LedShare {
     pub(super) key: ShareKey,
     pub(super) waiting: Arc<Waiting>,
     /// The leader epoch in which the state was read.
-    epoch: LeaderEpoch,
+    pub(super) epoch: LeaderEpoch,
     watching: Watching,
     services: Arc<Services>,
     owner: Weak<dyn Owner>,
@@ -75,21 +80,21 @@ enum Phase {
 
 struct Active {
     machine: SharePartition,
-    state_epoch: i32,
+    stored: Stored,
     replies: BTreeMap<Ticket, oneshot::Sender<Result<(), ShareError>>>,
     last_ticket: u64,
     /// Why the last write has failed.
     write_error: Option<ShareError>,
     timer: Option<Arc<dyn TaskHandle>>,
+    /// The task of the last write. Its retries must end with this state, because another may be loaded next.
+    write: Option<Arc<dyn TaskHandle>>,
     /// Records that need dead letters. A task writes them while there are any; it removes those that are written.
     letters: VecDeque<DeadLetters>,
 }
 
 impl Drop for Active {
     fn drop(&mut self) {
-        if let Some(timer) = &self.timer {
-            timer.abort();
-        }
+        self.timer.iter().chain(&self.write).for_each(|task| task.abort());
     }
 }
 
@@ -116,12 +121,14 @@ impl Watcher for Listener {
 }
 
 impl LedShare {
-    /// Returns a share partition whose state is being loaded.
+    /// Returns a share partition whose state is being loaded. `rested_in` is the leader epoch in which this broker has
+    /// last had it, if it remembers.
     pub(super) fn start(
         services: &Arc<Services>,
         owner: Weak<dyn Owner>,
         key: ShareKey,
         partition: &Arc<Partition>,
+        rested_in: Option<LeaderEpoch>,
     ) -> Arc<LedShare> {
         let (waiting, tasks) = (Arc::new(Waiting::default()), &services.host.tasks);
         let share = Arc::new_cyclic(|share| {
@@ -137,7 +144,7 @@ impl LedShare {
                 phase: Mutex::new(Phase::Loading),
             }
         });
-        tasks.spawn("share state read", Box::pin(share.clone().load()));
+        tasks.spawn("share state read", Box::pin(share.clone().load(rested_in)));
         share
     }
 
@@ -224,7 +231,12 @@ impl LedShare {
     /// Ends the share partition if that loses nothing. Returns whether it has ended.
     pub(super) fn end_if_idle(&self) -> bool {
         let mut phase = self.phase.lock();
-        let is_busy = matches!(&*phase, Phase::Active(active) if !active.machine.is_idle());
+        let is_busy = match &*phase {
+            // The read marks the state as this leader's, so the waits that a former leader has left must run first.
+            Phase::Loading => true,
+            Phase::Active(active) => !active.machine.is_idle(),
+            Phase::Ended(_) => false,
+        };
         if !is_busy {
             *phase = Phase::Ended(ErrorCode::NOT_LEADER_OR_FOLLOWER.into());
         }
@@ -252,27 +264,46 @@ impl LedShare {
         Ok(())
     }
 
-    async fn load(self: Arc<Self>) {
+    async fn load(self: Arc<Self>, rested_in: Option<LeaderEpoch>) {
         let begin = self.services.host.clock.monotonic();
-        let read = load::read(&self.services, &self.key, self.partition(), self.epoch).await;
+        let load = Load {
+            services: &self.services,
+            key: &self.key,
+            partition: self.partition(),
+            epoch: self.epoch,
+            was_resting: rested_in == Some(self.epoch),
+        };
+        let loaded = load.run().await;
         let time = self.services.host.clock.monotonic().since(begin);
         self.services.meters.load_time.record(u64::try_from(time.as_millis()).unwrap_or(u64::MAX));
-        if let Err(error) = read.and_then(|(stored, state_epoch)| self.activate(&stored, state_epoch)) {
-            self.warn_of_state(&error);
-            self.end(&error);
+        match loaded.and_then(|loaded| self.activate(&loaded)) {
+            // The group's last session may have ended meanwhile.
+            Ok(()) => self.step(Event::Tick),
+            Err(error) => {
+                self.warn_of_state(&error);
+                self.end(&error);
+            }
         }
     }
 
-    fn activate(self: &Arc<Self>, stored: &StoredState, state_epoch: i32) -> Result<(), ShareError> {
+    fn activate(self: &Arc<Self>, Loaded { state, state_epoch }: &Loaded) -> Result<(), ShareError> {
         let (settings, mut effects) = (self.services.settings(&self.key.group), vec![Effect::WakeFetch]);
-        let machine = SharePartition::load(&self.services.context(&settings), stored, &mut effects);
-        let machine = machine.map_err(|error| ShareError {
+        let cx = self.services.context(&settings);
+        let machine = SharePartition::load(&cx, state, &mut effects).map_err(|error| ShareError {
             code: ErrorCode::UNKNOWN_SERVER_ERROR,
             message: Some(error.to_string().into()),
         })?;
-        let (replies, letters) = (BTreeMap::new(), VecDeque::new());
-        let mut active =
-            Active { machine, state_epoch, replies, last_ticket: 0, write_error: None, timer: None, letters };
+        let start = if let StoredState::Written { start, .. } = state { start.0 } else { UNRESOLVED };
+        let mut active = Active {
+            machine,
+            stored: Stored { state_epoch: *state_epoch, start, checked: cx.now },
+            replies: BTreeMap::new(),
+            last_ticket: 0,
+            write_error: None,
+            timer: None,
+            write: None,
+            letters: VecDeque::new(),
+        };
         let mut phase = self.phase.lock();
         if let Phase::Loading = *phase {
             self.perform(&mut active, effects);

@@ -64,7 +64,7 @@ impl<'a> Sender<'a> {
                     let topic = settings.dead_letter_topic.as_deref().unwrap_or_default();
                     tracing::warn!(
                         group = &**group, %partition, topic, reason,
-                        "dead letters cannot be written, and their records stay unfinished until they are: check the topic"
+                        "dead letters cannot be written, and their records stay unfinished until they are: check the topic and its ACLs"
                     );
                 }
                 self.services.host.sleep(self.pause).await;
@@ -91,11 +91,7 @@ impl<'a> Sender<'a> {
             .await
             .map_err(Fault::Failed)?;
         let written = services.post.produce(services, &target, batch).await;
-        let mut all = services.meters.letters.lock();
-        let counts = all.entry(self.key.group.clone()).or_default();
-        counts.requests += 1;
-        counts.failures += u64::from(written.is_err());
-        counts.records += if written.is_ok() { count } else { 0 };
+        services.meters.count_letters(&self.key.group, written.is_ok().then_some(count));
         written.map(|()| covered).map_err(Fault::Failed)
     }
 

@@ -5,6 +5,9 @@ use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+/// Maximum groups with counters. A scrape removes those of deleted groups, but there may be no scrapes.
+const GROUPS_MAX: usize = 10_000;
+
 /// What the broker counts of share groups.
 #[derive(Default)]
 pub(crate) struct ShareMeters {
@@ -16,6 +19,20 @@ pub(crate) struct ShareMeters {
     pub(crate) load_time: Histogram,
     /// By group. Lock order: a leaf.
     pub(crate) letters: Mutex<BTreeMap<Arc<str>, LetterCounts>>,
+}
+
+impl ShareMeters {
+    /// Counts an attempt to write a batch of a group's letters. `written` is their number, or None if it has failed.
+    pub(super) fn count_letters(&self, group: &Arc<str>, written: Option<u64>) {
+        let mut all = self.letters.lock();
+        if all.len() >= GROUPS_MAX && !all.contains_key(group) {
+            all.pop_first();
+        }
+        let counts = all.entry(group.clone()).or_default();
+        counts.requests += 1;
+        counts.failures += u64::from(written.is_none());
+        counts.records += written.unwrap_or(0);
+    }
 }
 
 /// The dead letters of one group.

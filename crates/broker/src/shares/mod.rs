@@ -1,7 +1,7 @@
 //! The partition leader's side of share groups (KIP-932): sessions, and the share partitions that they read.
 //!
 //! A share partition is loaded by its first fetch. It is dropped when this broker no longer leads the partition, when
-//! the share coordinator fences it, or when the group's last session here has ended and everything is written.
+//! its stored state is replaced or deleted, or when the group's last session here has ended and it is idle.
 
 mod error;
 mod fetch;
@@ -20,15 +20,17 @@ pub(crate) use led::Confirmation;
 pub(crate) use member::Member;
 pub(crate) use services::Services;
 
+use futures_util::future::join_all;
 use led::{LedShare, Owner};
 use ottla_coordinator::share::ShareKey;
 use ottla_metadata::settings::config::shares::ShareSettings;
 use ottla_replica::Partition;
 use ottla_share::session::{Ended, PartitionId, SessionId, SessionRequest, Sessions, Wanted};
 use ottla_share::{Acknowledgement, Departure, FetchLimits, Holder, Progress};
-use ottla_wire::ErrorCode;
+use ottla_wire::ids::LeaderEpoch;
+use ottla_wire::{ErrorCode, Uuid};
 use parking_lot::Mutex;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
 /// Maximum share partitions without sessions that are remembered for the lag metrics.
@@ -45,8 +47,8 @@ struct Table {
     sessions: Sessions<Arc<Member>>,
     /// By group. No group is empty.
     loaded: BTreeMap<Arc<str>, BTreeMap<PartitionId, Arc<LedShare>>>,
-    /// Share partitions that were dropped with their group's last session. Their lag still matters.
-    resting: BTreeSet<ShareKey>,
+    /// Share partitions that were dropped, with their leader epochs. Their lag still matters.
+    resting: BTreeMap<ShareKey, LeaderEpoch>,
     /// The number of the latest member.
     last_holder: u32,
 }
@@ -57,14 +59,21 @@ pub(crate) struct Survey {
     /// Partitions in all sessions.
     pub(crate) session_partitions: usize,
     pub(crate) loaded: Vec<(ShareKey, Progress)>,
-    /// Share partitions whose state only the share coordinator has now.
-    pub(crate) resting: Vec<ShareKey>,
+    /// Share partitions whose state only the share coordinator has now, with the leader epochs of their last loads.
+    pub(crate) resting: Vec<(ShareKey, LeaderEpoch)>,
+}
+
+/// A partition that a fetch reads.
+pub(crate) struct Readable {
+    pub(crate) partition: Arc<Partition>,
+    /// It is new in the session, or had an error.
+    pub(crate) is_new: bool,
 }
 
 impl Shares {
     pub(crate) fn new(services: Services) -> Shares {
         let sessions = Sessions::new(services.config.shares.sessions_max);
-        let table = Table { sessions, loaded: BTreeMap::new(), resting: BTreeSet::new(), last_holder: 0 };
+        let table = Table { sessions, loaded: BTreeMap::new(), resting: BTreeMap::new(), last_holder: 0 };
         Shares { services: Arc::new(services), table: Arc::new(Mutex::new(table)) }
     }
 
@@ -101,11 +110,24 @@ impl Shares {
     pub(crate) async fn fetch(
         &self,
         (member, settings): (&Member, &ShareSettings),
-        partitions: &[Arc<Partition>],
+        partitions: &[Readable],
         limits: FetchLimits,
         wait: Wait<'_>,
     ) -> Vec<Result<Fetched, ShareError>> {
-        let shares = partitions.iter().map(|partition| self.load(member, partition)).collect();
+        let mut shares: Vec<_> = partitions.iter().map(|one| self.load(member, &one.partition)).collect();
+        let mut rechecks = Vec::new();
+        for (share, Readable { partition, is_new }) in shares.iter_mut().zip(partitions) {
+            let Some(loaded) = share.as_ref().ok().filter(|share| *is_new || share.is_due_for_recheck()).cloned()
+            else {
+                continue;
+            };
+            rechecks.push(async move {
+                if loaded.recheck().await {
+                    *share = self.load(member, partition);
+                }
+            });
+        }
+        join_all(rechecks).await;
         fetch::Fetch { services: &self.services, member, settings, shares, limits }.run(wait).await
     }
 
@@ -141,12 +163,23 @@ impl Shares {
         }
     }
 
-    /// Returns the current facts for metrics.
-    pub(crate) fn survey(&self) -> Survey {
+    /// Drops a share partition whose stored state is replaced or deleted. The next fetch loads the new state.
+    pub(crate) fn discard(&self, key: &ShareKey) {
+        let share = self.table.lock().find(&key.group, (key.topic, key.partition)).cloned();
+        if let Some(share) = share {
+            share.discard();
+        }
+    }
+
+    /// Returns the current facts for metrics. Idle sessions send no fetch that would find a replaced state, so this does.
+    pub(crate) async fn survey(&self) -> Survey {
+        let loaded = |table: &Table| table.loaded.values().flat_map(BTreeMap::values).cloned().collect::<Vec<_>>();
+        let shares = loaded(&self.table.lock());
+        join_all(shares.iter().filter(|share| share.is_due_for_recheck()).map(|share| share.recheck())).await;
         let table = self.table.lock();
-        let shares: Vec<_> = table.loaded.values().flat_map(BTreeMap::values).cloned().collect();
+        let shares = loaded(&table);
         let (sessions, session_partitions) = (table.sessions.count(), table.sessions.partition_count());
-        let resting = table.resting.iter().cloned().collect();
+        let resting = table.resting.iter().map(|(key, epoch)| (key.clone(), *epoch)).collect();
         drop(table);
         let loaded = shares.iter().filter_map(|share| Some((share.key.clone(), share.progress()?))).collect();
         Survey { sessions, session_partitions, loaded, resting }
@@ -155,6 +188,12 @@ impl Shares {
     /// Stops showing the lag of a share partition without sessions, because it is deleted or led elsewhere.
     pub(crate) fn forget(&self, key: &ShareKey) {
         self.table.lock().resting.remove(key);
+    }
+
+    /// Drops the counters of the groups of which this broker has no share partition any more.
+    pub(crate) fn forget_counters(&self) {
+        let table = self.table.lock();
+        self.services.meters.letters.lock().retain(|group, _| table.knows(group));
     }
 
     /// The member is marked first, and a fetch checks the mark under the share partition's lock. So a fetch that runs
@@ -184,9 +223,9 @@ impl Shares {
             return Err(ErrorCode::NOT_LEADER_OR_FOLLOWER.into());
         }
         let key = ShareKey { group: member.group.clone(), topic: id.0, partition: id.1 };
-        table.resting.remove(&key);
+        let rested_in = table.resting.remove(&key);
         let owner: Weak<Mutex<Table>> = Arc::downgrade(&self.table);
-        let share = LedShare::start(&self.services, owner, key, partition);
+        let share = LedShare::start(&self.services, owner, key, partition, rested_in);
         let former = table.loaded.entry(member.group.clone()).or_default().insert(id, share.clone());
         drop(table);
         if let Some(former) = former {
@@ -199,6 +238,22 @@ impl Shares {
 impl Table {
     fn find(&self, group: &str, partition: PartitionId) -> Option<&Arc<LedShare>> {
         self.loaded.get(group)?.get(&partition)
+    }
+
+    /// Returns whether a share partition of the group is loaded or resting.
+    fn knows(&self, group: &Arc<str>) -> bool {
+        let first = ShareKey { group: group.clone(), topic: Uuid::ZERO, partition: 0 };
+        self.loaded.contains_key(group)
+            || self.resting.range(first..).next().is_some_and(|(key, _)| key.group == *group)
+    }
+
+    fn put_to_rest(&mut self, share: &LedShare) {
+        if self.remove(share) {
+            if self.resting.len() >= RESTING_MAX {
+                self.resting.pop_first();
+            }
+            self.resting.insert(share.key.clone(), share.epoch);
+        }
     }
 
     /// Returns whether the share partition was listed. A newer one for the same key stays.
@@ -221,13 +276,17 @@ impl Owner for Mutex<Table> {
         self.lock().remove(share);
     }
 
+    fn put_to_rest(&self, share: &LedShare) {
+        self.lock().put_to_rest(share);
+    }
+
     fn remove_if_unused(&self, share: &LedShare) {
         let mut table = self.lock();
         let is_wanted = table.sessions.has_group(&share.key.group);
         if is_wanted {
             share.stay();
-        } else if share.end_if_idle() && table.remove(share) && table.resting.len() < RESTING_MAX {
-            table.resting.insert(share.key.clone());
+        } else if share.end_if_idle() {
+            table.put_to_rest(share);
         }
     }
 }

@@ -31,6 +31,8 @@ struct Batch {
     facts: BatchFacts,
     position: u64,
     is_control: bool,
+    /// The producer, if the batch has records of a transaction.
+    transaction: Option<ProducerId>,
 }
 
 /// A position in the log of a partition, and the batches that were kept so far.
@@ -80,6 +82,15 @@ impl<'a> Reader<'a> {
         let at = self.fill(position, length as u64, 0)?;
         let visited = visit_batch(&self.block[at..at + length], &mut self.inflated, visit);
         visited.map_err(|error| self.fail(position, &error)).ok()
+    }
+
+    /// Returns whether the current batch belongs to no transaction, or to a committed one. `stable` is the last stable
+    /// offset from before the batch was read.
+    pub(super) fn is_committed(&mut self, stable: Offset) -> Option<bool> {
+        let batch = self.batch.as_ref()?;
+        let first = batch.facts.offsets.start;
+        let Some(producer) = batch.transaction else { return Some(true) };
+        Some(first < stable && !self.is_aborted(producer, first)?)
     }
 
     /// Returns the position after the current batch, if `offset` is reached soonest from there.
@@ -148,16 +159,18 @@ impl<'a> Reader<'a> {
             BatchFacts { offsets: header.offset()..header.next_offset(), bytes: header.size(), is_void: false };
         let StoredHeader::Current(header) = header else {
             facts.offsets.start = facts.offsets.start.min(wanted);
-            return Some(Batch { facts, position, is_control: false });
+            return Some(Batch { facts, position, is_control: false, transaction: None });
         };
-        let (is_control, producer) = (header.is_control(), header.producer_id());
-        let may_be_aborted = self.upto == Upto::Stable && header.is_transactional() && !is_control;
-        facts.is_void =
-            header.record_count() == 0 || (may_be_aborted && self.is_aborted(producer, facts.offsets.start)?);
-        Some(Batch { facts, position, is_control })
+        let is_control = header.is_control();
+        let transaction = (header.is_transactional() && !is_control).then(|| header.producer_id());
+        facts.is_void = header.record_count() == 0;
+        if let Some(producer) = transaction.filter(|_| self.upto == Upto::Stable && !facts.is_void) {
+            facts.is_void = self.is_aborted(producer, facts.offsets.start)?;
+        }
+        Some(Batch { facts, position, is_control, transaction })
     }
 
-    /// All transactions of the slice were complete and indexed when it was read.
+    /// The transactions below the last stable offset were complete and indexed when the slice was read.
     fn is_aborted(&mut self, producer: ProducerId, offset: Offset) -> Option<bool> {
         if self.aborted.is_none() {
             let slice = self.slice.as_ref()?;

@@ -1,5 +1,7 @@
 //! The fetches that wait for one share partition. A change wakes only the one that has waited longest. If that one
 //! leaves records behind, it wakes the next.
+//!
+//! A fetch with `MinBytes` may decline the records. So it does not queue before others, and every change wakes it.
 
 use parking_lot::Mutex;
 use std::collections::VecDeque;
@@ -14,6 +16,8 @@ pub(super) struct Waiting {
     has_news: AtomicBool,
     /// The oldest is first. Lock order: a leaf.
     queue: Mutex<VecDeque<Arc<Notify>>>,
+    /// The fetches that wait for a minimum of bytes. Lock order: a leaf.
+    watchers: Mutex<VecDeque<Arc<Notify>>>,
 }
 
 impl Waiting {
@@ -23,11 +27,12 @@ impl Waiting {
         if let Some(first) = self.queue.lock().front() {
             first.notify_one();
         }
+        self.watchers.lock().iter().for_each(|bell| bell.notify_one());
     }
 
     /// Reports something that every fetch has to see.
     pub(super) fn announce_to_all(&self) {
-        self.has_news.store(true, Ordering::SeqCst);
+        self.announce();
         self.queue.lock().iter().for_each(|bell| bell.notify_one());
     }
 
@@ -40,7 +45,14 @@ impl Waiting {
     pub(super) fn join<'a>(&'a self, bell: &'a Arc<Notify>) -> Place<'a> {
         self.queue.lock().push_back(bell.clone());
         self.pass_on();
-        Place { waiting: self, bell }
+        Place { waiting: self, list: &self.queue, bell }
+    }
+
+    /// Wakes a fetch now and at every change, until the guard is dropped.
+    pub(super) fn watch<'a>(&'a self, bell: &'a Arc<Notify>) -> Place<'a> {
+        self.watchers.lock().push_back(bell.clone());
+        bell.notify_one();
+        Place { waiting: self, list: &self.watchers, bell }
     }
 
     fn pass_on(&self) {
@@ -55,12 +67,13 @@ impl Waiting {
 /// A fetch's place in the queue.
 pub(super) struct Place<'a> {
     waiting: &'a Waiting,
+    list: &'a Mutex<VecDeque<Arc<Notify>>>,
     bell: &'a Arc<Notify>,
 }
 
 impl Drop for Place<'_> {
     fn drop(&mut self) {
-        self.waiting.queue.lock().retain(|other| !Arc::ptr_eq(other, self.bell));
+        self.list.lock().retain(|other| !Arc::ptr_eq(other, self.bell));
         self.waiting.pass_on();
     }
 }
@@ -87,5 +100,14 @@ mod tests {
         assert!(waiting.take_news());
         drop(second);
         assert_eq!(rung(&bells), [false, false, false]);
+    }
+
+    #[test]
+    fn fetch_with_a_minimum_of_bytes_keeps_no_news_from_a_later_fetch() {
+        let (waiting, bells) = (Waiting::default(), <[Arc<Notify>; 3]>::default());
+        let _places = [waiting.watch(&bells[0]), waiting.join(&bells[1]), waiting.join(&bells[2])];
+        assert_eq!(rung(&bells), [true, false, false]);
+        waiting.announce();
+        assert_eq!(rung(&bells), [true, true, false]);
     }
 }

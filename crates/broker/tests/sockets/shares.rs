@@ -4,6 +4,7 @@
 mod bad_input;
 mod delivery;
 mod letters;
+mod replaced;
 mod worker;
 
 use crate::raw::{Client, Fixture, alter};

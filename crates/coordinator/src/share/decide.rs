@@ -51,6 +51,7 @@ impl ShareStates {
 
     fn initialize(&self, key: ShareKey, state_epoch: i32, start: i64, now: WallClock) -> Applied {
         require(state_epoch >= 0, NEGATIVE_STATE_EPOCH)?;
+        require(start >= UNRESOLVED, NEGATIVE_START)?;
         let former = self.states.all.get(&key);
         if former.is_some_and(|former| former.current.state_epoch > state_epoch) {
             return Err(ErrorCode::FENCED_STATE_EPOCH.into());
@@ -84,16 +85,20 @@ impl ShareStates {
         let stored =
             StoredState { state_epoch: *state_epoch, start: progress.start, batches: progress.batches.clone() };
         let fencing = Progress { leader_epoch, batches: Vec::new(), ..*progress };
+        let first_read = state.is_unread.then(|| Change::Read(key.clone()));
         let record = (leader_epoch > state.fence).then(|| self.record(key, state, fencing, now));
-        Ok((Vec::from_iter(record), Answer::State(stored)))
+        Ok((record.into_iter().chain(first_read).collect(), Answer::State(stored)))
     }
 
+    /// A group that is deleted and created again starts with low state epochs. So a leader with the former group's state
+    /// may have a higher epoch, or the same one. It has not read the new state then, and a leader that reads it has dropped
+    /// the old one.
     fn write(&self, key: ShareKey, write: &StateWrite, now: WallClock) -> Applied {
         require(write.leader_epoch >= 0, NEGATIVE_LEADER_EPOCH)?;
         require(write.state_epoch >= 0, NEGATIVE_STATE_EPOCH)?;
         let absent = "Write operation on uninitialized share partition not allowed.";
         let state = self.state_for(&key, write.leader_epoch, absent)?;
-        if state.current.state_epoch > write.state_epoch {
+        if state.current.state_epoch != write.state_epoch || state.is_unread {
             return Err(ErrorCode::FENCED_STATE_EPOCH.into());
         }
         self.check_partition(&key)?;
@@ -105,7 +110,10 @@ impl ShareStates {
             Ordering::Equal => write.complete_count.max(stored.complete_count),
             Ordering::Greater => write.complete_count,
         };
-        let update = Progress { start, complete_count, batches: combine(&[], &write.batches, start), ..*stored };
+        // An initialization has reset the stored leader epoch. The next leader needs it to find records that its log has lost.
+        let leader_epoch = stored.leader_epoch.max(state.fence);
+        let batches = combine(&[], &write.batches, start);
+        let update = Progress { leader_epoch, start, complete_count, batches, ..*stored };
         Ok((vec![self.record(key, state, update, now)], Answer::Done))
     }
 
@@ -144,6 +152,7 @@ impl ShareStates {
 }
 
 const NEGATIVE_LEADER_EPOCH: &str = "The leader epoch cannot be a negative number.";
+const NEGATIVE_START: &str = "The start offset cannot be below -1.";
 const NEGATIVE_STATE_EPOCH: &str = "The state epoch cannot be a negative number.";
 
 fn invalid(message: &'static str) -> StateError {

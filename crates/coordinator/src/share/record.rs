@@ -75,7 +75,7 @@ pub(super) fn encode(change: &Change) -> Result<Option<Stored>, EncodeError> {
             (encode_key(ShareSnapshotKey::KEY, key)?, snapshot.as_ref().map(encode_snapshot).transpose()?)
         }
         Change::Update(key, update) => (encode_key(ShareUpdateKey::KEY, key)?, Some(encode_update(update)?)),
-        Change::Initialized(..) | Change::Image(..) | Change::Swept => return Ok(None),
+        Change::Initialized(..) | Change::Read(_) | Change::Image(..) | Change::Swept => return Ok(None),
     }))
 }
 

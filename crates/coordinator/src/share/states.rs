@@ -41,6 +41,8 @@ pub enum Change {
     Update(ShareKey, Progress),
     /// Volatile: the snapshot before this change is an initialization with this start offset.
     Initialized(ShareKey, i64),
+    /// Volatile: a leader has read the state since its initialization.
+    Read(ShareKey),
     /// Volatile: newer metadata has arrived at this time.
     Image(Arc<Image>, Monotonic),
     /// Volatile: the state of all deleted topics is deleted.
@@ -58,6 +60,8 @@ pub(super) struct State {
     pub(super) fence: i32,
     /// Volatile: the start offset of the last initialization that this coordinator has decided.
     pub(super) initial_start: Option<i64>,
+    /// Volatile: no leader has read the state since this coordinator has initialized it.
+    pub(super) is_unread: bool,
 }
 
 /// The share partitions of one partition of `__share_group_state`.
@@ -81,8 +85,12 @@ impl States {
             Change::Snapshot(key, None) => drop(self.all.remove(&key)),
             Change::Update(key, update) => self.update(key, update),
             Change::Initialized(key, start) => {
-                drop(self.all.entry(key).and_modify(|state| state.initial_start = Some(start)))
+                if let Some(state) = self.all.get_mut(&key) {
+                    state.initial_start = Some(start);
+                    state.is_unread = true;
+                }
             }
+            Change::Read(key) => drop(self.all.entry(key).and_modify(|state| state.is_unread = false)),
             Change::Image(image, now) => self.follow(image, now),
             Change::Swept => (self.deleted, self.sweep_at) = (BTreeSet::new(), None),
         }
@@ -96,7 +104,8 @@ impl States {
         let fence = former.map_or(UNKNOWN, |former| former.fence).max(progress.leader_epoch);
         let same_epoch = former.filter(|former| former.current.state_epoch == current.state_epoch);
         let initial_start = same_epoch.and_then(|former| former.initial_start);
-        self.all.insert(key, State { current, updates: 0, fence, initial_start });
+        let is_unread = same_epoch.is_some_and(|former| former.is_unread);
+        self.all.insert(key, State { current, updates: 0, fence, initial_start, is_unread });
     }
 
     fn update(&mut self, key: ShareKey, update: Progress) {

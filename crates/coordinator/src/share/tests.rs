@@ -163,7 +163,7 @@ fn show_change(change: &Change) -> String {
         }
         Change::Snapshot(key, None) => format!("tombstone of {}-{}\n", key.group, key.partition),
         Change::Update(key, update) => format!("update of {}-{}: {}\n", key.group, key.partition, show(update)),
-        Change::Initialized(..) | Change::Image(..) | Change::Swept => String::new(),
+        Change::Initialized(..) | Change::Read(_) | Change::Image(..) | Change::Swept => String::new(),
     }
 }
 
@@ -178,6 +178,7 @@ scripts! {
     repeated_initialization_erases_nothing
     checkpoint_supersedes_older_records
     deletion_is_a_tombstone
+    state_of_a_deleted_group_is_not_written_over_its_successor
     deleted_topic_loses_its_state
     topic_deleted_without_a_coordinator_loses_its_state
     invalid_operations_are_refused
@@ -189,7 +190,8 @@ fn checkpoint_in_pages_keeps_writes_between_the_pages() {
     let groups = || (0..2500).map(|number| ShareKey { group: format!("g{number}").into(), topic: TOPIC, partition: 0 });
     let out = &mut String::new();
     for key in groups() {
-        scene.ask(Command::Apply(key, Operation::Initialize { state_epoch: 1, start: 5 }), out);
+        scene.ask(Command::Apply(key.clone(), Operation::Initialize { state_epoch: 1, start: 5 }), out);
+        scene.ask(Command::Apply(key, Operation::Read { leader_epoch: 0 }), out);
     }
     let (noted, mut after, mut pages) = (scene.log.len(), None, 1);
     while let Some(Answer::Checkpointed(Some(next))) = scene.ask(Command::Checkpoint(after), out) {

@@ -2,19 +2,18 @@
 
 use super::{Effect, SharePartition, Start};
 use crate::context::Context;
-use crate::select::{self, Candidate, Examined, Selection};
-use crate::source::{BatchFacts, RecordFacts, Source};
+use crate::examined::Examined;
+use crate::select::{self, Candidate, Selection};
+use crate::source::{BatchFacts, Source};
 use crate::window::{Holder, State, length};
 use ottla_host::planted::{self, Bug};
 use ottla_wire::ids::Offset;
 use std::ops::{ControlFlow, Range};
 
 /// No further batch is read while the window has this many runs. This bounds its memory and the stored state.
-const RUNS_MAX: usize = 10_000;
+pub(super) const RUNS_MAX: usize = 10_000;
 /// Batches that one call looks at, so that a long aborted transaction does not hold up other calls.
 const BATCHES_MAX: usize = 4096;
-/// Bytes whose records one call examines, apart from the last batch.
-const EXAMINED_BYTES_MAX: usize = 4 << 20;
 
 /// How `MaxRecords` limits a fetch (KIP-1206).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -64,10 +63,10 @@ pub struct Acquired {
 }
 
 /// A fetch in progress.
-struct Fetch<'a> {
+pub(super) struct Fetch<'a> {
     holder: Holder,
     limits: FetchLimits,
-    source: &'a mut dyn Source,
+    pub(super) source: &'a mut dyn Source,
     /// The source's current batch, and whether it is kept.
     batch: Option<(BatchFacts, bool)>,
     batches_seen: usize,
@@ -109,7 +108,7 @@ impl SharePartition {
         if cx.examines_records() {
             let _ = self.examine(cx, fetch);
             fetch.batches_seen = 0;
-            let selection = self.examined.select(cx, &self.window);
+            let selection = select::by_records(cx, &self.window, &self.examined);
             return self.take_selected(cx, fetch, selection);
         }
         self.examined = Examined::default();
@@ -128,47 +127,6 @@ impl SharePartition {
     /// the window do not count, so a record that waits for its retry does not stop the partition.
     fn room(&self, cx: &Context<'_>) -> u64 {
         (cx.settings.locks_max as u64).saturating_sub(self.window.unfinished())
-    }
-
-    /// Reads keys and timestamps: first of the window, then of new batches while there is room.
-    fn examine(&mut self, cx: &Context<'_>, fetch: &mut Fetch<'_>) -> ControlFlow<()> {
-        let (mut records, mut bytes, mut room) = (Vec::new(), 0, self.room(cx));
-        loop {
-            let first = self.examined.next_offset(&self.window).max(self.log_start);
-            let is_new = first >= self.window.end();
-            if is_new && (room == 0 || self.window.runs().len() >= RUNS_MAX) {
-                return ControlFlow::Continue(());
-            } else if bytes >= EXAMINED_BYTES_MAX {
-                return fetch.stop_at_limit();
-            }
-            let batch = fetch.seek(first)?;
-            records.clear();
-            if !batch.is_void {
-                if !fetch.source.read_records(&mut records) {
-                    return ControlFlow::Break(());
-                }
-                bytes += batch.bytes;
-            }
-            self.note(first..batch.offsets.end, &mut records);
-            if is_new {
-                room = room.saturating_sub(records.len() as u64);
-            }
-        }
-    }
-
-    /// Adds the records among `offsets` to the window, and archives the offsets that have none.
-    fn note(&mut self, offsets: Range<Offset>, records: &mut Vec<RecordFacts>) {
-        let mut next = offsets.start;
-        records.retain(|record| {
-            let is_next = (next..offsets.end).contains(&record.offset);
-            if is_next {
-                self.window.void(next..record.offset);
-                next = record.offset.plus(1);
-            }
-            is_next
-        });
-        self.window.void(next..offsets.end);
-        self.examined.extend(records, offsets.end);
     }
 
     fn take_selected(&mut self, cx: &Context<'_>, fetch: &mut Fetch<'_>, selection: Selection) -> ControlFlow<()> {
@@ -210,7 +168,7 @@ impl SharePartition {
 
 impl Fetch<'_> {
     /// Returns the first batch that ends after `offset`, unless the fetch is over.
-    fn seek(&mut self, offset: Offset) -> ControlFlow<(), BatchFacts> {
+    pub(super) fn seek(&mut self, offset: Offset) -> ControlFlow<(), BatchFacts> {
         if let Some((batch, _)) = self.batch.as_ref().filter(|(batch, _)| batch.offsets.contains(&offset)) {
             return ControlFlow::Continue(batch.clone());
         }
@@ -268,7 +226,7 @@ impl Fetch<'_> {
         }
     }
 
-    fn stop_at_limit<T>(&mut self) -> ControlFlow<(), T> {
+    pub(super) fn stop_at_limit<T>(&mut self) -> ControlFlow<(), T> {
         self.acquired.has_more = true;
         ControlFlow::Break(())
     }

@@ -24,13 +24,16 @@ pub(super) fn offsets(text: &str) -> Range<Offset> {
 
 impl Log {
     /// `batch 0-3 keys=a,_,!,b times=0,5,0,0 aborted`: `_` has no key, and `!` is removed by compaction.
+    /// `key=a` is the key of all further records.
     pub(super) fn append(&mut self, words: &Words<'_>) {
         let offsets = offsets(words.plain(0));
         let [keys, times] = ["keys", "times"].map(|name| words.value::<String>(name).unwrap_or_default());
         let (mut keys, mut times) = (keys.split_terminator(','), times.split_terminator(','));
+        let further = words.value::<String>("key");
         let mut records = Vec::new();
         for offset in offsets.start.0..offsets.end.0 {
-            let (key, time) = (keys.next().filter(|key| *key != "_"), times.next().map_or(0, number));
+            let (key, time) =
+                (keys.next().or(further.as_deref()).filter(|key| *key != "_"), times.next().map_or(0, number));
             if key != Some("!") {
                 records.push(RecordFacts::new(Offset(offset), key.map(str::as_bytes), time));
             }

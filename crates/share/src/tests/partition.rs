@@ -3,12 +3,12 @@
 use super::log::{Log, offsets};
 use super::{Words, number};
 use crate::{
-    AcknowledgeType, Acknowledgement, Context, Departure, Effect, Event, FetchLimits, Holder, RecordLimit,
+    AcknowledgeType, Acknowledgement, Context, Departure, Effect, Event, FetchLimits, Holder, Provenance, RecordLimit,
     SharePartition, StateUpdate, StoredRange, StoredState, Ticket,
 };
 use ottla_host::{Monotonic, WallClock};
 use ottla_metadata::settings::config::shares::{ShareSettings, SharesConfig};
-use ottla_wire::ids::Offset;
+use ottla_wire::ids::{LeaderEpoch, Offset};
 use std::ops::Range;
 use std::time::Duration;
 
@@ -42,7 +42,8 @@ impl Stage {
             "compact" => self.log.remove(&offsets(words.plain(0))),
             "log-start" => self.log.start = Offset(number(words.plain(0))),
             "wall" => self.wall = WallClock(number(words.plain(0))),
-            "load" => return self.load(words),
+            "load" => return self.load(&stored(words)),
+            "load-cut" => return self.load_cut(words),
             "fetch" => return self.fetch(words),
             "ack" => return self.acknowledge(words),
             "close" => return self.step(Event::Left(holder(words), Departure::Closed)),
@@ -73,18 +74,26 @@ impl Stage {
         }
     }
 
-    /// `load 0 3-4=available:2`, or `load 7 fresh`.
-    fn load(&mut self, words: &Words<'_>) -> Vec<String> {
-        let range = |(place, what): (&str, &str)| {
-            let (offsets, (state, deliveries)) = (offsets(place), what.split_once(':').unwrap());
-            let state = STATES.iter().position(|name| *name == state).unwrap() as i8;
-            StoredRange { first: offsets.start, last: offsets.end.plus(-1), state, deliveries: number(deliveries) }
-        };
-        let (start, ranges) = (Offset(number(words.plain(0))), words.pairs().map(range).collect());
-        let stored =
-            if words.has("fresh") { StoredState::Fresh(start) } else { StoredState::Written { start, ranges } };
+    /// `load-cut 0 0-5=acknowledged:1 reader=1 leader=3 epochs=1@0,3@4 end=9`: the epochs begin at these offsets.
+    fn load_cut(&mut self, words: &Words<'_>) -> Vec<String> {
+        let state = stored(words);
+        let [reader, leader] = ["reader", "leader"].map(|name| LeaderEpoch(words.value(name).unwrap()));
+        let epochs: String = words.value("epochs").unwrap();
+        let epochs = epochs.split(',').map(|entry| entry.split_once('@').unwrap());
+        let newest = state.newest_epoch(reader, leader);
+        let mut later = epochs.filter(|(epoch, _)| newest.is_some_and(|newest| number::<i32>(epoch) > newest.0));
+        let end = Offset(later.next().map_or_else(|| words.value("end").unwrap(), |(_, start)| number(start)));
+        match state.cut_back(end) {
+            Some(cut) => {
+                [vec![format!("cut back to {end}, initialize start={}", cut.start())], self.load(&cut)].concat()
+            }
+            None => self.load(&state),
+        }
+    }
+
+    fn load(&mut self, stored: &StoredState) -> Vec<String> {
         let (cx, mut out) = (Context { now: self.now, wall: self.wall, settings: &self.settings }, Vec::new());
-        match SharePartition::load(&cx, &stored, &mut out) {
+        match SharePartition::load(&cx, stored, &mut out) {
             Ok(machine) => (self.machine, self.timer) = (Some(machine), None),
             Err(error) => return vec![error.to_string()],
         }
@@ -152,6 +161,22 @@ impl Stage {
         }
         lines
     }
+}
+
+/// `0 3-4=available:2`, the same with `again` if this leader has had it before, or `7 fresh`.
+fn stored(words: &Words<'_>) -> StoredState {
+    let range = |(place, what): (&str, &str)| {
+        let (state, deliveries) = what.split_once(':')?;
+        let offsets = offsets(place);
+        let state = STATES.iter().position(|name| *name == state).unwrap() as i8;
+        Some(StoredRange { first: offsets.start, last: offsets.end.plus(-1), state, deliveries: number(deliveries) })
+    };
+    let start = Offset(number(words.plain(0)));
+    if words.has("fresh") {
+        return StoredState::Fresh(start);
+    }
+    let provenance = if words.has("again") { Provenance::ThisLeader } else { Provenance::FormerLeader };
+    StoredState::Written { start, ranges: words.pairs().filter_map(range).collect(), provenance }
 }
 
 fn written(update: &StateUpdate) -> String {

@@ -194,7 +194,7 @@ fn a_compacted_log_keeps_the_newest_record_of_each_key() {
 }
 
 /// What share partitions have to meet.
-const SHARES_MUST_MEET: [&str; 19] = [
+const SHARES_MUST_MEET: [&str; 23] = [
     "order by key",
     "back-off",
     "delay",
@@ -214,6 +214,10 @@ const SHARES_MUST_MEET: [&str; 19] = [
     "clock jump",
     "compaction",
     "moved log start",
+    "lost log end",
+    "state cut back",
+    "replaced state",
+    "unloaded share partition",
 ];
 
 #[test]

@@ -13,6 +13,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// Maximum length of a member id, in Java's characters.
 const MEMBER_ID_MAX: usize = 36;
+/// Partitions that one request may name. No broker leads as many.
+const NAMED_MAX: usize = 100_000;
+/// Stretches of records with one type that a request may acknowledge in a partition. No member holds as many.
+const STRETCHES_MAX: usize = 250_000;
 
 /// An `AcknowledgementBatch` of either request: first offset, last offset, and one type for all or for each.
 pub(super) type Batch<'r> = (i64, i64, &'r [i8]);
@@ -36,6 +40,11 @@ pub(super) fn admit<'r, R>(
     }
     let is_valid = |member: &&str| (1..=MEMBER_ID_MAX).contains(&member.encode_utf16().count());
     Ok(SessionId { group, member: member.filter(is_valid).ok_or(ErrorCode::INVALID_REQUEST)? })
+}
+
+/// Checks the number of partitions in a request before any work is done for them.
+pub(super) fn check_count(sizes: impl Iterator<Item = usize>) -> Result<(), ErrorCode> {
+    if sizes.sum::<usize>() <= NAMED_MAX { Ok(()) } else { Err(ErrorCode::INVALID_REQUEST) }
 }
 
 /// Checks that a partition exists, and that the caller may read its topic.
@@ -124,12 +133,13 @@ fn count_records(cx: &Cx, acknowledgements: &[Acknowledgement]) {
     }
 }
 
-/// Returns one entry for neighbouring records with the same type, or None if the batches are malformed.
+/// Returns one entry for neighbouring records with the same type, or None if the batches are malformed or have an offset
+/// below 0.
 fn parse<'r>(batches: impl Iterator<Item = Batch<'r>>, renews: bool) -> Option<Vec<Acknowledgement>> {
     let kind = |id: i8| AcknowledgeType::from_id(id).filter(|kind| renews || *kind != AcknowledgeType::Renew);
-    let (mut parsed, mut last_before) = (Vec::new(), -1);
+    let (mut parsed, mut last_before) = (Vec::new(), 0);
     for (first, last, types) in batches {
-        if first > last || first < last_before || last == i64::MAX {
+        if first > last || first < last_before || last == i64::MAX || parsed.len() >= STRETCHES_MAX {
             return None;
         }
         last_before = last;
@@ -141,6 +151,9 @@ fn parse<'r>(batches: impl Iterator<Item = Batch<'r>>, renews: bool) -> Option<V
         }
         let mut next = Offset(first);
         for same in types.chunk_by(|one, other| one == other) {
+            if parsed.len() >= STRETCHES_MAX {
+                return None;
+            }
             let end = next.plus(i64::try_from(same.len()).ok()?);
             parsed.push(Acknowledgement { offsets: next..end, kind: kind(*same.first()?)? });
             next = end;

@@ -25,6 +25,7 @@ async fn acknowledge<'a>(
 ) -> Result<ShareAcknowledgeResponse<'a>, ErrorCode> {
     let request = &call.request;
     let id = acknowledgements::admit(cx, call, request.group_id.as_deref(), request.member_id.as_deref())?;
+    acknowledgements::check_count(request.topics.iter().map(|topic| topic.partitions.len()))?;
     let member = cx.shares().begin_acknowledge(id, request.share_session_epoch)?;
     let settings = cx.shares().settings(id.group);
     let submitted = {

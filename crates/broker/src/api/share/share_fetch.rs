@@ -7,7 +7,7 @@ use crate::api::records::leaders::{Leaders, Node};
 use crate::api::records::outcome;
 use crate::api::session::Stage;
 use crate::cx::quotas::Limited;
-use crate::cx::shares::{Fetched, Member};
+use crate::cx::shares::{Fetched, Member, Readable};
 use crate::cx::{Cx, Partition, Region, count};
 use ottla_messages::share_fetch::{
     AcquiredRecords, LeaderIdAndEpoch, NodeEndpoint, PartitionData, ShareFetchRequest, ShareFetchResponse,
@@ -35,6 +35,8 @@ pub(crate) async fn handle<'a>(cx: &Cx, call: FetchCall<'a>) -> ShareFetchRespon
 async fn serve<'a>(cx: &Cx, call: &FetchCall<'a>) -> Result<ShareFetchResponse<'a>, ErrorCode> {
     let request = &call.request;
     let id = acknowledgements::admit(cx, call, request.group_id.as_deref(), request.member_id.as_deref())?;
+    let forgotten = request.forgotten_topics_data.iter().map(|topic| topic.partitions.len());
+    acknowledgements::check_count(request.topics.iter().map(|topic| topic.partitions.len()).chain(forgotten))?;
     let limits = limits(cx, call)?;
     let (member, wanted) = match begin(cx, call, id) {
         Ok(begun) => begun,
@@ -105,6 +107,7 @@ fn begin(cx: &Cx, call: &FetchCall<'_>, id: SessionId<'_>) -> Result<(Arc<Member
         added: &added,
         forgotten: &forgotten,
         acknowledges: acknowledges(request),
+        existing: cx.image().partition_count(),
     })
 }
 
@@ -140,7 +143,7 @@ async fn fetch(
         match acknowledgements::check_partition(cx, call, one.partition).and_then(|()| led(cx, one.partition)) {
             Ok(partition) => {
                 readable.push(one);
-                partitions.push(partition);
+                partitions.push(Readable { partition, is_new: one.is_owed });
             }
             Err(code) => drop(results.insert(one.partition, Err(code))),
         }

@@ -6,7 +6,8 @@ use crate::cx::Cx;
 use crate::cx::groups::share::Command;
 use crate::cx::rights::Resource;
 use ottla_messages::alter_share_group_offsets::{
-    AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsRequestTopic as AskedTopic, AlterShareGroupOffsetsResponse,
+    AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsRequestPartition as AskedPartition,
+    AlterShareGroupOffsetsRequestTopic as AskedTopic, AlterShareGroupOffsetsResponse,
     AlterShareGroupOffsetsResponsePartition as Partition, AlterShareGroupOffsetsResponseTopic as Topic,
 };
 use ottla_wire::ids::PartitionIndex;
@@ -40,23 +41,31 @@ async fn alter<'a>(cx: &Cx, call: &Altering<'a>) -> Result<Vec<Topic<'a>>, Refus
         };
         let existing =
             asked.partitions.iter().filter(|one| topic.partitions.contains_key(&PartitionIndex(one.partition_index)));
-        starts.extend(existing.map(|one| ((topic.id, one.partition_index), one.start_offset)));
+        starts.extend(
+            existing.filter(|one| one.start_offset >= 0).map(|one| ((topic.id, one.partition_index), one.start_offset)),
+        );
         known.push((asked, topic.id));
     }
-    let (planned, failures) = cx.change_share_state(&(*call.request.group_id).into(), Command::Alter(starts)).await?;
+    let group = (*call.request.group_id).into();
+    let summaries = cx.share_summaries(&group, &starts.keys().copied().collect::<Vec<_>>()).await;
+    let stored_epoch = summaries.iter().flatten().map(|summary| summary.state_epoch).max().unwrap_or(0);
+    let (planned, failures) = cx.change_share_state(&group, Command::Alter { starts, stored_epoch }).await?;
     for (asked, id) in known {
-        responses.push(result(asked, id, |index| match failures.get(&(id, index)) {
+        responses.push(result(asked, id, |one| match failures.get(&(id, one.partition_index)) {
+            _ if one.start_offset < 0 => {
+                Refusal::new(ErrorCode::INVALID_REQUEST, "The start offset cannot be negative.")
+            }
             Some(error) => Refusal::new(error.code, error.message.clone()),
-            None if planned.of(&id).binary_search(&index).is_ok() => Refusal::NONE,
+            None if planned.of(&id).binary_search(&one.partition_index).is_ok() => Refusal::NONE,
             None => ErrorCode::UNKNOWN_TOPIC_OR_PARTITION.into(),
         }));
     }
     Ok(responses)
 }
 
-fn result<'a>(asked: &AskedTopic<'a>, topic_id: Uuid, outcome: impl Fn(i32) -> Refusal) -> Topic<'a> {
+fn result<'a>(asked: &AskedTopic<'a>, topic_id: Uuid, outcome: impl Fn(&AskedPartition) -> Refusal) -> Topic<'a> {
     let partitions = asked.partitions.iter().map(|one| {
-        let Refusal { error_code, error_message } = outcome(one.partition_index);
+        let Refusal { error_code, error_message } = outcome(one);
         Partition { partition_index: one.partition_index, error_code, error_message }
     });
     Topic { topic_name: asked.topic_name.clone(), topic_id, partitions: partitions.collect() }

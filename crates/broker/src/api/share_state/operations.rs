@@ -4,7 +4,7 @@ use crate::api::call::Call;
 use crate::api::session::Stage;
 use crate::cx::Cx;
 use crate::cx::rights::Resource;
-use crate::cx::share_states::{Answer, Operation, ShareKey, StateError};
+use crate::cx::share_states::{Answer, NOTICE, Operation, ShareKey, StateError};
 use futures_util::future::join_all;
 use ottla_wire::{ErrorCode, Uuid};
 use std::borrow::Cow;
@@ -61,6 +61,9 @@ async fn apply_all(cx: &Cx, operations: Vec<(ShareKey, Operation)>) -> Vec<Appli
 }
 
 async fn apply_one(cx: &Cx, key: ShareKey, operation: Operation) -> Applied {
+    if operation == NOTICE {
+        cx.shares().discard(&key);
+    }
     applied(key.partition, cx.share_states().apply_here(key, operation).await)
 }
 

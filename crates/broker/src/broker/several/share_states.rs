@@ -2,6 +2,7 @@
 
 use super::SECOND;
 use super::separate::Cluster;
+use ottla_client::Connection;
 use ottla_messages::alter_share_group_offsets::{
     AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsRequestPartition, AlterShareGroupOffsetsRequestTopic,
 };
@@ -10,10 +11,14 @@ use ottla_messages::describe_share_group_offsets::{
     DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsRequestGroup, DescribeShareGroupOffsetsRequestTopic,
 };
 use ottla_messages::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
+use ottla_messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
+use ottla_messages::share_fetch::{FetchPartition, FetchTopic, ShareFetchRequest};
 use ottla_messages::share_group_heartbeat::ShareGroupHeartbeatRequest;
 use ottla_metadata::internal::{OFFSETS, SHARES};
 use ottla_sim::{Crash, Sim};
-use ottla_wire::ErrorCode;
+use ottla_wire::batch::{BatchBuilder, NewRecord};
+use ottla_wire::ids::Offset;
+use ottla_wire::{ErrorCode, Records, Uuid};
 
 /// Broker 1 coordinates groups, broker 2 their state, and broker 3 leads both partitions of `t`.
 async fn start(sim: Sim) -> Cluster {
@@ -61,6 +66,36 @@ async fn offset(cluster: &Cluster) -> (i64, i64) {
 async fn delete(cluster: &Cluster) -> ErrorCode {
     let reply = cluster.call(1, 2, &DeleteGroupsRequest { groups_names: vec!["g".into()] }).await;
     ErrorCode::from_code(reply.body().expect("a whole response").results[0].error_code)
+}
+
+/// Appends a record to `t-1`, and returns the id of `t`.
+async fn produce(cluster: &Cluster) -> Uuid {
+    let mut builder = BatchBuilder::new(Offset(0));
+    builder.append(&NewRecord { timestamp: 0, key: None, value: None, headers: &[] }).expect("it fits");
+    let batch = builder.finish();
+    let partition_data = vec![PartitionProduceData { index: 1, records: Some(Records::Bytes(&batch)) }];
+    let topic_data = vec![TopicProduceData { name: "t".into(), partition_data, ..Default::default() }];
+    cluster.call(3, 9, &ProduceRequest { acks: -1, timeout_ms: 10_000, topic_data, ..Default::default() }).await;
+    let groups = vec![DescribeShareGroupOffsetsRequestGroup { group_id: "g".into(), topics: None }];
+    let reply = cluster.call(1, 1, &DescribeShareGroupOffsetsRequest { groups }).await;
+    reply.body().expect("a whole response").groups[0].topics[0].topic_id
+}
+
+/// Returns the number of ranges that a member acquires in `t-1`.
+async fn fetch(cluster: &Cluster, connection: &Connection, topic_id: Uuid, share_session_epoch: i32) -> usize {
+    let partitions = vec![FetchPartition { partition_index: 1, ..Default::default() }];
+    let request = ShareFetchRequest {
+        group_id: Some("g".into()),
+        member_id: Some("m".into()),
+        share_session_epoch,
+        max_wait_ms: 500,
+        max_records: 10,
+        topics: vec![FetchTopic { topic_id, partitions }],
+        ..Default::default()
+    };
+    let reply = connection.call(&request, None, cluster.sim.now() + 60 * SECOND).await.expect("a response");
+    let response = reply.body().expect("a whole response");
+    response.responses.first().map_or(0, |topic| topic.partitions[0].acquired_records.len())
 }
 
 /// Returns the first offset and the end of the state topic's log.
@@ -132,5 +167,19 @@ fn pruned_log_holds_the_state_and_stops_growing() {
         cluster.broker(2).crash(Crash::Process);
         assert_eq!(offset(&cluster).await.0, 5);
         assert_eq!(state_log(&cluster, 3).await, [5, 6]);
+    });
+}
+
+#[test]
+fn leader_on_another_broker_drops_its_state_before_new_offsets_are_confirmed() {
+    Sim::run(1, async |sim: Sim| {
+        let cluster = start(sim).await;
+        alter(&cluster, 0).await;
+        let topic = produce(&cluster).await;
+        let connection = cluster.connect(3).await;
+        assert_eq!(fetch(&cluster, &connection, topic, 0).await, 1);
+        assert_eq!(fetch(&cluster, &connection, topic, 1).await, 0);
+        assert_eq!(alter(&cluster, 0).await, [ErrorCode::NONE; 2]);
+        assert_eq!(fetch(&cluster, &connection, topic, 2).await, 1);
     });
 }

@@ -23,6 +23,10 @@ const RETRY_MAX: Duration = Duration::from_secs(15);
 /// The first and the longest pause between two attempts.
 const BACKOFF: (Duration, Duration) = (Duration::from_millis(5), Duration::from_millis(500));
 
+/// Tells a partition leader that the state of a share partition was replaced or deleted. Kafka has no request for that.
+/// No leader has this epoch, so every broker of either kind refuses the read, and nothing is stored.
+pub(crate) const NOTICE: Operation = Operation::Read { leader_epoch: -1 };
+
 /// Sends operations to share coordinators, and repeats them while a coordinator moves or loads.
 ///
 /// Every operation may be repeated: writes are combined in any order, and a repeated initialization changes nothing.
@@ -103,6 +107,11 @@ impl StateClient {
     /// As [`StateClient::summary`].
     pub(crate) async fn delete(&self, key: &ShareKey) -> Result<(), StateError> {
         self.apply(key, Operation::Delete).await.map(drop)
+    }
+
+    /// Sends a [`NOTICE`] to another broker, and returns when it has responded or cannot be reached.
+    pub(crate) async fn notify(&self, leader: BrokerId, key: &ShareKey) {
+        drop(self.remote.ask(leader, key.clone(), NOTICE).await);
     }
 
     /// Applies an operation that another broker has sent, without a retry.

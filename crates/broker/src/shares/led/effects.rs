@@ -20,8 +20,8 @@ impl LedShare {
                 Effect::WakeFetch => self.waiting.announce(),
                 Effect::SetTimer(time) => self.set_timer(active, time),
                 Effect::WriteState(update) => {
-                    let write = state_write(&update, active.state_epoch, self.epoch);
-                    tasks.spawn_brief("share state write", Box::pin(self.clone().write(write)));
+                    let write = state_write(&update, active.stored.state_epoch, self.epoch);
+                    active.write = Some(tasks.spawn_brief("share state write", Box::pin(self.clone().write(write))));
                 }
                 Effect::WriteDeadLetters(letters) => {
                     if active.letters.is_empty() {
@@ -46,11 +46,19 @@ impl LedShare {
     }
 
     async fn write(self: Arc<Self>, write: StateWrite) {
+        let start = write.start;
         match self.services.states.write(&self.key, write).await {
-            Ok(()) => self.step(Event::StateWritten),
+            Ok(()) => self.commit_write(start),
             Err(error) if error::is_final(&error) => self.end(&error.into()),
             Err(error) => self.undo_write(error),
         }
+    }
+
+    fn commit_write(self: &Arc<Self>, start: i64) {
+        drop(self.run(&self.services.settings(&self.key.group), |active, cx, out| {
+            active.stored.start = start;
+            active.machine.step(cx, Event::StateWritten, out);
+        }));
     }
 
     fn undo_write(self: &Arc<Self>, error: StateError) {

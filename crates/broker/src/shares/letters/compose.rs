@@ -7,7 +7,7 @@ use crate::shares::services::Services;
 use ottla_replica::{Partition, Upto};
 use ottla_share::{DeadLetters, Reason, Source};
 use ottla_wire::batch::{BatchBuilder, HEADER_SIZE, Header, NewRecord};
-use ottla_wire::ids::Offset;
+use ottla_wire::ids::{LeaderEpoch, Offset};
 use std::collections::BTreeMap;
 use std::ops::Range;
 
@@ -37,6 +37,8 @@ pub(super) struct Composed {
 struct Content {
     key: Option<Vec<u8>>,
     value: Option<Vec<u8>>,
+    /// Its transaction is open or aborted.
+    is_uncommitted: bool,
 }
 
 impl Content {
@@ -66,10 +68,10 @@ impl Origin<'_> {
         let offsets = |letters: &DeadLetters| (letters.offsets.start.0..letters.offsets.end.0).map(Offset);
         let all = pending.iter().flat_map(|letters| offsets(letters).map(move |offset| (letters, offset)));
         for (letters, offset) in all.take(RECORDS_MAX).collect::<Vec<_>>() {
-            let texts = self.headers(letters, offset);
+            let content = if copies { self.copy(&mut read, offset).await } else { None };
+            let texts = self.headers(letters, offset, content.as_ref());
             let bare = RECORD_OVERHEAD
                 + texts.iter().map(|(key, text)| key.len() + text.len() + HEADER_OVERHEAD).sum::<usize>();
-            let content = if copies { self.copy(&mut read, offset).await } else { None };
             let content =
                 content.filter(|content| HEADER_SIZE + bare + content.size() <= bytes_max).unwrap_or_default();
             if count > 0 && builder.size() + bare + content.size() > bytes_max.min(BATCH_BYTES) {
@@ -93,8 +95,11 @@ impl Origin<'_> {
         Ok(Composed { batch: builder.finish(), count, covered })
     }
 
-    /// Returns Kafka's headers, in its order.
-    fn headers(&self, letters: &DeadLetters, offset: Offset) -> [(&'static str, String); 6] {
+    /// Returns Kafka's headers, in its order, and one of our own. That one tells the record from any other that gets its
+    /// offset later, and keeps a redrive from committing the copy of an aborted record.
+    fn headers(&self, letters: &DeadLetters, offset: Offset, copy: Option<&Content>) -> [(&'static str, String); 7] {
+        let epoch = self.partition.view().epoch_of(offset).unwrap_or(LeaderEpoch::UNKNOWN);
+        let remark = if copy.is_some_and(|copy| copy.is_uncommitted) { ":uncommitted" } else { "" };
         let message = match letters.reason {
             Reason::Rejected => "Offset rejected by client.",
             Reason::OutOfAttempts => "Offset delivery count exceeded the threshold.",
@@ -106,23 +111,29 @@ impl Origin<'_> {
             ("__dlq.errors.group", self.group.to_owned()),
             ("__dlq.errors.delivery.count", letters.deliveries.to_string()),
             ("__dlq.errors.message", message.to_owned()),
+            ("__dlq.errors.ottla.record", format!("{}:{}{remark}", self.partition.topic_id(), epoch.0)),
         ]
     }
 
     /// Returns None if the record is deleted or cannot be read. Its letter then has only headers, as in Kafka.
     async fn copy(&self, read: &mut Copies, offset: Offset) -> Option<Content> {
         if !read.offsets.contains(&offset) {
+            let stable = self.partition.stable();
             let mut reader = Reader::new(self.partition, Upto::Watermark, None);
             if let (None, Some(Stop::Cold(slice))) = (reader.seek(offset), reader.stop.take()) {
                 read_ahead(&self.services.host, self.partition, &slice).await;
                 reader = Reader::new(self.partition, Upto::Watermark, Some(slice.first_offset));
             }
             let end = reader.seek(offset)?.offsets.end.min(offset.plus(RECORDS_MAX as i64));
+            let is_uncommitted = !reader.is_committed(stable)?;
             *read = Copies { offsets: offset..end, records: BTreeMap::new() };
             reader.visit_records(|record| {
                 if read.offsets.contains(&record.offset) {
-                    let content =
-                        Content { key: record.key.map(<[u8]>::to_vec), value: record.value.map(<[u8]>::to_vec) };
+                    let content = Content {
+                        key: record.key.map(<[u8]>::to_vec),
+                        value: record.value.map(<[u8]>::to_vec),
+                        is_uncommitted,
+                    };
                     read.records.insert(record.offset, content);
                 }
             })?;

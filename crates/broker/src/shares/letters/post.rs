@@ -76,15 +76,18 @@ impl Post {
     }
 
     /// Returns when the batch is committed.
+    ///
+    /// Only the listener between brokers knows the principal of this broker's own login. So with an authorizer, the batch
+    /// takes that way even if this broker is the leader.
     pub(super) async fn produce(&self, services: &Services, target: &Target, batch: Vec<u8>) -> Result<(), String> {
-        if target.leader != services.config.node_id {
-            return self.produce_elsewhere(services, target, &batch).await;
+        if target.leader != services.config.node_id || services.config.authorizer.is_some() {
+            return self.produce_by_request(services, target, &batch).await;
         }
         let written = services.host.within(ATTEMPT_MAX, produce_here(services, target, batch)).await;
         written.unwrap_or_else(|| Err("its replicas have not confirmed the batch in time".to_owned()))
     }
 
-    async fn produce_elsewhere(&self, services: &Services, target: &Target, batch: &[u8]) -> Result<(), String> {
+    async fn produce_by_request(&self, services: &Services, target: &Target, batch: &[u8]) -> Result<(), String> {
         let connection = services.connection(target.leader).await;
         let connection =
             connection.map_err(|reason| format!("its leader {} cannot be reached: {reason}", target.leader))?;

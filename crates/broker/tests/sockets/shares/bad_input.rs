@@ -4,7 +4,7 @@ use super::worker::{ACCEPT, Batch, REJECT, RENEW};
 use super::{Queue, TOPIC, until};
 use crate::streams_groups::add_acls;
 use ottla_messages::api::ApiKey;
-use ottla_messages::share_fetch::{AcknowledgementBatch, ShareFetchRequest};
+use ottla_messages::share_fetch::{AcknowledgementBatch, FetchPartition, ShareFetchRequest};
 use ottla_messages::update_features::{FeatureUpdateKey, UpdateFeaturesRequest, UpdateFeaturesResponse};
 use ottla_wire::{ErrorCode, Uuid};
 use std::time::{Duration, Instant};
@@ -37,7 +37,8 @@ fn malformed_acknowledgements_are_invalid_requests() {
     queue.produce("a b c");
     let mut worker = queue.worker("one");
     assert_eq!(worker.take(), [(0, 2, 1)]);
-    let malformed: [&[Batch<'_>]; 9] = [
+    let malformed: [&[Batch<'_>]; 10] = [
+        &[(-1, 0, &[ACCEPT])],
         &[(1, 0, &[ACCEPT])],
         &[(1, 2, &[ACCEPT]), (0, 0, &[ACCEPT])],
         &[(0, 2, &[])],
@@ -116,4 +117,20 @@ fn session_limit_is_reported_only_after_the_wait() {
     assert!(begin.elapsed() >= Duration::from_millis(200));
     first.close();
     assert_eq!(second.poll(), []);
+}
+
+#[test]
+fn request_with_too_many_partitions_is_refused_and_leaves_nothing_behind() {
+    let mut queue = Queue::start(&[], &[]);
+    queue.produce("a");
+    for (count, code) in [(5000, ErrorCode::SHARE_SESSION_LIMIT_REACHED), (100_001, ErrorCode::INVALID_REQUEST)] {
+        let fetched = queue.worker("greedy").fetch(|request| {
+            let partition = |partition_index| FetchPartition { partition_index, ..FetchPartition::default() };
+            request.max_wait_ms = 0;
+            request.topics[0].partitions = (0..count).map(partition).collect();
+        });
+        assert_eq!(ErrorCode::from_code(fetched.code), code);
+    }
+    assert_eq!(queue.fixture.metric("kafka_server_sharesessioncache_sharepartitionscount"), Some(0.0));
+    assert_eq!(queue.worker("one").take(), [(0, 0, 1)]);
 }

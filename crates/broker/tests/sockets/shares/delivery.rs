@@ -185,3 +185,17 @@ fn lag_and_age_are_shown_also_after_the_last_member_has_gone() {
     queue.produce("d");
     assert_eq!(behind(&queue), (Some(2.0), Some(1.0)));
 }
+
+#[test]
+fn key_with_more_records_than_locks_holds_up_no_other_and_keeps_its_order() {
+    let mut queue = Queue::start(&[], &[("ottla.share.ordering", "key"), ("share.partition.max.record.locks", "100")]);
+    (0..3).for_each(|_| queue.produce(&["hot"; 50].join(" ")));
+    queue.produce("other");
+    let mut worker = queue.worker("one");
+    assert_eq!(worker.take(), [(0, 0, 1), (150, 150, 1)]);
+    worker.finish(150, 150, ACCEPT);
+    for offset in 1..150 {
+        worker.finish(offset - 1, offset - 1, ACCEPT);
+        assert_eq!(worker.take(), [(offset, offset, 1)]);
+    }
+}

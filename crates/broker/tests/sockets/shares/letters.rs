@@ -2,6 +2,7 @@
 
 use super::worker::{REJECT, RELEASE};
 use super::{GROUP, Queue, TOPIC, until};
+use crate::streams_groups::add_acls;
 use ottla_messages::api::ApiKey;
 use ottla_messages::fetch::{FetchPartition, FetchRequest, FetchResponse, FetchTopic};
 use ottla_wire::Records;
@@ -25,7 +26,7 @@ impl Queue {
     }
 
     /// Returns each record of a topic as `key=value header=text …`, with `-` for null.
-    fn letters(&mut self, topic: &str) -> Vec<String> {
+    pub(super) fn letters(&mut self, topic: &str) -> Vec<String> {
         let partitions = vec![FetchPartition { partition_max_bytes: 1 << 20, ..FetchPartition::default() }];
         let topics = vec![FetchTopic { topic: topic.into(), partitions, ..FetchTopic::default() }];
         let request = FetchRequest { max_bytes: 1 << 20, topics, ..FetchRequest::default() };
@@ -56,10 +57,11 @@ fn texts(bytes: &[u8]) -> Vec<String> {
     texts
 }
 
-fn letter(content: &str, offset: i64, count: i16, message: &str) -> String {
+/// `origin` is the topic id and the leader epoch.
+fn letter(origin: &str, content: &str, offset: i64, count: i16, message: &str) -> String {
     format!(
         "{content} __dlq.errors.topic=t __dlq.errors.partition=0 __dlq.errors.offset={offset} __dlq.errors.group=g \
-         __dlq.errors.delivery.count={count} __dlq.errors.message=Offset {message}."
+         __dlq.errors.delivery.count={count} __dlq.errors.message=Offset {message}. __dlq.errors.ottla.record={origin}"
     )
 }
 
@@ -75,8 +77,9 @@ fn rejected_and_exhausted_records_become_letters_in_a_topic_that_the_broker_crea
     assert_eq!(worker.take(), [(1, 1, 2)]);
     worker.finish(1, 1, RELEASE);
     queue.until_finished();
-    let exceeded = letter("-=-", 1, 2, "delivery count exceeded the threshold");
-    assert_eq!(queue.letters("dlq.t"), [letter("-=-", 0, 1, "rejected by client"), exceeded]);
+    let origin = &format!("{}:0", queue.topic);
+    let exceeded = letter(origin, "-=-", 1, 2, "delivery count exceeded the threshold");
+    assert_eq!(queue.letters("dlq.t"), [letter(origin, "-=-", 0, 1, "rejected by client"), exceeded]);
 }
 
 #[test]
@@ -88,8 +91,9 @@ fn key_and_value_are_copied_unless_the_letter_would_be_too_large() {
     assert_eq!(worker.take(), [(0, 199, 1)]);
     worker.finish(0, 199, REJECT);
     queue.until_finished();
+    let origin = &format!("{}:0", queue.topic);
     let expected =
-        (0..200).map(|offset| letter(if offset == 0 { "-=-" } else { "a=a" }, offset, 1, "rejected by client"));
+        (0..200).map(|offset| letter(origin, if offset == 0 { "-=-" } else { "a=a" }, offset, 1, "rejected by client"));
     assert_eq!(queue.letters("dlq.t"), expected.collect::<Vec<_>>());
 }
 
@@ -121,5 +125,22 @@ fn letter_is_retried_until_it_is_written_also_by_the_next_leader() {
         worker.fetch(|request| request.max_wait_ms = 0).ranges.is_empty()
             && queue.metric("kafka_sharegroup_lag") == Some(0.0)
     });
-    assert_eq!(queue.letters("dlq.t"), [letter("-=-", 0, 1, "rejected by client")]);
+    let origin = &format!("{}:0", queue.topic);
+    assert_eq!(queue.letters("dlq.t"), [letter(origin, "-=-", 0, 1, "rejected by client")]);
+}
+
+#[test]
+fn letter_needs_the_right_to_write_also_where_this_broker_leads_its_topic() {
+    let authorizer = ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer");
+    let mut queue = Queue::start(&[authorizer, ("allow.everyone.if.no.acl.found", "true")], &[(NAME, "dlq.t")]);
+    queue.create("dlq.t", &[ENABLE]);
+    let [read, write, allow] = [3, 4, 3];
+    add_acls(&mut queue.admin, &[(TOPIC, "dlq.t", read, allow)]);
+    queue.reject(0, "a");
+    let failures = "kafka_server_sharegroupmetrics_deadletterqueuefailedproducerequests_total{group=\"g\"}";
+    until("an attempt has failed", || queue.fixture.metric(failures) >= Some(1.0));
+    assert_eq!(queue.letters("dlq.t"), [""; 0]);
+    add_acls(&mut queue.admin, &[(TOPIC, "dlq.t", write, allow)]);
+    queue.until_finished();
+    assert_eq!(queue.letters("dlq.t").len(), 1);
 }

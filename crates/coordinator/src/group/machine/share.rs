@@ -39,10 +39,10 @@ impl Groups {
             Command::ListPartitions => {
                 share::Answer::Partitions(self.get(id).map(ShareGroup::initialized).cloned().unwrap_or_default())
             }
-            Command::Alter(starts) => {
+            Command::Alter { starts, stored_epoch } => {
                 let fresh = ShareGroup::default();
                 let group = if self.any(id).is_some() { self.share(id)? } else { &fresh };
-                share::Answer::Planned(share::alter(context, group, starts, out)?)
+                share::Answer::Planned(share::alter(context, group, starts, stored_epoch, out)?)
             }
             Command::DeleteOffsets(topics) => {
                 share::Answer::Planned(share::delete_offsets(context, self.share(id)?, &topics, out)?)

@@ -60,10 +60,11 @@ pub fn alter(
     context: DecisionContext<'_>,
     group: &ShareGroup,
     starts: Starts,
+    stored_epoch: i32,
     out: &mut ChangeList<ShareGroup>,
 ) -> Result<Plan, Fault> {
     check_idle(context, group, starts.keys().map(|(topic, _)| topic))?;
-    let epoch = group.epoch.saturating_add(i32::from(group.has_state()));
+    let epoch = group.epoch.saturating_add(i32::from(group.has_state())).max(stored_epoch.saturating_add(1));
     out.epoch(epoch, group.metadata_hash);
     Ok(initialize(context, group, (epoch, starts), out))
 }

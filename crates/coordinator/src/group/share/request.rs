@@ -24,8 +24,13 @@ pub enum Command {
     Describe,
     /// Lists the partitions that have state, for DescribeShareGroupOffsets.
     ListPartitions,
-    /// AlterShareGroupOffsets, with the new start offset of each partition. It creates the group if needed.
-    Alter(BTreeMap<(Uuid, i32), i64>),
+    /// AlterShareGroupOffsets. It creates the group if needed.
+    Alter {
+        /// The new start offset of each partition.
+        starts: BTreeMap<(Uuid, i32), i64>,
+        /// The highest state epoch that these partitions have. A leader raises it when its log has lost records.
+        stored_epoch: i32,
+    },
     /// DeleteShareGroupOffsets, for these topics.
     DeleteOffsets(BTreeSet<Uuid>),
     /// The broker has carried out a plan, or has failed to.

@@ -62,9 +62,10 @@ impl Story {
                 ..Heartbeat::default()
             })),
             "describe" => Command::Describe,
-            "alter" => {
-                Command::Alter(words.list("of").map(|one| (partition(one), words.number("to").unwrap())).collect())
-            }
+            "alter" => Command::Alter {
+                starts: words.list("of").map(|one| (partition(one), words.number("to").unwrap())).collect(),
+                stored_epoch: words.number("stored").unwrap_or(0),
+            },
             "delete-offsets" => Command::DeleteOffsets(words.list("topics").map(|name| topic_id(name, 0)).collect()),
             "finish" => {
                 let plan = self.plans[words.number("plan").unwrap_or(self.plans.len()) - 1].clone();

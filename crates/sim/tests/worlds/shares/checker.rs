@@ -21,9 +21,25 @@ pub(super) struct Checker {
     /// Records that a holder has rejected, or that were delivered for the last time.
     given_up: BTreeSet<Offset>,
     pub(super) letters: BTreeSet<Offset>,
+    /// Confirmations before the state was last replaced.
+    earlier_confirmations: u64,
 }
 
 impl Checker {
+    /// Returns the checker for a state that replaces the one of `former`.
+    pub(super) fn after(former: &Checker) -> Checker {
+        Checker { earlier_confirmations: former.confirmations(), ..Checker::default() }
+    }
+
+    /// Forgets the records that the log has lost. The records that get their offsets must be delivered.
+    pub(super) fn forget_from(&mut self, end: Offset) {
+        self.start = self.start.map(|start| start.min(end));
+        self.confirmed.retain(|offset, _| *offset < end);
+        for offsets in [&mut self.accepted, &mut self.given_up, &mut self.letters] {
+            offsets.retain(|offset| *offset < end);
+        }
+    }
+
     /// Checks a delivery by the leader of `epoch`. `stored` is what the share coordinator has now.
     pub(super) fn delivered(
         &mut self,
@@ -70,7 +86,7 @@ impl Checker {
     }
 
     pub(super) fn confirmations(&self) -> u64 {
-        self.confirmed.len() as u64
+        self.earlier_confirmations + self.confirmed.len() as u64
     }
 
     /// Checks that every record has come to a proper end.

@@ -13,7 +13,14 @@ use std::sync::Arc;
 const TOPIC: Uuid = Uuid([7; 16]);
 const UPDATES_PER_SNAPSHOT: usize = 7;
 
+/// An update, with the state epoch that its leader has read.
+pub(super) struct Write {
+    pub(super) state_epoch: i32,
+    pub(super) update: StateUpdate,
+}
+
 pub(super) struct Coordinator {
+    pub(super) state_epoch: i32,
     machine: ShareStates,
     image: Arc<Image>,
     log: Vec<Stored>,
@@ -33,7 +40,7 @@ impl Coordinator {
         image.apply(&[topic, partition]).unwrap();
         let (image, key) = (Arc::new(image), ShareKey { group: "workers".into(), topic: TOPIC, partition: 0 });
         let machine = ShareStates::new(UPDATES_PER_SNAPSHOT, image.clone());
-        let mut coordinator = Coordinator { machine, image, log: Vec::new(), key };
+        let mut coordinator = Coordinator { state_epoch: 1, machine, image, log: Vec::new(), key };
         coordinator.apply(Operation::Initialize { state_epoch: 1, start: -1 }).unwrap();
         coordinator
     }
@@ -42,7 +49,26 @@ impl Coordinator {
         self.apply(Operation::Read { leader_epoch }).map(state_of)
     }
 
-    pub(super) fn write(&mut self, leader_epoch: i32, update: &StateUpdate) -> Result<(), StateError> {
+    /// Returns the stored leader epoch.
+    pub(super) fn reader(&mut self) -> i32 {
+        let Ok(Answer::Summary(summary)) = self.apply(Operation::Summarize) else { panic!("there is no summary") };
+        summary.leader_epoch
+    }
+
+    /// Replaces the state with an empty one in the next state epoch.
+    pub(super) fn replace(&mut self, start: i64) {
+        self.state_epoch += 1;
+        self.apply(Operation::Initialize { state_epoch: self.state_epoch, start }).unwrap();
+    }
+
+    pub(super) fn delete_and_create(&mut self) {
+        self.apply(Operation::Delete).unwrap();
+        self.state_epoch = 0;
+        self.replace(-1);
+    }
+
+    pub(super) fn write(&mut self, leader_epoch: i32, write: &Write) -> Result<(), StateError> {
+        let Write { state_epoch, ref update } = *write;
         let batch = |range: &StoredRange| StateBatch {
             first: range.first.0,
             last: range.last.0,
@@ -51,8 +77,7 @@ impl Coordinator {
         };
         let (start, complete_count) = (update.start.0, update.complete_count);
         let batches = update.ranges.iter().map(batch).collect();
-        self.apply(Operation::Write(StateWrite { state_epoch: 1, leader_epoch, start, complete_count, batches }))
-            .map(drop)
+        self.apply(Operation::Write(StateWrite { state_epoch, leader_epoch, start, complete_count, batches })).map(drop)
     }
 
     /// Returns what a new leader would read, without fencing anybody.

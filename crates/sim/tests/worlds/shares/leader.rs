@@ -1,13 +1,12 @@
 //! A share partition in one leader epoch, beside a model of its locks with one entry for each record.
 
 use super::checker::Checker;
-use super::coordinator::batch_at;
 use super::log::{Log, each};
 use ottla_coordinator::share::{StateBatch, StoredState};
 use ottla_host::Monotonic;
 use ottla_share::{
     AcknowledgeError, AcknowledgeType, Acknowledgement, Context, Departure, Effect, Event, FetchLimits, Holder,
-    SharePartition, StoredRange, Ticket,
+    Provenance, SharePartition, StoredRange, Ticket,
 };
 use ottla_wire::ids::Offset;
 use std::collections::BTreeMap;
@@ -40,40 +39,55 @@ pub(super) struct Leader {
     pub(super) timer: Option<Monotonic>,
     /// What is left for the story to do.
     pub(super) effects: Vec<Effect>,
-    loaded: StoredState,
+    pub(super) state_epoch: i32,
+    loaded: ottla_share::StoredState,
     deliveries: BTreeMap<Offset, Delivery>,
     requests: BTreeMap<Ticket, Vec<Verdict>>,
     tickets: u64,
 }
 
+/// Returns the coordinator's state as a share partition loads it. `fresh_start` is the start if none is stored.
+pub(super) fn loadable(stored: &StoredState, fresh_start: Offset, provenance: Provenance) -> ottla_share::StoredState {
+    let range = |batch: &StateBatch| StoredRange {
+        first: Offset(batch.first),
+        last: Offset(batch.last),
+        state: batch.state,
+        deliveries: batch.deliveries,
+    };
+    let ranges = stored.batches.iter().map(range).collect();
+    match stored.start {
+        -1 => ottla_share::StoredState::Fresh(fresh_start),
+        start => ottla_share::StoredState::Written { start: Offset(start), ranges, provenance },
+    }
+}
+
 impl Leader {
-    /// `fresh_start` is the start if none is stored.
-    pub(super) fn load(cx: &Context<'_>, epoch: i32, loaded: StoredState, fresh_start: Offset) -> Leader {
-        let range = |batch: &StateBatch| StoredRange {
-            first: Offset(batch.first),
-            last: Offset(batch.last),
-            state: batch.state,
-            deliveries: batch.deliveries,
-        };
-        let stored = match loaded.start {
-            -1 => ottla_share::StoredState::Fresh(fresh_start),
-            start => ottla_share::StoredState::Written {
-                start: Offset(start),
-                ranges: loaded.batches.iter().map(range).collect(),
-            },
-        };
+    pub(super) fn load(cx: &Context<'_>, epoch: i32, state_epoch: i32, loaded: ottla_share::StoredState) -> Leader {
         let mut effects = Vec::new();
-        let machine = SharePartition::load(cx, &stored, &mut effects).unwrap();
+        let machine = SharePartition::load(cx, &loaded, &mut effects).unwrap();
         Leader {
             epoch,
             machine,
             timer: None,
             effects,
+            state_epoch,
             loaded,
             deliveries: BTreeMap::new(),
             requests: BTreeMap::new(),
             tickets: 0,
         }
+    }
+
+    /// Replaces the machine. The model of the locks and waits goes on.
+    pub(super) fn load_again(&mut self, cx: &Context<'_>, loaded: ottla_share::StoredState) {
+        self.machine = SharePartition::load(cx, &loaded, &mut self.effects).unwrap();
+        self.timer = None;
+        self.loaded = loaded;
+    }
+
+    fn loaded_deliveries(&self, offset: Offset) -> i16 {
+        let ottla_share::StoredState::Written { ranges, .. } = &self.loaded else { return 0 };
+        ranges.iter().find(|range| (range.first..=range.last).contains(&offset)).map_or(0, |range| range.deliveries)
     }
 
     /// Returns the delivered offsets with their counts.
@@ -101,7 +115,7 @@ impl Leader {
                         assert!(last.until + last.backoff <= cx.now, "offset {offset} is retried too early");
                         last.count
                     }
-                    None => batch_at(&self.loaded, offset.0).map_or(0, |batch| batch.deliveries),
+                    None => self.loaded_deliveries(offset),
                 };
             assert_eq!(count, before + 1, "the delivery count of offset {offset}");
         }

@@ -2,7 +2,7 @@
 
 use ottla_share::{BatchFacts, RecordFacts, Source};
 use ottla_sim::Random;
-use ottla_wire::ids::Offset;
+use ottla_wire::ids::{LeaderEpoch, Offset};
 use std::collections::BTreeMap;
 use std::ops::Range;
 
@@ -22,6 +22,8 @@ pub(super) struct Log {
     /// The records that members may get: neither aborted, nor compacted, nor deleted.
     pub(super) records: BTreeMap<Offset, Record>,
     current: Range<Offset>,
+    /// Where each leader epoch begins.
+    epochs: BTreeMap<i32, Offset>,
 }
 
 /// Returns the offsets of a range.
@@ -40,6 +42,35 @@ impl Log {
         }
         self.end = offsets.end;
         self.batches.push(BatchFacts { offsets, bytes: 100, is_void });
+    }
+
+    /// Appends a batch with one record that is due.
+    pub(super) fn append_keyed(&mut self, key: u8) {
+        let offsets = self.end..self.end.plus(1);
+        self.records.insert(self.end, Record { key: Some(key), timestamp: 0 });
+        self.end = offsets.end;
+        self.batches.push(BatchFacts { offsets, bytes: 100, is_void: false });
+    }
+
+    pub(super) fn begin_epoch(&mut self, epoch: i32) {
+        self.epochs.insert(epoch, self.end);
+    }
+
+    /// Returns where the first later epoch than `newest` begins, or else the end.
+    pub(super) fn end_of(&self, newest: Option<LeaderEpoch>) -> Offset {
+        newest.and_then(|newest| self.epochs.range(newest.0 + 1..).next()).map_or(self.end, |(_, start)| *start)
+    }
+
+    /// Loses some of the last batches, and returns the new end.
+    pub(super) fn truncate(&mut self, random: &mut Random) -> Offset {
+        for _ in 0..=random.below(15) {
+            if self.batches.pop_if(|batch| batch.offsets.start >= self.start).is_some() {
+                self.end = self.batches.last().map_or(self.start, |batch| batch.offsets.end.max(self.start));
+            }
+        }
+        self.records.retain(|offset, _| *offset < self.end);
+        self.epochs.retain(|_, start| *start < self.end);
+        self.end
     }
 
     /// Removes a batch or one of its records. The last batch stays, as in a log's active segment.

@@ -1,13 +1,15 @@
 //! One run: members work while everything around them fails, and then finish in peace.
 
+mod upheavals;
+
 use super::checker::Checker;
-use super::coordinator::Coordinator;
+use super::coordinator::{Coordinator, Write};
 use super::leader::{Leader, Verdict};
 use super::log::{Log, each};
 use crate::Totals;
 use ottla_host::{Monotonic, WallClock};
 use ottla_metadata::settings::config::shares::{ShareSettings, SharesConfig};
-use ottla_share::{AcknowledgeType, Context, Departure, Effect, Event, FetchLimits, Holder, RecordLimit, StateUpdate};
+use ottla_share::{AcknowledgeType, Context, Departure, Effect, Event, FetchLimits, Holder, RecordLimit};
 use ottla_sim::{Random, Sim};
 use ottla_wire::ids::Offset;
 use std::collections::BTreeMap;
@@ -21,9 +23,9 @@ const CALM_TURNS_MAX: usize = 20_000;
 
 /// What is on its way for the leader of an epoch.
 enum Message {
-    Write(StateUpdate),
+    Write(Write),
     /// A write that the leader has given up.
-    LateWrite(StateUpdate),
+    LateWrite(Write),
     Letters(Range<Offset>),
     Event(Event<'static>),
 }
@@ -80,6 +82,7 @@ pub(crate) async fn run(sim: Sim) -> Totals {
     story.elect();
     for _ in 0..ROUGH_TURNS {
         story.disturb();
+        story.upheave();
         story.turn();
     }
     story.finish()
@@ -123,8 +126,9 @@ impl<'a> Story<'a> {
     fn elect(&mut self) {
         let epoch = self.number() as i32;
         let fresh_start = if self.random.coin() { self.log.start } else { self.log.end };
-        let stored = self.coordinator.read(epoch).unwrap();
-        self.leaders.insert(epoch, Leader::load(&self.context(), epoch, stored, fresh_start));
+        self.log.begin_epoch(epoch);
+        let leader = self.load(epoch, fresh_start);
+        self.leaders.insert(epoch, leader);
         self.perform(epoch);
     }
 
@@ -262,7 +266,10 @@ impl<'a> Story<'a> {
                 }
                 Effect::SetTimer(time) => leader.timer = Some(time),
                 Effect::WakeFetch => {}
-                Effect::WriteState(update) => self.send(epoch, Message::Write(update), 30),
+                Effect::WriteState(update) => {
+                    let write = Write { state_epoch: leader.state_epoch, update };
+                    self.send(epoch, Message::Write(write), 30);
+                }
                 Effect::WriteDeadLetters(letters) => self.send(epoch, Message::Letters(letters.offsets), 300),
             }
         }
@@ -301,10 +308,10 @@ impl<'a> Story<'a> {
     }
 
     /// Returns false if the leader is fenced.
-    fn store(&mut self, epoch: i32, update: &StateUpdate) -> bool {
-        let is_stored = self.coordinator.write(epoch, update).is_ok();
+    fn store(&mut self, epoch: i32, write: &Write) -> bool {
+        let is_stored = self.coordinator.write(epoch, write).is_ok();
         if is_stored {
-            self.checker.start.get_or_insert(update.start);
+            self.checker.start.get_or_insert(write.update.start);
         }
         is_stored
     }
@@ -313,16 +320,24 @@ impl<'a> Story<'a> {
     fn finish(mut self) -> Totals {
         self.is_calm = true;
         self.leaders = self.leaders.pop_last().into_iter().collect();
+        self.work_off();
+        if self.settings.orders_by_key {
+            self.check_hot_key();
+            self.work_off();
+        }
+        self.elect();
+        assert!(self.is_finished(), "the stored state has unfinished records");
+        self.checker.check_end(&self.log, self.settings.dead_letter_topic.is_some());
+        Totals { acknowledgements: self.checker.confirmations(), failures: self.failures }
+    }
+
+    fn work_off(&mut self) {
         let mut turns = 0;
         while !self.is_finished() {
             turns += 1;
             assert!(turns < CALM_TURNS_MAX, "the share partition is stuck");
             self.turn();
         }
-        self.elect();
-        assert!(self.is_finished(), "the stored state has unfinished records");
-        self.checker.check_end(&self.log, self.settings.dead_letter_topic.is_some());
-        Totals { acknowledgements: self.checker.confirmations(), failures: self.failures }
     }
 
     fn is_finished(&self) -> bool {
