@@ -20,8 +20,8 @@ impl Queue {
         }
         let world = World::new(name, 1).await;
         let admin = world.client.admin();
-        let letters = TopicPartition::new(format!("dlq.{name}").as_str(), 0);
-        let topic = Topic::named(letters.topic.to_string()).set("errors.deadletterqueue.group.enable", true);
+        let letters = TopicPartition::new(format!("dlq.{name}"), 0);
+        let topic = Topic::named(&letters.topic).set("errors.deadletterqueue.group.enable", true);
         admin.create(topic.partitions(1).replicas(1)).await.unwrap();
         admin.alter(Configs::group(name).set("errors.deadletterqueue.topic.name", &letters.topic)).await.unwrap();
         admin.alter(ShareOffsets::of(name).topic(name, At::Offset(0))).await.unwrap();

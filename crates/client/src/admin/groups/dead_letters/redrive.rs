@@ -365,7 +365,7 @@ async fn partitions(admin: &Admin, topic: &str) -> Result<Option<i32>, RequestEr
 async fn topics_of(admin: &Admin, group: &str) -> Result<BTreeSet<String>, RequestError> {
     match admin.describe(ShareOffsets::of(group)).await {
         Err(error) if error.code() == Some(ErrorCode::GROUP_ID_NOT_FOUND) => Ok(BTreeSet::new()),
-        offsets => Ok(offsets?.into_keys().map(|place| place.topic.to_string()).collect()),
+        offsets => Ok(offsets?.into_keys().map(|place| place.topic).collect()),
     }
 }
 
