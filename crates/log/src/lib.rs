@@ -9,6 +9,7 @@ mod home;
 pub use dir::journal;
 pub mod log;
 mod producers;
+pub mod removed;
 mod segment;
 mod view;
 

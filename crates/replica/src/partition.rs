@@ -11,6 +11,7 @@ mod follow;
 mod gate;
 mod markers;
 mod queue;
+mod removed;
 mod reports;
 mod role;
 #[cfg(test)]

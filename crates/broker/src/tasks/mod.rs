@@ -41,6 +41,11 @@ static TABLE: &[Row] = &[
         run: |storage| Box::pin(async move { retention::delete_uncompacted(&storage).await }),
     },
     Row {
+        name: "copies of removed records",
+        interval: |config| millis(config.tasks.retention_check_ms.max(60_000)),
+        run: |storage| Box::pin(async move { retention::expire_copies(&storage).await }),
+    },
+    Row {
         name: "log flusher",
         interval: |config| millis(config.tasks.flush_scheduler_ms.min(1_000)),
         run: |storage| Box::pin(async move { flush_due(&storage).await }),

@@ -3,8 +3,8 @@
 use super::facts::{InDir, by_dir};
 use crate::cx::on_lane;
 use crate::storage::Storage;
-use ottla_log::Log;
 use ottla_log::log::plan_retention;
+use ottla_log::{Log, removed};
 use ottla_replica::Partition;
 use std::io;
 use std::sync::Arc;
@@ -23,6 +23,20 @@ pub(super) async fn delete_uncompacted(storage: &Arc<Storage>) {
 pub(super) async fn delete_compacted(storage: &Arc<Storage>, of_dir: InDir, lane: &str) {
     let cleaner = storage.cleaner().clone();
     delete(storage, of_dir, lane, move |partition, log| log.config().compact && cleaner.is_free(partition)).await;
+}
+
+/// Deletes old copies of the records that truncations have removed.
+pub(super) async fn expire_copies(storage: &Storage) {
+    for dir in storage.dirs().into_iter().filter(|dir| !dir.is_offline()) {
+        let lane = dir.lane().to_owned();
+        let now = storage.host().clock.wall();
+        let work = move || {
+            if let Err(error) = removed::expire(&dir, now) {
+                tracing::warn!(dir = %dir.path().display(), %error, "old copies of removed records stay; delete them");
+            }
+        };
+        on_lane(storage.host(), &lane, work).await;
+    }
 }
 
 /// Deletes old segments on the thread `lane`, in each log for which `is_due` returns true.

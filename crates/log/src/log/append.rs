@@ -138,7 +138,7 @@ impl Log {
         let batch = &append.batch;
         let timestamp = if self.config.append_time { now.0 } else { batch.max_timestamp() };
         let facts = self.admit(append, timestamp)?;
-        match self.producers.check(&facts, append.origin, &group.facts) {
+        match self.check_producer(&facts, append.origin, &group.facts) {
             Verdict::Accept => {}
             Verdict::Refuse(refusal) => return Err(refusal),
             Verdict::Duplicate(_) if planted::active(Bug::ForgottenDuplicate) => {}
@@ -186,6 +186,16 @@ impl Log {
         group.end += delta + 1;
         group.position += size;
         Ok(Appended::Written { base_offset: Offset(base), last_offset: Offset(base + delta), append_time })
+    }
+
+    /// Checks a batch against its producer's state. A batch that seems out of order may repeat one that only the log has.
+    fn check_producer(&mut self, facts: &Facts, origin: Origin, pending: &[(Facts, i64)]) -> Verdict {
+        let verdict = self.producers.check(facts, origin, pending);
+        if !matches!(verdict, Verdict::Refuse(Refusal::OutOfOrderSequence { .. })) {
+            return verdict;
+        }
+        self.recall_batches(facts);
+        self.producers.check(facts, origin, pending)
     }
 
     fn admit(&self, append: &Append<'_>, timestamp: i64) -> Result<Facts, Refusal> {

@@ -6,6 +6,7 @@ mod compaction;
 mod flush;
 mod follow;
 mod journalled;
+mod recall;
 mod recover;
 mod relocation;
 mod replay;

@@ -7,7 +7,6 @@ use crate::dir::journal::Kind;
 use crate::dir::names::{DELETED, FileKind};
 use crate::epochs::Epochs;
 use crate::producers::Producers;
-use crate::segment::lookup::Found;
 use crate::segment::{Segment, Tip};
 use ottla_host::WallClock;
 use ottla_host::planted::{self, Bug};
@@ -70,11 +69,7 @@ impl Log {
         now: WallClock,
     ) -> io::Result<()> {
         let (last, before) = kept.split_last().expect("the first segment begins at or before the new end");
-        let position = match last.position_of(self.home(), end)? {
-            Found::At(position) => position,
-            Found::Behind => last.size(),
-            Found::Damaged(position) => position,
-        };
+        let position = last.position_or_end(self.home(), end)?;
         last.cut(position);
         for segment in dropped {
             segment.cut(0);

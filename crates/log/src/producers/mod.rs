@@ -1,6 +1,7 @@
 //! The state of a log's idempotent and transactional producers (KIP-98, KIP-360, KIP-890).
 
 mod check;
+mod recall;
 pub(crate) mod snapshot;
 mod verify;
 
@@ -50,6 +51,8 @@ pub(crate) struct Producer {
     pub(crate) open_transaction: Option<i64>,
     /// The last batches of this epoch, oldest first.
     pub(crate) batches: VecDeque<Batch>,
+    /// The state comes from a snapshot, and the log was not searched for the batches before the last one.
+    may_lack_batches: bool,
 }
 
 impl Producer {
@@ -60,6 +63,7 @@ impl Producer {
             timestamp: -1,
             open_transaction: None,
             batches: VecDeque::new(),
+            may_lack_batches: false,
         }
     }
 
@@ -67,6 +71,7 @@ impl Producer {
         if self.epoch != epoch {
             self.epoch = epoch;
             self.batches.clear();
+            self.may_lack_batches = false;
         }
     }
 

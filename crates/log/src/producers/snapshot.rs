@@ -79,6 +79,7 @@ fn producer(entry: &ProducerEntry) -> Producer {
     producer.coordinator_epoch = entry.coordinator_epoch;
     producer.open_transaction = Some(entry.current_txn_first_offset).filter(|first| *first >= 0);
     if entry.last_offset >= 0 {
+        producer.may_lack_batches = true;
         producer.batches.push_back(Batch {
             last_sequence: entry.last_sequence,
             last_offset: entry.last_offset,

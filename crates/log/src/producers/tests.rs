@@ -124,8 +124,10 @@ fn a_snapshot_keeps_the_last_batch_and_the_open_transaction() {
     let transactional = Facts { is_transactional: true, ..data(7, 2, 0, 10) };
     let producers = written(&[(transactional, 50), (data(8, 0, 0, 3), 60)]);
     let bytes = snapshot::write(&producers);
-    let read = snapshot::read(&bytes, 1000, 1).unwrap();
+    let mut read = snapshot::read(&bytes, 1000, 1).unwrap();
     assert_eq!(read.first_unstable(), Some(50));
+    let searches = [transactional, transactional, data(8, 0, 0, 3)].map(|facts| read.begin_recall(&facts));
+    assert_eq!(searches, [Some(50), None, Some(60)], "the log is searched once for each producer");
     assert_eq!(read, producers);
     let later = snapshot::read(&bytes, 2000, 1000).unwrap();
     assert_eq!(later.iter().map(|(id, _)| id).collect::<Vec<_>>(), [7], "8 is expired, 7 has an open transaction");

@@ -55,6 +55,14 @@ impl Segment {
         Ok(if scan.stop() == Stop::Bad { Found::Damaged(scan.position()) } else { Found::Behind })
     }
 
+    /// Returns where the batches before `offset` end: at the batch with that offset, at damage, or with the file.
+    pub(crate) fn position_or_end(&self, home: &Home, offset: i64) -> io::Result<u64> {
+        Ok(match self.position_of(home, offset)? {
+            Found::At(position) | Found::Damaged(position) => position,
+            Found::Behind => self.size(),
+        })
+    }
+
     /// Finds the complete batches that begin at or after `from` and end at or before `limit`. Returns None if the bytes
     /// are not batches.
     pub(crate) fn whole_batches(

@@ -114,10 +114,7 @@ impl Partition {
         let work = move |writer: &mut Writer| {
             this.check_follows(writer, epoch)?;
             let to = to(&this);
-            if to < this.watermark() {
-                let (partition, watermark) = (this.view.name(), this.watermark());
-                tracing::warn!(%partition, %to, %watermark, "committed records are removed: an unclean leader lacks them");
-            }
+            this.keep_removed(to);
             this.truncate_writer(writer, |log, now| log.truncate_to(to, now).map(drop))
         };
         self.on_writer_lane(work).await

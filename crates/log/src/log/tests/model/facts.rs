@@ -57,7 +57,7 @@ pub(super) enum Expected {
     Written,
     /// It was written at this offset.
     Duplicate(i64),
-    /// It was written at this offset, but the producer state may have lost that at a restart.
+    /// It was written at this offset, but its segment is deleted, so the producer state may have lost that at a restart.
     DuplicateOrGap(i64),
     Gap,
     /// The state of the producer was removed together with old records.
@@ -173,7 +173,7 @@ impl Model {
         }
         let repeated = |(_, batch): &&(i64, &Batch)| epoch == known && (batch.first, batch.count) == (first, 3);
         match data.iter().rev().take(5).find(repeated) {
-            Some((base, batch)) if batch.first + 2 == last => Expected::Duplicate(*base),
+            Some((base, batch)) if batch.first + 2 == last || *base >= first_base(log) => Expected::Duplicate(*base),
             Some((base, _)) => Expected::DuplicateOrGap(*base),
             None => Expected::Gap,
         }
