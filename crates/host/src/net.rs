@@ -18,12 +18,25 @@ pub trait Net: Send + Sync {
     /// Returns the addresses of a host name with the given port, in the resolver's order. An IP address stands for itself.
     fn resolve<'a>(&'a self, host: &'a str, port: u16) -> BoxFuture<'a, io::Result<Vec<SocketAddr>>>;
 
-    /// Listens on an address; port 0 picks a free one. The unspecified IPv6 address takes IPv4 connections too. Up to
-    /// `backlog` connections wait in the kernel until they are accepted.
-    fn listen(&self, address: SocketAddr, backlog: u32) -> io::Result<Box<dyn Listener>>;
+    /// Binds an address; port 0 picks a free one. The unspecified IPv6 address takes IPv4 connections too.
+    fn bind(&self, address: SocketAddr) -> io::Result<Box<dyn BoundPort>>;
+
+    /// Binds an address and listens on it at once.
+    fn listen(&self, address: SocketAddr, backlog: u32) -> io::Result<Box<dyn Listener>> {
+        self.bind(address)?.listen(backlog)
+    }
 
     /// Resolves a host name and connects to the first address that answers.
     fn connect<'a>(&'a self, host: &'a str, port: u16) -> BoxFuture<'a, io::Result<Box<dyn Stream>>>;
+}
+
+/// A socket that does not listen yet. Connections to it are refused, and no other socket can bind its address.
+pub trait BoundPort: Send {
+    /// Returns the bound address.
+    fn local_addr(&self) -> io::Result<SocketAddr>;
+
+    /// Starts to listen. Up to `backlog` connections wait in the kernel until they are accepted.
+    fn listen(self: Box<Self>, backlog: u32) -> io::Result<Box<dyn Listener>>;
 }
 
 /// A listening socket.
@@ -63,17 +76,25 @@ pub trait Stream: Send {
     fn poll_close(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>>;
 }
 
-/// Listens on an address as Kafka reads it: a host name stands for its first IPv4 address, or its first address if it has
+/// Listens on the address that [`bind_at`] binds.
+///
+/// # Errors
+/// As [`bind_at`].
+pub async fn listen_at(net: &dyn Net, host: &str, port: u16, backlog: u32) -> io::Result<Box<dyn Listener>> {
+    bind_at(net, host, port).await?.listen(backlog)
+}
+
+/// Binds an address as Kafka reads it: a host name stands for its first IPv4 address, or its first address if it has
 /// only IPv6 ones; an empty host stands for every address of both families.
 ///
 /// # Errors
 /// The name is unknown or that of another machine, or the port is taken.
-pub async fn listen_at(net: &dyn Net, host: &str, port: u16, backlog: u32) -> io::Result<Box<dyn Listener>> {
+pub async fn bind_at(net: &dyn Net, host: &str, port: u16) -> io::Result<Box<dyn BoundPort>> {
     if host.is_empty() {
-        return match net.listen(SocketAddr::new(Ipv6Addr::UNSPECIFIED.into(), port), backlog) {
+        return match net.bind(SocketAddr::new(Ipv6Addr::UNSPECIFIED.into(), port)) {
             Err(error) if error.kind() != io::ErrorKind::AddrInUse => {
                 // The machine has no IPv6.
-                net.listen(SocketAddr::new(Ipv4Addr::UNSPECIFIED.into(), port), backlog)
+                net.bind(SocketAddr::new(Ipv4Addr::UNSPECIFIED.into(), port))
             }
             both => both,
         };
@@ -81,7 +102,7 @@ pub async fn listen_at(net: &dyn Net, host: &str, port: u16, backlog: u32) -> io
     let found = net.resolve(host, port).await.map_err(|error| unresolved(host, &error))?;
     let address = found.iter().find(|one| one.is_ipv4()).or(found.first());
     let address = *address.ok_or_else(|| unresolved(host, &"the resolver knows no address"))?;
-    net.listen(address, backlog).map_err(|error| match error.kind() {
+    net.bind(address).map_err(|error| match error.kind() {
         kind @ io::ErrorKind::AddrNotAvailable => {
             io::Error::new(kind, format!("this machine has no interface with the address {}", address.ip()))
         }

@@ -6,15 +6,20 @@
 //! both:      log start ≤ high watermark ≤ own end; it goes back only when the log is truncated
 //! ```
 
+mod contacts;
+mod hand_over;
 mod leader;
 mod proposal;
 
 #[cfg(test)]
 mod tests;
 
+pub use contacts::{Contacts, Patience, Signs};
+pub use hand_over::{Cut, Stays};
 pub use leader::Leader;
 pub use proposal::{IsrOutcome, Proposal};
 
+use hand_over::HandOver;
 use ottla_host::Monotonic;
 use ottla_host::planted::{self, Bug};
 use ottla_wire::ids::{BrokerId, LeaderEpoch, Offset};
@@ -145,6 +150,7 @@ pub struct Replica {
     role: Role,
     partition_epoch: i32,
     watermark: Offset,
+    hand_over: HandOver,
 }
 
 impl Replica {
@@ -153,7 +159,7 @@ impl Replica {
     pub fn new(me: BrokerId, watermark: Offset, lag_max: std::time::Duration) -> Replica {
         let role = Role::Follower { leader: None, epoch: LeaderEpoch::UNKNOWN };
         let lag_max = u64::try_from(lag_max.as_nanos()).unwrap_or(u64::MAX);
-        Replica { me, lag_max, role, partition_epoch: -1, watermark }
+        Replica { me, lag_max, role, partition_epoch: -1, watermark, hand_over: HandOver::NONE }
     }
 
     /// The part it plays.
@@ -190,7 +196,11 @@ impl Replica {
     pub fn step(&mut self, moment: &Moment, event: Event, out: &mut Vec<Effect>) {
         match (event, &mut self.role) {
             (Event::Assigned { assignment, ends }, _) => self.assign(moment, &assignment, ends, out),
-            (Event::Fetched(fetch), Role::Leader(leader)) => leader.fetched(moment, &fetch),
+            (Event::Fetched(fetch), Role::Leader(leader)) => {
+                leader.fetched(moment, &fetch);
+                self.hand_over.fetched(moment.now);
+            }
+            (Event::Tick, Role::Leader(_)) if self.hand_over.is_yielding(|| moment.now) => {}
             (Event::Tick, Role::Leader(leader)) => {
                 out.extend(leader.tick(moment, self.partition_epoch).map(Effect::ProposeIsr));
             }
@@ -253,6 +263,9 @@ impl Replica {
         if self.leader().is_some() && epoch_ends {
             out.push(Effect::Resign);
         }
+        if assignment.leader != Some(self.me) {
+            self.hand_over.resigned();
+        }
         match (&mut self.role, assignment.leader == Some(self.me)) {
             (Role::Leader(leader), true) if leader.epoch() == assignment.leader_epoch => {
                 leader.adopt(assignment, is_newer);
@@ -278,6 +291,7 @@ impl Replica {
     }
 
     fn truncated(&mut self, end: Offset, out: &mut Vec<Effect>) {
+        self.hand_over.truncated(end);
         if end < self.watermark {
             self.watermark = end;
             out.push(Effect::Watermark(end));

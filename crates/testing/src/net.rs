@@ -4,7 +4,7 @@ use crate::conversation::Conversation;
 use crate::script::Script;
 use bytes::{Buf, BytesMut};
 use ottla_host::disk::{File, read_exact_at};
-use ottla_host::net::{Listener, Stream};
+use ottla_host::net::{BoundPort, Listener, Stream};
 use ottla_host::{BoxFuture, Clock, Host, Net, Tasks};
 use std::io::{self, IoSlice};
 use std::net::SocketAddr;
@@ -42,13 +42,30 @@ impl Net for ScriptedNet {
         self.net.resolve(host, port)
     }
 
-    fn listen(&self, address: SocketAddr, backlog: u32) -> io::Result<Box<dyn Listener>> {
-        let listener = self.net.listen(address, backlog)?;
-        Ok(Box::new(ScriptedListener { listener, script: self.script.clone(), time: self.time.clone() }))
+    fn bind(&self, address: SocketAddr) -> io::Result<Box<dyn BoundPort>> {
+        let port = self.net.bind(address)?;
+        Ok(Box::new(ScriptedPort { port, script: self.script.clone(), time: self.time.clone() }))
     }
 
     fn connect<'a>(&'a self, host: &'a str, port: u16) -> BoxFuture<'a, io::Result<Box<dyn Stream>>> {
         self.net.connect(host, port)
+    }
+}
+
+struct ScriptedPort {
+    port: Box<dyn BoundPort>,
+    script: Script,
+    time: Time,
+}
+
+impl BoundPort for ScriptedPort {
+    fn local_addr(&self) -> io::Result<SocketAddr> {
+        self.port.local_addr()
+    }
+
+    fn listen(self: Box<Self>, backlog: u32) -> io::Result<Box<dyn Listener>> {
+        let ScriptedPort { port, script, time } = *self;
+        Ok(Box::new(ScriptedListener { listener: port.listen(backlog)?, script, time }))
     }
 }
 

@@ -2,15 +2,17 @@
 
 use super::Broker;
 use crate::authentication::Encryption;
-use crate::net::bind::Bound;
+use crate::net::bind::{BindError, Bound};
 use crate::net::listener::{Endpoint, accept_all};
 use std::sync::Arc;
 
 impl Broker {
-    /// Starts accepting connections on the bound sockets.
-    pub(super) fn accept(&mut self, sockets: Vec<Bound>) {
+    /// Starts to listen on the bound sockets, and accepts their connections.
+    pub(super) fn accept(&mut self, sockets: Vec<Bound>) -> Result<(), BindError> {
         for bound in sockets {
-            let Bound { name, kind, share, demand, socket, .. } = bound;
+            let Bound { name, kind, share, demand, address, socket } = bound;
+            let failed = |error| BindError { name: name.to_string(), address: address.to_string(), error };
+            let socket = socket.listen(self.server.cx.config().network.backlog).map_err(failed)?;
             if let Some(tls) = &demand.tls {
                 self.follow_certificates(&name, tls);
             }
@@ -22,6 +24,7 @@ impl Broker {
             let task = accept_all(self.server.clone(), endpoint, socket);
             self.server.host.tasks.spawn("listener", Box::pin(task));
         }
+        Ok(())
     }
 
     /// Reloads a listener's certificates when the settings change, and makes their expiry time known.

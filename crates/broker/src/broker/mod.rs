@@ -116,6 +116,7 @@ impl Broker {
     /// be loading on return. Each partition is served as soon as it is open; until then, clients get a retriable error.
     ///
     /// Listeners of the controller serve from the moment the quorum runs: other nodes may need this one to find a leader.
+    /// The other listeners refuse connections until the broker serves, so that clients turn to another broker at once.
     pub async fn start(host: Host, mut config: BrokerConfig) -> Result<Broker, StartError> {
         add_system_properties(&mut config, &SystemProperties::of_environment()).map_err(SecurityError::Java)?;
         let config = Arc::new(config);
@@ -136,6 +137,7 @@ impl Broker {
         let measured = (storage.throttles(), cx.timings());
         let replicator = Replicator::start(&host, &config, cx.image_cell(), to_controller, measured);
         replicator.report_directories(&storage, cx.controller().another("directories"));
+        replicator.watch_followers(&storage, cx.controller().another("followers"));
         storage.replicate_with(replicator);
         let controllers = told(&config, &addresses, ListenerKind::Controller);
         let opened = cluster::open(&host, (&config, cx.control()), (&home, &metadata_dir), controllers).await?;
@@ -164,19 +166,18 @@ impl Broker {
             metadata_dir,
         };
         let (controllers, clients) = sockets.into_iter().partition(|bound| bound.kind == ListenerKind::Controller);
-        broker.accept(controllers);
+        broker.accept(controllers)?;
         broker.open_http(&config).await?;
         let joined = tokio::select! {
             biased;
             joined = broker.join(home, hosting) => joined,
             fault = broker.failed() => Err(fault),
         };
-        if let Err(error) = joined {
+        if let Err(error) = joined.map_err(StartError::from).and_then(|()| Ok(broker.accept(clients)?)) {
             broker.server.begin_stop();
-            return Err(error.into());
+            return Err(error);
         }
         broker.trace_to(collector);
-        broker.accept(clients);
         broker.shown.accepting.store(true, Ordering::SeqCst);
         Ok(broker)
     }

@@ -34,7 +34,7 @@ impl Broker {
     /// Opens the HTTP port. A taken port is an error when the user has named it, else a warning.
     pub(super) async fn open_http(&mut self, config: &BrokerConfig) -> Result<(), StartError> {
         let Some(address) = &config.http.address else { return Ok(()) };
-        let socket = match bind(&self.server.host, address, HTTP_BACKLOG).await {
+        let socket = match bind(&self.server.host, address).await.and_then(|port| port.listen(HTTP_BACKLOG)) {
             Ok(socket) => socket,
             Err(error) if config.http.configured => {
                 let name = "ottla.http.listener".to_owned();

@@ -48,7 +48,7 @@ impl Led {
         let shared = SharedBatch::new(&bytes, &valid);
         // The runtime has checked the ISR before it replayed these records; a refusal now would force a reload. If the ISR has
         // shrunk since, nothing is acknowledged too early: the high watermark stands still below `min.insync.replicas`.
-        let ticket = self.partition.submit_in_term(shared, origin, Promise::Leader, self.epoch).await;
+        let ticket = self.partition.submit_in_term(shared, origin, Promise::Nothing, self.epoch).await;
         self.partition.drive();
         match ticket.await {
             Ok(Ok(written)) if written.leader_epoch == self.epoch => Ok(written.next_offset),

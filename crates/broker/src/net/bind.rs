@@ -4,7 +4,7 @@ use crate::api::session::ListenerKind;
 use crate::authentication::Demand;
 use crate::net::limits::Share;
 use ottla_host::Host;
-use ottla_host::net::{listen_at, unresolved};
+use ottla_host::net::{BoundPort, bind_at, unresolved};
 use ottla_metadata::BrokerConfig;
 use ottla_metadata::image::NodeEndpoint;
 use ottla_metadata::settings::{Endpoint, Listener};
@@ -23,14 +23,14 @@ pub(crate) struct BindError {
     pub(crate) error: io::Error,
 }
 
-/// A listener's socket before it takes connections.
+/// A listener's socket before it listens. Connections to it are refused.
 pub(crate) struct Bound {
     pub(crate) name: Arc<str>,
     pub(crate) kind: ListenerKind,
     pub(crate) share: Share,
     pub(crate) demand: Demand,
     pub(crate) address: SocketAddr,
-    pub(crate) socket: Box<dyn ottla_host::net::Listener>,
+    pub(crate) socket: Box<dyn BoundPort>,
 }
 
 /// Binds every listener, so that a port conflict is reported before anything is written. `demands` has one entry per
@@ -43,7 +43,7 @@ pub(crate) async fn bind_all(
     let mut sockets = Vec::new();
     for (listener, demand) in config.listeners.iter().zip(demands) {
         let failed = |error| BindError { name: listener.name.clone(), address: listener.bind.to_string(), error };
-        let socket = bind(host, &listener.bind, config.network.backlog).await.map_err(failed)?;
+        let socket = bind(host, &listener.bind).await.map_err(failed)?;
         let (kind, share) = (kind_of(listener), share_of(listener, config));
         let address = socket.local_addr().map_err(failed)?;
         sockets.push(Bound { name: listener.name.as_str().into(), kind, share, demand, address, socket });
@@ -51,9 +51,9 @@ pub(crate) async fn bind_all(
     Ok(sockets)
 }
 
-/// Listens on an address of the settings.
-pub(crate) async fn bind(host: &Host, at: &Endpoint, backlog: u32) -> io::Result<Box<dyn ottla_host::net::Listener>> {
-    listen_at(&*host.net, &at.host, at.port, backlog).await.map_err(|error| match error.kind() {
+/// Binds an address of the settings.
+pub(crate) async fn bind(host: &Host, at: &Endpoint) -> io::Result<Box<dyn BoundPort>> {
+    bind_at(&*host.net, &at.host, at.port).await.map_err(|error| match error.kind() {
         io::ErrorKind::AddrNotAvailable => foreign(at, &error),
         _ => error,
     })

@@ -15,7 +15,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// Maximum replicas of one request, as in Kafka.
-const REPLICAS_MAX: usize = 2_250;
+pub(super) const REPLICAS_MAX: usize = 2_250;
 /// How long a response may take.
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// Initial and maximum backoff while the image lacks a reported assignment.
@@ -52,7 +52,7 @@ pub(super) async fn report(around: Arc<Around>, storage: Arc<Storage>, controlle
     }
 }
 
-fn by_directory(misplaced: &[Placement]) -> Vec<RequestDirectoryData> {
+pub(super) fn by_directory(misplaced: &[Placement]) -> Vec<RequestDirectoryData> {
     let mut directories: BTreeMap<Uuid, BTreeMap<Uuid, Vec<PartitionIndex>>> = BTreeMap::new();
     for (topic, index, directory) in misplaced {
         directories.entry(*directory).or_default().entry(*topic).or_default().push(*index);

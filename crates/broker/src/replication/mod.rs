@@ -2,6 +2,7 @@
 
 mod directories;
 mod fetcher;
+mod isolation;
 mod isr;
 mod metrics;
 mod request;
@@ -15,6 +16,7 @@ use crate::storage::{Replication, Storage};
 use crate::timings::Timings;
 use arc_swap::ArcSwap;
 use fetcher::{Fetcher, Inbox, Order, id_of};
+use isolation::Isolation;
 use isr::IsrChanges;
 use ottla_client::Identity;
 use ottla_host::Host;
@@ -22,7 +24,7 @@ use ottla_host::metric::{Scrape, SharedCounter};
 use ottla_host::tasks::TaskHandle;
 use ottla_metadata::{BrokerConfig, Image};
 use ottla_replica::fetch::PartitionId;
-use ottla_replica::state::{Assignment, Proposal};
+use ottla_replica::state::{Assignment, Contacts, Proposal};
 use ottla_replica::{Partition, Proposals};
 use ottla_wire::ids::{BrokerId, LeaderEpoch};
 use parking_lot::Mutex;
@@ -81,6 +83,8 @@ struct Around {
     timings: Arc<Timings>,
     /// Bytes of batches from leaders.
     copied_bytes: SharedCounter,
+    /// When the followers of this broker have fetched. Lock order: a leaf.
+    contacts: Mutex<Contacts>,
 }
 
 impl Around {
@@ -194,6 +198,7 @@ impl Replicator {
             throttles: throttles.clone(),
             timings: timings.clone(),
             copied_bytes: SharedCounter::new(),
+            contacts: Mutex::new(Contacts::new(isolation::patience(config))),
         });
         let isr_changes = Arc::<IsrChanges>::default();
         let sending = isr_changes.clone().run(around.clone(), controller);
@@ -212,6 +217,19 @@ impl Replicator {
         let report = directories::report(self.around.clone(), storage.clone(), controller);
         let task = self.around.host.tasks.spawn("directories of replicas", Box::pin(report));
         self.state.lock().tasks.push(task);
+    }
+
+    /// Starts watching whether this broker is cut off from its followers. `controller` is a dedicated channel.
+    pub(crate) fn watch_followers(&self, storage: &Arc<Storage>, controller: ActiveController) {
+        let watch = Isolation::new(self.around.clone(), storage.clone(), controller).run();
+        let task = self.around.host.tasks.spawn("silent followers", Box::pin(watch));
+        self.state.lock().tasks.push(task);
+    }
+
+    /// Sets the brokers that have to fetch a partition from this one.
+    fn expect_fetches(&self, partition: &Partition, followers: Vec<BrokerId>) {
+        let now = self.around.host.clock.monotonic();
+        self.around.contacts.lock().assigned(now, id_of(partition), followers);
     }
 
     fn source(&self, id: PartitionId, leader: BrokerId) -> Source {
@@ -262,10 +280,19 @@ impl Replication for Replicator {
         let follows = leader.filter(|_| assignment.replicas.contains(&self.around.node));
         let from = follows.map(|leader| (self.source(id_of(partition), leader), assignment.leader_epoch));
         self.copy(partition, from);
+        let leads = assignment.leader == Some(self.around.node);
+        let in_sync = assignment.isr.iter().copied().filter(|id| leads && *id != self.around.node);
+        self.expect_fetches(partition, in_sync.collect());
     }
 
     fn removed(&self, partition: &Arc<Partition>) {
         self.copy(partition, None);
+        self.expect_fetches(partition, Vec::new());
+    }
+
+    fn fetched_by(&self, follower: BrokerId) {
+        let now = self.around.host.clock.monotonic();
+        self.around.contacts.lock().fetched(now, follower);
     }
 
     fn configure(&self, config: &BrokerConfig) {

@@ -30,6 +30,7 @@ use ottla_log::{Doomed, LogConfig, LogDir, PartitionName};
 use ottla_metadata::{BrokerConfig, ConfigResource, Image};
 use ottla_replica::state::Assignment;
 use ottla_replica::{BrokerContext, Partition, Proposals};
+use ottla_wire::ids::BrokerId;
 use parking_lot::Mutex;
 pub(crate) use phase::Abandoned;
 use phase::Opening;
@@ -102,6 +103,9 @@ pub(crate) trait Replication: Proposals {
 
     /// Called after a partition is removed from this broker.
     fn removed(&self, partition: &Arc<Partition>);
+
+    /// Called when a follower's fetch arrives.
+    fn fetched_by(&self, follower: BrokerId);
 
     /// Applies changed settings.
     fn configure(&self, config: &BrokerConfig);
@@ -227,6 +231,11 @@ impl Storage {
     /// Exports the replication metrics.
     pub(crate) fn collect_replication(&self, scrape: &mut Scrape<'_>) {
         self.replication.get().iter().for_each(|replication| replication.collect(scrape));
+    }
+
+    /// Notes that a follower reaches this broker.
+    pub(crate) fn note_fetch(&self, follower: BrokerId) {
+        self.replication.get().iter().for_each(|replication| replication.fetched_by(follower));
     }
 
     fn tell_assigned(&self, partition: &Arc<Partition>, assignment: &Assignment) {

@@ -2,7 +2,7 @@
 
 use super::runtime::inside;
 use crate::disk::File;
-use crate::net::{Listener, Net, Stream};
+use crate::net::{BoundPort, Listener, Net, Stream};
 use crate::tasks::BoxFuture;
 use bytes::BytesMut;
 use std::io::{self, IoSlice};
@@ -37,17 +37,20 @@ impl Net for RealNet {
         Box::pin(inside(self.runtime.clone(), lookup))
     }
 
-    fn listen(&self, address: SocketAddr, backlog: u32) -> io::Result<Box<dyn Listener>> {
-        let _inside = self.runtime.enter();
+    fn bind(&self, address: SocketAddr) -> io::Result<Box<dyn BoundPort>> {
         let socket = if address.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
         if address.is_ipv6() {
             // The system's default is a sysctl (net.ipv6.bindv6only); only the unspecified address can serve both families.
             rustix::net::sockopt::set_ipv6_v6only(&socket, !address.ip().is_unspecified())?;
         }
-        // A broker that restarts may bind while old connections linger.
-        socket.set_reuseaddr(true)?;
-        socket.bind(address)?;
-        Ok(Box::new(RealListener { listener: socket.listen(backlog)? }))
+        // Sockets with SO_REUSEADDR may share an address until one listens. So the option is set only for a moment, and only
+        // if connections of a former process linger. The second attempt also fails if the port is really taken.
+        if socket.bind(address).is_err() {
+            socket.set_reuseaddr(true)?;
+            socket.bind(address)?;
+            socket.set_reuseaddr(false)?;
+        }
+        Ok(Box::new(RealPort { socket, runtime: self.runtime.clone() }))
     }
 
     fn connect<'a>(&'a self, host: &'a str, port: u16) -> BoxFuture<'a, io::Result<Box<dyn Stream>>> {
@@ -66,6 +69,25 @@ fn canonical(address: SocketAddr) -> SocketAddr {
     match address.ip().to_canonical() {
         IpAddr::V4(ip) => SocketAddr::new(ip.into(), address.port()),
         IpAddr::V6(_) => address,
+    }
+}
+
+struct RealPort {
+    socket: TcpSocket,
+    runtime: Handle,
+}
+
+impl BoundPort for RealPort {
+    fn local_addr(&self) -> io::Result<SocketAddr> {
+        self.socket.local_addr()
+    }
+
+    fn listen(self: Box<Self>, backlog: u32) -> io::Result<Box<dyn Listener>> {
+        let RealPort { socket, runtime } = *self;
+        let _inside = runtime.enter();
+        // Linux checks for lingering connections again. Accepted connections inherit the option, which the next process needs.
+        socket.set_reuseaddr(true)?;
+        Ok(Box::new(RealListener { listener: socket.listen(backlog)? }))
     }
 }
 

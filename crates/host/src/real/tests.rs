@@ -206,6 +206,37 @@ fn unspecified_address_takes_both_families_and_names_are_resolved() {
 }
 
 #[test]
+fn bound_port_refuses_connections_and_other_sockets_until_it_listens() {
+    let runtime = Runtime::start(2).unwrap();
+    let host = runtime.host();
+    runtime.block_on(async {
+        let bound = host.net.bind("127.0.0.1:0".parse().unwrap()).unwrap();
+        let address = bound.local_addr().unwrap();
+        let refused = host.net.connect("127.0.0.1", address.port()).await.err().unwrap();
+        assert_eq!(refused.kind(), std::io::ErrorKind::ConnectionRefused);
+        assert_eq!(host.net.bind(address).err().unwrap().kind(), std::io::ErrorKind::AddrInUse);
+        let _listener = bound.listen(16).unwrap();
+        host.net.connect("127.0.0.1", address.port()).await.unwrap();
+    });
+}
+
+#[test]
+fn port_is_bound_again_while_former_connections_linger() {
+    let runtime = Runtime::start(2).unwrap();
+    let host = runtime.host();
+    runtime.block_on(async {
+        let mut listener = host.net.listen("127.0.0.1:0".parse().unwrap(), 16).unwrap();
+        let address = listener.local_addr().unwrap();
+        let _client = host.net.connect("127.0.0.1", address.port()).await.unwrap();
+        let _lingering = poll_fn(|cx| listener.poll_accept(cx)).await.unwrap();
+        drop(listener);
+        let bound = host.net.bind(address).unwrap();
+        assert_eq!(host.net.bind(address).err().unwrap().kind(), std::io::ErrorKind::AddrInUse);
+        bound.listen(16).unwrap();
+    });
+}
+
+#[test]
 fn accepted_connections_are_probed_by_the_kernel() {
     const KEEPALIVE_TIMER: &str = "02:";
     let runtime = Runtime::start(2).unwrap();

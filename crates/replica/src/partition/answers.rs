@@ -90,7 +90,9 @@ pub type Ticket = oneshot::Receiver<Result<Written, AppendError>>;
 /// Bounds on how many replicas must be in sync before a batch of a client is taken.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Promise {
-    /// acks=0 or 1: the leader alone.
+    /// The append is not acknowledged: acks=0, or the writer waits for the high watermark by itself.
+    Nothing,
+    /// acks=1: the leader alone.
     Leader,
     /// acks=all: at least so many (`min.insync.replicas`).
     InSync(usize),

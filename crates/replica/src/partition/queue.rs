@@ -135,7 +135,7 @@ impl Partition {
             return;
         };
         let epoch = leader.epoch();
-        refuse_some(leader, group);
+        refuse_some(leader, writer.replica.is_yielding(|| self.clock.monotonic()), group);
         let batches = group.iter().map(|entry| Append { batch: entry.batch.get(), origin: entry.origin });
         writer.appended.clear();
         let end = self.view.end();
@@ -153,7 +153,11 @@ impl Partition {
         }
         self.leave_aside(writer);
         for (entry, appended) in group.drain(..).zip(&writer.appended) {
-            let _ = entry.done.send(outcome(*appended, epoch));
+            let outcome = outcome(*appended, epoch);
+            if let (Promise::Leader, Ok(written)) = (entry.promise, &outcome) {
+                writer.replica.acknowledge_alone(written.next_offset);
+            }
+            let _ = entry.done.send(outcome);
         }
     }
 
@@ -181,11 +185,12 @@ impl Partition {
 }
 
 /// Takes out of `group` what may not be written in this epoch or with these replicas, and tells so.
-fn refuse_some(leader: &Leader, group: &mut VecDeque<Entry>) {
+fn refuse_some(leader: &Leader, is_yielding: bool, group: &mut VecDeque<Entry>) {
     let refusal = |entry: &Entry| match entry.promise {
         _ if entry.epoch.is_some_and(|epoch| epoch != leader.epoch()) => Some(Unavailable::NotLeader.into()),
         Promise::InSync(least) if !leader.has_enough(least) => Some(AppendError::NotEnoughReplicas),
-        Promise::InSync(_) | Promise::Leader => None,
+        Promise::Leader if is_yielding => Some(Unavailable::NotLeader.into()),
+        Promise::InSync(_) | Promise::Leader | Promise::Nothing => None,
     };
     let mut at = 0;
     while let Some(entry) = group.get(at) {

@@ -5,7 +5,7 @@ use super::reports::Reported;
 use super::watch::Change;
 use super::{NotFollower, Partition};
 use crate::fetch::Position;
-use crate::state::{Assignment, Effect, Ends, Event, FollowerFetch, IsrOutcome, Moment, Proposal, Role};
+use crate::state::{Assignment, Cut, Effect, Ends, Event, FollowerFetch, IsrOutcome, Moment, Proposal, Role, Stays};
 use ottla_wire::ids::{BrokerId, LeaderEpoch, Offset};
 use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, Ordering};
 
@@ -175,6 +175,14 @@ impl Partition {
     pub fn look(&self) {
         self.reports.look();
         self.drive();
+    }
+
+    /// Decides whether the controller is asked for another leader: see [`crate::state::Replica::yield_to`].
+    ///
+    /// # Errors
+    /// Returns why this leader stays.
+    pub async fn yield_to(&self, cut: &Cut) -> Result<(), Stays> {
+        self.when_writer_free(|writer| writer.replica.yield_to(&self.moment(), cut)).await
     }
 
     /// Takes in what came of a proposal of a new ISR.

@@ -153,6 +153,16 @@ impl Leader {
         self.followers.keys().copied()
     }
 
+    /// Returns the log end of a follower, if it has fetched in this epoch.
+    pub(super) fn end_of(&self, follower: BrokerId) -> Option<Offset> {
+        self.followers.get(&follower).filter(|progress| progress.fetched_at.is_some()).map(|progress| progress.end)
+    }
+
+    /// Returns whether the controller may have another ISR than this leader knows.
+    pub(super) fn has_proposed(&self) -> bool {
+        !self.proposed.is_empty()
+    }
+
     /// Whether there is no other replica.
     #[must_use]
     pub fn is_alone(&self) -> bool {

@@ -1,6 +1,6 @@
 //! Rules of a replica, as scripts.
 
-use super::{Assignment, Effect, Eligible, Ends, Event, FollowerFetch, IsrOutcome, Moment, Replica, Role};
+use super::{Assignment, Cut, Effect, Eligible, Ends, Event, FollowerFetch, IsrOutcome, Moment, Replica, Role};
 use crate::script::{Words, check};
 use ottla_host::Monotonic;
 use ottla_wire::ErrorCode;
@@ -111,6 +111,13 @@ impl Scene {
                 let found = leader.nearest(offset(words, "at"), |id| near.contains(&id));
                 return vec![found.map_or("the leader".to_owned(), |id| format!("broker {id}"))];
             }
+            ("acks1", None) => self.replica.acknowledge_alone(self.end),
+            ("cut", None) => {
+                let followers = words.list("from").map(broker).collect();
+                let cut = Cut { followers, is_isolated: words.text("isolated").is_some() };
+                let decision = self.replica.yield_to(&moment, &cut);
+                return vec![decision.map_or_else(|why| format!("stays: {why}"), |()| "hands over".to_owned())];
+            }
             ("deleted", None) => {
                 let leader = self.replica.leader().expect("only a leader knows");
                 return vec![format!("followers have nothing before {}", leader.followers_start(&moment))];
@@ -177,4 +184,6 @@ scripts! {
     metadata_with_an_equal_partition_epoch_counts
     roles_change_with_the_epoch
     a_follower_takes_over_watermark_and_log_start
+    a_leader_that_is_cut_off_hands_over_once
+    a_leader_keeps_what_only_it_has_acknowledged
 }

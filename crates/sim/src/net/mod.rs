@@ -75,6 +75,8 @@ struct Machine {
 #[derive(Default)]
 struct Waiting {
     node: u64,
+    /// False while the port is only bound.
+    is_listening: bool,
     connections: VecDeque<Ends>,
     waker: Option<Waker>,
 }

@@ -5,7 +5,7 @@ use super::{Ends, Network, State, Waiting};
 use bytes::BytesMut;
 use ottla_host::BoxFuture;
 use ottla_host::disk::File;
-use ottla_host::net::{Listener, Net, Stream};
+use ottla_host::net::{BoundPort, Listener, Net, Stream};
 use std::future::poll_fn;
 use std::io::{self, IoSlice};
 use std::net::SocketAddr;
@@ -52,7 +52,7 @@ impl SimNet {
             return Err(io::ErrorKind::TimedOut.into());
         }
         let target = SocketAddr::new(state.ip_of(node), port);
-        if !state.listeners.contains_key(&target) {
+        if !state.listeners.get(&target).is_some_and(|waiting| waiting.is_listening) {
             return Err(io::ErrorKind::ConnectionRefused.into());
         }
         let (near, far) = state.join(self.node, node, target);
@@ -76,7 +76,7 @@ impl Net for SimNet {
         })
     }
 
-    fn listen(&self, address: SocketAddr, _backlog: u32) -> io::Result<Box<dyn Listener>> {
+    fn bind(&self, address: SocketAddr) -> io::Result<Box<dyn BoundPort>> {
         let mut state = self.network.state.lock();
         let port = if address.port() == 0 { state.take_port() } else { address.port() };
         let address = SocketAddr::new(state.ip_of(self.node), port);
@@ -109,6 +109,19 @@ struct SimListener {
     node: u64,
     life: u64,
     address: SocketAddr,
+}
+
+impl BoundPort for SimListener {
+    fn local_addr(&self) -> io::Result<SocketAddr> {
+        Ok(self.address)
+    }
+
+    fn listen(self: Box<Self>, _backlog: u32) -> io::Result<Box<dyn Listener>> {
+        if let Some(waiting) = self.network.state.lock().listeners.get_mut(&self.address) {
+            waiting.is_listening = true;
+        }
+        Ok(self)
+    }
 }
 
 impl Listener for SimListener {

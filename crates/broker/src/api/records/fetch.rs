@@ -37,6 +37,11 @@ pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, FetchRequest<'a>>) -> Fet
     let follower = follower(&call.request);
     let audience = if follower.is_some() { Audience::Followers } else { Audience::Consumers };
     call.note(|timeline| timeline.request = if follower.is_some() { FETCH_FOLLOWER } else { FETCH_CONSUMER });
+    if let Some(follower) = follower
+        && cx.shows(call.peer, Operation::ClusterAction, Resource::Cluster)
+    {
+        cx.storage().note_fetch(follower.id);
+    }
     let kind = (call.version.can(fetch::TOPIC_IDS), audience);
     let mut turn = match cx.sessions().begin(&call.request, kind, cx.monotonic()) {
         Ok(begun) => begun,

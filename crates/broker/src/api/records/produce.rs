@@ -231,7 +231,11 @@ fn check<'t>(
     if batch.is_transactional() {
         check_transactional_id(cx, call).map_err(Rejected::Code)?;
     }
-    let promise = if call.request.acks == -1 { Promise::InSync(topic.min_insync) } else { Promise::Leader };
+    let promise = match call.request.acks {
+        -1 => Promise::InSync(topic.min_insync),
+        0 => Promise::Nothing,
+        _ => Promise::Leader,
+    };
     let shared = match topic.rules.recompression(batch.codec()) {
         None => SharedBatch::new(call.frame, &batch),
         Some(compression) => recompressed(&batch, compression, &rules).map_err(Rejected::Batch)?,

@@ -199,6 +199,8 @@ fn error<'a>(name: &str, code: ErrorCode) -> ResponseTopic<'a> {
     }
 }
 
+/// Returns the brokers that serve, or else this one. A response without brokers makes librdkafka forget all addresses,
+/// and it then never connects again.
 fn brokers<'a>(cx: &Cx, call: &Asking<'_>, image: &Image) -> Vec<MetadataResponseBroker<'a>> {
     let mut brokers = Vec::new();
     for broker in image.brokers().filter(|broker| !broker.fenced) {
@@ -208,6 +210,15 @@ fn brokers<'a>(cx: &Cx, call: &Asking<'_>, image: &Image) -> Vec<MetadataRespons
             host: address.host.into(),
             port: address.port.into(),
             rack: broker.rack.clone().map(Into::into),
+        });
+    }
+    if brokers.is_empty() {
+        let address = nodes::own_address(cx, call.peer);
+        brokers.push(MetadataResponseBroker {
+            node_id: cx.config().node_id.0,
+            host: address.host.into(),
+            port: address.port.into(),
+            rack: cx.config().rack.clone().map(Into::into),
         });
     }
     brokers

@@ -5,7 +5,7 @@ use crate::dir::names::PartitionName;
 use crate::log::{Append, Appended, Log, Opening};
 use crate::{Guard, LogConfig, Origin};
 use ottla_host::disk::read_exact_at;
-use ottla_host::net::{Listener, Stream};
+use ottla_host::net::{BoundPort, Stream};
 use ottla_host::{BoxFuture, Chance, Clock, Disk as _, Host, Monotonic, Net, Tasks, WallClock};
 use ottla_sim::{SimClock, SimDisk};
 use ottla_wire::batch::{BatchBuilder, ControlKind, EndTxn, NewRecord, Producer, StoredBatches, ValidBatch};
@@ -25,7 +25,7 @@ impl Net for Nothing {
         Box::pin(async { Err(io::ErrorKind::Unsupported.into()) })
     }
 
-    fn listen(&self, _: SocketAddr, _: u32) -> io::Result<Box<dyn Listener>> {
+    fn bind(&self, _: SocketAddr) -> io::Result<Box<dyn BoundPort>> {
         Err(io::ErrorKind::Unsupported.into())
     }
 

@@ -6,7 +6,7 @@ use crate::partition::{BrokerContext, Proposals};
 use crate::partition::{
     CopyError, FetchedRecords, NotFollower, Partition, Promise, Reading, TransactionEnd, Unavailable, Upto,
 };
-use crate::state::{Assignment, IsrOutcome, Proposal};
+use crate::state::{Assignment, Cut, IsrOutcome, Proposal};
 use bytes::Bytes;
 use ottla_host::Host;
 use ottla_host::disk::read_exact_at;
@@ -385,4 +385,20 @@ fn batch_of(records: usize) -> ottla_wire::batch::SharedBatch {
     }
     let bytes = Bytes::from(builder.finish());
     SharedBatch::new(&bytes, &ValidBatch::trusted(&bytes).expect("a batch that was just built"))
+}
+
+#[test]
+fn a_leader_that_hands_over_refuses_only_records_that_it_would_acknowledge_alone() {
+    Sim::run(7, async |sim: Sim| {
+        let leader = replica(&sim.node("a").host(), ME, false, &Arc::default()).await;
+        leader.assign(&assignment(ME, 1, &[ME, OTHER])).await;
+        assert_eq!(leader.yield_to(&Cut { followers: [OTHER].into(), is_isolated: true }).await, Ok(()));
+        let mut refusals = Vec::new();
+        for promise in [Promise::Leader, Promise::InSync(1), Promise::Nothing] {
+            let ticket = leader.submit(batch(), Origin::Client, promise).await;
+            leader.drive();
+            refusals.push(ticket.await.expect("an answer").err());
+        }
+        assert_eq!(refusals, [Some(Unavailable::NotLeader.into()), None, None]);
+    });
 }
