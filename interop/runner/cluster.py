@@ -36,8 +36,7 @@ def run(options, folder, tally):
         ("they go on after all nodes were killed at once", story.lose_all),
         (f"they go on while the nodes are restarted one by one{change}", story.restart_each),
         *(story.network_checks() if options.network else ()),
-        ("each acknowledged record is there once and in order, was copied once and was handled", story.count),
-        ("the replicas are equal byte for byte", story.compare),
+        *story.last_checks(),
     ]
     try:
         return all(tally.check(name, check) for name, check in checks)
@@ -83,11 +82,11 @@ class Program:
 class Story:
     """One cluster, its clients and its faults."""
 
-    def __init__(self, folder, kinds, options):
+    def __init__(self, folder, kinds, options, settings=None):
         self.folder = folder
         self.options = options
         self.network = Network(range(1, len(kinds) + 1)) if options.network else None
-        self.cluster = Cluster(folder, kinds, network=self.network)
+        self.cluster = Cluster(folder, kinds, settings, self.network)
         self.disk = SmallDisk(self.cluster.nodes[-1].data, DISK_MEGABYTES) if options.network else None
         self.programs = []
         self.copier = None
@@ -144,6 +143,13 @@ class Story:
             ("they go on while a leader does not hear the active controller", self.deafen_leader),
             ("they go on while a leader can send little", self.slow_leader),
             ("they go on after the disk of a node was full", self.fill_disk),
+        ]
+
+    def last_checks(self):
+        """What has to hold after all faults."""
+        return [
+            ("each acknowledged record is there once and in order, was copied once and was handled", self.count),
+            ("the replicas are equal byte for byte", self.compare),
         ]
 
     def deafen_follower(self):

@@ -9,8 +9,8 @@ import pathlib
 import shutil
 import tempfile
 
-from . import (answers, cache, client, clients, cluster, compaction, connect, corpus, databases, dependency, exchange, figures, groups,
-               image, members, monitoring, packages, promises, registry, registry_figures, rest, security, share, streams,
+from . import (answers, cache, client, clients, cluster, compaction, connect, corpus, cuts, databases, dependency, exchange, figures,
+               groups, image, members, monitoring, packages, promises, registry, registry_figures, rest, security, share, streams,
                streams_groups, streams_judge, streams_random, tools, transactions, typed)
 from .bench import bench
 from .console import figures as console_figures
@@ -183,6 +183,7 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "image-figures": image.run_figures,
     "kill9": _kill9_lane,
     "cluster": cluster.run,
+    "network": cuts.run,
     "growing": growing,
     "mixed": _mixed_lane,
 }
@@ -211,7 +212,7 @@ def _parse(arguments):
     parser.add_argument("--become", choices=SERVERS, help="in the lane cluster, the server as which each node is restarted")
     parser.add_argument("--network", action="store_true",
                         help="in the lane cluster, also cut links, slow them down and fill a disk; needs root")
-    parser.add_argument("--only", help="of the lanes groups, transactions, connect and databases, only checks whose names hold this; "
+    parser.add_argument("--only", help="of the lanes groups, transactions, network, connect and databases, only checks whose names hold this; "
                                        "of the lane answers, one file of stories; `identities` of the lane oracle; `shares` of oracle and mixed")
     parser.add_argument("--classpath", choices=("broker", "tools", "platform", "streams"),
                         help="only fetch Apache Kafka's jars and print their classpath")
