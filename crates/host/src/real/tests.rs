@@ -213,8 +213,8 @@ fn bound_port_refuses_connections_and_other_sockets_until_it_listens() {
         let bound = host.net.bind("127.0.0.1:0".parse().unwrap()).unwrap();
         let address = bound.local_addr().unwrap();
         let refused = host.net.connect("127.0.0.1", address.port()).await.err().unwrap();
-        assert_eq!(refused.kind(), std::io::ErrorKind::ConnectionRefused);
-        assert_eq!(host.net.bind(address).err().unwrap().kind(), std::io::ErrorKind::AddrInUse);
+        assert_eq!(refused.kind(), io::ErrorKind::ConnectionRefused);
+        assert_eq!(host.net.bind(address).err().unwrap().kind(), io::ErrorKind::AddrInUse);
         let _listener = bound.listen(16).unwrap();
         host.net.connect("127.0.0.1", address.port()).await.unwrap();
     });
@@ -231,7 +231,7 @@ fn port_is_bound_again_while_former_connections_linger() {
         let _lingering = poll_fn(|cx| listener.poll_accept(cx)).await.unwrap();
         drop(listener);
         let bound = host.net.bind(address).unwrap();
-        assert_eq!(host.net.bind(address).err().unwrap().kind(), std::io::ErrorKind::AddrInUse);
+        assert_eq!(host.net.bind(address).err().unwrap().kind(), io::ErrorKind::AddrInUse);
         bound.listen(16).unwrap();
     });
 }
