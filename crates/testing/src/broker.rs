@@ -73,17 +73,25 @@ impl Broker {
         Broker::scripted(settings, Script::default()).await
     }
 
-    /// Starts a broker that speaks only what this release of Kafka does, from `"3.0"` on. Clients find the versions of its
+    /// Starts a broker that speaks only what this release of Kafka does, from `"2.1"` on. Clients find the versions of its
     /// APIs, and none of the features that came later.
     ///
     /// # Panics
     /// If the release is not known, or the broker cannot start.
     pub async fn speaking(release: &str) -> Broker {
+        Broker::speaking_with(release, &[]).await
+    }
+
+    /// Like [`Broker::speaking`], with these settings of `server.properties`.
+    ///
+    /// # Panics
+    /// If the release is not known, or the broker cannot start.
+    pub async fn speaking_with(release: &str, settings: &[(&str, &str)]) -> Broker {
         let Some(release) = Release::named(release) else { panic!("no versions are known of Kafka {release}") };
         // Older releases have the newer protocol of groups (KIP-848) as a preview, which is off.
         let classic = [("group.coordinator.rebalance.protocols", "classic")];
-        let settings = if release.has_features { &[][..] } else { &classic[..] };
-        Broker::scripted(settings, Script::of(Some(release))).await
+        let own = if release.has_features { &[][..] } else { &classic[..] };
+        Broker::scripted(&[own, settings].concat(), Script::of(Some(release))).await
     }
 
     async fn scripted(settings: &[(&str, &str)], script: Script) -> Broker {

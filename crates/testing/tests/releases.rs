@@ -23,7 +23,7 @@ fn clients_find_only_the_versions_of_the_release() {
 }
 
 #[test]
-#[should_panic(expected = "Kafka 2.8")]
+#[should_panic(expected = "Kafka 2.0")]
 fn unknown_release_is_named() {
-    run(async |_| Broker::speaking("2.8").await);
+    run(async |_| Broker::speaking("2.0").await);
 }

@@ -13,6 +13,7 @@ mod users;
 pub use brokers::log_dirs::{LogDir, LogDirs, Replica, ReplicaSize};
 pub use brokers::quorum::{Endpoint, Quorum, QuorumDescription, QuorumReplica, Voter};
 pub use brokers::reassignments::{Reassignment, Reassignments, Replicas};
+pub use brokers::replica_log::{EpochSpan, ReplicaLog, ReplicaLogDescription};
 pub use brokers::timings::{RequestTimes, TimeSum, Timings, TimingsDescription};
 pub use brokers::{Broker, Brokers, ClusterId, Registration};
 pub use configs::documented::{Documented, DocumentedSetting};

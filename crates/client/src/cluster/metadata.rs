@@ -61,7 +61,7 @@ pub struct Topic {
 pub struct Partition {
     /// Broker that takes its records, None while there is none.
     pub leader: Option<BrokerId>,
-    /// Epoch of the leader, -1 with brokers before 2.1.
+    /// Epoch of the leader, -1 with brokers before 2.4.
     pub leader_epoch: LeaderEpoch,
     /// Brokers that have it.
     pub replicas: Vec<BrokerId>,

@@ -5,7 +5,13 @@ use super::{Cluster, Lane, RequestError, within};
 use ottla_host::Monotonic;
 use ottla_messages::metadata::{MetadataRequest, MetadataRequestTopic};
 use ottla_wire::ErrorCode;
+use ottla_wire::ids::LeaderEpoch;
+use ottla_wire::version::Capability;
 use std::sync::Arc;
+
+/// Before Kafka 2.4, Metadata may have a stale leader epoch during a reassignment, for which the leader refuses every fetch
+/// (KAFKA-9212). Those brokers also keep OffsetForLeaderEpoch from consumers, which send it only for a known epoch.
+const RELIABLE_EPOCHS: Capability = Capability { since: 9 };
 
 impl Cluster {
     /// Returns the latest image without waiting.
@@ -196,7 +202,12 @@ impl Cluster {
     ) -> Result<(), RequestError> {
         let api = ottla_messages::api::ApiKey::Metadata;
         let response = reply.body();
-        let response = response.map_err(|error| RequestError::Unreadable { peer: "a broker".into(), api, error })?;
+        let mut response =
+            response.map_err(|error| RequestError::Unreadable { peer: "a broker".into(), api, error })?;
+        if !reply.version().can(RELIABLE_EPOCHS) {
+            let partitions = response.topics.iter_mut().flat_map(|topic| &mut topic.partitions);
+            partitions.for_each(|partition| partition.leader_epoch = LeaderEpoch::UNKNOWN.0);
+        }
         if ErrorCode::from_code(response.error_code) == ErrorCode::REBOOTSTRAP_REQUIRED {
             // The broker has left the cluster.
             self.rebootstrap();

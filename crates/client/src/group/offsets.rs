@@ -1,5 +1,6 @@
 //! The offsets that a group keeps: committed and read.
 
+use super::offset_fetch::OffsetFetch;
 use super::{GroupMember, Partitions};
 use crate::cluster::{Cluster, Metadata, RequestError, Route, Verdict};
 use crate::partition::{TopicPartition, by_topic};
@@ -9,6 +10,7 @@ use ottla_messages::offset_commit::{
 };
 use ottla_messages::offset_fetch::{
     self, OffsetFetchRequest, OffsetFetchRequestGroup, OffsetFetchRequestTopics, OffsetFetchResponse,
+    OffsetFetchResponseGroup,
 };
 use ottla_wire::error::ErrorCode;
 use ottla_wire::version::Capability;
@@ -103,18 +105,20 @@ pub(crate) async fn committed(
     };
     let at_most = newest(asked.topics.iter().flatten().map(|topic| topic.topic_id), offset_fetch::TOPIC_IDS);
     let request = OffsetFetchRequest { groups: vec![asked], require_stable: reading.is_stable, ..Default::default() };
-    let judge = |response: OffsetFetchResponse<'_>, _| {
-        let groups = response.groups.iter().map(|group| group.error_code);
-        let topics = response.groups.iter().flat_map(|group| &group.topics);
+    let request = OffsetFetch(request);
+    let judge = |response: OffsetFetchResponse<'_>, version| {
+        let groups = request.groups(response, version);
+        let of_groups = groups.iter().map(|group| group.error_code);
+        let topics = groups.iter().flat_map(|group| &group.topics);
         let codes = topics.flat_map(|topic| &topic.partitions).map(|partition| partition.error_code);
-        Verdict::of(first_error(groups.chain(codes)), None, || found(&response, &metadata))
+        Verdict::of(first_error(of_groups.chain(codes)), None, || found(&groups, &metadata))
     };
     cluster.ask_at_most(&Route::Group(member.group.clone()), &request, at_most, deadline, judge).await
 }
 
-fn found(response: &OffsetFetchResponse<'_>, metadata: &Metadata) -> BTreeMap<TopicPartition, Committed> {
+fn found(groups: &[OffsetFetchResponseGroup<'_>], metadata: &Metadata) -> BTreeMap<TopicPartition, Committed> {
     let mut offsets = BTreeMap::new();
-    for topic in response.groups.iter().flat_map(|group| &group.topics) {
+    for topic in groups.iter().flat_map(|group| &group.topics) {
         // Newer versions name topics by their ids alone.
         let known = metadata.topic_of(topic.topic_id).map_or(topic.name.as_ref(), |known| &*known.name);
         for partition in topic.partitions.iter().filter(|partition| partition.committed_offset >= 0) {

@@ -2,13 +2,14 @@
 
 use super::engine::Ending;
 use crate::cluster::{Cluster, RequestError, Route, Verdict};
+use crate::connection::Layouts;
 use crate::group::{Committed, GroupMember};
 use crate::partition::{TopicPartition, by_topic};
 use crate::produce::{Identity, Scope};
 use ottla_host::Monotonic;
 use ottla_messages::add_offsets_to_txn::{AddOffsetsToTxnRequest, AddOffsetsToTxnResponse};
 use ottla_messages::end_txn::{self, EndTxnRequest, EndTxnResponse};
-use ottla_messages::init_producer_id::{InitProducerIdRequest, InitProducerIdResponse};
+use ottla_messages::init_producer_id::{self, InitProducerIdRequest, InitProducerIdResponse};
 use ottla_messages::txn_offset_commit::{
     self, TxnOffsetCommitRequest, TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic, TxnOffsetCommitResponse,
 };
@@ -47,8 +48,18 @@ pub(super) async fn begin(
         producer_epoch: epoch.0,
         ..InitProducerIdRequest::default()
     };
-    let judge = |response: InitProducerIdResponse, _| {
+    let request = Layouts::of(init_producer_id::EPOCH_BUMP, request, |older| {
+        older.producer_id = ProducerId::NONE.0;
+        older.producer_epoch = -1;
+    });
+    let judge = |response: InitProducerIdResponse, version: ApiVersion| {
         let identity = (ProducerId(response.producer_id), ProducerEpoch(response.producer_epoch));
+        // Before Kafka 2.5, the coordinator cannot check who asks. If the new epoch is not the next one, a successor has had
+        // the id meanwhile and may have committed work, which this producer must not repeat.
+        let is_overtaken = known.is_some() && identity != (producer_id, ProducerEpoch(epoch.0.wrapping_add(1)));
+        if response.error_code == 0 && is_overtaken && !version.can(init_producer_id::EPOCH_BUMP) {
+            return Verdict::Refused(ErrorCode::PRODUCER_FENCED, None);
+        }
         Verdict::of(response.error_code, None, || identity)
     };
     cluster.ask(&Route::Transaction(id.to_owned()), &request, cluster.deadline(), judge).await

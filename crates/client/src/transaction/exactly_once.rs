@@ -3,6 +3,7 @@
 use super::engine::TransactionEngine;
 use super::error::{Outcome, TransactionError};
 use crate::client::{Client, ConnectError};
+use crate::cluster::{RequestError, Route};
 use crate::config::{Given, consumer};
 use crate::consume::{ConsumeError, Consumer, Event, Held, Record, Start, StartError};
 use crate::data::Encode;
@@ -11,7 +12,10 @@ use crate::partition::TopicPartition;
 use crate::produce::{Delivery, NewRecord, Receipt, SendError};
 use ottla_host::BoxFuture;
 use ottla_host::planted::{Bug, active};
+use ottla_messages::api::ApiKey;
+use ottla_messages::txn_offset_commit;
 use ottla_wire::ids::Uuid;
+use ottla_wire::{ApiVersion, ErrorCode};
 use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::time::Duration;
@@ -59,6 +63,7 @@ impl ExactlyOnceConfig {
     /// A setting is wrong, or the cluster cannot be reached.
     pub async fn start(self) -> Result<ExactlyOnce, ExactlyOnceError> {
         let settings = self.client.settings(consumer::ROWS, &self.given).map_err(ConnectError::from)?;
+        self.check_fencing().await.map_err(ConnectError::from)?;
         // The group fences members that have lost their partitions (KIP-447), so that each start has an id of its own.
         let mut unique = [0; 16];
         self.client.cluster().host().chance.fill("transactional id", &mut unique);
@@ -83,6 +88,22 @@ impl ExactlyOnceConfig {
             unsettled: Partitions::new(),
             aborts: 0,
             damage: None,
+        })
+    }
+
+    /// Fails if the brokers cannot fence a member that has lost its partitions. Every step would be aborted there.
+    async fn check_fencing(&self) -> Result<(), RequestError> {
+        let cluster = self.client.cluster();
+        // A broker that cannot be reached is left to the start of the producer, which tries again.
+        let Ok(connection) = cluster.shared(&Route::Any, cluster.deadline()).await else { return Ok(()) };
+        let versions = connection.versions(ApiKey::TxnOffsetCommit);
+        if versions.is_some_and(|versions| ApiVersion(versions.max).can(txn_offset_commit::MEMBER)) {
+            return Ok(());
+        }
+        Err(RequestError::Refused {
+            subject: format!("group {}", self.group),
+            code: ErrorCode::UNSUPPORTED_VERSION,
+            message: Some("exactly_once needs brokers of Kafka 2.5 or later (KIP-447)".to_owned()),
         })
     }
 }

@@ -4,6 +4,7 @@
 mod following;
 mod groups;
 mod membership;
+mod oldest;
 mod queue;
 mod records;
 mod world;

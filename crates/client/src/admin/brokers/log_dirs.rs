@@ -92,7 +92,10 @@ impl Describe for LogDirs {
 async fn dirs_of(admin: &Admin, broker: BrokerId) -> Result<Vec<LogDir>, RequestError> {
     let reply = admin.ask(&Route::Broker(broker), &DescribeLogDirsRequest { topics: None }).await?;
     let response = read(&reply)?;
-    item(format_args!("log directories of broker {broker}"), response.error_code, None)?;
+    // Every broker has a log directory. Before Kafka 3.2, the response has no error code, and a refusal is an empty list.
+    let is_refused = response.error_code == 0 && response.results.is_empty();
+    let code = if is_refused { ErrorCode::CLUSTER_AUTHORIZATION_FAILED.code() } else { response.error_code };
+    item(format_args!("log directories of broker {broker}"), code, None)?;
     Ok(response.results.iter().map(log_dir).collect())
 }
 

@@ -3,6 +3,7 @@
 pub(super) mod log_dirs;
 pub(super) mod quorum;
 pub(super) mod reassignments;
+pub(super) mod replica_log;
 pub(super) mod timings;
 
 use crate::admin::{Admin, Delete, Describe, List, is_unsupported, item, read};

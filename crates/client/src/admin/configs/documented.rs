@@ -3,8 +3,9 @@
 use super::{Configs, Setting, setting};
 use crate::admin::{Admin, Describe, item, missing, read};
 use crate::cluster::RequestError;
+use crate::connection::Layouts;
 use ottla_host::setting::Kind;
-use ottla_messages::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
+use ottla_messages::describe_configs::{self, DescribeConfigsRequest, DescribeConfigsResource};
 
 /// Types in the order of their numbers in responses, from 1.
 const KINDS: [Kind; 9] = [
@@ -55,6 +56,8 @@ impl Describe for Documented {
         };
         let request =
             DescribeConfigsRequest { resources: vec![resource], include_synonyms: true, include_documentation: true };
+        let request =
+            Layouts::of(describe_configs::DOCUMENTATION, request, |older| older.include_documentation = false);
         let reply = admin.ask(&configs.route(), &request).await?;
         let response = read(&reply)?;
         let result = response.results.first().ok_or_else(|| missing(&configs))?;

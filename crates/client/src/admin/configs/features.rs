@@ -3,11 +3,15 @@
 use crate::admin::configs::versions::Versions;
 use crate::admin::{Admin, Alter, Describe, item, only, read};
 use crate::cluster::{RequestError, Route};
+use crate::connection::Layouts;
 use ottla_messages::update_features::{FeatureUpdateKey, UpdateFeaturesRequest};
+use ottla_wire::version::Capability;
 use std::collections::BTreeMap;
 
 /// UpdateFeatures' number for a level that is not below the present one.
 const UPGRADE: i8 = 1;
+/// UpdateFeatures has these numbers from Kafka 3.3 on (KIP-778). Before, it has a flag that allows a safe downgrade.
+const UPGRADE_TYPE: Capability = Capability { since: 1 };
 
 /// All features.
 #[derive(Clone, Copy, Default, Debug)]
@@ -103,6 +107,12 @@ async fn update(
     };
     let feature_updates = features.iter().map(update).collect();
     let request = UpdateFeaturesRequest { timeout_ms: admin.timeout_ms(), feature_updates, validate_only };
+    let request = Layouts::of(UPGRADE_TYPE, request, |older| {
+        for update in older.feature_updates.iter_mut().filter(|update| update.upgrade_type == Downgrade::Safe as i8) {
+            update.allow_downgrade = true;
+            update.upgrade_type = UPGRADE;
+        }
+    });
     let reply = admin.ask(&Route::Controller, &request).await?;
     let response = read(&reply)?;
     let result = |feature: &Feature| {

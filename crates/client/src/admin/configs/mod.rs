@@ -6,13 +6,14 @@ pub(super) mod versions;
 
 use crate::admin::{Admin, Alter, Describe, List, item, missing, only, read};
 use crate::cluster::{RequestError, Route};
+use crate::connection::Layouts;
 use ottla_messages::describe_configs::{
     DescribeConfigsRequest, DescribeConfigsResource, DescribeConfigsResourceResult, DescribeConfigsSynonym,
 };
 use ottla_messages::incremental_alter_configs::{
     AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
 };
-use ottla_messages::list_config_resources::ListConfigResourcesRequest;
+use ottla_messages::list_config_resources::{self, ListConfigResourcesRequest};
 use ottla_wire::ids::BrokerId;
 use std::collections::BTreeMap;
 use std::fmt::{self, Display};
@@ -300,6 +301,10 @@ impl List for ConfigResources {
 
     async fn list(self, admin: &Admin) -> Result<Vec<String>, RequestError> {
         let request = ListConfigResourcesRequest { resource_types: vec![self.kind as i8] };
+        // Before Kafka 4.1, the request has no kinds and lists the subscriptions to metrics.
+        let request = Layouts::of(list_config_resources::RESOURCE_TYPES, request, |older| {
+            older.resource_types.retain(|kind| *kind != ConfigKind::ClientMetrics as i8);
+        });
         let reply = admin.ask(&Route::Any, &request).await?;
         let response = read(&reply)?;
         item("the list of settings", response.error_code, None)?;

@@ -5,7 +5,8 @@ use crate::admin::topics::Topic;
 use crate::admin::topics::log_offsets::{At, LogOffsets};
 use crate::admin::{Admin, Alter, ByPartition, Delete, Describe, item, missing, read};
 use crate::cluster::{RequestError, Route};
-use crate::group::Committed;
+use crate::connection::CallError;
+use crate::group::{Committed, OffsetFetch};
 use crate::partition::{TopicPartition, by_topic};
 use ottla_messages::offset_commit::{
     self, OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
@@ -78,9 +79,10 @@ impl Describe for Offsets {
     /// Returns all offsets of the group, whatever is mentioned.
     async fn describe(self, admin: &Admin) -> Result<Self::Description, RequestError> {
         let route = Route::Group(self.group.clone());
-        let reply = admin.ask_in(Some(WITH_NAMES), &route, &fetch_request(&[&self.group])).await?;
-        let response = read(&reply)?;
-        let group = response.groups.iter().find(|found| found.group_id == self.group);
+        let request = fetch_request(&[&self.group]);
+        let reply = admin.ask_in(Some(WITH_NAMES), &route, &request).await?;
+        let groups = request.groups(read(&reply)?, reply.version());
+        let group = groups.iter().find(|found| found.group_id == self.group);
         fetched(group.ok_or_else(|| missing(format_args!("group {}", self.group)))?)
     }
 }
@@ -99,18 +101,38 @@ impl Question for Offsets {
     type Found = BTreeMap<TopicPartition, Committed>;
 
     async fn ask(admin: &Admin, route: &Route, groups: &[&str]) -> Result<ByGroup<Self::Found>, RequestError> {
-        let reply = admin.once(Some(WITH_NAMES), route, &fetch_request(groups)).await?;
-        Ok(read(&reply)?.groups.iter().map(|group| (group.group_id.to_string(), fetched(group))).collect())
+        match fetch(admin, route, groups).await {
+            // During an upgrade to Kafka 3.0, a newer broker names an older one as the coordinator of several groups.
+            Err(RequestError::NoAnswer(CallError::Encode(_))) if groups.len() > 1 => {
+                let mut results = Vec::new();
+                for group in groups {
+                    results.extend(fetch(admin, route, &[group]).await?);
+                }
+                Ok(results)
+            }
+            results => results,
+        }
     }
 }
 
-fn fetch_request<'a>(groups: &[&'a str]) -> OffsetFetchRequest<'a> {
+async fn fetch(
+    admin: &Admin,
+    route: &Route,
+    groups: &[&str],
+) -> Result<ByGroup<BTreeMap<TopicPartition, Committed>>, RequestError> {
+    let request = fetch_request(groups);
+    let reply = admin.once(Some(WITH_NAMES), route, &request).await?;
+    let groups = request.groups(read(&reply)?, reply.version());
+    Ok(groups.iter().map(|group| (group.group_id.to_string(), fetched(group))).collect())
+}
+
+fn fetch_request<'a>(groups: &[&'a str]) -> OffsetFetch<'a> {
     let asked = |&group: &&'a str| OffsetFetchRequestGroup {
         group_id: group.into(),
         topics: None,
         ..OffsetFetchRequestGroup::default()
     };
-    OffsetFetchRequest { groups: groups.iter().map(asked).collect(), ..OffsetFetchRequest::default() }
+    OffsetFetch(OffsetFetchRequest { groups: groups.iter().map(asked).collect(), ..OffsetFetchRequest::default() })
 }
 
 fn fetched(group: &OffsetFetchResponseGroup<'_>) -> Result<BTreeMap<TopicPartition, Committed>, RequestError> {

@@ -3,9 +3,13 @@
 use crate::admin::leaders::{self, Question};
 use crate::admin::{Admin, ByPartition, Describe, item};
 use crate::cluster::RequestError;
+use crate::connection::Since;
 use crate::partition::{TopicPartition, by_topic};
-use ottla_messages::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsResponse, ListOffsetsTopic};
+use ottla_messages::list_offsets::{
+    self, ListOffsetsPartition, ListOffsetsRequest, ListOffsetsResponse, ListOffsetsTopic,
+};
 use ottla_wire::ids::LeaderEpoch;
+use ottla_wire::version::Capability;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -54,6 +58,17 @@ impl At {
             At::Ago(ago) => now_ms.saturating_sub(i64::try_from(ago.as_millis()).unwrap_or(i64::MAX)).max(0),
         })
     }
+
+    /// Returns what a broker must know of. An older one takes the number for a time, and returns the first offset.
+    fn capability(self) -> Option<Capability> {
+        match self {
+            At::Earliest | At::Latest | At::Offset(_) | At::Time(_) | At::Ago(_) => None,
+            At::Newest => Some(list_offsets::MAX_TIMESTAMP),
+            At::EarliestLocal => Some(list_offsets::EARLIEST_LOCAL),
+            At::LatestTiered => Some(list_offsets::LATEST_TIERED),
+            At::EarliestPendingUpload => Some(list_offsets::EARLIEST_PENDING_UPLOAD),
+        }
+    }
 }
 
 /// Offsets of partitions at a place.
@@ -95,7 +110,8 @@ impl Describe for LogOffsets {
     async fn describe(self, admin: &Admin) -> Result<Self::Description, RequestError> {
         let At::Offset(offset) = self.at else {
             let timestamp = self.at.timestamp(admin.cluster().host().clock.wall().0).unwrap_or(NONE);
-            let question = Times { timestamp, isolation_level: if self.is_committed { READ_COMMITTED } else { 0 } };
+            let isolation_level = if self.is_committed { READ_COMMITTED } else { 0 };
+            let question = Times { timestamp, isolation_level, since: self.at.capability() };
             return leaders::ask(admin, &question, &self.partitions).await;
         };
         let position = Some(LogOffset { offset, timestamp: None, leader_epoch: None });
@@ -106,13 +122,14 @@ impl Describe for LogOffsets {
 struct Times {
     timestamp: i64,
     isolation_level: i8,
+    since: Option<Capability>,
 }
 
 impl Question for Times {
-    type Request = ListOffsetsRequest<'static>;
+    type Request = Since<ListOffsetsRequest<'static>>;
     type Found = Option<LogOffset>;
 
-    fn request(&self, partitions: &[TopicPartition], timeout_ms: i32) -> ListOffsetsRequest<'static> {
+    fn request(&self, partitions: &[TopicPartition], timeout_ms: i32) -> Self::Request {
         let partition = |(partition_index, ())| ListOffsetsPartition {
             partition_index,
             timestamp: self.timestamp,
@@ -124,7 +141,8 @@ impl Question for Times {
             partitions: partitions.into_iter().map(partition).collect(),
         });
         let (replica_id, isolation_level) = (CLIENT, self.isolation_level);
-        ListOffsetsRequest { replica_id, isolation_level, topics: topics.collect(), timeout_ms }
+        let request = ListOffsetsRequest { replica_id, isolation_level, topics: topics.collect(), timeout_ms };
+        Since { since: self.since, field: "this kind of offset of ListOffsets", request }
     }
 
     fn results(response: &ListOffsetsResponse<'_>) -> Vec<(TopicPartition, Result<Option<LogOffset>, RequestError>)> {

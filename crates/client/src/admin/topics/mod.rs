@@ -9,13 +9,14 @@ pub(super) mod records;
 use crate::admin::configs::Configs;
 use crate::admin::{Admin, Alter, Create, Delete, Describe, List, is_unsupported, item, missing, only, read};
 use crate::cluster::{RequestError, Route};
+use crate::connection::Layouts;
 use ottla_messages::create_partitions::{
     CreatePartitionsAssignment, CreatePartitionsRequest, CreatePartitionsTopic, CreatePartitionsTopicResult,
 };
 use ottla_messages::create_topics::{
     CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig, CreatableTopicResult, CreateTopicsRequest,
 };
-use ottla_messages::delete_topics::{DeleteTopicState, DeleteTopicsRequest};
+use ottla_messages::delete_topics::{self, DeleteTopicState, DeleteTopicsRequest};
 use ottla_messages::describe_topic_partitions::{
     DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponsePartition, RequestCursor, TopicRequest,
 };
@@ -255,6 +256,9 @@ impl Delete for Vec<Topic> {
             topic_names: Vec::new(),
             timeout_ms: admin.timeout_ms(),
         };
+        let request = Layouts::of(delete_topics::TOPIC_IDS, request, |older| {
+            older.topic_names = older.topics.drain(..).filter_map(|topic| topic.name).collect();
+        });
         let reply = admin.ask(&Route::Controller, &request).await?;
         let response = read(&reply)?;
         let result = |topic: &Topic| {

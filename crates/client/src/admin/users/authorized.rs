@@ -2,10 +2,12 @@
 
 use super::acls::Operation;
 use crate::admin::topics::metadata_request;
-use crate::admin::{Admin, Describe, item, missing, read};
+use crate::admin::{Admin, Describe, is_unsupported, item, missing, read};
 use crate::cluster::{RequestError, Route};
+use crate::connection::Layouts;
 use ottla_messages::describe_cluster::DescribeClusterRequest;
-use ottla_messages::describe_groups::DescribeGroupsRequest;
+use ottla_messages::describe_groups::{self, DescribeGroupsRequest};
+use ottla_messages::metadata;
 use ottla_wire::ErrorCode;
 
 /// The bits of a response that reports nothing.
@@ -81,7 +83,11 @@ async fn of_cluster(admin: &Admin) -> Result<i32, RequestError> {
         include_cluster_authorized_operations: true,
         ..DescribeClusterRequest::default()
     };
-    let reply = admin.ask(&Route::Any, &request).await?;
+    let reply = match admin.ask(&Route::Any, &request).await {
+        // Kafka before 2.8.
+        Err(error) if is_unsupported(&error) => return Ok(UNTOLD),
+        reply => reply?,
+    };
     let response = read(&reply)?;
     item("the cluster", response.error_code, response.error_message.as_deref())?;
     Ok(response.cluster_authorized_operations)
@@ -90,6 +96,9 @@ async fn of_cluster(admin: &Admin) -> Result<i32, RequestError> {
 async fn of_topic(admin: &Admin, name: &str) -> Result<i32, RequestError> {
     let mut request = metadata_request(Some(&[name]));
     request.include_topic_authorized_operations = true;
+    let request = Layouts::of(metadata::AUTHORIZED_OPERATIONS, request, |older| {
+        older.include_topic_authorized_operations = false
+    });
     let reply = admin.ask(&Route::Any, &request).await?;
     let response = read(&reply)?;
     let found = response.topics.first().ok_or_else(|| missing(format_args!("topic {name}")))?;
@@ -99,6 +108,9 @@ async fn of_topic(admin: &Admin, name: &str) -> Result<i32, RequestError> {
 
 async fn of_group(admin: &Admin, name: &str) -> Result<i32, RequestError> {
     let request = DescribeGroupsRequest { groups: vec![name.into()], include_authorized_operations: true };
+    let request = Layouts::of(describe_groups::AUTHORIZED_OPERATIONS, request, |older| {
+        older.include_authorized_operations = false
+    });
     let reply = admin.ask(&Route::Group(name.to_owned()), &request).await?;
     let response = read(&reply)?;
     let found = response.groups.first().ok_or_else(|| missing(format_args!("group {name}")))?;
