@@ -96,6 +96,18 @@ impl Cluster {
         }
     }
 
+    /// `explain` relies on this where a partition has no leader. Two of the three replicas are followers.
+    fn check_that_each_replica_shows_its_log(&self) {
+        use ottla_client::{Client, TopicPartition, Wait, admin::ReplicaLog};
+        let admin = Client::connect(&self.brokers).wait().unwrap().admin();
+        let holds_all = |id: &i32| {
+            let noun = ReplicaLog::of(TopicPartition::new("orders", 0), ottla_wire::ids::BrokerId(*id));
+            let Ok(log) = admin.describe(noun).wait() else { return false };
+            usize::try_from(log.end) == Ok(ORDERS / 2) && log.epochs.unwrap()[0].end == log.end
+        };
+        assert!((1..=3).filter(holds_all).count() >= 2, "acks=all has reached a follower");
+    }
+
     fn order(&self, numbers: std::ops::Range<usize>) {
         let mut child = self.tool("console-producer", &["--topic", "orders"]).stdin(Stdio::piped()).spawn().unwrap();
         let lines: String = numbers.map(|number| format!("order {number}\n")).collect();
@@ -158,6 +170,7 @@ fn a_cluster_goes_on_without_a_node_and_says_what_is_wrong_with_it() {
     assert!(cluster.tool("topics", &["--create", "--topic", "orders"]).output().unwrap().status.success());
     cluster.until_safe_to_stop(0, |said| said == SAFE);
     cluster.order(0..ORDERS / 2);
+    cluster.check_that_each_replica_shows_its_log();
 
     let used = cluster.directory(1).join("server.properties");
     let refused = refusal(used.to_str().unwrap());

@@ -2,7 +2,7 @@
 //! KIP-1023).
 
 use crate::api::call::Call;
-use crate::api::records::{led, outcome};
+use crate::api::records::{fetch, led, outcome, replica};
 use crate::cx::rights::Resource;
 use crate::cx::{Cx, Hosted, Partition, TimestampOffset};
 use ottla_messages::list_offsets::{
@@ -13,6 +13,11 @@ use ottla_wire::ids::{LeaderEpoch, Offset};
 use ottla_wire::version::Capability;
 use ottla_wire::{ApiVersion, ErrorCode};
 use std::collections::BTreeSet;
+
+/// The replica id of a client. Followers and tools have others, and see the whole log.
+const CLIENT: i32 = -1;
+/// The replica id of a tool that asks any replica, also of a partition without a leader.
+const DEBUGGING: i32 = -2;
 
 /// The log position that a timestamp selects.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -90,11 +95,18 @@ async fn look(
     asked: &ListOffsetsPartition,
 ) -> Result<Option<TimestampOffset>, ErrorCode> {
     let mark = Mark::of(asked.timestamp, call.version).ok_or(ErrorCode::UNSUPPORTED_VERSION)?;
-    let partition = led(cx, hosted, name, asked.partition_index, asked.current_leader_epoch)?;
+    let partition = if call.request.replica_id == DEBUGGING {
+        let partition = replica(cx, hosted, name, asked.partition_index)?;
+        partition.is_readable().map_err(outcome::unavailable)?;
+        fetch::check_epoch(partition, asked.current_leader_epoch)?;
+        partition.clone()
+    } else {
+        led(cx, hosted, name, asked.partition_index, asked.current_leader_epoch)?
+    };
     // Check this before reading the end offset, because the high watermark may rise in between.
     let is_known = is_end_known(call, &partition);
-    // Followers see the whole log. Clients see up to the high watermark or the last stable offset.
-    let end = match (call.request.replica_id >= 0, call.request.isolation_level) {
+    // Clients see up to the high watermark or the last stable offset.
+    let end = match (call.request.replica_id != CLIENT, call.request.isolation_level) {
         (true, _) => partition.view().end(),
         (false, 1) => partition.stable(),
         (false, _) => partition.watermark(),
@@ -122,7 +134,7 @@ async fn look(
 /// Checks that the end offset may be returned to clients. A new leader's high watermark may be below the former
 /// leader's, and clients must never see it decrease (KIP-207).
 fn is_end_known(call: &Call<'_, ListOffsetsRequest<'_>>, partition: &Partition) -> Result<(), ErrorCode> {
-    if call.request.replica_id >= 0 || partition.knows_committed() {
+    if call.request.replica_id != CLIENT || partition.knows_committed() {
         Ok(())
     } else if call.version.can(list_offsets::OFFSET_NOT_AVAILABLE) {
         Err(ErrorCode::OFFSET_NOT_AVAILABLE)
