@@ -4,6 +4,7 @@ use crate::timings::Window;
 use ottla_host::WallClock;
 use ottla_wire::Uuid;
 use ottla_wire::ids::BrokerId;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// A cluster at one time.
@@ -15,6 +16,11 @@ pub(crate) struct Facts {
     pub(crate) brokers: Vec<BrokerFacts>,
     /// None with ZooKeeper, or without the right to describe the cluster.
     pub(crate) quorum: Option<QuorumFacts>,
+    /// Why no leader of the quorum has responded.
+    pub(crate) quorum_fault: Option<String>,
+    pub(crate) eligible_leaders: EligibleLeaders,
+    /// What these facts lack as a whole.
+    pub(crate) gaps: BTreeSet<Gap>,
     /// Sorted by name.
     pub(crate) topics: Vec<Arc<TopicFacts>>,
     /// Sorted by name.
@@ -27,6 +33,30 @@ pub(crate) struct Facts {
     pub(crate) has_rates: bool,
     /// Why the latest round has failed. The facts are then those of an earlier one.
     pub(crate) fault: Option<String>,
+}
+
+/// A part of a cluster that a login may not see, or whose request has failed.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(crate) enum Gap {
+    /// There are, or may be, other topics or groups.
+    Names,
+    Disks,
+    Quorum,
+    Timings,
+    Features,
+    Connectors,
+}
+
+/// The state of the feature `eligible.leader.replicas.version` (KIP-966).
+#[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
+pub(crate) enum EligibleLeaders {
+    /// The brokers do not have the feature, or have not responded.
+    #[default]
+    Unknown,
+    /// It is at level 0, and `metadata.version` is too low for level 1.
+    Barred,
+    Off,
+    On,
 }
 
 /// What needs a person in the cluster's Connect.
@@ -167,6 +197,8 @@ pub(crate) struct GroupFacts {
     pub(crate) members: Option<usize>,
     /// Members of a stable group that have no partition.
     pub(crate) idle_members: usize,
+    /// Whether the latest round could not read its offsets. The positions are then older, or missing.
+    pub(crate) is_unknown: bool,
     /// Sorted by topic and partition.
     pub(crate) positions: Vec<Position>,
 }
@@ -207,6 +239,11 @@ pub(crate) struct Change {
 }
 
 impl Facts {
+    /// Notes a gap if `is_missing`.
+    pub(crate) fn lacks(&mut self, gap: Gap, is_missing: bool) {
+        self.gaps.extend(is_missing.then_some(gap));
+    }
+
     pub(crate) fn topic(&self, name: &str) -> Option<&Arc<TopicFacts>> {
         self.topics.binary_search_by(|topic| (*topic.name).cmp(name)).ok().map(|index| &self.topics[index])
     }

@@ -174,6 +174,7 @@ async fn names(user: &Client, config: &ClusterConfig) -> Result<Names, RequestEr
     Ok(Names {
         topics: admin.list(Topics::all()).await?.into_iter().map(|topic| topic.name).collect(),
         groups: admin.list(Groups::all()).await?.into_iter().map(|group| group.name).collect(),
+        has_connect: config.services.connect.is_some(),
         sees_connectors: config.services.connect.is_some()
             && topic_rights(&admin, &config.options.connect_topic).await?.allows(Operation::Read),
         describes_cluster: rights.allows(Operation::Describe),

@@ -5,8 +5,8 @@
 
 use super::View;
 use super::facts::{
-    BrokerFacts, Change, DiskFacts, Facts, FailedConnector, GroupFacts, GroupKind, LogFacts, PartitionFacts, Position,
-    QuorumFacts, Subject, TopicFacts, TopicSettings,
+    BrokerFacts, Change, DiskFacts, EligibleLeaders, Facts, FailedConnector, GroupFacts, GroupKind, LogFacts,
+    PartitionFacts, Position, QuorumFacts, Subject, TopicFacts, TopicSettings,
 };
 use super::history::{self, History};
 use crate::parts::Place;
@@ -67,6 +67,10 @@ pub(crate) fn facts(text: &str) -> Facts {
                 facts.brokers.last_mut().unwrap().certificates.push((line.0[1].to_owned(), end));
             }
             "quorum" => facts.quorum = Some(quorum(&line)),
+            "controllers" => facts.quorum_fault = Some(line.0[1..].join(" ")),
+            "eligible" if line.has("on") => facts.eligible_leaders = EligibleLeaders::On,
+            "eligible" if line.has("off") => facts.eligible_leaders = EligibleLeaders::Off,
+            "eligible" if line.has("barred") => facts.eligible_leaders = EligibleLeaders::Barred,
             "topic" => facts.topics.push(Arc::new(topic(&line))),
             "partition" => {
                 let partitions = std::iter::repeat_n(partition(&line), line.number("times").unwrap_or(1) as usize);
@@ -162,6 +166,7 @@ fn group(line: &Line<'_>) -> GroupFacts {
         state: line.text("state").unwrap_or(if members == 0 { "empty" } else { "stable" }).to_owned(),
         members: Some(members),
         idle_members: line.number("idle").unwrap_or(0) as usize,
+        is_unknown: false,
         positions: Vec::new(),
     }
 }

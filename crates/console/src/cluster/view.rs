@@ -1,6 +1,6 @@
 //! The facts that one user may see. They are a reduced copy, so that no page or finding can reach another name.
 
-use super::facts::{Change, Facts, GroupFacts, Position, Subject};
+use super::facts::{Change, Facts, Gap, GroupFacts, Position, Subject};
 use super::findings::{self, Finding};
 use super::history::{PRODUCE, Window};
 use super::survey::Past;
@@ -15,6 +15,8 @@ pub(crate) struct Names {
     pub(crate) groups: Vec<String>,
     /// Whether the user has the right Describe on the cluster, which DescribeLogDirs and DescribeQuorum need.
     pub(crate) describes_cluster: bool,
+    /// Whether the console is configured with Connect.
+    pub(crate) has_connect: bool,
     /// Whether the user has the right Read on the topic that stores connectors.
     pub(crate) sees_connectors: bool,
     /// Whether the user has the right DescribeConfigs on the cluster, which the timings of brokers need.
@@ -159,18 +161,33 @@ fn reduce(facts: &Facts, names: &Names) -> Facts {
     for broker in brokers.iter_mut().filter(|_| !names.describes_configs) {
         (broker.timings, broker.certificates) = (None, Vec::new());
     }
-    Facts {
+    let mut reduced = Facts {
         at: facts.at,
         cluster_id: facts.cluster_id.clone(),
         brokers,
         quorum: facts.quorum.clone().filter(|_| names.describes_cluster),
+        quorum_fault: facts.quorum_fault.clone().filter(|_| names.describes_cluster),
+        eligible_leaders: facts.eligible_leaders,
+        gaps: facts.gaps.clone(),
         topics: facts.topics.iter().filter(|topic| has(&names.topics, &topic.name)).cloned().collect(),
         groups: facts.groups.iter().filter(|group| has(&names.groups, &group.name)).map(group).collect(),
         connect: Some(&facts.connect).filter(|_| names.sees_connectors).cloned().unwrap_or_default(),
         changes: facts.changes.iter().filter(is_seen).cloned().collect(),
         has_rates: facts.has_rates,
         fault: facts.fault.clone(),
-    }
+    };
+    note_gaps(&mut reduced, facts, names);
+    reduced
+}
+
+fn note_gaps(reduced: &mut Facts, whole: &Facts, names: &Names) {
+    let has_fewer = reduced.topics.len() < whole.topics.len() || reduced.groups.len() < whole.groups.len();
+    // The rights alone decide for a user who may not list the cluster, who must not learn whether other names exist.
+    reduced.lacks(Gap::Names, !names.describes_cluster || has_fewer);
+    reduced.lacks(Gap::Disks, !names.describes_cluster);
+    reduced.lacks(Gap::Quorum, !names.describes_cluster);
+    reduced.lacks(Gap::Timings, !names.describes_configs);
+    reduced.lacks(Gap::Connectors, names.has_connect && !names.sees_connectors);
 }
 
 #[cfg(test)]
@@ -198,6 +215,7 @@ mod tests {
                 topics: Vec::new(),
                 groups: Vec::new(),
                 describes_cluster: true,
+                has_connect: true,
                 sees_connectors,
                 describes_configs: true,
             };
@@ -212,12 +230,18 @@ mod tests {
             topics: vec!["audit".into()],
             groups: vec!["billing".into()],
             describes_cluster: false,
+            has_connect: true,
             sees_connectors: false,
             describes_configs: false,
         };
         let view = View::new(&whole.0.facts, Some(&names), &whole.0.past);
         let all = format!("{:?} {:?}", *view, view.findings());
         assert!(all.contains("audit") && all.contains("billing"));
+        assert!(super::findings::unchecked(&whole).is_empty());
+        assert_eq!(
+            super::findings::unchecked(&view).join(", "),
+            "topics and groups that you may not describe, disks, the quorum, request times and certificates, connectors"
+        );
         for other in ["orders", "reporting", "mailer", "/var/lib", "Latency", "CLIENTS"] {
             assert!(format!("{:?}", *whole).contains(other) && !all.contains(other), "{other}");
         }

@@ -59,6 +59,26 @@ async fn requests_of_kafka_3_0_give_the_same_pages() {
 }
 
 #[tokio::test]
+async fn console_without_rights_on_the_cluster_says_what_it_has_not_checked() {
+    use ottla_client::admin::{Acl, Operation, ResourceKind};
+    let open = [
+        ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
+        ("allow.everyone.if.no.acl.found", "true"),
+    ];
+    let site = Site::before(Broker::with(&open).await, &[]).await;
+    let admin = site.client.admin();
+    admin.create(Topic::named("orders")).await.unwrap();
+    let rules = vec![
+        Acl::deny("User:ANONYMOUS").to(Operation::DescribeConfigs).on(ResourceKind::Topic, "orders"),
+        Acl::allow("User:ANONYMOUS").on(ResourceKind::Topic, "orders"),
+        Acl::allow("User:ANONYMOUS").to(Operation::ClusterAction),
+    ];
+    admin.create(rules).await.unwrap();
+    let lacking = "may not describe; disks; the quorum; request times and certificates; the settings of some topics";
+    assert!(!site.until("/", lacking).await.words().contains("Nothing needs you"));
+}
+
+#[tokio::test]
 async fn members_of_both_protocols_appear_with_their_partitions() {
     let site = Site::start().await;
     site.client.admin().create(Topic::named("orders")).await.unwrap();

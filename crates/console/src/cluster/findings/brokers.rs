@@ -1,7 +1,7 @@
 //! Rules about brokers, their disks, and the quorum.
 
 use super::{Finding, some_of};
-use crate::cluster::facts::{BrokerFacts, DiskFacts, Facts, PartitionFacts, Subject};
+use crate::cluster::facts::{BrokerFacts, DiskFacts, EligibleLeaders, Facts, PartitionFacts, Subject};
 use crate::parts::number::{bytes, counted, second, span_ms};
 use crate::parts::picture::Tone;
 use ottla_wire::ids::BrokerId;
@@ -94,6 +94,35 @@ fn trouble(disk: &DiskFacts) -> Option<(Tone, String, String)> {
             (free < total / FREE_SHARE_MIN).then(|| (Tone::Warn, "is almost full".to_owned(), format!("{space}.")))
         }
     }
+}
+
+pub(super) fn silent_quorum(facts: &Facts, findings: &mut Vec<Finding>) {
+    findings.extend(facts.quorum_fault.as_ref().map(|fault| Finding {
+        tone: Tone::Bad,
+        subject: None,
+        sentence: "No leader of the controllers responds".to_owned(),
+        evidence: format!("Without one, no partition gets a new leader, and what brokers report may be old. {fault}"),
+        step: ("See the brokers", "/brokers".to_owned()),
+    }));
+}
+
+/// A single broker has no other replica that could be elected.
+pub(super) fn eligible_leaders(facts: &Facts, findings: &mut Vec<Finding>) {
+    let first = match facts.eligible_leaders {
+        EligibleLeaders::Off if facts.brokers.len() > 1 => "",
+        EligibleLeaders::Barred if facts.brokers.len() > 1 => " It needs metadata.version 4.0-IV1 or later first.",
+        EligibleLeaders::Off | EligibleLeaders::Barred | EligibleLeaders::On | EligibleLeaders::Unknown => return,
+    };
+    findings.push(Finding {
+        tone: Tone::Warn,
+        subject: None,
+        sentence: "A power loss of one broker can destroy acknowledged records".to_owned(),
+        evidence: format!(
+            "Eligible leader replicas are off, so the last replica in sync leads again even if it has lost records. Turn them \
+             on with ottla features upgrade --feature eligible.leader.replicas.version=1.{first}"
+        ),
+        step: ("See the brokers", "/brokers".to_owned()),
+    });
 }
 
 pub(super) fn quorum(facts: &Facts, findings: &mut Vec<Finding>) {

@@ -5,8 +5,10 @@ mod connectors;
 mod groups;
 mod timings;
 mod topics;
+mod unchecked;
 
 pub(crate) use groups::is_near_loss;
+pub(crate) use unchecked::unchecked;
 
 use super::facts::{Facts, Subject};
 use crate::parts::picture::Tone;
@@ -14,6 +16,7 @@ use crate::parts::picture::Tone;
 /// Among findings of one severity, those of an earlier rule come first.
 const RULES: &[fn(&Facts, &mut Vec<Finding>)] = &[
     brokers::unreachable,
+    brokers::silent_quorum,
     topics::without_leader,
     topics::below_min_isr,
     brokers::down,
@@ -28,6 +31,7 @@ const RULES: &[fn(&Facts, &mut Vec<Finding>)] = &[
     brokers::out_of_sync,
     groups::one_partition,
     groups::idle_members,
+    brokers::eligible_leaders,
     topics::one_replica,
 ];
 

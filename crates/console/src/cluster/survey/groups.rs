@@ -40,6 +40,7 @@ fn new(listing: &GroupListing, before: &Facts) -> GroupFacts {
         members: (state == "empty").then_some(0),
         state,
         idle_members: 0,
+        is_unknown: false,
         positions: known.map(|known| known.positions.clone()).unwrap_or_default(),
     }
 }
@@ -52,6 +53,7 @@ async fn offsets(admin: &Admin, groups: &mut [GroupFacts], topics: &[TopicFacts]
     let (shares, others): (Vec<_>, Vec<_>) = groups.iter_mut().partition(|group| group.kind == GroupKind::Share);
     let asked: Vec<Offsets> = others.iter().map(|group| Offsets::of(&*group.name)).collect();
     for (group, offsets) in others.into_iter().zip(admin.describe(asked).await?) {
+        group.is_unknown = offsets.is_err();
         if let Ok(offsets) = offsets {
             group.positions =
                 offsets.iter().filter_map(|(place, committed)| position(place, committed.offset)).collect();
@@ -59,7 +61,9 @@ async fn offsets(admin: &Admin, groups: &mut [GroupFacts], topics: &[TopicFacts]
         }
     }
     for group in shares {
-        if let Ok(offsets) = admin.describe(ShareOffsets::of(&*group.name)).await {
+        let offsets = admin.describe(ShareOffsets::of(&*group.name)).await;
+        group.is_unknown = offsets.is_err();
+        if let Ok(offsets) = offsets {
             let starts =
                 offsets.iter().filter_map(|(place, it)| Some(Position { lag: it.lag, ..position(place, it.start?)? }));
             group.positions = starts.collect();

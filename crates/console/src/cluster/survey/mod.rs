@@ -3,6 +3,7 @@
 mod ages;
 mod compare;
 mod connectors;
+mod controllers;
 mod groups;
 mod kept;
 mod timings;
@@ -187,9 +188,9 @@ async fn round(host: &Host, client: &Client, memory: &mut Memory) -> Result<Fact
     let (admin, before) = (client.admin(), memory.facts.clone());
     let mut facts = Facts { cluster_id: admin.describe(ClusterId).await?, ..Facts::default() };
     let mut topics = Box::pin(topics::list(&admin, &before)).await?;
-    facts.brokers = Box::pin(topics::brokers(host, &admin, &mut topics)).await?;
+    Box::pin(topics::brokers(host, &admin, &mut topics, &mut facts)).await?;
     Box::pin(memory.readings.fill(host, &admin, &mut facts.brokers, &before)).await;
-    facts.quorum = Box::pin(topics::quorum(host, &admin)).await;
+    Box::pin(controllers::fill(host, &admin, &mut facts)).await;
     Box::pin(topics::settings(client, &mut topics, &before, &mut memory.settings_from)).await;
     // The ends are read after the groups, so that no group is ahead of an end.
     match Box::pin(groups::list(&admin, &topics, &before)).await {

@@ -1,9 +1,7 @@
 //! The requests of a round about brokers and topics.
 
-use crate::cluster::facts::{
-    BrokerFacts, DiskFacts, Facts, LogFacts, PartitionFacts, QuorumFacts, TopicFacts, TopicSettings,
-};
-use ottla_client::admin::{At, Brokers, LogDir, LogDirs, LogOffsets, Quorum, QuorumReplica, Topics, Versions};
+use crate::cluster::facts::{BrokerFacts, DiskFacts, Facts, Gap, LogFacts, PartitionFacts, TopicFacts, TopicSettings};
+use ottla_client::admin::{At, Brokers, LogDir, LogDirs, LogOffsets, Topics, Versions};
 use ottla_client::{Admin, Client, RequestError, Route, TopicPartition};
 use ottla_host::Host;
 use ottla_messages::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource, DescribeConfigsResult};
@@ -12,14 +10,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// A broker that takes longer for a small request gets no other one in this round.
-const RESPONSE_MAX: Duration = Duration::from_secs(5);
+pub(super) const RESPONSE_MAX: Duration = Duration::from_secs(5);
 /// Topics in one request for settings. A round reads those of new topics, and one such part of the others.
 const SETTINGS_MAX: usize = 500;
 const SETTINGS: [&str; 4] = ["cleanup.policy", "min.insync.replicas", "retention.bytes", "retention.ms"];
 /// DescribeConfigs' number for a topic.
 const TOPIC: i8 = 2;
-/// A voter that has not fetched for this long does not keep up.
-const VOTER_SILENCE_MS: i64 = 10_000;
 /// Partitions in one request for offsets.
 const PARTITIONS_MAX: usize = 5000;
 
@@ -54,12 +50,13 @@ pub(super) async fn list(admin: &Admin, before: &Facts) -> Result<Vec<TopicFacts
     Ok(topics)
 }
 
-/// Returns the brokers with their disks, and adds the sizes of replicas to `topics`.
+/// Fills in the brokers with their disks, and adds the sizes of replicas to `topics`.
 pub(super) async fn brokers(
     host: &Host,
     admin: &Admin,
     topics: &mut [TopicFacts],
-) -> Result<Vec<BrokerFacts>, RequestError> {
+    facts: &mut Facts,
+) -> Result<(), RequestError> {
     let listed = match admin.list(Brokers::all().with_fenced()).await {
         Ok(listed) => listed,
         // Kafka before 4.0 lists no fenced brokers.
@@ -75,7 +72,12 @@ pub(super) async fn brokers(
         }
         if broker.response_ms.is_some() {
             let dirs = admin.describe(LogDirs::of([found.id])).await.into_iter().flat_map(|dirs| dirs.into_values());
-            broker.disks = dirs.flatten().flatten().map(|dir| disk(dir, topics)).collect();
+            let dirs: Vec<LogDir> = dirs.flatten().flatten().collect();
+            // Log directories also show the topics that the login may not describe.
+            let mut replicas = dirs.iter().flat_map(|dir| &dir.replicas);
+            facts.lacks(Gap::Names, replicas.any(|replica| find(topics, &replica.place.topic).is_none()));
+            facts.lacks(Gap::Disks, dirs.is_empty());
+            broker.disks = dirs.into_iter().map(|dir| disk(dir, topics)).collect();
         }
         brokers.insert(brokers.partition_point(|other| other.id < broker.id), broker);
     }
@@ -84,7 +86,8 @@ pub(super) async fn brokers(
             brokers.insert(place, BrokerFacts { id: id.0, is_down: true, ..BrokerFacts::default() });
         }
     }
-    Ok(brokers)
+    facts.brokers = brokers;
+    Ok(())
 }
 
 /// Measures the second of two requests, because the first may have to connect and to log in.
@@ -112,21 +115,6 @@ fn disk(dir: LogDir, topics: &mut [TopicFacts]) -> DiskFacts {
         free_bytes,
         ..DiskFacts::default()
     }
-}
-
-pub(super) async fn quorum(host: &Host, admin: &Admin) -> Option<QuorumFacts> {
-    let quorum = host.within(RESPONSE_MAX, admin.describe(Quorum)).await?.ok()?;
-    // Times are compared with that of the leader, whose clock has made them. Kafka before 3.3 reports only offsets.
-    let now = quorum.voters.iter().filter_map(|voter| voter.fetched_ms).max();
-    let keeps_up = |voter: &QuorumReplica| match now {
-        _ if voter.id == quorum.leader => true,
-        Some(now) => voter.fetched_ms.is_some_and(|fetched| now - fetched < VOTER_SILENCE_MS),
-        None => voter.end >= quorum.high_watermark,
-    };
-    Some(QuorumFacts {
-        leader: quorum.leader.0,
-        voters: quorum.voters.iter().map(|voter| (voter.id.0, keeps_up(voter))).collect(),
-    })
 }
 
 /// Reads the settings of new topics, and those of the next part of all topics.

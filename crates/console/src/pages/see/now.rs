@@ -2,7 +2,8 @@
 
 use super::{cells, groups, past, welcome};
 use crate::cluster::View;
-use crate::cluster::facts::{Change, GroupFacts, Subject};
+use crate::cluster::facts::{Change, Gap, GroupFacts, Subject};
+use crate::cluster::findings::unchecked;
 use crate::cluster::history::{LAG, PRODUCE, READ, Traffic, WRITTEN};
 use crate::parts::number::{Figure, bytes, count, counted, exact, latency_ms, second};
 use crate::parts::picture::{Plot, plot};
@@ -29,8 +30,10 @@ pub(super) fn render(place: &Place, view: &View, rights: Rights) -> Page {
     }
     let topics = view.topics.iter().filter(|topic| !topic.is_internal).count();
     let shown = if place.query.flag("all") { FINDINGS_MAX } else { FINDINGS_SHOWN };
+    let unchecked = unchecked(view);
     let headline = match view.findings().len() {
-        0 => "Nothing needs you".to_owned(),
+        0 if unchecked.is_empty() => "Nothing needs you".to_owned(),
+        0 => "Nothing that could be checked needs you".to_owned(),
         1 => "1 thing needs you".to_owned(),
         things => format!("{} things need you", exact(things as i64)),
     };
@@ -38,6 +41,7 @@ pub(super) fn render(place: &Place, view: &View, rights: Rights) -> Page {
         h1 { (headline) " " small { "in " (counted(topics, "topic")) ", " (counted(view.groups.len(), "group")) ", " (counted(view.brokers.len(), "broker")) } }
         (cells::findings(place, &view.findings().iter().take(shown).collect::<Vec<_>>()))
         @if shown == FINDINGS_SHOWN && view.findings().len() > shown { p.empty { a.link href=(place.with(&[("all", "true")])) { "Show more" } } }
+        @if !unchecked.is_empty() { p.quiet { "Not checked, for lack of a right or a response: " (unchecked.join("; ")) "." } }
         section { (past::heading(place, "Cluster")) (plots(place, view)) }
         section { (furthest_behind(place, view)) }
         section { (changes(place, view)) }
@@ -74,10 +78,24 @@ fn furthest_behind(place: &Place, view: &View) -> Markup {
     html! {
         h2 { "Groups furthest behind " small { a href=(place.link("/groups")) { "all " (exact(view.groups.len() as i64)) } } }
         @if worst.is_empty() {
-            p.quiet { @if view.groups.is_empty() { "No group reads here yet." } @else { "Every group has read all of its records." } }
+            p.quiet { (none_behind(view)) }
         } @else {
             (table::plain(&groups::COLUMNS, html! { @for (_, group) in worst { (groups::row(place, view, group)) } }))
         }
+    }
+}
+
+/// Returns the sentence in place of a list of groups that are behind.
+fn none_behind(view: &View) -> &'static str {
+    let is_unknown = |group: &GroupFacts| group.is_unknown || group.positions.iter().any(|it| it.lag.is_none());
+    if view.groups.iter().any(|group| is_unknown(group)) {
+        "The lag of some groups is unknown. The others have read all of their records."
+    } else if view.gaps.contains(&Gap::Names) {
+        "No group that you can see is behind."
+    } else if view.groups.is_empty() {
+        "No group reads here yet."
+    } else {
+        "Every group has read all of its records."
     }
 }
 

@@ -1,0 +1,75 @@
+//! The requests of a round about the cluster as a whole: its quorum, its features, and the rights of the login.
+
+use super::topics::RESPONSE_MAX;
+use crate::cluster::facts::{EligibleLeaders, Facts, Gap, QuorumFacts};
+use ottla_client::admin::{Authorized, FeatureLevels, Features, Operation, Quorum, QuorumDescription, QuorumReplica};
+use ottla_client::{Admin, CallError, RequestError};
+use ottla_host::Host;
+use std::collections::BTreeMap;
+
+/// A voter that has not fetched for this long does not keep up.
+const VOTER_SILENCE_MS: i64 = 10_000;
+/// The level of `metadata.version` that eligible leader replicas need: 4.0-IV1.
+const ELIGIBLE_LEADERS_SINCE: i16 = 23;
+
+/// Fills in the quorum and the features, and notes what the login may not see.
+pub(super) async fn fill(host: &Host, admin: &Admin, facts: &mut Facts) {
+    match host.within(RESPONSE_MAX, admin.describe(Quorum)).await {
+        Some(Ok(described)) => facts.quorum = Some(quorum(&described)),
+        // A cluster with ZooKeeper has no quorum.
+        Some(Err(RequestError::NoAnswer(CallError::Unsupported { .. }))) => {}
+        Some(Err(error)) if error.may_pass() => facts.quorum_fault = Some(error.to_string()),
+        Some(Err(_)) => facts.lacks(Gap::Quorum, true),
+        None => facts.quorum_fault = Some(format!("The console has waited for {} s.", RESPONSE_MAX.as_secs())),
+    }
+    let features = host.within(RESPONSE_MAX, admin.describe(Features)).await.and_then(Result::ok);
+    facts.lacks(Gap::Features, features.is_none());
+    facts.eligible_leaders = features.as_ref().map_or(EligibleLeaders::Unknown, eligible_leaders);
+    let rights = host.within(RESPONSE_MAX, admin.describe(Authorized::cluster())).await.and_then(Result::ok);
+    let may = |operation| rights.is_some_and(|rights| rights.allows(operation));
+    // Without Describe on the cluster, brokers list only some groups, and nothing shows whether topics are missing.
+    facts.lacks(Gap::Names, !may(Operation::Describe));
+    facts.lacks(Gap::Timings, !may(Operation::DescribeConfigs));
+}
+
+fn quorum(quorum: &QuorumDescription) -> QuorumFacts {
+    // Times are compared with that of the leader, whose clock has made them. Kafka before 3.3 reports only offsets.
+    let now = quorum.voters.iter().filter_map(|voter| voter.fetched_ms).max();
+    let keeps_up = |voter: &QuorumReplica| match now {
+        _ if voter.id == quorum.leader => true,
+        Some(now) => voter.fetched_ms.is_some_and(|fetched| now - fetched < VOTER_SILENCE_MS),
+        None => voter.end >= quorum.high_watermark,
+    };
+    QuorumFacts {
+        leader: quorum.leader.0,
+        voters: quorum.voters.iter().map(|voter| (voter.id.0, keeps_up(voter))).collect(),
+    }
+}
+
+fn eligible_leaders(features: &BTreeMap<String, FeatureLevels>) -> EligibleLeaders {
+    let metadata = features.get("metadata.version").map_or(0, |levels| levels.finalized);
+    match features.get("eligible.leader.replicas.version") {
+        Some(levels) if levels.finalized > 0 => EligibleLeaders::On,
+        Some(levels) if levels.max > 0 && metadata >= ELIGIBLE_LEADERS_SINCE => EligibleLeaders::Off,
+        Some(levels) if levels.max > 0 => EligibleLeaders::Barred,
+        Some(_) | None => EligibleLeaders::Unknown,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{EligibleLeaders, FeatureLevels, eligible_leaders};
+
+    #[test]
+    fn eligible_leaders_follow_from_both_features() {
+        let of = |metadata, eligible: Option<i16>| {
+            let levels = [("metadata.version", Some(metadata)), ("eligible.leader.replicas.version", eligible)];
+            let known = levels.into_iter().filter_map(|(name, level)| {
+                Some((name.to_owned(), FeatureLevels { finalized: level?, min: 0, max: 1 }))
+            });
+            eligible_leaders(&known.collect())
+        };
+        assert_eq!([of(23, Some(1)), of(23, Some(0))], [EligibleLeaders::On, EligibleLeaders::Off]);
+        assert_eq!([of(22, Some(0)), of(21, None)], [EligibleLeaders::Barred, EligibleLeaders::Unknown]);
+    }
+}
