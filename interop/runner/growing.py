@@ -36,9 +36,11 @@ def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool
         ("a drain that is killed goes on when it is run again", story.remove),
     ]
     if options.only != "short":
+        checks.insert(2, ("a partition without a leader is explained, with what each replica holds", story.lose_leader))
         checks += [("an empty machine replaces a dead voter", story.replace),
                    ("a broker that returns is filled again, by the balancer if it is Ottla", story.refill),
-                   ("a dead broker is explained and drained", story.remove_dead)]
+                   ("a dead broker is explained and drained", story.remove_dead),
+                   ("three brokers go on without a dead one, by the commands that the tools name", story.shrink)]
         if set(kinds) == {"ottla"}:
             checks += [("the nodes are upgraded one by one", story.upgrade),
                        ("a backup brings back the cluster with a deleted topic", story.restore)]
@@ -103,6 +105,25 @@ class Story:
         self.check_share()
         assert "The cluster is balanced" in self.tool("balance --sample-seconds 1")
 
+    def lose_leader(self) -> None:
+        """Stops the two replicas of a partition in turn, and starts the one that has missed records."""
+        third = self.cluster.nodes[2]
+        write = "producer-perf-test --topic lonely --num-records 5 --record-size 10 --throughput -1"
+        self.tool("topics --create --topic lonely --replica-assignment 4:3 --config min.insync.replicas=1")
+        self.tool(write)
+        third.stop()
+        self.tool(write)
+        self.fourth.stop()
+        self.cluster.start_again([third])
+        held = r"Broker 3 holds offsets from 0 on: log end 5, leader epoch 0\. As the leader it loses an unknown number"
+        wait("the replica shows its log", lambda: re.search(held, self.tool("explain lonely-0", code=None)))
+        said = self.tool("explain lonely-0")
+        assert "What broker 4 holds is unknown" in said and "\nStart broker 4." in said, said
+        self.start(self.fourth, [])
+        self.settle()
+        self.tool("topics --delete --topic lonely")
+        wait("the topic is gone", lambda: len(self.placement()) == PARTITIONS)
+
     def interrupt(self) -> None:
         """Presses Ctrl-C during a slow drain."""
         drain = self.slow_drain()
@@ -159,6 +180,25 @@ class Story:
         wait("the broker is missed", lambda: "broker 4 is fenced" in self.tool(f"explain {place}", code=None))
         self.type_removal()
         assert "3 of 3 replicas in sync" in self.tool(f"explain {place}")
+
+    def shrink(self) -> None:
+        """Kills one of three brokers, follows the advice until it is drained, and gives it its replicas again."""
+        third = self.cluster.nodes[2]
+        self.tool("topics --create --topic pair --replica-assignment 1:3")
+        third.kill()
+        wait("the broker is missed", lambda: "broker 3 is fenced" in self.tool("explain orders-0", code=None))
+        assert "`ottla topics --alter --topic orders --replication-factor 2`" in self.tool("explain orders-0")
+        said = self.tool("drain 3 --sample-seconds 0", code=1)
+        assert sorted(self.placement()["pair-0"]) == [1, 2], said
+        for command in sorted(set(re.findall(r"`ottla (topics [^`]*)`", said))):
+            self.tool(command)
+        assert "Broker 3 holds nothing" in self.tool("drain 3 --sample-seconds 0")
+        self.go_on()
+        self.tool("topics --delete --topic pair")
+        self.cluster.start_again([third])
+        self.tool("topics --alter --topic orders,history,__consumer_offsets --replication-factor 3")
+        wait("the broker has its replicas again", lambda: self.held(3) == PARTITIONS)
+        self.check_at_rest()
 
     def upgrade(self) -> None:
         """Types the rolling upgrade."""

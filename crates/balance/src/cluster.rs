@@ -2,14 +2,17 @@
 
 use crate::error::Error;
 use ottla_client::admin::{
-    Broker, Brokers, Configs, Election, LogDir, LogDirs, Reassignment, Reassignments, Replicas, Setting,
-    TopicDescription, Topics,
+    Acl, AclFilter, Broker, Brokers, Configs, Election, LogDir, LogDirs, Pattern, Reassignment, Reassignments,
+    ReplicaLog, ReplicaLogDescription, Replicas, ResourceKind, Setting, Topic, TopicDescription, Topics,
 };
 use ottla_client::{Admin, RequestError, TopicPartition, Wait};
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::BrokerId;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
+
+/// The end of a topic name that no rule is expected to mention.
+const UNNAMED: &str = "ottla-any-other-topic";
 
 /// What has settings.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -40,6 +43,12 @@ pub trait Cluster {
     fn brokers(&self) -> Result<Vec<Broker>, RequestError>;
     /// Returns all topics, sorted by name.
     fn topics(&self) -> Result<Vec<TopicDescription>, RequestError>;
+    /// Returns whether the user may describe every topic, so that [`Cluster::topics`] leaves none out.
+    fn shows_all_topics(&self) -> Result<bool, RequestError>;
+    /// Returns the brokers outside of the ISR that may lead a partition without loss (KIP-966), then those that last could.
+    fn eligible(&self, place: &TopicPartition) -> Result<Vec<BrokerId>, RequestError>;
+    /// Returns what a broker holds of a partition. It fails if the broker or the partition is gone.
+    fn replica_log(&self, place: &TopicPartition, broker: BrokerId) -> Result<ReplicaLogDescription, RequestError>;
     /// Returns the reassignments under way.
     fn moving(&self) -> Result<BTreeMap<TopicPartition, Reassignment>, RequestError>;
     /// Returns the log directories of a broker.
@@ -77,6 +86,37 @@ impl Cluster for Remote<'_> {
 
     fn topics(&self) -> Result<Vec<TopicDescription>, RequestError> {
         self.admin.list(Topics::all()).wait()
+    }
+
+    /// Brokers check the right before the existence. Only rules tell names apart, so one name for each rule and one without a
+    /// rule stand for all.
+    fn shows_all_topics(&self) -> Result<bool, RequestError> {
+        let rules = match self.admin.list(AclFilter::all().kind(ResourceKind::Topic)).wait() {
+            Err(error) if error.code() == Some(ErrorCode::SECURITY_DISABLED) => return Ok(true),
+            rules => rules?,
+        };
+        let mut names: BTreeSet<String> = rules.iter().map(name_under).chain([UNNAMED.to_owned()]).collect();
+        for topic in self.topics()? {
+            names.remove(&topic.name);
+        }
+        for name in names {
+            match self.admin.describe(Topic::named(name)).wait() {
+                Err(error) if error.code() == Some(ErrorCode::TOPIC_AUTHORIZATION_FAILED) => return Ok(false),
+                Err(error) if error.code().is_none() => return Err(error),
+                Ok(_) | Err(_) => {}
+            }
+        }
+        Ok(true)
+    }
+
+    fn eligible(&self, place: &TopicPartition) -> Result<Vec<BrokerId>, RequestError> {
+        let partitions = self.admin.describe(Topic::named(&place.topic)).wait()?.partitions;
+        let found = partitions.into_iter().filter(|partition| partition.partition == place.partition);
+        Ok(found.flat_map(|partition| [partition.eligible, partition.last_eligible]).flatten().flatten().collect())
+    }
+
+    fn replica_log(&self, place: &TopicPartition, broker: BrokerId) -> Result<ReplicaLogDescription, RequestError> {
+        self.admin.describe(ReplicaLog::of(place.clone(), broker)).wait()
     }
 
     fn moving(&self) -> Result<BTreeMap<TopicPartition, Reassignment>, RequestError> {
@@ -125,6 +165,15 @@ impl Cluster for Remote<'_> {
 
     fn pause(&self, time: Duration) -> Result<(), Error> {
         if (self.is_stopped_within)(time) { Err(Error::Stopped) } else { Ok(()) }
+    }
+}
+
+/// Returns the name of a topic for which a rule holds.
+fn name_under(rule: &Acl) -> String {
+    match rule.name.as_str() {
+        prefix if rule.pattern == Pattern::Prefixed => format!("{prefix}{UNNAMED}"),
+        "*" => UNNAMED.to_owned(),
+        name => name.to_owned(),
     }
 }
 

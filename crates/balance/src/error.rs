@@ -1,6 +1,7 @@
 //! Why a balance or a drain ends before it is done.
 
 use crate::plan::Refusal;
+use crate::words::counted;
 use ottla_client::{RequestError, TopicPartition};
 use ottla_wire::ids::BrokerId;
 
@@ -23,7 +24,7 @@ pub enum Error {
     #[error("the cluster has no broker {0}; `ottla cluster list-endpoints --include-fenced-brokers` lists its brokers")]
     UnknownBroker(BrokerId),
     /// The topic or its partition does not exist.
-    #[error("the cluster has no partition {0}; `ottla topics --describe` lists its partitions")]
+    #[error("the cluster has no partition {0} that this user may describe; `ottla topics --describe` lists those")]
     UnknownPartition(TopicPartition),
     /// A setting of a broker can only be changed while the broker runs.
     #[error("broker {0} is not running, so its cordon cannot be lifted: start it first")]
@@ -36,6 +37,20 @@ pub enum Error {
         "broker {0} still has {1}, whose topic is new or hidden. Run the command again as a user who may describe all topics"
     )]
     Hidden(BrokerId, TopicPartition),
+    /// A drained broker does not run, so only the metadata shows what it has.
+    #[error(
+        "it is unknown whether broker {0} still has replicas: it does not run, and this user may not describe every topic. \
+         Run the command again as a user who may"
+    )]
+    Unseen(BrokerId),
+    /// Some partitions could not get the replicas that were wanted. The others have them.
+    #[error("{} could not change; the lines above show each topic. {first}", counted(*left, "partition"))]
+    Stuck {
+        /// Number of partitions.
+        left: usize,
+        /// The reason for one of them.
+        first: Refusal,
+    },
     /// Partitions are still on a broker that is to be drained.
     #[error(
         "the drain is not complete: {left} of the partitions could not move. The lines above or `ottla explain {first}` show why"
@@ -46,4 +61,20 @@ pub enum Error {
         /// One of them.
         first: TopicPartition,
     },
+}
+
+impl Error {
+    /// Fails if a plan has left partitions where they are.
+    pub(crate) fn unless_all_move(stuck: &[Refusal]) -> Result<(), Error> {
+        stuck.first().map_or(Ok(()), |first| Err(Error::Stuck { left: stuck.len(), first: first.clone() }))
+    }
+
+    /// Fails if fewer moves were made than planned.
+    pub(crate) fn unless_all_made(planned: usize, made: usize) -> Result<(), Error> {
+        if made >= planned {
+            return Ok(());
+        }
+        let left = counted(planned - made, "move");
+        Err(Error::Halted(format!("{left} could not be made; run the command again for a new plan")))
+    }
 }

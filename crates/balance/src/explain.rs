@@ -1,7 +1,12 @@
 //! Why a partition is as it is, in one sentence, and what to do about it.
 
+mod choices;
+
+pub(crate) use choices::Holding;
+
 use crate::facts::{Facts, Partition, State};
-use crate::words::{bytes, counted, ids, seconds};
+use crate::words::{bytes, counted, factor_command, ids, seconds};
+use choices::Choices;
 use ottla_wire::ids::BrokerId;
 use std::fmt;
 
@@ -13,6 +18,8 @@ const FULL_BYTES: u64 = 128 << 20;
 pub struct Explanation {
     /// What holds, and why.
     pub sentence: String,
+    /// For a partition without a leader: what each replica holds, and what is lost if it is elected.
+    pub replicas: Vec<String>,
     /// What the operator should do; None if nothing.
     pub advice: Option<String>,
 }
@@ -20,6 +27,8 @@ pub struct Explanation {
 /// What a running broker shows of its replica.
 #[derive(Clone, Default, Debug)]
 pub(crate) struct Replica {
+    /// Whether the broker has left the cluster before it has shown its log directories.
+    pub(crate) is_unknown: bool,
     /// Its size; None if no working log directory has it.
     pub(crate) bytes: Option<u64>,
     /// Bytes a second by which it grows.
@@ -38,6 +47,10 @@ pub(crate) struct Sight<'a> {
     pub(crate) partition: &'a Partition,
     pub(crate) min_isr: usize,
     pub(crate) replicas: Vec<(BrokerId, Replica)>,
+    /// Without a leader: the brokers outside of the ISR that could lead without loss, the most promising first.
+    pub(crate) eligible: Vec<BrokerId>,
+    /// Without a leader: all replicas, in the order of the assignment.
+    pub(crate) holdings: Vec<(BrokerId, Holding)>,
 }
 
 /// A clause about one replica, and what to do.
@@ -49,11 +62,12 @@ impl Sight<'_> {
         let mut behind: Vec<BrokerId> = replicas.clone();
         behind.retain(|id| leader.is_none() || !isr.contains(id));
         // Without a leader, the replicas that were in sync last matter most.
-        behind.sort_by_key(|id| !isr.contains(id));
+        behind.sort_by_key(|id| isr.iter().chain(&self.eligible).position(|other| other == id).unwrap_or(usize::MAX));
         let (clauses, advice): (Vec<_>, Vec<_>) = behind.iter().map(|id| self.cause(*id)).unzip();
         let because = if clauses.is_empty() { String::new() } else { format!(": {}", clauses.join("; ")) };
         let advice = advice.into_iter().flatten().next().or_else(|| self.general_advice());
-        Explanation { sentence: format!("{place} {}{because}.", self.state()), advice }
+        let sentence = format!("{place} {}{because}.", self.state());
+        Explanation { sentence, replicas: Choices(&self.holdings).lines(), advice }
     }
 
     fn state(&self) -> String {
@@ -74,30 +88,53 @@ impl Sight<'_> {
     }
 
     fn general_advice(&self) -> Option<String> {
-        let Partition { place, replicas, leader, .. } = self.partition;
-        let election = |kind| {
-            let options = format!("--topic {} --partition {}", place.topic, place.partition);
-            format!("`ottla leader-election --election-type {kind} {options}`")
-        };
+        let Partition { replicas, leader, .. } = self.partition;
         if leader.is_none() {
-            return Some(format!("If you accept the loss of the newest records, run {}.", election("unclean")));
+            return self.unclean_advice();
         }
         let is_displaced = self.partition.is_whole() && leader.as_ref() != replicas.first();
-        is_displaced.then(|| format!("Run {}, or wait for the controller to do it.", election("preferred")))
+        is_displaced.then(|| format!("Run {}, or wait for the controller to do it.", self.election("preferred")))
+    }
+
+    fn election(&self, kind: &str) -> String {
+        let place = &self.partition.place;
+        format!(
+            "`ottla leader-election --election-type {kind} --topic {} --partition {}`",
+            place.topic, place.partition
+        )
+    }
+
+    fn unclean_advice(&self) -> Option<String> {
+        Choices(&self.holdings).advice(&self.election("unclean"))
+    }
+
+    /// Returns what to do if a broker does not come back.
+    fn without(&self, id: BrokerId) -> String {
+        let Partition { place, replicas, leader, .. } = self.partition;
+        if leader.is_none() {
+            return match self.unclean_advice() {
+                Some(advice) => format!("If its data is gone for good, only an unclean election helps. {advice}"),
+                None if replicas.len() == 1 => {
+                    "If its data is gone for good, replace its machine; the partition then begins empty.".to_owned()
+                }
+                None => "If its data is gone for good, start the other replicas and run this command again.".to_owned(),
+            };
+        }
+        let open = || self.facts.brokers.iter().filter(|broker| broker.state == State::Open);
+        if open().any(|broker| !replicas.contains(&broker.id)) {
+            return format!("If it is gone for good, replace its machine or run `ottla drain {id}`.");
+        }
+        let replace = "If it is gone for good, replace its machine, because no other broker can take its replica";
+        match open().count() {
+            0 => format!("{replace}."),
+            factor => format!("{replace}. To go on with fewer replicas, run {}.", factor_command(&place.topic, factor)),
+        }
     }
 
     fn cause(&self, id: BrokerId) -> Cause {
         let has_leader = self.partition.leader.is_some();
-        let absent = |how: &str| {
-            let otherwise = if has_leader {
-                format!("If it is gone for good, replace its machine or run `ottla drain {id}`.")
-            } else if self.partition.replicas.len() == 1 {
-                "If its data is gone for good, replace its machine; the partition then begins empty.".to_owned()
-            } else {
-                "If its data is gone for good, only an unclean election among the others helps.".to_owned()
-            };
-            (format!("broker {id} is {how}"), Some(format!("Start broker {id}. {otherwise}")))
-        };
+        let absent =
+            |how: &str| (format!("broker {id} is {how}"), Some(format!("Start broker {id}. {}", self.without(id))));
         match self.facts.state(id) {
             State::Fenced => return absent("fenced (stopped, or cut off from the controllers)"),
             State::Unregistered => return absent("not in the cluster"),
@@ -118,7 +155,11 @@ impl Sight<'_> {
 
     fn lag(&self, id: BrokerId, replica: &Replica) -> Cause {
         let leader = self.partition.leader.map(|leader| self.replica(leader)).unwrap_or_default();
-        let lag = leader.bytes.unwrap_or(0).saturating_sub(replica.bytes.unwrap_or(0));
+        let Some(whole) = leader.bytes.filter(|_| !replica.is_unknown) else {
+            let advice = "It or the leader has not shown its log. Run this command again.".to_owned();
+            return (format!("it is unknown how far broker {id} is behind"), Some(advice));
+        };
+        let lag = whole.saturating_sub(replica.bytes.unwrap_or(0));
         let behind = format!("broker {id} is {} behind", bytes(lag));
         let within = |speed: u64| format!("catches up in about {}", seconds(lag / (speed - leader.growth)));
         match replica.throttle {
@@ -153,7 +194,9 @@ impl Sight<'_> {
 
 impl fmt::Display for Explanation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}\n{}", self.sentence, self.advice.as_deref().unwrap_or("There is nothing to do."))
+        writeln!(f, "{}", self.sentence)?;
+        self.replicas.iter().try_for_each(|line| writeln!(f, "  {line}"))?;
+        f.write_str(self.advice.as_deref().unwrap_or("There is nothing to do."))
     }
 }
 

@@ -11,6 +11,8 @@ pub(crate) struct Facts {
     pub(crate) brokers: Vec<Broker>,
     /// Sorted by topic and number.
     pub(crate) partitions: Vec<Partition>,
+    /// Replicas in log directories that the metadata does not show. It leaves out the topics that the user may not describe.
+    pub(crate) hidden: Vec<(BrokerId, TopicPartition)>,
 }
 
 #[derive(Clone, Debug)]
@@ -18,7 +20,7 @@ pub(crate) struct Broker {
     pub(crate) id: BrokerId,
     pub(crate) rack: Option<String>,
     pub(crate) state: State,
-    /// Bytes of its replicas plus the free space of its disks. Moves do not change this sum.
+    /// Bytes of its visible replicas plus the free space of its disks. Moves do not change this sum.
     pub(crate) capacity: Option<u64>,
 }
 
@@ -121,6 +123,7 @@ impl Facts {
         Facts {
             brokers: (1..).zip(racks.chars()).map(broker).collect(),
             partitions: (0..).zip(partitions).map(partition).collect(),
+            hidden: Vec::new(),
         }
     }
 }

@@ -25,6 +25,12 @@ pub(crate) fn counted(count: usize, noun: &str) -> String {
     format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }
 
+/// Returns the command that gives a topic so many replicas. Its `--topic` is a pattern, in which a dot matches everything.
+pub(crate) fn factor_command(topic: &str, factor: usize) -> String {
+    let pattern = if topic.contains('.') { format!("'{}'", topic.replace('.', "\\.")) } else { topic.to_owned() };
+    format!("`ottla topics --alter --topic {pattern} --replication-factor {factor}`")
+}
+
 /// Returns `1,2,3`.
 pub(crate) fn ids(brokers: &[BrokerId]) -> String {
     brokers.iter().map(ToString::to_string).collect::<Vec<_>>().join(",")

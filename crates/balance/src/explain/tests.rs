@@ -11,7 +11,44 @@ fn explained(in_sync: usize, third: Replica, change: fn(&mut Facts)) -> String {
     change(&mut facts);
     let leader = Replica { bytes: Some(1200 * MB), growth: 10 * MB, ..Replica::default() };
     let replicas = vec![(BrokerId(1), leader), (BrokerId(3), third)];
-    Sight { facts: &facts, partition: &facts.partitions[0], min_isr: 2, replicas }.explain().to_string()
+    Sight { replicas, ..sight(&facts) }.explain().to_string()
+}
+
+fn sight(facts: &Facts) -> Sight<'_> {
+    let partition = &facts.partitions[0];
+    Sight { facts, partition, min_isr: 2, replicas: Vec::new(), eligible: Vec::new(), holdings: Vec::new() }
+}
+
+#[test]
+fn size_that_is_unknown_is_not_taken_for_no_lag() {
+    let mut facts = Facts::of("--", &["1,2"]);
+    facts.partitions[0].isr.truncate(1);
+    assert!(sight(&facts).explain().sentence.ends_with("it is unknown how far broker 2 is behind."));
+    assert!(explained(2, Replica { is_unknown: true, ..Replica::default() }, |_| {}).contains("unknown how far"));
+}
+
+#[test]
+fn drain_is_advised_only_if_another_broker_can_take_the_replica() {
+    let advice = |racks| {
+        let mut facts = Facts::of(racks, &["1,2,3"]);
+        facts.partitions[0].place.topic = "a.b".to_owned();
+        facts.partitions[0].isr.truncate(2);
+        facts.brokers[2].state = State::Fenced;
+        sight(&facts).explain().advice.unwrap()
+    };
+    assert!(advice("----").ends_with("run `ottla drain 3`."));
+    assert!(advice("---").ends_with(r"run `ottla topics --alter --topic 'a\.b' --replication-factor 2`."));
+    assert!(!advice("---").contains("drain"));
+}
+
+#[test]
+fn partition_without_a_leader_waits_for_an_eligible_replica() {
+    let mut facts = Facts::of("---", &["1,2,3"]);
+    facts.brokers.iter_mut().for_each(|broker| broker.state = State::Fenced);
+    facts.partitions[0].leader = None;
+    facts.partitions[0].isr.clear();
+    let advice = Sight { eligible: vec![BrokerId(2)], ..sight(&facts) }.explain().advice.unwrap();
+    assert!(advice.starts_with("Start broker 2.") && !advice.contains("leader-election"), "{advice}");
 }
 
 #[test]

@@ -131,13 +131,29 @@ impl<'a> Layout<'a> {
             }
         }
         if role == Role::Replica {
-            let bytes = self.facts.partitions[part].bytes;
-            self.nodes[source].held.retain(|other| *other != part);
-            self.nodes[source].bytes -= bytes;
-            let node = &mut self.nodes[target];
-            node.held.insert(node.held.partition_point(|other| *other < part), part);
-            node.bytes += bytes;
+            self.unload(source, part);
+            self.load(target, part);
         }
+    }
+
+    /// Gives a partition these replicas, however many it had. [`Layout::moves`] does not report the change.
+    pub(super) fn assign(&mut self, part: usize, replicas: Vec<usize>) {
+        for node in std::mem::take(&mut self.parts[part].replicas) {
+            self.unload(node, part);
+        }
+        replicas.iter().for_each(|node| self.load(*node, part));
+        self.parts[part].replicas = replicas;
+    }
+
+    fn load(&mut self, node: usize, part: usize) {
+        let node = &mut self.nodes[node];
+        node.held.insert(node.held.partition_point(|other| *other < part), part);
+        node.bytes += self.facts.partitions[part].bytes;
+    }
+
+    fn unload(&mut self, node: usize, part: usize) {
+        self.nodes[node].held.retain(|other| *other != part);
+        self.nodes[node].bytes -= self.facts.partitions[part].bytes;
     }
 
     /// Returns one move for each partition that is not where it was, however many steps it took.

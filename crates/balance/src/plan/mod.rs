@@ -1,10 +1,11 @@
 //! The planner: facts in, moves with their reasons out.
 //!
-//! A move replaces replicas one for one in a single reassignment. The controller removes the old replica only when the new
-//! one is in sync, so a move never lowers the number of replicas in sync.
+//! A balance or a drain replaces replicas one for one in a single reassignment. The controller removes the old replica only
+//! when the new one is in sync, so such a move never lowers the number of replicas in sync.
 
 mod drain;
 mod even;
+mod factor;
 mod groups;
 mod layout;
 mod moves;
@@ -13,8 +14,9 @@ mod scale;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use drain::{Plan, drain, hand_over};
 pub use drain::{Racks, Refusal};
-pub(crate) use drain::{drain, hand_over};
+pub(crate) use factor::replicate;
 pub(crate) use groups::next_group;
 pub(crate) use moves::{Move, Reason, summary};
 

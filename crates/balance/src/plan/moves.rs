@@ -47,6 +47,8 @@ pub(crate) enum Reason {
     /// It makes room for this larger or busier partition.
     Exchanged(TopicPartition),
     NotPreferred,
+    /// Its topic gets this replication factor.
+    Factor(usize),
     /// An earlier command has begun it.
     Resumed,
 }
@@ -73,12 +75,20 @@ pub(crate) fn summary(moves: &[Move]) -> String {
     let replicas = moves.iter().map(|one| one.added().count()).sum();
     let copied = moves.iter().map(Move::copied).fold(0, u64::saturating_add);
     let leaders = moves.iter().filter(|one| one.from == one.to || one.from.first() != one.to.first()).count();
-    format!("{} ({}) and {}", counted(replicas, "replica"), bytes(copied), counted(leaders, "leader"))
+    let moved = format!("{} ({}) and {}", counted(replicas, "replica"), bytes(copied), counted(leaders, "leader"));
+    match moves.iter().map(|one| one.from.len().saturating_sub(one.to.len())).sum() {
+        0 => moved,
+        dropped => format!("{moved}, with {} dropped", counted(dropped, "replica")),
+    }
 }
 
 impl fmt::Display for Move {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let cost = if self.added().next().is_some() { bytes(self.copied()) } else { "leader only".to_owned() };
+        let cost = match self.added().next() {
+            Some(_) => bytes(self.copied()),
+            None if self.to.len() < self.from.len() => "no copy".to_owned(),
+            None => "leader only".to_owned(),
+        };
         write!(f, "{}: {} -> {} ({cost}): {}", self.place, ids(&self.from), ids(&self.to), self.reason)
     }
 }
@@ -103,6 +113,7 @@ impl fmt::Display for Reason {
             }
             Reason::Exchanged(place) => write!(f, "in exchange for {place}"),
             Reason::NotPreferred => f.write_str("its preferred leader does not lead"),
+            Reason::Factor(factor) => write!(f, "the replication factor becomes {factor}"),
             Reason::Resumed => f.write_str("an earlier command has begun the move"),
         }
     }

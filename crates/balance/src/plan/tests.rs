@@ -1,4 +1,4 @@
-use super::{Move, Racks, Refusal, balance, drain, hand_over, next_group};
+use super::{Move, Racks, Refusal, balance, drain, hand_over, next_group, replicate};
 use crate::facts::{Facts, State};
 use ottla_wire::ids::BrokerId;
 use proptest::prelude::{prop, prop_assert, prop_assert_eq, proptest};
@@ -19,7 +19,8 @@ fn after(facts: &Facts, moves: &[Move]) -> Facts {
 }
 
 fn drained(facts: &Facts, id: i32) -> Result<Vec<Move>, Refusal> {
-    drain(facts, &[BrokerId(id)], Racks::KeepApart)
+    let mut plan = drain(facts, &[BrokerId(id)], Racks::KeepApart);
+    plan.stuck.pop().map_or(Ok(plan.moves), Err)
 }
 
 #[test]
@@ -113,11 +114,46 @@ fn drain_also_replaces_a_cordoned_broker_that_the_controller_would_refuse() {
 
 #[test]
 fn drain_is_refused_without_brokers_racks_or_room() {
-    assert!(matches!(drained(&Facts::of("--", &["1,2"]), 1), Err(Refusal::Brokers(_, 2))));
+    assert!(matches!(drained(&Facts::of("--", &["1,2"]), 1), Err(Refusal::Brokers { replicas: 2, open: 1, .. })));
     assert!(matches!(drained(&Facts::of("--", &["1 500", "2 500"]), 1), Err(Refusal::Room(..))));
     let racks = Facts::of("abb", &["1,2"]);
     assert!(matches!(drained(&racks, 1), Err(Refusal::Racks(..))));
-    assert_eq!(drain(&racks, &[BrokerId(1)], Racks::MayShare).unwrap().len(), 1);
+    assert_eq!(drain(&racks, &[BrokerId(1)], Racks::MayShare).moves.len(), 1);
+}
+
+/// Returns the moves that give topic `t` this factor, and then the refusals.
+fn with_factor(facts: &Facts, factor: usize) -> Vec<String> {
+    let plan = replicate(facts, &["t".to_owned()], factor);
+    let moves = plan.moves.iter().map(|one| crate::words::ids(&one.to));
+    moves.chain(plan.stuck.iter().map(ToString::to_string)).collect()
+}
+
+#[test]
+fn higher_factor_fills_other_racks_first_and_then_the_emptiest_brokers() {
+    assert_eq!(with_factor(&Facts::of("aab", &["1", "3"]), 2), ["1,3", "3,2"]);
+    assert_eq!(with_factor(&Facts::of("----", &["1", "1", "1", "1,2"]), 2), ["1,3", "1,4", "1,2"]);
+    assert!(with_factor(&Facts::of("--", &["1"]), 3)[0].starts_with("t-0 cannot have 3 replicas"));
+    assert!(with_factor(&Facts::of("--", &["1 500", "2 500"]), 2)[0].contains("would fill the disks"));
+}
+
+#[test]
+fn lower_factor_drops_dead_replicas_then_those_behind_then_rack_mates_and_the_leader_last() {
+    let mut facts = Facts::of("aabc", &["1,2,3,4"]);
+    assert_eq!([with_factor(&facts, 3), with_factor(&facts, 1)], [["1,3,4"], ["1"]]);
+    facts.partitions[0].isr.truncate(2);
+    assert_eq!(with_factor(&facts, 2), ["1,2"]);
+    facts.brokers[2].state = State::Fenced;
+    assert_eq!(with_factor(&facts, 3), ["1,2,4"]);
+}
+
+#[test]
+fn factor_stays_without_a_leader_and_where_producers_would_be_refused() {
+    let mut facts = Facts::of("---", &["1,2,3", "1", "2"]);
+    facts.partitions[0].leader = None;
+    facts.partitions[1].is_pinned = true;
+    let lines = with_factor(&facts, 2);
+    assert_eq!(lines[..2], ["2,1", "t-0 has no leader; see `ottla explain t-0`"]);
+    assert!(lines[2].contains("--topic t --add-config min.insync.replicas=1`"), "{lines:?}");
 }
 
 #[test]

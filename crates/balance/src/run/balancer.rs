@@ -70,6 +70,7 @@ impl Balancer {
         check(&facts)?;
         let facts = measured(cluster, job.sample)?;
         check(&facts)?;
+        job.show_hidden(&facts);
         let moves = plan::balance(&facts);
         if moves.is_empty() {
             return Ok(());

@@ -4,7 +4,8 @@ use super::observe::{growth, items, min_isr, placement, settings, size, value};
 use super::ways::{FOLLOWER_RATE, FOLLOWER_REPLICAS, LEADER_RATE, LEADER_REPLICAS};
 use crate::cluster::{Cluster, Owner};
 use crate::error::Error;
-use crate::explain::{Explanation, Replica, Sight};
+use crate::explain::{Explanation, Holding, Replica, Sight};
+use crate::facts::{Facts, Partition};
 use ottla_client::admin::Setting;
 use ottla_client::{RequestError, TopicPartition};
 use ottla_wire::ids::BrokerId;
@@ -40,17 +41,38 @@ fn explain_once(cluster: &dyn Cluster, place: &TopicPartition) -> Result<Explana
         }
         cluster.pause(SAMPLE)?;
         for (id, replica) in &mut replicas {
-            let bytes = look(cluster, place, *id)?.bytes;
+            let Replica { bytes, is_unknown, .. } = look(cluster, place, *id)?;
+            replica.is_unknown = is_unknown;
             replica.growth = growth([replica.bytes, bytes].map(Option::unwrap_or_default), SAMPLE);
             replica.bytes = bytes;
         }
     }
-    Ok(Sight { facts: &facts, partition, min_isr, replicas }.explain())
+    let mut sight = Sight { facts: &facts, partition, min_isr, replicas, eligible: Vec::new(), holdings: Vec::new() };
+    if partition.leader.is_none() {
+        sight.eligible = cluster.eligible(place)?;
+        sight.holdings = holdings(cluster, &facts, partition);
+    }
+    Ok(sight.explain())
+}
+
+/// Asks each replica what it holds, also those that a reassignment is about to remove.
+fn holdings(cluster: &dyn Cluster, facts: &Facts, partition: &Partition) -> Vec<(BrokerId, Holding)> {
+    let holding = |id: BrokerId| {
+        if !facts.state(id).serves() {
+            return Holding::Absent;
+        }
+        cluster
+            .replica_log(&partition.place, id)
+            .map_or_else(|error| Holding::Unknown(error.to_string()), Holding::Known)
+    };
+    let replicas = partition.moving.as_ref().map_or(&partition.replicas, |moving| &moving.replicas);
+    replicas.iter().map(|id| (*id, holding(*id))).collect()
 }
 
 fn look(cluster: &dyn Cluster, place: &TopicPartition, id: BrokerId) -> Result<Replica, RequestError> {
-    let mut seen = Replica::default();
-    for dir in cluster.log_dirs(id)? {
+    let dirs = cluster.log_dirs(id)?;
+    let mut seen = Replica { is_unknown: dirs.is_empty(), ..Replica::default() };
+    for dir in dirs {
         if dir.error.is_some() {
             seen.failed_dir = Some(dir.path);
         } else if let Some(replica) = dir.replicas.iter().find(|replica| replica.place == *place && !replica.is_future)

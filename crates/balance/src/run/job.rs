@@ -6,8 +6,8 @@ use super::throttles::Marks;
 use crate::cluster::{Cluster, Edit, Owner};
 use crate::error::Error;
 use crate::facts::{Facts, Partition, State};
-use crate::plan::{self, Move, Racks, summary};
-use crate::words::{bytes, counted};
+use crate::plan::{self, Move, Plan, Racks, Refusal, summary};
+use crate::words::{bytes, counted, ids};
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::BrokerId;
 use std::time::Duration;
@@ -54,10 +54,7 @@ impl Job<'_> {
             let moves = self.show_balance(&facts);
             let planned = moves.len();
             let done = mover.carry_out(moves, &|_| Ok(()))?;
-            if done.len() < planned {
-                let left = counted(planned - done.len(), "move");
-                return Err(Error::Halted(format!("{left} could not be made; run the command again for a new plan")));
-            }
+            Error::unless_all_made(planned, done.len())?;
             if planned > 0 {
                 self.say(&format!("Moved {}.", summary(&done)));
             }
@@ -69,36 +66,45 @@ impl Job<'_> {
     pub fn cancel(&self) -> Result<(), Error> {
         let mover = self.mover();
         mover.tidily(|| Ok(mover.cancel(&mover.begun(&placement(self.cluster)?)?)?))?;
-        self.say("The moves and throttles of earlier balances and drains are gone from all running brokers.");
+        self.say(if self.cluster.shows_all_topics()? {
+            "The moves and throttles of earlier balances and drains are gone from all running brokers."
+        } else {
+            "Earlier moves and throttles are gone from the topics that this user may describe. Other topics may still have some."
+        });
         Ok(())
     }
 
-    /// Reports the plan of a drain and changes nothing.
+    /// Reports the plan of a drain and changes nothing. Fails if partitions would lack a place, or may be hidden.
     pub fn plan_drain(&self, brokers: &[BrokerId], racks: Racks) -> Result<(), Error> {
-        self.show_drain(&measured(self.cluster, self.sample)?, brokers, racks).map(drop)
+        let facts = measured(self.cluster, self.sample)?;
+        Error::unless_all_move(&self.show_drain(&facts, brokers, racks)?.stuck)?;
+        self.check_nothing_hidden(&facts, brokers)
     }
 
     /// Reports the plan of a drain and carries it out. When it succeeds, no partition names the brokers.
     pub fn drain(&self, brokers: &[BrokerId], racks: Racks) -> Result<(), Error> {
         let mut facts = measured(self.cluster, self.sample)?;
-        let mut moves = self.show_drain(&facts, brokers, racks)?;
+        let mut plan = self.show_drain(&facts, brokers, racks)?;
         let mover = self.mover();
         mover.tidily(|| {
             // Leaders go before the cordon: the controller refuses even a new order of replicas that names a cordoned broker.
             if facts.moving().next().is_none() {
-                mover.carry_out(plan::hand_over(&facts, brokers, &moves), &|_| Ok(()))?;
+                mover.carry_out(plan::hand_over(&facts, brokers, &plan.moves), &|_| Ok(()))?;
             }
             brokers.iter().try_for_each(|id| self.cordon(&facts, *id))?;
             for _ in 0..DRAIN_ROUNDS {
                 mover.resume(&facts)?;
-                mover.carry_out(moves, &|_| Ok(()))?;
+                mover.carry_out(std::mem::take(&mut plan.moves), &|_| Ok(()))?;
                 facts = measured(self.cluster, Duration::ZERO)?;
-                if !facts.partitions.iter().any(|it| it.leader.is_some() && !it.is_pinned && it.is_on(brokers)) {
+                let is_stuck = |it: &Partition| plan.stuck.binary_search_by(|one| one.place().cmp(&it.place)).is_ok();
+                let can_move = |it: &Partition| it.leader.is_some() && !it.is_pinned && !is_stuck(it);
+                if !facts.partitions.iter().any(|it| it.is_on(brokers) && can_move(it)) {
                     break;
                 }
                 facts = measured(self.cluster, self.sample)?;
-                moves = self.show_drain(&facts, brokers, racks)?;
+                plan = self.show_drain(&facts, brokers, racks)?;
             }
+            Error::unless_all_move(&plan.stuck)?;
             self.check_nothing_hidden(&facts, brokers)?;
             let mut left = facts.partitions.iter().filter(|partition| partition.is_on(brokers));
             left.next().map_or(Ok(()), |it| Err(Error::Incomplete { left: 1 + left.count(), first: it.place.clone() }))
@@ -127,10 +133,15 @@ impl Job<'_> {
         Mover::new(self.cluster, self.rate, self.report)
     }
 
-    /// Metadata leaves out the topics that the user may not describe, but log directories do not.
+    /// Metadata leaves out the topics that the user may not describe. The log directories of a running broker do not.
     fn check_nothing_hidden(&self, facts: &Facts, brokers: &[BrokerId]) -> Result<(), Error> {
-        for id in brokers.iter().filter(|id| facts.state(**id).serves()) {
-            let mut held = self.cluster.log_dirs(*id)?.into_iter().flat_map(|dir| dir.replicas);
+        for id in brokers {
+            let dirs = if facts.state(*id).serves() { self.cluster.log_dirs(*id)? } else { Vec::new() };
+            let shows_all = !dirs.is_empty() && dirs.iter().all(|dir| dir.error.is_none());
+            if !shows_all && !self.cluster.shows_all_topics()? {
+                return Err(Error::Unseen(*id));
+            }
+            let mut held = dirs.into_iter().flat_map(|dir| dir.replicas);
             if let Some(hidden) = held.find(|replica| facts.partition(&replica.place).is_none()) {
                 return Err(Error::Hidden(*id, hidden.place));
             }
@@ -159,7 +170,8 @@ impl Job<'_> {
 
     fn show_balance(&self, facts: &Facts) -> Vec<Move> {
         let moves = plan::balance(facts);
-        self.show(&moves);
+        self.show(facts, &moves);
+        self.show_hidden(facts);
         self.show_pinned(&mut facts.partitions.iter());
         for id in facts.serving().into_iter().filter(|id| facts.state(*id) == State::Cordoned) {
             self.say(&format!(
@@ -171,22 +183,49 @@ impl Job<'_> {
         if let Some(first) = fixed.next() {
             let (count, first) = (counted(1 + fixed.count(), "partition"), &first.place);
             self.say(&format!("Left out: {count} moving, out of sync or on a cordoned broker, such as {first}."));
-        } else if moves.is_empty() {
+        } else if moves.is_empty() && facts.hidden.is_empty() {
             self.say("The cluster is balanced.");
         }
         moves
     }
 
-    fn show_drain(&self, facts: &Facts, brokers: &[BrokerId], racks: Racks) -> Result<Vec<Move>, Error> {
+    fn show_drain(&self, facts: &Facts, brokers: &[BrokerId], racks: Racks) -> Result<Plan, Error> {
         check_known(facts, brokers)?;
-        let mut moves = plan::drain(facts, brokers, racks)?;
-        moves.retain(|one| facts.partition(&one.place).is_some_and(|partition| !partition.is_pinned));
-        self.show(&moves);
+        let mut plan = plan::drain(facts, brokers, racks);
+        // Half a drain of a running broker gains nothing, and its cordon would bar every later move of the partitions that stay.
+        // A dead broker is different: each move brings a missing replica back.
+        if let Some(first) = plan.stuck.first().filter(|_| brokers.iter().any(|id| facts.state(*id).serves())) {
+            self.show_stuck(&plan.stuck);
+            return Err(first.clone().into());
+        }
+        plan.moves.retain(|one| facts.partition(&one.place).is_some_and(|partition| !partition.is_pinned));
+        self.show(facts, &plan.moves);
+        self.show_stuck(&plan.stuck);
         self.show_pinned(&mut facts.partitions.iter().filter(|partition| partition.is_on(brokers)));
         for partition in facts.partitions.iter().filter(|it| it.leader.is_none() && it.is_on(brokers)) {
             self.say(&format!("{} cannot move, because it has no leader.", partition.place));
         }
-        Ok(moves)
+        Ok(plan)
+    }
+
+    /// Reports one reason for each topic.
+    pub(super) fn show_stuck(&self, stuck: &[Refusal]) {
+        for of_topic in stuck.chunk_by(|left, right| left.place().topic == right.place().topic) {
+            let first = &of_topic[0];
+            self.say(&format!(
+                "Left out: {} of {}. {first}.",
+                counted(of_topic.len(), "partition"),
+                first.place().topic
+            ));
+        }
+    }
+
+    pub(super) fn show_hidden(&self, facts: &Facts) {
+        let Some((_, first)) = facts.hidden.first() else { return };
+        self.say(&format!(
+            "Left out: {} of topics that are new or that this user may not describe, such as {first}. It is unknown whether the cluster is balanced.",
+            counted(facts.hidden.len(), "replica")
+        ));
     }
 
     fn show_pinned(&self, partitions: &mut dyn Iterator<Item = &Partition>) {
@@ -198,8 +237,17 @@ impl Job<'_> {
         ));
     }
 
-    fn show(&self, moves: &[Move]) {
+    pub(super) fn show(&self, facts: &Facts, moves: &[Move]) {
         moves.iter().for_each(|one| self.say(&one.to_string()));
+        let open = facts.brokers.iter().filter(|broker| broker.state == State::Open);
+        let unmeasured: Vec<BrokerId> =
+            open.filter(|broker| broker.capacity.is_none()).map(|broker| broker.id).collect();
+        if !unmeasured.is_empty() {
+            self.say(&format!(
+                "The free space of these brokers is unknown, so check it yourself: {}.",
+                ids(&unmeasured)
+            ));
+        }
         if moves.is_empty() {
             self.say("Plan: nothing moves.");
         } else {
@@ -207,7 +255,7 @@ impl Job<'_> {
         }
     }
 
-    fn say(&self, line: &str) {
+    pub(super) fn say(&self, line: &str) {
         (self.report)(line);
     }
 }

@@ -1,6 +1,7 @@
 //! Reads the facts of a cluster and carries plans out.
 
 mod balancer;
+mod factor;
 mod inspect;
 mod job;
 mod mover;

@@ -191,6 +191,7 @@ impl<'a> Mover<'a> {
         let is_stuck = |one: &&Move| {
             facts.partition(&one.place).is_none_or(|partition| partition.leader.is_none())
                 || one.added().any(|id| !facts.state(id).serves())
+                || (one.to.len() < one.from.len() && one.to.iter().any(|id| !facts.state(*id).serves()))
         };
         Ok(running.iter().filter(is_stuck).cloned().collect())
     }

@@ -163,12 +163,15 @@ fn weigh(cluster: &dyn Cluster, facts: &mut Facts) -> Result<(), RequestError> {
         let free: Option<u64> = open.map(|dir| dir.usable_bytes.map(|free| free.clamp(0, 1 << 52) as u64)).sum();
         let mut held = 0;
         for replica in working().flat_map(|dir| &dir.replicas) {
+            let Some(part) = facts.partition_at(&replica.place) else {
+                facts.hidden.push((facts.brokers[at].id, replica.place.clone()));
+                continue;
+            };
             held += size(replica.bytes);
-            if let Some(part) = facts.partition_at(&replica.place) {
-                facts.partitions[part].bytes = facts.partitions[part].bytes.max(size(replica.bytes));
-            }
+            facts.partitions[part].bytes = facts.partitions[part].bytes.max(size(replica.bytes));
         }
-        facts.brokers[at].capacity = free.map(|free| free + held);
+        // A broker that has just left the cluster shows no directory.
+        facts.brokers[at].capacity = free.filter(|_| !dirs.is_empty()).map(|free| free + held);
     }
     Ok(())
 }

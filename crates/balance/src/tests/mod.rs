@@ -1,5 +1,6 @@
 //! The commands in a simulated cluster, which checks racks, replicas in sync and throttles at each change.
 
+mod short_of_brokers;
 mod world;
 
 use crate::run::measured;
@@ -112,7 +113,7 @@ fn plans_for_hundred_brokers_take_less_than_a_second() {
         assert!(cfg!(debug_assertions) || since.elapsed() < Duration::from_secs(1));
     };
     let balance = |facts: &_| plan::balance(facts).len();
-    let drain = |facts: &_| plan::drain(facts, &[BrokerId(7)], Racks::KeepApart).unwrap().len();
+    let drain = |facts: &_| plan::drain(facts, &[BrokerId(7)], Racks::KeepApart).moves.len();
     timed("random placement", &balance);
     job(&world).balance().unwrap();
     timed("balanced", &balance);
@@ -208,6 +209,31 @@ fn drain_does_not_succeed_while_the_broker_has_a_topic_that_the_user_cannot_see(
     world.0.borrow_mut().hidden = "single";
     let ended = job(&world).drain(&[BrokerId(1)], Racks::KeepApart);
     assert!(matches!(ended, Err(Error::Hidden(BrokerId(1), place)) if place.topic == "single"));
+}
+
+#[test]
+fn drain_of_a_dead_broker_does_not_succeed_for_a_user_who_cannot_see_every_topic() {
+    let world = with_single();
+    world.0.borrow_mut().hidden = "single";
+    world.0.borrow_mut().fence(BrokerId(1));
+    assert!(matches!(job(&world).plan_drain(&[BrokerId(1)], Racks::KeepApart), Err(Error::Unseen(BrokerId(1)))));
+    assert!(matches!(job(&world).drain(&[BrokerId(1)], Racks::KeepApart), Err(Error::Unseen(BrokerId(1)))));
+    assert_eq!(held(&world, 1), 1);
+}
+
+#[test]
+fn hidden_topic_is_neither_free_room_nor_balanced() {
+    let world = with_single();
+    job(&world).balance().unwrap();
+    let single = TopicPartition::new("single", 0);
+    world.0.borrow_mut().hidden = "single";
+    world.0.borrow_mut().logs.get_mut(&single).unwrap().bytes = 500 * GB;
+    let rooms = measured(&world, Duration::ZERO).unwrap().brokers.into_iter().map(|broker| broker.capacity);
+    assert_eq!(rooms.min(), Some(Some(1500 * GB)));
+    let said = std::cell::RefCell::new(String::new());
+    Job { report: &|line| said.borrow_mut().push_str(line), ..job(&world) }.plan_balance().unwrap();
+    let said = said.into_inner();
+    assert!(said.contains("such as single-0. It is unknown") && !said.contains("The cluster is balanced"), "{said}");
 }
 
 #[test]

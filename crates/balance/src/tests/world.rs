@@ -2,7 +2,8 @@
 
 use crate::{Cluster, Edit, Error, FOLLOWER_RATE, FOLLOWER_REPLICAS, LEADER_RATE, LEADER_REPLICAS, Moving, Owner};
 use ottla_client::admin::{
-    Broker, LogDir, PartitionDescription, Reassignment, ReplicaSize, Setting, SettingSource, TopicDescription,
+    Broker, LogDir, PartitionDescription, Reassignment, ReplicaLogDescription, ReplicaSize, Setting, SettingSource,
+    TopicDescription,
 };
 use ottla_client::{RequestError, TopicPartition};
 use ottla_wire::ids::{BrokerId, LeaderEpoch};
@@ -44,6 +45,8 @@ pub(super) struct State {
     pub(super) moving: BTreeMap<TopicPartition, (Reassignment, u64)>,
     /// A topic that the user may not describe.
     pub(super) hidden: &'static str,
+    /// The replication factor that a reassignment must lead to; None for the present one.
+    pub(super) factor: Option<usize>,
     pub(super) now: Duration,
     pub(super) requests: usize,
     /// From this request on, the process that sends them is dead.
@@ -116,10 +119,13 @@ impl State {
         let before = self.logs[place].replicas.clone();
         assert_eq!(
             target.iter().collect::<BTreeSet<_>>().len(),
-            before.len(),
+            self.factor.unwrap_or(before.len()),
             "{place} changes its replication factor"
         );
-        assert!(self.racks(target) >= self.racks(&before), "{place} loses a rack: {before:?} to {target:?}");
+        assert!(
+            self.racks(target) >= self.racks(&before).min(target.len()),
+            "{place} loses a rack: {before:?} to {target:?}"
+        );
         let without =
             |all: &[BrokerId], others: &[BrokerId]| all.iter().copied().filter(|id| !others.contains(id)).collect();
         let (adding, removing): (Vec<_>, Vec<_>) = (without(target, &before), without(&before, target));
@@ -127,6 +133,8 @@ impl State {
         self.logs.get_mut(place).unwrap().replicas.clone_from(&replicas);
         if !adding.is_empty() {
             self.moving.insert(place.clone(), (Reassignment { replicas, adding, removing }, 0));
+        } else if !removing.is_empty() {
+            self.end(place, &[], &removing);
         }
         Ok(())
     }
@@ -139,7 +147,7 @@ impl State {
         log.replicas.retain(|id| !leaving.contains(id));
         log.isr.retain(|id| !leaving.contains(id));
         log.isr.extend(joining);
-        assert!(log.isr.len() >= in_sync, "{place} has lost a replica in sync");
+        assert!(log.isr.len() >= in_sync.min(log.replicas.len()), "{place} has lost a replica in sync");
         log.leader = log.leader.filter(|id| log.isr.contains(id)).or(log.isr.first().copied());
         self.copies += joining.len();
     }
@@ -205,6 +213,18 @@ impl Cluster for World {
             });
         }
         Ok(topics)
+    }
+
+    fn shows_all_topics(&self) -> Result<bool, RequestError> {
+        Ok(self.request()?.hidden.is_empty())
+    }
+
+    fn eligible(&self, _: &TopicPartition) -> Result<Vec<BrokerId>, RequestError> {
+        self.request().map(|_| Vec::new())
+    }
+
+    fn replica_log(&self, _: &TopicPartition, _: BrokerId) -> Result<ReplicaLogDescription, RequestError> {
+        self.request().map(|_| ReplicaLogDescription { start: 0, end: 0, epochs: Ok(Vec::new()) })
     }
 
     fn moving(&self) -> Result<Moving, RequestError> {

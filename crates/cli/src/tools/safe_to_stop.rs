@@ -1,11 +1,16 @@
 //! `ottla safe-to-stop`: whether a broker may be stopped while clients go on. Scripts ask it before a restart.
+//!
+//! It agrees only if it has seen every partition of the broker, the settings of their topics, and the quorum.
 
-use super::topics::min_isr;
 use crate::failure::Failure;
 use crate::{configuration, connection, output};
-use ottla_client::admin::{PartitionDescription, Quorum, QuorumDescription, Topics};
-use ottla_client::{Admin, RequestError, Wait};
+use ottla_client::admin::{
+    Brokers, Configs, LogDirs, PartitionDescription, Quorum, QuorumDescription, QuorumReplica, TopicDescription, Topics,
+};
+use ottla_client::{Admin, CallError, RequestError, Topic, Wait};
+use ottla_wire::ErrorCode;
 use ottla_wire::ids::BrokerId;
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
@@ -15,6 +20,8 @@ const PAUSE: Duration = Duration::from_millis(500);
 const OWN_NODE_MS: &str = "10000";
 /// A controller that has not fetched for so long counts as missing, in ms.
 const SILENCE_MAX_MS: i64 = 5000;
+/// What DescribeLogDirs and DescribeQuorum need.
+const CLUSTER_RIGHT: &str = "Describe on the cluster";
 
 /// Say whether a broker may be stopped: ends with 0 if every partition stays available, else with 1 and a list of those that do
 /// not.
@@ -51,6 +58,18 @@ struct Objection {
     text: String,
     /// Whether it ends when the other nodes have caught up.
     may_pass: bool,
+    /// False if the harm could not be ruled out.
+    is_certain: bool,
+}
+
+impl Objection {
+    /// Returns the objection for a request that has failed. `right` is what the request needs.
+    fn unknown(what: &str, right: &str, error: &RequestError) -> Objection {
+        let refusals = [ErrorCode::CLUSTER_AUTHORIZATION_FAILED, ErrorCode::TOPIC_AUTHORIZATION_FAILED];
+        let is_refused = error.code().is_some_and(|code| refusals.contains(&code));
+        let why = if is_refused { format!("the user lacks {right}") } else { error.to_string() };
+        Objection { text: format!("{what} cannot be checked: {why}"), may_pass: error.may_pass(), is_certain: false }
+    }
 }
 
 /// Prints what would suffer.
@@ -71,9 +90,12 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
         found = objections(&admin, broker)?;
     }
     found.iter().for_each(|objection| output::line(&objection.text));
-    if !found.is_empty() {
-        let partitions = output::counted(found.len() as i64, "partition");
+    let certain = found.iter().filter(|objection| objection.is_certain).count();
+    if certain > 0 {
+        let partitions = output::counted(certain as i64, "partition");
         return Err(Failure::new(format!("broker {broker} must not be stopped now: {partitions} would suffer")));
+    } else if !found.is_empty() {
+        return Err(Failure::new(format!("it is unknown whether broker {broker} may be stopped")));
     }
     output::line(format_args!("broker {broker} may be stopped"));
     Ok(())
@@ -95,49 +117,142 @@ fn own_node(file: &Path) -> Result<(Admin, BrokerId), Failure> {
 }
 
 fn objections(admin: &Admin, broker: BrokerId) -> Result<Vec<Objection>, Failure> {
-    let mut found = Vec::new();
-    for topic in admin.list(Topics::all()).wait()? {
-        let is_here = |partition: &&PartitionDescription| partition.isr.contains(&broker);
-        let here: Vec<&PartitionDescription> = topic.partitions.iter().filter(is_here).collect();
-        if here.is_empty() {
-            continue;
-        }
-        let needed = min_isr(admin, &topic.name)?;
-        for partition in here {
-            let place = format!("{}-{}", topic.name, partition.partition);
-            let text = match harm(partition, broker, needed) {
-                None => continue,
-                Some(Harm::NoLeader) => format!("{place} would have no leader: no other replica is in sync"),
-                Some(Harm::TooFew { left, needed }) => format!(
-                    "{place} would refuse acks=all: {left} of {needed} replicas that min.insync.replicas demands would be in sync"
-                ),
-            };
-            found.push(Objection { text, may_pass: partition.isr.len() < partition.replicas.len() });
-        }
+    // This request may wait for a broker that hangs, so it comes before those whose results age.
+    let held = held_topics(admin, broker);
+    let topics = admin.list(Topics::all()).wait()?;
+    let quorum = quorum(admin);
+    if let Ok(quorum) = &quorum {
+        check_known(admin, broker, &topics, quorum.as_ref())?;
     }
-    found.extend(objection_of_quorum(admin.describe(Quorum).wait(), broker));
+    let mut found: Vec<Objection> = topics.iter().flat_map(|topic| objections_of_topic(admin, topic, broker)).collect();
+    match held {
+        Ok(held) => found.extend(objection_of_hidden(admin, held, &topics)),
+        Err(error) => found.push(Objection::unknown("the list of the broker's replicas", CLUSTER_RIGHT, &error)),
+    }
+    found.extend(objection_of_quorum(quorum, broker));
     Ok(found)
 }
 
-fn objection_of_quorum(described: Result<QuorumDescription, RequestError>, node: BrokerId) -> Option<Objection> {
+/// Returns the quorum, None for a cluster with ZooKeeper.
+pub(in crate::tools) fn quorum(admin: &Admin) -> Result<Option<QuorumDescription>, RequestError> {
+    match admin.describe(Quorum).wait() {
+        Err(RequestError::NoAnswer(CallError::Unsupported { .. })) => Ok(None),
+        described => described.map(Some),
+    }
+}
+
+/// Fails for an id that no node has. Nothing depends on it, but the node that the user means is another.
+fn check_known(
+    admin: &Admin,
+    node: BrokerId,
+    topics: &[TopicDescription],
+    quorum: Option<&QuorumDescription>,
+) -> Result<(), Failure> {
+    let mut in_quorum = quorum.into_iter().flat_map(|quorum| quorum.voters.iter().chain(&quorum.observers));
+    let mut partitions = topics.iter().flat_map(|topic| &topic.partitions);
+    if in_quorum.any(|replica| replica.id == node) || partitions.any(|partition| partition.replicas.contains(&node)) {
+        return Ok(());
+    }
+    // Kafka before 4.0 does not list fenced brokers.
+    let brokers = admin.list(Brokers::all().with_fenced()).wait().or_else(|_| admin.list(Brokers::all()).wait())?;
+    if brokers.iter().any(|broker| broker.id == node) {
+        return Ok(());
+    }
+    Err(Failure::new(format!(
+        "the cluster has no node {node}; `ottla cluster list-endpoints --include-fenced-brokers` lists its brokers"
+    )))
+}
+
+/// Returns the topics in the log directories of a broker. Unlike metadata, these do not depend on rights on topics. A node that
+/// does not serve as a broker has none that could suffer.
+fn held_topics(admin: &Admin, broker: BrokerId) -> Result<BTreeSet<String>, RequestError> {
+    let mut topics = BTreeSet::new();
+    for dirs in admin.describe(LogDirs::of([broker])).wait()?.into_values() {
+        match dirs {
+            Err(error) if error.code() == Some(ErrorCode::BROKER_NOT_AVAILABLE) => {}
+            dirs => topics.extend(dirs?.into_iter().flat_map(|dir| dir.replicas).map(|replica| replica.place.topic)),
+        }
+    }
+    Ok(topics)
+}
+
+fn objection_of_hidden(admin: &Admin, mut held: BTreeSet<String>, shown: &[TopicDescription]) -> Option<Objection> {
+    for topic in shown {
+        held.remove(&topic.name);
+    }
+    let first = held.first()?;
+    let what = format!("{} of the broker, such as {first},", output::counted(held.len() as i64, "topic"));
+    Some(match admin.describe(Topic::named(first)).wait() {
+        Err(error) if error.code() != Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) => {
+            Objection::unknown(&what, "Describe on the topic", &error)
+        }
+        Ok(_) | Err(_) => {
+            let text = format!("{what} cannot be checked: it is being created or deleted");
+            Objection { text, may_pass: true, is_certain: false }
+        }
+    })
+}
+
+fn objections_of_topic(admin: &Admin, topic: &TopicDescription, broker: BrokerId) -> Vec<Objection> {
+    if !topic.partitions.iter().any(|partition| partition.isr.contains(&broker)) {
+        return Vec::new();
+    }
+    let mut found = Vec::new();
+    // Without the setting, a partition that would have no leader is still named.
+    let needed = min_isr(admin, &topic.name).unwrap_or_else(|error| {
+        let what = format!("min.insync.replicas of {}", topic.name);
+        found.push(Objection::unknown(&what, "DescribeConfigs on the topic", &error));
+        1
+    });
+    for partition in &topic.partitions {
+        let place = format!("{}-{}", topic.name, partition.partition);
+        let text = match harm(partition, broker, needed) {
+            None => continue,
+            Some(Harm::NoLeader) => format!("{place} would have no leader: no other replica is in sync"),
+            Some(Harm::TooFew { left, needed }) => format!(
+                "{place} would refuse acks=all: {left} of {needed} replicas that min.insync.replicas demands would be in sync"
+            ),
+        };
+        found.push(Objection { text, may_pass: partition.isr.len() < partition.replicas.len(), is_certain: true });
+    }
+    found
+}
+
+fn min_isr(admin: &Admin, topic: &str) -> Result<usize, RequestError> {
+    let settings = admin.describe(Configs::topic(topic)).wait()?;
+    let setting = settings.iter().find(|setting| setting.name == "min.insync.replicas");
+    setting.and_then(|setting| setting.value.as_deref()?.parse().ok()).ok_or_else(|| RequestError::Refused {
+        subject: format!("topic {topic}"),
+        code: ErrorCode::INVALID_CONFIG,
+        message: Some("the broker shows no number for it".to_owned()),
+    })
+}
+
+fn objection_of_quorum(
+    described: Result<Option<QuorumDescription>, RequestError>,
+    node: BrokerId,
+) -> Option<Objection> {
     let text = match described {
         Ok(quorum) => {
+            let quorum = quorum?;
             let (left, all) = (voters_left(&quorum, node)?, quorum.voters.len());
             format!("__cluster_metadata-0 would have no leader: {left} of {all} controllers would run")
         }
         Err(error) if error.may_pass() => format!("__cluster_metadata-0 has no leader that responds: {error}"),
-        // A user without rights on the cluster and a cluster with ZooKeeper have no quorum to describe.
-        Err(_) => return None,
+        Err(error) => return Some(Objection::unknown("the quorum", CLUSTER_RIGHT, &error)),
     };
-    Some(Objection { text, may_pass: true })
+    Some(Objection { text, may_pass: true, is_certain: true })
 }
 
 /// Returns how many voters would run without this one, if they are no majority because another is missing.
 fn voters_left(quorum: &QuorumDescription, node: BrokerId) -> Option<usize> {
-    let now = quorum.voters.iter().filter_map(|voter| voter.fetched_ms).max()?;
-    let is_running = |fetched: Option<i64>| fetched.is_some_and(|at| now.saturating_sub(at) < SILENCE_MAX_MS);
-    let running: Vec<BrokerId> =
-        quorum.voters.iter().filter(|voter| is_running(voter.fetched_ms)).map(|voter| voter.id).collect();
+    let now = quorum.voters.iter().filter_map(|voter| voter.fetched_ms).max();
+    let is_running = |voter: &&QuorumReplica| match now {
+        Some(now) => voter.fetched_ms.is_some_and(|at| now.saturating_sub(at) < SILENCE_MAX_MS),
+        // Kafka before 3.3 reports only offsets.
+        None => voter.end >= quorum.high_watermark,
+    };
+    let running: Vec<BrokerId> = quorum.voters.iter().filter(is_running).map(|voter| voter.id).collect();
     let left = running.len() - usize::from(running.contains(&node));
     (running.contains(&node) && running.len() < quorum.voters.len() && left <= quorum.voters.len() / 2).then_some(left)
 }
@@ -156,74 +271,4 @@ fn harm(partition: &PartitionDescription, broker: BrokerId, min_isr: usize) -> O
 }
 
 #[cfg(test)]
-mod tests {
-    use super::{
-        BrokerId, Harm, PartitionDescription, QuorumDescription, RequestError, harm, objection_of_quorum, voters_left,
-    };
-    use ottla_client::admin::QuorumReplica;
-    use ottla_wire::ErrorCode;
-    use ottla_wire::ids::LeaderEpoch;
-
-    fn partition(replicas: &[i32], isr: &[i32]) -> PartitionDescription {
-        let ids = |ids: &[i32]| ids.iter().copied().map(BrokerId).collect();
-        PartitionDescription {
-            partition: 0,
-            leader: None,
-            leader_epoch: LeaderEpoch(0),
-            replicas: ids(replicas),
-            isr: ids(isr),
-            offline: Vec::new(),
-            eligible: None,
-            last_eligible: None,
-        }
-    }
-
-    #[test]
-    fn a_broker_may_stop_if_enough_others_are_in_sync() {
-        let of = |replicas: &[i32], isr: &[i32], min| harm(&partition(replicas, isr), BrokerId(1), min);
-        assert_eq!(of(&[1, 2, 3], &[1, 2, 3], 2), None);
-        assert_eq!(of(&[1, 2, 3], &[1, 2], 2), Some(Harm::TooFew { left: 1, needed: 2 }));
-        assert_eq!(of(&[1, 2, 3], &[1], 1), Some(Harm::NoLeader));
-        assert_eq!(of(&[1, 2, 3], &[2], 2), None, "it has no part in it");
-        assert_eq!(of(&[1, 2, 3], &[1, 2], 3), None, "acks=all is refused already");
-    }
-
-    #[test]
-    fn controller_must_not_stop_while_the_majority_depends_on_it() {
-        let of = |fetched: &[Option<i64>]| {
-            let voter = |(id, fetched_ms): (i32, &Option<i64>)| QuorumReplica {
-                id: BrokerId(id),
-                directory: None,
-                end: 0,
-                fetched_ms: *fetched_ms,
-                caught_up_ms: None,
-                endpoints: Vec::new(),
-            };
-            let voters = (1..).zip(fetched).map(voter).collect();
-            let quorum = QuorumDescription {
-                leader: BrokerId(2),
-                leader_epoch: 1,
-                high_watermark: 0,
-                voters,
-                observers: Vec::new(),
-            };
-            voters_left(&quorum, BrokerId(1))
-        };
-        let (now, long_ago) = (Some(60_000), Some(1000));
-        assert_eq!(
-            [of(&[now, now, now]), of(&[long_ago, now, now]), of(&[now, now, now, now, None]), of(&[now])],
-            [None; 4]
-        );
-        assert_eq!([of(&[now, now, long_ago]), of(&[now, now, None])], [Some(1); 2]);
-    }
-
-    #[test]
-    fn quorum_without_a_leader_is_a_reason_and_one_that_the_user_may_not_see_is_none() {
-        let objects = |code| {
-            let refused = RequestError::Refused { subject: "the quorum".to_owned(), code, message: None };
-            objection_of_quorum(Err(refused), BrokerId(1)).is_some()
-        };
-        assert!(objects(ErrorCode::REQUEST_TIMED_OUT) && objects(ErrorCode::NOT_LEADER_OR_FOLLOWER));
-        assert!(!objects(ErrorCode::CLUSTER_AUTHORIZATION_FAILED));
-    }
-}
+mod tests;

@@ -7,6 +7,7 @@
 mod process;
 
 mod admin;
+mod advice;
 mod blocked;
 mod encrypted;
 mod login;

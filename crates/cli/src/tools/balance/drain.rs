@@ -3,9 +3,9 @@
 use super::options::Pace;
 use crate::failure::Failure;
 use crate::output;
+use crate::tools::safe_to_stop::quorum;
 use ottla_balance::Racks;
-use ottla_client::admin::Quorum;
-use ottla_client::{Admin, Wait};
+use ottla_client::Admin;
 use ottla_wire::ids::BrokerId;
 
 /// Move all leaders and replicas off a broker, running or dead, and keep new ones away. Ctrl-C cancels the moves under way; run
@@ -50,7 +50,15 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
 
 /// A node that is also a voter must lose its vote first, or the quorum is left with one that never responds.
 fn print_end(admin: &Admin, id: BrokerId) {
-    let voters = admin.describe(Quorum).wait().map(|quorum| quorum.voters).unwrap_or_default();
+    let voters = match quorum(admin) {
+        Ok(quorum) => quorum.map(|quorum| quorum.voters).unwrap_or_default(),
+        Err(error) => {
+            return output::line(format_args!(
+                "Broker {id} holds nothing, but it is unknown whether it is also a controller: {error}. Look at \
+                 `ottla metadata-quorum describe --status` before you switch it off."
+            ));
+        }
+    };
     let Some(voter) = voters.iter().find(|voter| voter.id == id) else {
         return output::line(format_args!("Broker {id} holds nothing and may be switched off."));
     };

@@ -15,7 +15,7 @@ pub(crate) struct Arguments {
     brokers: Brokers,
 }
 
-/// Prints a sentence and a piece of advice.
+/// Prints a sentence, what each replica holds if there is no leader, and a piece of advice.
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
     arguments.brokers.run(&|cluster| ottla_balance::explain(cluster, &arguments.place).map(output::line))
 }

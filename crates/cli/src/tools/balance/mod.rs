@@ -2,7 +2,10 @@
 
 pub(crate) mod drain;
 pub(crate) mod explain;
+mod factor;
 mod options;
+
+pub(in crate::tools) use factor::replicate;
 
 use crate::failure::Failure;
 use crate::output;

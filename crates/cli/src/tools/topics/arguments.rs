@@ -19,7 +19,7 @@ pub(crate) struct Arguments {
     /// Delete topics.
     #[arg(long)]
     pub(crate) delete: bool,
-    /// Raise the number of partitions.
+    /// Raise the number of partitions, or change the replication factor.
     #[arg(long)]
     pub(crate) alter: bool,
     /// Show partitions, replicas and configuration.
@@ -37,9 +37,12 @@ pub(crate) struct Arguments {
     /// Partitions of the topic: at creation, or after --alter.
     #[arg(long, allow_negative_numbers = true)]
     pub(crate) partitions: Option<i32>,
-    /// Replicas of each partition.
+    /// Replicas of each partition: at creation, or after --alter.
     #[arg(long, allow_negative_numbers = true)]
     pub(crate) replication_factor: Option<i16>,
+    /// Bytes a second that each broker sends, and receives, for the new replicas of --alter; 52428800 without it.
+    #[arg(long, requires = "replication_factor", conflicts_with = "create", value_parser = clap::value_parser!(u64).range(1..))]
+    pub(crate) throttle: Option<u64>,
     /// Brokers of each partition's replicas, `1:2,2:3`: partitions by comma, replicas by colon.
     #[arg(long)]
     pub(crate) replica_assignment: Option<String>,

@@ -1,10 +1,11 @@
-//! Creating, growing and deleting topics.
+//! Creating, altering and deleting topics.
 
 use super::Arguments;
 use crate::connection::Trouble;
 use crate::failure::{Failure, While};
 use crate::output;
 use crate::properties;
+use crate::tools::balance;
 use ottla_client::admin::TopicDescription;
 use ottla_client::{Admin, RequestError, Topic, Wait};
 use ottla_wire::error::ErrorCode;
@@ -60,9 +61,32 @@ fn assignment(text: &str) -> Result<Vec<Vec<i32>>, Failure> {
     partitions.during(|| format!("read {text:?} as broker ids by partition, such as 1:2,2:3"))
 }
 
+/// Changes the replication factor first, because new partitions get that of the present ones.
+pub(super) fn alter(admin: &Admin, arguments: &Arguments, topics: &[TopicDescription]) -> Result<(), Failure> {
+    if arguments.partitions.is_none() && arguments.replication_factor.is_none() {
+        return Err(Failure::new("--alter needs --partitions or --replication-factor"));
+    }
+    if let Some(factor) = arguments.replication_factor {
+        check(arguments)?;
+        if arguments.replica_assignment.is_some() && arguments.partitions.is_none() {
+            return Err(Failure::new(
+                "--replica-assignment places only new partitions; `ottla reassign-partitions` places others",
+            ));
+        }
+        let factor = usize::from(factor.unsigned_abs());
+        let has_it = |topic: &&TopicDescription| topic.partitions.iter().all(|it| it.replicas.len() == factor);
+        // Adding partitions to topics that have the factor needs no rights on the cluster.
+        let due = topics.iter().filter(|topic| arguments.partitions.is_none() || !has_it(topic));
+        let names: Vec<String> = due.map(|topic| topic.name.clone()).collect();
+        if !names.is_empty() {
+            balance::replicate(admin, &names, factor, arguments.throttle)?;
+        }
+    }
+    arguments.partitions.map_or(Ok(()), |count| grow(admin, arguments, topics, count))
+}
+
 /// Raises the number of partitions.
-pub(super) fn grow(admin: &Admin, arguments: &Arguments, topics: &[TopicDescription]) -> Result<(), Failure> {
-    let count = arguments.partitions.ok_or_else(|| Failure::new("--alter needs --partitions"))?;
+fn grow(admin: &Admin, arguments: &Arguments, topics: &[TopicDescription], count: i32) -> Result<(), Failure> {
     let grown = |topic: &TopicDescription| placed(Topic::named(&topic.name).partitions(count), arguments);
     let topics = topics.iter().map(grown).collect::<Result<Vec<Topic>, Failure>>()?;
     let results = admin.alter(topics).wait()?;

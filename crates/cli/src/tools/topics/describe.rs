@@ -22,7 +22,7 @@ struct Settings {
 pub(super) fn describe(admin: &Admin, arguments: &Arguments, topics: &[TopicDescription]) -> Result<(), Failure> {
     let mut running = None;
     for TopicDescription { name, id, .. } in topics {
-        let settings = settings(admin, name)?;
+        let settings = settings(admin, arguments, name)?;
         if arguments.topics_with_overrides && !settings.has_own {
             continue;
         }
@@ -117,15 +117,13 @@ fn ids(brokers: Option<&Vec<BrokerId>>) -> String {
     brokers.iter().map(BrokerId::to_string).collect::<Vec<_>>().join(",")
 }
 
-/// Reads `min.insync.replicas` of a topic; 1 if the user may not see it.
-pub(in crate::tools) fn min_isr(admin: &Admin, topic: &str) -> Result<usize, Failure> {
-    Ok(settings(admin, topic)?.min_isr)
-}
-
-/// Reads the settings of a topic. Those that the user may not see are left out.
-fn settings(admin: &Admin, topic: &str) -> Result<Settings, Failure> {
+/// Reads the settings of a topic. Those that the user may not see are left out, unless a filter depends on them: its empty
+/// result would look like a healthy topic.
+fn settings(admin: &Admin, arguments: &Arguments, topic: &str) -> Result<Settings, Failure> {
+    let are_needed =
+        arguments.under_min_isr_partitions || arguments.at_min_isr_partitions || arguments.topics_with_overrides;
     let settings = match admin.describe(Configs::topic(topic)).wait() {
-        Err(RequestError::Refused { .. }) => Vec::new(),
+        Err(RequestError::Refused { .. }) if !are_needed => Vec::new(),
         settings => settings?,
     };
     let changed = settings.iter().filter(|setting| setting.source != SettingSource::Default);

@@ -1,4 +1,4 @@
-//! `ottla topics`: create, list, describe, grow and delete topics, as `kafka-topics` does.
+//! `ottla topics`: create, list, describe, alter and delete topics, as `kafka-topics` does.
 
 mod arguments;
 mod change;
@@ -6,7 +6,6 @@ mod describe;
 mod select;
 
 pub(crate) use arguments::Arguments;
-pub(in crate::tools) use describe::min_isr;
 
 use crate::connection;
 use crate::failure::Failure;
@@ -56,7 +55,7 @@ fn act(arguments: &Arguments) -> Result<(), Failure> {
     } else if arguments.describe {
         describe::describe(&admin, arguments, &topics)
     } else if arguments.alter {
-        change::grow(&admin, arguments, &topics)
+        change::alter(&admin, arguments, &topics)
     } else {
         change::delete(&admin, &topics)
     }
