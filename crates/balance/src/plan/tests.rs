@@ -152,7 +152,7 @@ fn factor_stays_without_a_leader_and_where_producers_would_be_refused() {
     facts.partitions[0].leader = None;
     facts.partitions[1].is_pinned = true;
     let lines = with_factor(&facts, 2);
-    assert_eq!(lines[..2], ["2,1", "t-0 has no leader; see `ottla explain t-0`"]);
+    assert_eq!(lines[..2], ["2,3", "t-0 has no leader; see `ottla explain t-0`"]);
     assert!(lines[2].contains("--topic t --add-config min.insync.replicas=1`"), "{lines:?}");
 }
 

@@ -102,10 +102,10 @@ impl ReplicaLog {
         if (0..=epoch).contains(&end.epoch) && end.end >= 0 { Ok(Some(end)) } else { Err(missing(self)) }
     }
 
-    /// Finds the newest epoch of the log by bisection. It is not above `current`, the epoch of the partition.
+    /// Finds the newest epoch of the log by bisection. It is not above `current`, the epoch of the partition, if that is known.
     async fn newest_epoch(&self, admin: &Admin, current: i32) -> Result<Option<EpochEnd>, RequestError> {
         let mut newest = None;
-        let mut candidates = 0..=current;
+        let mut candidates = 0..=if current < 0 { i32::MAX } else { current };
         while !candidates.is_empty() {
             let middle = candidates.start() + (candidates.end() - candidates.start()) / 2;
             match self.epoch_end(admin, middle).await? {
