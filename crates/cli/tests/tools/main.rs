@@ -3,6 +3,7 @@
 #![expect(clippy::unwrap_used, reason = "a test fails by unwrap")]
 
 mod admin;
+mod advice;
 mod blocked;
 mod encrypted;
 mod hostile;
