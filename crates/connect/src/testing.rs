@@ -84,7 +84,7 @@ pub async fn write_with_crashes<S: Sink>(settings: &[(&str, &str)], records: &[R
     let mut committed = 0;
     for (end, is_committed) in (1..=last).flat_map(|end| [(end, false), (end, true)]) {
         let sink = S::open(S::Settings::read(&config)?).await?;
-        let (mut writer, stored): OpenWriter = AnySink::write(&sink, &place).await?;
+        let (mut writer, stored): OpenWriter = AnySink::write(&sink, &place, Some(ottla_wire::Uuid([1; 16]))).await?;
         let wanted = stored.unwrap_or(committed)..end;
         let batch = (0..).zip(records).filter(|(offset, _)| wanted.contains(offset));
         let batch = batch.map(|(offset, record)| (offset, Record { partition: Some(0), ..record.clone() })).collect();

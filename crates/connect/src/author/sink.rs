@@ -25,6 +25,16 @@ pub trait Sink: Sized + Send + Sync + 'static {
     /// Opens a writer for one topic partition. Returns the next offset if the target stores it; it wins over the group's.
     fn write(&self, partition: &TopicPartition) -> impl Future<Output = Done<(Self::Writer, Option<i64>)>> + Send;
 
+    /// Takes the place of [`Sink::write`] if the brokers have topic ids, as they do from Kafka 2.8. A topic that is deleted
+    /// and created again has another id, so a target that stores the id can discard the offsets of the old topic.
+    fn write_identified(
+        &self,
+        partition: &TopicPartition,
+        _topic_id: [u8; 16],
+    ) -> impl Future<Output = Done<(Self::Writer, Option<i64>)>> + Send {
+        self.write(partition)
+    }
+
     /// Returns true if the target stores offsets with the records, or if a repeated write changes nothing.
     /// Otherwise `exactly.once.support=required` refuses to run.
     fn is_exactly_once(&self) -> bool {

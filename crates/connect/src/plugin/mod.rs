@@ -7,6 +7,7 @@ pub(crate) mod process;
 
 use crate::{About, Batch, Done, Properties, Room, Setting, TopicPartition};
 use ottla_host::BoxFuture;
+use ottla_wire::Uuid;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use std::sync::Arc;
@@ -83,7 +84,8 @@ pub(crate) type OpenWriter = (Box<dyn AnyWriter>, Option<i64>);
 
 /// A [`crate::Sink`] of any type.
 pub(crate) trait AnySink: Send + Sync {
-    fn write<'a>(&'a self, partition: &'a TopicPartition) -> BoxFuture<'a, Done<OpenWriter>>;
+    /// The id is None if the brokers have no topic ids.
+    fn write<'a>(&'a self, partition: &'a TopicPartition, topic_id: Option<Uuid>) -> BoxFuture<'a, Done<OpenWriter>>;
 }
 
 /// A [`crate::Writer`] of any type.

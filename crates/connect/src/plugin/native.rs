@@ -5,6 +5,7 @@ use super::{
 };
 use crate::{Batch, Done, Fault, Properties, Reader, Room, Settings, Sink, Source, TopicPartition, Writer};
 use ottla_host::BoxFuture;
+use ottla_wire::Uuid;
 use serde::de::DeserializeOwned;
 use serde_json::{Value as Json, to_value};
 use std::marker::PhantomData;
@@ -98,9 +99,12 @@ impl<S: Sink> Code for SinkCode<S> {
 }
 
 impl<S: Sink> AnySink for S {
-    fn write<'a>(&'a self, partition: &'a TopicPartition) -> BoxFuture<'a, Done<OpenWriter>> {
-        Box::pin(async {
-            let (writer, next) = Sink::write(self, partition).await?;
+    fn write<'a>(&'a self, partition: &'a TopicPartition, topic_id: Option<Uuid>) -> BoxFuture<'a, Done<OpenWriter>> {
+        Box::pin(async move {
+            let (writer, next) = match topic_id {
+                Some(id) => self.write_identified(partition, id.0).await?,
+                None => Sink::write(self, partition).await?,
+            };
             Ok((Box::new(writer) as _, next))
         })
     }

@@ -6,6 +6,7 @@ use crate::plugin::{AnyReader, AnySink, AnySource, AnyWriter, Code, Instance, Op
 use crate::{Batch, Done, Fault, Properties, Room, Setting, TopicPartition};
 use ottla_host::BoxFuture;
 use ottla_host::setting::Value;
+use ottla_wire::Uuid;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json};
 use std::path::PathBuf;
@@ -24,7 +25,7 @@ enum Call<'a> {
     Read { reader: u64, partition: &'a Json, from: Option<&'a Json> },
     Poll { reader: u64, room: usize },
     Committed { reader: u64, cursor: &'a Json },
-    Write { writer: u64, topic: &'a str, partition: i32 },
+    Write { writer: u64, topic: &'a str, partition: i32, topic_id: Option<String> },
     Close { writer: u64 },
 }
 
@@ -154,10 +155,13 @@ impl AnyReader for ChildReader {
 }
 
 impl AnySink for Session {
-    fn write<'a>(&'a self, place: &'a TopicPartition) -> BoxFuture<'a, Done<OpenWriter>> {
-        Box::pin(async {
+    fn write<'a>(&'a self, place: &'a TopicPartition, topic_id: Option<Uuid>) -> BoxFuture<'a, Done<OpenWriter>> {
+        Box::pin(async move {
             let id = self.0.next_id.fetch_add(1, Relaxed);
-            let reply = self.call(Call::Write { writer: id, topic: &place.topic, partition: place.partition }).await?;
+            let topic_id = topic_id.map(|id| id.to_string());
+            let reply = self
+                .call(Call::Write { writer: id, topic: &place.topic, partition: place.partition, topic_id })
+                .await?;
             Ok((Box::new(ChildWriter { session: self.clone(), id }) as _, reply.next))
         })
     }

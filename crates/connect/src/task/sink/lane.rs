@@ -3,6 +3,7 @@
 use crate::plugin::AnyWriter;
 use ottla_client::Batch as Consumed;
 use ottla_host::{Monotonic, WallClock};
+use ottla_wire::Uuid;
 use std::time::Duration;
 
 /// A writer gets an empty batch after this time without one. It is less than a second, so that a late tick skips none.
@@ -13,6 +14,8 @@ pub(super) struct Lane {
     pub(super) writer: Option<Box<dyn AnyWriter>>,
     /// Records that came while the writer worked.
     pub(super) waiting: Option<Consumed>,
+    /// The id that the consumer had for the topic when the writer was opened. The offsets are those of that topic.
+    pub(super) topic_id: Uuid,
     /// The target has everything below this offset.
     safe: Option<i64>,
     committed: Option<i64>,
@@ -22,8 +25,16 @@ pub(super) struct Lane {
 }
 
 impl Lane {
-    pub(super) fn new(writer: Box<dyn AnyWriter>, stored: Option<i64>, now: Monotonic) -> Lane {
-        Lane { writer: Some(writer), waiting: None, safe: stored, committed: None, last_put: now, timestamp: None }
+    pub(super) fn new(writer: Box<dyn AnyWriter>, topic_id: Uuid, stored: Option<i64>, now: Monotonic) -> Lane {
+        Lane {
+            writer: Some(writer),
+            waiting: None,
+            topic_id,
+            safe: stored,
+            committed: None,
+            last_put: now,
+            timestamp: None,
+        }
     }
 
     /// Notes that records go to the writer.

@@ -5,6 +5,7 @@
 //! - A target that stores offsets gives a batch with bad records back, so its offsets also move after the dead letters.
 //! - A writer has one batch at a time. A second one waits, and its partition is paused meanwhile.
 //! - After a fault no writer gets another batch. New writers start at the target's offsets, or else at the group's.
+//! - A topic that is created again gets new writers, and no offset of the old topic is committed for it.
 
 mod dead_letters;
 mod inbox;
@@ -18,9 +19,10 @@ use crate::{Batch, Done, Fault, TopicPartition};
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use inbox::Inbox;
 use lane::Lane;
-use ottla_client::admin::{Group, Members};
+use ottla_client::admin::{Group, Members, Topic};
 use ottla_client::{Admin, Batch as Consumed, Committed, Consumer, Event, Partitions, RequestError, Start};
 use ottla_host::{BoxFuture, Monotonic};
+use ottla_wire::{ErrorCode, Uuid};
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
@@ -31,6 +33,7 @@ const IDLE_FETCH_WAIT: Duration = Duration::from_secs(10);
 struct SinkTask<'a> {
     attempt: &'a Attempt<'a>,
     sink: &'a dyn AnySink,
+    admin: Admin,
     consumer: Consumer,
     inbox: Inbox<'a>,
     lanes: BTreeMap<TopicPartition, Lane>,
@@ -44,6 +47,13 @@ struct Put {
     batch: Batch,
     /// The records as they were consumed, for dead letters. None if the batch is empty for lack of records.
     consumed: Option<Consumed>,
+}
+
+/// The ids of a topic. They differ until the consumer learns that the topic was created again.
+#[derive(Clone, Copy)]
+struct TopicIds {
+    consumed: Uuid,
+    current: Uuid,
 }
 
 pub(super) async fn run(attempt: &Attempt<'_>, sink: &dyn AnySink, id: u32) -> Done {
@@ -68,7 +78,15 @@ pub(super) async fn run(attempt: &Attempt<'_>, sink: &dyn AnySink, id: u32) -> D
     let topics = settings.topics.iter().filter(|topic| !topic.is_empty());
     let builder = if settings.pattern.is_empty() { builder.topics(topics) } else { builder.pattern(&settings.pattern) };
     let consumer = builder.idle_fetch_wait(IDLE_FETCH_WAIT).start().await.map_err(Fault::stuck)?;
-    let mut task = SinkTask { attempt, sink, consumer, inbox, lanes: BTreeMap::new(), puts: FuturesUnordered::new() };
+    let mut task = SinkTask {
+        attempt,
+        sink,
+        admin: client.admin(),
+        consumer,
+        inbox,
+        lanes: BTreeMap::new(),
+        puts: FuturesUnordered::new(),
+    };
     attempt.become_running();
     let result = task.work().await;
     job.host().within(job.shared.defaults.grace, Box::pin(task.close())).await;
@@ -99,6 +117,8 @@ impl SinkTask<'_> {
                 () = attempt.stopping() => return Ok(()),
                 Some((put, result)) = self.puts.next() => self.finish(put, result).await?,
                 () = &mut tick => {
+                    let replaced = self.lanes.keys().filter(|place| self.is_replaced(place)).cloned().collect();
+                    self.renew(replaced).await?;
                     self.commit().await;
                     self.tick();
                     tick = next_tick();
@@ -116,10 +136,15 @@ impl SinkTask<'_> {
                 let consumed = Consumed::clone(&held);
                 // Commits are manual, so this commits nothing.
                 held.done();
-                self.accept(consumed).await?;
+                if self.is_replaced(consumed.place()) {
+                    // The new writer's position decides whether these records come again.
+                    self.renew([consumed.place().clone()].into()).await?;
+                } else {
+                    self.accept(consumed).await?;
+                }
                 tokio::task::yield_now().await;
             }
-            Event::Assigned(places) => self.open(places).await?,
+            Event::Assigned(places) => self.open(places, None).await?,
             Event::Revoked(revocation) => {
                 self.drain().await?;
                 self.commit().await;
@@ -134,22 +159,58 @@ impl SinkTask<'_> {
         Ok(())
     }
 
-    async fn open(&mut self, places: Partitions) -> Done {
+    /// Opens writers. A partition whose target stores no offset begins at `otherwise`, or stays where it is.
+    async fn open(&mut self, places: Partitions, otherwise: Option<Start>) -> Done {
         // Puts are not polled meanwhile, and one of them may hold a connection that `write` needs.
         self.drain().await?;
+        let mut topics = BTreeMap::new();
         for place in places {
-            let (writer, next) = self.attempt.job.call("write", self.sink.write(&place)).await?;
-            match next {
-                Some(next @ ..0) => {
-                    return Err(Fault::Stuck(format!("the target has the negative offset {next} for {place}")));
-                }
-                Some(next) => drop(self.consumer.seek(&place, Start::Offset(next))),
-                None => {}
+            if !topics.contains_key(&place.topic) {
+                topics.insert(place.topic.clone(), Box::pin(self.identify(&place.topic)).await?);
+            }
+            let TopicIds { consumed, current } = topics[&place.topic];
+            self.lanes.remove(&place);
+            let writing = self.sink.write(&place, Some(current).filter(|id| *id != Uuid::ZERO));
+            let (writer, next) = self.attempt.job.call("write", writing).await?;
+            if let Some(next @ ..0) = next {
+                return Err(Fault::Stuck(format!("the target has the negative offset {next} for {place}")));
+            }
+            if let Some(start) = next.map(Start::Offset).or(otherwise) {
+                self.consumer.seek(&place, start);
             }
             self.consumer.progress();
-            self.lanes.insert(place, Lane::new(writer, next, self.attempt.now()));
+            self.lanes.insert(place, Lane::new(writer, consumed, next, self.attempt.now()));
         }
         Ok(())
+    }
+
+    /// Asks a broker, because with an outdated id a target would discard the offset that another task has stored.
+    fn identify(&self, topic: &str) -> impl Future<Output = Done<TopicIds>> + Send + use<> {
+        let consumed = self.consumer.topic_id(topic);
+        let admin = self.admin.clone();
+        let topic = topic.to_owned();
+        async move {
+            match (admin.describe(Topic::named(&topic)).await, consumed) {
+                (Ok(described), _) => {
+                    Ok(TopicIds { consumed: consumed.unwrap_or(described.id), current: described.id })
+                }
+                (Err(error), Some(id)) if error.code() == Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) => {
+                    Ok(TopicIds { consumed: id, current: id })
+                }
+                (Err(error), _) => Err(Fault::Retry(format!("cannot read the id of the topic {topic}: {error}"))),
+            }
+        }
+    }
+
+    /// Returns whether the consumer has gone on to a new topic of the same name since the writer was opened.
+    fn is_replaced(&self, place: &TopicPartition) -> bool {
+        let ids = self.lanes.get(place).zip(self.consumer.topic_id(&place.topic));
+        ids.is_some_and(|(lane, id)| id != lane.topic_id && id != Uuid::ZERO && lane.topic_id != Uuid::ZERO)
+    }
+
+    /// Replaces the writers of partitions whose topic was created again.
+    async fn renew(&mut self, places: Partitions) -> Done {
+        if places.is_empty() { Ok(()) } else { Box::pin(self.open(places, Some(Start::Earliest))).await }
     }
 
     /// Gives records to their writer, or lets them wait for it.
@@ -240,11 +301,18 @@ impl SinkTask<'_> {
         quiet.into_iter().for_each(|put| self.put(put));
     }
 
-    async fn commit(&mut self) {
+    /// A commit names its topic, so the offset of a deleted topic would count for the next one of that name.
+    fn uncommitted(&self) -> BTreeMap<TopicPartition, Committed> {
         let committed = |offset| Committed { offset, leader_epoch: None, metadata: String::new() };
+        let exists =
+            |place: &TopicPartition| self.consumer.topic_id(&place.topic).is_some() && !self.is_replaced(place);
         let offsets =
             self.lanes.iter().filter_map(|(place, lane)| Some((place.clone(), committed(lane.uncommitted()?))));
-        let offsets: BTreeMap<_, _> = offsets.collect();
+        offsets.filter(|(place, _)| exists(place)).collect()
+    }
+
+    async fn commit(&mut self) {
+        let offsets = self.uncommitted();
         if offsets.is_empty() {
             return;
         }
@@ -252,7 +320,10 @@ impl SinkTask<'_> {
             let error = self.attempt.job.context.hide(&error.to_string());
             return tracing::warn!(error, "offsets were not committed; without a later commit, records come again");
         }
-        self.lanes.values_mut().for_each(Lane::become_committed);
+        self.lanes
+            .iter_mut()
+            .filter(|(place, _)| offsets.contains_key(place))
+            .for_each(|(_, lane)| lane.become_committed());
         self.attempt.counts().commits.add(1);
     }
 
