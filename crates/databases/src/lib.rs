@@ -3,6 +3,7 @@
 
 mod changes;
 mod connection;
+mod marks;
 mod mysql;
 mod postgres;
 mod query;

@@ -169,7 +169,9 @@ impl Parameters {
     fn setup(&self, dialect: Dialect) -> Vec<String> {
         if dialect == Dialect::MySql {
             // Connector/J also makes the session strict, so that no value is cut off silently.
-            let strict = "autocommit = 1, sql_mode = CONCAT_WS(',', NULLIF(@@sql_mode, ''), 'STRICT_TRANS_TABLES')";
+            // The key 0 and the zero timestamp are values of a source like any other.
+            let strict = "autocommit = 1, sql_mode = CONCAT_WS(',', NULLIF(REPLACE(@@sql_mode, 'NO_ZERO_DATE', 'STRICT_TRANS_TABLES'), ''), \
+                'STRICT_TRANS_TABLES', 'NO_AUTO_VALUE_ON_ZERO')";
             let all = [strict.to_owned()].into_iter().chain(self.any(&["sessionvariables"]));
             return all.map(|variables| format!("SET {variables}")).collect();
         }

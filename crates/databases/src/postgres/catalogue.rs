@@ -1,10 +1,12 @@
 //! Describes tables by PostgreSQL's catalogue, and converts their rows.
 
 use super::server::{Server, VERSION_12};
-use super::types::{self, Form, TypeKind, TypeRow, Types};
+use super::types::{self, Form, Styles, TypeKind, TypeRow, Types};
+use super::unlogged;
 use super::wire::Connection;
 use super::wire::pgoutput::Relation;
 use crate::changes::{Column, OnFailure, Table, TableId};
+use crate::marks::SNAPSHOT_ONLY;
 use ottla_connect::{Done, Fault, Schema, Value};
 use std::sync::Arc;
 
@@ -35,6 +37,8 @@ struct Attribute {
     type_oid: u32,
     modifier: i32,
     is_required: bool,
+    /// Whether it is a generated column that the publication omits.
+    is_unlogged: bool,
     /// An expression in SQL, or empty.
     default: String,
     comment: String,
@@ -65,18 +69,27 @@ pub(super) async fn is_being_altered(connection: &mut Connection, oid: u32, xid:
 impl Layout {
     /// Returns a table as it is now. It has no columns if it has been dropped.
     pub(super) async fn read(connection: &mut Connection, server: &Server, oid: u32, id: TableId) -> Done<Layout> {
+        let is_unlogged = unlogged::generated_condition(server);
         let is_plain = if server.version >= VERSION_12 { "attgenerated = ''" } else { "true" };
         let query = format!(
             "SELECT attname, atttypid, atttypmod, attnotnull OR typnotnull, pg_get_expr(adbin, adrelid), \
-               col_description(attrelid, attnum) \
+               col_description(attrelid, attnum), {is_unlogged} \
              FROM pg_attribute JOIN pg_type t ON t.oid = atttypid \
                LEFT JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum AND {is_plain} \
              WHERE attrelid = {oid} AND attnum > 0 AND NOT attisdropped ORDER BY attnum"
         );
         let mut attributes = Vec::new();
-        for [name, type_oid, modifier, required, default, comment] in connection.rows(&query).await? {
+        for [name, type_oid, modifier, required, default, comment, unlogged] in connection.rows(&query).await? {
             let (type_oid, modifier) = (type_oid.parse()?, modifier.parse()?);
-            attributes.push(Attribute { name, type_oid, modifier, is_required: required == "t", default, comment });
+            attributes.push(Attribute {
+                name,
+                type_oid,
+                modifier,
+                is_required: required == "t",
+                is_unlogged: unlogged == "t",
+                default,
+                comment,
+            });
         }
         Ok(Layout { oid, id, attributes, key: key(connection, oid).await? })
     }
@@ -88,7 +101,7 @@ impl Layout {
             let (name, type_oid, modifier) = (column.name.to_owned(), column.type_oid, column.modifier);
             let known = known.unwrap_or_default();
             let is_required = known.is_required || (column.is_in_identity && relation.identity != b'f');
-            Attribute { name, type_oid, modifier, is_required, ..known }
+            Attribute { name, type_oid, modifier, is_required, is_unlogged: false, ..known }
         });
         let identity = relation.columns.iter().filter(|column| column.is_in_identity && relation.identity != b'f');
         let identity: Vec<String> = identity.map(|column| column.name.to_owned()).collect();
@@ -100,12 +113,25 @@ impl Layout {
         Layout { oid: self.oid, id: self.id.clone(), attributes: attributes.collect(), key }
     }
 
+    /// Returns a generated column of the key that the log lacks.
+    pub(super) fn unlogged_key(&self, relation: &Relation<'_>) -> Option<String> {
+        let generated =
+            self.attributes.iter().filter(|attribute| attribute.is_unlogged).map(|attribute| &attribute.name);
+        generated
+            .filter(|name| self.key.contains(name))
+            .find(|name| relation.columns.iter().all(|column| column.name != *name))
+            .cloned()
+    }
+
     pub(super) async fn shape(&self, connection: &mut Connection, server: &Server) -> Done<Shape> {
         let types =
             read_types(connection, self.attributes.iter().map(|attribute| attribute.type_oid).collect()).await?;
+        // Without a column of its key, a record would also stand for other rows.
+        let for_keys = Styles { includes_unknown: true, ..server.styles.clone() };
         let (mut columns, mut forms, mut nulls) = (Vec::new(), Vec::new(), Vec::new());
         for attribute in &self.attributes {
-            let (column, form) = attribute.column(&types, server);
+            let (column, form) =
+                attribute.column(&types, if self.key.contains(&attribute.name) { &for_keys } else { &server.styles });
             let is_needed = self.key.contains(&column.name) || server.common.captures_column(&self.id, &column.name);
             if is_needed && form.is_none() {
                 let (table, column, kind) = (&self.id, &column.name, &column.type_name);
@@ -130,11 +156,12 @@ impl Layout {
 }
 
 impl Attribute {
-    fn column(&self, types: &Types, server: &Server) -> (Column, Option<Form>) {
-        let (name, typed) = (types.name(self.type_oid), types.resolve(self.type_oid, self.modifier, &server.styles));
+    fn column(&self, types: &Types, styles: &Styles) -> (Column, Option<Form>) {
+        let (name, typed) = (types.name(self.type_oid), types.resolve(self.type_oid, self.modifier, styles));
         let schema = typed.form.as_ref().map(|form| {
-            let default = types::default(&self.default, name, form, &server.styles);
-            let schema = Schema { default, ..form.schema(&server.styles) };
+            let default = types::default(&self.default, name, form, styles);
+            let mut schema = Schema { default, ..form.schema(styles) };
+            schema.parameters.extend(self.is_unlogged.then(|| (SNAPSHOT_ONLY.to_owned(), "true".to_owned())));
             if self.is_required { schema } else { schema.optional() }
         });
         let type_name = match (name, self.default.starts_with("nextval(")) {
@@ -165,6 +192,9 @@ impl Shape {
         let (table, Column { name, type_name, .. }) = (&self.table.id, &self.table.columns[at]);
         let problem = format!("the schema of {table}.{name} cannot express a value of its type {type_name}");
         let remedy = "NaN and Infinity need decimal.handling.mode=string or double; arrays need one dimension";
+        if self.table.key.contains(&at) {
+            return Err(Fault::Stuck(format!("{problem}, and null would become the key of another row. {remedy}")));
+        }
         match server.common.on_bad_value {
             OnFailure::Fail => {
                 let skip = "To write null instead, set event.converting.failure.handling.mode=warn";

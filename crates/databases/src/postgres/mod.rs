@@ -8,6 +8,7 @@ mod settings;
 mod slot;
 mod stream;
 mod types;
+mod unlogged;
 mod wire;
 
 use crate::changes::{Common, Database, Offset, Start};

@@ -1,16 +1,17 @@
 //! A change of a table with its values as literals, and the order in which the changes of a batch are applied.
 
-use super::event::{Event, Operation};
+use super::event::{Event, Gaps, Operation};
 use super::literal::{Conversion, Literals};
 use super::settings::{Mode, Options};
-use super::table::Shape;
+use super::table::{Column, Shape};
 use ottla_connect::Value;
 use ottla_connect::data::BadRecord;
 use std::collections::BTreeSet;
+use std::fmt::Display;
 use std::sync::Arc;
 
-/// The UUID that Debezium derives from its default placeholder, for arrays of UUIDs.
-const UNAVAILABLE_UUID: &str = "b68a35a7-17ad-35b3-af2a-ae46edb4545a";
+const NOT_INSERTED: &str = "the record lacks this unchanged large value, and an insert would write null for it. \
+    Set insert.mode=upsert, or make the source log whole rows with REPLICA IDENTITY FULL or binlog_row_image=FULL";
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(super) enum Action {
@@ -19,6 +20,8 @@ pub(super) enum Action {
     Write,
     /// A write that lacks unchanged large values, so it leaves their columns as they are.
     Patch,
+    /// A patch of a row that has got another key.
+    Move,
 }
 
 pub(super) struct Change {
@@ -29,6 +32,8 @@ pub(super) struct Change {
     pub(super) literals: String,
     /// Where each literal ends.
     ends: Vec<usize>,
+    /// The delete of the old key that a move stands in for.
+    pub(super) old: Option<Box<Change>>,
 }
 
 impl Change {
@@ -41,26 +46,32 @@ impl Change {
         let options = literals.options;
         let (mut action, columns) = match event.operation {
             Operation::Write => (Action::Write, &shape.columns[..]),
-            Operation::Delete => (Action::Delete, &shape.columns[..shape.keys]),
+            Operation::Delete => (Action::Delete, shape.key()),
             Operation::Truncate => (Action::Truncate, &[][..]),
         };
         let (mut sql, mut ends) = (String::with_capacity(16 * columns.len()), Vec::with_capacity(columns.len()));
+        let lacking = without_value(options.mode, event.gaps);
         for column in columns {
             let field = &column.field;
             sql.push_str(if ends.is_empty() { "" } else { "," });
+            let is_marked = !field.is_key && event.is_marked(field);
             let value = match event.value(field) {
                 Value::Null if options.uses_defaults => &field.schema.default,
                 value => value,
             };
-            if !field.is_key && options.mode != Mode::Insert && is_unavailable(value, &options.placeholder) {
-                action = Action::Patch;
-            } else {
-                let to = Conversion { schema: &field.schema, meaning: field.meaning, target: column.target };
-                literals.push(&mut sql, to, value).map_err(|why| BadRecord(format!("field {}: {why}", field.name)))?;
+            let bad = |why: &dyn Display| BadRecord(format!("field {}: {why}", field.name));
+            match lacking.filter(|_| is_marked || (!field.is_key && options.placeholder.is(value))) {
+                Some(Action::Write) => sql.push_str("DEFAULT"),
+                Some(partial) => action = partial,
+                None if is_marked => return Err(bad(&NOT_INSERTED)),
+                None => {
+                    let to = Conversion { schema: &field.schema, meaning: field.meaning, target: column.target };
+                    literals.push(&mut sql, to, value).map_err(|why| bad(&why))?;
+                }
             }
             ends.push(sql.len());
         }
-        Ok(Change { offset, action, shape, literals: sql, ends })
+        Ok(Change { offset, action, shape, literals: sql, ends, old: None })
     }
 
     /// Returns the literals of the key.
@@ -68,36 +79,35 @@ impl Change {
         self.shape.keys.checked_sub(1).and_then(|last| self.ends.get(last)).map_or("", |end| &self.literals[..*end])
     }
 
-    /// Returns the name of each column, with its literal if the value is available.
-    pub(super) fn cells(&self) -> impl Iterator<Item = (&str, Option<&str>)> {
+    /// Returns the literals of the columns from an index on.
+    pub(super) fn literals_from(&self, column: usize) -> &str {
+        let start = column.checked_sub(1).map_or(0, |before| self.ends[before] + 1);
+        self.literals.get(start..).unwrap_or_default()
+    }
+
+    /// Returns each column, with its literal if the value is available.
+    pub(super) fn cells(&self) -> impl Iterator<Item = (&Column, Option<&str>)> {
         let starts = [0].into_iter().chain(self.ends.iter().map(|end| end + 1));
         let literals = starts.zip(&self.ends).map(|(start, end)| (start < *end).then(|| &self.literals[start..*end]));
-        self.shape.columns.iter().map(|column| column.name.as_str()).zip(literals)
+        self.shape.columns.iter().zip(literals)
     }
 
     fn has_table_and_key_of(&self, other: &Change) -> bool {
         fn key(shape: &Shape) -> impl Iterator<Item = &str> {
-            shape.columns[..shape.keys].iter().map(|column| column.name.as_str())
+            shape.key().iter().map(|column| column.name.as_str())
         }
         Arc::ptr_eq(&self.shape, &other.shape)
             || (self.shape.table == other.shape.table && key(&self.shape).eq(key(&other.shape)))
     }
 }
 
-/// Returns whether a value is Debezium's placeholder in the form that its type has.
-fn is_unavailable(value: &Value, placeholder: &str) -> bool {
-    match value {
-        Value::String(text) if text.starts_with("{\"") && text.len() == 2 * placeholder.len() + 7 => {
-            *text == format!("{{\"{placeholder}\":\"{placeholder}\"}}")
-        }
-        Value::String(text) => text == placeholder,
-        Value::Bytes(bytes) => bytes == placeholder.as_bytes(),
-        Value::Array(items) => match items.as_slice() {
-            [only] => is_unavailable(only, placeholder) || only.as_str() == Some(UNAVAILABLE_UUID),
-            _ => items.iter().map(Value::as_i64).eq(placeholder.bytes().map(|byte| Some(byte.into()))),
-        },
-        Value::Map(entries) => matches!(entries.as_slice(), [(key, _)] if is_unavailable(key, placeholder)),
-        _ => false,
+/// Returns the action of a write that lacks a value. The value's literal stays empty, unless it is `DEFAULT`.
+fn without_value(mode: Mode, gaps: Gaps) -> Option<Action> {
+    match (mode, gaps) {
+        (_, Gaps::None) | (Mode::Insert, Gaps::Unchanged | Gaps::Moved) => None,
+        (Mode::Insert | Mode::Upsert, Gaps::Defaults) => Some(Action::Write),
+        (Mode::Upsert, Gaps::Moved) => Some(Action::Move),
+        (Mode::Upsert, Gaps::Unchanged) | (Mode::Update, _) => Some(Action::Patch),
     }
 }
 
@@ -117,8 +127,10 @@ pub(super) fn groups<'a>(options: &Options, mut changes: &'a [Change]) -> Vec<Ve
     }
     let (mut groups, mut keys) = (Vec::<Vec<&Change>>::new(), BTreeSet::new());
     for change in ordered {
-        let joins =
-            |first: &Change| (first.action, Arc::as_ptr(&first.shape)) == (change.action, Arc::as_ptr(&change.shape));
+        // The row of a move is counted before a later move takes it away.
+        let joins = |first: &Change| {
+            first.action == change.action && Arc::ptr_eq(&first.shape, &change.shape) && change.action != Action::Move
+        };
         // One statement may change a row only once.
         let needs_key = options.mode != Mode::Insert && change.action == Action::Write;
         match groups.last_mut() {
@@ -141,7 +153,7 @@ fn run_length(changes: &[Change]) -> usize {
     let mut written: Option<&Arc<Shape>> = None;
     let mut continues = |change| {
         let change: &Change = change;
-        change.action != Action::Truncate
+        !matches!(change.action, Action::Truncate | Action::Move)
             && change.has_table_and_key_of(&changes[0])
             && (change.action == Action::Delete || Arc::ptr_eq(written.get_or_insert(&change.shape), &change.shape))
     };

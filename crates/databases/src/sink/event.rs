@@ -1,7 +1,11 @@
 //! What a record asks for: which change, of which table, with which fields.
 
+use super::literal::{Figure, extension};
 use super::meaning::Meaning;
+use super::name::{SOURCE_FIELD, TableName};
 use super::settings::{Class, KeyMode, Options};
+use super::unavailable::{is_arrival, marked_fields};
+use crate::marks::UNAVAILABLE;
 use ottla_connect::data::{BadRecord, Field, Type};
 use ottla_connect::{Data, Record, Schema, Value};
 use std::borrow::Cow;
@@ -17,24 +21,47 @@ pub(super) enum Operation {
     Truncate,
 }
 
+/// What the placeholders in a row stand for.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Gaps {
+    /// A snapshot has all values, so a text like the placeholder is a value.
+    None,
+    /// The values that the row has.
+    Unchanged,
+    /// The values that the row had under its old key.
+    Moved,
+    /// An insert in the binlog lacks the large columns that have got their defaults.
+    Defaults,
+}
+
+/// The kind of a record's writer, which decides what its types mean.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Lineage {
+    Plain,
+    Debezium,
+    /// Debezium's envelope from MySQL or MariaDB.
+    Binlog,
+}
+
 /// A record that changes a table.
 pub(super) struct Event<'a> {
     pub(super) operation: Operation,
-    topic: &'a Arc<str>,
+    pub(super) gaps: Gaps,
+    record: &'a Record,
     /// The table's name if it depends on more than the topic.
-    table: Option<String>,
+    table: Option<TableName>,
     key: Option<Cow<'a, Data>>,
     row: Option<(&'a Arc<Schema>, &'a Value)>,
-    is_debezium: bool,
+    lineage: Lineage,
 }
 
 /// All that the table and the columns of an event depend on.
 pub(super) struct Signature {
     topic: Arc<str>,
-    table: Option<String>,
+    table: Option<TableName>,
     key: Option<Arc<Schema>>,
     row: Option<Arc<Schema>>,
-    is_debezium: bool,
+    lineage: Lineage,
 }
 
 /// A field that is written to a column.
@@ -46,6 +73,8 @@ pub(super) struct Wanted {
     /// False for Debezium's logical types outside of its envelope and class. Confluent's connector stores their raw values.
     pub(super) is_typed: bool,
     pub(super) is_key: bool,
+    /// The name of PostgreSQL's own type that the first value of a geometry had.
+    pub(super) figure: Option<String>,
     origin: Origin,
 }
 
@@ -94,7 +123,7 @@ impl<'a> Event<'a> {
                 bad("the record deletes a row. Set delete.enabled=true")
             };
         }
-        let by_source = options.name_format.contains("${source.");
+        let by_source = options.name_format.contains(SOURCE_FIELD);
         if record.value.is_null() && (by_source || options.key == KeyMode::RecordValue) {
             // The delete event before a tombstone has deleted the row.
             return if is_debezium {
@@ -103,64 +132,95 @@ impl<'a> Event<'a> {
                 bad("a tombstone has no value that names its table and its row")
             };
         }
-        let table = by_source.then(|| table_by_source(options, &record.topic, part("source"))).transpose()?;
+        let source = part("source").filter(|_| code.is_some() || by_source);
+        let of_source = |name: &str| field(source?, name)?.1.as_str();
+        let table = by_source.then(|| TableName::of_topic(options, &record.topic).filled(of_source)).transpose()?;
         let key = if operation == Operation::Truncate { None } else { key(options, offset, record)? };
         if operation == Operation::Delete && key.is_none() && row.is_none() {
             return bad("the delete event has no row in `before`");
         }
-        Ok(Some(Event { operation, topic: &record.topic, table, key, row, is_debezium }))
+        let lineage = match of_source("connector") {
+            Some("mysql" | "mariadb") if is_debezium => Lineage::Binlog,
+            _ if is_debezium => Lineage::Debezium,
+            _ => Lineage::Plain,
+        };
+        Ok(Some(Event { operation, gaps: gaps(record, code, lineage), record, table, key, row, lineage }))
     }
 
     pub(super) fn signature(&self) -> Signature {
         Signature {
-            topic: self.topic.clone(),
+            topic: self.record.topic.clone(),
             table: self.table.clone(),
             key: self.key_schema().cloned(),
             row: self.row.map(|(schema, _)| schema.clone()),
-            is_debezium: self.is_debezium,
+            lineage: self.lineage,
         }
     }
 
     pub(super) fn has(&self, signature: &Signature) -> bool {
         self.row.map(|(schema, _)| schema) == signature.row.as_ref()
             && self.key_schema() == signature.key.as_ref()
-            && (self.topic, &self.table, self.is_debezium)
-                == (&signature.topic, &signature.table, signature.is_debezium)
+            && (&self.record.topic, &self.table, self.lineage)
+                == (&signature.topic, &signature.table, signature.lineage)
     }
 
     fn key_schema(&self) -> Option<&Arc<Schema>> {
         self.key.as_deref()?.schema.as_ref()
     }
 
-    /// Returns the table's name as the user would write it.
-    pub(super) fn table(&self, options: &Options) -> String {
-        self.table.clone().unwrap_or_else(|| table_by_topic(options, self.topic))
+    pub(super) fn table(&self, options: &Options) -> TableName {
+        self.table.clone().unwrap_or_else(|| TableName::of_topic(options, &self.record.topic))
+    }
+
+    /// Returns whether a header says that a field lacks its value.
+    pub(super) fn is_marked(&self, wanted: &Wanted) -> bool {
+        marked_fields(self.record).any(|name| name == wanted.name)
+    }
+
+    fn wanted(&self, options: &Options, field: &Field, origin: Origin) -> Wanted {
+        let Field { name, schema } = field;
+        let is_debezium = self.lineage != Lineage::Plain;
+        let is_listed = options.timestamp_fields.iter().any(|listed| **listed == **name) && schema.logical().is_none();
+        let meaning = match Meaning::of(schema, is_debezium) {
+            _ if is_listed => Meaning::Instant(options.timestamp_unit),
+            Meaning::Plain if self.lineage == Lineage::Binlog && schema.kind == Type::Int64 => Meaning::Unsigned,
+            meaning => meaning,
+        };
+        let is_typed = is_debezium || is_listed || schema.logical().is_some() || !schema.fields().is_empty();
+        let mut wanted = Wanted {
+            name: name.to_string(),
+            schema: schema.clone(),
+            meaning,
+            is_typed,
+            is_key: false,
+            figure: None,
+            origin,
+        };
+        if meaning == Meaning::Geometry {
+            let name = extension(&Data::new(schema.clone(), self.value(&wanted).clone()), "type");
+            wanted.figure = name.filter(|name| Figure::named(name).is_some());
+        }
+        wanted
     }
 
     /// Returns the fields that are written, those of the key first.
     pub(super) fn fields(&self, options: &Options) -> Result<Vec<Wanted>, BadRecord> {
-        let wanted = |name: &str, schema: &Arc<Schema>, origin, is_key| {
-            let is_listed = options.timestamp_fields.iter().any(|listed| listed == name) && schema.logical().is_none();
-            let meaning = if is_listed {
-                Meaning::Instant(options.timestamp_unit)
-            } else {
-                Meaning::of(schema, self.is_debezium)
-            };
-            let is_typed = self.is_debezium || is_listed || schema.logical().is_some() || !schema.fields().is_empty();
-            Wanted { name: name.to_owned(), schema: schema.clone(), meaning, is_typed, is_key, origin }
-        };
         let mut fields: Vec<Wanted> = self
             .key_fields(options)?
             .iter()
-            .map(|(field, origin)| wanted(&field.name, &field.schema, *origin, true))
+            .map(|(field, origin)| Wanted { is_key: true, ..self.wanted(options, field, *origin) })
             .collect();
         match self.row.map(|(schema, _)| (schema, &schema.kind)) {
             None => return Ok(fields),
-            Some((schema, Type::String)) => fields.push(wanted(&options.text_column, schema, Origin::Row(None), false)),
+            Some((schema, Type::String)) => {
+                let field = Field::new(options.text_column.as_str(), schema.clone());
+                fields.push(self.wanted(options, &field, Origin::Row(None)));
+            }
             Some((_, Type::Struct(all))) => {
-                for (at, Field { name, schema }) in all.iter().enumerate() {
+                for (at, field) in all.iter().enumerate() {
+                    let name = &field.name;
                     if self.is_included(options, name) && fields.iter().all(|known| known.name != **name) {
-                        fields.push(wanted(name, schema, Origin::Row(Some(at)), false));
+                        fields.push(self.wanted(options, field, Origin::Row(Some(at))));
                     }
                 }
             }
@@ -200,7 +260,7 @@ impl<'a> Event<'a> {
     fn is_included(&self, options: &Options, name: &str) -> bool {
         let of_topic = |entry: &str| match entry.split_once(':') {
             Some((topic, field)) if options.class == Class::Debezium => {
-                (topic == &**self.topic).then_some(field == name)
+                (topic == &*self.record.topic).then_some(field == name)
             }
             _ => Some(entry == name),
         };
@@ -219,6 +279,17 @@ impl<'a> Event<'a> {
             _ => None,
         }
         .unwrap_or(&Value::Null)
+    }
+}
+
+fn gaps(record: &Record, code: Option<&str>, lineage: Lineage) -> Gaps {
+    match code {
+        _ if is_arrival(record) => Gaps::Moved,
+        Some("r") => Gaps::None,
+        Some("c") if lineage == Lineage::Binlog => Gaps::Defaults,
+        // A transform may have dropped the header with the old key.
+        Some("c") => Gaps::Moved,
+        _ => Gaps::Unchanged,
     }
 }
 
@@ -251,37 +322,10 @@ fn key<'a>(options: &Options, offset: i64, record: &'a Record) -> Result<Option<
             let (fields, values) = record
                 .headers
                 .iter()
+                .filter(|(name, _)| !name.starts_with(UNAVAILABLE))
                 .map(|(name, data)| (Field::new(name.as_str(), schema(data)), data.value.clone()))
                 .unzip();
             Ok(Some(Cow::Owned(Data::new(Schema::of(Type::Struct(fields)), Value::Struct(values)))))
         }
     }
-}
-
-fn table_by_topic(options: &Options, topic: &str) -> String {
-    if let Some(table) = options.tables.iter().find_map(|pair| pair.strip_prefix(topic)?.strip_prefix(':')) {
-        return table.trim().to_owned();
-    }
-    let topic = if options.class == Class::Debezium { topic.replace('.', "_") } else { topic.to_owned() };
-    let name = options.name_format.replace("${topic}", &topic);
-    if options.normalizes { name.replace(|it: char| !it.is_ascii_alphanumeric(), "_") } else { name }
-}
-
-fn table_by_source(
-    options: &Options,
-    topic: &str,
-    source: Option<(&Arc<Schema>, &Value)>,
-) -> Result<String, BadRecord> {
-    let format = table_by_topic(options, topic);
-    let mut parts = format.split("${source.");
-    let mut table = parts.next().unwrap_or_default().to_owned();
-    for part in parts {
-        let (name, rest) = part.split_once('}').unwrap_or((part, ""));
-        let text = source.and_then(|source| field(source, name)?.1.as_str());
-        table.extend([
-            text.ok_or_else(|| BadRecord(format!("the record lacks source.{name}, which names its table")))?,
-            rest,
-        ]);
-    }
-    Ok(table)
 }

@@ -5,6 +5,9 @@ use crate::connection::calendar::{MICROSECOND, MILLISECOND, NANOSECOND};
 use ottla_connect::Schema;
 use ottla_connect::data::{Logical, Type};
 
+/// A longer `length` of Debezium's Bits means that the column has none.
+pub(super) const BITS_MAX: u32 = 1 << 24;
+
 /// What a value stands for. The numbers are units of time in nanoseconds.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Meaning {
@@ -26,9 +29,13 @@ pub(super) enum Meaning {
     IsoZonedTime,
     IsoDuration,
     Bits,
+    /// An int64 from the binlog, in which a BIGINT UNSIGNED above 2⁶³ is negative.
+    Unsigned,
     VariableDecimal,
     Geometry,
     Point,
+    Circle,
+    Line,
     Json,
     Uuid,
     Xml,
@@ -69,6 +76,8 @@ impl Meaning {
             "data.VariableScaleDecimal" => Meaning::VariableDecimal,
             "data.geometry.Geometry" | "data.geometry.Geography" => Meaning::Geometry,
             "data.geometry.Point" => Meaning::Point,
+            "data.geometry.Circle" => Meaning::Circle,
+            "data.geometry.Line" => Meaning::Line,
             "data.Json" => Meaning::Json,
             "data.Uuid" => Meaning::Uuid,
             "data.Xml" => Meaning::Xml,
@@ -91,23 +100,40 @@ impl Meaning {
             Meaning::IsoDuration => ["INTERVAL", "VARCHAR(128)"],
             Meaning::VariableDecimal => ["DECIMAL", "DECIMAL(65,30)"],
             Meaning::Point => ["POINT", "POINT"],
+            Meaning::Circle => ["CIRCLE", "JSON"],
+            Meaning::Line => ["LINE", "JSON"],
             Meaning::Json => ["JSON", "JSON"],
             Meaning::Uuid => ["UUID", "CHAR(36)"],
             Meaning::Xml => ["XML", "LONGTEXT"],
-            Meaning::Plain | Meaning::Bits | Meaning::Geometry => return None,
+            Meaning::Plain | Meaning::Bits | Meaning::Unsigned | Meaning::Geometry => return None,
         })
     }
 }
 
 /// Returns a parameter of a schema as a number.
 pub(super) fn parameter(schema: &Schema, name: &str) -> Option<u32> {
-    schema.parameters.iter().find(|(given, _)| given == name)?.1.parse().ok()
+    parameter_text(schema, name)?.parse().ok()
+}
+
+pub(super) fn parameter_text<'a>(schema: &'a Schema, name: &str) -> Option<&'a str> {
+    schema.parameters.iter().find(|(given, _)| given == name).map(|(_, value)| value.as_str())
 }
 
 /// Chooses the types of new columns.
 pub(super) struct ColumnTypes<'a> {
     pub(super) dialect: Dialect,
     pub(super) postgis: &'a str,
+    pub(super) abilities: &'a Abilities,
+}
+
+/// What a server offers to new columns.
+#[derive(Default)]
+pub(super) struct Abilities {
+    pub(super) has_postgis: bool,
+    /// MySQL's collation that compares the bytes of texts, including the spaces at their end.
+    pub(super) exact_collation: Option<String>,
+    /// Whether MySQL's default character set for new tables lacks characters.
+    pub(super) has_narrow_charset: bool,
 }
 
 impl ColumnTypes<'_> {
@@ -118,9 +144,12 @@ impl ColumnTypes<'_> {
         }
         match (meaning, schema.logical(), &schema.kind) {
             (Meaning::Geometry, ..) if is_mysql => "GEOMETRY".to_owned(),
-            (Meaning::Geometry, ..) => format!("{}.geometry", self.dialect.quote(self.postgis)),
+            (Meaning::Geometry, ..) if self.abilities.has_postgis => {
+                format!("{}.geometry", self.dialect.quote(self.postgis))
+            }
             (Meaning::Bits, ..) => match parameter(schema, "length") {
                 Some(length @ 1..=64) => format!("BIT({length})"),
+                Some(length @ 65..=BITS_MAX) if !is_mysql => format!("BIT({length})"),
                 _ => if is_mysql { "LONGBLOB" } else { "VARBIT" }.to_owned(),
             },
             (_, Some(Logical::Decimal(scale)), _) if is_mysql => format!("DECIMAL(65,{})", scale.clamp(0, 30)),
@@ -132,14 +161,16 @@ impl ColumnTypes<'_> {
         }
     }
 
-    /// MySQL's keys have a bounded length. Its default collation would take the keys `a` and `A` for one.
+    /// MySQL's keys have a bounded length. Its default collation would take the keys `a`, `A` and `a ` for one.
     pub(super) fn of_key(&self, schema: &Schema, meaning: Meaning) -> String {
+        let collation = self.abilities.exact_collation.as_deref().unwrap_or("utf8mb4_bin");
         match self.of(schema, meaning).as_str() {
-            "LONGTEXT" => "VARCHAR(255) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin",
-            "LONGBLOB" => "VARBINARY(1024)",
-            other => other,
+            "LONGTEXT" => format!("VARCHAR(255) CHARACTER SET utf8mb4 COLLATE {collation}"),
+            "LONGBLOB" => "VARBINARY(1024)".to_owned(),
+            // PostgreSQL cannot compare values of JSON.
+            "JSON" if self.dialect == Dialect::Postgres => "JSONB".to_owned(),
+            other => other.to_owned(),
         }
-        .to_owned()
     }
 }
 

@@ -4,17 +4,20 @@ mod change;
 mod event;
 mod literal;
 mod meaning;
+mod name;
 mod offsets;
 mod settings;
 mod statements;
 mod table;
 #[cfg(test)]
 mod tests;
+mod unavailable;
 mod writer;
 
 pub(crate) use settings::{Confluent, Debezium, OFFSETS_TABLE};
 
 use crate::connection::{Cause, Configured, Pool, Session, Url};
+use name::TableName;
 use offsets::{Claim, Offsets};
 use ottla_connect::{About, Done, Fault, Properties, Settings, Sink, TopicPartition};
 use settings::{Mode, Options};
@@ -72,9 +75,15 @@ impl<O: Original> Sink for TableSink<O> {
     }
 
     async fn write(&self, partition: &TopicPartition) -> Done<(TableWriter, Option<i64>)> {
-        let claim = Box::pin(self.claim(partition)).await?;
-        let next = claim.as_ref().and_then(|claim| claim.next);
-        Ok((TableWriter { options: self.options.clone(), pool: self.pool.clone(), claim, shapes: Vec::new() }, next))
+        self.writer(partition, None).await
+    }
+
+    async fn write_identified(
+        &self,
+        partition: &TopicPartition,
+        topic_id: [u8; 16],
+    ) -> Done<(TableWriter, Option<i64>)> {
+        self.writer(partition, Some(topic_id)).await
     }
 
     fn is_exactly_once(&self) -> bool {
@@ -91,17 +100,23 @@ impl<O: Original> Sink for TableSink<O> {
 fn offsets(options: &Options, url: &Url, given: &Properties) -> Option<Offsets> {
     (!options.offsets_table.is_empty()).then(|| Offsets {
         dialect: url.dialect,
-        table: table::qualified(url.dialect, options, &options.offsets_table),
+        table: TableName::parse(&options.offsets_table).sql(url.dialect, options),
         connector: given.get("name").cloned().unwrap_or_default(),
     })
 }
 
 impl<O> TableSink<O> {
+    async fn writer(&self, partition: &TopicPartition, topic_id: Option<[u8; 16]>) -> Done<(TableWriter, Option<i64>)> {
+        let claim = Box::pin(self.claim(partition, topic_id)).await?;
+        let next = claim.as_ref().and_then(|claim| claim.next);
+        Ok((TableWriter::new(self.options.clone(), self.pool.clone(), claim), next))
+    }
+
     /// The user of a Java connector may lack the privileges for the table of offsets. The sink then works as Java's does.
-    async fn claim(&self, partition: &TopicPartition) -> Done<Option<Claim>> {
+    async fn claim(&self, partition: &TopicPartition, topic_id: Option<[u8; 16]>) -> Done<Option<Claim>> {
         let Some(offsets) = &self.offsets else { return Ok(None) };
         let mut session = self.pool.take().await?;
-        let claimed = offsets.claim(&mut session, partition).await;
+        let claimed = offsets.claim(&mut session, partition, topic_id).await;
         session.release().await;
         let failure = match claimed {
             Ok(claim) => return Ok(Some(claim)),

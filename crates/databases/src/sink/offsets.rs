@@ -4,10 +4,16 @@
 //! - The rows of a batch and its end offset are one transaction, and a new writer starts at the stored offset.
 //! - A new writer first puts a random token into the row. That waits for a running transaction of its predecessor.
 //! - Each transaction begins by updating the row where it has the writer's token. So a replaced writer commits nothing.
+//!
+//! A negative token has the mark of its topic's id in its upper half. A new writer discards the offset behind the mark of
+//! another topic. The mark needs no column, because a user with all privileges on a table may still not alter it.
 
 use super::table::describe;
 use crate::connection::{Cause, Dialect, Failure, Session};
 use ottla_connect::{Done, Fault, TopicPartition, host};
+
+/// The tokens with one mark are so many neighbouring numbers.
+const TOKENS_PER_MARK: i64 = 1 << 32;
 
 /// The offsets of one connector.
 pub(super) struct Offsets {
@@ -41,8 +47,23 @@ impl Offsets {
     }
 
     /// Fences earlier writers of a partition and reads its offset. Creates the table if it is missing.
-    pub(super) async fn claim(&self, session: &mut Session, place: &TopicPartition) -> Result<Claim, Failure> {
-        let (table, token) = (&self.table, host().chance.below("table sink", 1 << 62));
+    pub(super) async fn claim(
+        &self,
+        session: &mut Session,
+        place: &TopicPartition,
+        topic_id: Option<[u8; 16]>,
+    ) -> Result<Claim, Failure> {
+        let table = &self.table;
+        let first = topic_id.map_or(0, first_token);
+        let token = first + host().chance.below("table sink", TOKENS_PER_MARK.cast_unsigned()).cast_signed();
+        // MySQL assigns from left to right, so this must precede the new token.
+        let discard = topic_id.map(|_| {
+            let last = first + (TOKENS_PER_MARK - 1);
+            format!(
+                "next_offset = CASE WHEN {table}.writer >= 0 OR {table}.writer BETWEEN {first} AND {last} \
+                 THEN {table}.next_offset END, "
+            )
+        });
         let conflict = match self.dialect {
             Dialect::Postgres => "CONFLICT (connector, topic, kafka_partition) DO UPDATE SET",
             Dialect::MySql => "DUPLICATE KEY UPDATE",
@@ -50,8 +71,9 @@ impl Offsets {
         let (connector, topic) = (self.dialect.literal(&self.connector), self.dialect.literal(&place.topic));
         let fence = format!(
             "INSERT INTO {table} (connector, topic, kafka_partition, writer) VALUES ({connector}, {topic}, {}, {token}) \
-             ON {conflict} writer = {token}",
-            place.partition
+             ON {conflict} {}writer = {token}",
+            place.partition,
+            discard.unwrap_or_default()
         );
         if describe(session, table).await?.columns.is_empty()
             && let Err(failure) = session.execute(&self.definition()).await
@@ -93,6 +115,12 @@ impl Offsets {
     }
 }
 
+/// Returns the smallest token with the mark of a topic. Ids are random in their last bytes.
+fn first_token(topic_id: [u8; 16]) -> i64 {
+    let mark = u128::from_be_bytes(topic_id) as i32 & i32::MAX;
+    (-1 - i64::from(mark)) * TOKENS_PER_MARK
+}
+
 impl Claim {
     /// Stores the offset in the open transaction, and locks the row until its end.
     pub(super) async fn advance(&self, session: &mut Session, next: i64) -> Result<Done, Failure> {
@@ -104,5 +132,16 @@ impl Claim {
         } else {
             Err(Fault::Retry(format!("another writer has taken the partition over in {}", self.table)))
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn tokens_of_a_topic_are_negative_and_apart_from_those_of_others() {
+        let first = |id: u128| first_token(id.to_be_bytes());
+        assert_eq!([first(0), first(1), first(u128::MAX)], [-TOKENS_PER_MARK, -2 * TOKENS_PER_MARK, i64::MIN]);
     }
 }

@@ -1,5 +1,6 @@
 //! The settings of Confluent's, Aiven's and Debezium's JDBC sinks, and the options that they all come down to.
 
+use super::unavailable::Placeholder;
 use crate::connection::calendar::{MICROSECOND, NANOSECOND, time_zone};
 use jiff::tz::TimeZone;
 use ottla_connect::{Done, Fault, Kind, Setting, Valid, settings};
@@ -164,7 +165,7 @@ pub(crate) struct Options {
     pub(super) postgis: String,
     pub(super) rows_max: usize,
     pub(super) reduces: bool,
-    pub(super) placeholder: String,
+    pub(super) placeholder: Placeholder,
     pub(super) offsets_table: String,
     pub(super) sessions_max: usize,
 }
@@ -264,7 +265,7 @@ impl TryFrom<Confluent> for Options {
             postgis: "public".to_owned(),
             rows_max: given.rows_max.max(1),
             reduces: given.reduction.eq_ignore_ascii_case("deduplication"),
-            placeholder: given.placeholder,
+            placeholder: Placeholder::new(given.placeholder),
             offsets_table: given.offsets_table,
             sessions_max: given.sessions_max,
         }
@@ -301,7 +302,7 @@ impl TryFrom<Debezium> for Options {
             postgis: given.postgis,
             rows_max: given.rows_max.max(1),
             reduces: given.reduction.eq_ignore_ascii_case("deduplication"),
-            placeholder: given.placeholder,
+            placeholder: Placeholder::new(given.placeholder),
             offsets_table: given.offsets_table,
             sessions_max: given.sessions_max,
         }

@@ -3,15 +3,23 @@
 use super::change::{Action, Change, groups};
 use super::literal::Literals;
 use super::settings::Mode;
-use super::table::{Column, Shape};
+use super::table::{Access, Column, Shape};
 use crate::connection::Dialect;
+use std::collections::BTreeSet;
 
 /// A text ends at the first row behind so many bytes. MySQL's `max_allowed_packet` is at least four times as large by default.
 const TEXT_BYTES: usize = 512 << 10;
 
-/// Returns texts of one or more statements that apply the changes.
-pub(super) fn texts(literals: Literals<'_>, changes: &[Change]) -> Vec<String> {
-    let mut script = Script { dialect: literals.dialect, mode: literals.options.mode, texts: Vec::new() };
+pub(super) enum Step<'a> {
+    /// One or more statements.
+    Apply(String),
+    /// Counts the rows that patches or a move have met. Such a change cannot create its row.
+    Count { query: String, expected: usize, first: &'a Change },
+}
+
+/// Returns the steps that apply the changes.
+pub(super) fn steps<'a>(literals: Literals<'_>, changes: &'a [Change]) -> Vec<Step<'a>> {
+    let mut script = Script { dialect: literals.dialect, mode: literals.options.mode, steps: Vec::new() };
     for group in groups(literals.options, changes) {
         let mut bytes = 0;
         for rows in group.split_inclusive(|change| {
@@ -21,17 +29,17 @@ pub(super) fn texts(literals: Literals<'_>, changes: &[Change]) -> Vec<String> {
             script.add(rows);
         }
     }
-    script.texts
+    script.steps
 }
 
-struct Script {
+struct Script<'a> {
     dialect: Dialect,
     mode: Mode,
-    texts: Vec<String>,
+    steps: Vec<Step<'a>>,
 }
 
-impl Script {
-    fn add(&mut self, rows: &[&Change]) {
+impl<'a> Script<'a> {
+    fn add(&mut self, rows: &[&'a Change]) {
         let Some(first) = rows.first() else { return };
         let shape = &*first.shape;
         match (first.action, self.mode, self.dialect) {
@@ -40,99 +48,168 @@ impl Script {
             (Action::Delete, ..) => self.push(self.delete(shape, rows)),
             (Action::Write, Mode::Insert, _) => self.push(self.insert(shape, rows)),
             (Action::Write, Mode::Upsert, _) => self.push(self.insert(shape, rows) + &self.on_conflict(shape)),
-            (Action::Write, Mode::Update, Dialect::Postgres) if shape.keys < shape.columns.len() => {
+            (Action::Write, Mode::Update, Dialect::Postgres) if changeable(shape).next().is_some() => {
                 self.push(update_all(shape, rows))
             }
-            (Action::Write | Action::Patch, ..) => rows.iter().for_each(|row| self.patch(row)),
+            (Action::Write | Action::Patch | Action::Move, ..) => {
+                rows.iter().for_each(|row| self.patch(row));
+                if self.mode == Mode::Upsert {
+                    self.count(rows);
+                }
+            }
         }
     }
 
     fn push(&mut self, statement: String) {
-        match self.texts.last_mut() {
-            Some(text) if text.len() + statement.len() < TEXT_BYTES => text.extend([";", &statement]),
-            _ => self.texts.push(statement),
+        match self.steps.last_mut() {
+            Some(Step::Apply(text)) if text.len() + statement.len() < TEXT_BYTES => text.extend([";", &statement]),
+            _ => self.steps.push(Step::Apply(statement)),
         }
     }
 
     fn insert(&self, shape: &Shape, rows: &[&Change]) -> String {
-        let names = list(&shape.columns, ",", |column| column.name.clone());
-        format!("INSERT INTO {} ({names}){} VALUES {}", shape.table, self.overriding(), values(rows))
-    }
-
-    /// Lets a record set an identity column.
-    fn overriding(&self) -> &'static str {
-        if self.dialect == Dialect::Postgres { " OVERRIDING SYSTEM VALUE" } else { "" }
+        let generated = shape.columns.iter().take_while(|column| column.access == Access::Generated).count();
+        let names = list(&shape.columns[generated..], ",", |column| column.name.clone());
+        // A record may set an identity column.
+        let overriding = if self.dialect == Dialect::Postgres { " OVERRIDING SYSTEM VALUE" } else { "" };
+        let values = values(rows.iter().map(|row| row.literals_from(generated)));
+        format!("INSERT INTO {} ({names}){overriding} VALUES {values}", shape.table)
     }
 
     fn on_conflict(&self, shape: &Shape) -> String {
-        let (keys, others) = shape.columns.split_at(shape.keys);
         if self.dialect == Dialect::MySql {
-            let changed = if others.is_empty() { keys } else { others };
-            return format!(
-                " ON DUPLICATE KEY UPDATE {}",
-                list(changed, ",", |it| format!("{0}=VALUES({0})", it.name))
-            );
+            return format!(" ON DUPLICATE KEY UPDATE {}", on_duplicate(shape));
         }
-        let action = match others {
-            [] => "NOTHING".to_owned(),
-            _ => format!("UPDATE SET {}", list(others, ",", |it| format!("{0}=EXCLUDED.{0}", it.name))),
+        let action = match list(changeable(shape), ",", |it| format!("{0}=EXCLUDED.{0}", it.name)) {
+            changed if changed.is_empty() => "NOTHING".to_owned(),
+            changed => format!("UPDATE SET {changed}"),
         };
-        format!(" ON CONFLICT ({}) DO {action}", list(keys, ",", |column| column.name.clone()))
+        format!(" ON CONFLICT ({}) DO {action}", list(shape.key(), ",", |column| column.name.clone()))
     }
 
     fn delete(&self, shape: &Shape, rows: &[&Change]) -> String {
-        let (table, keys) = (&shape.table, &shape.columns[..shape.keys]);
-        let names = list(keys, ",", |column| column.name.clone());
+        let table = &shape.table;
+        let names = list(shape.key(), ",", |column| column.name.clone());
+        let keys = values(rows.iter().map(|row| row.key()));
         match self.dialect {
             Dialect::Postgres => {
-                format!("DELETE FROM {table} t USING (VALUES {}) v({names}) WHERE {}", values(rows), joined(keys))
+                format!("DELETE FROM {table} t USING (VALUES {keys}) v({names}) WHERE {}", joined(shape))
             }
-            Dialect::MySql => format!("DELETE FROM {table} WHERE ({names}) IN ({})", values(rows)),
+            Dialect::MySql => format!("DELETE FROM {table} WHERE ({names}) IN ({keys})"),
         }
     }
 
-    /// Updates one row. An upsert would fail on a missing value of a NOT NULL column even if the row exists.
+    /// Updates the available columns of one row. An upsert would write null for the others if the row were missing.
     fn patch(&mut self, row: &Change) {
-        let (table, cells) = (&row.shape.table, row.cells().collect::<Vec<_>>());
-        let (keys, others) = cells.split_at(row.shape.keys);
-        let available: Vec<_> = others.iter().copied().filter(|(_, literal)| literal.is_some()).collect();
-        let literal = |(_, literal): &(&str, Option<&str>)| literal.unwrap_or("NULL").to_owned();
-        let equal = |cell: &(&str, Option<&str>)| format!("{}={}", cell.0, literal(cell));
-        let condition = list(keys, " AND ", equal);
-        if !available.is_empty() {
-            self.push(format!("UPDATE {table} SET {} WHERE {condition}", list(&available, ",", equal)));
+        if let Some(old) = &row.old {
+            self.rekey(old, row);
         }
-        if self.mode == Mode::Upsert {
-            let (names, literals) = (list(&cells, ",", |cell| cell.0.to_owned()), list(&cells, ",", literal));
-            let (overriding, from) =
-                (self.overriding(), if self.dialect == Dialect::MySql { " FROM DUAL" } else { "" });
-            self.push(format!(
-                "INSERT INTO {table} ({names}){overriding} SELECT {literals}{from} WHERE NOT EXISTS (SELECT 1 FROM {table} WHERE {condition})"
-            ));
+        let others = row.cells().skip(row.shape.keys).filter(|(column, _)| column.access == Access::Free);
+        let changed = assignments(others);
+        if !changed.is_empty() {
+            self.push(format!("UPDATE {} SET {changed} WHERE {}", row.shape.table, self.condition(row)));
         }
+    }
+
+    /// Gives a row its new key. If records are repeated, the new key has a row already, which the old row replaces.
+    fn rekey(&mut self, old: &Change, new: &Change) {
+        let table = &new.shape.table;
+        let from = self.condition(old);
+        // MySQL reads the table of a DELETE only through a derived table with a LIMIT. Its collation may equate the two keys.
+        self.push(format!(
+            "DELETE FROM {table} WHERE {} AND NOT ({from}) \
+             AND EXISTS (SELECT 1 FROM (SELECT 1 FROM {table} WHERE {from} LIMIT 1) o)",
+            self.condition(new)
+        ));
+        let written = || new.cells().filter(|(column, _)| column.access != Access::Generated);
+        if written().all(|(column, _)| column.access == Access::Free) {
+            return self.push(format!("UPDATE {table} SET {} WHERE {from}", assignments(written())));
+        }
+        // Only an INSERT can set PostgreSQL's identity column.
+        let names = list(written(), ",", |(column, _)| column.name.clone());
+        let values = list(written(), ",", |(column, literal)| literal.unwrap_or(&column.name).to_owned());
+        self.push(format!(
+            "WITH o AS (DELETE FROM {table} WHERE {from} RETURNING *) \
+             INSERT INTO {table} ({names}) OVERRIDING SYSTEM VALUE SELECT {values} FROM o"
+        ));
+    }
+
+    fn count(&mut self, rows: &[&'a Change]) {
+        let first = rows[0];
+        let shape = &*first.shape;
+        let keys: BTreeSet<&str> = rows.iter().map(|row| row.key()).collect();
+        let expected = keys.len();
+        let table = &shape.table;
+        let names = list(shape.key(), ",", |column| column.name.clone());
+        let keys = values(keys.iter().copied());
+        let query = match self.dialect {
+            Dialect::Postgres => {
+                format!("SELECT count(*) FROM {table} t, (VALUES {keys}) v({names}) WHERE {}", joined(shape))
+            }
+            Dialect::MySql => format!("SELECT count(*) FROM {table} WHERE ({names}) IN ({keys})"),
+        };
+        self.steps.push(Step::Count { query, expected, first });
+    }
+
+    /// Returns the condition for the key of one change. PostgreSQL would compare a `real` with a bare 0.1 as a double.
+    fn condition(&self, row: &Change) -> String {
+        list(row.cells().take(row.shape.keys), " AND ", |(column, literal)| {
+            let literal = literal.unwrap_or("NULL");
+            match self.dialect {
+                Dialect::Postgres => format!("{}=CAST({literal} AS {})", column.name, column.cast),
+                Dialect::MySql => format!("{}={literal}", column.name),
+            }
+        })
+    }
+}
+
+/// Returns the columns beside the key that an update may set.
+fn changeable(shape: &Shape) -> impl Iterator<Item = &Column> {
+    shape.columns[shape.keys..].iter().filter(|column| column.access == Access::Free)
+}
+
+/// MySQL updates the row that collides in any unique index, which may have another key.
+/// The sum of the largest integer and that condition then overflows, which fails the statement in every `sql_mode`.
+fn on_duplicate(shape: &Shape) -> String {
+    let guard = shape.guard().map(|guard| {
+        let is_same = list(shape.key(), " AND ", |it| format!("{0}<=>VALUES({0})", it.name));
+        format!("{0}=IF(~0+(NOT({is_same})),{0},NULL)", guard.name)
+    });
+    let changed = guard.into_iter().chain(changeable(shape).map(|it| format!("{0}=VALUES({0})", it.name)));
+    match changed.collect::<Vec<_>>().join(",") {
+        nothing if nothing.is_empty() => list(shape.columns.iter().filter(|it| it.access == Access::Free), ",", |it| {
+            format!("{0}=VALUES({0})", it.name)
+        }),
+        changed => changed,
     }
 }
 
 fn update_all(shape: &Shape, rows: &[&Change]) -> String {
-    let (keys, others) = shape.columns.split_at(shape.keys);
     let names = list(&shape.columns, ",", |column| column.name.clone());
-    let changed = list(others, ",", |it| format!("{0}=v.{0}::{1}", it.name, it.cast));
-    format!("UPDATE {} t SET {changed} FROM (VALUES {}) v({names}) WHERE {}", shape.table, values(rows), joined(keys))
+    let changed = list(changeable(shape), ",", |it| format!("{0}=v.{0}::{1}", it.name, it.cast));
+    let values = values(rows.iter().map(|row| row.literals.as_str()));
+    format!("UPDATE {} t SET {changed} FROM (VALUES {values}) v({names}) WHERE {}", shape.table, joined(shape))
 }
 
 /// Returns PostgreSQL's condition that joins the table `t` with the values `v`.
-fn joined(keys: &[Column]) -> String {
-    list(keys, " AND ", |it| format!("t.{0}=v.{0}::{1}", it.name, it.cast))
+fn joined(shape: &Shape) -> String {
+    list(shape.key(), " AND ", |it| format!("t.{0}=v.{0}::{1}", it.name, it.cast))
 }
 
-fn values(rows: &[&Change]) -> String {
-    let mut sql = String::with_capacity(rows.iter().map(|row| row.literals.len() + 3).sum());
+/// Returns the assignments of the available values.
+fn assignments<'a>(cells: impl Iterator<Item = (&'a Column, Option<&'a str>)>) -> String {
+    let available = cells.filter_map(|(column, literal)| Some(format!("{}={}", column.name, literal?)));
+    available.collect::<Vec<_>>().join(",")
+}
+
+fn values<'a>(rows: impl Iterator<Item = &'a str> + Clone) -> String {
+    let mut sql = String::with_capacity(rows.clone().map(|row| row.len() + 3).sum());
     for row in rows {
-        sql.extend([if sql.is_empty() { "(" } else { ",(" }, &row.literals, ")"]);
+        sql.extend([if sql.is_empty() { "(" } else { ",(" }, row, ")"]);
     }
     sql
 }
 
-fn list<T>(items: &[T], separator: &str, text: impl Fn(&T) -> String) -> String {
-    items.iter().map(text).collect::<Vec<_>>().join(separator)
+fn list<T>(items: impl IntoIterator<Item = T>, separator: &str, text: impl Fn(T) -> String) -> String {
+    items.into_iter().map(text).collect::<Vec<_>>().join(separator)
 }

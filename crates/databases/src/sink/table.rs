@@ -2,21 +2,21 @@
 
 use super::event::{Operation, Wanted};
 use super::literal::{Conversion, Family, Literals, Target};
-use super::meaning::{ColumnTypes, Meaning};
-use super::settings::{Options, Words};
+use super::meaning::{Abilities, ColumnTypes, Meaning, parameter_text};
+use super::name::folded;
+use super::settings::Words;
 use crate::connection::{Cause, Dialect, Failure, Session};
+use crate::marks::SNAPSHOT_ONLY;
 use ottla_connect::{Done, Fault, Value};
 
 /// Other writers may create the table or its columns at the same time, so a failed statement is not final.
 const ATTEMPTS_MAX: usize = 3;
-/// PostgreSQL cuts names off behind so many bytes.
-const NAME_BYTES_MAX: usize = 63;
 
 /// The fields of events with one signature, bound to the columns of their table.
 pub(super) struct Shape {
     /// The name in SQL.
     pub(super) table: String,
-    /// The first `keys` columns are the key.
+    /// The first `keys` columns are the key, and its generated columns come first.
     pub(super) columns: Vec<Column>,
     pub(super) keys: usize,
     /// With a second unique index, the order of changes to different keys matters.
@@ -29,7 +29,17 @@ pub(super) struct Column {
     /// PostgreSQL's name of the type, without a length.
     pub(super) cast: String,
     pub(super) target: Target,
+    pub(super) access: Access,
     pub(super) field: Wanted,
+}
+
+/// Which statements may set a column.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Access {
+    Free,
+    /// Only an insert may set PostgreSQL's `GENERATED ALWAYS AS IDENTITY`.
+    Identity,
+    Generated,
 }
 
 /// A table as the database has it. One that does not exist has no columns.
@@ -37,36 +47,26 @@ pub(super) struct Column {
 pub(super) struct Found {
     pub(super) columns: Vec<FoundColumn>,
     pub(super) unique_indexes: usize,
+    /// They are read only before a table is changed.
+    pub(super) abilities: Abilities,
 }
 
 pub(super) struct FoundColumn {
     pub(super) name: String,
     pub(super) type_name: String,
     pub(super) cast: String,
-    pub(super) is_generated: bool,
+    pub(super) access: Access,
 }
 
-/// Returns the SQL of a name whose parts are separated by dots and may be quoted.
-pub(super) fn qualified(dialect: Dialect, options: &Options, name: &str) -> String {
-    let (mut parts, mut is_quoted) = (vec![String::new()], false);
-    for character in name.chars() {
-        match (character, parts.last_mut()) {
-            ('"' | '`', _) => is_quoted = !is_quoted,
-            ('.', _) if !is_quoted => parts.push(String::new()),
-            (_, part) => part.into_iter().for_each(|part| part.push(character)),
-        }
+impl Shape {
+    pub(super) fn key(&self) -> &[Column] {
+        &self.columns[..self.keys]
     }
-    parts.iter().map(|part| dialect.quote(&folded(dialect, options, part))).collect::<Vec<_>>().join(".")
-}
 
-/// Returns a name as the server would store it. Names are always quoted, so that no record can inject SQL.
-fn folded(dialect: Dialect, options: &Options, name: &str) -> String {
-    match dialect {
-        Dialect::MySql => name.to_owned(),
-        Dialect::Postgres => {
-            let name = &name[..name.floor_char_boundary(NAME_BYTES_MAX)];
-            if options.quotes { name.to_owned() } else { name.to_ascii_lowercase() }
-        }
+    /// Returns the first column of the key if a row can collide with that of another key.
+    pub(super) fn guard(&self) -> Option<&Column> {
+        let is_plain = self.key().iter().all(|column| column.access == Access::Free);
+        self.key().first().filter(|_| self.keeps_order && is_plain)
     }
 }
 
@@ -78,17 +78,30 @@ pub(super) async fn describe(session: &mut Session, table: &str) -> Result<Found
     found.or_else(|failure| if failure.cause == Cause::NoTable { Ok(Found::default()) } else { Err(failure) })
 }
 
+/// Domains and arrays can wrap each other. The innermost type names a column, behind `_` if there is an array.
 async fn describe_postgres(session: &mut Session, table: &str) -> Result<Found, Failure> {
     let sql = format!(
-        "SELECT attname, coalesce(base.typname, own.typname), format_type(atttypid, -1), attgenerated, \
-                (SELECT count(*) FROM pg_index WHERE indrelid = attrelid AND (indisunique OR indisexclusion)) \
-         FROM pg_attribute JOIN pg_type own ON own.oid = atttypid LEFT JOIN pg_type base ON base.oid = own.typbasetype \
+        "SELECT attname, \
+           (WITH RECURSIVE inner_type(id, modifier, prefix, depth) AS (SELECT atttypid, atttypmod, ''::text, 0 UNION ALL \
+              SELECT CASE typtype WHEN 'd' THEN typbasetype ELSE typelem END, greatest(modifier, typtypmod), \
+                CASE typtype WHEN 'd' THEN prefix ELSE '_' END, depth + 1 \
+              FROM inner_type JOIN pg_type t ON t.oid = id WHERE typtype = 'd' OR typcategory = 'A') \
+            SELECT prefix || ltrim(typname, '_') || CASE WHEN modifier < 0 THEN '' ELSE '()' END \
+            FROM inner_type JOIN pg_type t ON t.oid = id ORDER BY depth DESC LIMIT 1), \
+           format_type(atttypid, -1), attgenerated, attidentity, \
+           (SELECT count(*) FROM pg_index WHERE indrelid = attrelid AND (indisunique OR indisexclusion)) \
+         FROM pg_attribute \
          WHERE attrelid = to_regclass({}) AND attnum > 0 AND NOT attisdropped",
         Dialect::Postgres.literal(table)
     );
     let mut found = Found::default();
-    for [name, type_name, cast, generated, indexes] in session.texts(&sql).await? {
-        found.columns.push(FoundColumn { name, type_name, cast, is_generated: !generated.is_empty() });
+    for [name, type_name, cast, generated, identity, indexes] in session.texts(&sql).await? {
+        let access = match (generated.as_str(), identity.as_str()) {
+            ("", "a") => Access::Identity,
+            ("", _) => Access::Free,
+            _ => Access::Generated,
+        };
+        found.columns.push(FoundColumn { name, type_name, cast, access });
         found.unique_indexes = indexes.parse().unwrap_or(0);
     }
     Ok(found)
@@ -99,12 +112,27 @@ async fn describe_mysql(session: &mut Session, table: &str) -> Result<Found, Fai
         name,
         type_name,
         cast: String::new(),
-        is_generated: extra.contains(" GENERATED"),
+        access: if extra.contains(" GENERATED") { Access::Generated } else { Access::Free },
     };
     let columns = session.texts(&format!("SHOW COLUMNS FROM {table}")).await?.into_iter().map(column).collect();
     let indexes = session.texts::<4>(&format!("SHOW INDEX FROM {table}")).await?;
     let unique_indexes = indexes.iter().filter(|[_, is_plain, _, position]| is_plain == "0" && position == "1").count();
-    Ok(Found { columns, unique_indexes })
+    Ok(Found { columns, unique_indexes, ..Found::default() })
+}
+
+async fn abilities(session: &mut Session) -> Result<Abilities, Failure> {
+    if session.dialect() == Dialect::Postgres {
+        let types = session.texts::<1>("SELECT 1 FROM pg_type WHERE typname = 'geometry' AND typtype = 'b'").await?;
+        return Ok(Abilities { has_postgis: !types.is_empty(), ..Abilities::default() });
+    }
+    // The first is MySQL's from 8.0.17, and the second MariaDB's.
+    let exact = session.texts("SHOW COLLATION WHERE Collation IN ('utf8mb4_0900_bin', 'utf8mb4_nopad_bin')").await?;
+    let charset = session.texts::<1>("SELECT @@character_set_database").await?;
+    Ok(Abilities {
+        has_postgis: false,
+        exact_collation: exact.into_iter().map(|[name]| name).max(),
+        has_narrow_charset: charset != [["utf8mb4"]],
+    })
 }
 
 /// A table and the fields that it must have.
@@ -123,9 +151,12 @@ impl Table<'_> {
         let remedy = format!("Mend the table, or correct {name_format}, in which a dot ends the name of a schema");
         let mut attempts = 0;
         loop {
-            let found = describe(session, name)
+            let mut found = describe(session, name)
                 .await
                 .map_err(|failure| failure.with_remedy(&format!("find the table {name}"), &remedy))?;
+            if self.change(&found).is_some() {
+                found.abilities = abilities(session).await?;
+            }
             let Some(statement) = self.change(&found) else { return Ok(Some(self.bind(&found))) };
             match found.columns.is_empty() {
                 true if !options.creates => {
@@ -161,19 +192,24 @@ impl Table<'_> {
         let name = &self.name;
         if found.columns.is_empty() {
             let mut parts: Vec<String> = self
-                .fields
-                .iter()
-                .map(|field| self.definition(field, field.is_key || !field.schema.is_optional))
+                .needed()
+                .map(|field| self.definition(found, field, field.is_key || !field.schema.is_optional))
                 .collect();
             let keys: Vec<String> =
                 self.fields.iter().filter(|field| field.is_key).map(|field| self.quoted(field)).collect();
             parts.extend((!keys.is_empty()).then(|| format!("PRIMARY KEY ({})", keys.join(", "))));
-            return Some(format!("CREATE TABLE {name} ({})", parts.join(", ")));
+            let charset = if found.abilities.has_narrow_charset { " CHARACTER SET utf8mb4" } else { "" };
+            return Some(format!("CREATE TABLE {name} ({}){charset}", parts.join(", ")));
         }
         // An added column may be null, because the rows that are there have no value for it.
-        let missing = self.fields.iter().filter(|field| self.column(found, field).is_none());
-        let added: Vec<String> = missing.map(|field| format!("ADD {}", self.definition(field, false))).collect();
+        let missing = self.needed().filter(|field| self.column(found, field).is_none());
+        let added: Vec<String> = missing.map(|field| format!("ADD {}", self.definition(found, field, false))).collect();
         (!added.is_empty()).then(|| format!("ALTER TABLE {name} {}", added.join(", ")))
+    }
+
+    /// Returns the fields that need a column. One that only snapshots have would be outdated after the next change.
+    fn needed(&self) -> impl Iterator<Item = &Wanted> {
+        self.fields.iter().filter(|field| field.is_key || parameter_text(&field.schema, SNAPSHOT_ONLY).is_none())
     }
 
     fn column<'f>(&self, found: &'f Found, field: &Wanted) -> Option<&'f FoundColumn> {
@@ -192,13 +228,17 @@ impl Table<'_> {
         self.literals.dialect.quote(&folded(self.literals.dialect, self.literals.options, &field.name))
     }
 
-    fn definition(&self, field: &Wanted, is_required: bool) -> String {
+    fn definition(&self, found: &Found, field: &Wanted, is_required: bool) -> String {
         let Literals { dialect, options } = self.literals;
-        let types = ColumnTypes { dialect, postgis: &options.postgis };
+        let types = ColumnTypes { dialect, postgis: &options.postgis, abilities: &found.abilities };
         let meaning = if field.is_typed { field.meaning } else { Meaning::Plain };
-        let kind = if field.is_key { types.of_key(&field.schema, meaning) } else { types.of(&field.schema, meaning) };
+        let kind = match &field.figure {
+            Some(name) if dialect == Dialect::Postgres => name.to_uppercase(),
+            _ if field.is_key => types.of_key(&field.schema, meaning),
+            _ => types.of(&field.schema, meaning),
+        };
         let mut definition = format!("{} {kind}{}", self.quoted(field), if is_required { " NOT NULL" } else { "" });
-        let target = Target { is_array: kind.ends_with("[]"), ..Target::named(dialect, &kind) };
+        let target = Target::named(dialect, &kind);
         let (to, mut default) = (Conversion { schema: &field.schema, meaning, target }, String::new());
         if !field.is_key
             && field.schema.default != Value::Null
@@ -215,16 +255,25 @@ impl Table<'_> {
     pub(super) fn bind(&self, found: &Found) -> Shape {
         let (dialect, mut columns) = (self.literals.dialect, Vec::new());
         for field in &self.fields {
-            let Some(column) = self.column(found, field).filter(|column| field.is_key || !column.is_generated) else {
+            let Some(column) =
+                self.column(found, field).filter(|column| field.is_key || column.access != Access::Generated)
+            else {
                 continue;
             };
             let target = Target::named(dialect, &column.type_name);
             let mut field = field.clone();
-            if !field.is_typed && matches!(target.family, Family::Text | Family::Binary) {
+            if !field.is_typed && matches!(target.family, Family::Text | Family::Opaque | Family::Binary) {
                 field.meaning = Meaning::Plain;
             }
-            columns.push(Column { name: dialect.quote(&column.name), cast: column.cast.clone(), target, field });
+            columns.push(Column {
+                name: dialect.quote(&column.name),
+                cast: column.cast.clone(),
+                target,
+                access: column.access,
+                field,
+            });
         }
+        columns.sort_by_key(|column| column.access != Access::Generated);
         let keys = columns.iter().filter(|column| column.field.is_key).count();
         Shape { table: self.name.clone(), columns, keys, keeps_order: found.unique_indexes > 1 }
     }

@@ -2,9 +2,12 @@ use super::change::{Action, Change, groups};
 use super::event::Event;
 use super::literal::{Conversion, Literals, Target};
 use super::meaning::Meaning;
+use super::name::TableName;
 use super::settings::Options;
-use super::table::{Found, FoundColumn, Shape, Table, qualified};
-use super::{Confluent, Debezium, Original, statements};
+use super::statements::{Step, steps};
+use super::table::{Access, Found, FoundColumn, Shape, Table};
+use super::unavailable::{Placeholder, departure, departure_length};
+use super::{Confluent, Debezium, Original};
 use crate::connection::Dialect::{self, MySql, Postgres};
 use ottla_connect::data::{Decimal, Field, Logical, Type};
 use ottla_connect::{Data, Done, Record, Schema, Value};
@@ -19,12 +22,19 @@ fn read<O: Original>(settings: &str) -> Done<Options> {
     O::read(&pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).collect())?.try_into()
 }
 
-fn options(settings: &str) -> Options {
+pub(super) fn options(settings: &str) -> Options {
     read::<Confluent>(settings).unwrap()
 }
 
 /// `1:x,y` writes the columns a and b of the key 1, `?` is an unavailable value, and `1` alone is a tombstone.
+/// Headers follow as `+name=number`.
 fn record(text: &str) -> Record {
+    if let Some((before, header)) = text.rsplit_once('+') {
+        let (name, number) = header.split_once('=').unwrap();
+        let mut record = record(before);
+        record.headers.push((name.to_owned(), number.parse::<i32>().unwrap().into()));
+        return record;
+    }
     let fields = ["a", "b"].map(|name| Field::new(name, Schema::of(Type::String).optional()));
     let (key, row) = text.split_once(':').unwrap_or((text, ""));
     let values = row.split(',').map(|text| Value::String(text.replace('?', UNAVAILABLE))).collect();
@@ -37,7 +47,7 @@ fn record(text: &str) -> Record {
 }
 
 fn table<'a>(literals: Literals<'a>, event: &Event<'_>) -> Table<'a> {
-    let name = qualified(literals.dialect, literals.options, &event.table(literals.options));
+    let name = event.table(literals.options).sql(literals.dialect, literals.options);
     Table { literals, name, fields: event.fields(literals.options).unwrap() }
 }
 
@@ -46,18 +56,25 @@ fn found(columns: &[(&str, &str)]) -> Found {
         name: (*name).into(),
         type_name: (*kind).into(),
         cast: (*kind).into(),
-        is_generated: false,
+        access: match *kind {
+            "generated" => Access::Generated,
+            "identity" => Access::Identity,
+            _ => Access::Free,
+        },
     };
-    Found { columns: columns.iter().map(column).collect(), unique_indexes: 1 }
+    Found { columns: columns.iter().map(column).collect(), unique_indexes: 1, ..Found::default() }
 }
 
 fn changes(literals: Literals<'_>, records: &str) -> Vec<Change> {
-    let (mut shapes, found) =
-        (BTreeMap::<bool, Arc<Shape>>::new(), found(&[("id", "int4"), ("a", "text"), ("b", "text")]));
+    changes_of(&found(&[("id", "int4"), ("a", "text"), ("b", "text")]), literals, records)
+}
+
+fn changes_of(found: &Found, literals: Literals<'_>, records: &str) -> Vec<Change> {
+    let mut shapes = BTreeMap::<bool, Arc<Shape>>::new();
     let mut change = |(offset, text)| {
         let record = record(text);
         let event = Event::of(literals.options, offset, &record).unwrap().unwrap();
-        let shape = shapes.entry(record.value.is_null()).or_insert_with(|| table(literals, &event).bind(&found).into());
+        let shape = shapes.entry(record.value.is_null()).or_insert_with(|| table(literals, &event).bind(found).into());
         Change::new(literals, offset, &event, shape.clone()).unwrap()
     };
     (0..).zip(records.split_whitespace()).map(&mut change).collect()
@@ -65,7 +82,15 @@ fn changes(literals: Literals<'_>, records: &str) -> Vec<Change> {
 
 fn sql(dialect: Dialect, settings: &str, records: &str) -> String {
     let literals = Literals { dialect, options: &options(settings) };
-    statements::texts(literals, &changes(literals, records)).join("\n").replace(['"', '`'], "")
+    script(literals, &changes(literals, records))
+}
+
+fn script(literals: Literals<'_>, changes: &[Change]) -> String {
+    let text = |step| match step {
+        Step::Apply(text) => text,
+        Step::Count { expected, .. } => format!("expect {expected}"),
+    };
+    steps(literals, changes).into_iter().map(text).collect::<Vec<_>>().join(";").replace(['"', '`'], "")
 }
 
 #[test]
@@ -80,7 +105,91 @@ fn batch_has_the_newest_change_of_each_key_in_the_order_of_keys() {
 #[test]
 fn unavailable_value_leaves_its_column() {
     let update = "insert.mode=update pk.mode=record_key pk.fields=id";
-    assert_eq!(sql(Postgres, update, "1:?,x"), "UPDATE t SET b='x' WHERE id=1");
+    assert_eq!(sql(Postgres, update, "1:?,x"), "UPDATE t SET b='x' WHERE id=CAST(1 AS int4)");
+}
+
+#[test]
+fn upsert_without_a_value_inserts_no_row() {
+    assert_eq!(sql(MySql, UPSERT, "1:?,x"), "UPDATE t SET b='x' WHERE id=1;expect 1");
+    assert_eq!(sql(MySql, UPSERT, "1:,x+__ottla.unavailable.a=1"), "UPDATE t SET b='x' WHERE id=1;expect 1");
+}
+
+#[test]
+fn insert_refuses_a_value_that_a_header_marks() {
+    let literals = Literals { dialect: MySql, options: &options("") };
+    let record = record("1:,x+__ottla.unavailable.a=1");
+    let event = Event::of(literals.options, 0, &record).unwrap().unwrap();
+    let shape = table(literals, &event).bind(&found(&[("a", "text"), ("b", "text")]));
+    assert!(Change::new(literals, 0, &event, shape.into()).is_err());
+}
+
+#[test]
+fn placeholder_is_known_in_each_encoding() {
+    let placeholder = Placeholder::new("unchanged".into());
+    let text = |text: &str| Value::String(text.into());
+    let uuids = Value::Array(vec![text("8d7b3d6b-83c0-3517-aac0-7e1aac94b773")]);
+    for value in [text("dW5jaGFuZ2Vk"), text("756e6368616e676564"), text(r#"{"unchanged":"unchanged"}"#), uuids] {
+        assert!(placeholder.is(&value), "{value:?}");
+    }
+    assert!(!placeholder.is(&Value::Array(Vec::new())));
+}
+
+#[test]
+fn create_follows_only_the_delete_of_its_own_old_key() {
+    let start = |before: &str| {
+        let records: Vec<_> = (0..).zip(before.split_whitespace().map(record)).collect();
+        departure(&records.iter().collect::<Vec<_>>(), &record("2:?,x+__debezium.oldkey=1"))
+    };
+    assert_eq!(start("1:a,b 1+__debezium.newkey=2 1+__debezium.newkey=2"), Some(1));
+    assert_eq!(start("5+__debezium.newkey=6 1+__debezium.newkey=2"), Some(1));
+    assert_eq!([start("5+__debezium.newkey=6"), start("1"), start("")], [None; 3]);
+}
+
+#[test]
+fn row_with_the_key_nan_can_depart() {
+    let delete = (0, record("1+__debezium.newkey=2").with_key(f64::NAN));
+    assert_eq!(departure_length(&[&delete, &delete]), 2);
+}
+
+#[test]
+fn row_with_a_new_key_keeps_its_unavailable_value() {
+    let literals = Literals { dialect: MySql, options: &options(UPSERT) };
+    let mut changes = changes(literals, "1 2:?,x+__debezium.oldkey=1");
+    let delete = changes.remove(0);
+    changes[0].old = Some(delete.into());
+    let script = script(literals, &changes);
+    assert!(script.contains(";UPDATE t SET id=2,b='x' WHERE id=1;") && script.ends_with("expect 1"), "{script}");
+}
+
+#[test]
+fn columns_that_the_database_fills_are_not_assigned() {
+    let upsert = |key, other| {
+        let literals = Literals { dialect: Postgres, options: &options(UPSERT) };
+        script(literals, &changes_of(&found(&[("id", key), ("a", other), ("b", "text")]), literals, "1:x,y"))
+    };
+    let conflict = "ON CONFLICT (id) DO UPDATE SET b=EXCLUDED.b";
+    assert_eq!(
+        upsert("generated", "generated"),
+        format!("INSERT INTO t (b) OVERRIDING SYSTEM VALUE VALUES ('y') {conflict}")
+    );
+    assert!(upsert("int4", "identity").ends_with(&format!("VALUES (1,'x','y') {conflict}")));
+}
+
+#[test]
+fn mysql_does_not_update_the_row_of_another_key() {
+    let literals = Literals { dialect: MySql, options: &options(UPSERT) };
+    let found = Found { unique_indexes: 2, ..found(&[("id", "int"), ("a", "text"), ("b", "text")]) };
+    assert!(
+        script(literals, &changes_of(&found, literals, "1:x,y"))
+            .contains("UPDATE id=IF(~0+(NOT(id<=>VALUES(id))),id,NULL),a=")
+    );
+}
+
+#[test]
+fn name_from_a_record_stays_one_name() {
+    let name = TableName::parse("copy.${source.schema}_${source.table}")
+        .filled(|field| Some(if field == "table" { r#"a."b"# } else { "s" }));
+    assert_eq!(name.unwrap().sql(Postgres, &options("")), r#""copy"."s_a.""b""#);
 }
 
 /// Applies a change to a model of the table.
@@ -91,7 +200,7 @@ fn apply<'a>(table: &mut BTreeMap<&'a str, BTreeMap<&'a str, &'a str>>, change: 
         table
             .entry(change.key())
             .or_default()
-            .extend(change.cells().filter_map(|(name, literal)| Some((name, literal?))));
+            .extend(change.cells().filter_map(|(column, literal)| Some((column.name.as_str(), literal?))));
     }
 }
 

@@ -1,15 +1,16 @@
 //! Writes each batch of a partition in one transaction.
 
-use super::change::Change;
+use super::change::{Action, Change};
 use super::event::{Event, Operation, Signature};
 use super::literal::Literals;
 use super::offsets::Claim;
-use super::settings::Options;
-use super::statements;
-use super::table::{Shape, Table, qualified};
+use super::settings::{Mode, Options};
+use super::statements::{self, Step};
+use super::table::{Shape, Table};
+use super::unavailable::{departure, departure_length};
 use crate::connection::{Cause, Dialect, Failure, Pool, Session};
 use ottla_connect::data::BadRecord;
-use ottla_connect::{Batch, Done, Fault, Writer, host, sleep};
+use ottla_connect::{Batch, Done, Fault, Record, Writer, host, sleep};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -18,14 +19,25 @@ const ATTEMPTS_MAX: u64 = 8;
 /// The search for bad rows stops at so many, so that a call stays short. The next call finds the others.
 const REJECTED_MAX: usize = 100;
 const SHAPES_MAX: usize = 256;
+/// A delete waits for so many empty batches, a second each. Then the create of the new key is in another partition.
+const QUIET_PUTS_MAX: u8 = 3;
+const NO_OLD_ROW: &str = "the row has got a new key and lacks an unchanged large value, which no old row supplies. \
+    That needs delete.enabled=true and a topic with one partition, or REPLICA IDENTITY FULL or binlog_row_image=FULL at the source";
+const OTHER_KEY: &str = "a row with another key has the same values in a unique index";
 
 pub(crate) struct TableWriter {
-    pub(super) options: Arc<Options>,
-    pub(super) pool: Arc<Pool>,
+    options: Arc<Options>,
+    pool: Arc<Pool>,
     /// None if the target stores no offsets.
-    pub(super) claim: Option<Claim>,
+    claim: Option<Claim>,
     /// None stands for a table that is not created yet.
-    pub(super) shapes: Vec<(Signature, Option<Arc<Shape>>)>,
+    shapes: Vec<(Signature, Option<Arc<Shape>>)>,
+    /// The delete and the tombstone of a changed key that have ended a batch. No stored or returned offset lies behind them.
+    held: Vec<(i64, Record)>,
+    /// The empty batches since the last record.
+    quiet_puts: u8,
+    /// A writer holds its first delete only behind other records, so that a delete that was rejected late is rejected in its batch.
+    has_begun: bool,
 }
 
 /// How an attempt applies the changes. Each step follows a failure of the one before it.
@@ -54,34 +66,68 @@ impl From<Failure> for Setback {
 
 impl Writer for TableWriter {
     async fn put(&mut self, batch: &mut Batch) -> Done<i64> {
-        if batch.records.is_empty() && self.claim.as_ref().is_none_or(|claim| claim.next.unwrap_or(0) == batch.end) {
-            return Ok(batch.end);
+        let held = std::mem::take(&mut self.held);
+        let records: Vec<_> = held.iter().chain(&batch.records).collect();
+        self.quiet_puts = if batch.records.is_empty() { self.quiet_puts.saturating_add(1) } else { 0 };
+        let (now, later) = records.split_at(records.len() - self.waiting_length(&records));
+        let next = later.first().map_or(batch.end, |(offset, _)| *offset);
+        let is_stored = now.is_empty() && self.claim.as_ref().is_none_or(|claim| claim.next.unwrap_or(0) == next);
+        let rejected = if is_stored { Vec::new() } else { self.commit(now, next).await? };
+        if rejected.is_empty() {
+            self.has_begun |= !records.is_empty();
+            self.held = later.iter().copied().cloned().collect();
+            return Ok(next);
         }
-        let pool = self.pool.clone();
-        let mut session = pool.take().await?;
-        let rejected = Box::pin(self.store(&mut session, batch)).await?;
-        session.release().await;
         for (offset, why) in &rejected {
+            if held.iter().any(|(earlier, _)| earlier == offset) {
+                // Only a record of this batch can become a dead letter. The next writer begins with that record.
+                return Err(Fault::Retry(format!("the target rejects offset {offset}: {why}")));
+            }
             batch.reject(*offset, why)?;
         }
-        if !rejected.is_empty() {
-            return Ok(batch.give_back());
-        }
-        self.claim.iter_mut().for_each(|claim| claim.next = Some(batch.end));
-        Ok(batch.end)
+        self.held = held;
+        Ok(batch.give_back())
     }
 }
 
 impl TableWriter {
-    /// Stores the whole batch, or stores nothing and returns bad records.
-    async fn store(&mut self, session: &mut Session, batch: &Batch) -> Done<Vec<(i64, String)>> {
+    pub(super) fn new(options: Arc<Options>, pool: Arc<Pool>, claim: Option<Claim>) -> TableWriter {
+        TableWriter { options, pool, claim, shapes: Vec::new(), held: Vec::new(), quiet_puts: 0, has_begun: false }
+    }
+
+    /// Returns how many records at the end wait for the create of their row's new key.
+    fn waiting_length(&self, records: &[&(i64, Record)]) -> usize {
+        let length = departure_length(records);
+        let is_all_so_far = !self.has_begun && length == records.len();
+        let can_move = self.options.mode == Mode::Upsert && self.options.deletes;
+        if can_move && !is_all_so_far && self.quiet_puts < QUIET_PUTS_MAX { length } else { 0 }
+    }
+
+    /// Stores all records with the next offset, or stores nothing and returns bad records.
+    async fn commit(&mut self, records: &[&(i64, Record)], next: i64) -> Done<Vec<(i64, String)>> {
+        let pool = self.pool.clone();
+        let mut session = pool.take().await?;
+        let rejected = Box::pin(self.store(&mut session, records, next)).await?;
+        session.release().await;
+        if rejected.is_empty() {
+            self.claim.iter_mut().for_each(|claim| claim.next = Some(next));
+        }
+        Ok(rejected)
+    }
+
+    async fn store(
+        &mut self,
+        session: &mut Session,
+        records: &[&(i64, Record)],
+        next: i64,
+    ) -> Done<Vec<(i64, String)>> {
         let (mut care, mut attempts) = (Care::Usual, 0);
         loop {
-            let (changes, rejected) = self.changes(session, batch).await?;
+            let (changes, rejected) = self.changes(session, records).await?;
             if !rejected.is_empty() {
                 return Ok(rejected);
             }
-            let failure = match self.transact(session, &changes, batch.end, care).await {
+            let failure = match self.transact(session, &changes, next, care).await {
                 Ok(()) => return Ok(Vec::new()),
                 Err(Setback::Fenced(fault)) => return Err(fault),
                 Err(Setback::Rejected(rejected)) => {
@@ -118,16 +164,26 @@ impl TableWriter {
     }
 
     /// Converts the records. Tables are created here, because that would end a transaction of MySQL.
-    async fn changes(&mut self, session: &mut Session, batch: &Batch) -> Done<(Vec<Change>, Vec<(i64, String)>)> {
-        let (mut changes, mut rejected) = (Vec::with_capacity(batch.records.len()), Vec::new());
+    async fn changes(
+        &mut self,
+        session: &mut Session,
+        records: &[&(i64, Record)],
+    ) -> Done<(Vec<Change>, Vec<(i64, String)>)> {
+        let (mut changes, mut rejected) = (Vec::with_capacity(records.len()), Vec::new());
         self.shapes.retain(|(_, shape)| shape.is_some());
-        for (offset, record) in &batch.records {
+        for (at, (offset, record)) in records.iter().enumerate() {
             let change = match Event::of(&self.options, *offset, record) {
                 Ok(Some(event)) => self.change(session, *offset, &event).await?,
                 Ok(None) => Ok(None),
                 Err(bad) => Err(bad),
             };
             match change {
+                Ok(Some(mut change)) if change.action == Action::Move => {
+                    let start = departure(&records[..at], record).unwrap_or(*offset);
+                    let start = changes.partition_point(|earlier: &Change| earlier.offset < start);
+                    change.old = changes.drain(start..).next().map(Box::new);
+                    changes.push(change);
+                }
                 Ok(change) => changes.extend(change),
                 Err(BadRecord(why)) => rejected.push((*offset, why)),
             }
@@ -157,11 +213,13 @@ impl TableWriter {
     }
 
     fn table(&self, event: &Event<'_>) -> Result<Table<'_>, BadRecord> {
-        let (literals, name, fields) = (self.literals(), event.table(&self.options), event.fields(&self.options)?);
+        let literals = self.literals();
+        let name = event.table(&self.options).sql(literals.dialect, &self.options);
+        let fields = event.fields(&self.options)?;
         if name.contains('\0') || fields.iter().any(|field| field.name.is_empty() || field.name.contains('\0')) {
             return Err(BadRecord("the name of the table or of a field is empty or holds the character NUL".into()));
         }
-        Ok(Table { literals, name: qualified(literals.dialect, &self.options, &name), fields })
+        Ok(Table { literals, name, fields })
     }
 
     fn remember(&mut self, signature: Signature, shape: Option<Arc<Shape>>) {
@@ -190,9 +248,28 @@ impl TableWriter {
         Ok(end(session, "COMMIT").await?)
     }
 
-    async fn apply(&self, session: &mut Session, changes: &[Change]) -> Result<(), Failure> {
-        for text in statements::texts(self.literals(), changes) {
-            session.execute(&text).await?;
+    async fn apply(&self, session: &mut Session, changes: &[Change]) -> Result<(), Setback> {
+        for step in statements::steps(self.literals(), changes) {
+            match step {
+                Step::Apply(text) => drop(session.execute(&text).await?),
+                Step::Count { query, expected, first } => {
+                    let found = session.texts(&query).await?.first().and_then(|[count]| count.parse().ok());
+                    let missing = expected.saturating_sub(found.unwrap_or(0));
+                    let Change { offset, shape, .. } = first;
+                    if missing > 0 && first.action == Action::Move {
+                        return Err(Setback::Rejected(vec![(*offset, format!("table {}: {NO_OLD_ROW}", shape.table))]));
+                    }
+                    // An update can overtake its row in a snapshot by signal, which then brings the whole row.
+                    if missing > 0 {
+                        tracing::warn!(
+                            table = shape.table,
+                            rows = missing,
+                            near_offset = offset,
+                            "updates lack large values and their rows are missing, so they stay missing until a snapshot copies them"
+                        );
+                    }
+                }
+            }
         }
         Ok(())
     }
@@ -205,15 +282,15 @@ impl TableWriter {
         let (mut parts, mut rejected) = (vec![changes], Vec::new());
         while let Some(part) = parts.pop().filter(|_| rejected.len() < REJECTED_MAX) {
             session.execute("SAVEPOINT part").await?;
-            if let Err(failure) = self.apply(session, part).await {
-                if failure.cause != Cause::Row {
-                    return Err(failure.into());
-                }
+            if let Err(setback) = self.apply(session, part).await {
+                let failure = match setback {
+                    Setback::Failed(failure) if failure.cause == Cause::Row => failure,
+                    Setback::Failed(_) | Setback::Fenced(_) => return Err(setback),
+                    Setback::Rejected(moves) => return Err(Setback::Rejected([rejected, moves].concat())),
+                };
                 session.execute("ROLLBACK TO SAVEPOINT part").await?;
                 match part {
-                    [change] => {
-                        rejected.push((change.offset, format!("table {}: {}", change.shape.table, failure.message)))
-                    }
+                    [change] => rejected.push((change.offset, reason(change, &failure))),
                     _ => parts.extend([&part[part.len() / 2..], &part[..part.len() / 2]]),
                 }
             }
@@ -221,6 +298,13 @@ impl TableWriter {
         }
         if rejected.is_empty() { Ok(()) } else { Err(Setback::Rejected(rejected)) }
     }
+}
+
+/// MySQL reports a collision with another key as the overflow of the sum with `~0` that guards its upserts.
+fn reason(change: &Change, failure: &Failure) -> String {
+    let is_guard =
+        change.shape.guard().is_some() && ["in '~0 +", "in '(~(0) +"].iter().any(|sum| failure.message.contains(sum));
+    format!("table {}: {}", change.shape.table, if is_guard { OTHER_KEY } else { &failure.message })
 }
 
 /// Ends the transaction with COMMIT or ROLLBACK.

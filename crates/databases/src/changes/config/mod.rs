@@ -98,7 +98,7 @@ impl Common {
     }
 
     /// Returns the indexes of the columns in the key of a table's records.
-    pub(super) fn key(&self, table: &Table) -> Vec<usize> {
+    pub(crate) fn key(&self, table: &Table) -> Vec<usize> {
         let mut key = Vec::new();
         for patterns in &self.keys {
             for (at, column) in table.columns.iter().enumerate() {
@@ -108,6 +108,12 @@ impl Common {
             }
         }
         [&key, &table.key, &table.message_key].into_iter().find(|key| !key.is_empty()).cloned().unwrap_or_default()
+    }
+
+    /// Returns whether `message.key.columns` names a column of a table.
+    pub(crate) fn has_chosen_key(&self, table: &Table) -> bool {
+        let names = || table.columns.iter().map(|column| format!("{}.{}", table.id, column.name));
+        self.keys.iter().any(|patterns| names().any(|name| patterns.matches(&name)))
     }
 
     /// Returns the SELECT that stands in for a table in snapshots.

@@ -12,6 +12,7 @@ use super::config::Common;
 use super::database::{Change, Offset, Operation, Origin};
 use super::snapshot::{Edge, Kind, Reads};
 use super::table::{Table, TableId};
+use crate::marks::{NEW_KEY, OLD_KEY};
 use ottla_connect::{Data, Record, Value};
 use shape::Shape;
 use std::collections::BTreeMap;
@@ -91,14 +92,16 @@ impl Emitter {
         let (source, mut envelopes) = self.envelopes(&change.table, occasion);
         let shape = envelopes.shape;
         let (old, new) = (shape.key(change.before.as_ref()), shape.key(change.after.as_ref()));
+        let gaps = shape.gaps(&change);
         let (before, after) = (shape.value(change.before), shape.value(change.after));
         match change.operation {
             Operation::Update if !old.is_null() && old != new => {
                 let mut delete = envelopes.record("d", old.clone(), [before, Value::Null, source.clone()]);
-                delete.headers.insert(0, ("__debezium.newkey".to_owned(), new.clone()));
+                delete.headers.insert(0, (NEW_KEY.to_owned(), new.clone()));
                 envelopes.bury(delete, out);
                 let mut create = envelopes.record("c", new, [Value::Null, after, source]);
-                create.headers.insert(0, ("__debezium.oldkey".to_owned(), old));
+                create.headers.insert(0, (OLD_KEY.to_owned(), old));
+                create.headers.extend(gaps);
                 out.extend([create]);
             }
             Operation::Delete => {
@@ -106,7 +109,9 @@ impl Emitter {
                 envelopes.bury(delete, out);
             }
             Operation::Create | Operation::Update => {
-                out.extend([envelopes.record(code(change.operation), new, [before, after, source])]);
+                let mut record = envelopes.record(code(change.operation), new, [before, after, source]);
+                record.headers.extend(gaps);
+                out.extend([record]);
             }
         }
     }

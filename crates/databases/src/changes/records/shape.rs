@@ -3,8 +3,9 @@
 use super::transactions::block_schema;
 use crate::changes::config::Common;
 use crate::changes::config::columns::Rule;
-use crate::changes::database::Row;
+use crate::changes::database::{Change, Row};
 use crate::changes::table::{Column, Table};
+use crate::marks::UNAVAILABLE;
 use ottla_connect::data::{Decimal, Field, Logical, Type};
 use ottla_connect::{Data, Schema, Value};
 use std::sync::Arc;
@@ -82,6 +83,21 @@ impl Shape {
         }
         row.truncate(self.value.len());
         Value::Struct(row)
+    }
+
+    /// Returns a header for each field that lacks its value and shows no placeholder.
+    /// Some schemas have no placeholder, and a mask, a hash or a truncation replaces it.
+    pub(super) fn gaps(&self, change: &Change) -> Vec<(String, Data)> {
+        let Some(row) = change.after.as_ref().filter(|_| !change.unavailable.is_empty()) else { return Vec::new() };
+        let is_hidden = |slot: &Slot| {
+            let Some(placeholder) = row.get(slot.column).filter(|value| **value != Value::Null) else { return true };
+            let mut shown = placeholder.clone();
+            slot.rule.iter().for_each(|rule| rule.apply(&self.table.columns[slot.column], &mut shown));
+            shown != *placeholder
+        };
+        let fields = self.envelope.fields()[0].schema.fields().iter().zip(&self.value);
+        let hidden = fields.filter(|(_, slot)| change.unavailable.contains(&slot.column) && is_hidden(slot));
+        hidden.map(|(field, _)| (format!("{UNAVAILABLE}{}", field.name), true.into())).collect()
     }
 
     /// Returns whether two versions of a row have the same record.

@@ -69,6 +69,20 @@ fn update_of_the_key_is_a_delete_a_tombstone_and_a_create() {
 }
 
 #[test]
+fn unavailable_value_without_a_visible_placeholder_has_a_header() {
+    let headers = |settings: &str, name: Value| {
+        let after = vec![Value::Int32(1), name, Value::Null];
+        let update = Change { unavailable: vec![1], ..change(Some(row(1, "Ann")), Some(after)) };
+        let record = records(&mut emitter(&format!("extended.headers.enabled=false {settings}")), update).remove(0);
+        record.headers.into_iter().map(|(name, _)| name).collect::<Vec<_>>().join(" ")
+    };
+    let placeholder = || Value::String("placeholder".into());
+    assert_eq!(headers("", placeholder()), "");
+    assert_eq!(headers("", Value::Null), "__ottla.unavailable.name");
+    assert_eq!(headers("column.truncate.to.2.chars=.*.name", placeholder()), "__ottla.unavailable.name");
+}
+
+#[test]
 fn excluded_column_may_be_the_key() {
     let settings = "column.exclude.list=public.USERS.n.* message.key.columns=(.*).users:name,id";
     assert_eq!(created(settings, "Ann"), r#"{"name":"Ann","id":1} {"id":1,"city":"Oslo"}"#);

@@ -30,6 +30,7 @@ impl Shape {
     }
 
     /// Converts the value of a column. One that cannot be converted is null, unless `on_failure` stops the task.
+    /// A key always stops it, because null would become the key of another row.
     pub(crate) fn value(&self, index: usize, cell: Cell<'_>, on_failure: OnFailure) -> Done<Value> {
         let conversion = &self.conversions[index];
         conversion.value(cell).or_else(|why| {
@@ -37,6 +38,9 @@ impl Shape {
                 "a value of {}.{} cannot be converted, because {why}",
                 self.table.id, conversion.definition.name
             );
+            if self.table.key.contains(&index) {
+                return Err(Fault::Stuck(format!("{text}. It is part of the key, so exclude the table")));
+            }
             match on_failure {
                 OnFailure::Fail => {
                     return Err(Fault::Stuck(format!(

@@ -4,6 +4,7 @@ use crate::changes::{Change, Operation, Row, Table, TableId};
 use crate::postgres::catalogue::{Layout, Shape};
 use crate::postgres::server::Server;
 use crate::postgres::types::Form;
+use crate::postgres::unlogged::KeyGap;
 use crate::postgres::wire::Connection;
 use crate::postgres::wire::pgoutput::{Cell, Relation, Tuple};
 use ottla_connect::{Done, Fault, Value};
@@ -17,6 +18,9 @@ pub(super) struct Tables(BTreeMap<u32, Option<Logged>>);
 pub(super) struct Logged {
     layout: Layout,
     shape: Shape,
+    /// The columns of the records' key that the old row of an update lacks.
+    key_beside_identity: Vec<usize>,
+    key_gap: Option<KeyGap>,
 }
 
 impl Tables {
@@ -29,8 +33,16 @@ impl Tables {
         let id = TableId::new(relation.schema, relation.name);
         let mut logged = None;
         if server.captures(&id) {
-            let layout = Layout::read(connection, server, relation.oid, id).await?.as_logged(relation);
-            logged = Some(Logged { shape: layout.shape(connection, server).await?, layout });
+            let present = Layout::read(connection, server, relation.oid, id).await?;
+            let layout = present.as_logged(relation);
+            let shape = layout.shape(connection, server).await?;
+            let mut key = server.common.key(&shape.table);
+            // A key that `message.key.columns` has chosen does not need the generated column.
+            let generated = present.unlogged_key(relation).filter(|_| !server.common.has_chosen_key(&shape.table));
+            let key_gap = generated.map(KeyGap::Generated).or_else(|| KeyGap::of_identity(relation, &key));
+            key.extend(&shape.table.key);
+            key.retain(|at| relation.identity != b'f' && !relation.columns[*at].is_in_identity);
+            logged = Some(Logged { layout, shape, key_beside_identity: key, key_gap });
         }
         self.0.insert(relation.oid, logged);
         Ok(())
@@ -83,6 +95,13 @@ impl Logged {
         if [&old, &new].into_iter().flatten().any(|row| row.len() != self.shape.forms.len()) {
             return Err(Fault::Retry(format!("PostgreSQL has sent a row that does not fit {}", self.layout.id)));
         }
+        // A partition may log whole rows although its root, which describes them, does not.
+        let has_key = |row: &Tuple<'_>| self.key_beside_identity.iter().all(|at| row[*at] != Cell::Null);
+        let is_whole = !self.key_beside_identity.is_empty() && old.as_ref().is_some_and(has_key);
+        if let Some(gap) = self.key_gap.as_ref().filter(|_| !is_whole) {
+            let skipped = server.common.given.get("skipped.operations").map_or("", String::as_str);
+            gap.refusal(&self.shape.table, operation, skipped).map_or(Ok(()), |why| Err(Fault::Stuck(why)))?;
+        }
         if let (Some(old), Some(new)) = (&mut old, &mut new) {
             self.complete(old, new);
         }
@@ -100,8 +119,8 @@ impl Logged {
                 *new = *old;
             }
         }
-        // If the replica identity is another index, the old row lacks the key. That must not look like a new key.
-        for at in &self.shape.table.key {
+        // A column that the old row lacks must not look like a new key.
+        for at in &self.key_beside_identity {
             if old[*at] == Cell::Null {
                 old[*at] = new[*at];
             }

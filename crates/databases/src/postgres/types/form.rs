@@ -2,8 +2,8 @@
 
 use super::geometry::Figure;
 use super::{literals, time};
-use crate::changes::{BinaryMode, DecimalMode, Modes, choices, hex, semantic};
-use md5::{Digest, Md5};
+use crate::changes::{BinaryMode, DecimalMode, Modes, choices, semantic};
+use crate::marks::placeholder_uuid;
 use ottla_connect::data::{Decimal, Field, Type};
 use ottla_connect::{Schema, Value};
 
@@ -160,7 +160,7 @@ impl Form {
             (Form::Bytes | Form::Unknown, _) if styles.modes.binary != BinaryMode::Hex => Value::Null,
             (Form::Array { has_nulls: false, .. }, _) => Value::Null,
             (Form::Array { item, .. }, Type::Array(items)) => match (&items.kind, item.placeholder(styles)) {
-                _ if **item == Form::Named("Uuid") => Value::Array(vec![Value::String(name_uuid(bytes))]),
+                _ if **item == Form::Named("Uuid") => Value::Array(vec![Value::String(placeholder_uuid(bytes))]),
                 (Type::Int32, _) => Value::Array(numbers.map(|number| Value::Int32(number.into())).collect()),
                 (Type::Int64, _) => Value::Array(numbers.map(|number| Value::Int64(number.into())).collect()),
                 (_, Value::Null) => Value::Null,
@@ -217,11 +217,4 @@ fn sparse_vector(text: &str) -> Option<Value> {
     };
     let entries = entries.split_terminator(',').map(entry).collect::<Option<_>>()?;
     Some(Value::Struct(vec![Value::Int16(dimensions.parse().ok()?), Value::Map(entries)]))
-}
-
-/// Returns the UUID of version 3 that Java makes of these bytes.
-fn name_uuid(name: &[u8]) -> String {
-    let mut bytes: [u8; 16] = Md5::digest(name).into();
-    (bytes[6], bytes[8]) = (bytes[6] & 0x0f | 0x30, bytes[8] & 0x3f | 0x80);
-    [0..4, 4..6, 6..8, 8..10, 10..16].map(|part| hex(&bytes[part])).join("-")
 }
