@@ -17,6 +17,8 @@ RECORDINGS = cache.INTEROP / "databases"
 MOVING = {"ts_ms", "ts_us", "ts_ns"}
 MOVING_IN_SOURCE = MOVING | {"version", "sequence", "txId", "lsn", "xmin", "origin_lsn", "server_id", "gtid", "file", "pos", "thread"}
 MOVING_HEADERS = {"__debezium.context.runId"}
+# Debezium writes null for some unchanged large values, and Ottla adds a header that says so.
+OWN_HEADERS = "__ottla.unavailable."
 
 
 class Record(NamedTuple):
@@ -99,6 +101,7 @@ def masked(topics: Topics) -> Topics:
             _mask_value(payload(record.value))
             if topic.endswith(".transaction"):
                 _mask(payload(record.key), {"id"})
+            record.headers[:] = [header for header in record.headers if not str(header[0]).startswith(OWN_HEADERS)]
             for header in record.headers:
                 if header[0] in MOVING_HEADERS:
                     header[1] = "masked"

@@ -4,7 +4,7 @@ import functools
 
 from ...connect import Checks
 from ..servers import MariaDb, MySql, Postgres
-from . import copies, query, sink, tls
+from . import chance, copies, query, sink, tls
 from .bench import on_bench
 
 
@@ -20,6 +20,10 @@ def checks(options: argparse.Namespace) -> Checks:
         way = f"copy from {source.SCHEME} to {target.SCHEME}"
         found[f"{way}: all column types"] = functools.partial(copies.types, source, target)
         found[f"{way}: {options.rounds} kills apply each change once"] = functools.partial(copies.kills, source, target, options.rounds)
+    for source, target in ((Postgres, Postgres), (MySql, MySql), (MariaDb, MariaDb), (Postgres, MySql), (Postgres, MariaDb), (MySql, Postgres)):
+        name = f"random tables from {source.SCHEME} to {target.SCHEME}: {options.rounds} rounds"
+        found[name] = functools.partial(chance.check, source, target, options.rounds)
+    found["keys and generated columns that the log lacks"] = copies.unlogged_columns
     return found
 
 

@@ -88,6 +88,20 @@ def types(source_kind: type[Database], target_kind: type[Database], node: Node) 
         bench.wait_for_rows("select id from typed", [(4,)])
 
 
+def unlogged_columns(node: Node) -> None:
+    """A delete without its key stops the source instead of naming the key 0. A generated column gets no outdated copy."""
+    with _pair(node, Postgres, Postgres) as (source, bench):
+        source.sql("""create table users (id int primary key, code text not null, twice int not null generated always as (id * 2) stored);
+            create unique index codes on users (code); alter table users replica identity using index codes;
+            insert into users values (0, 'system')""")
+        _copy(source, bench, "users")
+        source.sql("insert into users values (1, 'first')")
+        bench.wait_for_rows("select * from users order by id", [(0, "system"), (1, "first")])
+        source.sql("delete from users where id = 1")
+        bench.fails_with("changes", "lacks the key column id", "REPLICA IDENTITY FULL")
+        assert bench.sql("select id from users order by id") == [(0,), (1,)]
+
+
 def kills(source_kind: type[Database], target_kind: type[Database], rounds: int, node: Node) -> None:
     """A second sink has a row for each record, whose trigger counts how often it was written."""
     rows = ROWS_PER_KILL * rounds

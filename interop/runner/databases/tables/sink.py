@@ -2,7 +2,7 @@
 import contextlib
 import signal
 
-from ...connect.worker import Worker, until
+from ...connect.worker import Worker, tool, until
 from .bench import WORKER, Bench, struct
 
 UPSERT = {"insert.mode": "upsert", "pk.mode": "record_key", "delete.enabled": "true"}
@@ -18,7 +18,8 @@ def upserts_create_and_evolve_their_table(bench: Bench) -> None:
 
 def unavailable_values_stay(bench: Bench) -> None:
     bench.sql("create table large (id int primary key, body varchar(9) not null, n int); insert into large values (1, 'kept', 0)")
-    bench.send("large", (1, struct(body=UNAVAILABLE, n=1)), (2, struct(body="new", n=1)), (2, struct(body=UNAVAILABLE, n=2)))
+    bench.send("large", (1, struct(body=UNAVAILABLE, n=1)), (2, struct(body="new", n=1)), (2, struct(body=UNAVAILABLE, n=2)),
+               (3, struct(body=UNAVAILABLE, n=3)))
     bench.sink("large", UPSERT)
     bench.wait_for_rows("select * from large order by id", [(1, "kept", 1), (2, "new", 2)])
 
@@ -35,6 +36,24 @@ def unique_values_change_their_owner(bench: Bench) -> None:
     bench.send("users", (2, struct(mail="c")), (1, struct(mail="b")), (2, struct(mail="a")))
     bench.sink("users", UPSERT)
     bench.wait_for_rows("select * from users order by id", [(1, "b"), (2, "a")])
+
+
+def second_unique_index_merges_no_keys(bench: Bench) -> None:
+    key = "int" if bench.is_postgres else "int auto_increment"
+    bench.sql(f"create table mails (id {key} primary key, mail varchar(9) unique, n int); insert into mails values (1, 'a', 1)")
+    bench.send("mails", (2, struct(mail="a", n=2)))
+    bench.sink("mails", UPSERT)
+    bench.fails_with("mails", "rejects offset 0", "unique")
+    assert bench.sql("select * from mails") == [(1, "a", 1)]
+
+
+def generated_key_is_left_to_the_database(bench: Bench) -> None:
+    bench.sql("create table computed (n int not null, a text, id int generated always as (n * 2) stored unique)")
+    bench.send("computed", (2, struct(n=1, a="old")), (4, struct(n=2, a="gone")))
+    bench.sink("computed", UPSERT)
+    bench.wait_for_rows("select count(*) from computed", [(2,)])
+    bench.send("computed", (2, struct(n=1, a="new")), (4, None))
+    bench.wait_for_rows("select * from computed", [(1, "new", 2)])
 
 
 def bad_rows_become_dead_letters(bench: Bench) -> None:
@@ -102,6 +121,34 @@ def changed_offsets_reach_the_target(bench: Bench) -> None:
         bench.wait_for_rows("select count(*) from again", [(count,)])
 
 
+def topic_that_is_made_anew_is_read_from_its_start(bench: Bench) -> None:
+    """The first topic has an offset without a topic's mark. The second is made while the sink stands, the third while it runs."""
+    def make_anew(numbers: range) -> None:
+        tool(bench.node, "topics", "--delete", "--topic", f"{bench.prefix}anew")
+        tool(bench.node, "topics", "--create", "--if-not-exists", "--topic", f"{bench.prefix}anew")
+        bench.send("anew", *((n, struct(n=n)) for n in numbers))
+
+    def expect(end: int) -> None:
+        bench.wait_for_rows("select n from anew order by n", [(n,) for n in range(2, end)])
+
+    bench.sql(f"insert into ottla_connect_offsets values ('{bench.prefix}anew', '{bench.prefix}anew', 0, 2, {2 ** 62 - 1})")
+    bench.send("anew", *((n, struct(n=n)) for n in range(5)))
+    bench.sink("anew", {"auto.create": "true", "consumer.override.metadata.max.age.ms": "500"})
+    expect(5)
+    bench.stop("anew")
+    make_anew(range(5, 10))
+    bench.call("PUT", "anew", "/resume")
+    expect(10)
+    make_anew(range(10, 20))
+    expect(20)
+    bench.stop("anew")
+    # Only the table's offset can now keep the third topic from being written again.
+    tool(bench.node, "consumer-groups", "--delete", "--group", f"connect-{bench.prefix}anew")
+    bench.send("anew", (20, struct(n=20)))
+    bench.call("PUT", "anew", "/resume")
+    expect(21)
+
+
 def user_of_a_java_connector_needs_no_further_privilege(bench: Bench) -> None:
     bench.sql(f"create user plain {'password' if bench.is_postgres else 'identified by'} 'secret'")
     bench.sql("create table granted (n int); grant select, insert on granted to plain")
@@ -144,5 +191,6 @@ STORIES = [
     upserts_create_and_evolve_their_table, unavailable_values_stay, updates_add_no_rows, unique_values_change_their_owner,
     bad_rows_become_dead_letters, two_writers_apply_each_record_once, frozen_writer_blocks_its_successor_only_for_a_while,
     changed_offsets_reach_the_target, user_of_a_java_connector_needs_no_further_privilege, bad_input_names_its_remedy,
+    topic_that_is_made_anew_is_read_from_its_start, second_unique_index_merges_no_keys, generated_key_is_left_to_the_database,
     restart_of_the_database_is_outlasted,
 ]
