@@ -24,9 +24,10 @@ pub mod testing;
 mod transform;
 mod worker;
 
-pub use author::context::{background, host, sleep};
+pub use author::context::{background, begin_wait, host, sleep};
 pub use author::sink::{Batch, Sink, Writer};
 pub use author::source::{Reader, Room, Source};
+pub use author::waits::Wait;
 pub use author::{About, Done, Fault, KAFKA_VERSION, Properties};
 pub use data::{Data, Record, Schema, Value};
 pub use options::Mode;

@@ -1,5 +1,6 @@
 //! What a connector's code reaches without a parameter: timers and tasks of its worker.
 
+use super::waits::{Wait, Waits};
 use super::{Done, Fault};
 use ottla_host::properties::providers::Resolved;
 use ottla_host::real::host_of_caller;
@@ -18,6 +19,7 @@ pub(crate) struct Context {
     pub(crate) host: Host,
     /// The settings whose secrets no message may show.
     pub(crate) secrets: Vec<Arc<Resolved>>,
+    pub(crate) waits: Waits,
 }
 
 impl Context {
@@ -26,6 +28,7 @@ impl Context {
         CONTEXT.try_with(Context::clone).unwrap_or_else(|_| Context {
             host: host_of_caller().expect("connectors run in a worker or on a tokio runtime"),
             secrets: Vec::new(),
+            waits: Waits::default(),
         })
     }
 
@@ -55,6 +58,15 @@ pub fn host() -> Host {
 /// Waits without blocking a thread.
 pub async fn sleep(time: Duration) {
     host().sleep(time).await;
+}
+
+/// Logs why the task cannot go on, and shows that as the `trace` of its status RUNNING until the result is dropped.
+/// The reason names what the task waits for, and what an operator can do.
+pub fn begin_wait(reason: &str) -> Wait {
+    let context = Context::current();
+    let reason = context.hide(reason);
+    tracing::warn!("{reason}");
+    context.waits.begin(reason.into())
 }
 
 /// Runs `work` beside the connector, for example the connection of a database client. It must end by itself when the

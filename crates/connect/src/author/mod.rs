@@ -3,6 +3,7 @@
 pub(crate) mod context;
 pub(crate) mod sink;
 pub(crate) mod source;
+pub(crate) mod waits;
 
 use std::collections::BTreeMap;
 use std::fmt;

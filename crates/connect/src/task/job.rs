@@ -134,7 +134,11 @@ impl Job {
         if let Some(violation) = shared.policy.violations(written).first() {
             return Err(Fault::stuck(violation));
         }
-        let context = Context { host: shared.host.clone(), secrets: vec![resolved.clone(), shared.worker.clone()] };
+        let context = Context {
+            host: shared.host.clone(),
+            secrets: vec![resolved.clone(), shared.worker.clone()],
+            waits: Default::default(),
+        };
         Ok(Job { shared: shared.clone(), connector, context, common, limits, resolved })
     }
 
@@ -154,9 +158,16 @@ impl Job {
     /// Awaits a call. If it hangs or panics, that is a fault, after which the task can still commit its earlier work.
     pub(super) async fn call<T>(&self, name: &str, call: impl Future<Output = Done<T>>) -> Done<T> {
         let timeout = self.limits.progress_timeout;
-        let hangs =
-            || Fault::Retry(format!("{name} has not returned within task.progress.timeout.ms={}", timeout.as_millis()));
-        self.host().within(timeout, panics::contain(call)).await.ok_or_else(hangs)??
+        let hangs = || {
+            let why = self.context.waits.text().map(|reasons| format!(": {reasons}")).unwrap_or_default();
+            Fault::Retry(format!(
+                "{name} has not returned within task.progress.timeout.ms={}{why}",
+                timeout.as_millis()
+            ))
+        };
+        // The call outlives the timeout, so that the fault can name its waits.
+        let call = std::pin::pin!(panics::contain(call));
+        self.host().within(timeout, call).await.ok_or_else(hangs)??
     }
 
     pub(super) async fn open(&self) -> Done<Opened> {

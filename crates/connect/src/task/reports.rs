@@ -22,6 +22,9 @@ pub trait Reports: Send + Sync {
     /// The state has changed.
     fn state(&self, state: State);
 
+    /// The reasons for which it waits have changed. None means that it does not wait.
+    fn waits(&self, _reasons: Option<String>) {}
+
     /// A task has read or written a batch of this topic.
     fn topic(&self, topic: &str);
 

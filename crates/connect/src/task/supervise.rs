@@ -169,6 +169,7 @@ impl Supervisor {
         tokio::select! {
             biased;
             _ = orders.changed() => attempt.is_stopping.send_replace(true),
+            never = job.context.waits.follow(|reasons| self.status.reports.waits(reasons)) => never,
             result = &mut work => {
                 let ran = attempt.running_since.get().map_or(Duration::ZERO, |since| attempt.now() - *since);
                 return result.err().map(|fault| Failure { fault, ran, commits: attempt.counts().commits.get() - commits });

@@ -43,6 +43,8 @@ struct Reporter {
     herd: Arc<Herd>,
     job: Job,
     state: watch::Sender<Option<State>>,
+    /// Why it waits while it runs.
+    waits: watch::Sender<Option<String>>,
     /// The tasks that a connector has asked for.
     tasks: watch::Sender<Option<Vec<Properties>>>,
 }
@@ -80,7 +82,13 @@ pub(super) async fn run(herd: Arc<Herd>, job: Job, mut orders: watch::Receiver<O
             }
             Duty::Run { instance, target, .. } => {
                 let (state, tasks) = Default::default();
-                let reporter = Arc::new(Reporter { herd: herd.clone(), job: job.clone(), state, tasks });
+                let reporter = Arc::new(Reporter {
+                    herd: herd.clone(),
+                    job: job.clone(),
+                    state,
+                    waits: Default::default(),
+                    tasks,
+                });
                 let handle = reporter.start(&instance, target);
                 reporter.steer(&handle, &instance, &mut orders, order.restarts).await;
                 handle.stop().await;
@@ -158,8 +166,9 @@ impl Reporter {
     }
 
     fn show(&self, state: &State) {
+        let waits = self.waits.borrow().clone();
         let (state, trace) = match state {
-            State::Running => (JobState::Running, None),
+            State::Running => (JobState::Running, waits.as_deref()),
             State::Paused => (JobState::Paused, None),
             State::Restarting => (JobState::Restarting, None),
             State::Failed(trace) => (JobState::Failed, Some(trace.as_str())),
@@ -171,6 +180,12 @@ impl Reporter {
 impl Reports for Reporter {
     fn state(&self, state: State) {
         self.state.send_modify(|last| self.show(last.insert(state)));
+    }
+
+    fn waits(&self, reasons: Option<String>) {
+        if self.waits.send_replace(reasons.clone()) != reasons {
+            self.state.borrow().iter().for_each(|state| self.show(state));
+        }
     }
 
     fn topic(&self, topic: &str) {

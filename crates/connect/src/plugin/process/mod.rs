@@ -45,7 +45,7 @@ struct Row {
 
 /// Returns the connectors of the executables `connect-*` that `plugin.path` names, or that are in its directories.
 pub(crate) async fn discover(host: &Host, plugin_path: &[String]) -> Vec<Connector> {
-    let context = Context { host: host.clone(), secrets: Vec::new() };
+    let context = Context { host: host.clone(), secrets: Vec::new(), waits: Default::default() };
     let paths: Vec<PathBuf> = plugin_path.iter().flat_map(|entry| executables(Path::new(entry.trim()))).collect();
     let calls: Vec<_> = paths.iter().map(|path| host.within(ABOUT_TIMEOUT, context.run(describe(path)))).collect();
     let mut connectors = Vec::new();

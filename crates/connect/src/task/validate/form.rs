@@ -12,7 +12,7 @@ use crate::{KAFKA_VERSION, Kind, Properties, Setting, Settings, Width};
 const TYPE: Setting =
     Setting::new("type", Kind::Class, "").required().high().form("", 0, Width::Long, "").doc("The plugin's class.");
 const VERSION: Setting = rows::version("plugin.version").high().form("", 1, Width::Long, "");
-const HIDDEN: &str = "[hidden]";
+pub(super) const HIDDEN: &str = "[hidden]";
 
 pub(super) struct Form<'a> {
     shared: &'a Shared,

@@ -1,6 +1,7 @@
 //! Validates a connector's config, and shows each error at its setting.
 
 mod form;
+mod urls;
 
 use super::job::{Job, Shared};
 use crate::catalogue::ConfigInfos;
@@ -52,6 +53,7 @@ pub(super) async fn validate(shared: &Arc<Shared>, written: &Properties) -> Resu
     if let Ok(resolved) = &resolved {
         hide(&mut infos, resolved, written);
     }
+    urls::hide(&mut infos, written);
     Ok(infos)
 }
 
