@@ -1,21 +1,27 @@
 //! Connections to PostgreSQL, MySQL and MariaDB, and their errors as faults that name the remedy.
 
 pub(crate) mod calendar;
+mod certificate;
 mod dialect;
 pub(crate) mod mysql;
+mod pool;
 pub(crate) mod postgres;
 mod session;
+mod tcp;
 mod tls;
 mod url;
+mod wait;
 
 pub(crate) use dialect::{Dialect, hex};
-pub(crate) use session::{Cause, Driver, Failure, Pool, Session, TextRow};
+pub(crate) use pool::Pool;
+pub(crate) use session::{Cause, Driver, Failure, Session, TextRow};
 pub(crate) use tls::{Identity, SslMode, Store, Tls};
 pub(crate) use url::{Configured, Url};
+pub(crate) use wait::awaiting;
 
 use ottla_connect::{Done, Fault, host};
-use std::fmt;
 use std::time::Duration;
+use std::{fmt, io};
 
 /// A database server and the login for it.
 #[derive(Clone)]
@@ -59,6 +65,18 @@ impl Names {
 }
 
 impl Endpoint {
+    /// Awaits the server, and reports a long wait. The report has no statement, because that may hold values.
+    pub(crate) fn awaiting<T>(&self, response: impl Future<Output = T>) -> impl Future<Output = T> {
+        let reason = move || {
+            format!(
+                "the task waits for a response of the database at {self}. Look for a lock or a slow statement among \
+                 the sessions of the user {}, or for a full pool of a proxy",
+                self.user
+            )
+        };
+        awaiting(reason, response)
+    }
+
     async fn in_time<T>(&self, connecting: impl Future<Output = Done<T>>) -> Done<T> {
         let result = host().within(self.connect_timeout, connecting).await;
         result.unwrap_or_else(|| Err(self.unreachable(&format!("no response in {:?}", self.connect_timeout))))
@@ -67,6 +85,11 @@ impl Endpoint {
     fn unreachable(&self, cause: &dyn fmt::Display) -> Fault {
         let address = self.names.address;
         Fault::Retry(format!("the database at {self} cannot be reached: {cause}. Start it, or correct {address}"))
+    }
+
+    /// Returns the fault for an error of the socket, or of TLS on it.
+    fn broken(&self, error: &io::Error) -> Fault {
+        if error.kind() == io::ErrorKind::InvalidData { self.untrusted(error) } else { self.unreachable(error) }
     }
 
     fn untrusted(&self, cause: &dyn fmt::Display) -> Fault {
@@ -84,6 +107,13 @@ impl Endpoint {
 
 impl fmt::Display for Endpoint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}:{}", self.host, self.port)
+        // A setting for a host may hold a whole URL with its password.
+        let host = if is_host(&self.host) { &self.host } else { "[no host name]" };
+        write!(f, "{host}:{}", self.port)
     }
+}
+
+/// Returns whether a text has only the characters of host names and addresses.
+fn is_host(text: &str) -> bool {
+    text.chars().all(|character| character.is_alphanumeric() || ".-_:%".contains(character))
 }

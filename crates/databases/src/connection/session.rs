@@ -1,15 +1,11 @@
-//! Sessions that run SQL text on either database, and a pool of them.
+//! Sessions that run SQL text on either database.
 
-use super::{Dialect, Endpoint, Url, mysql, postgres};
-use futures_util::StreamExt;
+use super::postgres::{Client, ClientError, Row};
+use super::{Dialect, Endpoint, Url, mysql};
 use mysql_async::prelude::Queryable;
 use mysql_async::{Conn, QueryResult, TextProtocol};
-use ottla_connect::{Done, Fault, host};
-use std::ops::{Deref, DerefMut};
-use std::pin::Pin;
+use ottla_connect::{Done, Fault};
 use std::sync::Arc;
-use tokio::sync::{Mutex, Semaphore, SemaphorePermit};
-use tokio_postgres::{Client, SimpleQueryMessage, SimpleQueryRow, SimpleQueryStream};
 
 /// A connection. Dropping it rolls its transaction back.
 pub(crate) struct Session {
@@ -54,24 +50,25 @@ pub(crate) struct Rows<'a> {
 }
 
 enum Arriving<'a> {
-    Postgres(Pin<Box<SimpleQueryStream>>),
+    Postgres(&'a mut Client),
     MySql(QueryResult<'a, 'static, TextProtocol>),
 }
 
 /// A row whose values are in the server's text form.
 pub(crate) enum TextRow {
-    Postgres(SimpleQueryRow),
+    Postgres(Row),
     MySql(mysql_async::Row),
 }
 
 impl Session {
     pub(crate) async fn open(url: Arc<Url>) -> Done<Session> {
-        let driver = match url.dialect {
-            Dialect::Postgres => Driver::Postgres(postgres::connect(&url.endpoint).await?),
-            Dialect::MySql => Driver::MySql(mysql::connect(&url.endpoint).await?),
+        let (driver, first) = match url.dialect {
+            // This statement shows a wrong setting at once, because each transaction begins with the settings.
+            Dialect::Postgres => (Driver::Postgres(Client::open(&url).await?), &["SELECT 1".to_owned()][..]),
+            Dialect::MySql => (Driver::MySql(mysql::connect(&url.endpoint).await?), url.setup.as_slice()),
         };
         let mut session = Session { driver, url: url.clone() };
-        for statement in &url.setup {
+        for statement in first {
             session.execute(statement).await?;
         }
         Ok(session)
@@ -84,17 +81,18 @@ impl Session {
     /// Runs statements up to the first that fails. Returns the number of rows that the last one has matched.
     pub(crate) async fn execute(&mut self, sql: &str) -> Result<u64, Failure> {
         let endpoint = &self.url.endpoint;
-        match &mut self.driver {
-            Driver::Postgres(client) => match client.simple_query(sql).await.as_deref() {
-                Ok([.., SimpleQueryMessage::CommandComplete(rows)]) => Ok(*rows),
-                Ok(_) => Ok(0),
-                Err(error) => Err(Failure::of_postgres(endpoint, error)),
-            },
-            Driver::MySql(connection) => match connection.query_drop(sql).await {
-                Ok(()) => Ok(connection.affected_rows()),
-                Err(error) => Err(Failure::of_mysql(endpoint, &error)),
-            },
-        }
+        let running = async {
+            match &mut self.driver {
+                Driver::Postgres(client) => {
+                    client.execute(sql).await.map_err(|error| Failure::of_postgres(endpoint, error))
+                }
+                Driver::MySql(connection) => match connection.query_drop(sql).await {
+                    Ok(()) => Ok(connection.affected_rows()),
+                    Err(error) => Err(Failure::of_mysql(endpoint, &error)),
+                },
+            }
+        };
+        endpoint.awaiting(running).await
     }
 
     /// Starts a query. The session is usable again once all rows are read.
@@ -102,11 +100,13 @@ impl Session {
         let endpoint = &self.url.endpoint;
         let result = match &mut self.driver {
             Driver::Postgres(client) => {
-                let stream = client.simple_query_raw(sql).await;
-                Arriving::Postgres(Box::pin(stream.map_err(|error| Failure::of_postgres(endpoint, &error))?))
+                let started = endpoint.awaiting(client.start(sql)).await;
+                started.map_err(|error| Failure::of_postgres(endpoint, error))?;
+                Arriving::Postgres(client)
             }
             Driver::MySql(connection) => {
-                Arriving::MySql(connection.query_iter(sql).await.map_err(|error| Failure::of_mysql(endpoint, &error))?)
+                let result = endpoint.awaiting(connection.query_iter(sql)).await;
+                Arriving::MySql(result.map_err(|error| Failure::of_mysql(endpoint, &error))?)
             }
         };
         Ok(Rows { result, endpoint })
@@ -124,19 +124,15 @@ impl Session {
 
 impl Rows<'_> {
     pub(crate) async fn next(&mut self) -> Result<Option<TextRow>, Failure> {
+        let endpoint = self.endpoint;
         match &mut self.result {
-            Arriving::Postgres(stream) => {
-                while let Some(message) = stream.next().await {
-                    if let SimpleQueryMessage::Row(row) =
-                        message.map_err(|error| Failure::of_postgres(self.endpoint, &error))?
-                    {
-                        return Ok(Some(TextRow::Postgres(row)));
-                    }
-                }
-                Ok(None)
+            Arriving::Postgres(client) => {
+                let row = endpoint.awaiting(client.next()).await;
+                Ok(row.map_err(|error| Failure::of_postgres(endpoint, error))?.map(TextRow::Postgres))
             }
             Arriving::MySql(result) => {
-                Ok(result.next().await.map_err(|error| Failure::of_mysql(self.endpoint, &error))?.map(TextRow::MySql))
+                let row = endpoint.awaiting(result.next()).await;
+                Ok(row.map_err(|error| Failure::of_mysql(endpoint, &error))?.map(TextRow::MySql))
             }
         }
     }
@@ -146,7 +142,7 @@ impl TextRow {
     /// Returns a value, or None for null.
     pub(crate) fn get(&self, at: usize) -> Option<&[u8]> {
         match self {
-            TextRow::Postgres(row) => row.try_get(at).ok().flatten().map(str::as_bytes),
+            TextRow::Postgres(row) => row.values.get(at)?.as_deref(),
             TextRow::MySql(row) => match row.as_ref(at) {
                 Some(mysql_async::Value::Bytes(bytes)) => Some(bytes),
                 _ => None,
@@ -157,15 +153,19 @@ impl TextRow {
     /// Returns the names of the columns.
     pub(crate) fn names(&self) -> Vec<String> {
         match self {
-            TextRow::Postgres(row) => row.columns().iter().map(|column| column.name().to_owned()).collect(),
+            TextRow::Postgres(row) => row.columns.iter().map(|column| column.name.clone()).collect(),
             TextRow::MySql(row) => row.columns_ref().iter().map(|column| column.name_str().into_owned()).collect(),
         }
     }
 }
 
 impl Failure {
-    pub(crate) fn of_postgres(endpoint: &Endpoint, error: &tokio_postgres::Error) -> Failure {
-        let state = error.code().map_or("", |state| state.code());
+    pub(crate) fn of_postgres(endpoint: &Endpoint, error: ClientError) -> Failure {
+        let refusal = match error {
+            ClientError::Refused(refusal) => refusal,
+            ClientError::Broken(fault) => return Failure { cause: Cause::Server, message: fault.to_string(), fault },
+        };
+        let state = refusal.sqlstate.as_str();
         let cause = match (state.get(..2), state) {
             (_, "42501") => Cause::Privilege,
             (_, "42P01" | "3F000") => Cause::NoTable,
@@ -174,8 +174,7 @@ impl Failure {
             (Some("42" | "0A"), _) => Cause::Definition,
             _ => Cause::Server,
         };
-        let message = error.as_db_error().map_or_else(|| error.to_string(), |server| server.message().to_owned());
-        Failure { cause, message, fault: postgres::fault(endpoint, error) }
+        Failure { cause, fault: refusal.fault(endpoint, &[]), message: refusal.message }
     }
 
     pub(crate) fn of_mysql(endpoint: &Endpoint, error: &mysql_async::Error) -> Failure {
@@ -210,60 +209,5 @@ impl Failure {
 impl From<Failure> for Fault {
     fn from(failure: Failure) -> Fault {
         failure.fault
-    }
-}
-
-/// The sessions of a task, which its readers or writers share.
-pub(crate) struct Pool {
-    pub(crate) url: Arc<Url>,
-    idle: Mutex<Vec<Session>>,
-    permits: Semaphore,
-}
-
-/// A session of a pool. Unless it is released it is closed, so no session returns in the middle of a statement.
-pub(crate) struct Lease<'a> {
-    session: Session,
-    pool: &'a Pool,
-    _permit: SemaphorePermit<'a>,
-}
-
-impl Pool {
-    /// Opens the first session, so that a wrong address or password shows at once.
-    pub(crate) async fn open(url: Url, sessions_max: usize) -> Done<Pool> {
-        let url = Arc::new(url);
-        let idle = Mutex::new(vec![Session::open(url.clone()).await?]);
-        Ok(Pool { url, idle, permits: Semaphore::new(sessions_max) })
-    }
-
-    /// Returns a session. One that the server has closed meanwhile is replaced.
-    pub(crate) async fn take(&self) -> Done<Lease<'_>> {
-        let permit = self.permits.acquire().await?;
-        let idle = self.idle.lock().await.pop();
-        if let Some(mut session) = idle
-            && let Some(Ok(_)) = host().within(self.url.endpoint.connect_timeout, session.execute("SELECT 1")).await
-        {
-            return Ok(Lease { session, pool: self, _permit: permit });
-        }
-        Ok(Lease { session: Session::open(self.url.clone()).await?, pool: self, _permit: permit })
-    }
-}
-
-impl Lease<'_> {
-    pub(crate) async fn release(self) {
-        self.pool.idle.lock().await.push(self.session);
-    }
-}
-
-impl Deref for Lease<'_> {
-    type Target = Session;
-
-    fn deref(&self) -> &Session {
-        &self.session
-    }
-}
-
-impl DerefMut for Lease<'_> {
-    fn deref_mut(&mut self) -> &mut Session {
-        &mut self.session
     }
 }

@@ -3,8 +3,9 @@
 use base64::prelude::{BASE64_STANDARD, Engine};
 use ottla_connect::{Done, Fault, Properties, host};
 use ottla_host::Disk;
-use ottla_host::tls::{ClientTls, Credentials, TlsError, TlsSettings};
+use ottla_host::tls::{ClientTls, TlsError, TlsSettings};
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
+use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::{ClientConfig, DigitallySignedStruct, SignatureScheme};
 use std::path::{Path, PathBuf};
@@ -13,6 +14,8 @@ use tokio::sync::oneshot;
 
 /// Largest certificate or key that is read.
 const FILE_BYTES_MAX: u64 = 1 << 20;
+/// In place of a file, this word of libpq selects the certificates of the system.
+pub(super) const SYSTEM: &str = "system";
 
 /// The TLS settings of a connection.
 #[derive(Clone, Default, PartialEq, Eq)]
@@ -21,15 +24,17 @@ pub(crate) struct Tls {
     /// The trusted certificates. Without a store, those of the system count.
     pub(crate) trust: Option<Store>,
     pub(crate) identity: Option<Identity>,
+    /// PostgreSQL's `channelBinding=require`: the login must prove that the server owns its certificate.
+    pub(crate) requires_binding: bool,
 }
 
 /// PostgreSQL's `sslmode`. MySQL's modes are among them.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) enum SslMode {
     Disable,
-    /// Works like `Prefer`, so it reaches every server that libpq's `allow` reaches.
+    /// Encrypts if the server refuses a login without TLS.
     Allow,
-    /// Encrypts if the server offers it.
+    /// Encrypts if the server offers it. PostgreSQL gets a second attempt without TLS if it refuses the first.
     #[default]
     Prefer,
     /// Encrypts, but accepts any certificate.
@@ -63,40 +68,38 @@ impl SslMode {
     /// Returns the mode that pgjdbc, Connector/J, MariaDB's driver or Debezium calls `name`.
     pub(crate) fn named(name: &str) -> Option<SslMode> {
         Some(match name.to_ascii_lowercase().replace('_', "-").as_str() {
-            "disable" | "disabled" => SslMode::Disable,
+            "disable" | "disabled" | "false" | "0" => SslMode::Disable,
             "allow" => SslMode::Allow,
             "prefer" | "preferred" => SslMode::Prefer,
             "require" | "required" | "trust" => SslMode::Require,
             "verify-ca" => SslMode::VerifyCa,
-            "verify-full" | "verify-identity" => SslMode::VerifyFull,
+            "verify-full" | "verify-identity" | "true" | "1" => SslMode::VerifyFull,
             _ => return None,
         })
     }
 }
 
 impl Tls {
-    /// Returns the configuration of a client that checks servers as the mode demands.
+    /// Returns the configuration of a client that checks the server's chain as the mode demands, but not its name.
     pub(super) async fn config(&self) -> Done<ClientConfig> {
-        let mut config = self.open(ClientTls::open).await?.config();
-        if self.mode < SslMode::VerifyCa {
-            let schemes = config.crypto_provider().signature_verification_algorithms.supported_schemes();
-            config.dangerous().set_certificate_verifier(Arc::new(AnyServer(schemes)));
-        }
-        Ok(config)
+        self.open(None).await
     }
 
-    /// Returns the contents of the stores.
-    pub(super) async fn credentials(&self) -> Done<Credentials> {
-        self.open(|disk, settings| settings.credentials(disk)).await
+    /// Like [`Tls::config`]. As in libpq and pgjdbc, the files in `~/.postgresql` stand in for missing settings.
+    pub(super) async fn config_with_home(&self) -> Done<ClientConfig> {
+        self.open(std::env::home_dir().map(|home| home.join(".postgresql"))).await
     }
 
     /// Reads the stores on a thread that may block.
-    async fn open<T: Send + 'static>(&self, open: fn(&dyn Disk, &TlsSettings) -> Result<T, TlsError>) -> Done<T> {
-        let (tls, disk, (sender, opened)) = (self.clone(), host().disk, oneshot::channel());
-        let read = move || {
+    async fn open(&self, defaults: Option<PathBuf>) -> Done<ClientConfig> {
+        let mut tls = self.clone();
+        let disk = host().disk;
+        let (sender, opened) = oneshot::channel();
+        let mut read = move || {
+            defaults.iter().for_each(|folder| tls.complete(&*disk, folder));
             let given = tls.as_kafka_settings(&*disk)?;
             let settings = TlsSettings::read(&|name| given.get(name).cloned());
-            settings.and_then(|settings| open(&*disk, &settings)).map_err(|error| match error {
+            settings.and_then(|settings| ClientTls::open(&*disk, &settings)).map_err(|error| match error {
                 TlsError::Store { place, reason, .. } => {
                     Fault::Stuck(format!("the store{place} is unusable: {reason}"))
                 }
@@ -104,7 +107,24 @@ impl Tls {
             })
         };
         host().tasks.offload("connect-stores", Box::new(move || drop(sender.send(read())))).await;
-        opened.await?
+        let mut config = opened.await??.config();
+        if self.mode < SslMode::VerifyCa {
+            let algorithms = config.crypto_provider().signature_verification_algorithms;
+            let verifier = AnyServer { algorithms, checks_key: self.requires_binding };
+            config.dangerous().set_certificate_verifier(Arc::new(verifier));
+        }
+        Ok(config)
+    }
+
+    /// Takes the files of a folder for the stores that no setting names.
+    fn complete(&mut self, disk: &dyn Disk, folder: &Path) {
+        let found =
+            |name| Some(folder.join(name)).filter(|path| matches!(disk.read(path, FILE_BYTES_MAX), Ok(Some(_))));
+        self.trust = self.trust.take().or_else(|| Some(Store { path: found("root.crt")?, password: None }));
+        self.identity = self.identity.take().or_else(|| {
+            let key = found("postgresql.pk8").or_else(|| found("postgresql.key"))?;
+            Some(Identity::Files { certificate: found("postgresql.crt")?, key, password: None })
+        });
     }
 
     fn as_kafka_settings(&self, disk: &dyn Disk) -> Done<Properties> {
@@ -112,10 +132,18 @@ impl Tls {
         let mut set =
             |name: &str, value: Option<String>| given.extend(value.map(|value| (format!("ssl.{name}"), value)));
         let shown = |path: &Path| Some(path.display().to_string());
-        set("endpoint.identification.algorithm", (self.mode != SslMode::VerifyFull).then(String::new));
-        if let Some(store) = &self.trust {
-            set("truststore.location", shown(&store.path));
-            set("truststore.password", store.password.clone());
+        set("endpoint.identification.algorithm", Some(String::new()));
+        // As in the JDBC drivers, a mode that checks no certificate does not open the store.
+        match self.trust.as_ref().filter(|store| self.mode >= SslMode::VerifyCa && store.path != Path::new(SYSTEM)) {
+            None => {}
+            // MariaDB's `serverSslCert` may be the certificate itself.
+            Some(store) if store.path.to_string_lossy().starts_with("-----BEGIN") => {
+                set("truststore.certificates", shown(&store.path));
+            }
+            Some(store) => {
+                set("truststore.location", shown(&store.path));
+                set("truststore.password", store.password.clone());
+            }
         }
         match &self.identity {
             None => {}
@@ -147,9 +175,13 @@ fn pem(disk: &dyn Disk, path: &Path, label: &str) -> Done<String> {
     })
 }
 
-/// Accepts every server, as the modes up to `require` do. A signature by an unchecked certificate proves nothing.
+/// Accepts every server, as the modes up to `require` do.
 #[derive(Debug)]
-struct AnyServer(Vec<SignatureScheme>);
+struct AnyServer {
+    algorithms: WebPkiSupportedAlgorithms,
+    /// A signature by an unchecked certificate proves nothing, unless the login is bound to that certificate.
+    checks_key: bool,
+}
 
 impl ServerCertVerifier for AnyServer {
     fn verify_server_cert(
@@ -165,23 +197,29 @@ impl ServerCertVerifier for AnyServer {
 
     fn verify_tls12_signature(
         &self,
-        _: &[u8],
-        _: &CertificateDer<'_>,
-        _: &DigitallySignedStruct,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        proof: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
+        if self.checks_key {
+            return verify_tls12_signature(message, certificate, proof, &self.algorithms);
+        }
         Ok(HandshakeSignatureValid::assertion())
     }
 
     fn verify_tls13_signature(
         &self,
-        _: &[u8],
-        _: &CertificateDer<'_>,
-        _: &DigitallySignedStruct,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        proof: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
+        if self.checks_key {
+            return verify_tls13_signature(message, certificate, proof, &self.algorithms);
+        }
         Ok(HandshakeSignatureValid::assertion())
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.0.clone()
+        self.algorithms.supported_schemes()
     }
 }

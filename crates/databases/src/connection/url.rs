@@ -1,10 +1,13 @@
 //! The JDBC URLs of pgjdbc, Connector/J and MariaDB's driver.
 
-use super::{Dialect, Endpoint, Identity, Names, SslMode, Store, Tls};
+use super::tls::SYSTEM;
+use super::{Dialect, Endpoint, Identity, Names, SslMode, Store, Tls, is_host};
 use ottla_connect::{Done, Fault, Properties, Setting, Settings};
 use std::time::Duration;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+const MISPLACED: &str = "has a login or a password in the wrong place. Begin the parameters with ? and separate them \
+    with &, escape / ? and @ in a value with %, or use connection.password";
 
 /// Checked settings together with the whole config, in which each `connection.*` is a parameter of the URL.
 pub(crate) struct Configured<S> {
@@ -25,8 +28,10 @@ impl<S: Settings> Settings for Configured<S> {
 pub(crate) struct Url {
     pub(crate) dialect: Dialect,
     pub(crate) endpoint: Endpoint,
-    /// The statements that begin each session.
+    /// The statements that begin each session of MySQL, or each transaction of PostgreSQL.
     pub(crate) setup: Vec<String>,
+    /// The names and values of PostgreSQL's settings for each transaction.
+    pub(super) settings: Vec<(String, String)>,
 }
 
 /// The parameters by their names in lower case.
@@ -47,6 +52,9 @@ impl Url {
             None if dialect == Dialect::Postgres => ("", rest),
             None => return Err(wrong("must have the form jdbc:mysql://host:port/database")),
         };
+        if has_misplaced_password(authority, database, query) {
+            return Err(wrong(MISPLACED));
+        }
         let (login, address) = authority.rsplit_once('@').unwrap_or(("", authority));
         let parameters = Parameters::new(config, login, query);
         let (host, port) = host_and_port(address, dialect)?;
@@ -64,8 +72,37 @@ impl Url {
             application: parameters.any(&["applicationname"]).unwrap_or_else(|| application.to_owned()),
             names: Names::JDBC,
         };
-        Ok(Url { dialect, endpoint, setup: parameters.setup(dialect) })
+        Ok(Url { dialect, endpoint, setup: parameters.setup(dialect), settings: parameters.settings() })
     }
+}
+
+/// Returns whether a wrong separator has moved a password into a part that errors repeat, ours or the server's.
+fn has_misplaced_password(authority: &str, database: &str, query: &str) -> bool {
+    let names_password = |text: &str| ["password=", "pwd="].iter().any(|word| text.to_lowercase().contains(word));
+    let is_in_parameter = |pair: &str| {
+        let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
+        let is_free =
+            ["options", "sessionvariables", "password"].iter().any(|free| name.to_lowercase().ends_with(free));
+        name.contains('@') || (!is_free && names_password(value))
+    };
+    let has_login = database.contains('@') && database.contains([':', '/']);
+    names_password(authority) || names_password(database) || has_login || query.split('&').any(is_in_parameter)
+}
+
+/// Splits PostgreSQL's `options` at spaces. A backslash takes the next character as it is.
+fn words(options: &str) -> Vec<String> {
+    let mut words = Vec::new();
+    let mut word = String::new();
+    let mut characters = options.chars();
+    while let Some(character) = characters.next() {
+        match character {
+            '\\' => word.extend(characters.next()),
+            space if space.is_ascii_whitespace() => words.push(std::mem::take(&mut word)),
+            other => word.push(other),
+        }
+    }
+    words.push(word);
+    words
 }
 
 fn wrong(why: &str) -> Fault {
@@ -80,7 +117,8 @@ fn host_and_port(address: &str, dialect: Dialect) -> Done<(String, u16)> {
         Some((host, port)) => (host, port.parse().map_err(|_| wrong("has a port that is no number up to 65535"))?),
         None => (address, if dialect == Dialect::Postgres { 5432 } else { 3306 }),
     };
-    Ok((if host.is_empty() { "localhost" } else { host.trim_matches(['[', ']']) }.to_owned(), port))
+    let host = if host.is_empty() { "localhost" } else { host.trim_matches(['[', ']']) };
+    if is_host(host) { Ok((host.to_owned(), port)) } else { Err(wrong("has a host that is no name and no address")) }
 }
 
 /// Decodes as Java's `URLDecoder` does, but keeps a `%` that begins no escape.
@@ -134,6 +172,8 @@ impl Parameters {
             &["sslrootcert", "trustcertificatekeystoreurl", "truststore", "serversslcert"],
             &["trustcertificatekeystorepassword", "truststorepassword"],
         );
+        let trusts_system = self.any(&["sslfactory"]).is_some_and(|class| class.ends_with("DefaultJavaSSLFactory"));
+        let trust = trust.or_else(|| trusts_system.then(|| Store { path: SYSTEM.into(), password: None }));
         let keys = store(
             &["clientcertificatekeystoreurl", "keystore"],
             &["clientcertificatekeystorepassword", "keystorepassword"],
@@ -143,12 +183,21 @@ impl Parameters {
             key: key.into(),
             password: self.any(&["sslpassword"]),
         });
-        Ok(Tls { mode: self.ssl_mode(is_mariadb)?, trust, identity: files.or(keys.map(Identity::Store)) })
+        let mode = match self.ssl_mode(is_mariadb)? {
+            SslMode::VerifyFull if is_mariadb && self.flag("disablesslhostnameverification") == Some(true) => {
+                SslMode::VerifyCa
+            }
+            mode => mode,
+        };
+        let requires_binding = self.any(&["channelbinding"]).is_some_and(|level| level.eq_ignore_ascii_case("require"));
+        Ok(Tls { mode, trust, identity: files.or(keys.map(Identity::Store)), requires_binding })
     }
 
     fn ssl_mode(&self, is_mariadb: bool) -> Done<SslMode> {
         if let Some(name) = self.any(&["sslmode"]) {
-            return SslMode::named(&name).ok_or_else(|| wrong(&format!("has the unknown sslmode {name}")));
+            return SslMode::named(&name).ok_or_else(|| {
+                wrong("has an unknown sslmode. Use disable, allow, prefer, require, verify-ca or verify-full")
+            });
         }
         let is_set = |name| self.flag(name) == Some(true);
         let checks_nothing = is_set("trustservercertificate")
@@ -173,13 +222,23 @@ impl Parameters {
             let all = [strict.to_owned()].into_iter().chain(self.any(&["sessionvariables"]));
             return all.map(|variables| format!("SET {variables}")).collect();
         }
-        let options = self.any(&["options"]).unwrap_or_default();
-        let options = options.split_whitespace().filter_map(|option| option.split_once('='));
-        let options = options.map(|(name, value)| (name.trim_start_matches("-c").trim_start_matches('-'), value));
-        let schema = self.0.get("currentschema").map(|schema| ("search_path", schema.as_str()));
-        let set =
-            |(name, value)| format!("SELECT set_config({}, {}, false)", dialect.literal(name), dialect.literal(value));
-        options.chain(schema).map(set).collect()
+        // A default for new transactions comes too late for the transaction that sets it.
+        let own = |(name, value): (String, String)| {
+            let property = name.strip_prefix("default_transaction_")?;
+            let is_known = ["isolation", "read_only", "deferrable"].contains(&property);
+            is_known.then(|| format!("SET LOCAL transaction_{property} = {}", dialect.literal(&value)))
+        };
+        self.settings().into_iter().filter_map(own).collect()
+    }
+
+    /// Returns the settings in `options`, which are `-c name=value` or `--name=value`, and that of `currentSchema`.
+    fn settings(&self) -> Vec<(String, String)> {
+        let words = words(&self.any(&["options"]).unwrap_or_default());
+        let setting = |(name, value): (&str, &str)| {
+            (name.trim_start_matches("-c").trim_start_matches('-').replace('-', "_").to_lowercase(), value.to_owned())
+        };
+        let schema = self.any(&["currentschema"]).map(|schema| ("search_path".to_owned(), schema));
+        words.iter().filter_map(|word| word.split_once('=')).map(setting).chain(schema).collect()
     }
 }
 
@@ -201,10 +260,43 @@ mod tests {
             ("jdbc:mysql://a:b@db/shop?useSSL=false", "a:b@db:3306/shop Disable"),
             ("jdbc:mysql://db:1?sslMode=VERIFY_IDENTITY", "u:p@db:1/ VerifyFull"),
             ("jdbc:mariadb://db/shop?useSsl=true&trustServerCertificate", "u:p@db:3306/shop Require"),
+            ("jdbc:mariadb://db/shop?sslMode=true&disableSslHostnameVerification", "u:p@db:3306/shop VerifyCa"),
+            ("jdbc:postgresql://db:1/a@b?user=c@d&password=pwd=/@", "c@d:pwd=/@@db:1/a@b Prefer"),
         ] {
             let at = read(url).unwrap().endpoint;
             assert_eq!(format!("{}:{}@{at}/{} {:?}", at.user, at.password, at.database, at.tls.mode), expected);
         }
+    }
+
+    #[test]
+    fn options_are_split_as_the_server_splits_them() {
+        let url = read(r"jdbc:postgresql:shop?options=-c search_path=a,\ b --lock-timeout=1s -cjit=off").unwrap();
+        let settings: Vec<String> = url.settings.iter().map(|(name, value)| format!("{name}={value}")).collect();
+        assert_eq!(settings, ["search_path=a, b", "lock_timeout=1s", "jit=off"]);
+    }
+
+    #[test]
+    fn password_behind_a_wrong_separator_reaches_no_server_and_no_error() {
+        for rest in [
+            "//db/shop;password=secret",
+            "//db/shop&Password=secret",
+            "//db;password=secret",
+            "//db/shop?user=a;password=secret",
+            "//db/shop?sslmode=require?password=secret",
+            "//db/shop?sslrootcert=/a,password=secret",
+            "//a:1/secret@db/shop",
+            "//a:1?secret@db/shop",
+            "a:secret@db/shop",
+        ] {
+            let text = read(&format!("jdbc:postgresql:{rest}")).err().unwrap().to_string();
+            assert!(text.starts_with("connection.url ") && !text.contains("secret"), "{text}");
+        }
+    }
+
+    #[test]
+    fn url_in_place_of_a_host_is_not_shown() {
+        let endpoint = Endpoint { host: "mysql://a:secret@db".into(), ..read("jdbc:mysql://db").unwrap().endpoint };
+        assert_eq!(endpoint.to_string(), "[no host name]:3306");
     }
 
     #[test]

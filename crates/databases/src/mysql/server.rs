@@ -180,12 +180,14 @@ impl Link {
     }
 
     pub(super) async fn run(&mut self, statement: &str) -> Done {
-        self.connection.query_drop(statement).await.map_err(|error| self.server.fault(&error))
+        let ran = self.server.endpoint.awaiting(self.connection.query_drop(statement)).await;
+        ran.map_err(|error| self.server.fault(&error))
     }
 
     /// Returns the first columns of each row as text. Null is empty.
     pub(super) async fn rows<const N: usize>(&mut self, query: &str) -> Done<Vec<[String; N]>> {
-        texts(&mut self.connection, query).await.map_err(|error| self.server.fault(&error))
+        let rows = self.server.endpoint.awaiting(texts(&mut self.connection, query)).await;
+        rows.map_err(|error| self.server.fault(&error))
     }
 
     /// Returns the first row, which is empty if there is none.
@@ -194,7 +196,7 @@ impl Link {
     }
 
     pub(super) async fn end_of_log(&mut self) -> Done<Place> {
-        let rows = texts(&mut self.connection, self.server.status_statement()).await;
+        let rows = self.server.endpoint.awaiting(texts(&mut self.connection, self.server.status_statement())).await;
         let rows = rows.map_err(|error| self.server.fault_without("REPLICATION CLIENT", &error))?;
         let [file, offset] = rows.into_iter().next().unwrap_or_default();
         Ok(Place { file: file.into(), offset: offset.parse()? })
@@ -208,7 +210,7 @@ impl Link {
 
     /// Returns None if the table is gone, or if the user has no privilege for it.
     pub(super) async fn rows_about_table<const N: usize>(&mut self, query: &str) -> Done<Option<Vec<[String; N]>>> {
-        match texts(&mut self.connection, query).await {
+        match self.server.endpoint.awaiting(texts(&mut self.connection, query)).await {
             Ok(rows) => Ok(Some(rows)),
             Err(mysql_async::Error::Server(error)) if NO_TABLE.contains(&error.code) => Ok(None),
             Err(error) => Err(self.server.fault(&error)),

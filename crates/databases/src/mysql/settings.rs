@@ -136,6 +136,7 @@ impl MySqlSettings {
             mode: SslMode::named(&self.ssl_mode).expect("each valid value names a mode"),
             trust: store(&self.truststore, &self.truststore_password),
             identity: store(&self.keystore, &self.keystore_password).map(Identity::Store),
+            ..Tls::default()
         };
         Endpoint {
             host: self.host.clone(),

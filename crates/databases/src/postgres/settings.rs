@@ -136,7 +136,12 @@ impl PostgresSettings {
             user: self.user.clone(),
             password: self.password.clone().unwrap_or_default(),
             database: self.database.clone(),
-            tls: Tls { mode: SslMode::named(&self.ssl_mode).expect("the row lists the modes"), trust, identity },
+            tls: Tls {
+                mode: SslMode::named(&self.ssl_mode).expect("the row lists the modes"),
+                trust,
+                identity,
+                ..Tls::default()
+            },
             connect_timeout: CONNECT_TIMEOUT,
             application: format!("Ottla changes {}", self.slot),
             names: Names::DEBEZIUM,

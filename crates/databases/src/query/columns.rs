@@ -1,9 +1,9 @@
 //! The columns of a query, with the types that the JDBC drivers report.
 
+use crate::connection::postgres::ResultColumn;
 use crate::connection::{Driver, Failure, Session};
 use mysql_async::consts::{ColumnFlags, ColumnType};
 use mysql_async::prelude::Queryable;
-use tokio_postgres::types::{Kind as Category, Type};
 
 /// MySQL's number of the character set `binary`.
 const BINARY: u16 = 63;
@@ -57,40 +57,48 @@ pub(super) enum Kind {
 
 pub(super) async fn describe(session: &mut Session, sql: &str) -> Result<Vec<Column>, Failure> {
     let endpoint = &session.url.endpoint;
-    let statement = match &mut session.driver {
+    match &mut session.driver {
         Driver::Postgres(client) => {
-            client.prepare(sql).await.map_err(|error| Failure::of_postgres(endpoint, &error))?
+            let columns = endpoint.awaiting(client.describe(sql)).await;
+            let columns = columns.map_err(|error| Failure::of_postgres(endpoint, error))?;
+            look_up(session, &columns).await
         }
         Driver::MySql(connection) => {
-            let statement = connection.prep(sql).await.map_err(|error| Failure::of_mysql(endpoint, &error))?;
+            let statement = endpoint.awaiting(connection.prep(sql)).await;
+            let statement = statement.map_err(|error| Failure::of_mysql(endpoint, &error))?;
             let columns = statement.columns().iter().map(of_mysql).collect();
             // A cached statement would keep its columns after ALTER TABLE.
             connection.close(statement).await.map_err(|error| Failure::of_mysql(endpoint, &error))?;
-            return Ok(columns);
+            Ok(columns)
         }
-    };
-    let place = |column: &tokio_postgres::Column| {
-        [column.table_oid().unwrap_or(0).to_string(), column.column_id().unwrap_or(0).to_string()]
-    };
-    let tables: Vec<String> =
-        statement.columns().iter().filter_map(|column| Some(column.table_oid()?.to_string())).collect();
-    let sql = format!(
-        "SELECT attrelid, attnum, attnotnull, attidentity <> '' OR pg_get_expr(adbin, adrelid) LIKE '%nextval(%' FROM pg_attribute \
-         LEFT JOIN pg_attrdef ON (adrelid, adnum) = (attrelid, attnum) WHERE attrelid = ANY('{{{}}}')",
-        tables.join(",")
-    );
-    let attributes = session.texts::<4>(&sql).await?;
-    let described = |column: &tokio_postgres::Column| {
-        let place = place(column);
-        let is_set = |at: usize| attributes.iter().any(|attribute| attribute[..2] == place && attribute[at] == "t");
-        let kind = of_postgres(column.type_(), column.type_modifier());
-        Column { name: column.name().to_owned(), kind, is_optional: !is_set(2), is_serial: is_set(3) }
-    };
-    Ok(statement.columns().iter().map(described).collect())
+    }
 }
 
-fn of_postgres(kind: &Type, modifier: i32) -> Kind {
-    match kind.name() {
+/// Adds what PostgreSQL's catalog has about the columns of a result. It returns one row for each.
+async fn look_up(session: &mut Session, columns: &[ResultColumn]) -> Result<Vec<Column>, Failure> {
+    let list = |number: fn(&ResultColumn) -> u32| {
+        columns.iter().map(|column| number(column).to_string()).collect::<Vec<_>>().join(",")
+    };
+    let sql = format!(
+        "SELECT typname, typtype, attnotnull, attidentity <> '' OR pg_get_expr(adbin, adrelid) LIKE '%nextval(%' \
+         FROM unnest('{{{}}}'::oid[], '{{{}}}'::oid[], '{{{}}}'::int[]) WITH ORDINALITY AS c (kind, origin, number, place) \
+         LEFT JOIN pg_type t ON t.oid = kind LEFT JOIN pg_attribute ON attrelid = origin AND attnum = number \
+         LEFT JOIN pg_attrdef ON (adrelid, adnum) = (attrelid, attnum) ORDER BY place",
+        list(|column| column.type_oid),
+        list(|column| column.table),
+        list(|column| column.number.into())
+    );
+    let described = |(column, [name, category, is_required, is_serial]): (&ResultColumn, [String; 4])| Column {
+        name: column.name.clone(),
+        kind: of_postgres(&name, category == "e", column.modifier),
+        is_optional: is_required != "t",
+        is_serial: is_serial == "t",
+    };
+    Ok(columns.iter().zip(session.texts(&sql).await?).map(described).collect())
+}
+
+fn of_postgres(name: &str, is_enum: bool, modifier: i32) -> Kind {
+    match name {
         "bool" => Kind::Boolean,
         "bit" if modifier == 1 => Kind::Boolean,
         "bit" if (2..=8).contains(&modifier) => Kind::BitDigits,
@@ -114,7 +122,7 @@ fn of_postgres(kind: &Type, modifier: i32) -> Kind {
         "timetz" => Kind::ZonedTime,
         "timestamp" => Kind::Timestamp,
         "timestamptz" => Kind::Instant,
-        _ if matches!(kind.kind(), Category::Enum(_)) => Kind::Text,
+        _ if is_enum => Kind::Text,
         _ => Kind::Unsupported,
     }
 }

@@ -97,16 +97,16 @@ impl QuerySettings {
             .find(|query| !query.is_empty())
     }
 
-    /// Returns the statements that begin each session.
+    /// Returns the statements that begin each session of MySQL, or each transaction of PostgreSQL.
     pub(super) fn setup(&self, dialect: Dialect) -> Vec<String> {
         let level = Some(self.isolation.to_uppercase().replace('_', " ")).filter(|level| level != "DEFAULT");
         let (scope, patience) = match dialect {
-            Dialect::Postgres => ("CHARACTERISTICS AS ", None),
+            Dialect::Postgres => ("", None),
             // A result is read only as fast as the brokers take it.
-            Dialect::MySql => ("", Some("SET net_write_timeout = 3600".to_owned())),
+            Dialect::MySql => ("SESSION ", Some("SET net_write_timeout = 3600".to_owned())),
         };
         level
-            .map(|level| format!("SET SESSION {scope}TRANSACTION ISOLATION LEVEL {level}"))
+            .map(|level| format!("SET {scope}TRANSACTION ISOLATION LEVEL {level}"))
             .into_iter()
             .chain(patience)
             .collect()

@@ -5,24 +5,25 @@
 //! transactions have ended that were running then, no row below the bound is missing.
 
 use super::settings::QuerySettings;
-use crate::connection::{Cause, Dialect, Failure, Pool, Session};
+use crate::connection::{Cause, Dialect, Failure, Pool, Session, awaiting};
 use ottla_connect::{Done, Fault, host, sleep};
 use ottla_host::Monotonic;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, watch};
 
 /// The sessions of query sources write nothing.
 pub(super) const APPLICATION: &str = "ottla-query-source";
 
 /// The pause between two listings doubles from the first value to the second.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(20), Duration::from_secs(1));
-const WARNING_AFTER: Duration = Duration::from_secs(60);
 /// InnoDB renews its list of transactions only if no session has read it for 100 ms.
 const INNODB_CACHE_MS: u64 = 110;
 const STALE_LISTS_MAX: u64 = 30;
 /// Matches MySQL's statements that add no rows.
 const HARMLESS: &str = "'^[[:space:](]*(/[*][^*]*[*]/)?[[:space:]]*(select|show|alter|create|optimize|analyze)'";
+/// The user of MySQL's own threads. They apply rows that have their values already, and Group Replication's never ends.
+const SYSTEM_USER: &str = "'system user'";
 
 /// The running transactions of a database, which the readers of a task list together.
 pub(super) struct Transactions {
@@ -39,9 +40,14 @@ pub(super) struct Transactions {
 struct Listing {
     began: Option<Monotonic>,
     open: Vec<Open>,
-    /// The age in seconds of MySQL's oldest statement that may write. InnoDB lists it only after it has got its values.
-    oldest_statement: Option<u64>,
+    /// MySQL's oldest statement that may write. InnoDB lists it only after it has got its values.
+    oldest_statement: Option<Running>,
     is_denied: bool,
+}
+
+struct Running {
+    session: String,
+    age_s: u64,
 }
 
 #[derive(Clone, PartialEq, Eq)]
@@ -49,6 +55,24 @@ struct Open {
     id: String,
     /// None for a prepared transaction.
     session: Option<String>,
+}
+
+impl Listing {
+    /// Returns a statement that may have been running at `instant`.
+    fn statement_from_before(&self, instant: Monotonic) -> Option<&Running> {
+        let passed_s = self.began?.since(instant).as_secs();
+        self.oldest_statement.as_ref().filter(|statement| statement.age_s >= passed_s)
+    }
+}
+
+impl Open {
+    fn description(&self, dialect: Dialect) -> String {
+        match (&self.session, dialect) {
+            (Some(session), _) => format!("the open transaction of session {session}"),
+            (None, Dialect::Postgres) => "a prepared transaction (see pg_prepared_xacts)".to_owned(),
+            (None, Dialect::MySql) => "a prepared transaction (see XA RECOVER)".to_owned(),
+        }
+    }
 }
 
 impl Transactions {
@@ -65,48 +89,54 @@ impl Transactions {
 
     /// Returns when all transactions have ended that are running now.
     pub(super) async fn outlast(&self) -> Done {
+        let obstacle = watch::Sender::new("a list of the open transactions".to_owned());
+        let endpoint = &self.pool.url.endpoint;
+        let reason = || {
+            format!(
+                "new rows of the database at {endpoint} wait for {}, which may still commit earlier rows. \
+                 End it, or set transaction.wait.max.ms",
+                *obstacle.borrow()
+            )
+        };
+        let waiting = awaiting(reason, Box::pin(self.wait(&obstacle)));
         match self.wait_max {
-            None => self.wait().await,
+            None => waiting.await,
             Some(Duration::ZERO) => Ok(()),
-            Some(wait_max) => host().within(wait_max, self.wait()).await.unwrap_or_else(|| {
-                tracing::warn!(
-                    "a transaction is open for longer than transaction.wait.max.ms; its rows may be skipped"
-                );
+            Some(wait_max) => host().within(wait_max, waiting).await.unwrap_or_else(|| {
+                let obstacle = &*obstacle.borrow();
+                tracing::warn!("the wait for {obstacle} ends after transaction.wait.max.ms; its rows may be skipped");
                 Ok(())
             }),
         }
     }
 
-    async fn wait(&self) -> Done {
+    /// Keeps the description of what it waits for in `obstacle`.
+    async fn wait(&self, obstacle: &watch::Sender<String>) -> Done {
         let began = host().clock.monotonic();
         let mut listing = self.list().await?;
-        let is_older = |listing: &Listing| {
-            listing.oldest_statement.zip(listing.began).is_some_and(|(age, now)| age >= now.since(began).as_secs())
-        };
-        while is_older(&listing) {
+        while let Some(statement) = listing.statement_from_before(began) {
+            obstacle.send_replace(format!("the statement of session {}", statement.session));
             sleep(PAUSES.1 / 4).await;
             listing = self.list().await?;
         }
         let running = listing.open.clone();
-        listing = self.outlast_these(running, listing).await?;
+        listing = self.outlast_these(running, listing, obstacle).await?;
         // A transaction changes its id when it is prepared.
         let prepared = listing.open.iter().filter(|open| open.session.is_none()).cloned().collect();
-        self.outlast_these(prepared, listing).await.map(drop)
+        self.outlast_these(prepared, listing, obstacle).await.map(drop)
     }
 
-    async fn outlast_these(&self, mut awaited: Vec<Open>, mut listing: Arc<Listing>) -> Done<Arc<Listing>> {
-        let (mut pause, mut waited) = (PAUSES.0, Duration::ZERO);
-        while let Some(Open { session, .. }) = awaited.first() {
-            if waited >= WARNING_AFTER {
-                let session = session.as_deref().unwrap_or("prepared");
-                tracing::warn!(
-                    session,
-                    "new rows wait for an open transaction; end it, or set transaction.wait.max.ms"
-                );
-                waited = Duration::ZERO;
-            }
+    async fn outlast_these(
+        &self,
+        mut awaited: Vec<Open>,
+        mut listing: Arc<Listing>,
+        obstacle: &watch::Sender<String>,
+    ) -> Done<Arc<Listing>> {
+        let mut pause = PAUSES.0;
+        while let Some(open) = awaited.first() {
+            obstacle.send_replace(open.description(self.pool.url.dialect));
             sleep(pause).await;
-            (waited, pause) = (waited + pause, (pause * 2).min(PAUSES.1));
+            pause = (pause * 2).min(PAUSES.1);
             listing = self.list().await?;
             awaited.retain(|open| listing.open.contains(open));
         }
@@ -178,9 +208,12 @@ impl Transactions {
 /// Returns None if InnoDB's list stays stale. The list is fresh if it has this session's own query, with a random token.
 async fn of_mysql(session: &mut Session) -> Result<Option<Listing>, Failure> {
     let statements = format!(
-        "SELECT MAX(time) FROM information_schema.processlist WHERE info IS NOT NULL AND LOWER(info) NOT REGEXP {HARMLESS}"
+        "SELECT id, time FROM information_schema.processlist \
+         WHERE user <> {SYSTEM_USER} AND LOWER(info) NOT REGEXP {HARMLESS} ORDER BY time DESC LIMIT 1"
     );
-    let oldest_statement = session.texts(&statements).await?.first().and_then(|[age]| age.parse().ok());
+    let oldest = session.texts(&statements).await?.pop();
+    // The age is negative if the session has set its clock ahead.
+    let oldest_statement = oldest.map(|[session, age]| Running { session, age_s: age.parse().unwrap_or(0) });
     for attempt in 1..=STALE_LISTS_MAX {
         let token = host().chance.below("query source", 1 << 62);
         let sql = format!(

@@ -1,33 +1,18 @@
-//! A connection that speaks PostgreSQL's protocol for simple queries and for replication.
+//! Queries and replication on a connection that the connector has for itself.
 //!
-//! The driver of the other connectors cannot replicate. All values arrive as text, so rows of queries and rows of the
-//! log pass the same conversion.
+//! All values arrive as text, so rows of queries and rows of the log pass the same conversion.
 
-mod fields;
-mod frames;
-mod login;
 pub(super) mod pgoutput;
 mod replication;
 
-pub(super) use fields::Fields;
+pub(super) use crate::connection::postgres::{Connection, Fields, Remedies};
 pub(super) use replication::{Received, Replication, Status};
 
 use crate::connection::Endpoint;
-use crate::connection::postgres::{Socket, refusal, stream};
-use bytes::{Bytes, BytesMut};
-use frames::Frames;
-use ottla_connect::{Done, Fault, host};
+use crate::connection::postgres::SESSION;
+use ottla_connect::{Done, Fault};
 use postgres_protocol::message::frontend;
 use std::sync::Arc;
-use tokio::io::{AsyncWriteExt, WriteHalf};
-
-/// For an SQLSTATE, what the operator must do. Such an error is [`Fault::Stuck`].
-pub(super) type Remedies<'a> = &'a [(&'a str, &'a str)];
-
-pub(super) struct Connection {
-    frames: Frames,
-    writer: WriteHalf<Box<dyn Socket>>,
-}
 
 /// A part of the response to a query.
 pub(super) enum Reply<'a> {
@@ -37,12 +22,6 @@ pub(super) enum Reply<'a> {
     Row(Fields<'a>),
 }
 
-/// An `ErrorResponse`.
-struct Refusal {
-    sqlstate: String,
-    message: String,
-}
-
 impl Connection {
     /// Logs in. `parameters` are added to the startup message.
     pub(super) async fn open(
@@ -50,12 +29,7 @@ impl Connection {
         parameters: &[(&str, &str)],
         remedies: Remedies<'_>,
     ) -> Done<Connection> {
-        let (reader, writer) = tokio::io::split(stream(endpoint).await?);
-        let mut connection = Connection { frames: Frames::new(reader, endpoint.clone()), writer };
-        let login = Box::pin(connection.log_in(parameters, remedies));
-        let result = host().within(endpoint.connect_timeout, login).await;
-        result.unwrap_or_else(|| Err(Fault::Retry(format!("the login at the database {endpoint} does not end"))))?;
-        Ok(connection)
+        Connection::establish(endpoint, &[&SESSION, parameters].concat(), remedies).await
     }
 
     /// Runs statements and passes their results to `take`.
@@ -103,38 +77,6 @@ impl Connection {
     /// Returns the row of a query that always has one.
     pub(super) async fn row<const N: usize>(&mut self, query: &str) -> Done<[String; N]> {
         self.rows(query).await?.pop().ok_or_else(|| Fault::Retry(format!("PostgreSQL returns no row for {query}")))
-    }
-
-    async fn send(&mut self, write: impl FnOnce(&mut BytesMut) -> std::io::Result<()> + Send) -> Done {
-        let mut buffer = BytesMut::new();
-        write(&mut buffer)?;
-        self.writer.write_all(&buffer).await.map_err(|error| self.frames.lost(&error))?;
-        self.writer.flush().await.map_err(|error| self.frames.lost(&error))
-    }
-
-    fn refused(&self, body: &Bytes, remedies: Remedies<'_>) -> Fault {
-        Refusal::read(body).fault(&self.frames.endpoint, remedies)
-    }
-}
-
-impl Refusal {
-    /// Before the login, the text may have any encoding.
-    fn read(body: &[u8]) -> Refusal {
-        let field = |tag: u8| {
-            let text = body.split(|byte| *byte == 0).find_map(|field| field.strip_prefix(&[tag]))?;
-            Some(String::from_utf8_lossy(text).trim_end_matches('.').to_owned())
-        };
-        let message: Vec<String> = b"MDH".iter().filter_map(|tag| field(*tag)).collect();
-        Refusal { sqlstate: field(b'C').unwrap_or_default(), message: message.join(". ") }
-    }
-
-    fn fault(&self, endpoint: &Endpoint, remedies: Remedies<'_>) -> Fault {
-        match remedies.iter().find(|(sqlstate, _)| *sqlstate == self.sqlstate) {
-            Some((_, remedy)) => {
-                Fault::Stuck(format!("the database at {endpoint} refuses: {}. {remedy}", self.message))
-            }
-            None => refusal(endpoint, &self.sqlstate, &self.message),
-        }
     }
 }
 

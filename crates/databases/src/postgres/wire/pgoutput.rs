@@ -1,6 +1,6 @@
 //! Decodes the messages of the plugin `pgoutput`, in version 1 of its protocol. Values are borrowed from their message.
 
-use super::fields::{Fields, Malformed};
+use crate::connection::postgres::{Fields, Malformed};
 
 /// Microseconds from 1970 to 2000, where PostgreSQL's times begin.
 pub(crate) const EPOCH_US: i64 = 946_684_800_000_000;

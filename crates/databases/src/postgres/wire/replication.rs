@@ -3,10 +3,9 @@
 //! A task of its own sends the status updates. They go on while the reader waits for Kafka, so the server's
 //! `wal_sender_timeout` does not end a connection under back-pressure.
 
-use super::frames::Frames;
 use super::pgoutput::EPOCH_US;
-use super::{Connection, Fields, Refusal, Remedies};
-use crate::connection::postgres::Socket;
+use super::{Connection, Fields, Remedies};
+use crate::connection::postgres::{Frames, Refusal, Socket};
 use bytes::{BufMut, Bytes};
 use ottla_connect::{Done, background, host};
 use postgres_protocol::message::frontend;

@@ -2,19 +2,23 @@
 
 use super::fields::Malformed;
 use crate::connection::Endpoint;
-use crate::connection::postgres::Socket;
 use bytes::{Buf, Bytes, BytesMut};
 use ottla_connect::{Done, Fault};
 use std::sync::Arc;
-use tokio::io::{AsyncReadExt, ReadHalf};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, ReadHalf};
 
 /// The buffer grows by what has arrived, never by a length that a message claims.
 const READ_BYTES: usize = 64 << 10;
 /// PostgreSQL builds no larger message.
 const FRAME_BYTES_MAX: usize = 1 << 30;
 
-pub(super) struct Frames {
-    pub(super) endpoint: Arc<Endpoint>,
+/// A plain or encrypted connection.
+pub(crate) trait Socket: AsyncRead + AsyncWrite + Unpin + Send + Sync {}
+
+impl<T: AsyncRead + AsyncWrite + Unpin + Send + Sync> Socket for T {}
+
+pub(crate) struct Frames {
+    pub(crate) endpoint: Arc<Endpoint>,
     reader: ReadHalf<Box<dyn Socket>>,
     buffer: BytesMut,
 }
@@ -24,8 +28,17 @@ impl Frames {
         Frames { endpoint, reader, buffer: BytesMut::new() }
     }
 
-    /// Returns the tag and the body of the next message.
-    pub(super) async fn next(&mut self) -> Done<(u8, Bytes)> {
+    /// Returns the tag and the body of the next message, and reports a long wait for it.
+    pub(crate) async fn next(&mut self) -> Done<(u8, Bytes)> {
+        if let Some(frame) = self.buffered()? {
+            return Ok(frame);
+        }
+        let endpoint = self.endpoint.clone();
+        endpoint.awaiting(self.next_quietly()).await
+    }
+
+    /// Returns the next message to a caller that reports its own waits.
+    pub(super) async fn next_quietly(&mut self) -> Done<(u8, Bytes)> {
         loop {
             if let Some(frame) = self.buffered()? {
                 return Ok(frame);
@@ -35,7 +48,7 @@ impl Frames {
     }
 
     /// Returns the next message if all of it has been read.
-    pub(super) fn buffered(&mut self) -> Result<Option<(u8, Bytes)>, Malformed> {
+    pub(crate) fn buffered(&mut self) -> Result<Option<(u8, Bytes)>, Malformed> {
         let Some(&[tag, length @ ..]) = self.buffer.first_chunk::<5>() else { return Ok(None) };
         let length = (u32::from_be_bytes(length) as usize).checked_sub(4).filter(|length| *length <= FRAME_BYTES_MAX);
         let length = length.ok_or(Malformed("its length is impossible"))?;
@@ -52,7 +65,7 @@ impl Frames {
     }
 
     /// Waits for more bytes. If it is cancelled, none is lost.
-    pub(super) async fn fill(&mut self) -> Done {
+    pub(crate) async fn fill(&mut self) -> Done {
         if self.buffer.capacity() - self.buffer.len() < READ_BYTES / 4 {
             self.buffer.reserve(READ_BYTES);
         }
@@ -63,7 +76,7 @@ impl Frames {
         }
     }
 
-    pub(super) fn lost(&self, cause: &dyn std::fmt::Display) -> Fault {
+    pub(crate) fn lost(&self, cause: &dyn std::fmt::Display) -> Fault {
         Fault::Retry(format!("the connection to the database at {} is lost: {cause}", self.endpoint))
     }
 }
