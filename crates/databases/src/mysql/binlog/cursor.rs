@@ -41,8 +41,11 @@ impl Cursor {
             Some(value) => value.as_u64().or_else(|| value.as_str()?.parse().ok()).ok_or_else(|| invalid(field)),
         };
         let file = offset.get("file").and_then(Json::as_str).ok_or_else(|| invalid("file"))?;
-        let gtids =
-            offset.get("gtids").and_then(Json::as_str).map(|text| GtidSet::parse(text).ok_or_else(|| invalid("gtids")));
+        let given = |field| offset.get(field).filter(|value| !value.is_null());
+        let gtids = given("gtids").map(|set| set.as_str().and_then(GtidSet::parse).ok_or_else(|| invalid("gtids")));
+        if given("pos").is_none() && gtids.is_none() {
+            return Err(invalid("pos"));
+        }
         let done = Progress { events: number("event")?, rows: number("row")? as usize };
         Ok(Cursor {
             place: Place { file: file.into(), offset: number("pos")?.max(FIRST_EVENT) },
@@ -138,5 +141,7 @@ mod tests {
     #[test]
     fn invalid_field_is_named() {
         assert!(Cursor::read(&offset(r#"{"file":"b.1","pos":-1}"#)).unwrap_err().to_string().contains("field pos"));
+        assert!(Cursor::read(&offset(r#"{"file":"b.1"}"#)).unwrap_err().to_string().contains("field pos"));
+        assert!(Cursor::read(&offset(r#"{"file":"b.1","gtids":1}"#)).unwrap_err().to_string().contains("field gtids"));
     }
 }

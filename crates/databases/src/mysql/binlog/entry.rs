@@ -2,7 +2,7 @@
 
 use crate::changes::Operation;
 use crate::mysql::gtid::{Gtid, GtidSet, Source};
-use crate::mysql::image::{Damaged, Reader};
+use crate::mysql::image::{Damaged, Reader, Release};
 use mysql_async::binlog::events::{Event, GtidEvent, PreviousGtidsEvent};
 
 const PARTIAL_JSON: &str = "it has only a part of a JSON value; run SET PERSIST binlog_row_value_options = ''";
@@ -10,6 +10,11 @@ const COMPRESSED: &str = "MariaDB has compressed it; run SET GLOBAL log_bin_comp
 const INCIDENT: &str = "the server reports that changes are missing in its binlog here; take a new snapshot";
 /// A flag of MariaDB's GTID event: a single statement follows, and no COMMIT.
 const STANDALONE: u8 = 1;
+/// The server sets this flag of the header if a reader that does not know the event may skip it.
+const IGNORABLE: u16 = 0x80;
+/// The bytes by which the head of a LOAD DATA is longer than that of other statements.
+const LOAD_BYTES: usize = 13;
+const UNKNOWN: &str = "it has a type that this release does not know, and may hold changes";
 
 /// An event that is part of a transaction or statement.
 #[derive(Debug)]
@@ -39,7 +44,7 @@ pub(super) enum Body {
         database: String,
         sql: String,
     },
-    TableMap(Vec<u8>),
+    TableMap(MapEvent),
     Rows(RowsEvent),
     /// The statement that has caused the next rows.
     RowsQuery(String),
@@ -52,6 +57,12 @@ pub(super) enum Body {
 }
 
 #[derive(Debug)]
+pub(super) struct MapEvent {
+    pub(super) release: Release,
+    pub(super) bytes: Vec<u8>,
+}
+
+#[derive(Debug)]
 pub(super) struct RowsEvent {
     pub(super) operation: Operation,
     pub(super) has_extra_data: bool,
@@ -59,23 +70,27 @@ pub(super) struct RowsEvent {
 }
 
 impl Body {
-    pub(super) fn of(event: &Event) -> Result<Body, Damaged> {
+    pub(super) fn of(event: &Event, release: Release) -> Result<Body, Damaged> {
         let mut bytes = Reader(event.data());
         let code = event.header().event_type_raw();
         let rows =
             |operation| Body::Rows(RowsEvent { operation, has_extra_data: code >= 30, bytes: event.data().to_vec() });
         Ok(match code {
-            2 => query(bytes)?,
+            2 => query(bytes, 0)?,
+            18 => query(bytes, LOAD_BYTES)?,
             16 => Body::Commit,
-            19 => Body::TableMap(bytes.0.to_vec()),
+            19 => Body::TableMap(MapEvent { release, bytes: bytes.0.to_vec() }),
             23 | 30 => rows(Operation::Create),
             24 | 31 => rows(Operation::Update),
             25 | 32 => rows(Operation::Delete),
             29 => Body::RowsQuery(String::from_utf8_lossy(bytes.0.get(1..).unwrap_or_default()).into_owned()),
             33 | 42 => header(&event.read_event().map_err(|_| Damaged("its GTID cannot be read"))?),
             34 => Body::Header { gtid: None, micros: None },
-            38 if bytes.byte()? == 1 => Body::Commit,
-            38 => Body::Prepare,
+            38 => match bytes.byte()? {
+                0 => Body::Prepare,
+                1 => Body::Commit,
+                _ => return Err(Damaged("it neither prepares nor commits its XA transaction")),
+            },
             162 => {
                 let (number, domain) = (bytes.little(8)?, bytes.little(4)? as u32);
                 let gtid = Gtid::MariaDb { domain, server: event.header().server_id(), number };
@@ -84,7 +99,12 @@ impl Body {
             26 => Body::Unreadable(Damaged(INCIDENT)),
             39 => Body::Unreadable(Damaged(PARTIAL_JSON)),
             165..=171 => Body::Unreadable(Damaged(COMPRESSED)),
-            _ => Body::Other,
+            // The variables and the file of a statement that follows.
+            5 | 9 | 11 | 13 | 14 | 17 => Body::Other,
+            // A filler, Group Replication's context and view, and MariaDB's copy of a statement.
+            28 | 36 | 37 | 160 => Body::Other,
+            _ if event.header().flags_raw() & IGNORABLE != 0 => Body::Other,
+            _ => Body::Unreadable(Damaged(UNKNOWN)),
         })
     }
 
@@ -92,7 +112,7 @@ impl Body {
     pub(super) fn size(&self) -> usize {
         size_of::<Entry>()
             + match self {
-                Body::TableMap(bytes) | Body::Rows(RowsEvent { bytes, .. }) => bytes.len(),
+                Body::TableMap(MapEvent { bytes, .. }) | Body::Rows(RowsEvent { bytes, .. }) => bytes.len(),
                 Body::Query { sql, .. } | Body::RowsQuery(sql) => sql.len(),
                 Body::Header { .. }
                 | Body::Opening { .. }
@@ -104,12 +124,13 @@ impl Body {
     }
 }
 
-fn query(mut bytes: Reader<'_>) -> Result<Body, Damaged> {
+fn query(mut bytes: Reader<'_>, extra_bytes: usize) -> Result<Body, Damaged> {
     let thread = bytes.little(4)? as u32;
     bytes.take(4)?;
     let database_length = bytes.byte()?;
     bytes.take(2)?;
-    bytes.prefixed(2)?;
+    let variables_length = bytes.little(2)? as usize;
+    bytes.take(extra_bytes + variables_length)?;
     let database = String::from_utf8_lossy(bytes.take(database_length.into())?).into_owned();
     bytes.take(1)?;
     Ok(Body::Query { thread, database, sql: String::from_utf8_lossy(bytes.0.trim_ascii()).into_owned() })
@@ -138,4 +159,30 @@ pub(super) fn earlier_gtids(event: &Event) -> Option<GtidSet> {
         }
     }
     Some(set)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use mysql_async::binlog::BinlogVersion;
+    use mysql_async::binlog::events::FormatDescriptionEvent;
+
+    fn body(code: u8, flags: u8, data: &[u8]) -> Body {
+        let head = [[0; 4].as_slice(), &[code], &[0; 4], &[19 + data.len() as u8, 0, 0, 0], &[0; 4], &[flags, 0]];
+        let bytes = [&head.concat(), data].concat();
+        let event = Event::read(&FormatDescriptionEvent::new(BinlogVersion::Version4), bytes.as_slice()).unwrap();
+        Body::of(&event, Release::MySql).unwrap()
+    }
+
+    #[test]
+    fn unknown_event_is_skipped_only_if_its_server_allows_that() {
+        assert!(matches!(body(99, 0, &[]), Body::Unreadable(_)));
+        assert!(matches!(body(99, 0x80, &[]), Body::Other));
+    }
+
+    #[test]
+    fn load_data_is_a_statement() {
+        let body = body(18, 0, &[[0; 27].as_slice(), b"LOAD DATA"].concat());
+        assert!(matches!(&body, Body::Query { sql, .. } if sql == "LOAD DATA"), "{body:?}");
+    }
 }

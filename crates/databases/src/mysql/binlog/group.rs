@@ -62,7 +62,7 @@ struct Open {
     group: Group,
     is_transaction: bool,
     savepoints: BTreeMap<String, u64>,
-    xid: String,
+    xid: Option<String>,
 }
 
 impl Collector {
@@ -85,44 +85,53 @@ impl Collector {
             (group.anchor, group.seconds, group.server_id) = (place.at(entry.start), entry.seconds, entry.server_id);
         }
         group.end = entry.end;
-        let ending = open.add(entry);
+        let ending = open.add(entry)?;
         Ok(ending.and_then(|ending| self.open.take().map(|open| Group { ending, ..open.group })))
     }
 }
 
 impl Open {
-    fn add(&mut self, entry: Entry) -> Option<Ending> {
+    fn add(&mut self, entry: Entry) -> Result<Option<Ending>, Damaged> {
         let number = self.group.contents.count;
         self.group.contents.count += 1;
         match &entry.body {
             Body::Opening { gtid, is_standalone } => {
                 (self.group.gtid, self.is_transaction) = (Some(gtid.clone()), !is_standalone)
             }
-            Body::Commit => return Some(Ending::Commit),
-            Body::Prepare => return Some(Ending::Prepare(std::mem::take(&mut self.xid))),
+            Body::Commit => return Ok(Some(Ending::Commit)),
+            Body::Prepare => {
+                let xid = self.xid.take().ok_or(Damaged("it prepares an XA transaction that has no XA END"))?;
+                return Ok(Some(Ending::Prepare(xid)));
+            }
             Body::Query { sql, thread, .. } if is_control(sql) => return self.control(sql, *thread, number),
             Body::Query { .. } | Body::Unreadable(_) => {
                 self.group.contents.hold(number, entry);
-                return (!self.is_transaction).then_some(Ending::Statement);
+                return Ok((!self.is_transaction).then_some(Ending::Statement));
             }
             Body::TableMap(_) | Body::Rows(_) | Body::RowsQuery(_) => self.group.contents.hold(number, entry),
             Body::Header { .. } | Body::Other => {}
         }
-        None
+        Ok(None)
     }
 
-    fn control(&mut self, sql: &str, thread: u32, number: u64) -> Option<Ending> {
+    fn control(&mut self, sql: &str, thread: u32, number: u64) -> Result<Option<Ending>, Damaged> {
         let behind = |start: &str| sql.strip_prefix(start).map(str::to_owned);
         if sql == "BEGIN" || sql.starts_with("XA START ") {
             (self.is_transaction, self.group.thread) = (true, Some(thread));
         } else if let Some(xid) = behind("XA END ") {
-            self.xid = xid;
+            self.xid = Some(xid);
         } else if let Some(name) = behind("SAVEPOINT ") {
-            self.savepoints.insert(name.to_lowercase(), number);
+            self.savepoints.insert(savepoint_name(&name), number);
         } else if let Some(name) = behind("ROLLBACK TO ") {
-            // A savepoint from before the first change is not always logged.
-            self.group.contents.undone.push(self.savepoints.get(&name.to_lowercase()).copied().unwrap_or(0)..number);
+            self.group.contents.undone.push(self.savepoint(&savepoint_name(&name))?..number);
+        } else {
+            return self.ending(sql).map(Some).ok_or(Damaged("it controls a transaction in an unknown way"));
         }
+        Ok(None)
+    }
+
+    fn ending(&self, sql: &str) -> Option<Ending> {
+        let behind = |start: &str| sql.strip_prefix(start).map(str::to_owned);
         match sql {
             "COMMIT" => Some(Ending::Commit),
             "ROLLBACK" => Some(Ending::Rollback),
@@ -132,6 +141,20 @@ impl Open {
                 .or_else(|| behind("XA ROLLBACK ").map(Ending::RollbackPrepared)),
         }
     }
+
+    /// Returns the number of a savepoint's event. A savepoint from before the first change is not always logged.
+    fn savepoint(&self, name: &str) -> Result<u64, Damaged> {
+        // The server also ignores accents, so only a name in ASCII surely differs from all the others.
+        let is_unlogged = || self.savepoints.keys().all(|other| other.is_ascii() && name.is_ascii());
+        let number = self.savepoints.get(name).copied().or_else(|| is_unlogged().then_some(0));
+        number.ok_or(Damaged("it rolls back to a savepoint that was set in another spelling"))
+    }
+}
+
+/// Returns a name in lower case and without its quotes, which depend on the session's settings.
+fn savepoint_name(text: &str) -> String {
+    let inside = |quote: &str| Some(text.strip_prefix(quote)?.strip_suffix(quote)?.replace(&quote.repeat(2), quote));
+    inside("`").or_else(|| inside("\"")).as_deref().unwrap_or(text).to_lowercase()
 }
 
 /// Returns whether a statement controls a transaction. The server writes these itself, always in this spelling.
@@ -165,7 +188,7 @@ mod tests {
         let add = |(word, start): (&str, u64)| {
             let body = match word {
                 "gtid" => Body::Header { gtid: None, micros: None },
-                "row" | "big" => Body::TableMap(vec![0; if word == "big" { 3 << 20 } else { 0 }]),
+                "row" | "big" => Body::RowsQuery(" ".repeat(if word == "big" { 3 << 20 } else { 0 })),
                 "xid" => Body::Commit,
                 "prepare" => Body::Prepare,
                 sql => Body::Query { thread: 1, database: String::new(), sql: sql.into() },
@@ -198,6 +221,19 @@ mod tests {
         let group =
             groups("BEGIN, SAVEPOINT a, row, SAVEPOINT A, row, ROLLBACK TO a, ROLLBACK TO b, xid").unwrap().remove(0);
         assert_eq!(group.contents.undone, [3..5, 0..6]);
+    }
+
+    #[test]
+    fn savepoint_is_found_in_other_quotes() {
+        let script = r#"BEGIN, row, SAVEPOINT `a"b`, row, ROLLBACK TO "A""b", SAVEPOINT `c`, ROLLBACK TO c, xid"#;
+        assert_eq!(groups(script).unwrap().remove(0).contents.undone, [2..4, 5..6]);
+    }
+
+    #[test]
+    fn control_that_cannot_be_matched_is_damage() {
+        for script in ["BEGIN, row, SAVEPOINT é, ROLLBACK TO e", "XA START 1, row, prepare", "XA FORGET 1"] {
+            assert!(groups(script).is_err(), "{script}");
+        }
     }
 
     #[test]

@@ -1,11 +1,11 @@
 //! Decodes rows events with the table maps before them.
 
-use super::entry::RowsEvent;
+use super::entry::{MapEvent, RowsEvent};
 use crate::changes::{Change, Operation, Row, Table, TableId};
 use crate::mysql::catalogue::Catalogue;
-use crate::mysql::image::{Damaged, Reader, Storage, TableMap, is_set, table_number};
-use crate::mysql::server::{Server, ServerKind};
-use crate::mysql::types::Shape;
+use crate::mysql::image::{Damaged, Reader, Release, Storage, TableMap, is_set, table_number};
+use crate::mysql::server::Server;
+use crate::mysql::types::{Cell, ColumnDefinition, Shape, TableDefinition};
 use ottla_connect::{Fault, Value};
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -13,6 +13,7 @@ use std::sync::Arc;
 const NO_NAMES: &str =
     "it was written without binlog_row_metadata=FULL, and its table has changed since; take a new snapshot";
 const NOT_FULL: &str = "it lacks columns, because a session has set binlog_row_image=MINIMAL; take a new snapshot";
+const NO_MEMBER: &str = "a value of an ENUM or SET is no member of its column";
 
 /// Why an event has no changes.
 pub(super) enum Failure {
@@ -31,6 +32,7 @@ impl From<Damaged> for Failure {
 struct Layout {
     /// The map behind the table's number.
     map: Vec<u8>,
+    release: Release,
     storages: Vec<Storage>,
     shape: Shape,
 }
@@ -38,7 +40,7 @@ struct Layout {
 /// The table maps of the present group, and the layouts that were made of the last map of each table.
 #[derive(Default)]
 pub(super) struct Layouts {
-    maps: HashMap<u64, Vec<u8>>,
+    maps: HashMap<u64, MapEvent>,
     layouts: HashMap<TableId, Arc<Layout>>,
 }
 
@@ -53,8 +55,8 @@ pub(super) struct Rows {
 }
 
 impl Layouts {
-    pub(super) fn map(&mut self, bytes: Vec<u8>) -> Result<(), Damaged> {
-        self.maps.insert(table_number(&mut Reader(&bytes))?, bytes);
+    pub(super) fn map(&mut self, event: MapEvent) -> Result<(), Damaged> {
+        self.maps.insert(table_number(&mut Reader(&event.bytes))?, event);
         Ok(())
     }
 
@@ -71,42 +73,33 @@ impl Layouts {
         self.layouts.get(id).map(|layout| layout.shape.table.clone())
     }
 
-    async fn layout(
-        &mut self,
-        number: u64,
-        catalogue: &mut Catalogue,
-        kind: ServerKind,
-    ) -> Result<Arc<Layout>, Failure> {
-        let mut bytes = Reader(self.maps.get(&number).ok_or(Damaged("no table map precedes it"))?);
+    async fn layout(&mut self, number: u64, catalogue: &mut Catalogue) -> Result<Arc<Layout>, Failure> {
+        let event = self.maps.get(&number).ok_or(Damaged("no table map precedes it"))?;
+        let release = event.release;
+        let mut bytes = Reader(&event.bytes);
         table_number(&mut bytes)?;
         let (described, id) = (bytes.0, TableMap::name(&mut bytes)?);
-        if let Some(known) = self.layouts.get(&id).filter(|known| known.map == described) {
+        if let Some(known) = self.layouts.get(&id).filter(|known| known.map == described && known.release == release) {
             return Ok(known.clone());
         }
-        let map =
-            TableMap::read(bytes, if kind == ServerKind::MariaDb { has_mariadb_collation } else { has_collation })?;
-        let definition =
-            Box::pin(catalogue.mapped_definition(&id, &map)).await.map_err(Failure::Task)?.ok_or(Damaged(NO_NAMES))?;
+        let map = TableMap::read(bytes, release)?;
+        let definition = Box::pin(catalogue.mapped_definition(&id, &map)).await.map_err(Failure::Task)?;
+        let definition = definition.filter(|definition| has_signs_of(definition, &map)).ok_or(Damaged(NO_NAMES))?;
         let shape = Box::pin(catalogue.binlog_shape(definition)).await.map_err(Failure::Task)?;
         let storages = map.columns.iter().map(|column| column.storage).collect();
-        let layout = Arc::new(Layout { map: described.to_vec(), storages, shape });
+        let layout = Arc::new(Layout { map: described.to_vec(), release, storages, shape });
         self.layouts.insert(id, layout.clone());
         Ok(layout)
     }
 
     /// Reads the head of a rows event.
-    pub(super) async fn rows(
-        &mut self,
-        event: RowsEvent,
-        catalogue: &mut Catalogue,
-        kind: ServerKind,
-    ) -> Result<Rows, Failure> {
+    pub(super) async fn rows(&mut self, event: RowsEvent, catalogue: &mut Catalogue) -> Result<Rows, Failure> {
         let RowsEvent { operation, has_extra_data, bytes } = event;
         let mut head = Reader(&bytes);
-        let layout = self.layout(table_number(&mut head)?, catalogue, kind).await?;
+        let layout = self.layout(table_number(&mut head)?, catalogue).await?;
         if has_extra_data {
             let length = head.little(2)? as usize;
-            head.take(length.saturating_sub(2))?;
+            head.take(length.checked_sub(2).ok_or(Damaged("its extra data has no valid length"))?)?;
         }
         let count = head.packed()?;
         if count != layout.storages.len() {
@@ -118,12 +111,20 @@ impl Layouts {
     }
 }
 
-fn has_collation(storage: Storage) -> bool {
-    matches!(storage, Storage::Char(_) | Storage::VarChar(_) | Storage::Blob { .. } | Storage::Vector { .. })
+/// A map without names gets its columns from the catalogue, where an integer may have another sign by now.
+fn has_signs_of(definition: &TableDefinition, map: &TableMap) -> bool {
+    let mut integers =
+        definition.columns.iter().zip(&map.columns).filter(|(_, mapped)| matches!(mapped.storage, Storage::Integer(_)));
+    !map.has_signs || integers.all(|(column, mapped)| column.is_unsigned == mapped.is_unsigned)
 }
 
-fn has_mariadb_collation(storage: Storage) -> bool {
-    has_collation(storage) || matches!(storage, Storage::Geometry { .. })
+/// Returns false if a value names a member that its column lacks. The number 0 is an ENUM's empty text.
+fn has_members(storage: Storage, cell: &Cell<'_>, column: &ColumnDefinition) -> bool {
+    match (storage, cell) {
+        (Storage::Enum(_), Cell::Integer(number)) => *number as usize <= column.members.len(),
+        (Storage::Set(_), Cell::Integer(bits)) => bits >> column.members.len().min(64) == 0,
+        _ => true,
+    }
 }
 
 impl Rows {
@@ -171,6 +172,9 @@ impl Layout {
             let cell = if has_value { Some(storage.read(is_unsigned, bytes)?) } else { None };
             let Some(conversion) = conversion else { continue };
             row.push(match cell {
+                Some(cell) if !has_members(*storage, &cell, &conversion.definition) => {
+                    return Err(Damaged(NO_MEMBER).into());
+                }
                 Some(cell) => self.shape.value(index, cell, server.common.on_bad_value).map_err(Failure::Task)?,
                 None if is_set(present, index) => Value::Null,
                 None => {
@@ -180,5 +184,28 @@ impl Layout {
             });
         }
         Ok((row, omitted))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn value_beyond_the_members_is_refused() {
+        let column = ColumnDefinition::of_type("enum('a','b')");
+        let has = |storage, number| has_members(storage, &Cell::Integer(number), &column);
+        assert_eq!([0, 2, 3].map(|number| has(Storage::Enum(1), number)), [true, true, false]);
+        assert_eq!([0, 3, 4].map(|bits| has(Storage::Set(1), bits)), [true, true, false]);
+    }
+
+    #[test]
+    fn catalogue_with_another_sign_does_not_stand_in_for_a_map() {
+        let unsigned = TableMap::read(Reader(b"\x01\x03\0\0\x01\x01\x80"), Release::MySql).unwrap();
+        let fits = |column_type| {
+            let columns = vec![ColumnDefinition::of_type(column_type)];
+            has_signs_of(&TableDefinition { id: TableId::new("a", "b"), columns, key: Vec::new() }, &unsigned)
+        };
+        assert_eq!(["int unsigned", "int"].map(fits), [true, false]);
     }
 }

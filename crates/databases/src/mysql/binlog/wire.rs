@@ -4,12 +4,12 @@ use super::entry::{Body, Entry, earlier_gtids};
 use crate::changes::TableId;
 use crate::connection::mysql;
 use crate::mysql::gtid::GtidSet;
-use crate::mysql::image::{Damaged, Reader, TableMap, table_number};
+use crate::mysql::image::{Damaged, Reader, Release, TableMap, table_number};
 use crate::mysql::place::{FIRST_EVENT, Place};
 use crate::mysql::server::{Server, ServerKind};
 use futures_util::StreamExt;
 use mysql_async::binlog::BinlogChecksumAlg;
-use mysql_async::binlog::events::Event;
+use mysql_async::binlog::events::{Event, TransactionPayloadEvent};
 use mysql_async::prelude::Queryable;
 use mysql_async::{BinlogStream, BinlogStreamRequest, Sid};
 use ottla_connect::{Done, Fault, host};
@@ -27,6 +27,8 @@ const EARLIER_GTIDS: u8 = 35;
 const COMPRESSED_TRANSACTION: u8 = 40;
 /// STOP, and MariaDB's BINLOG_CHECKPOINT, GTID_LIST and START_ENCRYPTION.
 const BETWEEN_GROUPS: [u8; 4] = [3, 161, 163, 164];
+/// A format event has this many bytes for the version of its server.
+const VERSION_BYTES: usize = 50;
 const PRIVILEGE: &str = "REPLICATION SLAVE";
 
 /// Where the server begins to send.
@@ -58,6 +60,8 @@ pub(super) struct Wire {
     pub(super) place: Place,
     /// The start of the last event that was not compressed.
     start: u64,
+    /// The server that has written the present file. The first event of each file names it.
+    release: Option<Release>,
     /// The time for which this connection has waited since its last event.
     silence: Duration,
     captured_names: HashMap<TableId, bool>,
@@ -68,21 +72,23 @@ impl Wire {
     /// The inner error is the server's reason why it cannot send what is requested.
     pub(super) async fn open(server: &Arc<Server>, request: Request<'_>) -> Done<Result<Wire, String>> {
         let mut connection = mysql::connect(&server.endpoint).await?;
-        connection.query_drop(session_settings(server, &request)).await.map_err(|error| server.fault(&error))?;
-        let events = connection.get_binlog_stream(dump(server, &request)?).await;
+        let set = server.endpoint.awaiting(connection.query_drop(session_settings(server, &request))).await;
+        set.map_err(|error| server.fault(&error))?;
+        let events = server.endpoint.awaiting(Box::pin(connection.get_binlog_stream(dump(server, &request)?))).await;
         let mut wire = Wire {
             server: server.clone(),
             host: host(),
             events: events.map_err(|error| server.fault_without(PRIVILEGE, &error))?,
             place: Place::default(),
             start: 0,
+            release: None,
             silence: Duration::ZERO,
             captured_names: HashMap::new(),
             captured_numbers: HashMap::new(),
         };
         // The name of the file and its format come first.
         for _ in 0..2 {
-            match wire.events.next().await {
+            match server.endpoint.awaiting(wire.events.next()).await {
                 Some(Ok(event)) => drop(wire.receive(&event).map_err(|why| wire.damaged(why))?),
                 Some(Err(mysql_async::Error::Server(error))) if error.code == CANNOT_SEND => {
                     return Ok(Err(error.message));
@@ -138,17 +144,27 @@ impl Wire {
             self.start = self.place.offset.saturating_sub(header.event_size().into());
         }
         Ok(match code {
-            EARLIER_GTIDS => earlier_gtids(event).map_or(Received::Moved, Received::EarlierGtids),
-            FORMAT | HEARTBEAT => Received::Moved,
+            EARLIER_GTIDS => Received::EarlierGtids(earlier_gtids(event).ok_or(Damaged("its GTIDs cannot be read"))?),
+            FORMAT => {
+                let mut bytes = Reader(event.data());
+                bytes.take(2)?;
+                self.release = Some(Release::of(bytes.take(VERSION_BYTES)?)?);
+                Received::Moved
+            }
+            HEARTBEAT => Received::Moved,
             _ if BETWEEN_GROUPS.contains(&code) => Received::Moved,
             _ if header.log_pos() != 0 && !has_right_checksum(event) => return Err(Damaged("its checksum is wrong")),
+            // The driver drops such a transaction without an error.
+            COMPRESSED_TRANSACTION if event.read_event::<TransactionPayloadEvent<'_>>().is_err() => {
+                return Err(Damaged("its compressed transaction cannot be read"));
+            }
             COMPRESSED_TRANSACTION => Received::Wrapper,
             _ => Received::Entry(Entry {
                 start: self.start,
                 end: self.place.offset,
                 seconds: header.timestamp(),
                 server_id: header.server_id(),
-                body: self.filtered(Body::of(event)?)?,
+                body: self.filtered(Body::of(event, self.release.ok_or(Damaged("no format event precedes it"))?)?)?,
             }),
         })
     }
@@ -158,7 +174,8 @@ impl Wire {
         // Before the first format event, the driver does not know that MariaDB's events end with a checksum.
         let has_checksum = self.place.file.is_empty() && self.server.kind == ServerKind::MariaDb;
         let name = bytes.take(bytes.0.len().saturating_sub(if has_checksum { 4 } else { 0 }))?;
-        self.place = Place { file: String::from_utf8_lossy(name).into(), offset };
+        let file = str::from_utf8(name).map_err(|_| Damaged("the name of the next file is not UTF-8"))?;
+        self.place = Place { file: file.into(), offset };
         self.captured_numbers.clear();
         Ok(())
     }
@@ -166,8 +183,8 @@ impl Wire {
     /// Drops the events of tables that are not captured.
     fn filtered(&mut self, body: Body) -> Result<Body, Damaged> {
         let is_wanted = match &body {
-            Body::TableMap(bytes) => {
-                let mut bytes = Reader(bytes);
+            Body::TableMap(map) => {
+                let mut bytes = Reader(&map.bytes);
                 let (number, name) = (table_number(&mut bytes)?, TableMap::name(&mut bytes)?);
                 let is_captured =
                     *self.captured_names.entry(name).or_insert_with_key(|name| self.server.captures(name));

@@ -88,7 +88,7 @@ impl SchemaChanges {
                 };
                 tables.into_iter().map(of_table).collect()
             }
-            Statement::Truncate(_) | Statement::Dml | Statement::Ignored => Vec::new(),
+            Statement::Truncate(_) | Statement::Dml(_) | Statement::Ignored => Vec::new(),
         };
         changes.into_iter().filter(|change| self.is_wanted(change)).collect()
     }

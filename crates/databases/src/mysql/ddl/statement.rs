@@ -12,8 +12,8 @@ pub(crate) enum Statement {
     Tables(Vec<(Effect, TableId)>),
     /// Other DDL, with the database that it names or runs in.
     Database(String),
-    /// A change of rows that was not logged as rows.
-    Dml,
+    /// A change of rows that was not logged as rows, with its table if it surely has only one.
+    Dml(Option<TableId>),
     Ignored,
 }
 
@@ -59,7 +59,11 @@ impl Tokens<'_> {
                 self.take(&["TABLE"]);
                 return Some(Statement::Truncate(self.table()?));
             }
-            "INSERT" | "UPDATE" | "DELETE" | "REPLACE" | "LOAD" => return Some(Statement::Dml),
+            "INSERT" | "UPDATE" | "DELETE" | "REPLACE" | "LOAD" => {
+                return Some(Statement::Dml(self.changed_table(&verb)));
+            }
+            // The server logs a query only if it calls a function that changes rows.
+            "SELECT" | "DO" | "WITH" => return Some(Statement::Dml(None)),
             "RENAME" if self.take(&["TABLE"]) || self.take(&["TABLES"]) => return self.renames(),
             "CREATE" => Effect::Create,
             "ALTER" => Effect::Alter,
@@ -72,6 +76,10 @@ impl Tokens<'_> {
         let object = self.skip_to(&[PRIVATE_OBJECTS, OTHER_OBJECTS].concat())?;
         let _ = self.take(&["IF", "EXISTS"]) || self.take(&["IF", "NOT", "EXISTS"]);
         match object {
+            // If the server logs the rows of a new table, it logs its definition without the query.
+            "TABLE" if effect == Effect::Create && self.clone().skip_to(&["SELECT"]).is_some() => {
+                Some(Statement::Dml(self.table()))
+            }
             "TABLE" | "TABLES" => self.tables(&effect),
             "INDEX" => {
                 self.skip_to(&["ON"])?;
@@ -84,6 +92,24 @@ impl Tokens<'_> {
             private if PRIVATE_OBJECTS.contains(&private) => None,
             _ => Some(Statement::Database(self.database.to_owned())),
         }
+    }
+
+    fn changed_table(&mut self, verb: &str) -> Option<TableId> {
+        if verb == "LOAD" {
+            self.skip_to(&["TABLE"])?;
+        }
+        let fillers = ["LOW_PRIORITY", "HIGH_PRIORITY", "DELAYED", "QUICK", "IGNORE", "INTO"];
+        while fillers.iter().any(|word| self.take(&[word])) {}
+        if verb == "DELETE" && !self.take(&["FROM"]) {
+            return None;
+        }
+        let table = self.table()?;
+        let is_alone = match verb {
+            "UPDATE" => self.take(&["SET"]),
+            "DELETE" => self.next().is_none_or(|next| ["WHERE", "ORDER", "LIMIT"].iter().any(|word| next.is(word))),
+            _ => true,
+        };
+        is_alone.then_some(table)
     }
 
     fn tables(&mut self, effect: &Effect) -> Option<Statement> {
@@ -203,6 +229,7 @@ mod tests {
         match Statement::read(sql, "db", false) {
             Statement::Truncate(id) => format!("Truncate {id}"),
             Statement::Tables(tables) => tables.iter().map(table).collect::<Vec<_>>().join(", "),
+            Statement::Dml(Some(id)) => format!("Dml {id}"),
             other => format!("{other:?}"),
         }
     }
@@ -226,6 +253,21 @@ mod tests {
     fn only_renaming_the_table_changes_its_name() {
         assert_eq!(read(r"ALTER TABLE a COMMENT 'it\'s rename b', RENAME COLUMN c TO d"), "Alter db.a");
         assert_eq!(read("ALTER TABLE a RENAME INDEX i TO j, RENAME AS x.b"), "db.a>x.b");
+    }
+
+    #[test]
+    fn change_names_its_table_only_if_it_has_no_other() {
+        let single = [
+            "INSERT IGNORE INTO a SELECT * FROM b",
+            "update a set x = 1",
+            "DELETE FROM a",
+            "LOAD DATA INFILE 'table' INTO TABLE a",
+        ];
+        assert_eq!(single.map(read), ["Dml db.a"; 4]);
+        assert_eq!(read("CREATE TABLE a (`select` int) AS SELECT 1"), "Dml db.a");
+        assert_eq!(read("CREATE TABLE a (`select` int) COMMENT 'select'"), "Create db.a");
+        let several = ["UPDATE a, b SET x = 1", "DELETE a FROM b a", "DELETE FROM a USING b a", "SELECT `db`.`f`()"];
+        assert_eq!(several.map(read), ["Dml(None)"; 4]);
     }
 
     #[test]

@@ -42,8 +42,8 @@ impl Writer {
             8 => bytes.little(4)?.to_string(),
             9 => bytes.little(8)?.cast_signed().to_string(),
             10 => bytes.little(8)?.to_string(),
-            11 => double(f64::from_bits(bytes.little(8)?)),
-            12 => quoted(varying(&mut bytes)?),
+            11 => double(f64::from_bits(bytes.little(8)?))?,
+            12 => quoted(varying(&mut bytes)?)?,
             15 => opaque(bytes.byte()?, Reader(varying(&mut bytes)?))?,
             _ => return Err(Damaged("a JSON value has an unknown type")),
         };
@@ -63,7 +63,7 @@ impl Writer {
         for index in 0..count {
             self.text.push_str(if index > 0 { "," } else { "" });
             if is_object {
-                self.text.push_str(&quoted(at(keys.little(width)?)?.take(keys.little(2)? as usize)?));
+                self.text.push_str(&quoted(at(keys.little(width)?)?.take(keys.little(2)? as usize)?)?);
                 self.text.push(':');
             }
             let (kind, mut entry) = (entries.byte()?, Reader(entries.take(width)?));
@@ -82,24 +82,28 @@ fn varying<'a>(bytes: &mut Reader<'a>) -> Result<&'a [u8], Damaged> {
         let byte = bytes.byte()?;
         length |= usize::from(byte & 0x7F) << shift;
         if byte < 0x80 {
-            break;
+            return bytes.take(length);
         }
     }
-    bytes.take(length)
+    Err(Damaged("the length of a JSON value has no end"))
 }
 
-fn quoted(text: &[u8]) -> String {
-    serde_json::Value::from(String::from_utf8_lossy(text)).to_string()
+fn quoted(text: &[u8]) -> Result<String, Damaged> {
+    let text = str::from_utf8(text).map_err(|_| Damaged("a JSON string is not UTF-8"))?;
+    Ok(serde_json::Value::from(text).to_string())
 }
 
 /// Outside of the range in which Java writes no exponent, Debezium writes the exact value as a `BigDecimal`.
-fn double(number: f64) -> String {
+fn double(number: f64) -> Result<String, Damaged> {
     if number == 0.0 || (1e-3..1e7).contains(&number.abs()) {
-        return format!("{number:?}");
+        return Ok(format!("{number:?}"));
     }
     let exact = format!("{number:.1074}");
     let exact = exact.trim_end_matches('0').trim_end_matches('.');
-    exact.parse::<Decimal>().map_or_else(|_| "null".to_owned(), |decimal| decimal.to_string())
+    exact
+        .parse::<Decimal>()
+        .map(|decimal| decimal.to_string())
+        .map_err(|_| Damaged("a JSON number has no decimal form"))
 }
 
 /// Returns a value of an SQL type that JSON lacks.
@@ -138,6 +142,21 @@ mod tests {
     #[test]
     fn array_that_contains_itself_is_refused() {
         assert!(json_text(b"\x02\x02\0\x0a\0\x02\0\0\x02\0\0").is_err());
+    }
+
+    #[test]
+    fn value_that_json_cannot_have_is_refused() {
+        assert!(json_text(b"\x0c\x01\xff").is_err());
+        assert!(json_text(b"\x0c\x80\x80\x80\x80\x80").is_err());
+        assert!(json_text(&[[11].as_slice(), &f64::NAN.to_le_bytes()].concat()).is_err());
+    }
+
+    #[test]
+    fn smallest_and_greatest_double_have_a_text() {
+        for number in [f64::MAX, 5e-324] {
+            let text = json_text(&[[11].as_slice(), &number.to_le_bytes()].concat()).unwrap();
+            assert_eq!(text.parse(), Ok(number));
+        }
     }
 
     #[test]

@@ -2,11 +2,13 @@
 
 mod json;
 mod reader;
+mod release;
 mod storage;
 mod table_map;
 
 pub(super) use json::json_text;
 pub(super) use reader::{Damaged, Reader};
+pub(super) use release::Release;
 pub(super) use storage::Storage;
 pub(super) use table_map::{MappedColumn, TableMap, table_number};
 

@@ -36,6 +36,7 @@ impl<'a> Reader<'a> {
             252 => self.little(2)?,
             253 => self.little(3)?,
             254 => self.little(8)?,
+            251 | 255 => return Err(Damaged("a length has no valid form")),
             small => small.into(),
         };
         usize::try_from(number).map_err(|_| Damaged("a length is too large"))

@@ -8,11 +8,16 @@ use crate::mysql::binlog::group::{Ending, Group};
 use crate::mysql::binlog::replay::Replayed;
 use crate::mysql::binlog::rows::Failure;
 use crate::mysql::ddl::{Effect, Statement};
+use crate::mysql::image::Damaged;
 use crate::mysql::server::is_system_database;
 use crate::mysql::types::TableDefinition;
 use ottla_connect::Done;
 use std::sync::Arc;
 use std::time::Duration;
+
+const NO_ROWS: Damaged =
+    Damaged("a session has logged a change without binlog_format=ROW, so its rows are missing; take a new snapshot");
+const GARBLED: Damaged = Damaged("it truncates a table whose name its session has not written in UTF-8");
 
 impl BinlogStream {
     /// Returns None at the end of the group.
@@ -49,27 +54,27 @@ impl BinlogStream {
         (self.provenance.place.offset, self.provenance.row) = (entry.start, 0);
         self.provenance.micros = replaying.group.micros.unwrap_or(i64::from(entry.seconds) * 1_000_000);
         match entry.body {
-            Body::TableMap(bytes) => self.layouts.map(bytes)?,
+            Body::TableMap(event) => self.layouts.map(event)?,
             Body::RowsQuery(sql) => self.provenance.query = Some(sql),
             _ if number < replaying.skipped.events => {}
             Body::Rows(event) => {
-                let rows = self.layouts.rows(event, &mut self.catalogue, self.server.kind).await?;
+                let rows = self.layouts.rows(event, &mut self.catalogue).await?;
                 replaying.rows = Some((rows, Progress { events: number, rows: 0 }));
             }
-            Body::Query { database, sql, .. } => {
-                Box::pin(self.statement(&replaying.group, &database, &sql)).await.map_err(Failure::Task)?
-            }
+            Body::Query { database, sql, .. } => Box::pin(self.statement(&replaying.group, &database, &sql)).await?,
             Body::Unreadable(why) => return Err(why.into()),
             Body::Header { .. } | Body::Opening { .. } | Body::Commit | Body::Prepare | Body::Other => {}
         }
         Ok(())
     }
 
-    async fn statement(&mut self, group: &Group, database: &str, sql: &str) -> Done {
+    async fn statement(&mut self, group: &Group, database: &str, sql: &str) -> Result<(), Failure> {
         let statement = Statement::read(sql, database, self.server.variable("lower_case_table_names") == "1");
         match &statement {
+            Statement::Truncate(id) if is_garbled(id) => return Err(GARBLED.into()),
             Statement::Truncate(id) if self.server.captures(id) => {
-                let (truncate, micros) = (Event::Truncate(vec![self.table(id).await?]), self.provenance.micros);
+                let (truncate, micros) =
+                    (Event::Truncate(vec![self.table(id).await.map_err(Failure::Task)?]), self.provenance.micros);
                 let begin = Event::Begin { transaction: self.transaction(group), id: String::new(), micros };
                 let events = if group.ending == Ending::Statement {
                     vec![begin, truncate, Event::Commit { micros }]
@@ -86,14 +91,17 @@ impl BinlogStream {
                     }
                 }
             }
-            // Amazon RDS writes its heartbeats as statements.
-            Statement::Dml if !is_system_database(database) && !sql.contains("rds_") => {
+            Statement::Dml(None) => return Err(NO_ROWS.into()),
+            Statement::Dml(Some(id)) if is_garbled(id) || self.server.captures(id) => return Err(NO_ROWS.into()),
+            // Amazon RDS writes its heartbeats as statements, into a table of the system.
+            Statement::Dml(Some(id)) if !is_system_database(&id.namespace) => {
                 let place = &self.provenance.place;
                 tracing::warn!(
-                    "the statement at {place} was logged without binlog_format=ROW, so its changes are missing in the topics"
+                    "the change of {id} at {place} was logged without binlog_format=ROW, so the topics lack all that \
+                     its triggers have changed"
                 );
             }
-            Statement::Truncate(_) | Statement::Database(_) | Statement::Dml | Statement::Ignored => {}
+            Statement::Truncate(_) | Statement::Database(_) | Statement::Dml(Some(_)) | Statement::Ignored => {}
         }
         self.queue.extend(self.schema_changes.of_statement(statement, sql).into_iter().map(Queued::SchemaChange));
         Ok(())
@@ -114,4 +122,9 @@ impl BinlogStream {
             }))
             .table)
     }
+}
+
+/// A statement is in the character set of its session. If that is not UTF-8, a name may be that of any table.
+fn is_garbled(id: &TableId) -> bool {
+    id.to_string().contains(char::REPLACEMENT_CHARACTER)
 }
