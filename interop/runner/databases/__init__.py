@@ -5,7 +5,7 @@ from collections.abc import Callable
 
 from ..connect import Checks, run_checks
 from ..tally import Tally
-from . import change_figures, change_options, kills, mysql, postgres, tables
+from . import change_figures, change_options, connections, kills, mysql, postgres, tables
 
 Parts = dict[str, Callable[[argparse.Namespace], Checks]]
 
@@ -13,6 +13,7 @@ PARTS: Parts = {
     "postgres": postgres.checks,
     "mysql": mysql.checks,
     "tables": tables.checks,
+    "connections": connections.checks,
     "options": change_options.checks,
     "kills": kills.checks,
 }

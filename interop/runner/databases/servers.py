@@ -212,7 +212,7 @@ class MySql(Database):
         statements = self.folder / "first.sql"
         statements.write_text(self.FIRST_STATEMENTS)
         self._run([*self._server(), "--initialize-insecure", f"--datadir={data}", f"--init-file={statements}",
-                   "--innodb_redo_log_capacity=32M", "--innodb_use_native_aio=OFF"])
+                   "--loose_innodb_redo_log_capacity=32M", "--innodb_use_native_aio=OFF"])
         # Each copy gets a server UUID of its own.
         (data / "auto.cnf").unlink()
 
@@ -223,6 +223,13 @@ class MySql(Database):
 
     def _server(self) -> list[str]:
         return [str(cache.conda_package(self.PACKAGE) / "bin" / "mysqld"), "--no-defaults", *(["--user=root"] * IS_ROOT)]
+
+
+class EarlyMySql(MySql):
+    """A release whose binlog has no sign for a YEAR."""
+
+    PACKAGE = "mysql-server=8.0.20"
+    DEFAULTS = MySql.COMMON | {"mysqlx": "OFF"}
 
 
 class MariaDb(MySql):

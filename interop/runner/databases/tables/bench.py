@@ -86,10 +86,13 @@ class Bench:
         self.call("PUT", name, "/stop")
         self.worker.wait_for(self.prefix + name, "STOPPED")
 
+    def validation(self, settings: Settings) -> Any:
+        path = f"/connector-plugins/{settings['connector.class']}/config/validate"
+        return self.worker.call("PUT", path, json.dumps(settings | {"name": "validated"})).body
+
     def errors(self, settings: Settings) -> dict[str, str]:
         """Returns the errors of a config by the names of their settings."""
-        path = f"/connector-plugins/{settings['connector.class']}/config/validate"
-        configs = self.worker.call("PUT", path, json.dumps(settings | {"name": "validated"})).body["configs"]
+        configs = self.validation(settings)["configs"]
         return {config["value"]["name"]: config["value"]["errors"][0] for config in configs if config["value"]["errors"]}
 
 
