@@ -2,8 +2,9 @@
 
 use ottla_host::setting::Effect;
 
-use crate::features;
+use crate::features::{self, ELR_VERSION};
 use crate::image::{ConfigResource, Image};
+use crate::settings::describe::Configs;
 use crate::settings::topic_config;
 
 /// What was found in the metadata of a cluster that another release, or Apache Kafka, may have written.
@@ -21,7 +22,33 @@ pub fn look(image: &Image) -> Concerns {
     let mut concerns = Concerns::default();
     look_at_features(image, &mut concerns);
     look_at_topics(image, &mut concerns);
+    concerns.warnings.extend(lacks_eligible_leaders(image));
     concerns
+}
+
+/// Returns a warning if `min.insync.replicas` in a broker's `file` has no effect. With eligible leader replicas the cluster
+/// has a value of its own, which it took from the file of its first controller.
+#[must_use]
+pub fn overridden_minimum(image: &Image, file: &Configs) -> Option<String> {
+    const NAME: &str = "min.insync.replicas";
+    let given = file.get(NAME)?.trim();
+    let cluster = image.configs(&ConfigResource::all_brokers())?.get(NAME)?.trim();
+    (given != cluster).then(|| {
+        format!(
+            "{NAME}={given} in the settings of this node has no effect, because the cluster has {NAME}={cluster}. To change \
+             that, run `ottla configs --bootstrap-server HOST:PORT --alter --broker-defaults --add-config {NAME}={given}`"
+        )
+    })
+}
+
+fn lacks_eligible_leaders(image: &Image) -> Option<String> {
+    let release = if image.metadata_version().has_eligible_leaders() { "" } else { " --feature metadata.version=23" };
+    (image.feature(ELR_VERSION) == 0).then(|| {
+        format!(
+            "the cluster has no eligible leader replicas, so the power loss of one machine can destroy acknowledged records \
+             on all replicas. Run `ottla features --bootstrap-server HOST:PORT upgrade{release} --feature {ELR_VERSION}=1`"
+        )
+    })
 }
 
 fn look_at_features(image: &Image, concerns: &mut Concerns) {
@@ -62,7 +89,7 @@ fn look_at_topics(image: &Image, concerns: &mut Concerns) {
 
 #[cfg(test)]
 mod tests {
-    use super::look;
+    use super::{ELR_VERSION, look, overridden_minimum};
     use crate::image::Image;
     use ottla_messages::records::metadata::{ConfigRecord, FeatureLevelRecord, MetadataRecord};
 
@@ -87,9 +114,28 @@ mod tests {
 
     #[test]
     fn what_kafka_4_4_finalizes_is_served() {
-        let concerns = look(&image(&[feature("metadata.version", 33), feature("streams.version", 1)]));
+        let concerns =
+            look(&image(&[feature("metadata.version", 33), feature(ELR_VERSION, 1), feature("streams.version", 1)]));
         assert_eq!(concerns.fatal, Vec::<String>::new());
         assert_eq!(concerns.warnings, Vec::<String>::new());
+    }
+
+    #[test]
+    fn cluster_without_eligible_leaders_is_given_the_command() {
+        let warning = |level| look(&image(&[feature("metadata.version", level)])).warnings.concat();
+        assert!(warning(33).ends_with("upgrade --feature eligible.leader.replicas.version=1`"), "{}", warning(33));
+        assert!(warning(21).contains("upgrade --feature metadata.version=23 --feature eligible"), "{}", warning(21));
+    }
+
+    #[test]
+    fn minimum_in_the_file_is_named_if_the_cluster_has_another() {
+        let name = "min.insync.replicas";
+        let record =
+            ConfigRecord { resource_type: 4, resource_name: "".into(), name: name.into(), value: Some("1".into()) };
+        let image = image(&[MetadataRecord::Config(record)]);
+        let warning = |value: &str| overridden_minimum(&image, &[(name.to_owned(), value.to_owned())].into());
+        assert!(warning("2").unwrap().ends_with("--add-config min.insync.replicas=2`"));
+        assert_eq!(warning("1"), None);
     }
 
     #[test]
@@ -102,7 +148,11 @@ mod tests {
 
     #[test]
     fn tiered_topics_stop_the_start() {
-        let concerns = look(&image(&[setting("remote.storage.enable", "true"), setting("retention.ms", "5")]));
+        let concerns = look(&image(&[
+            feature(ELR_VERSION, 1),
+            setting("remote.storage.enable", "true"),
+            setting("retention.ms", "5"),
+        ]));
         assert!(concerns.fatal[0].starts_with("topic t has remote.storage.enable=true"), "{concerns:?}");
         assert_eq!((concerns.fatal.len(), concerns.warnings.len()), (1, 0));
     }

@@ -31,8 +31,8 @@ pub use command::{Command, MorePartitions, NewTopic, Proposal, TopicChoice};
 pub use configs::{ConfigChange, ConfigOperation};
 pub use features::{FeatureStep, FeatureUpdate};
 pub use names::check_topic_name;
-pub(crate) use partitions::elections::can_lead;
-pub use partitions::elections::{ElectionKind, PartitionChoice};
+pub use partitions::elections::{ElectionKind, PartitionChoice, Winner, Winners};
+pub(crate) use partitions::elections::{can_lead, last_leader};
 pub use partitions::placement::{Candidate, Placer};
 pub use partitions::reassignments::TopicReassignment;
 
@@ -127,7 +127,7 @@ impl Controller {
                 directories::assign(self, image, (*id, *epoch), replicas)
             }
             Command::ElectLeaders { kind, partitions } => {
-                bounded(elections::elect(self, image, *kind, partitions.as_ref()))
+                bounded(elections::elect(self, image, kind, partitions.as_ref()))
             }
             Command::ReassignPartitions { topics, factor_may_change } => {
                 bounded(reassignments::reassign(self, image, topics, *factor_may_change))
@@ -161,6 +161,12 @@ impl Controller {
             }
         }?;
         Ok(decision.whole(image.metadata_version()))
+    }
+
+    /// Returns the records that follow the bootstrap records of a new cluster; `image` contains those.
+    #[must_use]
+    pub fn first_settings(&self, image: &Image) -> Vec<MetadataRecord<'static>> {
+        if configs::has_elr(image) { configs::prepare_elr(self, image) } else { Vec::new() }
     }
 
     /// Whether a partition of this topic may get a leader that lacks records (`unclean.leader.election.enable`).

@@ -1,5 +1,5 @@
-//! What the active controller decides from time to time without being asked: preferred leaders lead again, partitions without
-//! a leader get one if records may be lost, and internal topics that one node made alone get the replicas they should have.
+//! What the active controller decides from time to time without being asked: preferred leaders lead again, and
+//! internal topics that one node made alone get the replicas they should have.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -7,9 +7,9 @@ use std::time::Duration;
 use ottla_host::{Chance, Monotonic};
 
 use crate::controller::{
-    Candidate, Command, ConfigChange, ConfigOperation, Controller, ElectionKind, Placer, TopicReassignment, can_lead,
+    Candidate, Command, ConfigChange, ConfigOperation, ElectionKind, Placer, TopicReassignment, can_lead,
 };
-use crate::image::{ConfigResource, Image, NO_LEADER, Partition, Topic};
+use crate::image::{ConfigResource, Image, Partition, Topic};
 use crate::internal;
 use crate::settings::BrokerConfig;
 
@@ -39,22 +39,19 @@ impl Chore {
         is_due
     }
 
-    /// Returns the election of the next partitions that `needs` selects, if the chore is due. After a full command it stays
-    /// due. So `needs` must select only partitions whose election succeeds, or the chore would never end.
-    fn elect(
-        &mut self,
-        now: Monotonic,
-        image: &Image,
-        kind: ElectionKind,
-        needs: impl Fn(&Topic, &Partition) -> bool,
-    ) -> Option<Command> {
+    /// Returns the election of the next preferred leaders, if the chore is due. After a full command it stays due. So it
+    /// selects only partitions whose election succeeds, or the chore would never end.
+    fn elect_preferred(&mut self, now: Monotonic, image: &Image) -> Option<Command> {
         if !self.is_due(now) {
             return None;
         }
         let (mut chosen, mut left) = (Vec::new(), ELECTIONS_MAX);
         for topic in image.topics() {
-            let indexes =
-                topic.partitions.iter().filter(|(_, partition)| needs(topic, partition)).map(|(index, _)| index.0);
+            let indexes = topic
+                .partitions
+                .iter()
+                .filter(|(_, partition)| preferred_is_ready(image, partition))
+                .map(|(index, _)| index.0);
             let indexes: Vec<i32> = indexes.take(left).collect();
             left -= indexes.len();
             if !indexes.is_empty() {
@@ -65,7 +62,8 @@ impl Chore {
                 break;
             }
         }
-        (!chosen.is_empty()).then_some(Command::ElectLeaders { kind, partitions: Some(chosen) })
+        (!chosen.is_empty())
+            .then_some(Command::ElectLeaders { kind: ElectionKind::Preferred, partitions: Some(chosen) })
     }
 }
 
@@ -82,8 +80,6 @@ struct Wanted {
 pub struct Duties {
     /// `leader.imbalance.check.interval.seconds`; None without `auto.leader.rebalance.enable`.
     balance: Option<Chore>,
-    /// `unclean.leader.election.interval.ms`.
-    elect: Chore,
     look: Chore,
     internal: Vec<Wanted>,
     /// Internal topics whose new replicas are on their way. Their minimum in sync was lowered when they were made.
@@ -100,14 +96,12 @@ impl Duties {
             .get("auto.leader.rebalance.enable")
             .is_none_or(|text| !text.trim().eq_ignore_ascii_case("false"));
         let balance = Duration::from_secs(number("leader.imbalance.check.interval.seconds"));
-        let elect = Duration::from_millis(number("unclean.leader.election.interval.ms"));
         let wanted = internal::TABLE.iter().map(|topic| {
             let (factor, min_insync) = topic.replicas(config);
             Wanted { name: topic.name, factor, min_insync }
         });
         Duties {
             balance: balances.then(|| Chore::new(balance, now)),
-            elect: Chore::new(elect, now),
             look: Chore::new(LOOK_INTERVAL, now),
             internal: wanted.collect(),
             growing: BTreeSet::new(),
@@ -120,7 +114,6 @@ impl Duties {
         let again = |chore: Chore| Chore::new(chore.interval, now);
         Duties {
             balance: self.balance.map(again),
-            elect: again(self.elect),
             look: again(self.look),
             internal: self.internal.clone(),
             growing: BTreeSet::new(),
@@ -131,28 +124,14 @@ impl Duties {
     #[must_use]
     pub fn next(&self) -> Monotonic {
         let balance = self.balance.map_or(self.look.at, |balance| balance.at);
-        self.look.at.min(self.elect.at).min(balance)
+        self.look.at.min(balance)
     }
 
     /// Returns a command that is due. Call this again once it is decided; `image` has all earlier decisions.
-    pub fn due(
-        &mut self,
-        controller: &Controller,
-        image: &Image,
-        (now, chance): (Monotonic, &dyn Chance),
-    ) -> Option<Command> {
+    pub fn due(&mut self, image: &Image, now: Monotonic, chance: &dyn Chance) -> Option<Command> {
         if let Some(balance) = &mut self.balance
-            && let Some(command) =
-                balance.elect(now, image, ElectionKind::Preferred, |_, partition| preferred_is_ready(image, partition))
+            && let Some(command) = balance.elect_preferred(now, image)
         {
-            return Some(command);
-        }
-        let lacks_leader = |topic: &Topic, partition: &Partition| {
-            partition.leader == NO_LEADER
-                && partition.replicas.as_slice().iter().any(|id| can_lead(image, partition, *id))
-                && controller.allows_unclean(image, topic)
-        };
-        if let Some(command) = self.elect.elect(now, image, ElectionKind::Unclean, lacks_leader) {
             return Some(command);
         }
         if !self.look.is_due(now) {

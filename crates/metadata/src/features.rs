@@ -27,15 +27,16 @@ pub struct Feature {
 }
 
 impl Feature {
-    /// Returns the default level in a new directory of `release`. Eligible leader replicas are left to the operator, since
-    /// earlier releases of Ottla do not elect them.
+    /// Returns the default level in a new directory of `release`, which is Apache Kafka's.
     #[must_use]
     pub fn initial(&self, release: MetadataVersion) -> i16 {
         /// 4.4-IV0. Earlier releases of Apache Kafka cannot open a directory with dead letters enabled.
         const DEAD_LETTERS: MetadataVersion = MetadataVersion(31);
+        /// 4.1-IV0. In a cluster of Apache Kafka 4.0 the operator has to ask for them.
+        const ELIGIBLE_LEADERS: MetadataVersion = MetadataVersion(26);
         match self.name {
             _ if release < self.needs => 0,
-            ELR_VERSION => 0,
+            ELR_VERSION if release < ELIGIBLE_LEADERS => 0,
             "share.version" if release < DEAD_LETTERS => 1,
             _ => self.max,
         }

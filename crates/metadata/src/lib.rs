@@ -11,6 +11,7 @@ pub mod internal;
 pub mod lifecycle;
 pub mod quota;
 pub mod settings;
+pub mod survey;
 
 pub use controller::{Answer, Budget, Command, Controller, Decision, Moment, Refusal};
 pub use features::MetadataVersion;

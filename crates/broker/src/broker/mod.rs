@@ -10,7 +10,7 @@ use crate::api::session::ListenerKind;
 use crate::authentication::{Demand, SecurityError, add_system_properties};
 use crate::cluster::voters::Joining;
 use crate::cluster::{
-    self, Followers, Following, Home, HomeError, HostOrder, Introduction, MetadataError, Registration,
+    self, Followers, Following, Home, HomeError, HostOrder, Introduction, MetadataError, Previous, Registration,
 };
 use crate::cx::Cx;
 use crate::net::bind::{BindError, bind_all, told};
@@ -234,8 +234,8 @@ impl Broker {
         let (cordoning, image) = (storage.clone(), cx.image_cell().clone());
         let own = Introduction {
             endpoints: told(config, &self.addresses, ListenerKind::Broker),
-            directories: home.directories,
-            previous_epoch: home.previous_epoch,
+            directories: home.directories.clone(),
+            previous_epoch: self.previous_epoch(home.previous),
             failed_directories: Box::new(move || storage.failed_directories()),
             cordoned_directories: Box::new(move || cordoning.cordoned_directories(&image.load())),
         };
@@ -248,6 +248,7 @@ impl Broker {
             epoch = registration.until_registered() => epoch,
             () = late => return Err(MetadataError::Unregistered(timeout)),
         };
+        self.note_epoch(epoch, &home).await;
         let is_shown = |image: &Image| image.broker(config.node_id).is_some_and(|own| own.epoch >= epoch);
         cx.control().until_shown(|| is_shown(&cx.image())).await;
         if cx.is_alone() {
@@ -262,6 +263,28 @@ impl Broker {
             self.serve(&registration).await;
         }
         Ok(())
+    }
+
+    /// Returns the epoch of the former process that the registration presents.
+    fn previous_epoch(&self, previous: Previous) -> i64 {
+        match previous {
+            Previous::Stopped(epoch) => epoch,
+            // A sole broker leads in any case, and new leader epochs are the careful choice.
+            Previous::Killed(epoch) if !self.server.cx.control().leads_one_broker() => {
+                tracing::info!("this broker was killed but has lost no records, so it stays eligible to lead");
+                epoch
+            }
+            Previous::Killed(_) | Previous::Incomplete => -1,
+        }
+    }
+
+    /// Records the broker epoch in each log directory, for the next process.
+    async fn note_epoch(&self, epoch: i64, home: &Home) {
+        for dir in self.storage.dirs() {
+            let lane = dir.lane().to_owned();
+            let directories = home.directories.clone();
+            self.server.host.tasks.offload(&lane, Box::new(move || dir.note_broker_epoch(epoch, &directories))).await;
+        }
     }
 
     /// Starts the task that keeps this node's controller in the voter set.

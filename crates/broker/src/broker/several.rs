@@ -3,6 +3,7 @@
 mod administered;
 mod coordinated;
 mod deleted;
+mod elected;
 mod full;
 mod heard;
 mod joining;

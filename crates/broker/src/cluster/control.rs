@@ -1,9 +1,13 @@
 //! The controller of this node. While it leads the quorum, it decides and commits commands in sequence. It responds
 //! once the local broker has applied the change.
 
+mod inquiry;
+mod unclean;
+
 use super::meters::Meters;
 use crate::outgoing::Outgoing;
 use crate::watched::Watched;
+use inquiry::Inquiry;
 use ottla_host::{Host, Monotonic};
 use ottla_messages::records::metadata::{AbortTransactionRecord, MetadataRecord, NoOpRecord};
 use ottla_metadata::controller::{
@@ -117,15 +121,20 @@ pub(crate) struct Control {
     report: Notify,
     /// Signals that work is due earlier than the time returned by [`Control::next_duty`].
     duties: Notify,
+    /// Signals that the image of the active controller has changed.
+    drafted: Notify,
+    inquiry: Inquiry,
     pub(crate) meters: Meters,
 }
 
 impl Control {
     pub(crate) fn new(host: Host, config: &BrokerConfig) -> Control {
+        let outgoing = Outgoing::new(config);
         Control {
+            inquiry: Inquiry::new(host.clone(), config, &outgoing),
             host,
             rules: Controller::new(config),
-            outgoing: Outgoing::new(config),
+            outgoing,
             draft: Mutex::new(Draft::Follower),
             quorum: OnceLock::new(),
             patience: Patience {
@@ -143,6 +152,7 @@ impl Control {
             followed: Watched::new(Offset(-1)),
             report: Notify::new(),
             duties: Notify::new(),
+            drafted: Notify::new(),
             meters: Meters::default(),
         }
     }
@@ -191,6 +201,11 @@ impl Control {
     /// Returns the finalized `kraft.version`: how the quorum keeps its voters.
     pub(crate) fn kraft_version(&self) -> i16 {
         self.quorum().map_or(0, |quorum| quorum.status().kraft_version.0)
+    }
+
+    /// Returns whether this node is the active controller of a cluster with at most one broker.
+    pub(crate) fn leads_one_broker(&self) -> bool {
+        matches!(&*self.draft.lock(), Draft::Leader(leader) if leader.image.brokers().count() <= 1)
     }
 
     /// Returns the rules that the controller decides by.
@@ -320,6 +335,7 @@ impl Control {
         leader.image = after;
         // Sessions may have begun or ended.
         self.duties.notify_one();
+        self.drafted.notify_one();
         Ok(Queued { epoch: leader.epoch, decided: decided(leader), committed: Some(last_of(pieces)) })
     }
 
@@ -410,6 +426,7 @@ impl Control {
     pub(super) fn end_following(&self) {
         self.followed.change(|_| ENDED);
         self.duties.notify_one();
+        self.drafted.notify_one();
     }
 
     /// Becomes the active controller, starting from `image`; the next record gets `next_offset`. In a new cluster,
@@ -446,6 +463,7 @@ impl Control {
         });
         self.committed.change(|committed| Committed { epoch: Some(epoch), ..committed });
         self.duties.notify_one();
+        self.drafted.notify_one();
     }
 
     /// Becomes a follower, because another node or no node leads.
@@ -500,7 +518,7 @@ impl Control {
     /// Returns the next periodic command that is due.
     pub(super) fn next_chore(&self) -> Option<Command> {
         let Draft::Leader(leader) = &mut *self.draft.lock() else { return None };
-        leader.chores.due(&self.rules, &leader.image, (self.host.clock.monotonic(), &*self.host.chance))
+        leader.chores.due(&leader.image, self.host.clock.monotonic(), &*self.host.chance)
     }
 
     /// Records that a node has fetched metadata, which proves that its process is running.

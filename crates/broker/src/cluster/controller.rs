@@ -140,10 +140,19 @@ impl Reader {
     fn begin_leading(&mut self, epoch: LeaderEpoch) -> Result<(), MetadataError> {
         refuse_unknown(&self.image)?;
         let is_new = !self.image.features().contains_key(METADATA_VERSION);
-        let bootstrap = if is_new { std::mem::take(&mut self.bootstrap) } else { Vec::new() };
+        let bootstrap = if is_new { self.first_records()? } else { Vec::new() };
         self.control.lead(&self.image, (epoch, self.last.plus(1)), bootstrap);
         self.progress.send_replace(Progress::Led);
         Ok(())
+    }
+
+    /// Returns the records that a new cluster begins with.
+    fn first_records(&self) -> Result<Vec<VersionedRecord>, MetadataError> {
+        let mut image = self.image.clone();
+        let applied = image.apply(self.bootstrap.iter().map(|one| &one.record));
+        applied.map_err(|fault| MetadataError::Fault { offset: self.last, fault })?;
+        let settings = versioned(&image, self.control.rules().first_settings(&image).into_iter());
+        Ok([self.bootstrap.clone(), settings].concat())
     }
 }
 

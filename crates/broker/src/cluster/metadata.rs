@@ -108,7 +108,9 @@ impl Follower {
 
     async fn begin_hosting(&mut self) -> Result<(), MetadataError> {
         refuse_unknown(&self.image)?;
-        for warning in concerns::look(&self.image).warnings {
+        let file = self.control.rules().layers(&self.image).file;
+        let overridden = file.and_then(|file| concerns::overridden_minimum(&self.image, file));
+        for warning in concerns::look(&self.image).warnings.into_iter().chain(overridden) {
             tracing::warn!("{warning}");
         }
         let storage = self.followers.storage.clone();

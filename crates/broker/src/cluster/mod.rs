@@ -11,6 +11,7 @@ mod meters;
 mod news;
 mod open;
 pub(crate) mod peers;
+mod previous;
 mod producer_ids;
 mod registration;
 pub(crate) mod voters;
@@ -30,6 +31,7 @@ pub(crate) use introduction::introduce;
 pub(crate) use metadata::{Followers, HostOrder};
 pub use open::HomeError;
 pub(crate) use open::{Home, find, open};
+pub(crate) use previous::Previous;
 pub(crate) use producer_ids::ProducerIds;
 pub(crate) use registration::{Introduction, Registration};
 
@@ -96,6 +98,7 @@ pub(crate) fn follow(
 ) -> (Following, HostOrder) {
     let newsstand = Arc::new(Newsstand::default());
     host.tasks.spawn("controller duties", Box::pin(duties::see_to(host.clone(), control.clone())));
+    host.tasks.spawn("unclean elections", Box::pin(control.clone().elect_unclean()));
     host.tasks.spawn("quorum leadership", Box::pin(control.clone().watch_leadership(opened.0.leadership())));
     let following = controller::read(host, (control, node), newsstand.clone(), opened);
     (following, metadata::follow(host, control, followers, newsstand))

@@ -3,6 +3,7 @@
 use super::MetadataError;
 use super::control::Control;
 use super::peers::{Edge, Network};
+use super::previous::Previous;
 use crate::outgoing::Toward;
 use ottla_host::Host;
 use ottla_log::LogDir;
@@ -72,8 +73,8 @@ pub(crate) struct Home {
     pub(crate) directories: Vec<Uuid>,
     /// Id of the directory with the metadata log.
     pub(crate) metadata_directory: Uuid,
-    /// Broker epoch that the last clean shutdown wrote to all directories; -1 otherwise.
-    pub(crate) previous_epoch: i64,
+    /// How the former process of the broker ended.
+    pub(crate) previous: Previous,
 }
 
 impl Home {
@@ -88,7 +89,7 @@ impl Home {
             cluster_id: meta_of(metadata, config)?.cluster_id.clone(),
             directories: Vec::with_capacity(dirs.len()),
             metadata_directory: id_of(host, metadata, config)?,
-            previous_epoch: previous_epoch(dirs),
+            previous: Previous::Incomplete,
         };
         for dir in dirs {
             let found = &meta_of(dir, config)?.cluster_id;
@@ -101,6 +102,9 @@ impl Home {
                 return Err(HomeError::Copy(dir.path().to_owned()));
             }
             home.directories.push(id);
+        }
+        if config.roles.broker {
+            home.previous = Previous::examine(dirs, &home.directories, config.log_dirs.len());
         }
         Ok(home)
     }
@@ -138,14 +142,6 @@ fn fresh_directory_id(host: &Host) -> Uuid {
         if !is_reserved && !id.to_string().starts_with('-') {
             return id;
         }
-    }
-}
-
-fn previous_epoch(dirs: &[Arc<LogDir>]) -> i64 {
-    let mut epochs = dirs.iter().map(|dir| dir.previous_broker_epoch());
-    match epochs.next().flatten() {
-        Some(first) if epochs.all(|other| other == Some(first)) => first,
-        Some(_) | None => -1,
     }
 }
 

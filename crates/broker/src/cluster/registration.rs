@@ -35,7 +35,7 @@ pub(crate) struct Introduction {
     pub(crate) endpoints: Vec<NodeEndpoint>,
     /// Its log directories.
     pub(crate) directories: Vec<Uuid>,
-    /// Broker epoch of the last clean shutdown; -1 after an unclean one.
+    /// Broker epoch of the former process, if the logs have all that it wrote; else -1.
     pub(crate) previous_epoch: i64,
     /// Those of its log directories that have failed by now.
     pub(crate) failed_directories: Box<dyn Fn() -> Vec<Uuid> + Send + Sync>,

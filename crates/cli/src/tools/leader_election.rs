@@ -21,7 +21,7 @@ pub(crate) struct Arguments {
     /// The older name of --command-config.
     #[arg(long = "admin.config", hide = true)]
     admin_config: Option<String>,
-    /// `preferred` elects the first replica where another one leads; `unclean` elects any replica where none leads.
+    /// `preferred` elects the first replica where another one leads; `unclean` elects the best reachable replica where none leads.
     #[arg(long, ignore_case = true)]
     election_type: Option<Kind>,
     /// The topic of one partition.

@@ -4,6 +4,7 @@ mod appends;
 pub mod boot;
 pub mod checkpoint;
 pub(crate) mod entries;
+mod epoch;
 pub mod files;
 pub mod journal;
 pub mod marker;
@@ -437,6 +438,9 @@ impl LogDir {
         drop(fault);
         if !was_offline && let Some(hook) = self.on_failure.get() {
             hook();
+        }
+        if !was_offline {
+            self.forget_broker_epoch();
         }
     }
 

@@ -9,7 +9,7 @@ use ottla_wire::Uuid;
 use ottla_wire::error::ErrorCode;
 use ottla_wire::ids::BrokerId;
 
-use super::partitions::change::{Election, Rules, Wish};
+use super::partitions::change::{Rules, Wish};
 use super::{Answer, Controller, Decision, Moment, Permission, Refusal};
 use crate::image::{Broker, Image, NO_LEADER, Partition};
 
@@ -148,10 +148,7 @@ fn fence(controller: &Controller, image: &Image, broker: &Broker) -> Vec<Metadat
 fn unfence(controller: &Controller, image: &Image, broker: &Broker) -> Vec<MetadataRecord<'static>> {
     let rules = Rules::new(controller, image).arriving(broker.id);
     let mut records = vec![change_registration(broker, Registered::Serving)];
-    records.extend(rules.change_all(
-        |partition| partition.leader == NO_LEADER,
-        |_, config| Wish { election: Election::of(config), ..Wish::default() },
-    ));
+    records.extend(rules.change_all(|partition| partition.leader == NO_LEADER, |_| Wish::default()));
     records
 }
 
@@ -161,11 +158,7 @@ pub(super) fn leave(rules: Rules<'_>, id: BrokerId) -> Vec<MetadataRecord<'stati
     let rules = rules.leaving(id);
     rules.change_all(
         |partition| partition.isr.contains(id),
-        |partition, config| Wish {
-            isr: Some(without(partition, id)),
-            election: Election::of(config),
-            ..Wish::default()
-        },
+        |partition| Wish { isr: Some(without(partition, id)), ..Wish::default() },
     )
 }
 
@@ -174,7 +167,7 @@ fn hand_over(controller: &Controller, image: &Image, id: BrokerId) -> Vec<Metada
     let rules = Rules::new(controller, image).leaving(id);
     let mut records = rules.change_all(
         |partition| partition.isr.contains(id),
-        |partition, _| Wish { isr: Some(without(partition, id)), ..Wish::default() },
+        |partition| Wish { isr: Some(without(partition, id)), ..Wish::default() },
     );
     records.retain(|record| !matches!(record, MetadataRecord::PartitionChange(change) if change.leader == NO_LEADER.0));
     records

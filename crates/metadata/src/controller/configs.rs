@@ -3,14 +3,14 @@
 use std::collections::BTreeSet;
 
 use ottla_host::setting::{Kind, Setting};
-use ottla_messages::records::metadata::{ClearElrRecord, ConfigRecord, MetadataRecord};
+use ottla_messages::records::metadata::{ClearElrRecord, ConfigRecord, MetadataRecord, PartitionChangeRecord};
 use ottla_wire::error::ErrorCode;
 use ottla_wire::ids::BrokerId;
 
 use super::names::check_topic_name;
 use super::{Answer, Controller, Decision, Refusal, Repeated, Repeats};
 use crate::features::{ELR_VERSION, METADATA_VERSION};
-use crate::image::{ConfigResource, Image};
+use crate::image::{ConfigResource, Image, NO_LEADER};
 use crate::settings::config::cordon::CORDONED_LOG_DIRS;
 use crate::settings::describe::Configs;
 use crate::settings::{broker, client_metrics, dynamic, group_config, topic_config};
@@ -123,6 +123,7 @@ fn alter_one(
     let mut records: Vec<_> = changed.iter().map(|name| record(resource, name, after.get(*name))).collect();
     if has_elr(image) && changed.iter().any(|name| *name == MIN_INSYNC) {
         records.push(clear_elr(resource));
+        records.extend(restore_elr(image, resource));
     }
     Ok(records)
 }
@@ -173,7 +174,7 @@ fn record(resource: &ConfigResource, name: &str, value: Option<&String>) -> Meta
 }
 
 /// Whether leaders may be elected that are not in sync (KIP-966).
-fn has_elr(image: &Image) -> bool {
+pub(super) fn has_elr(image: &Image) -> bool {
     image.feature(ELR_VERSION) > 0
 }
 
@@ -182,6 +183,27 @@ fn clear_elr(resource: &ConfigResource) -> MetadataRecord<'static> {
     let is_topic = resource.kind == ConfigResource::TOPIC;
     let topic_name = if is_topic { resource.name.to_string().into() } else { "".into() };
     MetadataRecord::ClearElr(ClearElrRecord { topic_name })
+}
+
+/// A partition without a leader commits nothing, so its eligible replicas have every record under any minimum. Without
+/// them, only an unclean election could give it a leader again.
+fn restore_elr(image: &Image, resource: &ConfigResource) -> Vec<MetadataRecord<'static>> {
+    let mut records = Vec::new();
+    for topic in image.topics().filter(|topic| resource.kind != ConfigResource::TOPIC || topic.name == resource.name) {
+        for (index, partition) in &topic.partitions {
+            let has_candidates = !partition.elr().is_empty() || !partition.last_known_elr().is_empty();
+            if partition.leader == NO_LEADER && has_candidates {
+                records.push(MetadataRecord::PartitionChange(PartitionChangeRecord {
+                    topic_id: topic.id,
+                    partition_id: index.0,
+                    eligible_leader_replicas: Some(partition.elr().to_vec()),
+                    last_known_elr: Some(partition.last_known_elr().to_vec()),
+                    ..PartitionChangeRecord::default()
+                }));
+            }
+        }
+    }
+    records
 }
 
 fn check_name(resource: &ConfigResource) -> Result<(), Refusal> {

@@ -1,6 +1,7 @@
 //! Scripts: a line that begins with `>` is a command, the lines below it are what the controller decides. Run the tests
 //! with `OTTLA_REWRITE_SCRIPTS=1` to write what it decides now, and review the difference.
 
+mod surveyed;
 mod walks;
 
 use std::collections::BTreeMap;
@@ -18,14 +19,15 @@ use ottla_wire::ids::{BrokerId, LeaderEpoch, PartitionIndex};
 
 use super::{
     Answer, Command, ConfigChange, ConfigOperation, Controller, ElectionKind, FeatureStep, FeatureUpdate, Heartbeat,
-    Moment, MorePartitions, NewAcl, NewTopic, Patience, Proposal, QuotaChange, Refusal, Registration, Sessions,
-    TopicChoice, TopicReassignment,
+    Moment, MorePartitions, NewAcl, NewTopic, PartitionChoice, Patience, Proposal, QuotaChange, Refusal, Registration,
+    Sessions, TopicChoice, TopicReassignment,
 };
 use crate::acl::{Acl, Filter, FilterFault};
 use crate::features;
 use crate::image::partition::DIRECTORY_LOST;
 use crate::image::{ConfigResource, Image, NO_LEADER, NodeEndpoint, Partition};
 use crate::settings::BrokerConfig;
+use crate::survey::Surveys;
 
 /// Counts up, so that scripts say the same in every run.
 struct Counting(Mutex<u8>);
@@ -48,6 +50,8 @@ struct World {
     chance: Counting,
     sessions: Sessions,
     now: Monotonic,
+    logs: surveyed::Logs,
+    surveys: Surveys,
 }
 
 impl World {
@@ -71,6 +75,8 @@ impl World {
             chance: Counting(Mutex::new(0)),
             sessions: Sessions::default(),
             now: Monotonic(0),
+            logs: surveyed::Logs::default(),
+            surveys: Surveys::automatic(),
         }
     }
 
@@ -79,6 +85,9 @@ impl World {
         match words[..] {
             ["as-kafka-left-it", topic, isr, elr, last] => return self.leave(topic, (isr, elr, last)),
             ["feature", name, level] => return self.set_feature(name, level),
+            ["holds", broker, ref log @ ..] => return self.logs.set(broker, log),
+            ["survey"] => return self.survey(),
+            ["elect", "unclean", ref rest @ ..] => return self.elect_unclean(partition_choice(rest)),
             ["wait", seconds] => {
                 self.now = self.now + Duration::from_secs_f64(seconds.parse().unwrap());
                 return String::new();
@@ -173,11 +182,8 @@ impl World {
                 proposals: rest.iter().map(|word| self.proposal(word)).collect(),
             },
             ["unregister", broker] => Command::UnregisterBroker(id(broker)),
-            ["elect", kind, rest @ ..] => {
-                let kind = if *kind == "unclean" { ElectionKind::Unclean } else { ElectionKind::Preferred };
-                let chosen = rest.iter().map(|word| word.split_once(':').unwrap());
-                let chosen: Vec<_> = chosen.map(|(topic, list)| (topic.to_owned(), numbers(list))).collect();
-                Command::ElectLeaders { kind, partitions: Some(chosen).filter(|chosen| !chosen.is_empty()) }
+            ["elect", "preferred", rest @ ..] => {
+                Command::ElectLeaders { kind: ElectionKind::Preferred, partitions: partition_choice(rest) }
             }
             ["reassign", rest @ ..] => Command::ReassignPartitions {
                 topics: rest.iter().filter(|word| **word != "same-factor").map(|word| reassigned(word)).collect(),
@@ -315,6 +321,13 @@ fn acl_filter(words: &[&str]) -> Result<Filter, FilterFault> {
     };
     let numbers = [resource_type, pattern_type, operation, permission].map(|word| word.parse().unwrap());
     Filter::new(numbers, [name, principal, host].map(|word| Some(*word).filter(|word| *word != "-")))
+}
+
+/// `topic:partition,partition`; all partitions without a word.
+fn partition_choice(words: &[&str]) -> Option<PartitionChoice> {
+    let chosen = words.iter().map(|word| word.split_once(':').unwrap());
+    let chosen: Vec<_> = chosen.map(|(topic, list)| (topic.to_owned(), numbers(list))).collect();
+    Some(chosen).filter(|chosen| !chosen.is_empty())
 }
 
 fn directories(list: &str) -> Vec<Uuid> {
@@ -666,6 +679,16 @@ fn partitions_are_placed_and_added() {
 #[test]
 fn leaders_are_elected() {
     script("elections.txt");
+}
+
+#[test]
+fn unclean_elections_take_the_best_log() {
+    script("unclean.txt");
+}
+
+#[test]
+fn last_leader_gives_way_to_a_log_that_continues_its_own() {
+    script("last_leader.txt");
 }
 
 #[test]

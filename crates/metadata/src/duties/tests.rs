@@ -15,6 +15,7 @@ use crate::controller::{Answer, Command, Controller, Moment, NewTopic, Proposal,
 use crate::image::Image;
 use crate::internal::TRANSACTIONS;
 use crate::settings::BrokerConfig;
+use crate::survey::{self, Surveys};
 
 struct Zeros;
 
@@ -79,7 +80,7 @@ impl World {
     fn work(&mut self) -> Vec<Command> {
         self.now = self.duties.next();
         let mut done = Vec::new();
-        while let Some(command) = self.duties.due(&self.controller, &self.image, (self.now, &Zeros)) {
+        while let Some(command) = self.duties.due(&self.image, self.now, &Zeros) {
             assert!(done.len() < 10, "the chores never end: {done:?}");
             self.decide(&command);
             done.push(command);
@@ -208,7 +209,7 @@ fn preferred_elections_continue_at_once_after_a_full_command() {
 
 #[test]
 fn unclean_elections_continue_at_once_and_skip_partitions_without_a_candidate() {
-    let mut world = World::new("unclean.leader.election.enable=true unclean.leader.election.interval.ms=1000");
+    let mut world = World::new("unclean.leader.election.enable=true");
     world.join(2);
     world.join(3);
     world.assign(repeat_n(vec![1, 3], 1_000).chain(repeat_n(vec![1, 2], 1_100)));
@@ -217,7 +218,13 @@ fn unclean_elections_continue_at_once_and_skip_partitions_without_a_candidate() 
     world.decide(&Command::FenceBroker { id: BrokerId(1), epoch: 0 });
     world.fence(2, -1);
     assert_eq!(world.led_by(2), 0);
-    assert_eq!((world.work().len(), world.led_by(2)), (2, 1_100));
+    let mut surveys = Surveys::automatic();
+    surveys.follow(&world.controller, &world.image, world.now);
+    for led in [1_000, 1_100] {
+        world.decide(&survey::election(&surveys.conclude(world.now + Duration::from_secs(5))));
+        assert_eq!(world.led_by(2), led);
+    }
+    assert!(surveys.is_empty());
 }
 
 #[test]

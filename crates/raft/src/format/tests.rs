@@ -1,10 +1,13 @@
 use super::{FormatError, Plan, Quorum, Report, format, info, random_uuid};
 use crate::format::FeatureError;
-use crate::snapshot;
+use crate::records::{Batch, Content};
 use crate::state::ids::{Endpoint, OffsetAndEpoch};
-use ottla_host::{Chance, Disk, WallClock};
+use crate::{VersionedRecord, snapshot};
+use ottla_host::{Chance, Disk, WallClock, properties};
 use ottla_messages::records::metadata::MetadataRecord;
+use ottla_metadata::{BrokerConfig, Controller, Image};
 use ottla_sim::SimDisk;
+use ottla_wire::batch::Batches;
 use ottla_wire::ids::BrokerId;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -59,6 +62,35 @@ fn every_directory_gets_its_id_and_one_the_first_metadata() {
     let MetadataRecord::FeatureLevel(level) = &first.records[0].record else { panic!("{first:?}") };
     assert_eq!((&*level.name, level.feature_level), ("metadata.version", 33));
     assert_eq!(disk.stat(Path::new("/data/b/__cluster_metadata-0")).unwrap(), None);
+}
+
+/// Returns the records that Apache Kafka 4.4 has written to a file.
+fn records_of_kafka(file: &[u8]) -> Vec<VersionedRecord> {
+    let records = |bytes| match Batch::read(bytes).unwrap().content {
+        Content::Data(records) => records,
+        Content::Control(_) => Vec::new(),
+    };
+    Batches::new(file).flat_map(|batch| records(batch.unwrap().1)).collect()
+}
+
+#[test]
+fn new_cluster_begins_with_the_records_of_apache_kafka() {
+    let disk = SimDisk::new(1);
+    run(&disk, &plan(standalone())).unwrap();
+    let formatted = snapshot::read(&disk, &checkpoint()).unwrap().records;
+    assert_eq!(formatted, records_of_kafka(include_bytes!("../../fixtures/kafka-4.4-standalone.checkpoint")));
+
+    let mut ours: Vec<_> = formatted.into_iter().map(|one| one.record).collect();
+    let mut image = Image::default();
+    image.apply(&ours).unwrap();
+    let file = "process.roles=controller\nnode.id=1\nlisteners=CONTROLLER://:9093\ncontroller.listener.names=CONTROLLER\n\
+                controller.quorum.bootstrap.servers=localhost:9093";
+    let config = BrokerConfig::parse(&properties::parse(file).unwrap()).unwrap();
+    ours.extend(Controller::new(&config).first_settings(&image));
+    // The one difference: Kafka puts a transaction around the records, which are atomic here as one batch.
+    let log = records_of_kafka(include_bytes!("../../fixtures/kafka-4.4-metadata.log"));
+    let first = log.into_iter().map(|one| one.record).skip(1);
+    assert_eq!(ours, first.take_while(|one| !matches!(one, MetadataRecord::EndTransaction(_))).collect::<Vec<_>>());
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! A broker with its replica: the log, what it knows of the metadata, whom it copies, and who copies from it.
 
 use super::log::{Entry, Log};
+use ottla_metadata::survey::LogEnd;
 use ottla_replica::fetch::{Effect, Fetcher, Found, Request, Want, leader_finds};
 use ottla_replica::state::{Eligible, Replica};
 use ottla_wire::ErrorCode;
@@ -52,6 +53,10 @@ pub(super) struct Broker {
     pub(super) is_running: bool,
     /// Broker epoch of this process.
     pub(super) epoch: i64,
+    /// Its machine has lost power since this process registered.
+    pub(super) has_rebooted: bool,
+    /// It may lack records that it had acknowledged, until it is in sync again.
+    pub(super) is_damaged: bool,
     pub(super) log: Log,
     /// Everything before it survives a power loss.
     pub(super) kept: Offset,
@@ -74,6 +79,8 @@ impl Broker {
         Broker {
             is_running: false,
             epoch: -1,
+            has_rebooted: false,
+            is_damaged: false,
             log: Log::default(),
             kept: Offset(0),
             checkpoint: Offset(0),
@@ -100,6 +107,16 @@ impl Broker {
     /// Epoch in which it leads.
     pub(super) fn led_epoch(&self) -> Option<LeaderEpoch> {
         self.replica.as_ref()?.leader().map(|leader| leader.epoch())
+    }
+
+    /// Responds to a question of a survey.
+    pub(super) fn end_of(&self, current: LeaderEpoch, epoch: LeaderEpoch) -> Result<Option<LogEnd>, ErrorCode> {
+        self.replica
+            .as_ref()
+            .filter(|replica| replica.leader_epoch() == current)
+            .ok_or(ErrorCode::UNKNOWN_LEADER_EPOCH)?;
+        let found = self.log.epochs().end_of(epoch, self.log.end());
+        Ok(found.map(|found| LogEnd { epoch: found.epoch, end: found.end }))
     }
 
     /// Takes in what a follower wants by now; None if the session is not known.

@@ -18,21 +18,24 @@ use world::World;
 const SEEDS_TO_CATCH: u64 = 1_000;
 
 /// What a suite has to meet; something that it never met was not tested.
-const MUST_MEET: [&str; 15] = [
+const MUST_MEET: [&str; 18] = [
     "acknowledgement",
     "broker fenced",
     "broker killed",
     "deletion answered",
     "diverging epoch",
+    "eligible replica elected",
     "fetch refused",
     "late proposal",
     "leader change",
     "log begins anew",
     "message lost",
     "power loss",
+    "power loss of the last replica in sync",
     "reassignment",
     "reassignment cancelled",
     "records deleted",
+    "survey",
     "truncation",
 ];
 
@@ -79,6 +82,21 @@ fn planted_bugs_of_replication_are_caught() {
         println!("{bug:?} is caught by seed {caught:?}");
         assert!(caught.is_some(), "{bug:?} was not caught within {SEEDS_TO_CATCH} seeds");
     }
+}
+
+#[test]
+fn planted_default_without_eligible_leaders_loses_acknowledged_records() {
+    let loses_records = |seed: u64| {
+        let failure = panic::catch_unwind(|| {
+            let mut world = World::new(seed);
+            world.plant_level_0();
+            world.suffer();
+        });
+        failure.is_err_and(|cause| cause.downcast_ref::<String>().is_some_and(|text| text.contains("are committed")))
+    };
+    let caught = (0..SEEDS_TO_CATCH).find(|seed| loses_records(*seed));
+    println!("caught by seed {caught:?}");
+    assert!(caught.is_some(), "it was not caught within {SEEDS_TO_CATCH} seeds");
 }
 
 #[test]

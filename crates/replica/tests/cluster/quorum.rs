@@ -3,21 +3,21 @@
 use ottla_host::{Chance, Monotonic};
 use ottla_messages::records::metadata::{FeatureLevelRecord, MetadataRecord};
 use ottla_metadata::controller::{
-    Answer, Command, Controller, ElectionKind, Heartbeat, Moment, NewTopic, Proposal as Wanted, Registration, Sessions,
+    Answer, Command, Controller, ElectionKind, FeatureStep, FeatureUpdate, Heartbeat, Moment, NewTopic,
+    Proposal as Wanted, Registration, Sessions,
 };
-use ottla_metadata::features::SupportedLevels;
+use ottla_metadata::features::{self, ELR_VERSION, FEATURES, KRAFT_VERSION};
 use ottla_metadata::image::{NodeEndpoint, Partition};
-use ottla_metadata::{BrokerConfig, Image};
+use ottla_metadata::survey::{self, LogEnd, Surveys};
+use ottla_metadata::{BrokerConfig, Image, MetadataVersion};
 use ottla_replica::state::{Eligible, IsrOutcome, Proposal};
-use ottla_wire::Uuid;
-use ottla_wire::ids::{BrokerId, PartitionIndex};
+use ottla_wire::ids::{BrokerId, LeaderEpoch, PartitionIndex};
+use ottla_wire::{ErrorCode, Uuid};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 const TOPIC: &str = "orders";
 const PARTITION: PartitionIndex = PartitionIndex(0);
-/// `metadata.version` 4.0-IV3: no eligible leader replicas yet.
-const METADATA_VERSION: i16 = 25;
 
 /// Ids that count up.
 struct Ids;
@@ -31,6 +31,7 @@ impl Chance for Ids {
 pub(super) struct Quorum {
     controller: Controller,
     sessions: Sessions,
+    surveys: Surveys,
     now: Monotonic,
     /// Each image with the offset after its last record.
     images: Vec<(i64, Arc<Image>)>,
@@ -38,6 +39,7 @@ pub(super) struct Quorum {
 }
 
 impl Quorum {
+    /// Returns the controller of a new cluster, which has the default level of every feature.
     pub(super) fn new() -> Quorum {
         let pairs = [
             ("process.roles", "broker,controller"),
@@ -49,11 +51,21 @@ impl Quorum {
         let texts = pairs.map(|(name, value)| (name.to_owned(), value.to_owned()));
         let config = BrokerConfig::parse(&BTreeMap::from(texts)).unwrap();
         let mut image = Image::default();
-        let level = FeatureLevelRecord { name: "metadata.version".into(), feature_level: METADATA_VERSION };
-        image.apply(&[MetadataRecord::FeatureLevel(level)]).unwrap();
+        for feature in FEATURES.iter().filter(|feature| feature.name != KRAFT_VERSION) {
+            let feature_level = feature.initial(MetadataVersion::LATEST);
+            image
+                .apply(&[MetadataRecord::FeatureLevel(FeatureLevelRecord { name: feature.name.into(), feature_level })])
+                .unwrap();
+        }
         let images = vec![(1, Arc::new(image))];
         let (controller, sessions) = (Controller::new(&config), Sessions::default());
-        Quorum { controller, sessions, now: Monotonic(0), images, processes: 0 }
+        Quorum { controller, sessions, surveys: Surveys::automatic(), now: Monotonic(0), images, processes: 0 }
+    }
+
+    /// Makes it a cluster that an earlier release has formatted.
+    pub(super) fn drop_eligible_leaders(&mut self) {
+        let update = FeatureUpdate { name: ELR_VERSION.to_owned(), level: 0, step: Some(FeatureStep::SafeDowngrade) };
+        self.decide(&Command::UpdateFeatures { updates: vec![update], validate_only: false }).unwrap();
     }
 
     pub(super) fn set_time(&mut self, now: Monotonic) {
@@ -107,10 +119,9 @@ impl Quorum {
         assert!(partition(self.newest()).is_some(), "the topic is made");
     }
 
-    /// A new process of a broker; its epoch.
-    pub(super) fn register(&mut self, id: BrokerId) -> i64 {
+    /// Registers a new process of a broker, which presents `previous_epoch`, and returns its epoch.
+    pub(super) fn register(&mut self, id: BrokerId, previous_epoch: i64) -> i64 {
         self.processes = self.processes.wrapping_add(1);
-        let levels = SupportedLevels { min: 7, max: METADATA_VERSION };
         let wanted = Registration {
             id,
             cluster_id: "cluster".to_owned(),
@@ -121,10 +132,10 @@ impl Quorum {
                 port: 9092,
                 security_protocol: 0,
             }],
-            features: BTreeMap::from([("metadata.version".to_owned(), levels)]),
+            features: features::supported(),
             rack: None,
             directories: vec![Uuid([100 + id.0 as u8; 16])],
-            previous_epoch: -1,
+            previous_epoch,
             is_migrating: false,
             is_own_process: true,
         };
@@ -157,6 +168,23 @@ impl Quorum {
 
     pub(super) fn elect_preferred(&mut self) {
         self.decide(&Command::ElectLeaders { kind: ElectionKind::Preferred, partitions: None });
+    }
+
+    /// Sends a broker its questions of a survey, and elects the winner if the survey has ended. `respond` gets the
+    /// current leader epoch and the one in question. Returns whether there was an election.
+    pub(super) fn survey(
+        &mut self,
+        id: BrokerId,
+        respond: impl Fn(LeaderEpoch, LeaderEpoch) -> Result<Option<LogEnd>, ErrorCode>,
+    ) -> bool {
+        self.surveys.follow(&self.controller, &self.images.last().unwrap().1, self.now);
+        while let Some(question) = self.surveys.questions(id).pop()
+            && let Ok(found) = respond(question.current_epoch, question.epoch)
+        {
+            self.surveys.answer(id, &question, found);
+        }
+        let verdicts = self.surveys.conclude(self.now);
+        !verdicts.is_empty() && self.decide(&survey::election(&verdicts)).is_some()
     }
 
     pub(super) fn reassign(&mut self, replicas: Option<Vec<i32>>) {

@@ -1,5 +1,7 @@
 //! What happens, in random order, and what has to hold whatever happens.
 
+mod power;
+
 use super::broker::{Answer, Broker, Source, Work, Write};
 use super::log::{Entry, Log};
 use super::quorum::{Quorum, eligible, partition};
@@ -50,6 +52,8 @@ pub(super) struct World {
     next: u64,
     min_insync: usize,
     is_durable: bool,
+    /// Whether it is a cluster that an earlier release has formatted, without eligible leader replicas.
+    is_old: bool,
     /// Every record that a leader has committed, from offset 0 on.
     committed: Vec<Entry>,
     /// Records before this offset were deleted on request. Where they were, a replica may have others until it hears of that.
@@ -57,6 +61,8 @@ pub(super) struct World {
     /// Clients were told that no record before it is left.
     gone: Offset,
     leaders: BTreeMap<LeaderEpoch, BrokerId>,
+    /// The ISR at the last check.
+    isr: Vec<BrokerId>,
     met: Met,
     /// Whether what happens is printed (`OTTLA_STORY=1 OTTLA_SEEDS=1 OTTLA_SEED_FIRST=…`).
     is_told: bool,
@@ -68,6 +74,7 @@ impl World {
         let count = [3, 3, 3, 4, 5][random.index(5)];
         let min_insync = 1 + random.index(2);
         let is_durable = random.coin();
+        let is_old = random.below(4) == 0;
         let brokers = (1..=count).map(|id| (BrokerId(id), Broker::new())).collect();
         let mut world = World {
             random,
@@ -79,13 +86,18 @@ impl World {
             next: 0,
             min_insync,
             is_durable,
+            is_old,
             committed: Vec::new(),
             deleted: Offset(0),
             gone: Offset(0),
             leaders: BTreeMap::new(),
+            isr: Vec::new(),
             met: Met::new(),
             is_told: std::env::var_os("OTTLA_STORY").is_some(),
         };
+        if is_old {
+            world.quorum.drop_eligible_leaders();
+        }
         for id in world.ids() {
             world.start(id);
             let newest = world.quorum.len() - 1;
@@ -177,12 +189,14 @@ impl World {
             return;
         }
         self.quorum.set_time(self.now);
-        let epoch = self.quorum.register(id);
+        let Broker { epoch, has_rebooted, .. } = self.brokers[&id];
+        let epoch = self.quorum.register(id, if has_rebooted { -1 } else { epoch });
         // It hosts nothing before it knows its registration: the images before may have it lead in an epoch of its last life.
         let registered = self.quorum.len() - 1;
         let broker = self.broker(id);
         (broker.is_running, broker.epoch, broker.seen) = (true, epoch, registered);
         broker.kept = broker.log.end();
+        broker.has_rebooted = false;
         self.check_isr();
     }
 
@@ -191,12 +205,8 @@ impl World {
             return;
         }
         self.meet("broker killed");
-        let lost = self.brokers[&id].log.end().0 - self.brokers[&id].kept.0;
-        // Without a journal, what is in the page cache survives the process, and no machine dies here.
-        if self.is_durable && lost > 0 {
-            self.meet("power loss");
-            let to = self.brokers[&id].kept.plus(self.random.below(lost as u64 + 1) as i64);
-            self.broker(id).log.truncate(to);
+        if self.may_lose_power() && self.random.coin() {
+            self.lose_power(id);
         }
         self.broker(id).die();
         self.tell(|| format!("broker {id} dies, its log ends at {}", self.brokers[&id].log.end()));
@@ -238,6 +248,7 @@ impl World {
             self.quorum.set_time(self.now);
             self.quorum.heartbeat((id, epoch), seen);
             self.check_isr();
+            self.survey(id);
         }
     }
 
@@ -722,15 +733,24 @@ impl World {
     }
 
     /// Whoever may be elected has every committed record.
-    fn check_isr(&self) {
-        let Some(fact) = partition(self.quorum.newest()) else { return };
+    fn check_isr(&mut self) {
+        let Some(fact) = partition(self.quorum.newest()).cloned() else { return };
+        self.note_election(&fact);
         self.tell(|| format!("image {}: {fact:?}", self.quorum.len() - 1));
-        let members: BTreeSet<BrokerId> = fact.isr.as_slice().iter().copied().collect();
+        let members: BTreeSet<BrokerId> = fact.isr.numbers().iter().chain(fact.elr()).copied().map(BrokerId).collect();
         for id in members {
             let broker = &self.brokers[&id];
+            if broker.is_damaged && !broker.is_running {
+                // The controller learns of the power loss when the broker registers, which is before it can lead.
+                continue;
+            }
             let end = if self.is_durable { broker.kept } else { broker.log.end() };
             let start = broker.log.start();
-            assert!(start >= self.gone, "broker {id} is in sync and still has records before {}", self.gone);
+            assert!(
+                start >= self.gone || !fact.isr.contains(id),
+                "broker {id} is in sync and still has records before {}",
+                self.gone
+            );
             let committed = self.committed.len();
             assert!(end.0 >= committed as i64, "broker {id} is in sync up to {end}, and {committed} are committed");
             for offset in broker.log.start().max(self.deleted).0..committed as i64 {

@@ -1,4 +1,4 @@
-//! ElectLeaders: the preferred replica leads again, or any replica where no leader is left (KIP-183, KIP-460).
+//! ElectLeaders: the preferred replica leads again, or the one with the best log where no leader is left (KIP-183, KIP-460).
 
 use super::within;
 use crate::api::call::Call;
@@ -7,23 +7,23 @@ use crate::cx::rights::Resource;
 use ottla_messages::elect_leaders::{
     self, ElectLeadersRequest, ElectLeadersResponse, PartitionResult, ReplicaElectionResult, TopicPartitions,
 };
-use ottla_metadata::controller::{Answer, Command, ElectionKind, Refusal, TopicOutcomes};
+use ottla_metadata::controller::{Answer, Command, ElectionKind, PartitionChoice, Refusal, TopicOutcomes};
 use ottla_wire::ErrorCode;
 
 /// Returns one result per partition.
 pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, ElectLeadersRequest<'a>>) -> ElectLeadersResponse<'a> {
     let request = &call.request;
+    let chosen = request.topic_partitions.as_ref();
+    let partitions: Option<PartitionChoice> =
+        chosen.map(|chosen| chosen.iter().map(|one| (one.topic.to_string(), one.partitions.clone())).collect());
     let kind = match request.election_type {
         _ if !call.may(cx, Resource::Cluster) => {
             Err(Refusal::new(ErrorCode::CLUSTER_AUTHORIZATION_FAILED, "Cluster authorization failed."))
         }
         0 => Ok(ElectionKind::Preferred),
-        1 => Ok(ElectionKind::Unclean),
+        1 => within::survey(cx, partitions.as_ref(), request.timeout_ms).await.map(ElectionKind::Unclean),
         other => Err(Refusal::new(ErrorCode::INVALID_REQUEST, format!("Unknown election type {other}"))),
     };
-    let chosen = request.topic_partitions.as_ref();
-    let partitions =
-        chosen.map(|chosen| chosen.iter().map(|one| (one.topic.to_string(), one.partitions.clone())).collect());
     let elected = match kind {
         Ok(kind) => within::submit(cx, Command::ElectLeaders { kind, partitions }, request.timeout_ms).await,
         Err(refusal) => Err(refusal),

@@ -3,7 +3,7 @@
 use crate::api::call::Call;
 use crate::cx::Cx;
 use crate::cx::quotas::Mutation;
-use ottla_metadata::controller::{Answer, Budget, Command, Refusal};
+use ottla_metadata::controller::{Answer, Budget, Command, PartitionChoice, Refusal, Winners};
 use ottla_wire::ErrorCode;
 use ottla_wire::version::Capability;
 use std::time::Duration;
@@ -31,6 +31,16 @@ pub(super) async fn submit_charged<R: Sync>(
         is_allowed
     };
     submit_within(cx, command, (timeout_ms, &budget)).await
+}
+
+/// Surveys the logs of partitions for an unclean election. After the timeout the survey ends, and no leader is elected.
+pub(super) async fn survey(cx: &Cx, chosen: Option<&PartitionChoice>, timeout_ms: i32) -> Result<Winners, Refusal> {
+    let timeout = Duration::from_millis(u64::try_from(timeout_ms).unwrap_or(0));
+    tokio::select! {
+        biased;
+        winners = cx.control().survey(chosen) => Ok(winners),
+        () = cx.sleep_until(cx.monotonic() + timeout) => Err(ErrorCode::REQUEST_TIMED_OUT.into()),
+    }
 }
 
 async fn submit_within(cx: &Cx, command: Command, (timeout_ms, budget): (i32, Budget<'_>)) -> Result<Answer, Refusal> {

@@ -8,7 +8,7 @@ use ottla_wire::error::ErrorCode;
 use ottla_wire::ids::{BrokerId, PartitionIndex};
 
 use super::{Heartbeat, check_epoch, without};
-use crate::controller::partitions::change::{Election, Gap, Rules, Wish};
+use crate::controller::partitions::change::{Gap, Rules, Wish};
 use crate::controller::{Answer, Controller, Decision, Refusal};
 use crate::image::partition::{DIRECTORY_LOST, DIRECTORY_MIGRATING, DIRECTORY_UNASSIGNED};
 use crate::image::{Broker, Image, NO_LEADER, Partition};
@@ -36,7 +36,7 @@ pub(in crate::controller) fn assign(
                 Some(partition) if !partition.replicas.contains(id) => Err(ErrorCode::NOT_LEADER_OR_FOLLOWER),
                 Some(partition) => {
                     let rules = rules.topic(topic);
-                    let wish = placed(broker, partition, *directory, Election::of(rules.config));
+                    let wish = placed(broker, partition, *directory);
                     let change = rules.change(*index, partition, wish);
                     let loses_leader = change.as_ref().is_some_and(|change| change.leader == NO_LEADER.0);
                     if *directory == DIRECTORY_LOST && loses_leader {
@@ -54,12 +54,10 @@ pub(in crate::controller) fn assign(
 }
 
 /// What a partition shall be once a broker has put its replica into a directory.
-fn placed(broker: &Broker, partition: &Partition, directory: Uuid, election: Election) -> Wish {
+fn placed(broker: &Broker, partition: &Partition, directory: Uuid) -> Wish {
     let wish = Wish { directory: Some((broker.id, directory)), ..Wish::default() };
     if !is_online(broker, directory) {
-        // A replica that is given up for want of room has its records, so none that lacks some takes its place.
-        let election = if directory == DIRECTORY_LOST { Election::Online } else { election };
-        return Wish { isr: Some(without(partition, broker.id)), election, ..wish };
+        return Wish { isr: Some(without(partition, broker.id)), ..wish };
     }
     // The log was in a directory that the broker does not have any more, so this one begins empty. If it led, the other
     // replicas would truncate to it. A sole replica has no others to protect.
@@ -101,11 +99,8 @@ pub(in crate::controller) fn fail(
         partition.isr.contains(beat.id)
             && partition.directory_of(beat.id).is_some_and(|directory| failed.contains(&directory))
     };
-    let mut records = rules.change_all(lies_there, |partition, config| Wish {
-        isr: Some(without(partition, beat.id)),
-        election: Election::of(config),
-        ..Wish::default()
-    });
+    let mut records =
+        rules.change_all(lies_there, |partition| Wish { isr: Some(without(partition, beat.id)), ..Wish::default() });
     records.push(MetadataRecord::BrokerRegistrationChange(BrokerRegistrationChangeRecord {
         log_dirs: left,
         ..change(beat)

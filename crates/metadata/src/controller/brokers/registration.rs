@@ -9,7 +9,7 @@ use ottla_wire::error::ErrorCode;
 use ottla_wire::ids::BrokerId;
 
 use super::{is_alone, leave};
-use crate::controller::partitions::change::{Election, Gap, Rules, Wish};
+use crate::controller::partitions::change::{Gap, Rules, Wish};
 use crate::controller::{Answer, Controller, Decision, Moment, Refusal};
 use crate::features::{KRAFT_VERSION, METADATA_VERSION, SupportedLevels};
 use crate::image::{Broker, Controller as ControllerNode, Image, NodeEndpoint, Partition};
@@ -31,7 +31,7 @@ pub struct Registration {
     pub rack: Option<String>,
     /// Its log directories.
     pub directories: Vec<Uuid>,
-    /// Epoch that its last clean stop left behind; -1 after an unclean one.
+    /// Epoch of its former process, if its logs have all that this process wrote; else -1.
     pub previous_epoch: i64,
     /// It comes from a cluster with ZooKeeper, of which there are none any more.
     pub is_migrating: bool,
@@ -122,17 +122,13 @@ fn end_former_process(
         // Nobody else can lead, so the leaderships stay. After an unclean stop the end of a log may be missing, and a new
         // epoch tells clients who have seen more.
         let concerned = |partition: &Partition| !is_clean && partition.leader == id;
-        return rules.change_all(concerned, |_, _| Wish { begins_epoch: true, ..Wish::default() });
+        return rules.change_all(concerned, |_| Wish { begins_epoch: true, ..Wish::default() });
     }
     if rules.has_elr && !is_clean {
         let rules = rules.leaving(id);
         return rules.change_all(
             |partition| partition.isr.contains(id) || partition.elr().contains(&id.0),
-            |_, config| Wish {
-                incomplete: Some((id, Gap::UncleanStop)),
-                election: Election::of(config),
-                ..Wish::default()
-            },
+            |_| Wish { incomplete: Some((id, Gap::UncleanStop)), ..Wish::default() },
         );
     }
     leave(rules, id)

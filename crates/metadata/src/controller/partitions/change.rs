@@ -25,15 +25,9 @@ pub(in crate::controller) enum Election {
     Online,
     /// The first replica, if it is in sync; else as `Online`.
     Preferred,
-    /// As `Online`, and any serving replica if none is in sync. Records may be lost.
-    Unclean,
-}
-
-impl Election {
-    /// What holds for a topic when nobody asks for a certain leader.
-    pub(in crate::controller) fn of(config: ElectionConfig) -> Election {
-        if config.allows_unclean { Election::Unclean } else { Election::Online }
-    }
+    /// As `Online`, and this replica if none is in sync or eligible. Records may be lost, so only a
+    /// [survey](crate::survey) of the logs names one.
+    Unclean(BrokerId),
 }
 
 /// Why a replica may lack acknowledged records.
@@ -113,7 +107,7 @@ impl<'a> Rules<'a> {
     pub(in crate::controller) fn change_all(
         &self,
         concerned: impl Fn(&Partition) -> bool,
-        wish: impl Fn(&Partition, ElectionConfig) -> Wish,
+        wish: impl Fn(&Partition) -> Wish,
     ) -> Vec<MetadataRecord<'static>> {
         let mut records = Vec::new();
         for topic in self.image.topics() {
@@ -121,7 +115,7 @@ impl<'a> Rules<'a> {
             let mut rules = None;
             for (index, partition) in topic.partitions.iter().filter(|(_, partition)| concerned(partition)) {
                 let rules = rules.get_or_insert_with(|| self.topic(topic));
-                let record = rules.change(*index, partition, wish(partition, rules.config));
+                let record = rules.change(*index, partition, wish(partition));
                 records.extend(record.map(MetadataRecord::PartitionChange));
             }
         }
@@ -217,10 +211,15 @@ impl Change<'_> {
         self.adding.clear();
     }
 
+    /// Returns whether enough replicas are in sync for the high watermark to advance.
+    fn can_commit(&self) -> bool {
+        let min_insync = usize::try_from(self.rules.config.min_insync_replicas).unwrap_or(1);
+        self.isr.len() >= min_insync.min(self.replicas.len())
+    }
+
     /// Below the minimum of in-sync replicas, those that leave the ISR stay eligible; at or above it nobody else is.
     fn fill_elr(&mut self) {
-        let min_insync = usize::try_from(self.rules.config.min_insync_replicas).unwrap_or(1);
-        if !self.rules.rules.has_elr || self.isr.len() >= min_insync.min(self.replicas.len()) {
+        if !self.rules.rules.has_elr || self.can_commit() {
             self.elr.clear();
             return;
         }
@@ -257,16 +256,14 @@ impl Change<'_> {
         if let Some(leader) = clean {
             return (*leader, false);
         }
-        if let (true, [last]) = (self.rules.rules.has_elr, self.before.last_known_elr())
-            && self.isr.is_empty()
-            && (self.elr.is_empty() || planted::active(Bug::HastyLastLeader))
-            && self.replicas.contains(last)
-            && self.may_lead(*last)
-        {
-            return (*last, true);
-        }
-        let any = self.replicas.iter().find(|id| election == Election::Unclean && self.may_lead(**id));
-        any.map_or((NO_LEADER.0, false), |leader| (*leader, true))
+        let unclean = match (election, &self.replicas[..]) {
+            (Election::Unclean(id), _) => Some(id.0),
+            // If the last leader is the only replica, there are no logs to compare.
+            (Election::Online | Election::Preferred, [only]) if self.before.last_known_elr() == [*only] => Some(*only),
+            (Election::Online | Election::Preferred, _) => None,
+        };
+        let unclean = unclean.filter(|id| self.replicas.contains(id) && self.may_lead(*id));
+        unclean.map_or((NO_LEADER.0, false), |leader| (leader, true))
     }
 
     fn elect(&mut self, election: Election, record: &mut PartitionChangeRecord) {
@@ -277,7 +274,8 @@ impl Change<'_> {
         record.leader = leader;
         if self.elr.contains(&leader) {
             self.isr = vec![leader];
-            self.elr.retain(|id| *id != leader);
+            let commits_alone = self.can_commit();
+            self.elr.retain(|id| *id != leader && !commits_alone);
         }
         if is_unclean {
             self.isr = vec![leader];
@@ -310,8 +308,9 @@ impl Change<'_> {
     fn note_isr(&self, record: &mut PartitionChangeRecord) {
         let before = self.before.isr.numbers();
         // Without eligible replicas the last one in sync stays in the list: it alone has every acknowledged record. One that
-        // may lack some goes all the same.
-        let may_be_empty = self.rules.rules.has_elr || self.incomplete.is_some();
+        // may lack some goes all the same, and so does one that is no replica any more.
+        let is_replica = before.iter().any(|id| self.replicas.contains(id));
+        let may_be_empty = self.rules.rules.has_elr || self.incomplete.is_some() || !is_replica;
         if self.isr != before && (may_be_empty || !self.isr.is_empty()) {
             record.isr = Some(self.isr.clone());
         }
@@ -332,6 +331,13 @@ impl Change<'_> {
             record.last_known_elr = Some(vec![self.before.leader.0]);
         } else if !remembered.is_empty() && (record.leader >= 0 || remembered.iter().any(|id| has_lost(*id))) {
             record.last_known_elr = Some(Vec::new());
+        } else if let Some((id, Gap::UncleanStop)) = self.incomplete
+            && remembered.is_empty()
+            && self.isr.is_empty()
+            && self.elr.is_empty()
+        {
+            // The last leader has lost its log, or led before the feature was raised. This replica was as complete.
+            record.last_known_elr = Some(vec![id.0]);
         }
     }
 

@@ -7,7 +7,7 @@ use ottla_messages::records::metadata::{MetadataRecord, PartitionChangeRecord};
 use ottla_wire::error::ErrorCode;
 use ottla_wire::ids::BrokerId;
 
-use super::change::{Election, RECOVERING, Rules, Wish};
+use super::change::{RECOVERING, Rules, Wish};
 use crate::controller::brokers::check_epoch;
 use crate::controller::{AcceptedIsr, Answer, Controller, Decision, Proposal, Refusal};
 use crate::image::{Image, Partition};
@@ -51,7 +51,6 @@ fn alter_one(
     let wish = Wish {
         isr: Some(proposal.isr.iter().map(|(member, _)| member.0).collect()),
         recovery: Some(proposal.recovery),
-        election: Election::of(rules.config),
         ..Wish::default()
     };
     let mut after = partition.clone();

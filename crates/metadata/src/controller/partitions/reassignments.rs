@@ -4,7 +4,7 @@ use ottla_messages::records::metadata::{MetadataRecord, PartitionChangeRecord};
 use ottla_wire::error::ErrorCode;
 use ottla_wire::ids::{BrokerId, PartitionIndex};
 
-use super::change::{Election, Rules, TopicRules, Wish};
+use super::change::{Rules, TopicRules, Wish};
 use super::check_manual;
 use crate::controller::{Answer, Controller, Decision, Refusal, TopicOutcomes};
 use crate::image::{Image, Partition, Topic};
@@ -100,27 +100,24 @@ fn cancel(
     }
     let was_there = |id: &BrokerId| (!adding.contains(&id.0)).then_some(id.0);
     let replicas: Vec<i32> = partition.replicas.as_slice().iter().filter_map(was_there).collect();
-    let mut isr: Vec<i32> = partition.isr.as_slice().iter().filter_map(was_there).collect();
-    if isr.is_empty() {
-        let wrong = |text: String| Refusal::new(ErrorCode::INVALID_REPLICA_ASSIGNMENT, text);
-        let first = replicas
-            .first()
-            .ok_or_else(|| wrong("Invalid replica assignment: addingReplicas contains all replicas.".to_owned()))?;
-        if !rules.config.allows_unclean {
-            return Err(wrong(format!(
-                "Unable to revert partition assignment for {}:{index} because it would require an unclean leader election.",
-                topic.name
-            )));
-        }
-        isr.push(*first);
+    let isr: Vec<i32> = partition.isr.as_slice().iter().filter_map(was_there).collect();
+    let wrong = |text: String| Refusal::new(ErrorCode::INVALID_REPLICA_ASSIGNMENT, text);
+    if replicas.is_empty() {
+        return Err(wrong("Invalid replica assignment: addingReplicas contains all replicas.".to_owned()));
     }
-    let election = if rules.config.allows_unclean { Election::Unclean } else { Election::Online };
+    // Otherwise the partition is left without a leader, and an unclean election follows.
+    let keeps_records = !isr.is_empty() || partition.elr().iter().any(|id| replicas.contains(id));
+    if !keeps_records && !rules.config.allows_unclean {
+        return Err(wrong(format!(
+            "Unable to revert partition assignment for {}:{index} because it would require an unclean leader election.",
+            topic.name
+        )));
+    }
     let wish = Wish {
         isr: Some(isr),
         replicas: Some(replicas),
         removing: Some(Vec::new()),
         adding: Some(Vec::new()),
-        election,
         ..Wish::default()
     };
     Ok(rules.change(index, partition, wish))

@@ -273,16 +273,7 @@ impl Walk {
                     && !former.elr().contains(&partition.leader.0)
                     && !self.complete[&place].contains(&partition.leader.0)
             });
-            // Whoever cancels a reassignment may give up what only the new replicas have.
-            let is_given_up = former.is_some_and(|former| {
-                !former.adding().is_empty()
-                    && partition.adding().is_empty()
-                    && !partition.isr.as_slice().iter().any(|id| former.isr.contains(*id))
-                    && self.allows_unclean(&place.0)
-            });
-            if is_given_up {
-                self.complete.insert(place, partition.isr.numbers().into_iter().collect());
-            } else if former.is_none() {
+            if former.is_none() {
                 self.complete.insert(place, partition.replicas.numbers().into_iter().collect());
             } else if is_unclean {
                 self.require(partition.recovery == 1, "an unclean election is not marked");
@@ -344,6 +335,7 @@ fn walk(seed: u64) {
     let mut walk = Walk::new(seed);
     for _ in 0..STEPS {
         walk.step();
+        walk.run("survey");
     }
 }
 

@@ -26,7 +26,7 @@ pub(super) const ROWS: &[Setting] = &[
     Setting::new("delete.records.purgatory.purge.interval.requests", Kind::Int, "1").without_effect(NO_PURGATORY),
     Setting::new("auto.leader.rebalance.enable", Kind::Boolean, "true").high().doc("Whether the controller lets preferred leaders lead again."),
     Setting::new("leader.imbalance.check.interval.seconds", Kind::Long, "300").valid(Valid::AtLeast(1)).high().doc("Time between two looks for partitions whose preferred leader does not lead."),
-    Setting::new("unclean.leader.election.interval.ms", Kind::Long, "300000").valid(Valid::AtLeast(1)).internal().doc("Time between two looks for partitions without a leader whose topic allows an unclean election."),
+    Setting::new("unclean.leader.election.interval.ms", Kind::Long, "300000").valid(Valid::AtLeast(1)).internal().without_effect("the controller looks for partitions without a leader after every change"),
     Setting::new("unclean.leader.election.enable", Kind::Boolean, "false").high().cluster_wide().doc("Whether a replica that lacks records may lead when no other is left."),
     Setting::new("replica.selector.class", Kind::String, "").null().doc("`org.apache.kafka.common.replica.RackAwareReplicaSelector` sends consumers with a `client.rack` to a replica whose `broker.rack` is the same. If the setting is absent, they read from the leader."),
     Setting::new("num.partitions", Kind::Int, "1").valid(Valid::AtLeast(1)).doc("Partitions of a topic created without a count."),
