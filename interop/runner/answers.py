@@ -19,21 +19,20 @@ SETTINGS = {
     "log.initial.task.delay.ms": "3600000",
     "log.retention.check.interval.ms": "3600000",
 }
-# Eligible leader replicas come with a setting of the whole cluster, which would show in every topic.
-FORMAT = {"ottla": [], "kafka": ["--feature", "eligible.leader.replicas.version=0"]}
+SERVERS = ("ottla", "kafka")
 # Apache Kafka does parts of this work in the background, so its answers can depend on its speed. The gate leaves them out.
 ASYNCHRONOUS = ("shares", "streams")
 
 
 def run(folder, tally, only=None, left_out=()):
     """Starts both servers and runs every story, or those of the file `only`; true if no response differs."""
-    nodes = {server: Node(folder / server, SETTINGS, has_dynamic_voters=True) for server in FORMAT}
+    nodes = {server: Node(folder / server, SETTINGS, has_dynamic_voters=True) for server in SERVERS}
     stories = sorted(path for path in (ANSWERS / "stories").glob(f"{only or '*'}.txt") if path.stem not in left_out)
     if not stories:
         raise SystemExit(f"no stories {only}.txt in {ANSWERS / 'stories'}")
     try:
         for server, node in nodes.items():
-            node.format(server, FORMAT[server])
+            node.format(server)
             node.start(server)
         command = cache.java_program(ANSWERS, "Compare")
         addresses = [node.address for node in nodes.values()]

@@ -9,8 +9,8 @@ import pathlib
 import shutil
 import tempfile
 
-from . import (answers, cache, client, clients, cluster, compaction, connect, corpus, databases, dependency, exchange, figures, groups,
-               image, members, monitoring, packages, promises, registry, registry_figures, rest, security, share, streams,
+from . import (answers, cache, client, clients, cluster, compaction, connect, corpus, databases, dependency, elections, exchange, figures,
+               groups, image, members, monitoring, packages, promises, registry, registry_figures, rest, security, share, streams,
                streams_groups, streams_judge, streams_random, tools, transactions, typed)
 from .bench import bench
 from .console import figures as console_figures
@@ -124,8 +124,11 @@ def _kill9_lane(options, folder, tally):
 
 
 def _mixed_lane(options, folder, tally):
+    if options.only == "elections":
+        return elections.run(folder, tally)
     mixed = argparse.Namespace(**{**vars(options), "nodes": "ottla,ottla,kafka"})
-    return (options.only == "shares" or cluster.run(mixed, folder, tally)) and share.turns.in_one_cluster(folder, tally)
+    passed = options.only == "shares" or (cluster.run(mixed, folder, tally) and elections.run(folder, tally))
+    return passed and share.turns.in_one_cluster(folder, tally)
 
 
 LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
@@ -212,7 +215,8 @@ def _parse(arguments):
     parser.add_argument("--network", action="store_true",
                         help="in the lane cluster, also cut links, slow them down and fill a disk; needs root")
     parser.add_argument("--only", help="of the lanes groups, transactions, connect and databases, only checks whose names hold this; "
-                                       "of the lane answers, one file of stories; `identities` of the lane oracle; `shares` of oracle and mixed")
+                                       "of the lane answers, one file of stories; `identities` of the lane oracle; `shares` of oracle and mixed; "
+                                       "`elections` of mixed")
     parser.add_argument("--classpath", choices=("broker", "tools", "platform", "streams"),
                         help="only fetch Apache Kafka's jars and print their classpath")
     parser.add_argument("--sources", type=pathlib.Path, metavar="DIRECTORY",

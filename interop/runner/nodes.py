@@ -5,8 +5,6 @@ import time
 from . import cache
 from .servers import Node, ottla_binary, random_id
 
-# The levels that both servers reach. All directories are formatted with them.
-FEATURES = ("eligible.leader.replicas.version=0",)
 # How old the high watermarks on disk may be.
 CHECKPOINT_EVERY_MS = 500
 SETTINGS = {
@@ -52,8 +50,7 @@ class Peer(Node):
     def join(self, voters, cluster_id):
         """Formats the directory for a cluster that begins with these voters."""
         self.has_dynamic_voters = False  # What follows stands for `--standalone`.
-        options = [word for feature in FEATURES for word in ("--feature", feature)]
-        options += ["--initial-controllers", voters] if "controller" in self.roles else ["--no-initial-controllers"]
+        options = ["--initial-controllers", voters] if "controller" in self.roles else ["--no-initial-controllers"]
         self.format(self.server, options, cluster_id)
 
     def freeze(self):
