@@ -128,6 +128,7 @@ impl World {
 
     /// Lives through faults.
     pub(super) fn suffer(&mut self) {
+        self.commit_first_records();
         for _ in 0..STEPS {
             self.now = self.now + Duration::from_millis(self.random.below(20));
             let ids = self.ids();
@@ -157,7 +158,13 @@ impl World {
     /// Without faults, everybody comes together.
     pub(super) fn recover(&mut self) {
         self.ids().into_iter().for_each(|id| self.start(id));
-        for _ in 0..ROUNDS_TO_RECOVER {
+        self.stay_calm(ROUNDS_TO_RECOVER);
+        self.check_recovered();
+    }
+
+    /// Runs rounds without faults.
+    fn stay_calm(&mut self, rounds: usize) {
+        for _ in 0..rounds {
             self.now = self.now + Duration::from_millis(20);
             for id in self.ids() {
                 self.apply(id, self.quorum.len() - 1);
@@ -176,7 +183,6 @@ impl World {
                 self.propose(true);
             }
         }
-        self.check_recovered();
     }
 
     /// A number that sums up every choice of the run, and what it has met.

@@ -14,8 +14,22 @@ impl World {
     /// With durable acknowledgements any machines may lose power. Otherwise one at a time may, if two replicas must have
     /// each record. A reassignment can complete with a single replica in sync, so there must be no brokers to move to.
     pub(super) fn may_lose_power(&self) -> bool {
-        let is_protected = !self.is_old && self.min_insync == 2 && self.brokers.len() == 3;
-        self.is_durable || (is_protected && self.brokers.values().all(|broker| !broker.is_damaged))
+        self.is_durable || (self.is_protected() && self.brokers.values().all(|broker| !broker.is_damaged))
+    }
+
+    fn is_protected(&self) -> bool {
+        !self.is_old && self.min_insync == 2 && self.brokers.len() == 3
+    }
+
+    /// Gives a power loss something to destroy. Amid faults, two replicas are seldom in sync for long enough to commit.
+    pub(super) fn commit_first_records(&mut self) {
+        if self.is_durable || !self.is_protected() {
+            return;
+        }
+        for _ in 0..4 {
+            self.stay_calm(4);
+            self.produce(BrokerId(1));
+        }
     }
 
     /// Cuts off any part of the log that was not synced. Without a journal that is the whole log.
