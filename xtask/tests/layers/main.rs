@@ -8,14 +8,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// A crate and the crates of ours that it may import.
 const IMPORTS: &[(&str, &str)] = &[
+    ("java", ""),
     ("host", ""),
     ("wire", ""),
     ("messages", "wire"),
     ("client", "host wire messages"),
     ("registry", "host wire messages client"),
     ("streams", "host wire messages client"),
-    ("connect", "host wire messages client logging registry"),
-    ("databases", "host connect"),
+    ("connect", "java host wire messages client logging registry"),
+    ("databases", "java host connect"),
     ("console", "host wire messages client metadata registry"),
     ("balance", "host wire client"),
     ("logging", "host"),
@@ -25,7 +26,7 @@ const IMPORTS: &[(&str, &str)] = &[
     ("replica", "host wire messages log metadata"),
     ("coordinator", "host wire messages metadata"),
     ("share", "host wire metadata"),
-    ("broker", "host wire messages client log metadata raft replica coordinator share"),
+    ("broker", "java host wire messages client log metadata raft replica coordinator share"),
 ];
 
 /// Crates at the top, which may import everything.
@@ -33,6 +34,7 @@ const TOP: [&str; 3] = ["cli", "sim", "testing"];
 
 /// Crates, or modules of crates, that neither wait nor look at a clock, a disk, a socket or chance.
 const PURE: &[&str] = &[
+    "java",
     "wire",
     "balance/plan",
     "balance/explain",

@@ -1,8 +1,6 @@
 //! Maps client certificates to principal names (`ssl.principal.mapping.rules`).
 
-mod pattern;
-
-use pattern::Pattern;
+use ottla_java::pattern::{Pattern, Replacement, Search, SyntaxError};
 
 /// Rules that map a certificate's subject to a short name. The first matching rule applies.
 #[derive(Debug)]
@@ -13,8 +11,9 @@ enum Rule {
     /// The subject as it is.
     Default,
     Replace {
-        pattern: Box<Pattern>,
-        replacement: String,
+        pattern: Pattern,
+        search: Search,
+        replacement: Replacement,
         case: Case,
     },
 }
@@ -60,11 +59,11 @@ impl NameRules {
         for rule in &self.0 {
             match rule {
                 Rule::Default => return Ok(subject.to_owned()),
-                Rule::Replace { pattern, replacement, case } => {
-                    if !pattern.matches(subject)? {
+                Rule::Replace { pattern, search, replacement, case } => {
+                    if !pattern.matches(subject).map_err(|error| error.to_string())? {
                         continue;
                     }
-                    let name = pattern.replace_all(subject, replacement)?;
+                    let name = search.replace_all(subject, replacement).map_err(|error| error.to_string())?;
                     return Ok(match case {
                         Case::Kept => name,
                         Case::Lower => name.to_lowercase(),
@@ -89,10 +88,11 @@ fn replace(text: &str) -> Result<(Rule, &str), String> {
         "U" => Case::Upper,
         _ => return Err(invalid()),
     };
-    let explained = |reason| format!("{}: {reason}", invalid());
-    let pattern = Box::new(Pattern::new(pattern).map_err(explained)?);
-    pattern.check_replacement(replacement).map_err(explained)?;
-    Ok((Rule::Replace { pattern, replacement: replacement.to_owned(), case }, rest))
+    let explained = |reason: SyntaxError| format!("{}: {reason}", invalid());
+    let search = Search::new(pattern).map_err(explained)?;
+    // A misspelt name of a group is refused, because it would give all clients the same principal.
+    let replacement = Replacement::keeping_unknown_numbers(&search, replacement).map_err(explained)?;
+    Ok((Rule::Replace { pattern: Pattern::new(pattern).map_err(explained)?, search, replacement, case }, rest))
 }
 
 /// Splits at the first slash without a backslash before it.

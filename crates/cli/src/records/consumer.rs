@@ -7,6 +7,7 @@ use crate::connection::{self, Trouble};
 use crate::failure::{Failure, While};
 use crate::output;
 use ottla_client::{Client, CommitError, Event, Held, Partitions, Route, Start, TopicPartition, Wait};
+use ottla_java::pattern::Pattern;
 use ottla_messages::metadata::{MetadataRequest, MetadataRequestTopic};
 use ottla_wire::error::ErrorCode;
 use std::time::{Duration, Instant};
@@ -72,7 +73,9 @@ impl Consumer {
         };
         let consumer = match subscription {
             Subscription::Topic(topic) => builder.topics([topic]).start().wait().during(doing)?,
-            Subscription::Matching(pattern) => builder.pattern(&pattern).start().wait().during(doing)?,
+            Subscription::Matching(pattern) => {
+                builder.topics_where(matching(&pattern)?).start().wait().during(doing)?
+            }
             Subscription::Partition(place, start) => {
                 let mut reader = client.reader().start().wait().during(doing)?;
                 reader.assign(&Partitions::from([place]), start);
@@ -159,6 +162,15 @@ impl Consumer {
         self.client.close().wait();
         (self.listener)(Change::Revoked(partitions));
     }
+}
+
+/// Returns the test for the topics that a regular expression of Java matches.
+fn matching(text: &str) -> Result<impl Fn(&str) -> bool + use<>, Failure> {
+    let pattern = Pattern::new(text).during(|| format!("read {text:?} as a regular expression"))?;
+    Ok(move |topic: &str| {
+        let warn = |error: &_| output::note(format_args!("WARN the topic {topic} is not read: {error}"));
+        pattern.matches(topic).inspect_err(warn).unwrap_or(false)
+    })
 }
 
 /// Checks that what is to be read exists, and waits for a topic that is being created.

@@ -5,7 +5,7 @@ use crate::failure::{Failure, While};
 use crate::output;
 use ottla_client::admin::{LogOffsets, Topics};
 use ottla_client::{At, Partitions, TopicPartition, Wait};
-use regex_lite::Regex;
+use ottla_java::pattern::Pattern;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
@@ -66,9 +66,13 @@ fn print(arguments: &Arguments) -> Result<(), Failure> {
         if arguments.exclude_internal_topics && topic.is_internal {
             continue;
         }
-        let partitions = topic.partitions.iter().map(|partition| partition.partition);
-        let chosen = partitions.filter(|partition| rules.iter().any(|rule| rule.has(&topic.name, *partition)));
-        places.extend(chosen.map(|partition| TopicPartition::new(topic.name.as_str(), partition)));
+        for rule in &rules {
+            for partition in topic.partitions.iter().map(|partition| partition.partition) {
+                if rule.has(&topic.name, partition)? {
+                    places.insert(TopicPartition::new(topic.name.as_str(), partition));
+                }
+            }
+        }
     }
     if places.is_empty() {
         return Err(Failure::new("Could not match any topic-partitions with the specified filters"));
@@ -107,7 +111,7 @@ fn time(text: &str) -> Result<At, Failure> {
 
 /// Which partitions of which topics.
 struct Rule {
-    topic: Regex,
+    topic: Pattern,
     partitions: Numbers,
 }
 
@@ -147,21 +151,21 @@ impl Rule {
         Ok(Rule { topic: pattern(if topic.is_empty() { ".*" } else { topic })?, partitions })
     }
 
-    fn has(&self, topic: &str, partition: i32) -> bool {
+    fn has(&self, topic: &str, partition: i32) -> Result<bool, Failure> {
         let has = match &self.partitions {
             Numbers::These(these) => these.contains(&partition),
             Numbers::Within(range) => range.contains(&partition),
             Numbers::All => true,
         };
-        has && self.topic.is_match(topic)
+        Ok(has && self.topic.matches(topic).during(|| format!("match the topic {topic}"))?)
     }
 }
 
 /// A regular expression that has to match a whole name; Kafka's tools read a comma as "or".
-fn pattern(text: &str) -> Result<Regex, Failure> {
+fn pattern(text: &str) -> Result<Pattern, Failure> {
     let bare = text.trim().replace(',', "|").replace(' ', "");
     let bare = bare.trim_matches(['"', '\'']);
-    Regex::new(&format!("^(?:{bare})$")).during(|| format!("read {text:?} as a regular expression"))
+    Pattern::new(bare).during(|| format!("read {text:?} as a regular expression"))
 }
 
 #[cfg(test)]
@@ -170,11 +174,12 @@ mod tests {
 
     #[test]
     fn a_rule_names_a_partition_a_range_or_all() {
-        let has = |rule: &str, topic: &str, partition: i32| Rule::parse(rule).unwrap().has(topic, partition);
+        let has = |rule: &str, topic: &str, partition: i32| Rule::parse(rule).unwrap().has(topic, partition).unwrap();
         assert!(has("orders:1", "orders", 1) && !has("orders:1", "orders", 2));
         assert!(has("o.*:0-3", "orders", 2) && !has("o.*:0-3", "orders", 3));
         assert!(has("orders:5-", "orders", 5) && !has("orders:-3", "orders", 3));
         assert!(has(":7", "any", 7) && !has("order", "orders", 0));
+        assert!(has("(?!old).*", "orders", 0) && !has("(?!old).*", "old-orders", 0));
         assert!(Rule::parse("orders:x").is_err());
     }
 

@@ -85,7 +85,14 @@ impl ConsumerBuilder {
     pub fn pattern(mut self, pattern: &str) -> ConsumerBuilder {
         let read = Regex::new(&format!("^(?:{pattern})$"));
         let wrong = |error| StartError::Conflict(format!("{pattern:?} is no regular expression: {error}"));
-        self.subscription = read.map(Subscription::Pattern).map_err(wrong);
+        let subscription = |regex: Regex| Subscription::Pattern(Arc::new(move |topic| regex.is_match(topic)));
+        self.subscription = read.map(subscription).map_err(wrong);
+        self
+    }
+
+    /// Reads all topics whose name `accepts`, also those that are created later. It runs for each topic whenever metadata arrives.
+    pub fn topics_where(mut self, accepts: impl Fn(&str) -> bool + Send + Sync + 'static) -> ConsumerBuilder {
+        self.subscription = Ok(Subscription::Pattern(Arc::new(accepts)));
         self
     }
 

@@ -3,7 +3,7 @@
 use crate::failure::{Failure, While};
 use crate::output;
 use crate::tools::numbers::Numbers;
-use regex_lite::Regex;
+use ottla_java::pattern::{Search, TooManySteps};
 
 /// Where values come from.
 pub(super) enum Values {
@@ -20,8 +20,9 @@ impl Values {
     pub(super) fn file(path: &str, delimiter: &str) -> Result<Values, Failure> {
         output::line(format_args!("Reading payloads from: {path}"));
         let delimiter =
-            Regex::new(delimiter).during(|| "read --payload-delimiter as a regular expression".to_owned())?;
-        let lines = split(&std::fs::read(path).during(|| format!("read {path}"))?, &delimiter);
+            Search::new(delimiter).during(|| "read --payload-delimiter as a regular expression".to_owned())?;
+        let file = std::fs::read(path).during(|| format!("read {path}"))?;
+        let lines = split(&file, &delimiter).during(|| format!("split {path}"))?;
         if lines.is_empty() {
             return Err(Failure::new("File does not exist or empty file provided."));
         }
@@ -46,13 +47,13 @@ impl Values {
 }
 
 /// Splits a file as Kafka's tool does: a delimiter at either end makes no value, and bytes that are no UTF-8 become U+FFFD.
-fn split(file: &[u8], delimiter: &Regex) -> Vec<Vec<u8>> {
+fn split(file: &[u8], delimiter: &Search) -> Result<Vec<Vec<u8>>, TooManySteps> {
     let text = String::from_utf8_lossy(file);
-    let mut parts = delimiter.split(&text).peekable();
+    let mut parts = delimiter.split(&text)?.into_iter().peekable();
     parts.next_if_eq(&"");
     let mut values: Vec<Vec<u8>> = parts.map(Vec::from).collect();
     values.pop_if(|last| last.is_empty());
-    values
+    Ok(values)
 }
 
 /// How keys are spread.
@@ -80,7 +81,7 @@ impl Keys {
 
 #[cfg(test)]
 mod tests {
-    use super::{Keys, Regex, Values, split};
+    use super::{Keys, Search, Values, split};
     use crate::tools::numbers::Numbers;
 
     #[test]
@@ -96,7 +97,7 @@ mod tests {
 
     #[test]
     fn payload_file_may_hold_any_bytes_and_its_delimiter_is_a_pattern() {
-        let values = split(b"\ta\xff|\tb\r|", &Regex::new(r"\t|\|").unwrap());
+        let values = split(b"\ta\xff|\tb\r|", &Search::new(r"\t|\|").unwrap()).unwrap();
         assert_eq!(values, ["a\u{fffd}", "", "b\r"].map(str::as_bytes));
     }
 

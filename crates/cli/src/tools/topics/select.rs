@@ -4,8 +4,8 @@ use super::Arguments;
 use crate::failure::{Failure, While};
 use ottla_client::admin::{TopicDescription, Topics};
 use ottla_client::{Admin, Wait};
+use ottla_java::pattern::Pattern;
 use ottla_wire::Uuid;
-use regex_lite::Regex;
 
 /// The topics that the arguments name, sorted; an error if they name one that does not exist, unless --if-exists.
 pub(super) fn topics(admin: &Admin, arguments: &Arguments) -> Result<Vec<TopicDescription>, Failure> {
@@ -13,8 +13,12 @@ pub(super) fn topics(admin: &Admin, arguments: &Arguments) -> Result<Vec<TopicDe
         return Err(Failure::new("--topic says which topics"));
     }
     let chosen = Chosen::new(arguments)?;
-    let mut found = admin.list(Topics::all()).wait()?;
-    found.retain(|topic| chosen.has(topic));
+    let mut found = Vec::new();
+    for topic in admin.list(Topics::all()).wait()? {
+        if chosen.has(&topic)? {
+            found.push(topic);
+        }
+    }
     let named =
         arguments.topic_id.as_ref().map(|id| ("TopicId", id)).or(arguments.topic.as_ref().map(|name| ("Topic", name)));
     match named {
@@ -28,7 +32,7 @@ pub(super) fn topics(admin: &Admin, arguments: &Arguments) -> Result<Vec<TopicDe
 /// What the arguments choose.
 struct Chosen {
     id: Option<Uuid>,
-    name: Option<Regex>,
+    name: Option<Pattern>,
     without_internal: bool,
 }
 
@@ -41,22 +45,22 @@ impl Chosen {
         let name = match &arguments.topic {
             // Kafka's tool reads a comma as "or".
             Some(text) => {
-                let pattern = format!("^(?:{})$", text.trim_matches(['"', '\'']).replace(',', "|"));
-                Some(Regex::new(&pattern).during(|| format!("read {text:?} as a regular expression"))?)
+                let pattern = text.trim_matches(['"', '\'']).replace(',', "|");
+                Some(Pattern::new(&pattern).during(|| format!("read {text:?} as a regular expression"))?)
             }
             None => None,
         };
         Ok(Chosen { id, name, without_internal: arguments.exclude_internal })
     }
 
-    fn has(&self, topic: &TopicDescription) -> bool {
+    fn has(&self, topic: &TopicDescription) -> Result<bool, Failure> {
         if self.without_internal && topic.is_internal {
-            return false;
+            return Ok(false);
         }
         match (&self.id, &self.name) {
-            (Some(id), _) => topic.id == *id,
-            (None, Some(name)) => name.is_match(&topic.name),
-            (None, None) => true,
+            (Some(id), _) => Ok(topic.id == *id),
+            (None, Some(name)) => name.matches(&topic.name).during(|| format!("match the topic {}", topic.name)),
+            (None, None) => Ok(true),
         }
     }
 }

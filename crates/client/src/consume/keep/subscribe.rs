@@ -7,21 +7,20 @@ use crate::group::Partitions;
 use crate::partition::TopicPartition;
 use ottla_host::Monotonic;
 use ottla_wire::ErrorCode;
-use regex_lite::Regex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 /// The topics to read.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Default)]
 pub(in crate::consume) enum Subscription {
     /// None: partitions are assigned by hand.
     #[default]
     Nothing,
     /// These.
     Topics(BTreeSet<String>),
-    /// All that match.
-    Pattern(Regex),
+    /// All whose name this function accepts.
+    Pattern(Arc<dyn Fn(&str) -> bool + Send + Sync>),
 }
 
 impl Subscription {
@@ -51,9 +50,9 @@ impl Subscription {
                 };
                 names.iter().map(count).collect()
             }
-            Subscription::Pattern(pattern) => {
+            Subscription::Pattern(accepts) => {
                 let topics = metadata.topics.values().filter(|topic| !(topic.is_internal && excludes_internal));
-                let matching = topics.filter(|topic| pattern.is_match(&topic.name));
+                let matching = topics.filter(|topic| accepts(&topic.name));
                 Some(matching.map(|topic| (topic.name.to_string(), topic.partitions.len())).collect())
             }
         }

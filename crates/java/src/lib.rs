@@ -1,0 +1,4 @@
+//! What Java's library does, where Kafka's settings and formats show it.
+#![forbid(unsafe_code)]
+
+pub mod pattern;
