@@ -22,6 +22,7 @@ mod store;
 pub mod task;
 pub mod testing;
 mod transform;
+mod waits;
 mod worker;
 
 pub use author::context::{background, host, sleep};

@@ -28,6 +28,9 @@ pub(crate) enum Refusal {
     /// The worker at this URL is responsible.
     #[error("Cannot complete request because of a conflicting operation (e.g. worker rebalance)")]
     Elsewhere(String),
+    /// The same records would be refused again.
+    #[error("{0}")]
+    TooLarge(String),
     #[error("{0}")]
     Failed(String),
 }

@@ -110,6 +110,7 @@ impl Herd {
             never = Box::pin(self.follow_configs()) => match never {},
             never = Box::pin(self.publish_statuses()) => match never {},
             never = Box::pin(self.start_rebalances()) => match never {},
+            never = Box::pin(self.report_long_rebalances()) => match never {},
             never = Box::pin(self.renew_session_keys()) => match never {},
         };
         self.resign();

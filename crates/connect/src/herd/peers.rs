@@ -8,7 +8,7 @@ use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use ottla_host::Host;
 use ottla_host::http::header::HeaderValue;
-use ottla_host::http::{self, HttpEndpoint, Method, Request, Response};
+use ottla_host::http::{self, HttpEndpoint, Method, Request, Response, StatusCode};
 use ring::hmac;
 use std::sync::Arc;
 use std::time::Duration;
@@ -65,7 +65,12 @@ impl Herd {
         if response.status().is_success() {
             return Ok(());
         }
-        Err(String::from_utf8_lossy(response.body())).failed_to(format!("call the leader at {url}"))
+        let body: serde_json::Value = serde_json::from_slice(response.body()).unwrap_or_default();
+        let text = body["message"].as_str().map_or_else(|| String::from_utf8_lossy(response.body()), Into::into);
+        if response.status() == StatusCode::PAYLOAD_TOO_LARGE {
+            return Err(Refusal::TooLarge(format!("The leader at {url} refuses them: {text}")));
+        }
+        Err(text).failed_to(format!("call the leader at {url}"))
     }
 
     /// Succeeds if the sender of a request can read the config topic.

@@ -2,8 +2,10 @@
 
 use super::{Herd, Outcome, Refusal};
 use crate::store::Job;
+use crate::waits;
 use ottla_host::Monotonic;
 use std::collections::{BTreeMap, BTreeSet};
+use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -66,6 +68,17 @@ impl Herd {
     /// Waits until the worker is ready and a member of a group that has a leader.
     pub(crate) async fn healthy(&self) {
         self.until(|view| view.is_ready && !matches!(view.leader, Leader::Unknown)).await;
+    }
+
+    /// Logs each long time in which the group has no leader or does not finish a rebalance.
+    pub(super) async fn report_long_rebalances(&self) -> Infallible {
+        const SUBJECT: &str =
+            "the group of workers to finish a rebalance; check the brokers and the other workers' logs";
+        let is_settled = |view: &View| view.is_ready && !view.is_rebalancing && !matches!(view.leader, Leader::Unknown);
+        loop {
+            waits::logged(&self.host, SUBJECT, Box::pin(self.until(is_settled))).await;
+            self.until(|view| !is_settled(view)).await;
+        }
     }
 
     /// Succeeds only in the leader.

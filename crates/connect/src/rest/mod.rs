@@ -101,6 +101,8 @@ async fn handle(route: &Route, call: &Call) -> Outcome<Response> {
     }
     match (route.handler)(call).await {
         Err(Refusal::Elsewhere(url)) => forward(call, url).await,
+        // Only a worker acts on the difference. Users get the status that Kafka sends.
+        Err(Refusal::TooLarge(text)) if route.audience != Audience::Workers => Err(Refusal::Failed(text)),
         outcome => outcome,
     }
 }
@@ -127,6 +129,7 @@ fn refused(call: &Call, refusal: &Refusal) -> Response {
         Refusal::Invalid(_) => StatusCode::BAD_REQUEST,
         Refusal::Forbidden(_) => StatusCode::FORBIDDEN,
         Refusal::NotFound(_) => StatusCode::NOT_FOUND,
+        Refusal::TooLarge(_) => StatusCode::PAYLOAD_TOO_LARGE,
         Refusal::NoJson => StatusCode::UNSUPPORTED_MEDIA_TYPE,
         Refusal::Exists(_) | Refusal::NoLeader | Refusal::Stale | Refusal::Elsewhere(_) => StatusCode::CONFLICT,
         Refusal::Malformed(_) => StatusCode::INTERNAL_SERVER_ERROR,

@@ -148,6 +148,9 @@ impl Protocol {
     fn waiting_jobs(&self, workers: &BTreeSet<String>) -> (BTreeSet<Job>, Option<Monotonic>) {
         let (now, mut awaited) = (self.herd.host.clock.monotonic(), self.awaited.lock());
         for lost in self.herd.view.borrow().workers.difference(workers) {
+            if !self.delay.is_zero() {
+                tracing::warn!(worker = lost, delay = ?self.delay, "the tasks of a lost worker wait for scheduled.rebalance.max.delay.ms");
+            }
             awaited.entry(lost.clone()).or_insert(now + self.delay);
         }
         awaited.retain(|worker, until| now < *until && !workers.contains(worker));

@@ -9,7 +9,7 @@ mod tasks;
 pub(crate) use connectors::Draft;
 pub(crate) use offsets::OffsetChange;
 
-use super::{Failing, Herd, Outcome};
+use super::{Failing, Herd, Outcome, Refusal};
 use crate::store::Entry;
 use crate::task::ExactlyOnce;
 use ottla_client::{ConnectError, RequestError, Transactional};
@@ -89,7 +89,7 @@ impl Herd {
         let (herd, (sender, outcome)) = (self.clone(), oneshot::channel());
         let write = async move {
             let outcome = herd.write_and_read_back(producer.as_mut(), &entries).await;
-            if outcome.is_err() {
+            if !matches!(outcome, Ok(()) | Err(Refusal::TooLarge(_))) {
                 // Another leader may have fenced this one. The group decides who writes next.
                 herd.resign();
                 herd.rebalance.notify_one();
@@ -101,10 +101,14 @@ impl Herd {
     }
 
     async fn write_and_read_back(&self, producer: Option<&mut Transactional>, entries: &[Entry]) -> Outcome {
-        match producer {
-            Some(producer) => self.configs.commit(producer, entries).await?,
-            None => self.configs.write(entries).await?,
+        let written = match producer {
+            Some(producer) => self.configs.commit(producer, entries).await,
+            None => self.configs.write(entries).await,
+        };
+        // Without a transaction, the records beside one that is too large may be in the topic.
+        if matches!(written, Ok(()) | Err(Refusal::TooLarge(_))) {
+            self.configs.catch_up().await?;
         }
-        self.configs.catch_up().await
+        written
     }
 }

@@ -2,17 +2,20 @@
 
 use super::offsets::TaskOffsets;
 use crate::Properties;
-use crate::herd::{Herd, RETRY_PAUSE};
+use crate::herd::{Herd, Outcome, RETRY_PAUSE, Refusal};
 use crate::store::Job;
 use crate::store::config::{Configs, TargetState};
 use crate::store::status::JobState;
 use crate::task::{Handle, Reports, State, Target, TaskStart};
+use crate::waits::{self, PATIENCE};
+use parking_lot::Mutex;
 use std::convert::Infallible;
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::sync::watch;
 
-/// After this many failures in a row, a connector whose tasks cannot be stored is shown as FAILED.
-const SILENT_FAILURES_MAX: u32 = 15;
+/// Time after which tasks that were too large are offered again, because an operator may have raised the limit.
+const TOO_LARGE_PAUSE: Duration = Duration::from_secs(60);
 
 #[derive(Clone)]
 pub(crate) struct Order {
@@ -42,9 +45,18 @@ pub(super) struct Instance {
 struct Reporter {
     herd: Arc<Herd>,
     job: Job,
-    state: watch::Sender<Option<State>>,
+    /// Lock order: before the locks of the herd.
+    condition: Mutex<Condition>,
     /// The tasks that a connector has asked for.
     tasks: watch::Sender<Option<Vec<Properties>>>,
+}
+
+#[derive(Default)]
+struct Condition {
+    /// The last state that the instance has reported.
+    state: Option<State>,
+    /// Why the tasks of a connector are not stored. It shows FAILED meanwhile.
+    obstacle: Option<String>,
 }
 
 impl Duty {
@@ -79,8 +91,8 @@ pub(super) async fn run(herd: Arc<Herd>, job: Job, mut orders: watch::Receiver<O
                 drop(orders.changed().await);
             }
             Duty::Run { instance, target, .. } => {
-                let (state, tasks) = Default::default();
-                let reporter = Arc::new(Reporter { herd: herd.clone(), job: job.clone(), state, tasks });
+                let (condition, tasks) = Default::default();
+                let reporter = Arc::new(Reporter { herd: herd.clone(), job: job.clone(), condition, tasks });
                 let handle = reporter.start(&instance, target);
                 reporter.steer(&handle, &instance, &mut orders, order.restarts).await;
                 handle.stop().await;
@@ -128,24 +140,40 @@ impl Reporter {
                 _ = wanted.changed() => {}
                 _ = orders.changed() => {}
             }
-            let mut failures = 0;
+            let began = self.herd.host.clock.monotonic();
             while let Some(tasks) = self.unstored_tasks(running) {
-                let Err(error) = Box::pin(self.herd.request_tasks(&self.job.connector, &tasks)).await else { break };
-                failures += 1;
-                if failures == SILENT_FAILURES_MAX {
-                    tracing::error!(%error, "the tasks of {} cannot be stored; the worker keeps trying", self.job);
-                    self.herd.report(
-                        &self.job,
-                        JobState::Failed,
-                        Some(&format!("Its tasks cannot be stored: {error}")),
-                    );
+                let Err(refusal) = self.request(&tasks).await else { break };
+                let is_too_large = matches!(refusal, Refusal::TooLarge(_));
+                if is_too_large || self.herd.host.clock.monotonic().since(began) >= PATIENCE {
+                    self.set_obstacle(Some(refusal.to_string()));
                 }
-                self.herd.host.sleep(RETRY_PAUSE).await;
+                wanted.mark_unchanged();
+                self.herd.host.within(if is_too_large { TOO_LARGE_PAUSE } else { RETRY_PAUSE }, wanted.changed()).await;
             }
-            if failures >= SILENT_FAILURES_MAX {
-                self.state.borrow().iter().for_each(|state| self.show(state));
-            }
+            self.set_obstacle(None);
         }
+    }
+
+    async fn request(&self, tasks: &[Properties]) -> Outcome {
+        let request = Box::pin(self.herd.request_tasks(&self.job.connector, tasks));
+        let announce =
+            |_| self.set_obstacle(Some("The leader has not completed the write to the config topic".to_owned()));
+        waits::announced(&self.herd.host, request, announce).await
+    }
+
+    fn set_obstacle(&self, obstacle: Option<String>) {
+        let mut condition = self.condition.lock();
+        if condition.obstacle == obstacle {
+            return;
+        }
+        match &obstacle {
+            Some(error) => {
+                tracing::error!(error, "the tasks of {} cannot be stored; the worker keeps trying", self.job)
+            }
+            None => tracing::info!("the tasks of {} are no longer held up", self.job),
+        }
+        condition.obstacle = obstacle;
+        self.show(&condition);
     }
 
     /// As in Kafka, a connector gets its first tasks only when it is not paused.
@@ -157,12 +185,14 @@ impl Reporter {
         (needs_tasks && !stored.is(&wanted)).then_some(wanted)
     }
 
-    fn show(&self, state: &State) {
-        let (state, trace) = match state {
-            State::Running => (JobState::Running, None),
-            State::Paused => (JobState::Paused, None),
-            State::Restarting => (JobState::Restarting, None),
-            State::Failed(trace) => (JobState::Failed, Some(trace.as_str())),
+    fn show(&self, condition: &Condition) {
+        let obstacle = condition.obstacle.as_ref().map(|why| format!("Its tasks cannot be stored: {why}"));
+        let (state, trace) = match (&condition.state, &obstacle) {
+            (Some(State::Failed(trace)), _) | (_, Some(trace)) => (JobState::Failed, Some(trace.as_str())),
+            (Some(State::Running), None) => (JobState::Running, None),
+            (Some(State::Paused), None) => (JobState::Paused, None),
+            (Some(State::Restarting), None) => (JobState::Restarting, None),
+            (None, None) => (JobState::Unassigned, None),
         };
         self.herd.report(&self.job, state, trace);
     }
@@ -170,7 +200,9 @@ impl Reporter {
 
 impl Reports for Reporter {
     fn state(&self, state: State) {
-        self.state.send_modify(|last| self.show(last.insert(state)));
+        let mut condition = self.condition.lock();
+        condition.state = Some(state);
+        self.show(&condition);
     }
 
     fn topic(&self, topic: &str) {

@@ -9,8 +9,10 @@ pub(super) use topics::InternalTopic;
 use super::{Failing, Outcome, Refusal};
 use crate::store::offsets::SourceOffsets;
 use crate::store::{Entry, Image, Stamp, offsets_file};
-use ottla_client::{Batch, Client, Following, NewRecord, Producer, Replay, Transactional};
+use crate::waits;
+use ottla_client::{Batch, Client, Following, NewRecord, Producer, Replay, SendError, Transactional};
 use ottla_host::Host;
+use ottla_wire::ErrorCode;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
@@ -41,6 +43,7 @@ enum Backing {
         content: Mutex<SourceOffsets>,
     },
     Topic {
+        host: Host,
         name: String,
         following: Following,
         producer: Producer,
@@ -89,7 +92,7 @@ impl<T: Image> Store<T> {
         let (name, replica) = (topic.name, Arc::<Replica<T>>::default());
         let following = client.follow(&name, replica.clone()).await.failed_to(format!("read topic {name}"))?;
         let producer = client.producer().start().await.failed_to(format!("write to topic {name}"))?;
-        Ok(Store { replica, backing: Backing::Topic { name, following, producer } })
+        Ok(Store { replica, backing: Backing::Topic { host: host.clone(), name, following, producer } })
     }
 
     /// Returns the image, which cannot change while the result lives.
@@ -111,8 +114,9 @@ impl<T: Image> Store<T> {
 
     /// Waits until the image has all that was written before the call, and for the end of transactions that are open.
     pub(crate) async fn catch_up(&self) -> Outcome {
-        let Backing::Topic { name, following, .. } = &self.backing else { return Ok(()) };
-        following.catch_up().await.failed_to(format!("read topic {name}"))
+        let Backing::Topic { host, name, following, .. } = &self.backing else { return Ok(()) };
+        let subject = format!("the end of topic {name}; check its brokers, and look for an open transaction in it");
+        waits::logged(host, &subject, Box::pin(following.catch_up())).await.failed_to(format!("read topic {name}"))
     }
 
     /// Returns when the image can no longer be kept current.
@@ -133,19 +137,13 @@ impl<T: Image> Store<T> {
                 let mut content = content.lock().await;
                 let mut changed = content.clone();
                 apply_own(&mut changed, entries, Stamp::default);
-                replace_file(host, path, offsets_file::encode(&changed)).await?;
+                let replace = Box::pin(replace_file(host, path, offsets_file::encode(&changed)));
+                waits::logged(host, "the disk to take offset.storage.file.filename", replace).await?;
                 *content = changed;
                 self.apply(entries);
             }
-            Backing::Topic { name, producer, .. } => {
-                let verb = format!("write to topic {name}");
-                let mut deliveries = Vec::new();
-                for entry in entries {
-                    deliveries.push(producer.enqueue(record(name, entry)).await.failed_to(&verb)?);
-                }
-                for delivery in deliveries {
-                    delivery.await.failed_to(&verb)?;
-                }
+            Backing::Topic { host, name, producer, .. } => {
+                waits::logged(host, &write_to(name), Box::pin(send(producer, name, entries))).await?;
             }
         }
         Ok(())
@@ -153,15 +151,8 @@ impl<T: Image> Store<T> {
 
     /// Like [`Store::write`], in one transaction.
     pub(super) async fn commit(&self, producer: &mut Transactional, entries: &[Entry]) -> Outcome {
-        let verb = format!("write to topic {}", self.topic());
-        let transaction = producer.begin().await.failed_to(&verb)?;
-        for entry in entries {
-            drop(transaction.enqueue(record(self.topic(), entry)).await.failed_to(&verb)?);
-        }
-        match transaction.commit().await.failed_to(&verb)? {
-            ottla_client::Outcome::Committed => Ok(()),
-            ottla_client::Outcome::Aborted(reason) => Err(reason).failed_to(&verb),
-        }
+        let Backing::Topic { host, name, .. } = &self.backing else { return self.write(entries).await };
+        waits::logged(host, &write_to(name), Box::pin(send_in_transaction(producer, name, entries))).await
     }
 
     fn apply(&self, entries: &[Entry]) {
@@ -175,6 +166,59 @@ fn apply_own(image: &mut impl Image, entries: &[Entry], stamp: impl Fn() -> Stam
         let applied = image.apply(entry, stamp());
         debug_assert!(applied.is_some(), "a worker can read the records that it writes");
     }
+}
+
+fn write_to(topic: &str) -> String {
+    format!("a write to topic {topic}; check its brokers and its replicas in sync")
+}
+
+/// Awaits every record that was sent, also after an error, so that none is written later.
+async fn send(producer: &Producer, topic: &str, entries: &[Entry]) -> Outcome {
+    let mut deliveries = Vec::new();
+    let mut outcome = Ok(());
+    for entry in entries {
+        match producer.enqueue(record(topic, entry)).await {
+            Ok(delivery) => deliveries.push(delivery),
+            Err(error) => {
+                outcome = Err(refusal(topic, &error));
+                break;
+            }
+        }
+    }
+    for delivery in deliveries {
+        // A record of unknown fate weighs more than one that is surely refused.
+        if let Err(error) = delivery.await
+            && !matches!(outcome, Err(Refusal::Failed(_)))
+        {
+            outcome = Err(refusal(topic, &error));
+        }
+    }
+    outcome
+}
+
+async fn send_in_transaction(producer: &mut Transactional, topic: &str, entries: &[Entry]) -> Outcome {
+    let verb = format!("write to topic {topic}");
+    let transaction = producer.begin().await.failed_to(&verb)?;
+    for entry in entries {
+        if let Err(error) = transaction.enqueue(record(topic, entry)).await {
+            // An open transaction would block all readers of the topic.
+            transaction.abort().await.failed_to(&verb)?;
+            return Err(refusal(topic, &error));
+        }
+    }
+    match transaction.commit().await.failed_to(&verb)? {
+        ottla_client::Outcome::Committed => Ok(()),
+        ottla_client::Outcome::Aborted(reason) => Err(refusal(topic, &reason)),
+    }
+}
+
+fn refusal(topic: &str, error: &SendError) -> Refusal {
+    let text = format!("Failed to write to topic {topic}: {error}");
+    if matches!(error, SendError::TooLarge { .. }) || error.code() == Some(ErrorCode::MESSAGE_TOO_LARGE) {
+        let remedy = "raise max.request.size in the properties of all workers and max.message.bytes of the topic";
+        return Refusal::TooLarge(format!("{text}. Make the config smaller, or {remedy}."));
+    }
+    Refusal::Failed(text)
 }
 
 fn record<'a>(topic: &'a str, entry: &'a Entry) -> NewRecord<'a, &'a Vec<u8>, &'a Option<Vec<u8>>> {
