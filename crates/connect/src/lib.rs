@@ -37,4 +37,5 @@ pub use ottla_client::TopicPartition;
 pub use ottla_host::metric::{Metric, Unit};
 pub use ottla_host::setting::{Kind, Setting, Settings, Valid, Width};
 pub use ottla_host::settings;
+pub use plugin::old_name::OldName;
 pub use worker::{LOGGERS, RunningWorker, Worker, WorkerError};

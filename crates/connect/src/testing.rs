@@ -1,7 +1,7 @@
 //! Tests a connector without a broker, by dropping it after every step as a crash would. Call it on a tokio runtime.
 
 use crate::plugin::{AnyReader, AnySink, AnySource, OpenWriter};
-use crate::{Batch, Done, Fault, Properties, Record, Room, Settings, Sink, Source, TopicPartition, sleep};
+use crate::{Batch, Done, Fault, OldName, Properties, Record, Room, Settings, Sink, Source, TopicPartition, sleep};
 use serde_json::Value as Json;
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ const EMPTY_BATCHES_MAX: usize = 60;
 /// # Errors
 /// The source has a fault, or the two readings differ in topics or keys or values.
 pub async fn read_with_crashes<S: Source>(settings: &[(&str, &str)]) -> Done<Vec<Record>> {
-    let (config, mut all) = (properties(settings), Vec::new());
+    let (config, mut all) = (properties(S::OLD_NAMES, settings)?, Vec::new());
     let partitions = AnySource::partitions(&S::open(S::Settings::read(&config)?).await?).await?;
     for partition in &partitions {
         let expected = read_straight::<S>(&config, partition).await?;
@@ -80,7 +80,8 @@ async fn poll(reader: &mut dyn AnyReader) -> Done<(Vec<Record>, Option<Json>)> {
 /// The sink has a fault, rejects a record, or never reports all records as stored.
 pub async fn write_with_crashes<S: Sink>(settings: &[(&str, &str)], records: &[Record]) -> Done {
     let Some(first) = records.first() else { return Ok(()) };
-    let (config, place, last) = (properties(settings), TopicPartition::new(&*first.topic, 0), records.len() as i64);
+    let (config, place, last) =
+        (properties(S::OLD_NAMES, settings)?, TopicPartition::new(&*first.topic, 0), records.len() as i64);
     let mut committed = 0;
     for (end, is_committed) in (1..=last).flat_map(|end| [(end, false), (end, true)]) {
         let sink = S::open(S::Settings::read(&config)?).await?;
@@ -106,6 +107,7 @@ pub async fn write_with_crashes<S: Sink>(settings: &[(&str, &str)], records: &[R
     }
 }
 
-fn properties(settings: &[(&str, &str)]) -> Properties {
-    settings.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect()
+fn properties(old_names: &[OldName], settings: &[(&str, &str)]) -> Done<Properties> {
+    let written = settings.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
+    OldName::resolve(old_names, &written).map_err(Fault::stuck)
 }

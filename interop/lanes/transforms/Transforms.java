@@ -16,8 +16,8 @@ import org.apache.kafka.connect.storage.SimpleHeaderConverter;
 import org.apache.kafka.connect.transforms.Transformation;
 
 /**
- * Writes the results of Java's transforms into crates/connect/src/transform/cases.txt, whose path is the argument.
- * It needs connect-json, connect-transforms and debezium-core on the classpath, and -Duser.timezone=UTC.
+ * Writes the results of Java's transforms into crates/connect/src/transform/cases.txt or a file like it, whose path is the argument.
+ * It needs connect-json, connect-transforms and Debezium's transforms on the classpath, and -Duser.timezone=UTC.
  */
 public class Transforms {
     private static final String TOPIC = "db.shop.orders";
@@ -30,16 +30,19 @@ public class Transforms {
         Path file = Path.of(arguments[0]);
         List<String> lines = new ArrayList<>();
         String value = null;
+        String key = null;
         for (String line : Files.readAllLines(file)) {
             if (!line.startsWith("< ")) lines.add(line);
             if (line.startsWith("= ")) value = line.substring(2);
-            if (line.startsWith("> ")) lines.add("< " + result(line.substring(2).split(" \\| "), value));
+            if (line.startsWith("= ")) key = null;
+            if (line.startsWith("k ")) key = line.substring(2);
+            if (line.startsWith("> ")) lines.add("< " + result(line.substring(2).split(" \\| "), key, value));
         }
         Files.write(file, lines);
     }
 
     @SuppressWarnings({"unchecked", "rawtypes"})
-    private static String result(String[] words, String value) throws ReflectiveOperationException {
+    private static String result(String[] words, String key, String value) throws ReflectiveOperationException {
         String name = words[0].contains(".") ? words[0] : "org.apache.kafka.connect.transforms." + words[0];
         var transform = (Transformation) Class.forName(name).getConstructor().newInstance();
         Map<String, String> settings = new HashMap<>();
@@ -47,10 +50,11 @@ public class Transforms {
         try {
             transform.configure(settings);
             SchemaAndValue data = JSON.toConnectData("", value.getBytes(StandardCharsets.UTF_8));
+            SchemaAndValue id = JSON.toConnectData("", key == null ? null : key.getBytes(StandardCharsets.UTF_8));
             // EventRouter removes the partition, which a SinkRecord must have.
             ConnectRecord<?> record = name.endsWith("EventRouter")
-                ? new SourceRecord(null, null, TOPIC, 3, null, null, data.schema(), data.value(), TIME)
-                : new SinkRecord(TOPIC, 3, null, null, data.schema(), data.value(), 17, TIME, TimestampType.CREATE_TIME);
+                ? new SourceRecord(null, null, TOPIC, 3, id.schema(), id.value(), data.schema(), data.value(), TIME)
+                : new SinkRecord(TOPIC, 3, id.schema(), id.value(), data.schema(), data.value(), 17, TIME, TimestampType.CREATE_TIME);
             record.headers().add("h", HEADERS.toConnectHeader("", "h", "[\"id\",\"note\"]".getBytes()));
             record = transform.apply(record);
             return record == null ? "dropped" : show(record);

@@ -14,6 +14,8 @@ pub trait Sink: Sized + Send + Sync + 'static {
     const ABOUT: About;
     /// The `task.class` of the Java connector that this one replaces, so that a Java worker can take its tasks over.
     const JAVA_TASK: Option<&'static str> = None;
+    /// Earlier names of its settings.
+    const OLD_NAMES: &'static [crate::OldName] = &[];
     /// Declared with [`settings!`](crate::settings).
     type Settings: Settings + Send;
     /// Writes one topic partition.

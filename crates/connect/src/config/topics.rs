@@ -2,10 +2,11 @@
 
 use super::rows::SinkSettings;
 use crate::plugin::class::{Invalid, below};
-use crate::plugin::pattern::Pattern;
+use crate::plugin::pattern::whole;
 use crate::{Kind, Properties, Setting, Valid};
 use ottla_client::Topic;
 use ottla_host::setting::Field;
+use ottla_java::pattern::{Pattern, TooManySteps};
 
 const PARTITIONS: Setting =
     Setting::new("partitions", Kind::Int, "").required().valid(Valid::BetweenOrMinusOne(1, i32::MAX as i64));
@@ -47,19 +48,29 @@ impl Creation {
     }
 
     /// Returns the topic as it is to be created.
-    pub(crate) fn topic(&self, name: &str) -> Topic {
-        let matches = |patterns: &[Pattern]| patterns.iter().any(|pattern| pattern.is_match(name));
-        let group = self.groups.iter().find(|group| matches(&group.include) && !matches(&group.exclude));
-        let group = group.unwrap_or(&self.default);
+    pub(crate) fn topic(&self, name: &str) -> Result<Topic, TooManySteps> {
+        let group = self.group(name)?;
         let topic = Topic::named(name).partitions(group.partitions).replicas(group.replicas);
-        group.configs.iter().fold(topic, |topic, (name, value)| topic.set(name, value))
+        Ok(group.configs.iter().fold(topic, |topic, (name, value)| topic.set(name, value)))
+    }
+
+    fn group(&self, topic: &str) -> Result<&Group, TooManySteps> {
+        let matches = |patterns: &[Pattern]| {
+            patterns.iter().try_fold(false, |found, pattern| Ok(found || pattern.matches(topic)?))
+        };
+        for group in &self.groups {
+            if matches(&group.include)? && !matches(&group.exclude)? {
+                return Ok(group);
+            }
+        }
+        Ok(&self.default)
     }
 }
 
 impl Group {
     fn read(mut configs: Properties) -> Result<Group, Invalid> {
         let mut patterns = |row: &Setting| -> Result<Vec<Pattern>, Invalid> {
-            take::<Vec<String>>(row, &mut configs)?.iter().map(|text| Pattern::new(row.name, text)).collect()
+            take::<Vec<String>>(row, &mut configs)?.iter().map(|text| whole(row.name, text)).collect()
         };
         let (include, exclude) = (patterns(&INCLUDE)?, patterns(&EXCLUDE)?);
         let (replicas, partitions) = (take(&REPLICAS, &mut configs)?, take(&PARTITIONS, &mut configs)?);
@@ -82,7 +93,7 @@ impl SinkSettings {
             );
             vec![Invalid::new(setting, text)]
         };
-        match Pattern::new("topics.regex", pattern) {
+        match whole("topics.regex", pattern) {
             Err(invalid) => vec![invalid],
             Ok(_) if topics.is_empty() && pattern.is_empty() => both("Must configure one of topics or topics.regex"),
             Ok(_) if !topics.is_empty() && !pattern.is_empty() => {
@@ -92,7 +103,9 @@ impl SinkSettings {
             Ok(_) if topics.contains(dead_topic) => {
                 circle("topics", "included in the list of", &format!("[{}]", topics.join(", ")))
             }
-            Ok(regex) if regex.is_match(dead_topic) => circle("topics.regex", "matched by the regex for the", pattern),
+            Ok(regex) if regex.matches(dead_topic) != Ok(false) => {
+                circle("topics.regex", "matched by the regex for the", pattern)
+            }
             Ok(_) => Vec::new(),
         }
     }

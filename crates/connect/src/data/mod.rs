@@ -4,6 +4,7 @@ pub(crate) mod date;
 mod decimal;
 pub(crate) mod json;
 pub(crate) mod literal;
+pub mod names;
 mod schema;
 mod text;
 mod value;

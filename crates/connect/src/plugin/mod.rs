@@ -2,10 +2,11 @@
 
 pub(crate) mod class;
 pub(crate) mod native;
+pub(crate) mod old_name;
 pub(crate) mod pattern;
 pub(crate) mod process;
 
-use crate::{About, Batch, Done, Properties, Room, Setting, TopicPartition};
+use crate::{About, Batch, Done, OldName, Properties, Room, Setting, TopicPartition};
 use ottla_host::BoxFuture;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
@@ -36,6 +37,7 @@ pub(crate) struct Connector {
     pub(crate) kind: PluginType,
     pub(crate) java_task: Option<&'static str>,
     pub(crate) rows: &'static [Setting],
+    pub(crate) old_names: &'static [OldName],
     pub(crate) code: Arc<dyn Code>,
 }
 

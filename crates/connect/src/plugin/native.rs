@@ -23,12 +23,26 @@ struct Reading<S: Source> {
 impl Connector {
     pub(crate) fn source<S: Source>() -> Connector {
         let code = Arc::new(SourceCode::<S>(PhantomData));
-        Connector { about: S::ABOUT, kind: PluginType::Source, java_task: S::JAVA_TASK, rows: S::Settings::ROWS, code }
+        Connector {
+            about: S::ABOUT,
+            kind: PluginType::Source,
+            java_task: S::JAVA_TASK,
+            rows: S::Settings::ROWS,
+            old_names: S::OLD_NAMES,
+            code,
+        }
     }
 
     pub(crate) fn sink<S: Sink>() -> Connector {
         let code = Arc::new(SinkCode::<S>(PhantomData));
-        Connector { about: S::ABOUT, kind: PluginType::Sink, java_task: S::JAVA_TASK, rows: S::Settings::ROWS, code }
+        Connector {
+            about: S::ABOUT,
+            kind: PluginType::Sink,
+            java_task: S::JAVA_TASK,
+            rows: S::Settings::ROWS,
+            old_names: S::OLD_NAMES,
+            code,
+        }
     }
 }
 

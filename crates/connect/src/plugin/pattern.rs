@@ -1,29 +1,43 @@
-//! Regular expressions for topic names, with Java's rules for matches and replacements.
+//! Java's regular expressions as the settings of plugins have them.
 
 use super::class::Invalid;
-use fancy_regex::Regex;
+use crate::data::BadRecord;
+use ottla_java::pattern::{Pattern, Replacement, Search, SyntaxError, TooManySteps};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The most topics whose result is remembered.
-const TOPICS_MAX: usize = 4096;
+pub(crate) const TOPICS_MAX: usize = 4096;
 
-fn compile(setting: &str, pattern: &str) -> Result<Regex, Invalid> {
-    Regex::new(pattern).map_err(|error| Invalid::value(setting, pattern, format!("Invalid regex: {error}")))
+/// The name and the value of a setting.
+#[derive(Clone, Copy)]
+pub(crate) struct Given<'a> {
+    pub(crate) setting: &'a str,
+    pub(crate) text: &'a str,
 }
 
-/// An expression that matches only whole names.
-pub(crate) struct Pattern(Regex);
+/// Rewrites the names that a pattern matches as a whole.
+pub(crate) struct Rewrite {
+    whole: Pattern,
+    search: Search,
+    replacement: Replacement,
+}
 
-impl Pattern {
-    pub(crate) fn new(setting: &str, pattern: &str) -> Result<Pattern, Invalid> {
-        compile(setting, pattern)?;
-        compile(setting, &format!("^(?:{pattern})$")).map(Pattern)
-    }
+/// Renames topics.
+pub(crate) type Router = Box<dyn FnMut(&str) -> Result<Arc<str>, BadRecord> + Send>;
 
-    /// A search that exceeds the limit for backtracking counts as no match.
-    pub(crate) fn is_match(&self, name: &str) -> bool {
-        self.0.is_match(name).unwrap_or(false)
+/// Compiles an expression that matches only whole names.
+pub(crate) fn whole(setting: &str, pattern: &str) -> Result<Pattern, Invalid> {
+    Pattern::new(pattern).map_err(|error| invalid(setting, pattern, &error))
+}
+
+fn invalid(setting: &str, pattern: &str, error: &SyntaxError) -> Invalid {
+    Invalid::value(setting, pattern, format!("Invalid regex: {error}"))
+}
+
+impl From<TooManySteps> for BadRecord {
+    fn from(error: TooManySteps) -> BadRecord {
+        BadRecord(error.to_string())
     }
 }
 
@@ -41,45 +55,22 @@ pub(crate) fn by_topic<T: Clone>(compute: impl Fn(&str) -> T) -> impl FnMut(&str
     }
 }
 
-/// Renames topics.
-pub(crate) type Router = Box<dyn FnMut(&str) -> Arc<str> + Send>;
-
-/// Returns a router for the topics that match as a whole. Each parameter is the name and the value of a setting.
-pub(crate) fn router(pattern: (&str, &str), replacement: (&str, &str)) -> Result<Router, Invalid> {
-    let (first, whole) = (compile(pattern.0, pattern.1)?, Pattern::new(pattern.0, pattern.1)?);
-    let illegal =
-        || Invalid::value(replacement.0, replacement.1, "Illegal group reference: the regex has no such group");
-    let template = template(&first, replacement.1).ok_or_else(illegal)?;
-    Ok(Box::new(by_topic(move |topic| {
-        let renamed = first.try_replacen(topic, 1, template.as_str()).ok().filter(|_| whole.is_match(topic));
-        renamed.as_deref().unwrap_or(topic).into()
-    })))
-}
-
-/// Translates Java's replacement, in which `$1_a` is group 1 before `_a` and a backslash quotes.
-fn template(regex: &Regex, replacement: &str) -> Option<String> {
-    let mut template = String::new();
-    let mut letters = replacement.chars().peekable();
-    while let Some(letter) = letters.next() {
-        match letter {
-            '\\' => template += &letters.next()?.to_string().replace('$', "$$"),
-            '$' if letters.next_if_eq(&'{').is_some() => {
-                let name: String = letters.by_ref().take_while(|letter| *letter != '}').collect();
-                template += &format!("${{{}}}", regex.capture_names().position(|known| known == Some(&name))?);
-            }
-            '$' => {
-                let extend = |group: usize, digit: char| {
-                    Some(group * 10 + digit.to_digit(10)? as usize).filter(|group| *group < regex.captures_len())
-                };
-                let mut group = extend(0, letters.next()?)?;
-                while let Some(longer) = letters.peek().and_then(|digit| extend(group, *digit)) {
-                    group = longer;
-                    letters.next();
-                }
-                template += &format!("${{{group}}}");
-            }
-            _ => template.push(letter),
-        }
+impl Rewrite {
+    pub(crate) fn new(pattern: Given<'_>, replacement: Given<'_>) -> Result<Rewrite, Invalid> {
+        let whole = whole(pattern.setting, pattern.text)?;
+        let search = Search::new(pattern.text).map_err(|error| invalid(pattern.setting, pattern.text, &error))?;
+        let replacement = Replacement::new(&search, replacement.text)
+            .map_err(|error| Invalid::value(replacement.setting, replacement.text, error))?;
+        Ok(Rewrite { whole, search, replacement })
     }
-    Some(template)
+
+    /// Returns None if the pattern does not match.
+    pub(crate) fn apply(&self, name: &str) -> Result<Option<String>, TooManySteps> {
+        self.whole.matches(name)?.then(|| self.search.replace_first(name, &self.replacement)).transpose()
+    }
+
+    /// Returns a router that keeps the topics which do not match.
+    pub(crate) fn into_router(self) -> Router {
+        Box::new(by_topic(move |topic| Ok(self.apply(topic)?.as_deref().unwrap_or(topic).into())))
+    }
 }

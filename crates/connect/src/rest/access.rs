@@ -3,17 +3,17 @@
 use super::call::empty;
 use crate::herd::{Failing, Outcome};
 use crate::options::WorkerSettings;
-use fancy_regex::Regex;
 use ottla_host::Host;
 use ottla_host::http::header::{self, HeaderName, HeaderValue};
 use ottla_host::http::{self, Head, HeaderMap, Method, Passwords, Response, StatusCode, login_section};
+use ottla_java::pattern::Pattern;
 use ottla_wire::sasl::jaas::LoginModule;
 
 const REQUEST_HEADERS: &str = "X-Requested-With,Content-Type,Accept,Origin,Authorization";
 
 pub(crate) struct Access {
     passwords: Option<Passwords>,
-    origins: Vec<Regex>,
+    origins: Vec<Pattern>,
     methods: HeaderValue,
     headers: HeaderMap,
 }
@@ -22,7 +22,7 @@ impl Access {
     pub(crate) fn read(host: &Host, settings: &WorkerSettings) -> Outcome<Access> {
         let pattern = |origin: &String| {
             let pattern = if origin == "*" { ".*" } else { origin };
-            Regex::new(&format!("^(?:{pattern})$")).failed_to("read access.control.allow.origin")
+            Pattern::new(pattern).failed_to("read access.control.allow.origin")
         };
         let methods = if settings.methods.is_empty() { "GET,POST,HEAD".to_owned() } else { settings.methods.join(",") };
         Ok(Access {
@@ -70,7 +70,7 @@ impl Access {
     fn allowed_origin<'a>(&self, request: &'a HeaderMap) -> Option<&'a HeaderValue> {
         let origin = request.get(header::ORIGIN)?;
         let text = origin.to_str().ok()?;
-        self.origins.iter().any(|pattern| pattern.is_match(text).unwrap_or(false)).then_some(origin)
+        self.origins.iter().any(|pattern| pattern.matches(text) == Ok(true)).then_some(origin)
     }
 }
 

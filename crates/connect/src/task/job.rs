@@ -4,11 +4,11 @@ use super::metrics::Tasks;
 use crate::author::context::Context;
 use crate::catalogue::Catalogue;
 use crate::config::clients::{Policy, Role};
-use crate::config::rows::{Common, Limits, NAME, SUPPORT, TaskDefaults};
+use crate::config::rows::{CLASS, Common, Limits, NAME, SUPPORT, TaskDefaults};
 use crate::convert::{CONVERTER_TYPE, Converter, ConverterClass, SIMPLE_HEADER};
 use crate::plugin::class::{self, Invalid, below};
 use crate::plugin::{Connector, Opened, PluginType};
-use crate::{Done, Fault, Properties, Settings};
+use crate::{Done, Fault, OldName, Properties, Settings};
 use ottla_client::{Client, Topic};
 use ottla_host::properties::providers::{Providers, Resolved};
 use ottla_host::{BoxFuture, Host, panics};
@@ -124,7 +124,10 @@ pub(super) struct Job {
 
 impl Job {
     pub(super) fn new(shared: &Arc<Shared>, written: &Properties) -> Done<Job> {
-        let resolved = Arc::new(shared.providers.resolve(written)?);
+        let named = written.get(CLASS.name).and_then(|class| shared.catalogue.find(class).ok());
+        let renamed =
+            OldName::resolve(named.map_or(&[], |connector| connector.old_names), written).map_err(Fault::stuck)?;
+        let resolved = Arc::new(shared.providers.resolve(&renamed)?);
         let hidden = |text: &str| Fault::Stuck(resolved.hide(text));
         let mut common = Common::read(&resolved.values).map_err(|fault| hidden(&fault.0))?;
         // The leader fences transactional ids by the name as it is written, neither trimmed nor resolved.
@@ -161,6 +164,13 @@ impl Job {
 
     pub(super) async fn open(&self) -> Done<Opened> {
         self.call("open", self.connector.code.open(self.config())).await
+    }
+
+    /// Warns of settings that are named like filters but mean nothing to this connector.
+    pub(super) fn warn_of_foreign_filters(&self) {
+        for setting in self.config().keys().filter(|name| is_foreign_filter(name, &self.connector)) {
+            tracing::warn!(setting, "the connector does not know this setting, so it hides nothing; remove it");
+        }
     }
 
     pub(super) fn requires_exactly_once(&self) -> bool {
@@ -204,4 +214,10 @@ impl Job {
             None => Ok(()),
         }
     }
+}
+
+fn is_foreign_filter(name: &str, connector: &Connector) -> bool {
+    let is_filter = ["whitelist", "blacklist", "include.list", "exclude.list"].iter().any(|end| name.ends_with(end));
+    let mut known = connector.rows.iter().map(|row| row.name).chain(connector.old_names.iter().map(|name| name.old));
+    is_filter && !name.starts_with("transforms.") && known.all(|known| known != name)
 }

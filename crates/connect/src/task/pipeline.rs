@@ -120,7 +120,11 @@ impl<'a> Pipeline<'a> {
                 Err(LookupError::Unavailable(why)) if attempt.now() >= deadline => {
                     return Err(Fault::Retry(format!("{class}: {why}")));
                 }
-                Err(LookupError::Unavailable(_)) => attempt.counts().retries.add(1),
+                Err(LookupError::Unavailable(why)) => {
+                    let why = attempt.job.context.hide(&why);
+                    tracing::warn!(class, why, "a lookup has failed, and is repeated within errors.retry.timeout");
+                    attempt.counts().retries.add(1);
+                }
             }
             attempt.job.host().sleep(delay.min(self.errors.retry_delay_max).min(deadline - attempt.now())).await;
             delay = delay.saturating_mul(2);

@@ -205,6 +205,7 @@ impl Supervisor {
                 Target::Paused => self.status.show(State::Paused),
             }
         };
+        job.warn_of_foreign_filters();
         let mut base = self.config.clone();
         let class = job.connector.java_task.unwrap_or(job.connector.about.class());
         base.insert("task.class".to_owned(), class.to_owned());
@@ -215,6 +216,11 @@ impl Supervisor {
         };
         loop {
             let listed = job.call("partitions", source.partitions()).await?;
+            if listed.is_empty() {
+                tracing::warn!(
+                    "the connector has no tasks, because it finds nothing to read; it looks again each minute"
+                );
+            }
             // With the config that Java's connector writes, either kind of worker takes the task over as it is.
             let is_as_in_java = listed.len() == 1 && job.connector.java_task.is_some();
             report(if is_as_in_java {

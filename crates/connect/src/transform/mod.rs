@@ -7,6 +7,7 @@ mod flatten;
 mod headers;
 mod hoist_field;
 mod insert_field;
+mod logical_router;
 mod mask_field;
 mod new_record_state;
 mod outbox;
@@ -16,6 +17,7 @@ mod routers;
 mod schema_metadata;
 mod table;
 mod timestamp_converter;
+mod timezone;
 mod value_to_key;
 
 pub(crate) use predicates::PREDICATES;
@@ -23,7 +25,7 @@ pub(crate) use table::TRANSFORMS;
 
 use crate::data::BadRecord;
 use crate::plugin::class::{self, Class, Invalid, below};
-use crate::{Data, Kind, Properties, Record, Setting, Settings, settings};
+use crate::{Data, Kind, OldName, Properties, Record, Setting, Settings, settings};
 use predicates::Predicate;
 
 /// Whether a record goes on.
@@ -41,6 +43,9 @@ type Side = fn(&mut Record) -> &mut Data;
 
 /// The settings of a transform, from which it is built.
 trait Build: Settings {
+    /// Each also needs an internal row, so that it does not count as a misspelling.
+    const OLD_NAMES: &'static [OldName] = &[];
+
     fn build(self, side: Side) -> Result<Transform, Invalid>;
 }
 
@@ -79,8 +84,7 @@ impl Chain {
     /// An error comes with the class that has raised it.
     pub(crate) fn apply(&mut self, record: &mut Record) -> Result<Fate, (&'static str, BadRecord)> {
         for step in &mut self.0 {
-            let is_selected = step.predicate.as_mut().is_none_or(|predicate| predicate(record) != step.is_negated);
-            if is_selected && (step.transform)(record).map_err(|bad| (step.class, bad))? == Fate::Drop {
+            if step.apply(record).map_err(|bad| (step.class, bad))? == Fate::Drop {
                 return Ok(Fate::Drop);
             }
         }
@@ -111,6 +115,11 @@ impl Step {
             None => None,
         };
         Ok(Step { class, transform, predicate, is_negated })
+    }
+
+    fn apply(&mut self, record: &mut Record) -> Result<Fate, BadRecord> {
+        let holds = self.predicate.as_mut().map(|predicate| predicate(record)).transpose()?;
+        if holds == Some(self.is_negated) { Ok(Fate::Keep) } else { (self.transform)(record) }
     }
 }
 

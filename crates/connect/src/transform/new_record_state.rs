@@ -4,7 +4,7 @@ use super::fields::{Fields, Nulls, USE_DEFAULTS, optional};
 use super::{Build, Fate, Side, Transform};
 use crate::data::{BadRecord, Data, Value};
 use crate::plugin::class::Invalid;
-use crate::{Kind, Record, Setting, Valid, settings};
+use crate::{Kind, Properties, Record, Setting, Settings, Valid, settings};
 use std::mem::take;
 
 const PURPOSE: &str = "unwrapping a change event";
@@ -30,6 +30,12 @@ settings! { pub(super) struct ExtractNewRecordState {
     keeps_required: bool = Setting::new("drop.fields.keep.schema.compatible", Kind::Boolean, "true").low()
         .doc("Whether only optional columns are removed."),
     nulls: Nulls = USE_DEFAULTS,
+    drops_deletes: bool = Setting::new("drop.deletes", Kind::Boolean, "true").internal()
+        .doc("For `UnwrapFromEnvelope`, false stands for `delete.handling.mode=none`."),
+    source_fields: Vec<String> = Setting::new("add.source.fields", Kind::List, "").internal()
+        .doc("Debezium 1.0's setting for fields of `source` to add to the row."),
+    has_operation_header: bool = Setting::new("operation.header", Kind::Boolean, "false").internal()
+        .doc("Debezium 1.0's setting for the header `__debezium-operation`."),
 } }
 
 /// What becomes of a delete.
@@ -64,13 +70,20 @@ pub(super) fn is_envelope(data: &Data) -> bool {
     data.schema.as_ref().and_then(|schema| schema.name.as_ref()).is_some_and(|name| name.ends_with(".Envelope"))
 }
 
+/// Makes `UnwrapFromEnvelope`, the name of the class before Debezium 1.2. By default it drops deletes.
+pub(super) fn unwrap_from_envelope(settings: &Properties) -> Result<Transform, Invalid> {
+    let mut unwrap = ExtractNewRecordState::read(settings)?;
+    unwrap.old_mode.get_or_insert_with(|| if unwrap.drops_deletes { "drop" } else { "none" }.to_owned());
+    unwrap.build(|record| &mut record.value)
+}
+
 impl Build for ExtractNewRecordState {
     fn build(self, _: Side) -> Result<Transform, Invalid> {
         let (delete, tombstone) = self.handling();
-        let additions =
-            |specs: &[String], prefix: &str| specs.iter().map(|spec| Addition::parse(spec, prefix)).collect();
-        let (fields, headers) =
-            (additions(&self.fields, &self.fields_prefix), additions(&self.headers, &self.headers_prefix));
+        let mut fields: Vec<_> = self.fields.iter().map(|spec| Addition::parse(spec, &self.fields_prefix)).collect();
+        fields.extend(self.source_fields.iter().map(|field| Addition::parse(&format!("source.{field}:{field}"), "__")));
+        let mut headers: Vec<_> = self.headers.iter().map(|spec| Addition::parse(spec, &self.headers_prefix)).collect();
+        headers.extend(self.has_operation_header.then(|| Addition::parse("op:debezium-operation", "__")));
         let unwrap = Unwrap { settings: self, delete, tombstone, fields, headers };
         Ok(Box::new(move |record| unwrap.apply(record)))
     }

@@ -1,10 +1,11 @@
 //! Kafka's predicates.
 
+use crate::data::BadRecord;
 use crate::plugin::class::Class;
-use crate::plugin::pattern::{self, Pattern};
+use crate::plugin::pattern;
 use crate::{Kind, Record, Setting, Valid};
 
-pub(crate) type Predicate = Box<dyn FnMut(&Record) -> bool + Send>;
+pub(crate) type Predicate = Box<dyn FnMut(&Record) -> Result<bool, BadRecord> + Send>;
 
 const NAME: Setting =
     Setting::new("name", Kind::String, "").required().valid(Valid::NotEmpty).doc("Name of the header.");
@@ -17,21 +18,21 @@ pub(crate) static PREDICATES: &[Class<Predicate>] = &[
         rows: &[NAME],
         make: |settings| {
             let wanted: String = NAME.field(settings)?;
-            Ok(Box::new(move |record| record.headers.iter().any(|(name, _)| *name == wanted)))
+            Ok(Box::new(move |record| Ok(record.headers.iter().any(|(name, _)| *name == wanted))))
         },
     },
     Class {
         name: "org.apache.kafka.connect.transforms.predicates.RecordIsTombstone",
         rows: &[],
-        make: |_| Ok(Box::new(|record| record.value.is_null())),
+        make: |_| Ok(Box::new(|record| Ok(record.value.is_null()))),
     },
     Class {
         name: "org.apache.kafka.connect.transforms.predicates.TopicNameMatches",
         rows: &[PATTERN],
         make: |settings| {
-            let pattern = Pattern::new(PATTERN.name, &PATTERN.field::<String>(settings)?)?;
-            let mut matches = pattern::by_topic(move |topic| pattern.is_match(topic));
-            Ok(Box::new(move |record| matches(&record.topic)))
+            let pattern = pattern::whole(PATTERN.name, &PATTERN.field::<String>(settings)?)?;
+            let mut matches = pattern::by_topic(move |topic| pattern.matches(topic));
+            Ok(Box::new(move |record| Ok(matches(&record.topic)?)))
         },
     },
 ];

@@ -3,7 +3,7 @@
 use super::fields::{Fields, Nulls, USE_DEFAULTS};
 use super::{Build, Side, Transform, replacing};
 use crate::plugin::class::Invalid;
-use crate::{Kind, Setting, settings};
+use crate::{Kind, OldName, Setting, settings};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -13,12 +13,15 @@ settings! { pub(super) struct ReplaceField {
     renames: Vec<String> = Setting::new("renames", Kind::List, "").doc("Pairs `old:new`."),
     nulls: Nulls = USE_DEFAULTS,
     ;
-    // Kafka 4 ignores these names of Kafka 3, and so lets fields pass that were meant to be removed.
-    Setting::new("blacklist", Kind::List, "").internal().refused("rename it to exclude"),
-    Setting::new("whitelist", Kind::List, "").internal().refused("rename it to include"),
+    Setting::new("blacklist", Kind::List, "").internal().doc("Kafka 3's name of `exclude`."),
+    Setting::new("whitelist", Kind::List, "").internal().doc("Kafka 3's name of `include`."),
 } }
 
 impl Build for ReplaceField {
+    /// Kafka 4 ignores these names, and so lets fields pass that were meant to be removed.
+    const OLD_NAMES: &'static [OldName] =
+        &[OldName::of_filter("blacklist", "exclude"), OldName::of_filter("whitelist", "include")];
+
     fn build(self, side: Side) -> Result<Transform, Invalid> {
         let mut renames = BTreeMap::<Arc<str>, Arc<str>>::new();
         for pair in &self.renames {

@@ -4,7 +4,7 @@ use super::{Build, Side, Transform, editing};
 use crate::data::BadRecord;
 use crate::data::date::DateFormat;
 use crate::plugin::class::Invalid;
-use crate::plugin::pattern;
+use crate::plugin::pattern::{Given, Rewrite};
 use crate::{Kind, Setting, settings};
 
 settings! { pub(super) struct RegexRouter {
@@ -21,9 +21,10 @@ settings! { pub(super) struct TimestampRouter {
 
 impl Build for RegexRouter {
     fn build(self, _: Side) -> Result<Transform, Invalid> {
-        let mut route = pattern::router(("regex", &self.regex), ("replacement", &self.replacement))?;
+        let regex = Given { setting: "regex", text: &self.regex };
+        let mut route = Rewrite::new(regex, Given { setting: "replacement", text: &self.replacement })?.into_router();
         Ok(editing(move |record| {
-            record.topic = route(&record.topic);
+            record.topic = route(&record.topic)?;
             Ok(())
         }))
     }

@@ -6,19 +6,30 @@ use super::flatten::Flatten;
 use super::headers::{DropHeaders, HeaderFrom, InsertHeader};
 use super::hoist_field::HoistField;
 use super::insert_field::InsertField;
+use super::logical_router::{LogicalRouter, to_logical_topic};
 use super::mask_field::MaskField;
-use super::new_record_state::ExtractNewRecordState;
+use super::new_record_state::{ExtractNewRecordState, unwrap_from_envelope};
 use super::outbox::EventRouter;
 use super::replace_field::ReplaceField;
 use super::routers::{RegexRouter, TimestampRouter};
 use super::schema_metadata::SetSchemaMetadata;
 use super::timestamp_converter::TimestampConverter;
+use super::timezone::TimezoneConverter;
 use super::value_to_key::ValueToKey;
 use super::{Build, Fate, Transform};
-use crate::plugin::class::Class;
+use crate::plugin::class::{Class, Invalid};
+use crate::{OldName, Properties, Settings};
 
 pub(crate) static TRANSFORMS: &[Class<Transform>] = &[
+    value::<LogicalRouter>("io.debezium.transforms.ByLogicalTableRouter"),
     value::<ExtractNewRecordState>("io.debezium.transforms.ExtractNewRecordState"),
+    value::<TimezoneConverter>("io.debezium.transforms.TimezoneConverter"),
+    Class { name: "io.debezium.transforms.ToLogicalTopicRouter", rows: LogicalRouter::ROWS, make: to_logical_topic },
+    Class {
+        name: "io.debezium.transforms.UnwrapFromEnvelope",
+        rows: ExtractNewRecordState::ROWS,
+        make: unwrap_from_envelope,
+    },
     value::<EventRouter>("io.debezium.transforms.outbox.EventRouter"),
     key::<Cast>("org.apache.kafka.connect.transforms.Cast$Key"),
     value::<Cast>("org.apache.kafka.connect.transforms.Cast$Value"),
@@ -49,10 +60,14 @@ pub(crate) static TRANSFORMS: &[Class<Transform>] = &[
 ];
 
 const fn key<T: Build>(name: &'static str) -> Class<Transform> {
-    Class { name, rows: T::ROWS, make: |settings| T::read(settings)?.build(|record| &mut record.key) }
+    Class { name, rows: T::ROWS, make: |settings| read::<T>(settings)?.build(|record| &mut record.key) }
 }
 
 /// Also for the transforms that have no choice of side.
 const fn value<T: Build>(name: &'static str) -> Class<Transform> {
-    Class { name, rows: T::ROWS, make: |settings| T::read(settings)?.build(|record| &mut record.value) }
+    Class { name, rows: T::ROWS, make: |settings| read::<T>(settings)?.build(|record| &mut record.value) }
+}
+
+fn read<T: Build>(settings: &Properties) -> Result<T, Invalid> {
+    Ok(T::read(&OldName::resolve(T::OLD_NAMES, settings)?)?)
 }

@@ -5,13 +5,14 @@ use crate::{Data, Properties, Record};
 use serde_json::Value as Json;
 
 /// Runs a case of `cases.txt`. None stands for an error.
-fn result(case: &str, value: &str) -> Option<String> {
+fn result(case: &str, key: Option<&str>, value: &str) -> Option<String> {
     let case = format!("type={case}");
     let settings = case.split(" | ").map(|pair| pair.split_once('=').unwrap());
     let mut config: Properties = settings.map(|(name, text)| (format!("transforms.t.{name}"), text.into())).collect();
     config.insert("transforms".into(), "t".into());
     let json = || converter("Json", "replace.null.with.default=false");
     let mut record = Record::new("db.shop.orders", decode(&mut *json(), value.as_bytes()).ok()?);
+    record.key = key.map(|key| decode(&mut *json(), key.as_bytes()).unwrap()).unwrap_or_default();
     (record.partition, record.offset, record.timestamp) = (Some(3), Some(17), Some(1_735_563_849_007));
     record.headers.push(("h".into(), literal::read(r#"["id","note"]"#)));
     if Chain::new(&config).ok()?.apply(&mut record).ok()? == Fate::Drop {
@@ -35,13 +36,28 @@ fn comparable(result: &str) -> String {
 
 #[test]
 fn transforms_and_json_give_the_bytes_that_java_gives() {
+    assert!(compare(include_str!("cases.txt")) > 100);
+}
+
+#[test]
+fn logical_router_and_timezone_converter_give_the_bytes_that_debezium_gives() {
+    assert!(compare(include_str!("debezium.txt")) > 25);
+}
+
+/// Checks all cases of a file, and returns their number.
+fn compare(cases: &str) -> usize {
     let (mut value, mut case, mut differences, mut count) = ("", "", Vec::new(), 0);
-    for (number, line) in (1..).zip(include_str!("cases.txt").lines()) {
+    let mut key = None;
+    for (number, line) in (1..).zip(cases.lines()) {
         match line.split_once(' ') {
-            Some(("=", rest)) => value = rest,
+            Some(("=", rest)) => {
+                value = rest;
+                key = None;
+            }
+            Some(("k", rest)) => key = Some(rest),
             Some((">", rest)) => case = rest,
             Some(("<", java)) => {
-                let ours = result(case, value).unwrap_or_else(|| "error".into());
+                let ours = result(case, key, value).unwrap_or_else(|| "error".into());
                 if comparable(&ours) != comparable(java) {
                     differences.push(format!("line {number}: {case}\n  Java  {java}\n  Ottla {ours}"));
                 }
@@ -50,7 +66,35 @@ fn transforms_and_json_give_the_bytes_that_java_gives() {
             _ => {}
         }
     }
-    assert!(count > 100 && differences.is_empty(), "{}", differences.join("\n"));
+    assert!(differences.is_empty(), "{}", differences.join("\n"));
+    count
+}
+
+#[test]
+fn old_names_of_settings_mean_the_same_as_the_new_ones() {
+    let event = include_str!("debezium.txt").lines().find_map(|line| line.strip_prefix("= ")).unwrap();
+    for (old, new) in [
+        ("ReplaceField$Value | blacklist=source", "ReplaceField$Value | exclude=source"),
+        ("ReplaceField$Value | whitelist=op | include=op", "ReplaceField$Value | include=op"),
+        (
+            "UnwrapFromEnvelope | add.source.fields=table,ts_ms | operation.header=true",
+            "ExtractNewRecordState | add.fields=table,source.ts_ms:ts_ms | add.headers=op:debezium-operation",
+        ),
+    ] {
+        assert_eq!(result(old, None, event).unwrap(), result(new, None, event).unwrap());
+    }
+    assert_eq!(result("EventRouter | debezium.op.invalid.behavior=fatal", None, event), None);
+    assert_eq!(result("ReplaceField$Value | blacklist=source | exclude=op", None, event), None);
+}
+
+#[test]
+fn pattern_that_needs_too_many_steps_makes_a_bad_record() {
+    let config = r"transforms=t
+        transforms.t.type=RegexRouter
+        transforms.t.regex=(a*)*\\1(?!a)b
+        transforms.t.replacement=x";
+    let mut chain = Chain::new(&ottla_host::properties::parse(config).unwrap()).unwrap();
+    assert!(chain.apply(&mut Record::new("a".repeat(60), "x")).is_err());
 }
 
 #[test]
@@ -72,7 +116,7 @@ fn predicate_selects_records_and_negate_selects_the_others() {
 
 #[test]
 fn flattened_names_are_distinct_and_bounded() {
-    let flatten = |payload: &str| result("Flatten$Value", &format!(r#"{{"schema":null,"payload":{payload}}}"#));
+    let flatten = |payload: &str| result("Flatten$Value", None, &format!(r#"{{"schema":null,"payload":{payload}}}"#));
     assert!(flatten(r#"{"a.b":1,"c":2,"a":{"b":3}}"#).unwrap().ends_with(r#":{"a.b":3,"c":2}}"#));
     assert_eq!(flatten(&format!(r#"{{"{}":{{"b":1}}}}"#, "a".repeat(2000))), None);
 }

@@ -1,7 +1,9 @@
 //! Whole workers with a connector of their own, driven through their REST interface.
 
 use ottla_client::{Client, Start};
-use ottla_connect::{About, Done, Mode, Properties, Reader, Record, Room, RunningWorker, Source, Worker, sleep};
+use ottla_connect::{
+    About, Done, Mode, OldName, Properties, Reader, Record, Room, RunningWorker, Source, Worker, sleep,
+};
 use ottla_host::http::{self, HttpEndpoint, Request, Response};
 use ottla_host::real::host_of_caller;
 use ottla_host::setting::{Kind, Setting};
@@ -49,6 +51,7 @@ struct Counting {
 
 impl Source for Numbers {
     const ABOUT: About = About { name: "Numbers", java: &[], version: "1" };
+    const OLD_NAMES: &'static [OldName] = &[OldName::of_filter("ends", "end")];
     type Settings = Numbers;
     type Partition = Stream;
     type Cursor = Next;
@@ -287,4 +290,32 @@ async fn only_allowed_origins_get_cors_headers() {
         assert_eq!(response.headers().contains_key("access-control-allow-origin"), is_allowed, "{line} {origin}");
         assert_eq!(response.headers()["cache-control"], "no-cache, no-store");
     }
+}
+
+#[tokio::test]
+async fn connector_fails_while_its_tasks_are_too_large_for_the_config_topic() {
+    let limits = [("max.request.size", "2000"), ("config.storage.max.message.bytes", "2000")];
+    for (limit, support) in limits.into_iter().flat_map(|limit| [(limit, "enabled"), (limit, "disabled")]) {
+        let broker = Broker::start().await;
+        let settings = [limit, ("exactly.once.source.support", support)];
+        let node = Node::start(&broker, &settings).await;
+        // The connector's record fits. That of its task also names the class and four partitions.
+        node.call("PUT /connectors/n/config", json!({"connector.class": "Numbers", "note": "x".repeat(1740)})).await;
+        let status = node.until("/connectors/n/status", |status| status["connector"]["state"] == "FAILED").await;
+        assert!(status["connector"]["trace"].as_str().unwrap().contains("raise max.request.size"), "{status}");
+        node.call("PATCH /connectors/n/config", json!({"note": null})).await;
+        node.until_tasks(&["RUNNING"]).await;
+        node.until("/connectors/n/status", |status| status["connector"]["state"] == "RUNNING").await;
+    }
+}
+
+#[tokio::test]
+async fn old_name_stands_for_its_setting_and_is_no_misspelling() {
+    let broker = Broker::start().await;
+    let node = Node::start(&broker, &[]).await;
+    node.call("PUT /connectors/n/config", json!({"connector.class": "Numbers", "ends": 0})).await;
+    let both = json!({"connector.class": "Numbers", "ends": 0, "end": 1});
+    assert_eq!(node.send(0, request("PUT /connectors/n/config", &both)).await.status(), 400);
+    let wrong = json!({"connector.class": "Numbers", "ends": "never"});
+    assert_eq!(node.send(0, request("PUT /connectors/n/config", &wrong)).await.status(), 400);
 }

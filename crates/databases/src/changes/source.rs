@@ -1,10 +1,10 @@
 //! The source connector for the changes of a database.
 
-use super::config::Common;
 use super::config::rows::Rows;
+use super::config::{Common, first_version};
 use super::database::{Database, Flavor, Offset};
 use super::reader::ChangeReader;
-use ottla_connect::{About, Done, Kind, Properties, Setting, Settings, Source, host};
+use ottla_connect::{About, Done, Kind, OldName, Properties, Reader, Room, Setting, Settings, Source, host};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -22,6 +22,12 @@ pub(crate) struct AllSettings<S> {
     given: Properties,
 }
 
+/// A reader that fails in place of a poll for which the filters or masks were not decided.
+pub(crate) struct Filtered<R> {
+    reader: R,
+    common: Arc<Common>,
+}
+
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Server {
     server: String,
@@ -30,12 +36,14 @@ pub(crate) struct Server {
 impl<D: Database> Source for Changes<D> {
     const ABOUT: About = D::ABOUT;
     const JAVA_TASK: Option<&'static str> = Some(D::JAVA_TASK);
+    const OLD_NAMES: &'static [OldName] = first_version::OLD_NAMES;
     type Settings = AllSettings<D::Settings>;
     type Partition = Server;
     type Cursor = Offset;
-    type Reader = ChangeReader<D>;
+    type Reader = Filtered<ChangeReader<D>>;
 
-    async fn open(settings: Self::Settings) -> Done<Self> {
+    async fn open(mut settings: Self::Settings) -> Done<Self> {
+        first_version::translate(&mut settings.given)?;
         let mut run = [0; 16];
         host().chance.fill("connector run", &mut run);
         let common = Arc::new(Common::new(Flavor::of::<D>(), settings.given, run)?);
@@ -46,8 +54,22 @@ impl<D: Database> Source for Changes<D> {
         Ok(vec![Server { server: self.common.prefix.clone() }])
     }
 
-    async fn read(&self, _: &Server, from: &Offset) -> Done<ChangeReader<D>> {
-        Box::pin(ChangeReader::open(self.database.clone(), self.common.clone(), from)).await
+    async fn read(&self, _: &Server, from: &Offset) -> Done<Self::Reader> {
+        let reader = Box::pin(ChangeReader::open(self.database.clone(), self.common.clone(), from)).await?;
+        Ok(Filtered { reader, common: self.common.clone() })
+    }
+}
+
+impl<R: Reader<Cursor = Offset>> Reader for Filtered<R> {
+    type Cursor = Offset;
+
+    async fn poll(&mut self, cursor: &mut Offset, room: &mut Room) -> Done {
+        self.reader.poll(cursor, room).await?;
+        self.common.check_matches()
+    }
+
+    async fn committed(&mut self, cursor: &Offset) -> Done {
+        self.reader.committed(cursor).await
     }
 }
 

@@ -19,6 +19,8 @@ const SSL_MODES: &[&str] = &[
 ];
 const BOOLEAN_CONVERTER: &str = ".converters.TinyIntOneToBooleanConverter";
 const NO_HISTORY: &str = "the binlog describes its tables, so no history of schemas is kept";
+const NO_DDL_FILTER: &str = "statements are not filtered by their text, so remove this setting, and use \
+    include.schema.changes=false or schema.history.internal.store.only.captured.tables.ddl=true";
 const NO_DRIVER: &str = "no JDBC driver is used";
 const NO_LOCKS: &str = "snapshots neither lock nor write";
 
@@ -104,6 +106,7 @@ settings! {
         text("schema.history.internal.kafka.recovery.poll.interval.ms").without_effect(NO_HISTORY),
         text("schema.history.internal.memory.optimization").without_effect(NO_HISTORY),
         text("schema.history.internal.skip.unparseable.ddl").without_effect(NO_HISTORY),
+        text("schema.history.internal.ddl.filter").internal().refused(NO_DDL_FILTER),
     }
 }
 

@@ -52,6 +52,7 @@ impl Source for QuerySource {
         java: &["io.confluent.connect.jdbc.JdbcSourceConnector", "io.aiven.connect.jdbc.JdbcSourceConnector"],
         version: env!("CARGO_PKG_VERSION"),
     };
+    const OLD_NAMES: &'static [ottla_connect::OldName] = crate::sink::POOL_NAMES;
     type Settings = Configured<QuerySettings>;
     type Partition = Partition;
     type Cursor = Cursor;

@@ -3,8 +3,8 @@
 use super::settings::QuerySettings;
 use crate::connection::{Dialect, Session};
 use crate::sink::OFFSETS_TABLE;
-use fancy_regex::Regex;
 use ottla_connect::{Done, Fault};
+use ottla_java::pattern::Pattern;
 use std::collections::BTreeMap;
 use std::fmt;
 
@@ -29,24 +29,23 @@ impl fmt::Display for TableName {
 
 /// The settings with regular expressions for qualified names.
 pub(super) struct Patterns {
-    included: Vec<Regex>,
-    excluded: Vec<Regex>,
+    included: Vec<Pattern>,
+    excluded: Vec<Pattern>,
     incrementing: Mapping,
     timestamps: Mapping,
 }
 
 struct Mapping {
     setting: &'static str,
-    columns: Vec<(Regex, Vec<String>)>,
+    columns: Vec<(Pattern, Vec<String>)>,
 }
 
-fn whole(setting: &str, pattern: &str) -> Done<Regex> {
-    Regex::new(&format!("^(?:{pattern})$"))
-        .map_err(|error| Fault::Stuck(format!("{setting} has the wrong pattern {pattern}: {error}")))
+fn whole(setting: &str, pattern: &str) -> Done<Pattern> {
+    Pattern::new(pattern).map_err(|error| Fault::Stuck(format!("{setting} has the wrong pattern {pattern}: {error}")))
 }
 
-fn matches(pattern: &Regex, table: &TableName) -> bool {
-    pattern.is_match(&table.to_string()).unwrap_or(false)
+fn matches(pattern: &Pattern, table: &TableName) -> Done<bool> {
+    pattern.matches(&table.to_string()).map_err(|error| Fault::Stuck(format!("for the table {table}, {error}")))
 }
 
 impl Mapping {
@@ -63,9 +62,12 @@ impl Mapping {
 
     /// Returns None if the setting is empty.
     fn of(&self, table: &TableName) -> Done<Option<&[String]>> {
-        let mut found = self.columns.iter().filter(|(pattern, _)| matches(pattern, table));
-        match (found.next(), found.next()) {
-            (Some((_, names)), None) => Ok(Some(names)),
+        let mut found = Vec::new();
+        for (pattern, names) in &self.columns {
+            found.extend(matches(pattern, table)?.then_some(names));
+        }
+        match found[..] {
+            [names] => Ok(Some(names)),
             _ if self.columns.is_empty() => Ok(None),
             _ => Err(Fault::Stuck(format!("{} must have exactly one entry that matches {table}", self.setting))),
         }
@@ -107,19 +109,25 @@ impl Patterns {
     }
 
     /// Returns the tables that the settings choose.
-    pub(super) fn choose(&self, settings: &QuerySettings, mut tables: Vec<TableName>) -> Done<Vec<TableName>> {
+    pub(super) fn choose(&self, settings: &QuerySettings, listed: Vec<TableName>) -> Done<Vec<TableName>> {
         let lists = |list: &[String], table: &TableName| {
             list.iter()
                 .map(|entry| entry.replace(['"', '`'], ""))
                 .any(|entry| entry == table.name || entry == table.to_string())
         };
-        let any = |patterns: &[Regex], table: &TableName| patterns.iter().any(|pattern| matches(pattern, table));
-        tables.retain(|table| match settings.whitelist.as_slice() {
-            [] if table.name == OFFSETS_TABLE => false,
-            [] if self.included.is_empty() => !lists(&settings.blacklist, table),
-            [] => any(&self.included, table) && !any(&self.excluded, table),
-            names => lists(names, table),
-        });
+        let any = |patterns: &[Pattern], table: &TableName| {
+            patterns.iter().try_fold(false, |found, pattern| Ok::<_, Fault>(found || matches(pattern, table)?))
+        };
+        let mut tables = Vec::new();
+        for table in listed {
+            let is_chosen = match settings.whitelist.as_slice() {
+                [] if table.name == OFFSETS_TABLE => false,
+                [] if self.included.is_empty() => !lists(&settings.blacklist, &table),
+                [] => any(&self.included, &table)? && !any(&self.excluded, &table)?,
+                names => lists(names, &table),
+            };
+            tables.extend(is_chosen.then_some(table));
+        }
         let mut by_topic = BTreeMap::new();
         for table in &tables {
             if let Some(other) = by_topic.insert(&table.name, table) {

@@ -12,7 +12,7 @@ mod table;
 mod tests;
 mod writer;
 
-pub(crate) use settings::{Confluent, Debezium, OFFSETS_TABLE};
+pub(crate) use settings::{Confluent, Debezium, OFFSETS_TABLE, POOL_NAMES};
 
 use crate::connection::{Cause, Configured, Pool, Session, Url};
 use offsets::{Claim, Offsets};
@@ -59,6 +59,7 @@ pub(crate) struct TableSink<O> {
 impl<O: Original> Sink for TableSink<O> {
     const ABOUT: About = O::ABOUT;
     const JAVA_TASK: Option<&'static str> = Some(O::TASK);
+    const OLD_NAMES: &'static [ottla_connect::OldName] = POOL_NAMES;
     type Settings = Configured<O>;
     type Writer = TableWriter;
 

@@ -2,7 +2,7 @@
 
 use crate::connection::calendar::{MICROSECOND, NANOSECOND, time_zone};
 use jiff::tz::TimeZone;
-use ottla_connect::{Done, Fault, Kind, Setting, Valid, settings};
+use ottla_connect::{Done, Fault, Kind, OldName, Setting, Valid, settings};
 
 const RESTARTS: &str = "after a fault the task restarts as errors.restart.* says";
 const OTHER_DATABASE: &str = "it concerns another database";
@@ -10,6 +10,13 @@ const NO_JAVA: &str = "Java classes cannot run here; remove the setting";
 
 /// The table in which sinks store their offsets by default.
 pub(crate) const OFFSETS_TABLE: &str = "ottla_connect_offsets";
+
+/// Other connectors spell these names with dots only, and configs are often copied from them.
+pub(crate) const POOL_NAMES: &[OldName] = &[
+    OldName::of("connection.pool.max.size", "connection.pool.max_size"),
+    OldName::of("connection.pool.min.size", "connection.pool.min_size"),
+    OldName::of("connection.pool.acquire.increment", "connection.pool.acquire_increment"),
+];
 
 const URL: Setting =
     Setting::new("connection.url", Kind::String, "").required().high().doc("JDBC URL of PostgreSQL, MySQL or MariaDB.");

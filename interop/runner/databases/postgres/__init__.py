@@ -3,7 +3,7 @@ import argparse
 import functools
 
 from ...connect import Checks
-from . import copies, equal, handover, troubles
+from . import copies, equal, handover, old_names, troubles
 
 
 def checks(options: argparse.Namespace) -> Checks:
@@ -14,6 +14,7 @@ def checks(options: argparse.Namespace) -> Checks:
         "a standby is copied and streamed": copies.from_standby,
         "restarts inside snapshots and transactions repeat and skip nothing": functools.partial(handover.take_turns, ("ottla",) * 3),
         "bad input names its remedy": troubles.bad_input,
+        "the names of Debezium 1 and Kafka 3 hide what they name": old_names.hide,
         "TLS, with a certificate as the login": troubles.certificates,
         "a recreated or lost slot stops the task and names the ways on": troubles.slots,
         "the database restarts, and everything goes on": troubles.restart,

@@ -86,7 +86,14 @@ async fn describe(path: &Path) -> Done<Connector> {
     }
     let rows = &*settings.into_iter().map(setting).collect::<Done<Vec<_>>>()?.leak();
     let about = About { name: name.leak(), java: &[], version: version.leak() };
-    Ok(Connector { about, kind, java_task: None, rows, code: Arc::new(Program { path: path.to_owned(), kind, rows }) })
+    Ok(Connector {
+        about,
+        kind,
+        java_task: None,
+        rows,
+        old_names: &[],
+        code: Arc::new(Program { path: path.to_owned(), kind, rows }),
+    })
 }
 
 fn setting(row: Row) -> Done<Setting> {

@@ -9,12 +9,13 @@
 mod dead_letters;
 mod inbox;
 mod lane;
+mod subscription;
 
 use super::attempt::Attempt;
 use crate::config::clients::Role;
 use crate::config::rows::SinkSettings;
 use crate::plugin::{AnySink, AnyWriter};
-use crate::{Batch, Done, Fault, TopicPartition};
+use crate::{Batch, Done, Fault, TopicPartition, waits};
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use inbox::Inbox;
 use lane::Lane;
@@ -24,6 +25,7 @@ use ottla_host::{BoxFuture, Monotonic};
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
+use subscription::Subscription;
 
 /// Two empty fetches each second would be most of the CPU time of an idle sink.
 const IDLE_FETCH_WAIT: Duration = Duration::from_secs(10);
@@ -32,6 +34,7 @@ struct SinkTask<'a> {
     attempt: &'a Attempt<'a>,
     sink: &'a dyn AnySink,
     consumer: Consumer,
+    subscription: Subscription,
     inbox: Inbox<'a>,
     lanes: BTreeMap<TopicPartition, Lane>,
     puts: FuturesUnordered<BoxFuture<'a, (Put, Done<i64>)>>,
@@ -64,11 +67,18 @@ pub(super) async fn run(attempt: &Attempt<'_>, sink: &dyn AnySink, id: u32) -> D
     if let Err(error) = Box::pin(remove_predecessor(&client.admin(), &group, &client_id)).await {
         tracing::debug!(code = ?error.code(), "no earlier run of the task was removed from its consumer group");
     }
-    let builder = client.consumer(&group).manual_commit();
-    let topics = settings.topics.iter().filter(|topic| !topic.is_empty());
-    let builder = if settings.pattern.is_empty() { builder.topics(topics) } else { builder.pattern(&settings.pattern) };
+    let subscription = Subscription::new(attempt.now());
+    let builder = subscription.choose_topics(client.consumer(&group).manual_commit(), &settings)?;
     let consumer = builder.idle_fetch_wait(IDLE_FETCH_WAIT).start().await.map_err(Fault::stuck)?;
-    let mut task = SinkTask { attempt, sink, consumer, inbox, lanes: BTreeMap::new(), puts: FuturesUnordered::new() };
+    let mut task = SinkTask {
+        attempt,
+        sink,
+        consumer,
+        subscription,
+        inbox,
+        lanes: BTreeMap::new(),
+        puts: FuturesUnordered::new(),
+    };
     attempt.become_running();
     let result = task.work().await;
     job.host().within(job.shared.defaults.grace, Box::pin(task.close())).await;
@@ -99,6 +109,7 @@ impl SinkTask<'_> {
                 () = attempt.stopping() => return Ok(()),
                 Some((put, result)) = self.puts.next() => self.finish(put, result).await?,
                 () = &mut tick => {
+                    self.subscription.check(attempt.now(), self.lanes.len())?;
                     self.commit().await;
                     self.tick();
                     tick = next_tick();
@@ -248,7 +259,8 @@ impl SinkTask<'_> {
         if offsets.is_empty() {
             return;
         }
-        if let Err(error) = Box::pin(self.consumer.commit_offsets(&offsets)).await {
+        let commit = Box::pin(self.consumer.commit_offsets(&offsets));
+        if let Err(error) = waits::logged(self.attempt.job.host(), "the group to commit offsets", commit).await {
             let error = self.attempt.job.context.hide(&error.to_string());
             return tracing::warn!(error, "offsets were not committed; without a later commit, records come again");
         }

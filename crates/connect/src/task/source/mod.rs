@@ -20,7 +20,7 @@ use super::reports::OffsetStore;
 use crate::config::rows::SourceSettings;
 use crate::config::topics::Creation;
 use crate::plugin::AnySource;
-use crate::{Done, Fault, Properties};
+use crate::{Done, Fault, Properties, waits};
 use futures_util::future::join_all;
 use ottla_host::Monotonic;
 use outbox::Outbox;
@@ -97,7 +97,12 @@ impl<'a> Writing<'a> {
             creation: creation.transpose().map_err(Fault::stuck)?.flatten(),
             pipeline: Pipeline::new(attempt)?,
             outbox: Outbox::new(job)?,
-            output: Box::pin(Output::start(job, id, &settings, store)).await?,
+            output: waits::logged(
+                job.host(),
+                "the producer to start",
+                Box::pin(Output::start(job, id, &settings, store)),
+            )
+            .await?,
             created: BTreeSet::new(),
             partitions: Vec::new(),
             cursors: BTreeMap::new(),
@@ -134,7 +139,8 @@ impl<'a> Writing<'a> {
             Err(fault) => return self.commit().await.and(Err(fault)),
         };
         self.due.get_or_insert(self.attempt.now() + self.output.interval);
-        self.output.write(&self.outbox).await?;
+        let write = Box::pin(self.output.write(&self.outbox));
+        waits::logged(self.attempt.job.host(), "the brokers to take records", write).await?;
         self.attempt.counts().written.add(self.outbox.len() as u64);
         self.cursors.extend(moved);
         Ok(())
@@ -149,7 +155,7 @@ impl<'a> Writing<'a> {
             if let Some(creation) = &self.creation
                 && self.created.insert(topic.clone())
             {
-                job.ensure_topic(topic, creation.topic(topic)).await?;
+                job.ensure_topic(topic, creation.topic(topic).map_err(Fault::stuck)?).await?;
             }
             self.attempt.status.reports.topic(topic);
         }
@@ -163,7 +169,8 @@ impl<'a> Writing<'a> {
         let cursors = std::mem::take(&mut self.cursors);
         let pairs: Vec<_> =
             cursors.iter().map(|(at, cursor)| (self.partitions[*at].0.clone(), cursor.clone())).collect();
-        Box::pin(self.output.commit(&pairs)).await?;
+        let commit = Box::pin(self.output.commit(&pairs));
+        waits::logged(self.attempt.job.host(), "the brokers to commit records and offsets", commit).await?;
         for (at, cursor) in cursors {
             self.partitions[at].1.send_replace(Some(cursor));
         }

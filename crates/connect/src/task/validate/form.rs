@@ -53,6 +53,7 @@ impl<'a> Form<'a> {
             rows: &[],
         });
         connector.rows.iter().for_each(|row| form.add(row, "", config, row.into()));
+        form.known.extend(connector.old_names.iter().map(|name| name.old.to_owned()));
         Role::ALL.into_iter().for_each(|role| form.overrides(role));
         ["header", PARTS[0], PARTS[1]].into_iter().for_each(|part| form.converter(part));
         form

@@ -9,7 +9,7 @@ use crate::config::topics::Creation;
 use crate::plugin::PluginType;
 use crate::plugin::class::Invalid;
 use crate::transform::Chain;
-use crate::{Properties, Settings};
+use crate::{OldName, Properties, Settings};
 use form::Form;
 use ottla_host::properties::providers::{ProviderError, Resolved};
 use ottla_host::setting::nearest;
@@ -32,10 +32,13 @@ pub(super) async fn validate(shared: &Arc<Shared>, written: &Properties) -> Resu
     if written.len() + aliases.iter().flatten().map(|list| list.split(',').count()).sum::<usize>() > ENTRIES_MAX {
         return Err(format!("Connector config has more than {ENTRIES_MAX} settings and aliases"));
     }
-    let resolved = shared.providers.resolve(written);
-    let config = resolved.as_ref().map_or(written, |resolved| &resolved.values);
+    let renamed = OldName::resolve(connector.old_names, written);
+    let shown = renamed.as_ref().unwrap_or(written);
+    let resolved = shared.providers.resolve(shown);
+    let config = resolved.as_ref().map_or(shown, |resolved| &resolved.values);
     let mut form = Form::fill(shared, connector, config);
     form.refuse_all(resolved.as_ref().err().map(unresolved));
+    form.refuse_all(renamed.as_ref().err().cloned());
     form.refuse_all(check_name(config));
     form.refuse_all(Chain::new(config).err());
     form.refuse_all(shared.policy.violations(config));
@@ -50,7 +53,7 @@ pub(super) async fn validate(shared: &Arc<Shared>, written: &Properties) -> Resu
     }
     let mut infos = ConfigInfos { name: class.clone(), ..form.infos };
     if let Ok(resolved) = &resolved {
-        hide(&mut infos, resolved, written);
+        hide(&mut infos, resolved, shown);
     }
     Ok(infos)
 }

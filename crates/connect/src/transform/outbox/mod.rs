@@ -7,8 +7,8 @@ use super::new_record_state::is_envelope;
 use super::{Build, Fate, Side, Transform};
 use crate::data::{BadRecord, Data, Schema, Type};
 use crate::plugin::class::Invalid;
-use crate::plugin::pattern::{self, Router};
-use crate::{Kind, Record, Setting, Valid, settings};
+use crate::plugin::pattern::{Given, Rewrite, Router};
+use crate::{Kind, OldName, Record, Setting, Valid, settings};
 use expand::Expansion;
 
 const PLACEMENT: &str = "table.fields.additional.placement";
@@ -41,6 +41,8 @@ settings! { pub(super) struct EventRouter {
         .doc("Whether an empty payload becomes a tombstone."),
     ;
     Setting::new("field.name.adjustment.mode", Kind::String, "none").low().refused("rename the fields in the payload"),
+    Setting::new("table.field.event.payload.id", Kind::String, "").internal().doc("Debezium 1's name of `table.field.event.key`."),
+    Setting::new("debezium.op.invalid.behavior", Kind::String, "").internal().doc("Debezium 1's name of `table.op.invalid.behavior`."),
 } }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -63,9 +65,15 @@ struct Outbox {
 }
 
 impl Build for EventRouter {
+    const OLD_NAMES: &'static [OldName] = &[
+        OldName::of("table.field.event.payload.id", "table.field.event.key"),
+        OldName::of("debezium.op.invalid.behavior", "table.op.invalid.behavior"),
+    ];
+
     fn build(self, _: Side) -> Result<Transform, Invalid> {
-        let route =
-            pattern::router(("route.topic.regex", &self.regex), ("route.topic.replacement", &self.replacement))?;
+        let regex = Given { setting: "route.topic.regex", text: &self.regex };
+        let replacement = Given { setting: "route.topic.replacement", text: &self.replacement };
+        let route = Rewrite::new(regex, replacement)?.into_router();
         let placements = self.placements.iter().map(|spec| Placement::parse(spec)).collect::<Result<_, _>>()?;
         let mut outbox = Outbox { settings: self, placements, route };
         Ok(Box::new(move |record| outbox.apply(record)))
@@ -128,7 +136,7 @@ impl Outbox {
         let (settings, row) = (&self.settings, column(&record.value, "after")?);
         let kind = column(&row, &settings.route_by)?.value;
         let kind = kind.as_str().ok_or_else(|| BadRecord(format!("the column {} is no string", settings.route_by)))?;
-        record.topic = (self.route)(kind);
+        record.topic = (self.route)(kind)?;
         record.timestamp = self.time(&row)?.or_else(|| record.value.field("ts_ms")?.value.as_i64());
         (record.key, record.partition) = (column(&row, &settings.key)?, None);
         record.headers.push(("id".to_owned(), column(&row, &settings.id)?));

@@ -37,6 +37,26 @@ async fn slow_writer_keeps_its_order_and_delays_no_other_partition() {
 }
 
 #[tokio::test]
+async fn look_ahead_leaves_a_topic_out() {
+    let world = world_with("a").await;
+    world.topics.create("hidden", 1).await;
+    world.topics.send("hidden", 0, "b").await;
+    let _task = world.run("FileStreamSink file=DIR/out topics.regex=(?!hidden)[ht].*");
+    assert_eq!(world.lines("out", 1).await, ["a"]);
+    let group = world.topics.client.admin().describe(Group::named("connect-FileStreamSink")).await.unwrap();
+    let reads = |topic| group.members[0].assigned.iter().any(|place| place.topic == topic);
+    assert!(reads("t") && !reads("hidden"));
+}
+
+#[tokio::test]
+async fn topic_on_which_the_pattern_gives_up_fails_the_task() {
+    let world = World::start().await;
+    world.topics.create(&"a".repeat(60), 1).await;
+    let (_task, news) = world.run(r"FileStreamSink file=DIR/out topics.regex=(?<a>a*)*\k<a>(?!a)b");
+    news.fails_with("topics.regex fails on the topic aaa").await;
+}
+
+#[tokio::test]
 async fn rebalances_repeat_no_line() {
     let (world, config) = (world_with("0 1").await, "FileStreamSink file=DIR/out topics.regex=t+ tasks.max=2");
     world.topics.send("t", 1, "2 3").await;

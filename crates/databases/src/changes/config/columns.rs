@@ -10,7 +10,7 @@ use sha2::Digest;
 /// The longest mask.
 const LENGTH_MAX: usize = 1 << 20;
 
-/// As in Debezium, the first rule that matches a column is its only one.
+/// As in Debezium, a column has one rule. Here it is the one that hides most.
 #[derive(Debug)]
 pub(crate) struct Rules(Vec<(Patterns, Rule)>);
 
@@ -49,7 +49,20 @@ impl Rules {
             let last = if matches!(rule, Rule::TypeByType) { &column.type_name } else { &column.name };
             patterns.matches(&format!("{table}.{last}"))
         };
-        self.0.iter().find(matches).map(|(_, rule)| rule)
+        let misses = |rule: &&Rule| column.schema.as_ref().is_some_and(|schema| rule.misses(&schema.kind));
+        let rules = self.0.iter().filter(matches).map(|(_, rule)| rule);
+        // A mask that cannot change bytes leaves them to a truncation.
+        let rule = rules.clone().find(|rule| !misses(rule)).or_else(|| rules.clone().next());
+        if rules.clone().next().as_ref().is_some_and(misses) {
+            let column = &column.name;
+            tracing::warn!(%table, column, "a column of this type is not masked or truncated; use column.exclude.list to hide it");
+        }
+        rule
+    }
+
+    /// Fails if an expression has needed too many steps.
+    pub(super) fn check(&self) -> Done {
+        self.0.iter().try_for_each(|(patterns, _)| patterns.check())
     }
 }
 
@@ -77,14 +90,23 @@ impl Rule {
         }))
     }
 
-    fn rank(&self) -> u8 {
+    /// In Debezium, a truncation switches a mask off and a propagated type a hash, which publishes the value.
+    fn rank(&self) -> usize {
         match self {
-            Rule::Truncate(_) => 0,
-            Rule::Mask(_) => 1,
-            // Debezium ranks hashes last, so that a propagated type switches the hash off and publishes the value.
-            Rule::Hash(_) => 2,
-            Rule::TypeByName => 3,
-            Rule::TypeByType => 4,
+            Rule::Mask(_) => 0,
+            Rule::Hash(_) => 1,
+            Rule::Truncate(length) => 2 + length,
+            Rule::TypeByName => usize::MAX - 1,
+            Rule::TypeByType => usize::MAX,
+        }
+    }
+
+    /// Returns whether the rule should hide values, but cannot change those of this type.
+    fn misses(&self, kind: &Type) -> bool {
+        match self {
+            Rule::Mask(_) | Rule::Hash(_) => *kind != Type::String,
+            Rule::Truncate(_) => !matches!(kind, Type::String | Type::Bytes),
+            Rule::TypeByName | Rule::TypeByType => false,
         }
     }
 

@@ -2,16 +2,18 @@
 
 pub(super) mod choices;
 pub(super) mod columns;
+pub(super) mod first_version;
 pub(super) mod modes;
-mod names;
 pub(super) mod patterns;
 pub(super) mod rows;
+#[cfg(test)]
+mod tests;
 
 use super::database::{Flavor, Origin};
 use super::table::{Table, TableId};
 use columns::Rules;
 use modes::{Modes, TimeMode, hex, semantic};
-use names::Naming;
+use ottla_connect::data::names::Naming;
 use ottla_connect::data::{Field, Type};
 use ottla_connect::{Data, Done, Fault, Properties, Schema, Settings, Value};
 use patterns::{Filter, Patterns};
@@ -53,7 +55,7 @@ impl Common {
         let unknown = "topic.naming.strategy must be one of Debezium's classes without Regex; use the transform \
             ByLogicalTableRouter or RegexRouter for other topics";
         let adaptive = if flavor.has_schemas { TimeMode::Adaptive } else { TimeMode::AdaptiveTimeMicroseconds };
-        Ok(Common {
+        let common = Common {
             prefix: rows.prefix.clone(),
             modes: Modes { decimal: rows.decimal, time: rows.time.unwrap_or(adaptive), binary: rows.binary },
             source_schema: source_schema(flavor, &rows).into(),
@@ -70,7 +72,34 @@ impl Common {
             flavor,
             rows,
             given,
-        })
+        };
+        common.check_foreign_list()?;
+        Ok(common)
+    }
+
+    /// Checks the lists of the other kind of database: `database.*` for PostgreSQL, `schema.*` for MySQL.
+    fn check_foreign_list(&self) -> Done {
+        let [own, foreign] = if self.flavor.has_schemas { ["schema", "database"] } else { ["database", "schema"] };
+        let filter = Filter::read(&self.given, foreign)?;
+        let database = self.given.get("database.dbname").filter(|_| self.flavor.has_schemas);
+        if filter.is_empty() || database.is_some_and(|database| filter.accepts(database.trim())) {
+            return Ok(());
+        }
+        let list = if filter.is_include_list() { "include.list" } else { "exclude.list" };
+        let text =
+            format!("{foreign}.{list} selects no tables of this kind of database; use {own}.{list} in its place");
+        if filter.is_include_list() && (self.namespaces.is_include_list() || self.tables.is_include_list()) {
+            tracing::warn!("{text}, or remove it");
+            return Ok(());
+        }
+        Err(Fault::Stuck(text))
+    }
+
+    /// Fails if an expression has needed too many steps. The records since then may be wrong, and must not be sent.
+    pub(super) fn check_matches(&self) -> Done {
+        [&self.namespaces, &self.tables, &self.columns].into_iter().try_for_each(Filter::check)?;
+        self.keys.iter().try_for_each(Patterns::check)?;
+        self.rules.check()
     }
 
     /// Returns whether a table's changes are wanted. It runs regular expressions, so remember its result.
@@ -165,6 +194,13 @@ fn check(rows: &Rows, given: &Properties) -> Done {
         return Err(Fault::Stuck(format!(
             "snapshot.select.statement.overrides names {table}, but {setting} is not set"
         )));
+    }
+    let unlisted = given.keys().filter_map(|name| name.strip_prefix("snapshot.select.statement.overrides."));
+    for table in unlisted.filter(|table| rows.overridden.iter().all(|listed| listed != table)) {
+        tracing::warn!(
+            table,
+            "the table's SELECT is not used, because snapshot.select.statement.overrides lacks the table"
+        );
     }
     if rows.notification_channels.iter().any(|channel| channel == "sink") && rows.notification_topic.is_none() {
         return Err(Fault::stuck("notification.sink.topic.name must be set for the channel sink"));

@@ -1,11 +1,18 @@
 //! Debezium's lists of regular expressions. They match whole names, in any case.
 
-use fancy_regex::Regex;
 use ottla_connect::{Done, Fault, Properties};
+use ottla_java::pattern::Pattern;
+use std::sync::{Arc, OnceLock};
 
 /// Matches the names that one of its expressions matches.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Patterns(Vec<Regex>);
+pub(crate) struct Patterns {
+    patterns: Vec<Pattern>,
+    /// The name for messages; empty if the expressions come from a signal.
+    setting: String,
+    /// Set by the first match that has needed too many steps.
+    undecided: Arc<OnceLock<String>>,
+}
 
 /// An include list or an exclude list.
 #[derive(Debug)]
@@ -22,25 +29,47 @@ pub(crate) fn split(list: &str) -> Vec<String> {
 impl Patterns {
     /// Compiles a setting.
     pub(crate) fn list(setting: &str, list: &str) -> Done<Patterns> {
-        Patterns::of(split(list)).map_err(|why| Fault::Stuck(format!("Invalid value for {setting}: {why}")))
+        let wrong = |why| Fault::Stuck(format!("Invalid value for {setting}: {why}"));
+        Ok(Patterns { setting: setting.to_owned(), ..Patterns::of(split(list)).map_err(wrong)? })
     }
 
     pub(crate) fn of(expressions: impl IntoIterator<Item = impl AsRef<str>>) -> Result<Patterns, String> {
         let compile = |expression: &str| {
-            Regex::new(&format!("(?i)^(?:{expression})$"))
+            Pattern::ignoring_case(expression)
                 .map_err(|error| format!("{expression} is no regular expression: {error}"))
         };
         let given = expressions.into_iter().filter(|expression| !expression.as_ref().trim().is_empty());
-        given.map(|expression| compile(expression.as_ref().trim())).collect::<Result<_, _>>().map(Patterns)
+        let patterns = given.map(|expression| compile(expression.as_ref().trim())).collect::<Result<_, _>>()?;
+        Ok(Patterns { patterns, ..Patterns::default() })
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.patterns.is_empty()
     }
 
-    /// A search that exceeds the limit for backtracking counts as no match.
+    /// A match that needs too many steps counts as none. It is logged, and makes [`Patterns::check`] fail.
     pub(crate) fn matches(&self, name: &str) -> bool {
-        self.0.iter().any(|regex| regex.is_match(name).unwrap_or(false))
+        self.decide(name) == Some(true)
+    }
+
+    /// Fails if any result so far may be wrong.
+    pub(super) fn check(&self) -> Done {
+        self.undecided.get().map_or(Ok(()), |why| Err(Fault::Stuck(format!("{}: {why}", self.setting))))
+    }
+
+    fn decide(&self, name: &str) -> Option<bool> {
+        match self
+            .patterns
+            .iter()
+            .try_fold(false, |found, pattern| if found { Ok(true) } else { pattern.matches(name) })
+        {
+            Ok(found) => Some(found),
+            Err(error) => {
+                tracing::error!(setting = self.setting, name, %error, "it is not known whether the name matches");
+                self.undecided.get_or_init(|| format!("for the name {name}, {error}"));
+                None
+            }
+        }
     }
 }
 
@@ -56,7 +85,21 @@ impl Filter {
         }
     }
 
+    /// A name that cannot be decided is not accepted.
     pub(crate) fn accepts(&self, name: &str) -> bool {
-        self.patterns.matches(name) == self.includes
+        self.patterns.decide(name) == Some(self.includes)
+    }
+
+    pub(super) fn is_include_list(&self) -> bool {
+        self.includes
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.patterns.is_empty()
+    }
+
+    /// Fails if any result so far may be wrong.
+    pub(super) fn check(&self) -> Done {
+        self.patterns.check()
     }
 }

@@ -2,7 +2,7 @@
 
 use super::choices::choices;
 use super::modes::{BinaryMode, DecimalMode, TimeMode};
-use super::names::Adjustment;
+use ottla_connect::data::names::Adjustment;
 use ottla_connect::{Kind, Setting, Valid, settings};
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ const METRICS: &str = "the metrics are those of the worker";
 const JAVA_CLASS: &str = "Java classes cannot be loaded, so remove this setting";
 
 choices! { SnapshotMode {
-    Initial = "initial",
+    Initial = "initial" | "exported",
     Always = "always",
     InitialOnly = "initial_only",
     NoData = "no_data" | "never" | "schema_only" | "recovery" | "schema_only_recovery",
@@ -154,7 +154,7 @@ settings! { pub(crate) struct Rows {
     text("snapshot.mode.configuration.based.snapshot.schema").without_effect("the log describes the tables"),
     text("snapshot.mode.configuration.based.snapshot.on.schema.error").without_effect("the log describes the tables"),
     text("topic.cache.size").without_effect("each table keeps its topic"),
-    text("heartbeat.topics.prefix").without_effect("as in Debezium, topic.heartbeat.prefix names the topic"),
+    text("heartbeat.topics.prefix").without_effect("it counts only beside database.server.name; use topic.heartbeat.prefix"),
     text("custom.metric.tags").without_effect(METRICS),
     text("statistics.metrics.enabled").without_effect(METRICS),
     text("custom.sanitize.pattern").without_effect("settings are not logged"),

@@ -95,7 +95,7 @@ fn expressions(collections: &[String]) -> Result<Vec<String>, String> {
 pub(super) fn expression(collection: &str) -> Result<String, String> {
     let parts = collection.trim().split('"').enumerate();
     let expression: String =
-        parts.map(|(at, part)| if at % 2 == 1 { fancy_regex::escape(part) } else { part.into() }).collect();
+        parts.map(|(at, part)| if at % 2 == 1 { ottla_java::pattern::quote(part) } else { part.into() }).collect();
     Patterns::of([&expression]).map(|_| expression)
 }
 

@@ -92,6 +92,12 @@ fn propagated_type_does_not_switch_a_hash_off() {
 }
 
 #[test]
+fn truncation_does_not_switch_a_mask_off() {
+    let settings = "column.truncate.to.10.chars=.* column.truncate.to.2.chars=.*.city column.mask.with.3.chars=.*.name";
+    assert_eq!(created(settings, "Ann"), r#"{"id":1} {"id":1,"name":"***","city":"Os"}"#);
+}
+
+#[test]
 fn skipped_and_unchanged_rows_have_no_records() {
     let mut emitter = emitter("skipped.operations=d skip.messages.without.change=true column.exclude.list=.*.name");
     assert!(!emitter.wants(&change(Some(row(1, "Ann")), None)));

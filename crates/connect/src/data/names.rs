@@ -1,27 +1,54 @@
-//! Turns the names of tables and columns into names of topics, schemas and fields.
+//! Turns the names of tables and columns into names of topics, schemas and fields, as Debezium does.
 
-use super::choices::choices;
+use crate::Valid;
+use ottla_host::setting::{Field, Value};
 
 const TOPIC_LENGTH_MAX: usize = 249;
 
-choices! {
-    /// How characters are replaced that Avro forbids in names.
-    Adjustment { None = "none", Avro = "avro", AvroUnicode = "avro_unicode", }
+/// How characters are replaced that Avro forbids in names. It can be the type of a setting.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Adjustment {
+    /// They stay.
+    None,
+    /// They become underscores.
+    Avro,
+    /// They become `_u` and their code.
+    AvroUnicode,
 }
 
 /// How characters are replaced that Kafka forbids in topics.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Naming {
+pub enum Naming {
+    /// They become underscores.
     Underscores,
+    /// They become `_u` and their code.
     Unicode,
 }
 
+impl Field for Adjustment {
+    fn of(value: Value) -> Option<Adjustment> {
+        match value.to_string().to_ascii_lowercase().as_str() {
+            "none" => Some(Adjustment::None),
+            "avro" => Some(Adjustment::Avro),
+            "avro_unicode" => Some(Adjustment::AvroUnicode),
+            _ => None,
+        }
+    }
+}
+
 impl Adjustment {
-    pub(crate) fn schema(self, name: &str) -> String {
+    /// The values of its settings.
+    pub const NAMES: Valid = Valid::OneOfAnyCase(&["none", "avro", "avro_unicode"]);
+
+    /// Adjusts the name of a schema, which may have dots.
+    #[must_use]
+    pub fn schema(self, name: &str) -> String {
         self.adjust(name, &['.'])
     }
 
-    pub(crate) fn field(self, name: &str) -> String {
+    /// Adjusts the name of a field.
+    #[must_use]
+    pub fn field(self, name: &str) -> String {
         self.adjust(name, &[])
     }
 
@@ -43,7 +70,8 @@ impl Adjustment {
 
 impl Naming {
     /// Returns the naming of one of Debezium's classes.
-    pub(crate) fn of_class(class: &str) -> Option<Naming> {
+    #[must_use]
+    pub fn of_class(class: &str) -> Option<Naming> {
         match class.strip_prefix("io.debezium.schema.")?.strip_suffix("TopicNamingStrategy")? {
             "Schema" | "Default" => Some(Naming::Underscores),
             "SchemaUnicode" | "DefaultUnicode" => Some(Naming::Unicode),
@@ -51,7 +79,9 @@ impl Naming {
         }
     }
 
-    pub(crate) fn topic(self, name: &str) -> String {
+    /// Returns a valid name for a topic.
+    #[must_use]
+    pub fn topic(self, name: &str) -> String {
         let mut topic = String::new();
         for letter in name.chars() {
             if letter.is_ascii_alphanumeric() || matches!(letter, '.' | '-') {
