@@ -22,6 +22,7 @@ mod store;
 pub mod task;
 pub mod testing;
 mod transform;
+mod waits;
 mod worker;
 
 pub use author::context::{background, begin_wait, host, sleep};
@@ -37,4 +38,5 @@ pub use ottla_client::TopicPartition;
 pub use ottla_host::metric::{Metric, Unit};
 pub use ottla_host::setting::{Kind, Setting, Settings, Valid, Width};
 pub use ottla_host::settings;
+pub use plugin::old_name::OldName;
 pub use worker::{LOGGERS, RunningWorker, Worker, WorkerError};

@@ -2,10 +2,11 @@
 
 pub(crate) mod class;
 pub(crate) mod native;
+pub(crate) mod old_name;
 pub(crate) mod pattern;
 pub(crate) mod process;
 
-use crate::{About, Batch, Done, Properties, Room, Setting, TopicPartition};
+use crate::{About, Batch, Done, OldName, Properties, Room, Setting, TopicPartition};
 use ottla_host::BoxFuture;
 use ottla_wire::Uuid;
 use serde::{Deserialize, Serialize};
@@ -37,6 +38,7 @@ pub(crate) struct Connector {
     pub(crate) kind: PluginType,
     pub(crate) java_task: Option<&'static str>,
     pub(crate) rows: &'static [Setting],
+    pub(crate) old_names: &'static [OldName],
     pub(crate) code: Arc<dyn Code>,
 }
 
