@@ -5,7 +5,7 @@ from collections.abc import Callable
 
 from ..connect import Checks, run_checks
 from ..tally import Tally
-from . import change_figures, change_options, kills, mysql, postgres, tables
+from . import change_figures, change_options, first_snapshot, kills, mysql, outbox, postgres, tables
 
 Parts = dict[str, Callable[[argparse.Namespace], Checks]]
 
@@ -14,7 +14,9 @@ PARTS: Parts = {
     "mysql": mysql.checks,
     "tables": tables.checks,
     "options": change_options.checks,
+    "first snapshot": first_snapshot.checks,
     "kills": kills.checks,
+    "outbox": outbox.checks,
 }
 
 SHORT = ("postgres: topics", "mysql: topics equal", "all column types")

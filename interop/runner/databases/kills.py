@@ -18,6 +18,8 @@ ROWS_PER_KILL = 10_000
 # With small chunks, the snapshot outlasts the first half of the kills.
 SLOW_SNAPSHOT = {"snapshot.fetch.size": "20"}
 GTIDS = {"gtid_mode": "ON", "enforce_gtid_consistency": "ON"}
+SERVERS: dict[str, tuple[type[Database], Settings]] = {
+    "PostgreSQL": (Postgres, {}), "MySQL with GTIDs": (MySql, GTIDS), "MySQL without GTIDs": (MySql, {}), "MariaDB": (MariaDb, {})}
 
 
 def checks(options: argparse.Namespace) -> Checks:
@@ -85,11 +87,10 @@ class Trial:
     def _progress(self) -> object:
         """Returns the place of the snapshot, or else the offset. It also points the writers at that place."""
         offset = self.worker.offset(self.name)
-        for request in json.loads(offset.get("ottla_snapshot", "{}")).get("requests", []):
-            if place := request["place"]:
-                key = (place["after"] or ["0"])[0]
-                self.writers.focus = (place["table"]["name"], int("".join(filter(str.isdigit, key)) or 0))
-                return place
+        if place := json.loads(offset.get("ottla_first_copy", "{}")).get("place"):
+            key = (place["after"] or ["0"])[0]
+            self.writers.focus = (place["table"]["name"], int("".join(filter(str.isdigit, key)) or 0))
+            return place
         return offset or None
 
     def _until(self, what: str, condition: Callable[[], object]) -> None:

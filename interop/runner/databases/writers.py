@@ -138,9 +138,8 @@ class Replay:
     def __init__(self, node: Node, prefix: str) -> None:
         self.rows: dict[str, dict[int, int]] = collections.defaultdict(dict)
         self.changes: collections.Counter[Change] = collections.Counter()
-        self._deleted: set[tuple[str, int]] = set()
         self._copied: set[tuple[str, int]] = set()
-        self._truncated: set[str] = set()
+        self._changed: set[str] = set()
         program = cache.python_program("librdkafka", cache.INTEROP / "lanes" / "databases" / "topics.py")
         with subprocess.Popen([*program, node.address, prefix], stdout=subprocess.PIPE) as reader:
             for topic, _, value, _ in map(json.loads, reader.stdout or ()):
@@ -154,24 +153,24 @@ class Replay:
         version = value["after"]["version"] if value["after"] else 0
         if operation != "r":
             self.changes[table, operation, key, version] += 1
-        elif table != JOURNAL:
+            self._changed.add(table)
+        else:
+            assert table not in self._changed, f"{table} {key} is copied behind a change"
             assert (table, key) not in self._copied, f"{table} {key} is copied twice"
-            assert key in rows or not ((table, key) in self._deleted or table in self._truncated), f"{table} {key} returns"
             self._copied.add((table, key))
+        if operation == "c":
+            assert key not in rows, f"{table} {key} is inserted, but its topic has it"
         if operation == "t":
             rows.clear()
-            self._truncated.add(table)
         elif operation == "d":
             rows.pop(key, None)
-            self._deleted.add((table, key))
         else:
             assert version >= rows.get(key, 0), f"{table} {key} goes back from version {rows[key]} to {version}"
             rows[key] = version
 
     def check(self, database: Database, writers: Writers) -> None:
-        """Changes without a key may be part of the snapshot instead."""
         expected = collections.Counter(writers.committed)
-        missing = [change for change in expected - self.changes if change[0] != JOURNAL]
+        missing = list(expected - self.changes)
         surplus = list(self.changes - expected)
         assert not missing and not surplus, f"{len(missing)} changes are missing: {missing[:5]}; {len(surplus)} are too many: {surplus[:5]}"
         for table in [*TABLES, JOURNAL]:

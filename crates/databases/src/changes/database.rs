@@ -1,8 +1,10 @@
 //! The traits that PostgreSQL, MySQL and MariaDB implement, and the events that they return.
 
 use super::config::Common;
+use super::config::patterns::Patterns;
 use super::snapshot::{Seen, Transaction};
 use super::table::{Table, TableId};
+use super::view::View;
 use ottla_connect::data::Field;
 use ottla_connect::{About, Done, Record, Settings, Value};
 use serde::{Deserialize, Serialize};
@@ -31,6 +33,7 @@ pub(crate) trait Database: Sized + Send + Sync + 'static {
     type Settings: Settings + Send;
     type Session: Session;
     type Stream: Stream;
+    type View: View;
 
     /// Returns the fields of the struct `source` behind `ts_ns`.
     fn source_fields() -> Vec<Field>;
@@ -40,6 +43,9 @@ pub(crate) trait Database: Sized + Send + Sync + 'static {
 
     /// Opens a connection for queries.
     fn session(&self) -> impl Future<Output = Done<Self::Session>> + Send;
+
+    /// Opens a view of the captured tables that `wanted` matches. It fails if it knows that some of them are hidden.
+    fn view(&self, wanted: &Patterns) -> impl Future<Output = Done<Self::View>> + Send;
 
     /// Opens the log behind the last event that `from` covers, or at a new start if there is no offset.
     fn stream(&self, from: Option<&Offset>) -> impl Future<Output = Done<Start<Self::Stream>>> + Send;
@@ -70,8 +76,8 @@ pub(crate) enum Start<S> {
 
 /// A connection for queries. No call is cancelled, unless the session is dropped.
 pub(crate) trait Session: Send + 'static {
-    /// Lists the tables that [`Common::captures`] accepts.
-    fn tables(&mut self) -> impl Future<Output = Done<Vec<TableId>>> + Send;
+    /// Lists the tables that [`Common::captures`] accepts and `wanted` matches. No two of them have one topic's rows.
+    fn tables(&mut self, wanted: &Patterns) -> impl Future<Output = Done<Vec<TableId>>> + Send;
 
     /// Describes a table. Returns None if it does not exist.
     fn describe(&mut self, table: &TableId) -> impl Future<Output = Done<Option<Arc<Table>>>> + Send;
@@ -100,9 +106,12 @@ pub(crate) struct Query<'a> {
     pub(crate) table: &'a Arc<Table>,
     /// [`Chunk::last`] of the chunk before. None begins the table, and ends a transaction that is still open.
     pub(crate) after: Option<&'a [String]>,
+    /// The size of a chunk. A scan of a view has no limit.
     pub(crate) rows_max: usize,
     /// A SELECT that stands in for the table, from `snapshot.select.statement.overrides`.
     pub(crate) select: Option<&'a str>,
+    /// Whether the rows keep the order of `select`, and not that of the key. Only a scan of a view can do that.
+    pub(crate) keeps_order: bool,
     /// A condition in SQL, from a signal.
     pub(crate) condition: Option<&'a str>,
 }

@@ -13,7 +13,7 @@ mod settings;
 mod snapshot;
 mod types;
 
-use crate::changes::{Common, Database, Offset, Start};
+use crate::changes::{Common, Database, Offset, Patterns, Start};
 use ottla_connect::data::{Field, Type};
 use ottla_connect::{About, Done, Schema};
 use server::Server;
@@ -43,6 +43,7 @@ impl<const IS_MARIADB: bool> Database for Binlog<IS_MARIADB> {
     type Settings = settings::MySqlSettings;
     type Session = snapshot::Queries;
     type Stream = binlog::BinlogStream;
+    type View = snapshot::BinlogView;
 
     fn source_fields() -> Vec<Field> {
         let required = |name, kind| Field::new(name, Schema::of(kind));
@@ -67,6 +68,10 @@ impl<const IS_MARIADB: bool> Database for Binlog<IS_MARIADB> {
 
     async fn session(&self) -> Done<Self::Session> {
         snapshot::Queries::open(&self.0).await
+    }
+
+    async fn view(&self, wanted: &Patterns) -> Done<Self::View> {
+        snapshot::BinlogView::open(&self.0, wanted).await
     }
 
     async fn stream(&self, from: Option<&Offset>) -> Done<Start<Self::Stream>> {

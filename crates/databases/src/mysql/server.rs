@@ -171,6 +171,8 @@ impl Link {
         link.run("SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ").await?;
         // A table without a key is one result, which waits for as long as the topic is slow.
         link.run("SET SESSION autocommit = 1, net_write_timeout = 86400, wait_timeout = 2147483").await?;
+        // A global limit would cut tables short without an error.
+        link.run("SET SESSION sql_select_limit = 18446744073709551615").await?;
         let statements = server.settings.initial_statements.as_deref().unwrap_or_default().replace(";;", "\0");
         for statement in statements.split(';').filter(|statement| !statement.trim().is_empty()) {
             let ran = link.run(&statement.replace('\0', ";")).await;

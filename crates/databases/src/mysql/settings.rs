@@ -20,7 +20,6 @@ const SSL_MODES: &[&str] = &[
 const BOOLEAN_CONVERTER: &str = ".converters.TinyIntOneToBooleanConverter";
 const NO_HISTORY: &str = "the binlog describes its tables, so no history of schemas is kept";
 const NO_DRIVER: &str = "no JDBC driver is used";
-const NO_LOCKS: &str = "snapshots neither lock nor write";
 
 const fn text(name: &'static str) -> Setting {
     Setting::new(name, Kind::String, "").null()
@@ -64,6 +63,8 @@ settings! {
             .doc("Names of converters. `NAME.type` must be Debezium's `TinyIntOneToBooleanConverter`; `NAME.selector` and `NAME.length.checker` work."),
         pub(super) placeholder: String = Setting::new("unavailable.value.placeholder", Kind::String, "__debezium_unavailable_value")
             .doc("Value of a TEXT or BLOB that `binlog_row_image=NOBLOB` omits."),
+        pub(super) locking_mode: String = Setting::new("snapshot.locking.mode", Kind::String, "minimal")
+            .doc("Unless it is none, the first snapshot of a table without a key may stop the commits of a busy MySQL for a moment."),
         pub(super) has_query: bool = flag("include.query", "false")
             .doc("Whether `source.query` has the statement. It needs MySQL with `binlog_rows_query_log_events=ON`."),
         pub(super) has_schema_changes: bool = flag("include.schema.changes", "true")
@@ -89,8 +90,7 @@ settings! {
         text("use.nongraceful.disconnect").without_effect("closing a connection never blocks"),
         text("binlog.buffer.size").without_effect("rows that are rolled back are always left out, in transactions of any size"),
         text("min.row.count.to.stream.results").without_effect("tables are always read in chunks"),
-        text("snapshot.locking.mode").without_effect(NO_LOCKS),
-        text("read.only").without_effect(NO_LOCKS),
+        text("read.only").without_effect("snapshots never write to the database"),
         text("ddl.parser.type").without_effect(NO_HISTORY),
         text("resolve.create.table.like.schema").without_effect(NO_HISTORY),
         text("inconsistent.schema.handling.mode").without_effect(NO_HISTORY),

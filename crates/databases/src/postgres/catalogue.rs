@@ -38,6 +38,8 @@ struct Attribute {
     /// An expression in SQL, or empty.
     default: String,
     comment: String,
+    /// The name of its type if that is composite, or else empty.
+    composite: String,
 }
 
 /// Returns the captured tables with their OIDs. Partitioned tables and their partitions are all listed.
@@ -68,17 +70,31 @@ impl Layout {
         let is_plain = if server.version >= VERSION_12 { "attgenerated = ''" } else { "true" };
         let query = format!(
             "SELECT attname, atttypid, atttypmod, attnotnull OR typnotnull, pg_get_expr(adbin, adrelid), \
-               col_description(attrelid, attnum) \
+               col_description(attrelid, attnum), CASE WHEN typcategory = 'C' THEN format_type(atttypid, NULL) END \
              FROM pg_attribute JOIN pg_type t ON t.oid = atttypid \
                LEFT JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum AND {is_plain} \
              WHERE attrelid = {oid} AND attnum > 0 AND NOT attisdropped ORDER BY attnum"
         );
         let mut attributes = Vec::new();
-        for [name, type_oid, modifier, required, default, comment] in connection.rows(&query).await? {
+        for [name, type_oid, modifier, required, default, comment, composite] in connection.rows(&query).await? {
             let (type_oid, modifier) = (type_oid.parse()?, modifier.parse()?);
-            attributes.push(Attribute { name, type_oid, modifier, is_required: required == "t", default, comment });
+            attributes.push(Attribute {
+                name,
+                type_oid,
+                modifier,
+                is_required: required == "t",
+                default,
+                comment,
+                composite,
+            });
         }
         Ok(Layout { oid, id, attributes, key: key(connection, oid).await? })
+    }
+
+    /// Returns the cast for a literal of a column. The server infers all types but composite ones.
+    pub(super) fn cast(&self, at: usize) -> String {
+        let composite = &self.attributes[at].composite;
+        if composite.is_empty() { String::new() } else { format!("::{composite}") }
     }
 
     /// Returns the table as the log describes it, which may be older. The log lacks NOT NULL, defaults and comments.

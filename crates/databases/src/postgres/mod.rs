@@ -3,20 +3,20 @@
 mod catalogue;
 mod publication;
 mod server;
-mod session;
 mod settings;
 mod slot;
+mod snapshot;
 mod stream;
 mod types;
 mod wire;
 
-use crate::changes::{Common, Database, Offset, Start};
+use crate::changes::{Common, Database, Offset, Patterns, Start};
 use ottla_connect::data::Field;
 use ottla_connect::{About, Done, Fault};
 use publication::IdentityRule;
 use server::Server;
-use session::PostgresSession;
 use settings::PostgresSettings;
+use snapshot::{PostgresSession, PostgresView};
 use std::sync::Arc;
 use stream::{Messages, Place, PostgresStream};
 
@@ -38,6 +38,7 @@ impl Database for Postgres {
     type Settings = PostgresSettings;
     type Session = PostgresSession;
     type Stream = PostgresStream;
+    type View = PostgresView;
 
     fn source_fields() -> Vec<Field> {
         server::source_fields()
@@ -51,6 +52,10 @@ impl Database for Postgres {
 
     async fn session(&self) -> Done<PostgresSession> {
         PostgresSession::open(self.server.clone()).await
+    }
+
+    async fn view(&self, wanted: &Patterns) -> Done<PostgresView> {
+        PostgresView::open(self.server.clone(), wanted).await
     }
 
     async fn stream(&self, from: Option<&Offset>) -> Done<Start<PostgresStream>> {

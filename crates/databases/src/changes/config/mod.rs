@@ -111,7 +111,7 @@ impl Common {
     }
 
     /// Returns the SELECT that stands in for a table in snapshots.
-    pub(super) fn select(&self, table: &TableId) -> Option<&str> {
+    pub(crate) fn select(&self, table: &TableId) -> Option<&str> {
         let name = table.to_string();
         let given = self.rows.overridden.iter().find(|given| given.replace(['"', '`'], "") == name)?;
         Some(self.given.get(&select_setting(given))?.trim().trim_end_matches(';'))

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 const BUFFER: &str = "task.buffer.bytes bounds the records in memory, and they are sent as soon as they arrive";
 const RESTARTS: &str = "failed tasks restart by the settings errors.restart.*";
-const CHUNKS: &str = "snapshots are read in chunks by one connection beside the stream";
+const CHUNKS: &str = "one connection reads a snapshot, and the stream follows at once";
 const NO_WATERMARKS: &str = "snapshots need no watermarks, so nothing is written to the signal table";
 const METRICS: &str = "the metrics are those of the worker";
 const JAVA_CLASS: &str = "Java classes cannot be loaded, so remove this setting";
@@ -149,7 +149,7 @@ settings! { pub(crate) struct Rows {
     text("snapshot.max.threads.multiplier").without_effect(CHUNKS),
     text("legacy.snapshot.max.threads").without_effect(CHUNKS),
     text("streaming.delay.ms").without_effect(CHUNKS),
-    text("snapshot.lock.timeout.ms").without_effect("snapshots take no locks"),
+    text("snapshot.lock.timeout.ms").without_effect("a snapshot waits 30 s for a lock, and then its task starts again"),
     text("snapshot.tables.order.by.row.count").without_effect("tables are copied in the order of their names"),
     text("snapshot.mode.configuration.based.snapshot.schema").without_effect("the log describes the tables"),
     text("snapshot.mode.configuration.based.snapshot.on.schema.error").without_effect("the log describes the tables"),

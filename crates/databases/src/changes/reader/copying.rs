@@ -28,7 +28,8 @@ impl<D: Database> ChangeReader<D> {
     }
 
     async fn list(&mut self) -> Done {
-        let captured = self.session().await?.tables().await?;
+        let wanted = self.copier.request().expect("the step List has a request").wanted();
+        let captured = self.session().await?.tables(&wanted).await?;
         let request = self.copier.request().expect("the step List has a request");
         let tables = request.select(captured);
         if tables.is_empty() && request.place.is_none() {
@@ -91,7 +92,8 @@ async fn last_with_rows(database: &impl Database, tables: &[TableId]) -> Option<
     let mut session = database.session().await.ok()?;
     for id in tables.iter().rev().take(PROBES_MAX) {
         let Some(table) = session.describe(id).await.ok()? else { continue };
-        let query = Query { table: &table, after: None, rows_max: 1, select: None, condition: None };
+        let query =
+            Query { table: &table, after: None, rows_max: 1, select: None, keeps_order: false, condition: None };
         if !session.chunk(&query).await.ok()?.rows.is_empty() {
             return Some(id.clone());
         }

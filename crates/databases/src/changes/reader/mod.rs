@@ -3,19 +3,23 @@
 //! A poll ends only between events, and saves the stream, the copier and the counts of the transaction together with its
 //! records. So a new reader goes on behind the last committed record, also inside of a transaction of any size.
 
+mod beginning;
 mod copying;
+mod first;
 mod inbox;
 mod offset;
 mod signal;
 mod start;
 
 use super::config::Common;
+use super::config::patterns::Patterns;
 use super::database::{Change, Database, Event, Offset, Operation, Position, Session, Stream};
 use super::records::{Emitter, Occasion, heartbeat, notification};
-use super::snapshot::{Copier, Step, Transaction};
+use super::snapshot::{Copier, Cut, Notice, Step, Transaction};
 use super::table::TableId;
+use beginning::Beginning;
 use inbox::Inbox;
-use ottla_connect::{Done, Metric, Reader, Room, Unit, host};
+use ottla_connect::{Done, Fault, Metric, Reader, Room, Unit, host};
 use ottla_host::{Host, Monotonic};
 use signal::Signal;
 use std::sync::Arc;
@@ -44,11 +48,18 @@ pub(crate) struct ChangeReader<D: Database> {
     database: Arc<D>,
     common: Arc<Common>,
     host: Host,
-    /// None if the snapshot mode streams no changes.
+    /// None during the first snapshot, and if the snapshot mode streams no changes.
     stream: Option<D::Stream>,
     /// It is open only while it has work, because servers end idle connections.
     session: Option<D::Session>,
     inbox: Option<Inbox>,
+    /// The first snapshot, until it is complete. The stream and the copier wait for it.
+    beginning: Option<Beginning>,
+    /// The changes that the first snapshot contains, and the expressions for its tables.
+    cut: Option<Cut>,
+    cut_tables: Patterns,
+    /// The steps of the first snapshot that are not reported yet.
+    notices: Vec<Notice>,
     copier: Copier,
     emitter: Emitter,
     offset: Offset,
@@ -77,15 +88,21 @@ impl<D: Database> ChangeReader<D> {
         let (host, mut offset) = (host(), from.clone());
         let mut session = database.session().await?;
         start::check_guardrail(&mut session, &common).await?;
-        let (stream, copier) = start::open(&*database, &common, &mut offset).await?;
+        let start::Opened { stream, copier, first, cut, start } = start::open(&*database, &common, &mut offset).await?;
         let inbox = Inbox::open(&common, offset.get(offset::NEXT_SIGNAL).and_then(|next| next.as_i64())).await?;
         let now = host.clock.monotonic();
         let settle = if copier.progress().is_initial() { now + common.rows.snapshot_delay } else { now };
-        let due = Due { save: now, heartbeat: now + common.rows.heartbeat_interval, measure: now, ping: now, settle };
+        // A new snapshot gets a moment to fix the start of the stream, so that the first offset has it.
+        let save = if first.is_some() { now + SAVE_INTERVAL } else { now };
+        let due = Due { save, heartbeat: now + common.rows.heartbeat_interval, measure: now, ping: now, settle };
         Ok(ChangeReader {
             emitter: Emitter::new(common.clone(), &offset),
             abandoned: (offset != *from).then(|| from.clone()),
-            session: Some(session),
+            session: first.is_none().then_some(session),
+            beginning: first.map(|progress| Beginning::new(progress, start)),
+            cut_tables: Patterns::of(start::snapshot_tables(&common)).map_err(Fault::Stuck)?,
+            notices: Vec::new(),
+            cut,
             transaction: Transaction::default(),
             commit_micros: None,
             millis: 0,
@@ -155,7 +172,7 @@ impl<D: Database> ChangeReader<D> {
         match event {
             Event::Begin { transaction, id, micros } => {
                 (self.transaction, self.commit_micros) = (transaction, Some(micros));
-                if self.common.has_transaction_metadata && !id.is_empty() {
+                if self.common.has_transaction_metadata && !id.is_empty() && !self.is_cut() {
                     let label = self.streaming().transaction_label(&id);
                     self.emitter.begin(id, label, micros, room);
                 }
@@ -166,7 +183,10 @@ impl<D: Database> ChangeReader<D> {
             Event::Change(change) => self.handle_change(change, room),
             Event::Truncate(tables) => {
                 for table in &tables {
-                    if self.copier.admit_truncate(self.transaction, table) && !self.emitter.skips("t") {
+                    if !self.is_copied(&table.id)
+                        && self.copier.admit_truncate(self.transaction, table)
+                        && !self.emitter.skips("t")
+                    {
                         self.emitter.truncate(table, self.occasion(&table.id), room);
                     }
                 }
@@ -184,10 +204,23 @@ impl<D: Database> ChangeReader<D> {
         {
             self.obey(Signal::of_row(row));
         }
-        if self.emitter.wants(&change) && self.copier.admit_change(self.transaction, &change) {
+        if !self.is_copied(&change.table.id)
+            && self.emitter.wants(&change)
+            && self.copier.admit_change(self.transaction, &change)
+        {
             let occasion = self.occasion(&change.table.id);
             self.emitter.change(change, occasion, room);
         }
+    }
+
+    /// Returns whether the first snapshot contains the transaction of the last event.
+    fn is_cut(&self) -> bool {
+        self.cut.as_ref().is_some_and(|cut| cut.seen.holds(self.transaction))
+    }
+
+    /// Returns whether rows of the first snapshot stand for the last event.
+    fn is_copied(&self, table: &TableId) -> bool {
+        self.is_cut() && self.cut_tables.matches(&table.to_string())
     }
 
     fn obey(&mut self, signal: Result<Signal, String>) {
@@ -227,6 +260,9 @@ impl<D: Database> ChangeReader<D> {
             self.obey(signal);
             self.offset.insert(offset::NEXT_SIGNAL.to_owned(), (at + 1).into());
         }
+        if self.beginning.is_some() {
+            return Ok(());
+        }
         let (now, common) = (self.now(), self.common.clone());
         if self.stream.is_some() && !common.rows.heartbeat_interval.is_zero() && self.due.heartbeat <= now {
             self.due.heartbeat = now + common.rows.heartbeat_interval;
@@ -261,7 +297,9 @@ impl<D: Database> ChangeReader<D> {
     }
 
     fn report(&mut self, room: &mut Room) -> bool {
-        let (notices, millis) = (self.copier.take_notices(), self.host.clock.wall().0);
+        let mut notices = std::mem::take(&mut self.notices);
+        notices.extend(self.copier.take_notices());
+        let millis = self.host.clock.wall().0;
         for notice in &notices {
             let (event, kind) = (notice.event, notice.kind);
             match &notice.table {
@@ -273,7 +311,8 @@ impl<D: Database> ChangeReader<D> {
             room.extend(notification(&self.common, notice, millis));
         }
         room.measure(&BEHIND, self.commit_micros.map_or(0, |micros| (millis - micros / 1000).max(0)) as f64);
-        room.measure(&SNAPSHOTS, self.copier.progress().requests.len() as f64);
+        let snapshots = self.copier.progress().requests.len() + usize::from(self.beginning.is_some());
+        room.measure(&SNAPSHOTS, snapshots as f64);
         !notices.is_empty()
     }
 }
@@ -283,13 +322,19 @@ impl<D: Database> Reader for ChangeReader<D> {
 
     async fn poll(&mut self, cursor: &mut Offset, room: &mut Room) -> Done {
         Box::pin(self.tend(room)).await?;
-        self.fill(room).await?;
+        if self.beginning.is_some() {
+            Box::pin(self.begin(room)).await?;
+        } else {
+            self.fill(room).await?;
+            self.cut.take_if(|cut| self.stream.as_ref().is_some_and(|stream| cut.end <= stream.position()));
+        }
         let (has_news, now) = (self.report(room), self.now());
         if has_news || !room.is_empty() || self.due.save <= now {
             self.due.save = now + SAVE_INTERVAL;
             self.stream.iter().for_each(|stream| stream.save(&mut self.offset));
             self.emitter.save(&mut self.offset);
-            offset::save(self.copier.progress(), &mut self.offset)?;
+            let first = self.beginning.as_ref().map(Beginning::progress);
+            offset::save(self.copier.progress(), first, self.cut.as_ref(), &mut self.offset)?;
             cursor.clone_from(&self.offset);
         }
         Ok(())

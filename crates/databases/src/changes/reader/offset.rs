@@ -2,13 +2,17 @@
 
 use super::signal::expression;
 use crate::changes::database::Offset;
-use crate::changes::snapshot::{Kind, Progress, Request};
+use crate::changes::snapshot::{Cut, FirstProgress, Kind, Progress, Request};
 use ottla_connect::{Done, Fault};
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
 /// The copier's progress, as text, because Kafka allows no nested values in an offset.
 const PROGRESS: &str = "ottla_snapshot";
+/// The progress of the first snapshot.
+const FIRST: &str = "ottla_first_copy";
+/// The transactions whose changes the first snapshot contains.
+const CUT: &str = "ottla_cut";
 /// It is set if the offset has no position, because no changes were streamed.
 pub(super) const UNSTREAMED: &str = "ottla_unstreamed";
 /// The next offset in the topic of signals.
@@ -41,6 +45,14 @@ pub(super) fn progress(offset: &Offset) -> Done<Progress> {
     Ok(progress)
 }
 
+pub(super) fn first(offset: &Offset) -> Done<Option<FirstProgress>> {
+    parse(offset, FIRST)
+}
+
+pub(super) fn cut(offset: &Offset) -> Done<Option<Cut>> {
+    parse(offset, CUT)
+}
+
 /// Returns whether the offset was written in the middle of an initial snapshot.
 pub(super) fn is_in_snapshot(offset: &Offset) -> bool {
     let is = |name: &str, word: &str| offset.get(name).is_some_and(|value| value.to_string().trim_matches('"') == word);
@@ -49,17 +61,21 @@ pub(super) fn is_in_snapshot(offset: &Offset) -> bool {
 }
 
 /// Stores the progress. During an initial snapshot, the offset makes Debezium begin one of its own.
-pub(super) fn save(progress: &Progress, offset: &mut Offset) -> Done {
+pub(super) fn save(progress: &Progress, first: Option<&FirstProgress>, cut: Option<&Cut>, offset: &mut Offset) -> Done {
     offset.retain(|name, _| {
-        !matches!(name.as_str(), "snapshot" | "snapshot_completed" | "last_snapshot_record" | PROGRESS)
+        !matches!(name.as_str(), "snapshot" | "snapshot_completed" | "last_snapshot_record" | PROGRESS | FIRST | CUT)
             && !name.starts_with("incremental_snapshot_")
     });
-    if progress.is_initial() {
+    if first.is_some() || progress.is_initial() {
         offset.extend([("snapshot".to_owned(), "INITIAL".into()), ("snapshot_completed".to_owned(), false.into())]);
     }
-    if *progress != Progress::default() {
-        offset.insert(PROGRESS.to_owned(), serde_json::to_string(progress)?.into());
-    }
+    store(offset, PROGRESS, Some(progress).filter(|progress| **progress != Progress::default()))?;
+    store(offset, FIRST, first)?;
+    store(offset, CUT, cut)
+}
+
+fn store(offset: &mut Offset, name: &str, value: Option<&impl Serialize>) -> Done {
+    offset.extend(value.map(serde_json::to_string).transpose()?.map(|text| (name.to_owned(), text.into())));
     Ok(())
 }
 
@@ -89,13 +105,27 @@ mod tests {
     }
 
     #[test]
+    fn first_snapshot_in_chunks_goes_on_behind_its_last_chunk() {
+        let text = r#"{"requests":[{"id":"6fdadde0-f14a-40d9-9d20-80b4098777fc","kind":"First","tables":[".*"],"stopped":[],
+            "conditions":[],"place":{"table":{"namespace":"public","name":"b"},"key":["id"],"after":["761"],"rows":761},
+            "rows":761}],"is_paused":false,"cover":null}"#;
+        let stored =
+            offset(json!({"lsn": 1, "snapshot": "INITIAL", "snapshot_completed": false, "ottla_snapshot": text}));
+        let taken = progress(&stored).unwrap();
+        let tables = ["a", "b", "c"].map(|name| TableId::new("public", name));
+        assert_eq!(taken.requests[0].select(tables.to_vec()), tables[1..]);
+        assert_eq!(serde_json::to_value(taken).unwrap(), serde_json::from_str::<Json>(text).unwrap());
+        assert_eq!(first(&stored).unwrap(), None);
+    }
+
+    #[test]
     fn incremental_snapshot_of_debezium_is_taken_over_once_and_unknown_fields_stay() {
         let tables = json!([{"incremental_snapshot_collections_id": "shop.public.a"}]).to_string();
         let mut stored = offset(json!({"incremental_snapshot_collections": tables, "later": 1}));
         let taken = progress(&stored).unwrap();
         let selected = taken.requests[0].select(vec![TableId::new("public", "a"), TableId::new("public", "b")]);
         assert_eq!(selected, [TableId::new("public", "a")]);
-        save(&taken, &mut stored).unwrap();
+        save(&taken, None, None, &mut stored).unwrap();
         assert_eq!((progress(&stored).unwrap(), &stored["later"]), (taken, &json!(1)));
     }
 }

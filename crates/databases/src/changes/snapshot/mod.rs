@@ -1,4 +1,5 @@
-//! Copies tables in chunks while the stream goes on, without locks and without writes to the database.
+//! Copies tables in chunks while the stream goes on, without locks and without writes to the database. This is the way
+//! of signals, and of snapshots into topics that the stream has written to. [`first`] has the way of the first snapshot.
 //!
 //! A chunk comes with the set S of transactions that its snapshot sees, and with the end H of the log. It is written when
 //! the stream has reached H, without the rows that a streamed transaction outside of S has changed.
@@ -11,9 +12,10 @@
 //!   until all of those are visible, which [`Step::Settle`] asks.
 //! - Rows and progress are committed together, so a new copier goes on behind the last written chunk.
 //!
-//! A table without a key is read in one snapshot while the stream waits. In a connector's first snapshot, the changes
+//! A table without a key is read in one snapshot while the stream waits. In a request of [`Kind::First`], the changes
 //! that this snapshot contains get no records, so that each row appears once.
 
+mod first;
 mod progress;
 mod seen;
 mod steps;
@@ -21,6 +23,7 @@ mod steps;
 mod tests;
 mod touches;
 
+pub(crate) use first::{Cut, FirstCopier, FirstProgress, Piece, Rewind, Turn};
 pub(crate) use progress::{Kind, Progress, Request};
 pub(crate) use seen::{Seen, Transaction};
 pub(crate) use steps::{Edge, Limits, Notice, Reads, Step};
@@ -142,7 +145,14 @@ impl Copier {
     pub(crate) fn query(&self) -> Query<'_> {
         let scan = self.scan.as_ref().expect("the step Read has a scan");
         let after = self.request().and_then(|request| request.place.as_ref()?.after.as_deref());
-        Query { table: &scan.table, after, rows_max: scan.rows_max, select: None, condition: scan.condition.as_deref() }
+        Query {
+            table: &scan.table,
+            after,
+            rows_max: scan.rows_max,
+            select: None,
+            keeps_order: false,
+            condition: scan.condition.as_deref(),
+        }
     }
 
     pub(crate) fn read(&mut self, chunk: Chunk) {
@@ -161,7 +171,8 @@ impl Copier {
         let scan = self.scan.as_mut().expect("the step Write has a scan");
         let Chunk { rows, last, seen, end, origin } = scan.chunk.take().expect("the step Write has a chunk");
         let (table, is_end) = (scan.table.clone(), rows.len() < scan.rows_max);
-        scan.measure(&rows, limit);
+        scan.rows_max = next_rows_max(&rows, limit);
+        scan.chunks = scan.chunks.saturating_add(1);
         if is_end && scan.covers {
             self.progress.cover = Some(Cover { table: table.id.clone(), seen, end });
         }
@@ -316,12 +327,10 @@ impl Copier {
     }
 }
 
-impl Scan {
-    /// Chooses the size of the next chunk by the rows of this one.
-    fn measure(&mut self, rows: &[Row], limit: usize) {
-        let sample = rows.iter().step_by(rows.len() / FIRST_ROWS + 1);
-        let (count, bytes) = (sample.len(), sample.flatten().map(Value::size).sum::<usize>());
-        self.rows_max = (CHUNK_BYTES * count / bytes.max(1)).clamp(1, limit);
-        self.chunks = self.chunks.saturating_add(1);
-    }
+/// Chooses the size of the next chunk by the rows of this one.
+fn next_rows_max(rows: &[Row], limit: usize) -> usize {
+    let sample = rows.iter().step_by(rows.len() / FIRST_ROWS + 1);
+    let count = sample.len();
+    let bytes: usize = sample.flatten().map(Value::size).sum();
+    (CHUNK_BYTES * count / bytes.max(1)).clamp(1, limit)
 }

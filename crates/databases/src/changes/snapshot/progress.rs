@@ -37,7 +37,7 @@ pub(crate) struct Request {
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub(crate) enum Kind {
-    /// The initial snapshot of a connector that has no offset.
+    /// The initial snapshot of a connector that had no offset. As a request, it comes only from a stored offset.
     First,
     /// An initial snapshot into topics that may have records.
     Initial,
@@ -85,6 +85,10 @@ impl Place {
 }
 
 impl Request {
+    pub(crate) fn wanted(&self) -> Patterns {
+        patterns(&self.tables)
+    }
+
     /// Returns the tables that are still to be copied, in their order.
     pub(crate) fn select(&self, mut tables: Vec<TableId>) -> Vec<TableId> {
         let (wanted, stopped) = (patterns(&self.tables), patterns(&self.stopped));

@@ -38,7 +38,8 @@ impl Catalogue {
 
     /// Lists the tables outside of the system's databases.
     pub(super) async fn tables(&mut self) -> Done<Vec<TableId>> {
-        let query = "SELECT table_schema, table_name FROM information_schema.tables WHERE table_type = 'BASE TABLE'";
+        let query = "SELECT table_schema, table_name FROM information_schema.tables \
+            WHERE table_type IN ('BASE TABLE', 'SYSTEM VERSIONED')";
         let rows =
             self.link().await?.rows(query).await?.into_iter().filter(|[database, _]| !is_system_database(database));
         let mut tables: Vec<_> = rows.map(|[database, name]| TableId::new(database, name)).collect();

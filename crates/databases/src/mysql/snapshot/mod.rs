@@ -1,13 +1,17 @@
-//! Reads tables in chunks.
+//! Reads tables in chunks, or from one view.
 
+mod hidden;
 mod select;
+mod view;
 mod visible;
+
+pub(super) use view::BinlogView;
 
 use super::catalogue::Catalogue;
 use super::place::{Place, Provenance};
 use super::server::{Link, Server};
 use super::types::Shape;
-use crate::changes::{Chunk, Query, Seen, Session, Table, TableId};
+use crate::changes::{Chunk, Patterns, Query, Seen, Session, Table, TableId};
 use futures_util::{StreamExt, TryStreamExt};
 use mysql_async::prelude::{Query as _, Queryable, WithParams};
 use mysql_async::{BinaryProtocol, ResultSetStream};
@@ -54,10 +58,11 @@ impl Queries {
     async fn by_key(&mut self, shape: Arc<Shape>, query: &Query<'_>) -> Done<Chunk> {
         let link = self.catalogue.link().await?;
         let select = Select::new(link, shape.clone(), query).await?;
+        let text = format!("{} LIMIT {}", select.text, query.rows_max);
         for _ in 0..ATTEMPTS_MAX {
             let link = self.catalogue.link().await?;
             let seen = self.visibility.begin(link).await?;
-            let rows = match link.connection.exec(&select.text, select.parameters.clone()).await {
+            let rows = match link.connection.exec(&text, select.parameters.clone()).await {
                 Err(mysql_async::Error::Server(error)) if error.code == DEFINITION_CHANGED => continue,
                 rows => rows.map_err(|error| self.server.fault(&error))?,
             };
@@ -105,17 +110,26 @@ fn chunk(select: &Select, rows: Vec<mysql_async::Row>, seen: Seen, end: Place) -
     Ok(Chunk { rows, last, seen, end: position, origin: provenance.origin(&id.namespace, Some(&id.name)) })
 }
 
+async fn captured(catalogue: &mut Catalogue, server: &Server, wanted: &Patterns) -> Done<Vec<TableId>> {
+    let mut tables = catalogue.tables().await?;
+    tables.retain(|table| server.captures(table) && wanted.matches(&table.to_string()));
+    Ok(tables)
+}
+
 fn changed(table: &TableId) -> Fault {
     Fault::Retry(format!("the table {table} was altered during its snapshot, which goes on with the new columns"))
 }
 
 impl Session for Queries {
-    async fn tables(&mut self) -> Done<Vec<TableId>> {
-        Ok(self.catalogue.tables().await?.into_iter().filter(|table| self.server.captures(table)).collect())
+    async fn tables(&mut self, wanted: &Patterns) -> Done<Vec<TableId>> {
+        captured(&mut self.catalogue, &self.server, wanted).await
     }
 
     async fn describe(&mut self, table: &TableId) -> Done<Option<Arc<Table>>> {
         let definition = self.catalogue.definition(table).await?;
+        if self.shape.as_ref().is_none_or(|shape| shape.table.id != *table) {
+            hidden::check_columns(self.catalogue.link().await?, table).await?;
+        }
         if self.shape.as_ref().map(|shape| &shape.definition) != definition.as_ref() {
             self.shape = definition.map(|definition| Arc::new(self.catalogue.query_shape(definition)));
         }

@@ -1,4 +1,4 @@
-//! The SELECT of a chunk, and the values of its rows.
+//! The SELECT of a table, and the values of its rows.
 
 use crate::changes::{Query, Row, hex};
 use crate::connection::Dialect;
@@ -15,6 +15,8 @@ pub(super) struct Select {
     pub(super) text: String,
     pub(super) parameters: Params,
     pub(super) shape: Arc<Shape>,
+    /// For each column, whether it is read.
+    pub(super) selected: Vec<bool>,
     server: Arc<Server>,
 }
 
@@ -28,11 +30,12 @@ impl Select {
                 && (shape.definition.key.iter().any(|index| shape.definition.columns[*index].name == column.name)
                     || server.common.captures_column(id, &column.name))
         };
+        let selected = shape.definition.columns.iter().map(is_wanted).collect();
         let columns =
             shape.definition.columns.iter().map(|column| if is_wanted(column) { name(column) } else { "NULL".into() });
         let numbers =
             key.iter().filter(|column| has_members(column)).map(|column| format!("CAST({} AS UNSIGNED)", name(column)));
-        let from = query.select.map_or_else(|| quoted(id), |select| format!("({select}) AS chosen"));
+        let from = query.select.map_or_else(|| quoted(id), |select| derived(select, query.keeps_order));
         let mut text = format!(
             "SELECT {} FROM {from} WHERE ({})",
             list(columns.chain(numbers)),
@@ -47,10 +50,10 @@ impl Select {
             };
             text += &format!(" AND ({})", behind(&key, last, &mut parameters).ok_or_else(unfit)?);
         }
-        if !key.is_empty() {
-            text += &format!(" ORDER BY {} LIMIT {}", list(key.iter().map(|column| name(column))), query.rows_max);
+        if !key.is_empty() && !query.keeps_order {
+            text += &format!(" ORDER BY {}", list(key.iter().map(|column| name(column))));
         }
-        Ok(Select { text, parameters: parameters.into(), shape, server })
+        Ok(Select { text, parameters: parameters.into(), shape, selected, server })
     }
 
     /// Returns the key of a row as texts that lose nothing.
@@ -90,6 +93,13 @@ impl Select {
         }
         Ok(values)
     }
+}
+
+/// Returns a SELECT as a table. MariaDB keeps its order only if it has a limit.
+fn derived(select: &str, keeps_order: bool) -> String {
+    let has = |word: &str| select.split_whitespace().any(|given| given.eq_ignore_ascii_case(word));
+    let limit = if keeps_order && has("order") && !has("limit") { "LIMIT 18446744073709551615" } else { "" };
+    format!("({select}\n{limit}) AS chosen")
 }
 
 /// Returns the columns of the SELECT that stands in for the table, if there is one.

@@ -110,12 +110,7 @@ impl Proof {
 
     /// Returns whether the place is visible. The server's count is read after ours, so it includes what we have counted.
     async fn advance(&mut self, link: &mut Link) -> Done<bool> {
-        let [_, anonymous] = link.row("SHOW GLOBAL STATUS LIKE 'Ongoing_anonymous_transaction_count'").await?;
-        let mut committing: usize = anonymous.parse()?;
-        if link.server.variable("gtid_mode") != "OFF" {
-            committing += owned(link).await?.len();
-        }
-        if committing <= self.following {
+        if committing(link).await? <= self.following {
             return Ok(true);
         }
         let file = Dialect::MySql.literal(&self.place.file);
@@ -132,6 +127,13 @@ impl Proof {
         }
         Ok(false)
     }
+}
+
+/// Returns the number of MySQL's transactions that may be in the binlog without being visible.
+pub(super) async fn committing(link: &mut Link) -> Done<usize> {
+    let [_, anonymous] = link.row("SHOW GLOBAL STATUS LIKE 'Ongoing_anonymous_transaction_count'").await?;
+    let with_gtids = if link.server.variable("gtid_mode") == "OFF" { 0 } else { owned(link).await?.len() };
+    Ok(anonymous.parse::<usize>()? + with_gtids)
 }
 
 /// Returns the GTIDs of the transactions that are being committed.

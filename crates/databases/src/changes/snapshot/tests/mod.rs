@@ -1,5 +1,7 @@
 //! Runs the copier against writers, late visibility, signals and kills, in an order that a seed chooses.
 
+mod first;
+mod keyless;
 mod server;
 
 use super::{Copier, Kind, Limits, Request, Seen, Step};

@@ -95,7 +95,7 @@ impl Edit {
         self.table == other.table && (self.is_truncate() || other.is_truncate() || shares(self.old) || shares(self.new))
     }
 
-    fn apply(&self, rows: &mut Rows) {
+    pub(super) fn apply(&self, rows: &mut Rows) {
         rows.retain(|(table, key), _| *table != self.table || !(self.is_truncate() || Some(*key) == self.old));
         rows.extend(self.new.map(|key| ((self.table, key), (self.version, self.large))));
     }
@@ -172,7 +172,7 @@ impl Server {
     }
 
     /// Returns S. `streamed` is the number of transactions whose begin the stream has seen.
-    fn seen(&self, streamed: usize) -> Seen {
+    pub(super) fn seen(&self, streamed: usize) -> Seen {
         let listed = self.log.iter().filter(|commit| commit.is_listed).map(|commit| commit.id);
         let up_to = |count: usize| Seen::UpTo(count.checked_sub(1).map(place).unwrap_or_default());
         match self.sight {

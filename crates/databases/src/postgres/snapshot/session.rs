@@ -1,10 +1,11 @@
 //! Reads tables in chunks, each with the set of transactions that its snapshot sees.
 
-use super::catalogue::{self, Layout, Shape};
-use super::server::{CLOCK_US, INSUFFICIENT_PRIVILEGE, LOG_END, Server, Stamp, VERSION_13, literal, qualified, quote};
-use super::wire::{Connection, Fields, Reply, texts};
-use crate::changes::{Chunk, Position, Query, Row, Seen, Session, Table, TableId};
-use ottla_connect::{Done, Fault, Value, host};
+use super::rows::{Collector, Described, definition, grant, select};
+use super::tables;
+use crate::changes::{Chunk, Patterns, Position, Query, Seen, Session, Table, TableId};
+use crate::postgres::server::{CLOCK_US, INSUFFICIENT_PRIVILEGE, LOG_END, Server, Stamp, VERSION_13, literal};
+use crate::postgres::wire::Connection;
+use ottla_connect::{Done, Fault, host};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -29,17 +30,6 @@ pub(crate) struct PostgresSession {
     awaited: Option<Awaited>,
 }
 
-struct Described {
-    shape: Shape,
-    oid: u32,
-    /// `FROM` and this text name the table's own rows.
-    source: String,
-    /// `LOCK TABLE` needs the privilege SELECT on the whole table.
-    may_lock: bool,
-    /// The names and types of the columns, to notice an `ALTER TABLE`.
-    definition: String,
-}
-
 /// What a snapshot sees, and when it was taken.
 #[derive(Clone)]
 struct Moment {
@@ -55,21 +45,8 @@ struct Awaited {
     report_at: u64,
 }
 
-/// Collects the results of the statements of a chunk.
-struct Collector<'a> {
-    server: &'a Server,
-    shape: &'a mut Shape,
-    /// The results that have begun. The rows of the table are the first.
-    results: usize,
-    /// For each column of the first result, its index in the table.
-    places: Vec<Option<usize>>,
-    rows: Vec<Row>,
-    last_row: Vec<u8>,
-    facts: Option<[String; 5]>,
-}
-
 impl PostgresSession {
-    pub(super) async fn open(server: Arc<Server>) -> Done<PostgresSession> {
+    pub(in crate::postgres) async fn open(server: Arc<Server>) -> Done<PostgresSession> {
         let connection = server.connect().await?;
         Ok(PostgresSession { server, connection, described: None, moment: None, has_cursor: false, awaited: None })
     }
@@ -90,7 +67,7 @@ impl PostgresSession {
         // A rewrite of the table is invisible to older snapshots, so the lock precedes the snapshot.
         let lock =
             if described.may_lock { format!("LOCK {} IN ACCESS SHARE MODE;", described.source) } else { "".into() };
-        let snapshot = if self.server.version >= VERSION_13 { "pg_current_snapshot" } else { "txid_current_snapshot" };
+        let snapshot = snapshot_function(&self.server);
         let definition = definition(&described.oid.to_string());
         let facts = format!("SELECT {snapshot}(), pg_is_in_recovery(), {LOG_END}, {CLOCK_US}, {definition}");
         let (begin, select) = ("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY", select(described, query));
@@ -123,30 +100,15 @@ impl PostgresSession {
 }
 
 impl Session for PostgresSession {
-    async fn tables(&mut self) -> Done<Vec<TableId>> {
+    async fn tables(&mut self, wanted: &Patterns) -> Done<Vec<TableId>> {
         self.close_cursor().await?;
-        let tables = catalogue::captured(&mut self.connection, &self.server).await?;
-        Ok(tables.into_iter().map(|(table, _)| table).collect())
+        tables::list(&mut self.connection, &self.server, wanted).await
     }
 
     async fn describe(&mut self, table: &TableId) -> Done<Option<Arc<Table>>> {
         self.close_cursor().await?;
-        let query = format!(
-            "SELECT c.oid, relkind, has_table_privilege(c.oid, 'SELECT'), {} \
-             FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace WHERE nspname = {} AND relname = {}",
-            definition("c.oid"),
-            literal(&table.namespace),
-            literal(&table.name)
-        );
-        let Some([oid, kind, may_lock, definition]) = self.connection.rows(&query).await?.pop() else {
-            return Ok(None);
-        };
-        let layout = Layout::read(&mut self.connection, &self.server, oid.parse()?, table.clone()).await?;
-        let shape = layout.shape(&mut self.connection, &self.server).await?;
-        // Tables that inherit from this one have topics of their own, and may repeat its keys.
-        let source = format!("{}{}", if kind == "p" { "" } else { "ONLY " }, qualified(table));
-        let described = Described { shape, oid: layout.oid, source, may_lock: may_lock == "t", definition };
-        Ok(Some(self.described.insert(described).shape.table.clone()))
+        self.described = Described::read(&mut self.connection, &self.server, table).await?;
+        Ok(self.described.as_ref().map(|described| described.shape.table.clone()))
     }
 
     async fn settle(&mut self) -> Done<bool> {
@@ -173,8 +135,7 @@ impl Session for PostgresSession {
         self.ensure_described(query.table).await?;
         let statements = self.statements(self.described.as_ref().expect("the table is described"), query);
         let Described { shape, definition, .. } = self.described.as_mut().expect("the table is described");
-        let grant =
-            format!("Run GRANT SELECT ON {} TO {}", qualified(&query.table.id), quote(&self.server.endpoint.user));
+        let grant = grant(&self.server, &query.table.id);
         let mut collector = Collector::new(&self.server, shape);
         self.connection.run(&statements, &[(INSUFFICIENT_PRIVILEGE, &grant)], |reply| collector.take(reply)).await?;
         let last = collector.last_key()?;
@@ -207,81 +168,8 @@ impl Session for PostgresSession {
     }
 }
 
-impl<'a> Collector<'a> {
-    fn new(server: &'a Server, shape: &'a mut Shape) -> Collector<'a> {
-        Collector { server, shape, results: 0, places: Vec::new(), rows: Vec::new(), last_row: Vec::new(), facts: None }
-    }
-
-    fn take(&mut self, reply: Reply<'_>) -> Done {
-        match (reply, self.results) {
-            (Reply::Columns(names), 0) => {
-                let columns = &self.shape.table.columns;
-                self.places = names.iter().map(|name| columns.iter().position(|column| column.name == *name)).collect();
-                self.results = 1;
-            }
-            (Reply::Columns(_), _) => self.results += 1,
-            (Reply::Row(fields), 1) => self.push(fields)?,
-            (Reply::Row(fields), _) => self.facts = Some(texts(fields)?),
-        }
-        Ok(())
-    }
-
-    fn push(&mut self, mut fields: Fields<'_>) -> Done {
-        self.last_row.clear();
-        self.last_row.extend_from_slice(fields.0);
-        let mut row = vec![Value::Null; self.shape.forms.len()];
-        for place in &self.places {
-            if let (Some(text), Some(at)) = (fields.value()?, *place) {
-                row[at] = self.shape.value(at, text, self.server)?;
-            }
-        }
-        self.rows.push(row);
-        Ok(())
-    }
-
-    /// Returns the key of the last row as PostgreSQL has written it.
-    fn last_key(&self) -> Done<Vec<String>> {
-        let (key, mut fields) = (&self.shape.table.key, Fields(&self.last_row));
-        if self.rows.is_empty() {
-            return Ok(Vec::new());
-        }
-        let mut last = vec![String::new(); key.len()];
-        for place in &self.places {
-            if let (Some(text), Some(at)) = (fields.value()?, key.iter().position(|at| Some(*at) == *place)) {
-                last[at] = text.to_owned();
-            }
-        }
-        Ok(last)
-    }
-}
-
-/// Returns the query for the rows behind the last key. A line break ends any comment in the user's SQL.
-fn select(described: &Described, query: &Query<'_>) -> String {
-    let (table, forms) = (query.table, &described.shape.forms);
-    let needed = table.columns.iter().zip(forms).filter(|(_, form)| form.is_some());
-    let columns: Vec<String> = needed.map(|(column, _)| quote(&column.name)).collect();
-    let mut select = match query.select {
-        Some(select) => format!("SELECT * FROM ({select}\n) AS {}", quote(&table.id.name)),
-        None => format!("SELECT {} FROM {}", columns.join(", "), described.source),
-    };
-    select += &format!(" WHERE ({}\n)", query.condition.unwrap_or("true"));
-    if !table.key.is_empty() {
-        let key = table.key.iter().map(|at| quote(&table.columns[*at].name)).collect::<Vec<_>>().join(", ");
-        if let Some(after) = query.after {
-            let after: Vec<String> = after.iter().map(|text| literal(text)).collect();
-            select += &format!(" AND ({key}) > ({})", after.join(", "));
-        }
-        select += &format!(" ORDER BY {key}");
-    }
-    select
-}
-
-/// Returns an expression whose text changes with the columns of a table.
-fn definition(oid: &str) -> String {
-    format!(
-        "(SELECT array_agg((attname, atttypid, atttypmod) ORDER BY attnum) FROM pg_attribute \
-          WHERE attrelid = {oid} AND attnum > 0)"
-    )
+pub(super) fn snapshot_function(server: &Server) -> &'static str {
+    if server.version >= VERSION_13 { "pg_current_snapshot" } else { "txid_current_snapshot" }
 }
 
 fn altered() -> Fault {
@@ -289,7 +177,7 @@ fn altered() -> Fault {
 }
 
 /// Reads `xmin:xmax:running,running`, and returns it with `xmax`. The ids lose their epochs, because the log has none.
-fn seen(snapshot: &str, is_standby: bool) -> Option<(Seen, u32)> {
+pub(super) fn seen(snapshot: &str, is_standby: bool) -> Option<(Seen, u32)> {
     let ids = snapshot.split_terminator([':', ',']).map(|id| id.parse::<u64>().ok().map(|id| id as u32));
     let [xmin, xmax, running @ ..] = &ids.collect::<Option<Vec<u32>>>()?[..] else { return None };
     // A standby does not list its running transactions, so only those before `xmin` are known to be seen.

@@ -1,0 +1,180 @@
+//! Takes back the changes that a view sees beyond the start of the stream.
+
+mod keyed;
+mod keyless;
+
+use super::digest;
+use crate::changes::database::{Change, Row};
+use crate::changes::snapshot::{Seen, Transaction};
+use crate::changes::table::{Table, TableId};
+use crate::changes::view::Held;
+use keyed::Keyed;
+use keyless::Keyless;
+use ottla_connect::Value;
+use std::collections::{BTreeMap, VecDeque};
+
+/// The memory of an entry in a map, beside its values.
+const ENTRY_BYTES: usize = 64;
+
+/// Collects the changes of held tables, in the order of the log.
+pub(crate) struct Rewind {
+    tables: Vec<Undo>,
+    indexes: BTreeMap<TableId, usize>,
+    /// The transactions that belong to the snapshot.
+    cut: Option<Seen>,
+    /// The transactions that the view sees. If they are unknown, it may see any.
+    seen: Option<Seen>,
+    bytes: usize,
+}
+
+/// The changes of one table.
+pub(super) struct Undo {
+    held: Held,
+    changes: Changes,
+}
+
+enum Changes {
+    Keyed(Keyed),
+    Keyless(Keyless),
+    /// All rows of the view are newer than the start.
+    Truncated,
+}
+
+/// A row of the log in the columns of a held table. A value that the log lacks is None.
+type Image = Vec<Option<Value>>;
+
+impl Rewind {
+    pub(crate) fn new(tables: Vec<Held>, cut: Option<Seen>, seen: Option<Seen>) -> Rewind {
+        let indexes = tables.iter().enumerate().map(|(at, held)| (held.table.id.clone(), at)).collect();
+        let undo = |held: Held| {
+            let is_keyless = held.table.key.is_empty();
+            let changes = if is_keyless {
+                Changes::Keyless(Keyless::new(seen.is_some()))
+            } else {
+                Changes::Keyed(Keyed::default())
+            };
+            Undo { held, changes }
+        };
+        Rewind { tables: tables.into_iter().map(undo).collect(), indexes, cut, seen, bytes: 0 }
+    }
+
+    /// Returns about the memory that the changes take.
+    pub(crate) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    pub(crate) fn add_change(&mut self, transaction: Transaction, change: &Change) {
+        let Some(Undo { held, changes }) = self.undo(transaction, &change.table.id) else { return };
+        self.bytes += match changes {
+            Changes::Keyed(keyed) => keyed.add(held, change),
+            Changes::Keyless(keyless) => keyless.add(held, change),
+            Changes::Truncated => 0,
+        };
+    }
+
+    pub(crate) fn add_truncate(&mut self, transaction: Transaction, table: &TableId) {
+        if let Some(undo) = self.undo(transaction, table) {
+            undo.changes = Changes::Truncated;
+        }
+    }
+
+    pub(super) fn into_tables(self) -> VecDeque<Undo> {
+        self.tables.into()
+    }
+
+    fn undo(&mut self, transaction: Transaction, table: &TableId) -> Option<&mut Undo> {
+        let is_later = !self.cut.as_ref().is_some_and(|cut| cut.holds(transaction));
+        let is_seen = self.seen.as_ref().is_none_or(|seen| seen.holds(transaction));
+        self.indexes.get(table).filter(|_| is_later && is_seen).map(|at| &mut self.tables[*at])
+    }
+}
+
+impl Undo {
+    pub(super) fn held(&self) -> &Held {
+        &self.held
+    }
+
+    pub(super) fn is_truncated(&self) -> bool {
+        matches!(self.changes, Changes::Truncated)
+    }
+
+    /// Returns whether [`Undo::count`] must get all rows first.
+    pub(super) fn needs_count(&self) -> bool {
+        matches!(&self.changes, Changes::Keyless(keyless) if !keyless.is_empty())
+    }
+
+    pub(super) fn count(&mut self, rows: &[Row]) {
+        if let Changes::Keyless(keyless) = &mut self.changes {
+            keyless.count(&self.held, rows);
+        }
+    }
+
+    /// Prepares for a scan that begins behind a key.
+    pub(super) fn start(&mut self, after: Option<&[String]>) {
+        match &mut self.changes {
+            Changes::Keyed(keyed) => keyed.start(&self.held, after),
+            Changes::Keyless(keyless) => keyless.start(),
+            Changes::Truncated => {}
+        }
+    }
+
+    /// Returns the next rows of the scan as they were at the start.
+    pub(super) fn apply(&mut self, rows: Vec<Row>) -> Vec<Row> {
+        match &mut self.changes {
+            Changes::Keyed(keyed) => keyed.apply(&self.held, rows),
+            Changes::Keyless(keyless) => keyless.apply(&self.held, rows),
+            Changes::Truncated => Vec::new(),
+        }
+    }
+
+    /// Returns the rows of the start that the scan has not met. The log cannot tell which of them an override selects.
+    pub(super) fn rest(&mut self) -> Vec<Row> {
+        match &mut self.changes {
+            _ if self.held.select.is_some() => Vec::new(),
+            Changes::Keyed(keyed) => keyed.rest(),
+            Changes::Keyless(keyless) => keyless.rest(),
+            Changes::Truncated => Vec::new(),
+        }
+    }
+}
+
+/// Returns the index that a column of a held table has in the log. Columns may have been added or dropped in between.
+fn logged_index(held: &Held, at: usize, logged: &Table) -> Option<usize> {
+    let name = &held.table.columns[at].name;
+    let is_in_place = logged.columns.get(at).is_some_and(|column| column.name == *name);
+    if is_in_place { Some(at) } else { logged.columns.iter().position(|column| column.name == *name) }
+}
+
+/// Returns the digest of some columns of a scanned row.
+fn scanned_digest(held: &Held, columns: &[usize], row: &Row) -> u128 {
+    digest::of_values(columns.iter().map(|at| (&held.table.columns[*at], &row[*at])))
+}
+
+/// Returns the digest that [`scanned_digest`] has for the same row.
+fn logged_digest(held: &Held, columns: &[usize], logged: &Table, row: &Row) -> u128 {
+    let value = |at: usize| logged_index(held, at, logged).and_then(|at| row.get(at)).unwrap_or(&Value::Null);
+    digest::of_values(columns.iter().map(|at| (&held.table.columns[*at], value(*at))))
+}
+
+/// Converts a row of the log. `lacking` are its columns that have a placeholder.
+fn image(held: &Held, logged: &Table, row: &Row, lacking: &[usize]) -> Image {
+    let value = |at: usize| {
+        let from = logged_index(held, at, logged).filter(|from| !lacking.contains(from))?;
+        let has_same_type = logged.columns[from].schema == held.table.columns[at].schema;
+        row.get(from).filter(|_| has_same_type).cloned()
+    };
+    held.selected
+        .iter()
+        .enumerate()
+        .map(|(at, is_selected)| if *is_selected { value(at) } else { Some(Value::Null) })
+        .collect()
+}
+
+fn image_bytes(image: &Image) -> usize {
+    image.iter().map(|value| size_of::<Value>() + value.as_ref().map_or(0, Value::size)).sum()
+}
+
+/// Returns the row of an image that lacks nothing.
+fn whole(image: Image) -> Option<Row> {
+    image.into_iter().collect()
+}
