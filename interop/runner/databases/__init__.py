@@ -5,7 +5,16 @@ from collections.abc import Callable
 
 from ..connect import Checks, run_checks
 from ..tally import Tally
-from . import change_figures, change_options, first_snapshot, kills, mysql, outbox, postgres, tables
+from . import (
+    change_figures,
+    change_options,
+    first_snapshot,
+    kills,
+    mysql,
+    outbox,
+    postgres,
+    tables,
+)
 
 Parts = dict[str, Callable[[argparse.Namespace], Checks]]
 

@@ -269,15 +269,15 @@ def from_chunks(node: Node) -> None:
 def hidden(kind: type[MySql], node: Node) -> None:
     with _story(node, kind) as story:
         for table in "abc":
-            fill(story.database, table, 3)
+            fill(story.database, table, 200)
         story.database.sql("""create user reader identified by 'secret'; grant replication slave, replication client on *.* to reader;
-            grant select on zz_end to reader; grant select (id) on a to reader; set global sql_select_limit = 2""")
+            grant select on zz_end to reader; grant select (id) on a to reader; set global sql_select_limit = 100""")
         story.configure({"database.user": "reader"})
         story.until("the task names the database", lambda: "GRANT SELECT ON `shop`.* TO reader" in story.worker.trace(story.name))
         story.configure({"database.user": "reader", "table.include.list": r"shop.a,shop\.b,shop.zz_end"})
         story.follow_remedy("GRANT SELECT ON `shop`.`b` TO reader")
         story.follow_remedy("GRANT SELECT ON `shop`.`a` TO reader")
-        _expect(story.finish(), a=_reads(3), b=_reads(3), c=[])
+        _expect(story.finish(), a=_reads(200), b=_reads(200), c=[])
 
 
 def versioned(node: Node) -> None:

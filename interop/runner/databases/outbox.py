@@ -24,10 +24,8 @@ WRITERS = 8
 AGGREGATES = 64
 KILLS = 20
 KILLS_OF_SNAPSHOT_MAX = 15
-BACKLOG = 1000 * AGGREGATES
+BACKLOG = 400 * AGGREGATES
 PAUSE_S = 0.02
-# With single rows and small polls, the snapshot outlasts many kills.
-SLOW_SNAPSHOT = {"snapshot.fetch.size": "1", "task.buffer.bytes": "65536"}
 
 
 def checks(_: argparse.Namespace) -> Checks:
@@ -86,7 +84,7 @@ def of_server(kind: type[Database], settings: Settings, node: Node) -> None:
             "transforms.box.route.topic.replacement": name + ".${routedByValue}", "errors.restart.backoff.max.ms": "1000"}
         worker.start()
         with outbox.running():
-            worker.configure(name, config | SLOW_SNAPSHOT)
+            worker.configure(name, config | _slow_snapshot(database))
             during = sum(_kill(worker, name) for _ in range(KILLS_OF_SNAPSHOT_MAX))
             worker.configure(name, config)
             until("the snapshot is complete", lambda: "snapshot" not in (worker.offset(name) or ["snapshot"]), lambda: worker.trace(name))
@@ -104,6 +102,18 @@ def of_server(kind: type[Database], settings: Settings, node: Node) -> None:
         assert found == list(range(count)), f"aggregate {aggregate} has {len(found)} of {count} events; from {wrong} on: {found[wrong:wrong + 9]}"
     assert during > 0, "no kill has hit the snapshot"
     print(f"     {BACKLOG} old and {sum(outbox.counts) - BACKLOG} new events; {during} of {KILLS} kills during the snapshot")
+
+
+def _slow_snapshot(database: Database) -> Settings:
+    """Returns settings with which the snapshot reads at most 2,000 rows a second, so that it outlasts many kills."""
+    if isinstance(database, Postgres):
+        table, pause = "public.outbox", "id % 10 <> 0 or pg_sleep(0.005)::text = ''"
+    else:
+        # The server would read the whole table first if the query were not deterministic.
+        database.sql("create function pause(id bigint) returns int deterministic return id % 10 <> 0 or sleep(0.005) = 0")
+        table, pause = "shop.outbox", "shop.pause(id)"
+    overrides = "snapshot.select.statement.overrides"
+    return {overrides: table, f"{overrides}.{table}": f"select * from {table} where {pause}", "snapshot.fetch.size": "50"}
 
 
 def _kill(worker: ChangesWorker, name: str) -> bool:

@@ -17,8 +17,11 @@ impl<D: Database> ChangeReader<D> {
             Step::Idle | Step::CatchUp => {}
             Step::List => self.list().await?,
             Step::Settle => return self.settle().await,
-            Step::Describe(table) => {
-                let table = self.session().await?.describe(&table).await?;
+            Step::Describe(id) => {
+                let table = self.session().await?.describe(&id).await?;
+                if table.is_none() {
+                    tracing::warn!(table = %id, "a table is gone before its copy has ended; if it was renamed, send a signal for its new name");
+                }
                 self.copier.described(table);
             }
             Step::Read => self.read().await?,

@@ -119,7 +119,8 @@ impl View for PostgresView {
         let described = self.held.last_mut().expect("a scan has a held table");
         let grant = grant(&self.server, &query.table.id);
         let remedies = [(INSUFFICIENT_PRIVILEGE, grant.as_str())];
-        let declare = format!("DECLARE rows NO SCROLL CURSOR FOR {}", select(described, query));
+        let declare =
+            format!("SET LOCAL lock_timeout = 0; DECLARE rows NO SCROLL CURSOR FOR {}", select(described, query));
         self.connection.execute(&declare, &remedies).await?;
         loop {
             let count = taker.rows_max();

@@ -35,9 +35,10 @@ impl Keyed {
         let new = change.after.as_ref().map(digest);
         let old = change.before.as_ref().map(digest).or(new).filter(|_| change.operation != Operation::Create);
         let mut bytes = 0;
-        if let Some(old) = old {
+        // The old row of a delete may lack the key. If the key returns, its insert is its first change.
+        if let Some(old) = old.filter(|old| held.logs_old_rows || new == Some(*old)) {
             let before = change.before.as_ref().filter(|_| held.logs_old_rows);
-            let after = change.after.as_ref().filter(|_| new == Some(old));
+            let after = change.after.as_ref();
             bytes += self.note(old, || match before {
                 Some(before) => Some(image(held, logged, before, &[])),
                 None => after.map(|after| image(held, logged, after, &change.unavailable)),
