@@ -25,7 +25,8 @@ AGGREGATES = 64
 KILLS = 20
 KILLS_OF_SNAPSHOT_MAX = 15
 BACKLOG = 400 * AGGREGATES
-PAUSE_S = 0.02
+# Each restart reads the log since the start, so faster writers would outrun a debug build on a busy machine.
+PAUSE_S = 0.25
 
 
 def checks(_: argparse.Namespace) -> Checks:
