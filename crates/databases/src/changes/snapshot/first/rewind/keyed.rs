@@ -96,7 +96,11 @@ impl Keyed {
                 Some(first) => {
                     let filled =
                         |image: Image| image.into_iter().zip(row).map(|(old, new)| old.unwrap_or(new)).collect();
-                    rewound.extend(first.and_then(|at| self.images[at].take()).map(filled));
+                    // A table with an override may be scanned twice, and none of its rows is restored.
+                    let image = |at: usize| {
+                        if held.select.is_some() { self.images[at].clone() } else { self.images[at].take() }
+                    };
+                    rewound.extend(first.and_then(image).map(filled));
                 }
             }
         }
