@@ -4,6 +4,7 @@ import concurrent.futures
 import contextlib
 import functools
 import json
+import threading
 from collections.abc import Iterator
 from typing import Any
 
@@ -37,6 +38,8 @@ def checks(_: argparse.Namespace) -> Checks:
         "more tables than one view holds, PostgreSQL": many_tables,
         "a copy with too many changes to take back goes on in chunks, PostgreSQL": too_many_changes,
         "a copy in chunks goes on from its offset, PostgreSQL": from_chunks,
+        "commits that never pause, MySQL with a lock": functools.partial(busy_mysql, "minimal"),
+        "commits that never pause, MySQL without a lock": functools.partial(busy_mysql, "none"),
         "hidden tables and columns stop the task, MySQL": functools.partial(hidden, MySql),
         "hidden tables and columns stop the task, MariaDB": functools.partial(hidden, MariaDb),
         "a system-versioned table is copied, MariaDB": versioned,
@@ -264,6 +267,39 @@ def from_chunks(node: Node) -> None:
         story.resume()
         story.until("the copy goes on", lambda: story.worker.offset(story.name).get("ottla_snapshot") != IN_CHUNKS["ottla_snapshot"])
         _expect(story.finish(), a=[], b=_reads(3)[1:], c=_reads(3))
+
+
+def busy_mysql(locking_mode: str, node: Node) -> None:
+    """Each commit takes 100 ms, so that some commit is always under way."""
+    with _story(node, MySql) as story, concurrent.futures.ThreadPoolExecutor(4) as threads:
+        story.database.sql("create table a (id int auto_increment primary key); create table log (id int);"
+                           "set global binlog_group_commit_sync_delay = 100000")
+        done = threading.Event()
+
+        def write(pause_s: float) -> None:
+            with contextlib.closing(story.database.connect()) as connection, connection.cursor() as cursor:
+                while not done.wait(pause_s):
+                    for statement in ("begin", "insert into a values ()", "insert into log values (last_insert_id())", "commit"):
+                        cursor.execute(statement)
+
+        def count_locks() -> int:
+            return int(story.database.sql("show global status like 'Com_flush'")[0][1])
+
+        before = count_locks()
+        results = [threads.submit(write, number / 30) for number in range(4)]
+        try:
+            story.configure({"snapshot.locking.mode": locking_mode})
+            story.until("the snapshot is complete", lambda: "snapshot" not in (story.worker.offset(story.name) or ["snapshot"]))
+        finally:
+            done.set()
+        for result in results:
+            result.result()
+        found = story.finish()
+        assert sorted(found["a"]) == sorted(found["log"]), "the tables are not copied at one moment"
+        assert sorted((key,) for _, key, _ in found["a"]) == story.database.sql("select id from a order by id")
+        locks = count_locks() - before
+        assert locking_mode != "none" or locks == 0, "the server was locked"
+        print(f"     locks: {locks}; rewound: {'begins during commits' in story.worker.log.read_text()}")
 
 
 def hidden(kind: type[MySql], node: Node) -> None:

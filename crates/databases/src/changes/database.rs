@@ -49,6 +49,14 @@ pub(crate) trait Database: Sized + Send + Sync + 'static {
 
     /// Opens the log behind the last event that `from` covers, or at a new start if there is no offset.
     fn stream(&self, from: Option<&Offset>) -> impl Future<Output = Done<Start<Self::Stream>>> + Send;
+
+    /// Opens a log again that [`Database::stream`] has opened.
+    ///
+    /// Neither this call nor its stream waits for the lock of a table. A view may hold one meanwhile, and a statement
+    /// that waits for the view would then stand between both for ever.
+    fn stream_again(&self, from: &Offset) -> impl Future<Output = Done<Start<Self::Stream>>> + Send {
+        self.stream(Some(from))
+    }
 }
 
 /// The constants of a [`Database`], for code that is not generic.

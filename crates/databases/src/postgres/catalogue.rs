@@ -68,8 +68,9 @@ impl Layout {
     /// Returns a table as it is now. It has no columns if it has been dropped.
     pub(super) async fn read(connection: &mut Connection, server: &Server, oid: u32, id: TableId) -> Done<Layout> {
         let is_plain = if server.version >= VERSION_12 { "attgenerated = ''" } else { "true" };
+        // With the table's OID, `pg_get_expr` would wait for its lock. A default names no column, and so needs no table.
         let query = format!(
-            "SELECT attname, atttypid, atttypmod, attnotnull OR typnotnull, pg_get_expr(adbin, adrelid), \
+            "SELECT attname, atttypid, atttypmod, attnotnull OR typnotnull, pg_get_expr(adbin, 0), \
                col_description(attrelid, attnum), CASE WHEN typcategory = 'C' THEN format_type(atttypid, NULL) END \
              FROM pg_attribute JOIN pg_type t ON t.oid = atttypid \
                LEFT JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum AND {is_plain} \

@@ -19,6 +19,7 @@ use settings::PostgresSettings;
 use snapshot::{PostgresSession, PostgresView};
 use std::sync::Arc;
 use stream::{Messages, Place, PostgresStream};
+use wire::Connection;
 
 pub(crate) struct Postgres {
     server: Arc<Server>,
@@ -59,8 +60,19 @@ impl Database for Postgres {
     }
 
     async fn stream(&self, from: Option<&Offset>) -> Done<Start<PostgresStream>> {
-        let (server, mut connection) = (&self.server, self.server.connect().await?);
-        publication::prepare(&mut connection, server, &self.identities).await?;
+        let mut connection = self.server.connect().await?;
+        publication::prepare(&mut connection, &self.server, &self.identities).await?;
+        self.open_slot(connection, from).await
+    }
+
+    async fn stream_again(&self, from: &Offset) -> Done<Start<PostgresStream>> {
+        self.open_slot(self.server.connect().await?, Some(from)).await
+    }
+}
+
+impl Postgres {
+    async fn open_slot(&self, mut connection: Connection, from: Option<&Offset>) -> Done<Start<PostgresStream>> {
+        let server = &self.server;
         let place = match from.map(Place::read) {
             None => slot::begin(&mut connection, server).await?,
             Some(None) => return Err(Fault::stuck("the stored offset has no field lsn; correct or reset the offsets")),

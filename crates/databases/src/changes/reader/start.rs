@@ -64,7 +64,7 @@ pub(super) async fn open<D: Database>(database: &D, common: &Common, stored: &mu
 
 /// Opens the stream again at the reader's offset. If the log is gone, the next reader decides what follows.
 pub(super) async fn reopen<D: Database>(database: &D, offset: &Offset) -> Done<D::Stream> {
-    match Box::pin(database.stream(Some(offset))).await? {
+    match Box::pin(database.stream_again(offset)).await? {
         Start::Open(stream) => Ok(stream),
         Start::Gone(why) => Err(Fault::Retry(why)),
     }
