@@ -5,7 +5,17 @@ from collections.abc import Callable
 
 from ..connect import Checks, run_checks
 from ..tally import Tally
-from . import change_figures, change_options, connections, kills, mysql, postgres, tables
+from . import (
+    change_figures,
+    change_options,
+    connections,
+    first_snapshot,
+    kills,
+    mysql,
+    outbox,
+    postgres,
+    tables,
+)
 
 Parts = dict[str, Callable[[argparse.Namespace], Checks]]
 
@@ -15,7 +25,9 @@ PARTS: Parts = {
     "tables": tables.checks,
     "connections": connections.checks,
     "options": change_options.checks,
+    "first snapshot": first_snapshot.checks,
     "kills": kills.checks,
+    "outbox": outbox.checks,
 }
 
 SHORT = ("postgres: topics", "mysql: topics equal", "all column types")

@@ -3,23 +3,24 @@
 mod catalogue;
 mod publication;
 mod server;
-mod session;
 mod settings;
 mod slot;
+mod snapshot;
 mod stream;
 mod types;
 mod unlogged;
 mod wire;
 
-use crate::changes::{Common, Database, Offset, Start};
+use crate::changes::{Common, Database, Offset, Patterns, Start};
 use ottla_connect::data::Field;
 use ottla_connect::{About, Done, Fault};
 use publication::IdentityRule;
 use server::Server;
-use session::PostgresSession;
 use settings::PostgresSettings;
+use snapshot::{PostgresSession, PostgresView};
 use std::sync::Arc;
 use stream::{Messages, Place, PostgresStream};
+use wire::Connection;
 
 pub(crate) struct Postgres {
     server: Arc<Server>,
@@ -39,6 +40,7 @@ impl Database for Postgres {
     type Settings = PostgresSettings;
     type Session = PostgresSession;
     type Stream = PostgresStream;
+    type View = PostgresView;
 
     fn source_fields() -> Vec<Field> {
         server::source_fields()
@@ -54,9 +56,24 @@ impl Database for Postgres {
         PostgresSession::open(self.server.clone()).await
     }
 
+    async fn view(&self, wanted: &Patterns) -> Done<PostgresView> {
+        PostgresView::open(self.server.clone(), wanted).await
+    }
+
     async fn stream(&self, from: Option<&Offset>) -> Done<Start<PostgresStream>> {
-        let (server, mut connection) = (&self.server, self.server.connect().await?);
-        publication::prepare(&mut connection, server, &self.identities).await?;
+        let mut connection = self.server.connect().await?;
+        publication::prepare(&mut connection, &self.server, &self.identities).await?;
+        self.open_slot(connection, from).await
+    }
+
+    async fn stream_again(&self, from: &Offset) -> Done<Start<PostgresStream>> {
+        self.open_slot(self.server.connect().await?, Some(from)).await
+    }
+}
+
+impl Postgres {
+    async fn open_slot(&self, mut connection: Connection, from: Option<&Offset>) -> Done<Start<PostgresStream>> {
+        let server = &self.server;
         let place = match from.map(Place::read) {
             None => slot::begin(&mut connection, server).await?,
             Some(None) => return Err(Fault::stuck("the stored offset has no field lsn; correct or reset the offsets")),
