@@ -63,7 +63,7 @@ impl ExactlyOnceConfig {
     /// A setting is wrong, or the cluster cannot be reached.
     pub async fn start(self) -> Result<ExactlyOnce, ExactlyOnceError> {
         let settings = self.client.settings(consumer::ROWS, &self.given).map_err(ConnectError::from)?;
-        self.check_fencing().await.map_err(ConnectError::from)?;
+        Self::check_fencing(&self.client, &self.group).await.map_err(ConnectError::from)?;
         // The group fences members that have lost their partitions (KIP-447), so that each start has an id of its own.
         let mut unique = [0; 16];
         self.client.cluster().host().chance.fill("transactional id", &mut unique);
@@ -92,8 +92,8 @@ impl ExactlyOnceConfig {
     }
 
     /// Fails if the brokers cannot fence a member that has lost its partitions. Every step would be aborted there.
-    async fn check_fencing(&self) -> Result<(), RequestError> {
-        let cluster = self.client.cluster();
+    async fn check_fencing(client: &Client, group: &str) -> Result<(), RequestError> {
+        let cluster = client.cluster();
         // A broker that cannot be reached is left to the start of the producer, which tries again.
         let Ok(connection) = cluster.shared(&Route::Any, cluster.deadline()).await else { return Ok(()) };
         let versions = connection.versions(ApiKey::TxnOffsetCommit);
@@ -101,7 +101,7 @@ impl ExactlyOnceConfig {
             return Ok(());
         }
         Err(RequestError::Refused {
-            subject: format!("group {}", self.group),
+            subject: format!("group {group}"),
             code: ErrorCode::UNSUPPORTED_VERSION,
             message: Some("exactly_once needs brokers of Kafka 2.5 or later (KIP-447)".to_owned()),
         })

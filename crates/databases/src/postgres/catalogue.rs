@@ -83,7 +83,9 @@ impl Layout {
              WHERE attrelid = {oid} AND attnum > 0 AND NOT attisdropped ORDER BY attnum"
         );
         let mut attributes = Vec::new();
-        for [name, type_oid, modifier, required, default, comment, composite, unlogged] in connection.rows(&query).await? {
+        for [name, type_oid, modifier, required, default, comment, composite, unlogged] in
+            connection.rows(&query).await?
+        {
             let (type_oid, modifier) = (type_oid.parse()?, modifier.parse()?);
             attributes.push(Attribute {
                 name,

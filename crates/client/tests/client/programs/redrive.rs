@@ -1,7 +1,7 @@
 //! Dead letters are sent back: only their own records, only committed ones, and all that the topic takes.
 
 use crate::programs::world::{World, within};
-use ottla_client::admin::{Configs, DeadLetters, RangeReader, ShareOffsets, WhyNotSent};
+use ottla_client::admin::{Configs, DeadLetters, Obstacle, RangeReader, ShareOffsets};
 use ottla_client::{At, NewRecord, Topic, TopicPartition};
 use std::ops::ControlFlow;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -75,10 +75,11 @@ impl Queue {
     }
 
     /// Returns the number of records that went back, and the offsets that were listed. A dry run must foresee both.
-    async fn redrive(&self, letters: DeadLetters) -> (i64, Vec<(i64, WhyNotSent)>) {
+    async fn redrive(&self, letters: DeadLetters) -> (i64, Vec<(i64, Obstacle)>) {
         let (admin, mut expected, mut listed) = (self.world.client.admin(), Vec::new(), Vec::new());
-        let foreseen = letters.preview(&admin, &mut |letter| expected.push((letter.offset, letter.why))).await.unwrap();
-        let sent = letters.send_back(&admin, &mut |letter| listed.push((letter.offset, letter.why))).await.unwrap();
+        let foreseen =
+            letters.rehearse(&admin, &mut |letter| expected.push((letter.offset, letter.why))).await.unwrap();
+        let sent = letters.redrive(&admin, &mut |letter| listed.push((letter.offset, letter.why))).await.unwrap();
         assert_eq!((&foreseen, &expected), (&sent, &listed));
         (sent.iter().map(|sent| sent.records).sum(), listed)
     }
@@ -118,7 +119,7 @@ async fn letter_of_a_deleted_topic_neither_sends_nor_hides_the_record_of_its_suc
     queue.produce(&["x"]).await;
     queue.reject(1).await;
     queue.produce(&["y"]).await;
-    assert_eq!(queue.redrive(queue.all()).await, (1, vec![(0, WhyNotSent::Replaced), (1, WhyNotSent::Replaced)]));
+    assert_eq!(queue.redrive(queue.all()).await, (1, vec![(0, Obstacle::Replaced), (1, Obstacle::Replaced)]));
     assert_eq!(queue.initials().await, "xyx");
 }
 
@@ -131,7 +132,7 @@ async fn letter_with_only_kafkas_headers_sends_a_record_that_is_older_than_it() 
     for offset in ["0", "0", "1"] {
         queue.write_letter("redrive-plain", offset, now_ms()).await;
     }
-    let listed = vec![(1, WhyNotSent::Replaced), (7, WhyNotSent::Gone), (0, WhyNotSent::Repeated)];
+    let listed = vec![(1, Obstacle::Replaced), (7, Obstacle::Gone), (0, Obstacle::Repeated)];
     assert_eq!(queue.redrive(queue.all()).await, (2, listed));
     assert_eq!(queue.initials().await, "abab");
 }
@@ -147,7 +148,7 @@ async fn aborted_record_is_not_committed_by_a_redrive_nor_is_its_copy() {
     queue.produce(&["kept"]).await;
     queue.produce_aborted("aborted").await;
     queue.reject(2).await;
-    assert_eq!(queue.redrive(queue.all().to("redrive-aborted")).await.1, [0, 1].map(|at| (at, WhyNotSent::Aborted)));
+    assert_eq!(queue.redrive(queue.all().to("redrive-aborted")).await.1, [0, 1].map(|at| (at, Obstacle::Aborted)));
     assert_eq!(queue.initials().await, "kack");
 }
 
@@ -158,7 +159,7 @@ async fn record_that_is_too_large_is_listed_and_the_others_are_sent_once() {
     let [a, b, c, d] = [("a", 6000), ("b", 6000), ("c", 9920), ("d", 9500)].map(|(text, size)| text.repeat(size));
     queue.produce(&[&a, &b, &c, &d, "e"]).await;
     queue.reject(5).await;
-    assert_eq!(queue.redrive(queue.all()).await, (4, vec![(2, WhyNotSent::TooLarge)]));
+    assert_eq!(queue.redrive(queue.all()).await, (4, vec![(2, Obstacle::TooLarge)]));
     assert_eq!(queue.redrive(queue.all()).await, (0, vec![]));
     assert_eq!(queue.initials().await, "abcdeabde");
 }
@@ -180,6 +181,6 @@ async fn other_topic_gets_neither_records_that_the_group_does_not_read_nor_inval
     queue.write_letter("dlq.redrive-to", "0", now_ms()).await;
     queue.produce(&["keyless"]).await;
     queue.reject(1).await;
-    let listed = vec![(0, WhyNotSent::Foreign), (0, WhyNotSent::Invalid)];
+    let listed = vec![(0, Obstacle::Foreign), (0, Obstacle::Invalid)];
     assert_eq!(queue.redrive(queue.all().to("table")).await, (0, listed));
 }

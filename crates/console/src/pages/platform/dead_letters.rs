@@ -10,7 +10,7 @@ use crate::parts::table::{self, Column};
 use crate::parts::text::visible;
 use crate::visit::{Answer, Cx, Outcome, Page, Problem};
 use maud::{Markup, html};
-use ottla_client::admin::{Configs, DeadLetters, NotSent, Operation, RedriveError, SentBack};
+use ottla_client::admin::{Configs, DeadLetters, LeftOut, Operation, RedriveError, SentBack};
 use std::time::Duration;
 
 /// Letters that are not sent, of which the page lists the reasons.
@@ -31,12 +31,12 @@ pub(super) struct Data {
 pub(super) struct Report {
     pub(super) sent: Vec<SentBack>,
     /// The first ones.
-    pub(super) not_sent: Vec<NotSent>,
+    pub(super) not_sent: Vec<LeftOut>,
     pub(super) not_sent_count: usize,
 }
 
 impl Report {
-    fn note(&mut self, letter: NotSent) {
+    fn note(&mut self, letter: LeftOut) {
         self.not_sent_count += 1;
         if self.not_sent.len() < LISTED_MAX {
             self.not_sent.push(letter);
@@ -75,7 +75,7 @@ pub(super) async fn show(cx: &Cx) -> Outcome {
     let topic = settings.into_iter().find(|setting| setting.name == "errors.deadletterqueue.topic.name");
     let topic = topic.and_then(|setting| setting.value).filter(|topic| !topic.is_empty());
     let ((letters, command), mut report) = (letters(name, cx.query("to").trim()), Report::default());
-    let sent = cx.host.within(RUN_MAX, letters.preview(&admin, &mut |letter| report.note(letter))).await;
+    let sent = cx.host.within(RUN_MAX, letters.rehearse(&admin, &mut |letter| report.note(letter))).await;
     let preview = match sent {
         Some(Ok(sent)) => Ok(Report { sent, ..report }),
         Some(Err(error)) => Err(problem(error).text),
@@ -136,7 +136,7 @@ fn preview(place: &Place, report: &Report) -> Markup {
         }
     };
     let not_sent = html! {
-        @for NotSent { letter, place, offset, why } in &report.not_sent {
+        @for LeftOut { letter, place, offset, why } in &report.not_sent {
             tr { td { (visible(&place.to_string())) } td.n { (exact(*offset)) } td.wide { (visible(letter)) } td.wrap { (why) } }
         }
     };
@@ -170,7 +170,7 @@ pub(super) async fn send_back(cx: &Cx) -> Outcome {
     cx.confirmed(name)?;
     check_masks(cx, name, cx.field("to").trim()).await?;
     let ((letters, command), mut report) = (letters(name, cx.field("to").trim()), Report::default());
-    let sent = cx.host.within(RUN_MAX, letters.send_back(&admin, &mut |letter| report.note(letter))).await;
+    let sent = cx.host.within(RUN_MAX, letters.redrive(&admin, &mut |letter| report.note(letter))).await;
     let cut = || Problem::unavailable("The time is over, and a part of the records is sent. Send again to continue.");
     report.sent = sent.ok_or_else(cut)?.map_err(problem)?;
     let mut sentence = format!("{} went back.", counted(report.records(), "record"));

@@ -12,7 +12,7 @@ use crate::services::connect::{Checked, Connector, Job};
 use crate::services::registry::{AVRO, Schema, Version};
 use crate::visit::{Page, Rights};
 use ottla_client::TopicPartition;
-use ottla_client::admin::{NotSent, SentBack, WhyNotSent};
+use ottla_client::admin::{LeftOut, Obstacle, SentBack};
 
 const TRACE: &str = "org.apache.kafka.connect.errors.ConnectException: Exiting WorkerSinkTask due to unrecoverable exception.\n\
     \tat org.apache.kafka.connect.runtime.WorkerSinkTask.deliverMessages(WorkerSinkTask.java:636)\n\
@@ -45,11 +45,11 @@ fn letters(place: &Place) -> Page {
         members: Some(4),
         ..GroupFacts::default()
     };
-    let gone = NotSent {
+    let gone = LeftOut {
         letter: "dlq.jobs-0@3".into(),
         place: TopicPartition::new("jobs", 2),
         offset: 10_417,
-        why: WhyNotSent::Gone,
+        why: Obstacle::Gone,
     };
     let sent = vec![SentBack { topic: "jobs".into(), records: 212, other_readers: vec!["audit".into()] }];
     let data = dead_letters::Data {

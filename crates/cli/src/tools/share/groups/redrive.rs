@@ -4,7 +4,7 @@ use super::Arguments;
 use crate::failure::Failure;
 use crate::output;
 use crate::output::counted;
-use ottla_client::admin::{DeadLetters, NotSent, RangeError, RedriveError, SentBack};
+use ottla_client::admin::{DeadLetters, LeftOut, RangeError, RedriveError, SentBack};
 use ottla_client::{Client, Wait};
 use std::time::Duration;
 
@@ -12,12 +12,12 @@ use std::time::Duration;
 pub(super) fn run(client: &Client, group: &str, arguments: &Arguments) -> Result<(), Failure> {
     let letters = DeadLetters::of(group).timeout(Duration::from_millis(arguments.timeout));
     let letters = arguments.to.iter().fold(letters, DeadLetters::to);
-    let mut list = |NotSent { letter, place, offset, why }| {
+    let mut list = |LeftOut { letter, place, offset, why }| {
         output::line(format_args!("Not sent: offset {offset} of {place} (letter {letter}): {why}."));
     };
     let (sent, verb, sees) = match arguments.execute {
-        true => (letters.send_back(&client.admin(), &mut list).wait(), "went", "will see"),
-        false => (letters.preview(&client.admin(), &mut list).wait(), "would go", "would see"),
+        true => (letters.redrive(&client.admin(), &mut list).wait(), "went", "will see"),
+        false => (letters.rehearse(&client.admin(), &mut list).wait(), "would go", "would see"),
     };
     let sent = sent.map_err(failure)?;
     if sent.is_empty() {

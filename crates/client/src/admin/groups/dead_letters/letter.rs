@@ -1,6 +1,6 @@
 //! Dead letters (KIP-1191), and the records that they stand for.
 
-use super::outcome::WhyNotSent;
+use super::outcome::Obstacle;
 use crate::consume::Record;
 use crate::partition::TopicPartition;
 use ottla_wire::Uuid;
@@ -102,14 +102,14 @@ impl Letter {
     }
 
     /// Returns the record that the letter was written for, which has its headers, or else the copy.
-    pub(super) fn content(&self, original: Option<&Original>) -> Result<Content, WhyNotSent> {
+    pub(super) fn content(&self, original: Option<&Original>) -> Result<Content, Obstacle> {
         match (original.filter(|record| self.stands_for(record)), &self.copy) {
-            (Some(record), _) if record.is_aborted => Err(WhyNotSent::Aborted),
+            (Some(record), _) if record.is_aborted => Err(Obstacle::Aborted),
             (Some(record), _) => Ok(record.content.clone()),
-            (None, Some(_)) if self.is_uncommitted => Err(WhyNotSent::Aborted),
+            (None, Some(_)) if self.is_uncommitted => Err(Obstacle::Aborted),
             (None, Some(copy)) => Ok(copy.clone()),
-            (None, None) if original.is_some() => Err(WhyNotSent::Replaced),
-            (None, None) => Err(WhyNotSent::Gone),
+            (None, None) if original.is_some() => Err(Obstacle::Replaced),
+            (None, None) => Err(Obstacle::Gone),
         }
     }
 

@@ -1,12 +1,14 @@
 //! The dead letters of a share group (KIP-1191), whose records can be sent back.
 
+mod aliases;
 mod letter;
 mod originals;
 mod outcome;
 mod redrive;
 mod target;
 
-pub use outcome::{NotSent, RedriveError, SentBack, WhyNotSent};
+pub use aliases::{NotSent, WhyNotSent};
+pub use outcome::{LeftOut, Obstacle, RedriveError, SentBack};
 
 use crate::admin::Admin;
 use redrive::{Mode, Redrive};
@@ -41,14 +43,14 @@ impl DeadLetters {
         DeadLetters { timeout, ..self }
     }
 
-    /// Returns what [`send_back`](DeadLetters::send_back) would do, and writes nothing.
+    /// Returns what [`redrive`](DeadLetters::redrive) would do, and writes nothing.
     ///
     /// # Errors
     /// The group has no dead letter topic, a record has no topic to go to, or brokers refuse.
-    pub async fn preview(
+    pub async fn rehearse(
         &self,
         admin: &Admin,
-        not_sent: &mut (dyn FnMut(NotSent) + Send),
+        not_sent: &mut (dyn FnMut(LeftOut) + Send),
     ) -> Result<Vec<SentBack>, RedriveError> {
         self.run(admin, Mode::Preview, not_sent).await
     }
@@ -57,11 +59,11 @@ impl DeadLetters {
     /// or the process is killed, the next call continues.
     ///
     /// # Errors
-    /// As for [`preview`](DeadLetters::preview), or a transaction fails.
-    pub async fn send_back(
+    /// As for [`rehearse`](DeadLetters::rehearse), or a transaction fails.
+    pub async fn redrive(
         &self,
         admin: &Admin,
-        not_sent: &mut (dyn FnMut(NotSent) + Send),
+        not_sent: &mut (dyn FnMut(LeftOut) + Send),
     ) -> Result<Vec<SentBack>, RedriveError> {
         self.run(admin, Mode::Send, not_sent).await
     }
@@ -70,7 +72,7 @@ impl DeadLetters {
         &self,
         admin: &Admin,
         mode: Mode,
-        not_sent: &mut (dyn FnMut(NotSent) + Send),
+        not_sent: &mut (dyn FnMut(LeftOut) + Send),
     ) -> Result<Vec<SentBack>, RedriveError> {
         let wanted = redrive::Wanted { group: &self.group, to: self.to.as_deref(), timeout: self.timeout, mode };
         Box::pin(Redrive::run(admin, wanted, not_sent)).await

@@ -21,7 +21,7 @@ pub struct SentBack {
 
 /// A letter whose record is not sent back.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct NotSent {
+pub struct LeftOut {
     /// Where the letter is: `dlq.jobs-0@17`.
     pub letter: String,
     /// The partition of its record.
@@ -29,12 +29,13 @@ pub struct NotSent {
     /// The offset of its record.
     pub offset: i64,
     /// The reason.
-    pub why: WhyNotSent,
+    pub why: Obstacle,
 }
 
 /// Why the record of a letter is not sent back.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum WhyNotSent {
+#[non_exhaustive]
+pub enum Obstacle {
     /// An earlier letter stands for the same record.
     Repeated,
     /// The record is deleted, and the letter holds no copy.
@@ -79,19 +80,19 @@ pub enum RedriveError {
     Write(Box<dyn std::error::Error + Send + Sync>),
 }
 
-impl fmt::Display for WhyNotSent {
+impl fmt::Display for Obstacle {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            WhyNotSent::Repeated => f.write_str("an earlier letter stands for the same record"),
-            WhyNotSent::Gone => f.write_str("the record is gone, and the letter holds no copy"),
-            WhyNotSent::TooOften => write!(f, "it was sent back {COUNT_MAX} times already"),
-            WhyNotSent::Replaced => {
+            Obstacle::Repeated => f.write_str("an earlier letter stands for the same record"),
+            Obstacle::Gone => f.write_str("the record is gone, and the letter holds no copy"),
+            Obstacle::TooOften => write!(f, "it was sent back {COUNT_MAX} times already"),
+            Obstacle::Replaced => {
                 f.write_str("the record at that offset is newer than the letter, which holds no copy")
             }
-            WhyNotSent::Aborted => f.write_str("its transaction was not committed"),
-            WhyNotSent::Foreign => f.write_str("the group does not read that topic"),
-            WhyNotSent::TooLarge => f.write_str("with the headers of the redrive, it exceeds max.message.bytes"),
-            WhyNotSent::Invalid => f.write_str("the topic refuses it, as a compacted topic does without a key"),
+            Obstacle::Aborted => f.write_str("its transaction was not committed"),
+            Obstacle::Foreign => f.write_str("the group does not read that topic"),
+            Obstacle::TooLarge => f.write_str("with the headers of the redrive, it exceeds max.message.bytes"),
+            Obstacle::Invalid => f.write_str("the topic refuses it, as a compacted topic does without a key"),
         }
     }
 }

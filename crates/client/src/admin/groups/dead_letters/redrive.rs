@@ -11,7 +11,7 @@
 
 use super::letter::{self, COUNT, Content, LETTER, Letter, Origin, Original, REMEMBERED, Seen};
 use super::originals::{Originals, find_topic};
-use super::outcome::{COUNT_MAX, NotSent, RedriveError, SentBack, WhyNotSent};
+use super::outcome::{COUNT_MAX, LeftOut, Obstacle, RedriveError, SentBack};
 use super::target::{self, RECORD_BYTES_MAX, Rules};
 use crate::admin::Admin;
 use crate::admin::configs::Configs;
@@ -75,7 +75,7 @@ pub(super) struct Redrive<'a> {
     sources: BTreeSet<String>,
     /// By topic.
     rules: BTreeMap<String, Rules>,
-    not_sent: &'a mut (dyn FnMut(NotSent) + Send),
+    not_sent: &'a mut (dyn FnMut(LeftOut) + Send),
     group: &'a str,
     /// The consumer group that holds the progress, and the transactional id.
     name: String,
@@ -93,7 +93,7 @@ impl Redrive<'_> {
     pub(super) async fn run(
         admin: &Admin,
         Wanted { group, to, timeout, mode }: Wanted<'_>,
-        not_sent: &mut (dyn FnMut(NotSent) + Send),
+        not_sent: &mut (dyn FnMut(LeftOut) + Send),
     ) -> Result<Vec<SentBack>, RedriveError> {
         let name = format!("{group}.redrive");
         let settings = admin.describe(Configs::group(group)).await?;
@@ -192,14 +192,14 @@ impl Redrive<'_> {
         let mut parcels = Vec::new();
         for letter in letters {
             let found = match originals.get(&letter.origin.0) {
-                None => Err(WhyNotSent::Foreign),
-                Some(records) if seen.has(&letter, records.get(&letter.origin.1)) => Err(WhyNotSent::Repeated),
+                None => Err(Obstacle::Foreign),
+                Some(records) if seen.has(&letter, records.get(&letter.origin.1)) => Err(Obstacle::Repeated),
                 Some(records) => letter.content(records.get(&letter.origin.1)),
             };
             seen.insert(&letter);
             match found {
                 Err(why) => self.list(&letter, why),
-                Ok(content) if content.count >= COUNT_MAX => self.list(&letter, WhyNotSent::TooOften),
+                Ok(content) if content.count >= COUNT_MAX => self.list(&letter, Obstacle::TooOften),
                 Ok(content) => {
                     let rules = self.rules_for(&letter).await?;
                     parcels.push(Parcel { letter, content, rules });
@@ -248,9 +248,9 @@ impl Redrive<'_> {
         Ok(rules)
     }
 
-    fn list(&mut self, letter: &Letter, why: WhyNotSent) {
+    fn list(&mut self, letter: &Letter, why: Obstacle) {
         let (place, offset): Origin = letter.origin.clone();
-        (self.not_sent)(NotSent { letter: letter.name.clone(), place, offset, why });
+        (self.not_sent)(LeftOut { letter: letter.name.clone(), place, offset, why });
     }
 
     fn count(&mut self, letter: &Letter) {

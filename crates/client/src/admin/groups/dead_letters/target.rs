@@ -1,7 +1,7 @@
 //! What the topics take that records are sent to.
 
 use super::letter::Content;
-use super::outcome::WhyNotSent;
+use super::outcome::Obstacle;
 use crate::admin::Admin;
 use crate::admin::configs::Configs;
 use crate::cluster::RequestError;
@@ -43,14 +43,14 @@ impl Rules {
     }
 
     /// Returns the refusal that a dry run expects. `letter` is the letter's name, which becomes a header.
-    pub(super) fn expected_refusal(self, content: &Content, letter: &str) -> Option<WhyNotSent> {
+    pub(super) fn expected_refusal(self, content: &Content, letter: &str) -> Option<Obstacle> {
         /// The header of a batch, the framing of a record, and the headers of the redrive without the letter's name.
         const USUAL_BYTES: usize = 61 + 10 + 32;
         if self.lacks_key(content) {
-            return Some(WhyNotSent::Invalid);
+            return Some(Obstacle::Invalid);
         }
         let max = self.batch_bytes_max.unwrap_or(usize::MAX).min(RECORD_BYTES_MAX);
-        (size(content) + letter.len() + USUAL_BYTES > max).then_some(WhyNotSent::TooLarge)
+        (size(content) + letter.len() + USUAL_BYTES > max).then_some(Obstacle::TooLarge)
     }
 
     fn lacks_key(self, content: &Content) -> bool {
@@ -65,14 +65,14 @@ fn size(content: &Content) -> usize {
 }
 
 /// Returns the reason if the error is about the record itself, so that no later attempt would write it.
-pub(super) fn refusal(error: &SendError) -> Option<WhyNotSent> {
+pub(super) fn refusal(error: &SendError) -> Option<Obstacle> {
     if let SendError::TooLarge { .. } = error {
-        return Some(WhyNotSent::TooLarge);
+        return Some(Obstacle::TooLarge);
     }
     let SendError::Refused { code, .. } = error else { return None };
     match *code {
-        ErrorCode::MESSAGE_TOO_LARGE | ErrorCode::RECORD_LIST_TOO_LARGE => Some(WhyNotSent::TooLarge),
-        ErrorCode::INVALID_RECORD => Some(WhyNotSent::Invalid),
+        ErrorCode::MESSAGE_TOO_LARGE | ErrorCode::RECORD_LIST_TOO_LARGE => Some(Obstacle::TooLarge),
+        ErrorCode::INVALID_RECORD => Some(Obstacle::Invalid),
         _ => None,
     }
 }

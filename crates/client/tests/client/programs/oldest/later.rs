@@ -1,7 +1,7 @@
 //! The requests that came after Kafka 2.1, each with the release that brought it.
 
 use super::{NEWEST, Old, place};
-use crate::world::{read, within};
+use crate::programs::world::{read, within};
 use ottla_client::admin::{
     Brokers, ConfigKind, ConfigResources, Configs, Downgrade, Election, Endpoint, Feature, Group, HangingTransaction,
     Members, Producers, Quorum, Quota, QuotaFilter, Reassignments, Registration, ReplicaLog, Replicas, ShareGroup,

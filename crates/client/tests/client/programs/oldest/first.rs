@@ -1,7 +1,7 @@
 //! All that the client can do with Kafka 2.1.
 
 use super::{Old, create, place};
-use crate::world::{read, within};
+use crate::programs::world::{read, within};
 use ottla_client::admin::{
     Acl, AclFilter, Authorized, Brokers, ClusterId, Configs, Coordinator, Group, LogDirs, LogOffsets, NewToken,
     Operation, Records, Replica, ReplicaLog, ResourceKind, TokenExpiry, Tokens, Transaction, Versions,
