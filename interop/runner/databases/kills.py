@@ -115,11 +115,15 @@ def with_failover(rounds: int, node: Node) -> None:
     with Postgres(node.directory) as primary:
         trial = Trial(node, primary, rounds)
         with _slow_standby(primary) as standby, trial.worker:
+            # The standby gets a new slot only when that advances, which it does not during the first snapshot.
+            primary.sql("create publication dbz_publication for all tables")
+            primary.sql("select pg_create_logical_replication_slot('debezium', 'pgoutput', failover => true)")
+            advance = "select pg_replication_slot_advance('debezium', pg_current_wal_lsn())"
+            until("the standby has the slot", lambda: primary.sql(advance) and _has_slot(primary, standby), pause_s=0.5)
             for setting in ("synchronous_commit = remote_apply", "synchronous_standby_names = heir", "synchronized_standby_slots = heir"):
                 primary.sql(f"alter system set {setting}")
             primary.sql("select pg_reload_conf()")
             trial.start(primary)
-            until("the standby has the slot", lambda: _has_slot(primary, standby), pause_s=0.5)
             with trial.writers.running(primary):
                 trial.configure(primary, SLOW_SNAPSHOT)
                 trial.kill(rounds - rounds // 2)
