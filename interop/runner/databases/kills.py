@@ -118,8 +118,8 @@ def with_failover(rounds: int, node: Node) -> None:
             # The standby gets a new slot only when that advances, which it does not during the first snapshot.
             primary.sql("create publication dbz_publication for all tables")
             primary.sql("select pg_create_logical_replication_slot('debezium', 'pgoutput', failover => true)")
-            advance = "select pg_replication_slot_advance('debezium', pg_current_wal_lsn())"
-            until("the standby has the slot", lambda: primary.sql(advance) and _has_slot(primary, standby), pause_s=0.5)
+            primary.sql("select pg_switch_wal()")
+            until("the standby has the slot", lambda: _advance(primary, standby) and _has_slot(primary, standby), pause_s=0.5)
             for setting in ("synchronous_commit = remote_apply", "synchronous_standby_names = heir", "synchronized_standby_slots = heir"):
                 primary.sql(f"alter system set {setting}")
             primary.sql("select pg_reload_conf()")
@@ -148,6 +148,13 @@ def _slow_standby(primary: Postgres) -> Postgres:
     login = f"host=127.0.0.1 port={primary.port} user={primary.USER} password={primary.PASSWORD} dbname={primary.DATABASE}"
     return primary.standby({"primary_conninfo": f"{login} application_name=heir", "primary_slot_name": "heir",
                             "hot_standby_feedback": "on", "recovery_min_apply_delay": "100ms"})
+
+
+def _advance(primary: Postgres, standby: Postgres) -> bool:
+    """Moves the slot to the standby's position. Returns false if the standby is still behind it."""
+    ((replayed,),) = standby.sql("select pg_last_wal_replay_lsn()::text")
+    return bool(primary.sql(f"select pg_replication_slot_advance(slot_name, '{replayed}') from pg_replication_slots "
+                            f"where slot_name = 'debezium' and confirmed_flush_lsn <= '{replayed}'"))
 
 
 def _has_slot(primary: Postgres, standby: Postgres) -> bool:
