@@ -89,13 +89,13 @@ fn covers(name: &str, host: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use rcgen::{CertificateParams, DnType, KeyPair};
+    use rcgen::{CertificateParams, DnType, KeyPair, PKCS_ECDSA_P256_SHA256};
 
     fn certificate(common: &str, alternatives: &str) -> Vec<u8> {
         let alternatives: Vec<String> = alternatives.split_whitespace().map(str::to_owned).collect();
         let mut parameters = CertificateParams::new(alternatives).unwrap();
         parameters.distinguished_name.push(DnType::CommonName, common);
-        parameters.self_signed(&KeyPair::generate().unwrap()).unwrap().der().to_vec()
+        parameters.self_signed(&KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).unwrap()).unwrap().der().to_vec()
     }
 
     #[test]
