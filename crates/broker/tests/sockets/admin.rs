@@ -186,7 +186,7 @@ fn an_unregistered_broker_serves_again_after_a_restart() {
         let answer = call!(Client::connect(address), Metadata 12, request, MetadataResponse);
         (answer.brokers.len(), answer.topics[0].partitions[0].leader_id)
     };
-    assert_eq!(leader(fixture.address), (0, -1));
+    assert_eq!(leader(fixture.address), (1, -1), "Metadata always names a broker, so that clients ask again");
     let fixture = Fixture::start_in(fixture.stop(), &[]);
     assert_eq!(leader(fixture.address), (1, 1));
 }
