@@ -1,5 +1,6 @@
 //! Instances of an application that are processes of their own, so that they can be killed. Each runs a test of the
 //! same program.
+#![expect(clippy::unwrap_used, reason = "a test fails by unwrap")]
 
 use ottla_streams::Streams;
 use std::path::PathBuf;

@@ -3,8 +3,9 @@
 use crate::programs::world::{World, within};
 use ottla_client::admin::{Configs, DeadLetters, Obstacle, RangeReader, ShareOffsets};
 use ottla_client::{At, NewRecord, Topic, TopicPartition};
+use ottla_host::real::host_of_caller;
 use std::ops::ControlFlow;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 /// A topic and its group, whose letters go to `dlq.<name>`.
 struct Queue {
@@ -107,7 +108,7 @@ impl Queue {
 }
 
 fn now_ms() -> i64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_millis() as i64
+    host_of_caller().unwrap().clock.wall().0
 }
 
 #[tokio::test]

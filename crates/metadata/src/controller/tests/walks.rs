@@ -273,11 +273,12 @@ impl Walk {
                     && !former.elr().contains(&partition.leader.0)
                     && !self.complete[&place].contains(&partition.leader.0)
             });
-            if former.is_none() {
+            let Some(former) = former else {
                 self.complete.insert(place, partition.replicas.numbers().into_iter().collect());
-            } else if is_unclean {
+                continue;
+            };
+            if is_unclean {
                 self.require(partition.recovery == 1, "an unclean election is not marked");
-                let former = former.unwrap();
                 let is_allowed = self.allows_unclean(&place.0)
                     || (self.has_elr && former.isr.as_slice().is_empty() && former.elr().is_empty());
                 let is_allowed = is_allowed || self.script.lines().rev().any(|line| line == "> elect unclean");

@@ -115,7 +115,7 @@ impl World {
             Some(task) => task.read(),
             None => vec![self.open()],
         };
-        pieces.into_iter().for_each(|piece| self.write(piece));
+        pieces.iter().for_each(|piece| self.write(piece));
     }
 
     fn open(&mut self) -> Piece {
@@ -167,7 +167,7 @@ impl World {
         Change { table: self.server.tables[edit.table].clone(), operation, before, after, unavailable }
     }
 
-    fn write(&mut self, piece: Piece) {
+    fn write(&mut self, piece: &Piece) {
         for reads in piece.reads.iter() {
             let table = TABLES.iter().position(|name| *name == reads.table.id.name).unwrap();
             self.written.reads.extend(reads.rows.iter().map(|row| {
