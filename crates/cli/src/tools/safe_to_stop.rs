@@ -1,6 +1,7 @@
 //! `ottla safe-to-stop`: whether a broker may be stopped while clients go on. Scripts ask it before a restart.
 //!
-//! It agrees only if it has seen every partition of the broker, the settings of their topics, and the quorum.
+//! It agrees only if it has seen every partition of the broker, the settings of their topics, and the quorum, and
+//! it counts only replicas whose brokers respond.
 
 use crate::failure::Failure;
 use crate::{configuration, connection, output};
@@ -117,9 +118,11 @@ fn own_node(file: &Path) -> Result<(Admin, BrokerId), Failure> {
 }
 
 fn objections(admin: &Admin, broker: BrokerId) -> Result<Vec<Objection>, Failure> {
-    // This request may wait for a broker that hangs, so it comes before those whose results age.
+    // These requests may wait for a broker that hangs, so they come before those whose results age.
     let held = held_topics(admin, broker);
-    let topics = admin.list(Topics::all()).wait()?;
+    let silent = silent_brokers(admin, broker)?;
+    let mut topics = admin.list(Topics::all()).wait()?;
+    topics.iter_mut().flat_map(|topic| &mut topic.partitions).for_each(|partition| leave_out(partition, &silent));
     let quorum = quorum(admin);
     if let Ok(quorum) = &quorum {
         check_known(admin, broker, &topics, quorum.as_ref())?;
@@ -131,6 +134,28 @@ fn objections(admin: &Admin, broker: BrokerId) -> Result<Vec<Objection>, Failure
     }
     found.extend(objection_of_quorum(quorum, broker));
     Ok(found)
+}
+
+/// Returns the other brokers that do not respond. A dead broker is listed as in sync until its session ends.
+fn silent_brokers(admin: &Admin, broker: BrokerId) -> Result<BTreeSet<BrokerId>, RequestError> {
+    let others = admin.list(Brokers::all()).wait()?.into_iter().map(|other| other.id).filter(|id| *id != broker);
+    let mut silent = BTreeSet::new();
+    for (id, dirs) in admin.describe(LogDirs::of(others)).wait()? {
+        if let Some(error) = dirs.err().filter(is_silence) {
+            output::note(format_args!("broker {id} does not respond, so its replicas do not count: {error}"));
+            silent.insert(id);
+        }
+    }
+    Ok(silent)
+}
+
+/// Whether the broker has not responded. A refusal shows that it runs.
+fn is_silence(error: &RequestError) -> bool {
+    error.code() != Some(ErrorCode::CLUSTER_AUTHORIZATION_FAILED)
+}
+
+fn leave_out(partition: &mut PartitionDescription, silent: &BTreeSet<BrokerId>) {
+    partition.isr.retain(|id| !silent.contains(id));
 }
 
 /// Returns the quorum, None for a cluster with ZooKeeper.

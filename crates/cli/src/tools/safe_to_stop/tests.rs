@@ -1,5 +1,6 @@
 use super::{
-    BrokerId, Harm, PartitionDescription, QuorumDescription, RequestError, harm, objection_of_quorum, voters_left,
+    BrokerId, Harm, PartitionDescription, QuorumDescription, RequestError, harm, is_silence, leave_out,
+    objection_of_quorum, voters_left,
 };
 use ottla_client::admin::QuorumReplica;
 use ottla_wire::ErrorCode;
@@ -27,6 +28,17 @@ fn a_broker_may_stop_if_enough_others_are_in_sync() {
     assert_eq!(of(&[1, 2, 3], &[1], 1), Some(Harm::NoLeader));
     assert_eq!(of(&[1, 2, 3], &[2], 2), None, "it has no part in it");
     assert_eq!(of(&[1, 2, 3], &[1, 2], 3), None, "acks=all is refused already");
+}
+
+#[test]
+fn replica_of_a_broker_that_does_not_respond_does_not_count() {
+    let error = |code| RequestError::Refused { subject: "broker 3".to_owned(), code, message: None };
+    assert!(is_silence(&error(ErrorCode::BROKER_NOT_AVAILABLE)) && is_silence(&error(ErrorCode::REQUEST_TIMED_OUT)));
+    assert!(!is_silence(&error(ErrorCode::CLUSTER_AUTHORIZATION_FAILED)));
+
+    let mut whole = partition(&[1, 2, 3], &[1, 2, 3]);
+    leave_out(&mut whole, &[BrokerId(3)].into());
+    assert_eq!(harm(&whole, BrokerId(1), 2), Some(Harm::TooFew { left: 1, needed: 2 }));
 }
 
 #[test]
