@@ -78,13 +78,15 @@ pub(super) fn alter(controller: &Controller, image: &Image, changes: &[ConfigCha
     let mut records = Vec::new();
     let mut outcomes = Vec::new();
     let mut repeats = Repeats::of(changes.iter().map(|change| &change.resource));
+    let has = |kind| changes.iter().any(|change| change.resource.kind == kind);
+    let is_mixed = has(ConfigResource::TOPIC) && has(ConfigResource::BROKER);
     for change in changes {
         let outcome = match repeats.first(&&change.resource) {
             None => continue,
             Some(Repeated::Yes) => {
                 Err(Refusal::new(ErrorCode::INVALID_REQUEST, "Each resource must appear at most once."))
             }
-            Some(Repeated::No) => alter_one(controller, image, change),
+            Some(Repeated::No) => alter_one(controller, image, change, is_mixed),
         };
         outcomes.push((change.resource.clone(), outcome.map(|made| records.extend(made))));
     }
@@ -99,10 +101,12 @@ fn invalid(text: impl Into<String>) -> Refusal {
     Refusal::new(ErrorCode::INVALID_REQUEST, text)
 }
 
+/// `is_mixed` means that the request changes both topics and brokers, so this change alone does not determine a topic's minimum.
 fn alter_one(
     controller: &Controller,
     image: &Image,
     change: &ConfigChange,
+    is_mixed: bool,
 ) -> Result<Vec<MetadataRecord<'static>>, Refusal> {
     let resource = &change.resource;
     let before = image.configs(resource).map(|configs| (**configs).clone()).unwrap_or_default();
@@ -123,7 +127,8 @@ fn alter_one(
     let mut records: Vec<_> = changed.iter().map(|name| record(resource, name, after.get(*name))).collect();
     if has_elr(image) && changed.iter().any(|name| *name == MIN_INSYNC) {
         records.push(clear_elr(resource));
-        records.extend(restore_elr(image, resource));
+        let keeps = |topic: &str| !is_mixed && keeps_minimum(image, resource, &after, topic);
+        records.extend(restore_elr(image, resource, keeps));
     }
     Ok(records)
 }
@@ -185,14 +190,24 @@ fn clear_elr(resource: &ConfigResource) -> MetadataRecord<'static> {
     MetadataRecord::ClearElr(ClearElrRecord { topic_name })
 }
 
-/// A partition without a leader commits nothing, so its eligible replicas have every record under any minimum. Without
-/// them, only an unclean election could give it a leader again.
-fn restore_elr(image: &Image, resource: &ConfigResource) -> Vec<MetadataRecord<'static>> {
+/// Whether a topic has the same minimum in sync once `resource` has the settings `after`.
+fn keeps_minimum(image: &Image, resource: &ConfigResource, after: &Configs, topic: &str) -> bool {
+    let own = image.topic_configs(topic).and_then(|configs| configs.get(MIN_INSYNC));
+    if resource.kind != ConfigResource::TOPIC {
+        return own.is_some();
+    }
+    let default = image.configs(&ConfigResource::all_brokers()).and_then(|configs| configs.get(MIN_INSYNC));
+    own.or(default) == after.get(MIN_INSYNC).or(default)
+}
+
+/// Gives partitions their eligible replicas back where these still have every record. That is so in a topic that `keeps` its
+/// minimum, and in a partition without a leader, which commits nothing under any minimum.
+fn restore_elr(image: &Image, resource: &ConfigResource, keeps: impl Fn(&str) -> bool) -> Vec<MetadataRecord<'static>> {
     let mut records = Vec::new();
     for topic in image.topics().filter(|topic| resource.kind != ConfigResource::TOPIC || topic.name == resource.name) {
         for (index, partition) in &topic.partitions {
             let has_candidates = !partition.elr().is_empty() || !partition.last_known_elr().is_empty();
-            if partition.leader == NO_LEADER && has_candidates {
+            if has_candidates && (partition.leader == NO_LEADER || keeps(&topic.name)) {
                 records.push(MetadataRecord::PartitionChange(PartitionChangeRecord {
                     topic_id: topic.id,
                     partition_id: index.0,

@@ -692,6 +692,11 @@ fn last_leader_gives_way_to_a_log_that_continues_its_own() {
 }
 
 #[test]
+fn replicas_stay_eligible_while_their_minimum_is_the_same() {
+    script("same_minimum.txt");
+}
+
+#[test]
 fn partitions_are_reassigned() {
     script("reassignments.txt");
 }
