@@ -6,7 +6,7 @@ use crate::changes::config::patterns::Patterns;
 use crate::changes::database::{Database, Event, Offset, Query, Session, Stream};
 use crate::changes::snapshot::{Cut, FirstCopier, FirstProgress, Piece, Request, Rewind, Transaction, Turn};
 use crate::changes::view::{Batch, Moment, Taker, View};
-use ottla_connect::{Done, Fault, background, host, sleep};
+use ottla_connect::{Done, Fault, Wait, background, begin_wait, host, sleep};
 use ottla_host::Monotonic;
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,15 +14,18 @@ use tokio::sync::mpsc;
 
 /// The most memory for the changes that a resumed snapshot takes back.
 const REWIND_BYTES_MAX: usize = 256 << 20;
-/// A snapshot without progress is logged this often.
-const PATIENCE: Duration = Duration::from_secs(30);
+/// A snapshot without progress is reported after this time.
+const PATIENCE: Duration = Duration::from_secs(10);
+const REPETITION: Duration = Duration::from_secs(60);
 
 /// The reader's side of the first snapshot. The task ends when this is dropped.
 pub(super) struct First {
     messages: mpsc::Receiver<Done<Message>>,
-    /// What the task does, for the log.
+    /// What the task does, for the log and the status.
     activity: String,
     report_at: Monotonic,
+    /// Keeps the activity in the status until the next message.
+    shown: Option<Wait>,
 }
 
 pub(super) enum Message {
@@ -70,7 +73,16 @@ impl First {
                 Err(fault) = job.run(Writer { copier, sender: sender.clone() }) => drop(sender.send(Err(fault)).await),
             }
         }));
-        First { messages, activity: String::new(), report_at: host().clock.monotonic() + PATIENCE }
+        First::new(messages)
+    }
+
+    fn new(messages: mpsc::Receiver<Done<Message>>) -> First {
+        First {
+            messages,
+            activity: "it starts".to_owned(),
+            report_at: host().clock.monotonic() + PATIENCE,
+            shown: None,
+        }
     }
 
     /// Returns the next message, or None if none arrives within `wait`.
@@ -80,12 +92,14 @@ impl First {
         let now = host.clock.monotonic();
         let Some(message) = received else {
             if self.report_at <= now {
-                self.report_at = now + PATIENCE;
-                tracing::warn!(activity = self.activity, "the first snapshot has no new rows, and changes wait for it");
+                self.report_at = now + REPETITION;
+                let reason = format!("the first snapshot has no new rows, and changes wait for it: {}", self.activity);
+                self.shown = Some(begin_wait(&reason));
             }
             return Ok(None);
         };
         self.report_at = now + PATIENCE;
+        self.shown = None;
         let message = message.ok_or_else(|| Fault::Retry("the task of the first snapshot has ended".to_owned()))??;
         if let Message::Activity(activity) = &message {
             self.activity.clone_from(activity);
@@ -101,7 +115,9 @@ impl<D: Database> Job<D> {
         writer.report("it waits for snapshot.delay.ms, and for commits that are under way").await?;
         Box::pin(self.settle()).await?;
         while writer.copier.has_more() {
-            writer.report("it locks its tables against changes of their definitions").await?;
+            writer
+                .report("it locks its tables against changes of their definitions; look for a session that locks one")
+                .await?;
             let mut view = Box::pin(self.database.view(&wanted)).await?;
             let tables = writer.copier.choose(view.tables().await?);
             if tables.is_empty() && self.start != StreamStart::Fixed {
@@ -222,5 +238,29 @@ impl Taker for Writer {
             self.send(Message::Piece(piece.into())).await?;
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn wait_is_shown_from_the_end_of_the_patience_until_the_next_message() {
+        let (sender, messages) = mpsc::channel(1);
+        let mut first = First::new(messages);
+        first.report_at = host().clock.monotonic() + Duration::from_secs(86_400);
+        assert!(first.next(Duration::ZERO).await.unwrap().is_none());
+        assert!(first.shown.is_none());
+
+        first.report_at = Monotonic(0);
+        for _ in 0..2 {
+            assert!(first.next(Duration::ZERO).await.unwrap().is_none());
+            assert!(first.shown.is_some());
+        }
+
+        assert!(sender.send(Ok(Message::Activity("it reads a.b".into()))).await.is_ok());
+        assert!(first.next(REPETITION).await.unwrap().is_some());
+        assert!(first.shown.is_none());
     }
 }

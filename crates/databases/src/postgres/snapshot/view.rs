@@ -5,7 +5,7 @@
 use super::rows::{Collector, Described, grant, select};
 use super::session::{seen, snapshot_function};
 use super::tables;
-use crate::changes::{Batch, Held, Moment, Offset, Origin, Patterns, Position, Query, TableId, Taker, View};
+use crate::changes::{Batch, Held, Moment, Offset, Origin, Patterns, Position, Query, Table, TableId, Taker, View};
 use crate::postgres::server::{CLOCK_US, INSUFFICIENT_PRIVILEGE, Server, Stamp, literal, qualified};
 use crate::postgres::stream::Place;
 use crate::postgres::wire::{Connection, Reply};
@@ -71,6 +71,7 @@ impl PostgresView {
         let take = |reply: Reply<'_>| {
             match reply {
                 Reply::Columns(names) if overriding.is_some() => {
+                    check_key(&table, &names)?;
                     let columns = selected.iter_mut().zip(&table.columns);
                     columns.for_each(|(is_selected, column)| *is_selected &= names.contains(&column.name.as_str()));
                 }
@@ -153,6 +154,43 @@ impl View for PostgresView {
     }
 }
 
+/// Refuses an override that lacks a column of the key, or has it twice. Its rows would have wrong keys.
+fn check_key(table: &Table, names: &[&str]) -> Done {
+    let mut key = table.key.iter().map(|at| table.columns[*at].name.as_str());
+    match key.find(|column| names.iter().filter(|name| *name == column).count() != 1) {
+        Some(column) => Err(Fault::Stuck(format!(
+            "snapshot.select.statement.overrides.{} must select {column} once, because it is part of the key",
+            table.id
+        ))),
+        None => Ok(()),
+    }
+}
+
 fn changed(table: &dyn std::fmt::Display) -> Fault {
     Fault::Retry(format!("the table {table} was altered before the snapshot could lock it; the task tries again"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::changes::Column;
+
+    #[test]
+    fn override_must_select_each_column_of_the_key_once() {
+        let column = |name: &str| Column {
+            name: name.into(),
+            schema: None,
+            type_name: String::new(),
+            length: None,
+            scale: None,
+            comment: None,
+        };
+        let columns = ["note", "id"].map(column).into();
+        let table = Table { id: TableId::new("public", "t"), columns, key: vec![1], message_key: Vec::new() };
+        assert!(check_key(&table, &["id"]).is_ok());
+        for names in [&["note"][..], &["id", "note", "id"]] {
+            let refusal = check_key(&table, names);
+            assert!(matches!(refusal, Err(Fault::Stuck(why)) if why.contains("overrides.public.t must select id")));
+        }
+    }
 }

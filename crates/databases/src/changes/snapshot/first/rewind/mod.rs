@@ -31,6 +31,8 @@ pub(crate) struct Rewind {
 pub(super) struct Undo {
     held: Held,
     changes: Changes,
+    /// Whether the log has a change from before a column of the key was renamed or got another type.
+    has_other_key: bool,
 }
 
 enum Changes {
@@ -53,7 +55,7 @@ impl Rewind {
             } else {
                 Changes::Keyed(Keyed::default())
             };
-            Undo { held, changes }
+            Undo { held, changes, has_other_key: false }
         };
         Rewind { tables: tables.into_iter().map(undo).collect(), indexes, cut, seen, bytes: 0 }
     }
@@ -64,7 +66,16 @@ impl Rewind {
     }
 
     pub(crate) fn add_change(&mut self, transaction: Transaction, change: &Change) {
-        let Some(Undo { held, changes }) = self.undo(transaction, &change.table.id) else { return };
+        let Some(Undo { held, changes, has_other_key }) = self.undo(transaction, &change.table.id) else { return };
+        // The log cannot tell a renamed column from a new one, and a wrong guess would lose rows.
+        if !*has_other_key && !logs_key(held, &change.table) {
+            *has_other_key = true;
+            tracing::warn!(
+                table = %held.table.id,
+                "a column of the key was renamed or altered before the snapshot had copied its table, so rows that \
+                 changed before that may be copied with their newer values, and inserted ones may come twice"
+            );
+        }
         self.bytes += match changes {
             Changes::Keyed(keyed) => keyed.add(held, change),
             Changes::Keyless(keyless) => keyless.add(held, change),
@@ -145,6 +156,15 @@ fn logged_index(held: &Held, at: usize, logged: &Table) -> Option<usize> {
     if is_in_place { Some(at) } else { logged.columns.iter().position(|column| column.name == *name) }
 }
 
+/// Returns whether the log has each column of a held table's key, with the same schema.
+fn logs_key(held: &Held, logged: &Table) -> bool {
+    let is_logged = |at: &usize| {
+        logged_index(held, *at, logged)
+            .is_some_and(|from| logged.columns[from].schema == held.table.columns[*at].schema)
+    };
+    held.table.key.iter().all(is_logged)
+}
+
 /// Returns the digest of some columns of a scanned row.
 fn scanned_digest(held: &Held, columns: &[usize], row: &Row) -> u128 {
     digest::of_values(columns.iter().map(|at| (&held.table.columns[*at], &row[*at])))
@@ -177,4 +197,46 @@ fn image_bytes(image: &Image) -> usize {
 /// Returns the row of an image that lacks nothing.
 fn whole(image: Image) -> Option<Row> {
     image.into_iter().collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::changes::database::Operation;
+    use crate::changes::semantic;
+    use crate::changes::table::Column;
+    use ottla_connect::data::Type;
+    use std::sync::Arc;
+
+    /// The first column is the key. Each has a name and the name of its schema.
+    fn table(columns: [[&str; 2]; 2]) -> Arc<Table> {
+        let columns = columns.map(|[name, kind]| {
+            let schema = Some(semantic(Type::String, kind));
+            Column { name: name.into(), schema, type_name: String::new(), length: None, scale: None, comment: None }
+        });
+        Arc::new(Table { id: TableId::new("a", "t"), columns: columns.into(), key: vec![0], message_key: Vec::new() })
+    }
+
+    fn is_noticed(logged: [[&str; 2]; 2]) -> bool {
+        let held = Held {
+            table: table([["id", "Uuid"], ["note", "Xml"]]),
+            selected: vec![true; 2],
+            has_rows: true,
+            select: None,
+            logs_old_rows: true,
+        };
+        let after = Some(vec![Value::String("1".into()), Value::Null]);
+        let change =
+            Change { table: table(logged), operation: Operation::Create, before: None, after, unavailable: Vec::new() };
+        let mut rewind = Rewind::new(vec![held], None, None);
+        rewind.add_change(Transaction::default(), &change);
+        rewind.tables[0].has_other_key
+    }
+
+    #[test]
+    fn renamed_or_altered_column_is_noticed_only_in_the_key() {
+        assert!(is_noticed([["number", "Uuid"], ["note", "Xml"]]));
+        assert!(is_noticed([["id", "Xml"], ["note", "Xml"]]));
+        assert!(!is_noticed([["id", "Uuid"], ["text", "Uuid"]]));
+    }
 }
