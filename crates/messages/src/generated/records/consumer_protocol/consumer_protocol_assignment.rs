@@ -43,6 +43,7 @@ impl<'a> ConsumerProtocolAssignment<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ConsumerProtocolAssignment<'static> {
         ConsumerProtocolAssignment {
             assigned_partitions: self.assigned_partitions.into_iter().map(TopicPartition::into_owned).collect(),
@@ -84,6 +85,7 @@ impl<'a> TopicPartition<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> TopicPartition<'static> {
         TopicPartition {
             topic: owned::text(self.topic),

@@ -85,6 +85,7 @@ impl<'a> ConsumerProtocolSubscription<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ConsumerProtocolSubscription<'static> {
         ConsumerProtocolSubscription {
             topics: owned::texts(self.topics),
@@ -129,6 +130,7 @@ impl<'a> TopicPartition<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> TopicPartition<'static> {
         TopicPartition {
             topic: owned::text(self.topic),

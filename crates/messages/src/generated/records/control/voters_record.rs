@@ -45,6 +45,7 @@ impl<'a> VotersRecord<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> VotersRecord<'static> {
         VotersRecord {
             version: self.version,
@@ -96,6 +97,7 @@ impl<'a> Voter<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> Voter<'static> {
         Voter {
             voter_id: self.voter_id,
@@ -171,6 +173,7 @@ impl<'a> Endpoint<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> Endpoint<'static> {
         Endpoint {
             name: owned::text(self.name),

@@ -41,6 +41,7 @@ impl<'a> ConsumerGroupMemberMetadataKey<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ConsumerGroupMemberMetadataKey<'static> {
         ConsumerGroupMemberMetadataKey {
             group_id: owned::text(self.group_id),
@@ -153,6 +154,7 @@ impl<'a> ConsumerGroupMemberMetadataValue<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ConsumerGroupMemberMetadataValue<'static> {
         ConsumerGroupMemberMetadataValue {
             instance_id: self.instance_id.map(owned::text),
@@ -203,6 +205,7 @@ impl<'a> ClassicMemberMetadata<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ClassicMemberMetadata<'static> {
         ClassicMemberMetadata {
             session_timeout_ms: self.session_timeout_ms,
@@ -242,6 +245,7 @@ impl<'a> ClassicProtocol<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ClassicProtocol<'static> {
         ClassicProtocol {
             name: owned::text(self.name),

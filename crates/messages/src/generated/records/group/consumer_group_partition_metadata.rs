@@ -37,6 +37,7 @@ impl<'a> ConsumerGroupPartitionMetadataKey<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ConsumerGroupPartitionMetadataKey<'static> {
         ConsumerGroupPartitionMetadataKey {
             group_id: owned::text(self.group_id),
@@ -80,6 +81,7 @@ impl<'a> ConsumerGroupPartitionMetadataValue<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ConsumerGroupPartitionMetadataValue<'static> {
         ConsumerGroupPartitionMetadataValue {
             topics: self.topics.into_iter().map(TopicMetadata::into_owned).collect(),
@@ -130,6 +132,7 @@ impl<'a> TopicMetadata<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> TopicMetadata<'static> {
         TopicMetadata {
             topic_id: self.topic_id,
@@ -175,6 +178,7 @@ impl<'a> PartitionMetadata<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> PartitionMetadata<'static> {
         PartitionMetadata {
             partition: self.partition,

@@ -41,6 +41,7 @@ impl<'a> ConsumerGroupRegularExpressionKey<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ConsumerGroupRegularExpressionKey<'static> {
         ConsumerGroupRegularExpressionKey {
             group_id: owned::text(self.group_id),
@@ -93,6 +94,7 @@ impl<'a> ConsumerGroupRegularExpressionValue<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ConsumerGroupRegularExpressionValue<'static> {
         ConsumerGroupRegularExpressionValue {
             topics: owned::texts(self.topics),

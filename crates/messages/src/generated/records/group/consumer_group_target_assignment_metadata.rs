@@ -37,6 +37,7 @@ impl<'a> ConsumerGroupTargetAssignmentMetadataKey<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ConsumerGroupTargetAssignmentMetadataKey<'static> {
         ConsumerGroupTargetAssignmentMetadataKey {
             group_id: owned::text(self.group_id),

@@ -37,6 +37,7 @@ impl<'a> GroupMetadataKey<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> GroupMetadataKey<'static> {
         GroupMetadataKey {
             group: owned::text(self.group),
@@ -125,6 +126,7 @@ impl<'a> GroupMetadataValue<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> GroupMetadataValue<'static> {
         GroupMetadataValue {
             protocol_type: owned::text(self.protocol_type),
@@ -223,6 +225,7 @@ impl<'a> MemberMetadata<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> MemberMetadata<'static> {
         MemberMetadata {
             member_id: owned::text(self.member_id),

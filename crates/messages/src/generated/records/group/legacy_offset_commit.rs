@@ -45,6 +45,7 @@ impl<'a> LegacyOffsetCommitKey<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> LegacyOffsetCommitKey<'static> {
         LegacyOffsetCommitKey {
             group: owned::text(self.group),
@@ -92,6 +93,7 @@ impl<'a> LegacyOffsetCommitValue<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> LegacyOffsetCommitValue<'static> {
         LegacyOffsetCommitValue {
             offset: self.offset,

@@ -45,6 +45,7 @@ impl<'a> OffsetCommitKey<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> OffsetCommitKey<'static> {
         OffsetCommitKey {
             group: owned::text(self.group),
@@ -150,6 +151,7 @@ impl<'a> OffsetCommitValue<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> OffsetCommitValue<'static> {
         OffsetCommitValue {
             offset: self.offset,

@@ -41,6 +41,7 @@ impl<'a> ShareGroupMemberMetadataKey<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ShareGroupMemberMetadataKey<'static> {
         ShareGroupMemberMetadataKey {
             group_id: owned::text(self.group_id),
@@ -108,6 +109,7 @@ impl<'a> ShareGroupMemberMetadataValue<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ShareGroupMemberMetadataValue<'static> {
         ShareGroupMemberMetadataValue {
             rack_id: self.rack_id.map(owned::text),

@@ -37,6 +37,7 @@ impl<'a> ShareGroupStatePartitionMetadataKey<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ShareGroupStatePartitionMetadataKey<'static> {
         ShareGroupStatePartitionMetadataKey {
             group_id: owned::text(self.group_id),
@@ -96,6 +97,7 @@ impl<'a> ShareGroupStatePartitionMetadataValue<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ShareGroupStatePartitionMetadataValue<'static> {
         ShareGroupStatePartitionMetadataValue {
             initializing_topics: self.initializing_topics.into_iter().map(TopicPartitionsInfo::into_owned).collect(),
@@ -136,6 +138,7 @@ impl<'a> TopicInfo<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> TopicInfo<'static> {
         TopicInfo {
             topic_id: self.topic_id,
@@ -183,6 +186,7 @@ impl<'a> TopicPartitionsInfo<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> TopicPartitionsInfo<'static> {
         TopicPartitionsInfo {
             topic_id: self.topic_id,

@@ -41,6 +41,7 @@ impl<'a> ShareGroupTargetAssignmentMemberKey<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ShareGroupTargetAssignmentMemberKey<'static> {
         ShareGroupTargetAssignmentMemberKey {
             group_id: owned::text(self.group_id),

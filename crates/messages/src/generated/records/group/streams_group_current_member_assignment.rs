@@ -41,6 +41,7 @@ impl<'a> StreamsGroupCurrentMemberAssignmentKey<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> StreamsGroupCurrentMemberAssignmentKey<'static> {
         StreamsGroupCurrentMemberAssignmentKey {
             group_id: owned::text(self.group_id),
@@ -137,6 +138,7 @@ impl<'a> StreamsGroupCurrentMemberAssignmentValue<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> StreamsGroupCurrentMemberAssignmentValue<'static> {
         StreamsGroupCurrentMemberAssignmentValue {
             member_epoch: self.member_epoch,
@@ -220,6 +222,7 @@ impl<'a> TaskIds<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> TaskIds<'static> {
         TaskIds {
             subtopology_id: owned::text(self.subtopology_id),

@@ -41,6 +41,7 @@ impl<'a> StreamsGroupMemberMetadataKey<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> StreamsGroupMemberMetadataKey<'static> {
         StreamsGroupMemberMetadataKey {
             group_id: owned::text(self.group_id),
@@ -138,6 +139,7 @@ impl<'a> StreamsGroupMemberMetadataValue<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> StreamsGroupMemberMetadataValue<'static> {
         StreamsGroupMemberMetadataValue {
             instance_id: self.instance_id.map(owned::text),
@@ -184,6 +186,7 @@ impl<'a> KeyValue<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> KeyValue<'static> {
         KeyValue {
             key: owned::text(self.key),
@@ -223,6 +226,7 @@ impl<'a> Endpoint<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> Endpoint<'static> {
         Endpoint {
             host: owned::text(self.host),

@@ -37,6 +37,7 @@ impl<'a> StreamsGroupMetadataKey<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> StreamsGroupMetadataKey<'static> {
         StreamsGroupMetadataKey {
             group_id: owned::text(self.group_id),
@@ -152,6 +153,7 @@ impl<'a> StreamsGroupMetadataValue<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> StreamsGroupMetadataValue<'static> {
         StreamsGroupMetadataValue {
             epoch: self.epoch,
@@ -195,6 +197,7 @@ impl<'a> LastAssignmentConfig<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> LastAssignmentConfig<'static> {
         LastAssignmentConfig {
             key: owned::text(self.key),

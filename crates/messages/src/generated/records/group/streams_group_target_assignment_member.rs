@@ -41,6 +41,7 @@ impl<'a> StreamsGroupTargetAssignmentMemberKey<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> StreamsGroupTargetAssignmentMemberKey<'static> {
         StreamsGroupTargetAssignmentMemberKey {
             group_id: owned::text(self.group_id),
@@ -101,6 +102,7 @@ impl<'a> StreamsGroupTargetAssignmentMemberValue<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> StreamsGroupTargetAssignmentMemberValue<'static> {
         StreamsGroupTargetAssignmentMemberValue {
             active_tasks: self.active_tasks.into_iter().map(TaskIds::into_owned).collect(),
@@ -145,6 +147,7 @@ impl<'a> TaskIds<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> TaskIds<'static> {
         TaskIds {
             subtopology_id: owned::text(self.subtopology_id),

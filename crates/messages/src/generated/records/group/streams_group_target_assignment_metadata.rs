@@ -37,6 +37,7 @@ impl<'a> StreamsGroupTargetAssignmentMetadataKey<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> StreamsGroupTargetAssignmentMetadataKey<'static> {
         StreamsGroupTargetAssignmentMetadataKey {
             group_id: owned::text(self.group_id),

@@ -37,6 +37,7 @@ impl<'a> StreamsGroupTopologyKey<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> StreamsGroupTopologyKey<'static> {
         StreamsGroupTopologyKey {
             group_id: owned::text(self.group_id),
@@ -84,6 +85,7 @@ impl<'a> StreamsGroupTopologyValue<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> StreamsGroupTopologyValue<'static> {
         StreamsGroupTopologyValue {
             epoch: self.epoch,
@@ -167,6 +169,7 @@ impl<'a> Subtopology<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> Subtopology<'static> {
         Subtopology {
             subtopology_id: owned::text(self.subtopology_id),
@@ -269,6 +272,7 @@ impl<'a> TopicInfo<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> TopicInfo<'static> {
         TopicInfo {
             name: owned::text(self.name),
@@ -310,6 +314,7 @@ impl<'a> TopicConfig<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> TopicConfig<'static> {
         TopicConfig {
             key: owned::text(self.key),

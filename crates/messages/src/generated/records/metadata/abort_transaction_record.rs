@@ -54,6 +54,7 @@ impl<'a> AbortTransactionRecord<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> AbortTransactionRecord<'static> {
         AbortTransactionRecord {
             reason: self.reason.map(owned::text),

@@ -67,6 +67,7 @@ impl<'a> AccessControlEntryRecord<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> AccessControlEntryRecord<'static> {
         AccessControlEntryRecord {
             id: self.id,

@@ -54,6 +54,7 @@ impl<'a> BeginTransactionRecord<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> BeginTransactionRecord<'static> {
         BeginTransactionRecord {
             name: self.name.map(owned::text),

@@ -39,6 +39,7 @@ impl<'a> ClearElrRecord<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ClearElrRecord<'static> {
         ClearElrRecord {
             topic_name: owned::text(self.topic_name),

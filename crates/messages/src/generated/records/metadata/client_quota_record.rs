@@ -55,6 +55,7 @@ impl<'a> ClientQuotaRecord<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ClientQuotaRecord<'static> {
         ClientQuotaRecord {
             entity: self.entity.into_iter().map(EntityData::into_owned).collect(),
@@ -105,6 +106,7 @@ impl<'a> EntityData<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> EntityData<'static> {
         EntityData {
             entity_type: owned::text(self.entity_type),

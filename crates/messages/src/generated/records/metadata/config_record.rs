@@ -62,6 +62,7 @@ impl<'a> ConfigRecord<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ConfigRecord<'static> {
         ConfigRecord {
             resource_type: self.resource_type,

@@ -67,6 +67,7 @@ impl<'a> DelegationTokenRecord<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DelegationTokenRecord<'static> {
         DelegationTokenRecord {
             owner: owned::text(self.owner),

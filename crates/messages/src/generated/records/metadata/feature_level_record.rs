@@ -43,6 +43,7 @@ impl<'a> FeatureLevelRecord<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> FeatureLevelRecord<'static> {
         FeatureLevelRecord {
             name: owned::text(self.name),

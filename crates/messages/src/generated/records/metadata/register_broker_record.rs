@@ -156,6 +156,7 @@ impl<'a> RegisterBrokerRecord<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> RegisterBrokerRecord<'static> {
         RegisterBrokerRecord {
             broker_id: self.broker_id,
@@ -208,6 +209,7 @@ impl<'a> BrokerFeature<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> BrokerFeature<'static> {
         BrokerFeature {
             name: owned::text(self.name),
@@ -256,6 +258,7 @@ impl<'a> BrokerEndpoint<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> BrokerEndpoint<'static> {
         BrokerEndpoint {
             name: owned::text(self.name),

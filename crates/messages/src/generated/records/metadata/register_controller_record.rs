@@ -63,6 +63,7 @@ impl<'a> RegisterControllerRecord<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> RegisterControllerRecord<'static> {
         RegisterControllerRecord {
             controller_id: self.controller_id,
@@ -109,6 +110,7 @@ impl<'a> ControllerFeature<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ControllerFeature<'static> {
         ControllerFeature {
             name: owned::text(self.name),
@@ -157,6 +159,7 @@ impl<'a> ControllerEndpoint<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ControllerEndpoint<'static> {
         ControllerEndpoint {
             name: owned::text(self.name),

@@ -39,6 +39,7 @@ impl<'a> RemoveDelegationTokenRecord<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> RemoveDelegationTokenRecord<'static> {
         RemoveDelegationTokenRecord {
             token_id: owned::text(self.token_id),

@@ -43,6 +43,7 @@ impl<'a> RemoveUserScramCredentialRecord<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> RemoveUserScramCredentialRecord<'static> {
         RemoveUserScramCredentialRecord {
             name: owned::text(self.name),

@@ -43,6 +43,7 @@ impl<'a> TopicRecord<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> TopicRecord<'static> {
         TopicRecord {
             name: owned::text(self.name),

@@ -59,6 +59,7 @@ impl<'a> UserScramCredentialRecord<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> UserScramCredentialRecord<'static> {
         UserScramCredentialRecord {
             name: owned::text(self.name),

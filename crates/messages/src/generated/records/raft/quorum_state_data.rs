@@ -105,6 +105,7 @@ impl<'a> QuorumStateData<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> QuorumStateData<'static> {
         QuorumStateData {
             cluster_id: owned::text(self.cluster_id),

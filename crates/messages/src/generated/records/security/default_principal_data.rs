@@ -45,6 +45,7 @@ impl<'a> DefaultPrincipalData<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> DefaultPrincipalData<'static> {
         DefaultPrincipalData {
             type_: owned::text(self.type_),

@@ -45,6 +45,7 @@ impl<'a> ShareSnapshotKey<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ShareSnapshotKey<'static> {
         ShareSnapshotKey {
             group_id: owned::text(self.group_id),

@@ -45,6 +45,7 @@ impl<'a> ShareUpdateKey<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> ShareUpdateKey<'static> {
         ShareUpdateKey {
             group_id: owned::text(self.group_id),

@@ -98,6 +98,7 @@ impl<'a> RemoteLogSegmentMetadataSnapshotRecord<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> RemoteLogSegmentMetadataSnapshotRecord<'static> {
         RemoteLogSegmentMetadataSnapshotRecord {
             segment_id: self.segment_id,

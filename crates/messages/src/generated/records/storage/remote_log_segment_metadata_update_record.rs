@@ -55,6 +55,7 @@ impl<'a> RemoteLogSegmentMetadataUpdateRecord<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> RemoteLogSegmentMetadataUpdateRecord<'static> {
         RemoteLogSegmentMetadataUpdateRecord {
             remote_log_segment_id: RemoteLogSegmentIdEntry::into_owned(self.remote_log_segment_id),
@@ -97,6 +98,7 @@ impl<'a> RemoteLogSegmentIdEntry<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> RemoteLogSegmentIdEntry<'static> {
         RemoteLogSegmentIdEntry {
             topic_id_partition: TopicIdPartitionEntry::into_owned(self.topic_id_partition),
@@ -140,6 +142,7 @@ impl<'a> TopicIdPartitionEntry<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> TopicIdPartitionEntry<'static> {
         TopicIdPartitionEntry {
             name: owned::text(self.name),

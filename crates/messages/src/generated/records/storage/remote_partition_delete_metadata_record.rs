@@ -51,6 +51,7 @@ impl<'a> RemotePartitionDeleteMetadataRecord<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> RemotePartitionDeleteMetadataRecord<'static> {
         RemotePartitionDeleteMetadataRecord {
             topic_id_partition: TopicIdPartitionEntry::into_owned(self.topic_id_partition),
@@ -96,6 +97,7 @@ impl<'a> TopicIdPartitionEntry<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> TopicIdPartitionEntry<'static> {
         TopicIdPartitionEntry {
             name: owned::text(self.name),

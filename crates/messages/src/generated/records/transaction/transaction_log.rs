@@ -37,6 +37,7 @@ impl<'a> TransactionLogKey<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> TransactionLogKey<'static> {
         TransactionLogKey {
             transactional_id: owned::text(self.transactional_id),
@@ -197,6 +198,7 @@ impl<'a> TransactionLogValue<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> TransactionLogValue<'static> {
         TransactionLogValue {
             producer_id: self.producer_id,
@@ -257,6 +259,7 @@ impl<'a> PartitionsSchema<'a> {
 
     /// The same value, holding all it refers to.
     #[must_use]
+    #[inline]
     pub fn into_owned(self) -> PartitionsSchema<'static> {
         PartitionsSchema {
             topic: owned::text(self.topic),
