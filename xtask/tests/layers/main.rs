@@ -78,6 +78,12 @@ fn words(text: &str) -> BTreeSet<String> {
     text.split_whitespace().map(str::to_owned).collect()
 }
 
+/// Returns whether `code` has `word`. A method such as `.awaited()` is not the keyword `.await`.
+fn says(code: &str, word: &str) -> bool {
+    let is_name = |at: usize| word == ".await" && code[at + word.len()..].starts_with(char::is_alphanumeric);
+    code.match_indices(word).any(|(at, _)| !is_name(at))
+}
+
 #[test]
 fn a_crate_imports_only_what_its_row_names() {
     let table: BTreeMap<&str, BTreeSet<String>> = IMPORTS.iter().map(|(name, row)| (*name, words(row))).collect();
@@ -110,7 +116,7 @@ fn pure_modules_touch_nothing_outside() {
     for place in PURE {
         for source in in_place(place) {
             for word in IMPURE {
-                assert!(!source.code.contains(word), "{} is pure but says {word}", source.path);
+                assert!(!says(&source.code, word), "{} is pure but says {word}", source.path);
             }
             assert!(!source.code.contains("HashMap::new("), "{} uses a map in random order", source.path);
         }
