@@ -4,6 +4,9 @@ use crate::connection::Properties;
 use crate::output::counted;
 use ottla_client::admin::{DeliveryState, ShareRange};
 
+/// Stretches of finished records from which on a partition is near the broker's limit of about 5,000.
+const STRETCHES_CROWDED: usize = 4500;
+
 /// The settings of a group that bear on a stuck queue. Those that the broker does not show are absent.
 #[derive(Default)]
 pub(super) struct Rules {
@@ -106,27 +109,48 @@ impl Queue {
         } else if let Some(wait) = due_in {
             format!("offset {offset} is due in {} (ottla.share.delay.ms).", age(wait))
         } else if first.deliveries() > 0 {
-            failing(first, rules)
+            failing(first, rules) + &self.crowding(first, rules).unwrap_or_default()
         } else {
-            self.undelivered(first, rules)
+            self.undelivered(first, rules) + &self.crowding(first, rules).unwrap_or_default()
         })
     }
 
-    /// Locks are not stored, so a held record looks like one that was never delivered. Finished records behind it tell them apart.
+    /// Returns a further sentence if the waiting records of one key hold up other keys, or soon will.
+    fn crowding(&self, first: &First, rules: &Rules) -> Option<String> {
+        let stretches = self.finished_behind(first).count();
+        (rules.orders_by_key && stretches >= STRETCHES_CROWDED).then(|| {
+            format!(
+                " {stretches} stretches of finished records lie behind it; from about 5000 on, other keys move only as fast as this one."
+            )
+        })
+    }
+
+    fn finished_behind(&self, first: &First) -> impl Iterator<Item = &ShareRange> {
+        let offset = first.offset;
+        self.ranges.iter().flatten().filter(move |range| range.first > offset && is_finished(range))
+    }
+
+    /// Locks are not stored, so a held record looks like one that was never delivered. Finished records behind it tell them apart,
+    /// except with order by key, where other keys overtake a busy one.
     fn undelivered(&self, first: &First, rules: &Rules) -> String {
         let offset = first.offset;
-        let Some(ranges) = &self.ranges else {
+        if self.ranges.is_none() {
             return format!(
                 "offset {offset} is unfinished; its deliveries are shown only with the right CLUSTER_ACTION."
             );
-        };
-        let later = ranges.iter().filter(|range| range.first > offset && is_finished(range));
+        }
+        let later = self.finished_behind(first);
         let lock = rules.lock_ms.map(|ms| format!(" of {}", age(ms))).unwrap_or_default();
         match later
             .fold(0_i64, |sum, range| sum.saturating_add(range.last.saturating_sub(range.first)).saturating_add(1))
         {
             0 => format!(
                 "offset {offset} has not failed; if its age keeps growing, the workers are too slow or do not poll."
+            ),
+            finished if rules.orders_by_key && first.key.is_some() => format!(
+                "offset {offset} has not failed, and the group has finished {} behind it. If the offset rises, its key is busy and \
+                 moves one record at a time; if it stays, a member holds it and renews or outwaits its lock{lock}.",
+                counted(finished, "record")
             ),
             finished => format!(
                 "a member holds offset {offset} and renews or outwaits its lock{lock}, although the group has finished {} behind it.",
@@ -198,6 +222,25 @@ mod tests {
             "offset 7 was released or timed out 4 times and waits up to 8 s for its next delivery, which holds up the later \
              records of key ann; after 1 more failure it goes to dlq.jobs."
         );
+    }
+
+    #[test]
+    fn busy_key_is_not_blamed_on_a_member() {
+        let queue = queue(&[(8, 17, DeliveryState::Acknowledged, 1)]);
+        let reason = queue.reason(&rules("ottla.share.ordering=key"), 0).unwrap();
+        assert!(reason.contains("If the offset rises, its key is busy"), "{reason}");
+        assert!(!reason.contains("stretches"), "{reason}");
+    }
+
+    #[test]
+    fn key_that_holds_up_other_keys_is_named_as_the_cause() {
+        let finished = (0..5000).map(|at| (8 + 2 * at, 8 + 2 * at, DeliveryState::Acknowledged, 1));
+        for deliveries in [0, 1] {
+            let ranges: Vec<_> =
+                [(7, 7, DeliveryState::Available, deliveries)].into_iter().chain(finished.clone()).collect();
+            let reason = queue(&ranges).reason(&rules("ottla.share.ordering=key"), 0).unwrap();
+            assert!(reason.contains("5000 stretches of finished records lie behind it"), "{reason}");
+        }
     }
 
     #[test]
