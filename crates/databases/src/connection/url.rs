@@ -105,6 +105,22 @@ fn words(options: &str) -> Vec<String> {
     words
 }
 
+/// Splits MySQL's `sessionVariables` at each semicolon outside of quotes, which the drivers take for a comma.
+fn variables(text: &str) -> impl Iterator<Item = &str> {
+    let mut quote = None;
+    let mut is_escaped = false;
+    let is_separator = move |character| {
+        match (std::mem::take(&mut is_escaped), quote, character) {
+            (false, Some(_), '\\') => is_escaped = true,
+            (false, None, '\'' | '"') => quote = Some(character),
+            (false, Some(open), _) if open == character => quote = None,
+            _ => {}
+        }
+        quote.is_none() && character == ';'
+    };
+    text.split(is_separator).filter(|part| !part.trim().is_empty())
+}
+
 fn wrong(why: &str) -> Fault {
     Fault::Stuck(format!("connection.url {why}"))
 }
@@ -136,7 +152,7 @@ fn decoded(text: &str) -> String {
 }
 
 impl Parameters {
-    /// The URL wins over the settings, as in the drivers.
+    /// The URL wins over the settings, as in the drivers of PostgreSQL and MariaDB.
     fn new(config: &Properties, login: &str, query: &str) -> Parameters {
         let settings =
             config.iter().filter_map(|(name, value)| Some((name.strip_prefix("connection.")?, value.clone())));
@@ -221,7 +237,8 @@ impl Parameters {
             // The key 0 and the zero timestamp are values of a source like any other.
             let strict = "autocommit = 1, sql_mode = CONCAT_WS(',', NULLIF(REPLACE(@@sql_mode, 'NO_ZERO_DATE', 'STRICT_TRANS_TABLES'), ''), \
                 'STRICT_TRANS_TABLES', 'NO_AUTO_VALUE_ON_ZERO')";
-            let all = [strict.to_owned()].into_iter().chain(self.any(&["sessionvariables"]));
+            let given = self.any(&["sessionvariables"]).unwrap_or_default();
+            let all = [strict].into_iter().chain(variables(&given));
             return all.map(|variables| format!("SET {variables}")).collect();
         }
         // A default for new transactions comes too late for the transaction that sets it.
@@ -275,6 +292,12 @@ mod tests {
         let url = read(r"jdbc:postgresql:shop?options=-c search_path=a,\ b --lock-timeout=1s -cjit=off").unwrap();
         let settings: Vec<String> = url.settings.iter().map(|(name, value)| format!("{name}={value}")).collect();
         assert_eq!(settings, ["search_path=a, b", "lock_timeout=1s", "jit=off"]);
+    }
+
+    #[test]
+    fn semicolon_outside_of_quotes_separates_session_variables() {
+        let url = read(r"jdbc:mysql://db?sessionVariables=a=0;b='x\';y',c=1;").unwrap();
+        assert_eq!(url.setup[1..], ["SET a=0", r"SET b='x\';y',c=1"]);
     }
 
     #[test]

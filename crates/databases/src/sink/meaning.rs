@@ -7,6 +7,9 @@ use ottla_connect::data::{Logical, Type};
 
 /// A longer `length` of Debezium's Bits means that the column has none.
 pub(super) const BITS_MAX: u32 = 1 << 24;
+/// The size of all columns of a key in InnoDB.
+const KEY_BYTES_MAX: usize = 3072;
+const KEY_COLUMN_BYTES_MAX: usize = 1024;
 
 /// What a value stands for. The numbers are units of time in nanoseconds.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -162,16 +165,34 @@ impl ColumnTypes<'_> {
     }
 
     /// MySQL's keys have a bounded length. Its default collation would take the keys `a`, `A` and `a ` for one.
-    pub(super) fn of_key(&self, schema: &Schema, meaning: Meaning) -> String {
+    /// `key` has the types that [`Self::of`] gives to all columns of the key.
+    pub(super) fn of_key(&self, schema: &Schema, meaning: Meaning, key: &[String]) -> String {
+        let bytes = long_key_bytes(key);
+        let characters = (bytes / 4).min(255);
         let collation = self.abilities.exact_collation.as_deref().unwrap_or("utf8mb4_bin");
         match self.of(schema, meaning).as_str() {
-            "LONGTEXT" => format!("VARCHAR(255) CHARACTER SET utf8mb4 COLLATE {collation}"),
-            "LONGBLOB" => "VARBINARY(1024)".to_owned(),
             // PostgreSQL cannot compare values of JSON.
             "JSON" if self.dialect == Dialect::Postgres => "JSONB".to_owned(),
+            "LONGTEXT" | "JSON" => format!("VARCHAR({characters}) CHARACTER SET utf8mb4 COLLATE {collation}"),
+            "LONGBLOB" => format!("VARBINARY({bytes})"),
             other => other.to_owned(),
         }
     }
+}
+
+/// Returns the size of each long column of a key in MySQL. They share what the other columns leave.
+fn long_key_bytes(key: &[String]) -> usize {
+    let fixed_bytes = |kind: &String| match kind.as_str() {
+        "LONGTEXT" | "LONGBLOB" | "JSON" => None,
+        "VARCHAR(128)" => Some(128 * 4),
+        "VARCHAR(32)" | "CHAR(36)" => Some(36 * 4),
+        "BOOLEAN" | "TINYINT" | "SMALLINT" | "INT" | "FLOAT" | "DATE" => Some(4),
+        decimal if decimal.starts_with("DECIMAL") => Some(32),
+        _ => Some(8),
+    };
+    let left = KEY_BYTES_MAX.saturating_sub(key.iter().filter_map(fixed_bytes).sum());
+    let long = key.iter().filter(|kind| fixed_bytes(kind).is_none()).count();
+    (left / long.max(1)).min(KEY_COLUMN_BYTES_MAX)
 }
 
 fn plain_types(kind: &Type) -> [&'static str; 2] {

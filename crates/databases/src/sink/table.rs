@@ -231,10 +231,13 @@ impl Table<'_> {
     fn definition(&self, found: &Found, field: &Wanted, is_required: bool) -> String {
         let Literals { dialect, options } = self.literals;
         let types = ColumnTypes { dialect, postgis: &options.postgis, abilities: &found.abilities };
-        let meaning = if field.is_typed { field.meaning } else { Meaning::Plain };
+        let meaning_of = |field: &Wanted| if field.is_typed { field.meaning } else { Meaning::Plain };
+        let meaning = meaning_of(field);
+        let key = self.fields.iter().filter(|field| field.is_key);
+        let key: Vec<String> = key.map(|field| types.of(&field.schema, meaning_of(field))).collect();
         let kind = match &field.figure {
             Some(name) if dialect == Dialect::Postgres => name.to_uppercase(),
-            _ if field.is_key => types.of_key(&field.schema, meaning),
+            _ if field.is_key => types.of_key(&field.schema, meaning, &key),
             _ => types.of(&field.schema, meaning),
         };
         let mut definition = format!("{} {kind}{}", self.quoted(field), if is_required { " NOT NULL" } else { "" });

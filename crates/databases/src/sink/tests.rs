@@ -235,6 +235,22 @@ fn table_is_created_with_its_key_and_gets_missing_columns() {
 }
 
 #[test]
+fn long_columns_of_a_created_key_fit_the_index_of_mysql() {
+    let options = options("insert.mode=upsert pk.mode=record_value");
+    let created = |kinds: &[Type]| {
+        let fields = kinds.iter().zip('a'..).map(|(kind, name)| Field::new(name.to_string(), Schema::of(kind.clone())));
+        let schema = Schema::of(Type::Struct(fields.collect::<Vec<_>>().into()));
+        let record = Record::new("t", Data::new(schema, Value::Struct(vec![Value::Int32(0); kinds.len()])));
+        let event = Event::of(&options, 0, &record).unwrap().unwrap();
+        table(Literals { dialect: MySql, options: &options }, &event).change(&found(&[])).unwrap()
+    };
+    let list = Type::Array(Schema::of(Type::Int32).into());
+    assert_eq!(created(&[Type::String, Type::String, Type::String, Type::Int64]).matches("VARCHAR(255)").count(), 3);
+    assert_eq!(created(&[Type::String, Type::String, Type::String, list]).matches("VARCHAR(192)").count(), 4);
+    assert_eq!(created(&[Type::Bytes, Type::Bytes, Type::Bytes, Type::Int32]).matches("VARBINARY(1022)").count(), 3);
+}
+
+#[test]
 fn names_of_tables_follow_the_class() {
     let name = |options: Options| {
         let mut record = record("1:a,b");

@@ -12,7 +12,7 @@ pub(super) use target::{Family, Figure, Target};
 use super::meaning::{BITS_MAX, Meaning, parameter};
 use super::settings::Options;
 use crate::connection::{Dialect, hex};
-use ottla_connect::data::{BadRecord, Decimal};
+use ottla_connect::data::{BadRecord, Decimal, Type};
 use ottla_connect::{Data, Schema, Value};
 use std::borrow::Cow;
 use std::fmt::{Display, LowerExp, Write};
@@ -104,7 +104,11 @@ impl Literals<'_> {
     fn array(self, to: Conversion<'_>, items: &[Value]) -> Result<String, BadRecord> {
         let schema = to.schema.items().unwrap_or(to.schema);
         // The items of an array of vectors are arrays with a name, and no further dimension.
-        let target = Target { is_array: schema.name.is_none(), ..to.target };
+        let is_array = schema.name.is_none();
+        // The items of an unknown type, which includes each domain, are required bytes that hold their text.
+        let is_unknown = schema.kind == Type::Bytes && schema.name.is_none() && !schema.is_optional;
+        let family = if is_unknown && to.target.family != Family::Binary { Family::Opaque } else { to.target.family };
+        let target = Target { family, is_array };
         let item = Conversion { schema, meaning: Meaning::of(schema, true), target };
         let is_nested = |value: &Value| matches!(value, Value::Array(_)) && item.target.is_array;
         let mut texts = Vec::with_capacity(items.len());

@@ -113,3 +113,16 @@ fn unknown_types_and_vectors_get_their_text() {
     let sparse = Value::Struct(vec![Value::Int16(5), Value::Map(vec![(Value::Int16(1), Value::Float64(0.5))])]);
     assert_eq!(literal(Postgres, "sparsevec", Schema::of(Type::Bytes), &sparse).unwrap(), "'{1:5e-1}/5'");
 }
+
+#[test]
+fn items_of_a_domain_get_their_text_and_those_of_bytea_their_bytes() {
+    let array = |column, items: Schema| {
+        let value = Value::Array(vec![Value::Bytes(b"12".into())]);
+        literal(Postgres, column, Schema::of(Type::Array(items.into())), &value).unwrap()
+    };
+    for column in ["_text", "_int4", "_numeric()"] {
+        assert_eq!(array(column, Schema::of(Type::Bytes)), r#"'{"12"}'"#);
+    }
+    assert!(array("_bytea", Schema::of(Type::Bytes)).contains("x3132"));
+    assert!(array("_text", Schema::of(Type::Bytes).optional()).contains("x3132"));
+}
