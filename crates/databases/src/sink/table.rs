@@ -198,7 +198,10 @@ impl Table<'_> {
             let keys: Vec<String> =
                 self.fields.iter().filter(|field| field.is_key).map(|field| self.quoted(field)).collect();
             parts.extend((!keys.is_empty()).then(|| format!("PRIMARY KEY ({})", keys.join(", "))));
-            let charset = if found.abilities.has_narrow_charset { " CHARACTER SET utf8mb4" } else { "" };
+            // The abilities are those of the session's database. One that the name gives may have any default.
+            let names_database = self.literals.dialect == Dialect::MySql && name.contains("`.`");
+            let may_be_narrow = found.abilities.has_narrow_charset || names_database;
+            let charset = if may_be_narrow { " CHARACTER SET utf8mb4" } else { "" };
             return Some(format!("CREATE TABLE {name} ({}){charset}", parts.join(", ")));
         }
         // An added column may be null, because the rows that are there have no value for it.

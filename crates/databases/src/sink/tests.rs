@@ -235,6 +235,15 @@ fn table_is_created_with_its_key_and_gets_missing_columns() {
 }
 
 #[test]
+fn table_in_another_database_of_mysql_holds_all_characters() {
+    let options = options("table.name.format=other.t");
+    let record = record("1:a,b");
+    let event = Event::of(&options, 0, &record).unwrap().unwrap();
+    let sql = table(Literals { dialect: MySql, options: &options }, &event).change(&found(&[])).unwrap();
+    assert!(sql.ends_with(") CHARACTER SET utf8mb4"), "{sql}");
+}
+
+#[test]
 fn long_columns_of_a_created_key_fit_the_index_of_mysql() {
     let options = options("insert.mode=upsert pk.mode=record_value");
     let created = |kinds: &[Type]| {

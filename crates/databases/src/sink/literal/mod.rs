@@ -64,7 +64,11 @@ impl Literals<'_> {
             }
             Cell::Text(text) => self.dialect.push_text(sql, &text),
             Cell::Bytes(bytes) => self.dialect.push_bytes(sql, &bytes),
-            Cell::Bits(digits) => sql.extend([if is_mysql { "b'" } else { "'" }, &digits, "'"]),
+            Cell::Bits(digits) => match u64::from_str_radix(&digits, 2) {
+                // In a list of rows, MariaDB does not find a key by a literal of 64 bits, so a delete would miss.
+                Ok(number) if is_mysql => sql.push_str(&number.to_string()),
+                _ => sql.extend([if is_mysql { "b'" } else { "'" }, &digits, "'"]),
+            },
         }
         Ok(())
     }

@@ -126,3 +126,9 @@ fn items_of_a_domain_get_their_text_and_those_of_bytea_their_bytes() {
     assert!(array("_bytea", Schema::of(Type::Bytes)).contains("x3132"));
     assert!(array("_text", Schema::of(Type::Bytes).optional()).contains("x3132"));
 }
+
+#[test]
+fn mysql_gets_bits_as_a_number() {
+    let schema = Schema::of(Type::Bytes).named("io.debezium.data.Bits");
+    assert_eq!(literal(MySql, "bit(64)", schema, &Value::Bytes(vec![0xff; 8])).unwrap(), u64::MAX.to_string());
+}
