@@ -198,7 +198,10 @@ impl Table<'_> {
             let keys: Vec<String> =
                 self.fields.iter().filter(|field| field.is_key).map(|field| self.quoted(field)).collect();
             parts.extend((!keys.is_empty()).then(|| format!("PRIMARY KEY ({})", keys.join(", "))));
-            let charset = if found.abilities.has_narrow_charset { " CHARACTER SET utf8mb4" } else { "" };
+            // The abilities are those of the session's database. One that the name gives may have any default.
+            let names_database = self.literals.dialect == Dialect::MySql && name.contains("`.`");
+            let may_be_narrow = found.abilities.has_narrow_charset || names_database;
+            let charset = if may_be_narrow { " CHARACTER SET utf8mb4" } else { "" };
             return Some(format!("CREATE TABLE {name} ({}){charset}", parts.join(", ")));
         }
         // An added column may be null, because the rows that are there have no value for it.
@@ -231,10 +234,13 @@ impl Table<'_> {
     fn definition(&self, found: &Found, field: &Wanted, is_required: bool) -> String {
         let Literals { dialect, options } = self.literals;
         let types = ColumnTypes { dialect, postgis: &options.postgis, abilities: &found.abilities };
-        let meaning = if field.is_typed { field.meaning } else { Meaning::Plain };
+        let meaning_of = |field: &Wanted| if field.is_typed { field.meaning } else { Meaning::Plain };
+        let meaning = meaning_of(field);
+        let key = self.fields.iter().filter(|field| field.is_key);
+        let key: Vec<String> = key.map(|field| types.of(&field.schema, meaning_of(field))).collect();
         let kind = match &field.figure {
             Some(name) if dialect == Dialect::Postgres => name.to_uppercase(),
-            _ if field.is_key => types.of_key(&field.schema, meaning),
+            _ if field.is_key => types.of_key(&field.schema, meaning, &key),
             _ => types.of(&field.schema, meaning),
         };
         let mut definition = format!("{} {kind}{}", self.quoted(field), if is_required { " NOT NULL" } else { "" });

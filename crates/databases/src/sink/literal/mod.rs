@@ -12,7 +12,7 @@ pub(super) use target::{Family, Figure, Target};
 use super::meaning::{BITS_MAX, Meaning, parameter};
 use super::settings::Options;
 use crate::connection::{Dialect, hex};
-use ottla_connect::data::{BadRecord, Decimal};
+use ottla_connect::data::{BadRecord, Decimal, Type};
 use ottla_connect::{Data, Schema, Value};
 use std::borrow::Cow;
 use std::fmt::{Display, LowerExp, Write};
@@ -64,7 +64,11 @@ impl Literals<'_> {
             }
             Cell::Text(text) => self.dialect.push_text(sql, &text),
             Cell::Bytes(bytes) => self.dialect.push_bytes(sql, &bytes),
-            Cell::Bits(digits) => sql.extend([if is_mysql { "b'" } else { "'" }, &digits, "'"]),
+            Cell::Bits(digits) => match u64::from_str_radix(&digits, 2) {
+                // In a list of rows, MariaDB does not find a key by a literal of 64 bits, so a delete would miss.
+                Ok(number) if is_mysql => sql.push_str(&number.to_string()),
+                _ => sql.extend([if is_mysql { "b'" } else { "'" }, &digits, "'"]),
+            },
         }
         Ok(())
     }
@@ -104,7 +108,11 @@ impl Literals<'_> {
     fn array(self, to: Conversion<'_>, items: &[Value]) -> Result<String, BadRecord> {
         let schema = to.schema.items().unwrap_or(to.schema);
         // The items of an array of vectors are arrays with a name, and no further dimension.
-        let target = Target { is_array: schema.name.is_none(), ..to.target };
+        let is_array = schema.name.is_none();
+        // The items of an unknown type, which includes each domain, are required bytes that hold their text.
+        let is_unknown = schema.kind == Type::Bytes && schema.name.is_none() && !schema.is_optional;
+        let family = if is_unknown && to.target.family != Family::Binary { Family::Opaque } else { to.target.family };
+        let target = Target { family, is_array };
         let item = Conversion { schema, meaning: Meaning::of(schema, true), target };
         let is_nested = |value: &Value| matches!(value, Value::Array(_)) && item.target.is_array;
         let mut texts = Vec::with_capacity(items.len());
