@@ -30,7 +30,7 @@ pub(super) async fn check_tables(link: &mut Link, listed: &[TableId]) -> Done {
     if entries.is_empty() {
         entries = list(link, "table.include.list");
     }
-    let visible: Vec<String> = link.rows("SHOW DATABASES").await?.into_iter().flatten().collect();
+    let visible: Vec<String> = link.rows::<1>("SHOW DATABASES").await?.into_iter().flatten().collect();
     if entries.is_empty() {
         let databases = list(link, "database.include.list").into_iter().chain(visible.iter().cloned());
         entries = databases.map(|database| format!("{database}..*")).collect();
