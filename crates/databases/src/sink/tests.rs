@@ -248,7 +248,7 @@ fn long_columns_of_a_created_key_fit_the_index_of_mysql() {
     let options = options("insert.mode=upsert pk.mode=record_value");
     let created = |kinds: &[Type]| {
         let fields = kinds.iter().zip('a'..).map(|(kind, name)| Field::new(name.to_string(), Schema::of(kind.clone())));
-        let schema = Schema::of(Type::Struct(fields.collect::<Vec<_>>().into()));
+        let schema = Schema::of(Type::Struct(fields.collect()));
         let record = Record::new("t", Data::new(schema, Value::Struct(vec![Value::Int32(0); kinds.len()])));
         let event = Event::of(&options, 0, &record).unwrap().unwrap();
         table(Literals { dialect: MySql, options: &options }, &event).change(&found(&[])).unwrap()
