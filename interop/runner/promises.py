@@ -84,7 +84,29 @@ def _metrics() -> set[str]:
 
 
 def _routes() -> set[str]:
-    return {route for crate in ("broker", "streams") for route in _literals(crate, r'"(/[a-z][a-z.]*/?)"', "StatusCode")}
+    paths = {route for crate in ("broker", "streams") for route in _literals(crate, r'"(/[a-z][a-z.]*/?)"', "StatusCode")}
+    return paths | {f"{server} {method} {_path_pattern(path)}" for server, method, path in _served()}
+
+
+def _served() -> Iterator[tuple[str, str, str]]:
+    """Yields server, method and path of each row in the route tables of the four HTTP servers."""
+    for method, segments in re.findall(r'\("([A-Z]+)", &\[(.*?)\]', _code("registry")):
+        yield "registry", method, "/" + "/".join(re.findall('"(.*?)"', segments))
+    for method, path in re.findall(r'^    \w+ +([A-Z]+) +"(/.*?)"', _code("connect"), re.M):
+        yield "connect", method, path
+    for method, path in re.findall(r'route!\(\s*"([A-Z]+) ([^"?]*)', _code("console")):
+        yield "proxy", method, path.replace("~", "/v3/clusters/*")
+    for kind, path in re.findall(r'Route::(\w+)\(\s*"(.*?)"', _code("console")):
+        yield "console", "POST" if kind.endswith("action") else "GET", path
+
+
+def _code(crate: str) -> str:
+    return "\n".join(rust_items.sources(CRATES / crate / "src"))
+
+
+def _path_pattern(path: str) -> str:
+    """Leaves out the names of a path's parameters, which no caller depends on."""
+    return re.sub(r"\{\w+\}", "*", path)
 
 
 def _api_versions() -> set[str]:
@@ -94,6 +116,8 @@ def _api_versions() -> set[str]:
 
 LISTS: dict[str, Callable[[], set[str]]] = {
     **{f"ottla-{name}": functools.partial(rust_items.public_items, CRATES / name) for name in ("client", "streams", "testing")},
+    "ottla-registry": functools.partial(rust_items.public_items, CRATES / "registry"),
+    "ottla-connect": functools.partial(rust_items.public_items, CRATES / "connect"),
     "flags": _flags,
     "settings": _settings,
     "metrics": _metrics,

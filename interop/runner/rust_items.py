@@ -19,9 +19,12 @@ def sources(folder: pathlib.Path) -> Iterator[str]:
             yield _code(path)
 
 
-def public_items(crate: pathlib.Path) -> set[str]:
-    """Returns a line for each exported name, function, variant, field and implementation of a trait."""
-    code = "\n".join(sources(crate / "src"))
+def public_items(crate: pathlib.Path, *exported: pathlib.Path) -> set[str]:
+    """Returns a line for each exported name, function, variant, field and implementation of a trait.
+
+    `exported` are the crates whose items `crate` exports as its own.
+    """
+    code = "\n".join(text for part in (crate, *exported) for text in sources(part / "src"))
     types = set(TYPE.findall(code))
     items = set(_exports(crate / "src" / "lib.rs", ""))
     items |= {_signature(text) for text in re.findall(f"^pub ({FUNCTION})", code, re.M)}
@@ -63,8 +66,24 @@ def _exports(path: pathlib.Path, module: str) -> Iterator[str]:
     yield from (f"use {module}{name}" for name in names)
     folder = path.parent if path.stem in ("lib", "mod") else path.with_suffix("")
     for name in re.findall(r"^pub mod (\w+);", code, re.M):
-        file = folder / f"{name}.rs"
-        yield from _exports(file if file.exists() else folder / name / "mod.rs", f"{module}{name}::")
+        yield from _exports(_module_file(folder, name), f"{module}{name}::")
+    if path.stem == "lib":
+        yield from _exported_modules(code, path.parents[2], module)
+
+
+def _exported_modules(code: str, crates: pathlib.Path, module: str) -> Iterator[str]:
+    """Yields the names in those crates, and modules of other crates, that a crate exports from its root."""
+    for crate, name in re.findall(r"^pub use ottla_(?!client)(\w+) as (\w+);", code, re.M):
+        yield from _exports(crates / crate / "src" / "lib.rs", f"{module}{name}::")
+    for crate, used in re.findall(r"^pub use ottla_(\w+)::(\w+|\{[^}]*\});", code, re.M):
+        for name in re.findall(r"\w+", used):
+            file = _module_file(crates / crate / "src", name)
+            yield from _exports(file, f"{module}{name}::") if file.exists() else ()
+
+
+def _module_file(folder: pathlib.Path, name: str) -> pathlib.Path:
+    file = folder / f"{name}.rs"
+    return file if file.exists() else folder / name / "mod.rs"
 
 
 def _code(path: pathlib.Path) -> str:
