@@ -4,8 +4,8 @@ use crate::display::Masks;
 use crate::login::{LoginOptions, StoredUsers, is_free_setting};
 use crate::services::Services;
 use ottla_client::config::Given;
-use ottla_host::http::Origin;
 use ottla_host::setting::{Kind, Setting, Settings, nearest};
+use ottla_net::http::Origin;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

@@ -3,7 +3,6 @@
 pub mod chance;
 pub mod clock;
 pub mod disk;
-pub mod http;
 pub mod java;
 pub mod loggers;
 pub mod metric;
@@ -15,7 +14,6 @@ pub mod real;
 pub mod setting;
 pub mod tasks;
 pub mod text;
-pub mod tls;
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -13,12 +13,13 @@ const IMPORTS: &[(&str, &str)] = &[
     ("host", ""),
     ("wire", ""),
     ("messages", "wire"),
-    ("client", "host wire messages"),
-    ("registry", "host wire messages client"),
-    ("streams", "host wire messages client"),
-    ("connect", "java host wire messages client logging registry"),
-    ("databases", "java host connect"),
-    ("console", "host wire messages client metadata registry"),
+    ("net", "host"),
+    ("client", "host net wire messages"),
+    ("registry", "host net wire messages client"),
+    ("streams", "host net wire messages client"),
+    ("connect", "java host net wire messages client logging registry"),
+    ("databases", "java host net connect"),
+    ("console", "host net wire messages client metadata registry"),
     ("balance", "host wire client"),
     ("logging", "host"),
     ("log", "host wire messages"),
@@ -27,7 +28,7 @@ const IMPORTS: &[(&str, &str)] = &[
     ("replica", "host wire messages log metadata"),
     ("coordinator", "host wire messages metadata"),
     ("share", "host wire metadata"),
-    ("broker", "java host wire messages client log metadata raft replica coordinator share"),
+    ("broker", "java host net wire messages client log metadata raft replica coordinator share"),
 ];
 
 /// Crates at the top, which may import everything.

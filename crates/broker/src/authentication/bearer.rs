@@ -3,7 +3,7 @@
 use super::error::SecurityError;
 use crate::cx::Cx;
 use ottla_client::identity::{self, Expected, KeySet, Pace, Provider, Signature};
-use ottla_host::http::HttpEndpoint;
+use ottla_net::http::HttpEndpoint;
 use ottla_wire::sasl::jaas::LoginModule;
 use ottla_wire::sasl::server::Bearer;
 use ottla_wire::sasl::{ALLOWED_URLS, Secret};

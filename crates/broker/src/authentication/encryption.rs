@@ -6,10 +6,10 @@ use super::names::NameRules;
 use ottla_host::clock::WallClock;
 use ottla_host::disk::Disk;
 use ottla_host::net::Stream;
-use ottla_host::tls::{Renewed, ServerTls, TlsError, TlsSettings, TlsStream};
 use ottla_host::{BoxFuture, Host};
 use ottla_metadata::BrokerConfig;
 use ottla_metadata::settings::Listener;
+use ottla_net::tls::{Renewed, ServerTls, TlsError, TlsSettings, TlsStream};
 use std::io;
 
 /// TLS configuration of a listener (`ssl.*`).

@@ -1,7 +1,7 @@
 //! Errors in a listener's security settings.
 
 use ottla_host::java::JavaError;
-use ottla_host::tls::TlsError;
+use ottla_net::tls::TlsError;
 use ottla_wire::sasl::jaas::JaasError;
 
 /// Why a listener with TLS or SASL cannot be served.

@@ -2,9 +2,9 @@
 
 mod spelling;
 
-use ottla_host::http::{Handler, Method, Query, Request, Response, Server, StatusCode, response};
 use ottla_host::net::Listener;
 use ottla_host::{BoxFuture, Host, metric};
+use ottla_net::http::{Handler, Method, Query, Request, Response, Server, StatusCode, response};
 use spelling::Spelling;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};

@@ -3,11 +3,11 @@
 
 use super::otlp::{self, Origin};
 use super::timeline::{FETCH_FOLLOWER, Timeline};
-use ottla_host::http::header::{CONTENT_TYPE, HeaderName, HeaderValue};
-use ottla_host::http::{HeaderMap, HttpEndpoint, Method, request};
 use ottla_host::metric::{Counter, Metric, Scrape, Unit};
 use ottla_host::{Host, Monotonic};
 use ottla_metadata::BrokerConfig;
+use ottla_net::http::header::{CONTENT_TYPE, HeaderName, HeaderValue};
+use ottla_net::http::{HeaderMap, HttpEndpoint, Method, request};
 use parking_lot::Mutex;
 use std::sync::Arc;
 use std::time::Duration;

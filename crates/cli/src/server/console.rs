@@ -6,12 +6,12 @@ use crate::failure::{Failure, While};
 use crate::{configuration, connection, output};
 use ottla_broker::Broker;
 use ottla_console::{Console, ConsoleConfig};
-use ottla_host::http::Origin;
 use ottla_host::properties::providers::Resolved;
 use ottla_host::real::{Runtime, raise_file_limit, stop_signal};
 use ottla_host::tasks::TaskHandle;
 use ottla_host::{BoxFuture, Host, Monotonic, Tasks};
 use ottla_metadata::BrokerConfig;
+use ottla_net::http::Origin;
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 

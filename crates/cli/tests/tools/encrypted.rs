@@ -3,7 +3,7 @@
 use super::PATIENCE;
 use super::process::Server;
 use ottla_host::real::host_of_caller;
-use ottla_host::tls::Authority;
+use ottla_net::tls::Authority;
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::time::{Duration, Instant};

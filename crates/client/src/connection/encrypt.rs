@@ -2,8 +2,8 @@
 
 use super::OpenError;
 use ottla_host::net::Stream;
-use ottla_host::tls::{ClientTls, Renewed};
 use ottla_host::{BoxFuture, Host, Monotonic};
+use ottla_net::tls::{ClientTls, Renewed};
 use std::io;
 use std::sync::Arc;
 use std::task::Poll;

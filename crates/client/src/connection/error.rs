@@ -1,8 +1,8 @@
 //! Why a connection cannot be opened, why it breaks, and why a request gets no answer.
 
 use super::inflight::REQUESTS_MAX;
-use ottla_host::tls::refusal;
 use ottla_messages::api::ApiKey;
+use ottla_net::tls::refusal;
 use ottla_wire::frame::FrameError;
 use ottla_wire::{DecodeError, EncodeError, ErrorCode};
 use std::io;

@@ -6,7 +6,7 @@ pub(super) use bearer::NoToken;
 use bearer::Tokens;
 use ottla_host::Host;
 use ottla_host::java::{JavaError, SystemProperties};
-use ottla_host::tls::{ClientTls, Renewed, TlsError, TlsSettings};
+use ottla_net::tls::{ClientTls, Renewed, TlsError, TlsSettings};
 use ottla_wire::sasl::client::Login;
 use ottla_wire::sasl::jaas::{JaasError, LoginModule};
 use ottla_wire::sasl::{ALLOWED_URLS, Mechanism, Secret};

@@ -5,7 +5,7 @@ use super::error::Broken;
 use super::inflight::Inflight;
 use bytes::{Buf, Bytes, BytesMut};
 use ottla_host::net::Stream;
-use ottla_host::tls::refusal;
+use ottla_net::tls::refusal;
 use ottla_wire::frame::{self, Front, PREFIX};
 use std::collections::VecDeque;
 use std::io::IoSlice;

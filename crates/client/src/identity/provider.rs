@@ -3,8 +3,8 @@
 
 use super::keys::KeySet;
 use super::token::key_id;
-use ottla_host::http::HttpEndpoint;
 use ottla_host::{Host, Monotonic};
+use ottla_net::http::HttpEndpoint;
 use parking_lot::Mutex;
 use std::fmt;
 use std::sync::Arc;
@@ -157,7 +157,7 @@ impl fmt::Debug for Provider {
 mod tests {
     use super::{HURRIED_EVERY, Pace, Provider};
     use ottla_host::Monotonic;
-    use ottla_host::http::HttpEndpoint;
+    use ottla_net::http::HttpEndpoint;
     use std::pin::pin;
     use std::time::Duration;
 

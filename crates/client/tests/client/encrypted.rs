@@ -3,11 +3,11 @@
 
 use ottla_client::{Client, Config, NewRecord, Route, Start, Wait};
 use ottla_host::real::host_of_caller;
-use ottla_host::tls::{Authority, Certified};
 use ottla_host::{Runtime, WallClock};
 use ottla_messages::incremental_alter_configs::{
     AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
 };
+use ottla_net::tls::{Authority, Certified};
 use ottla_testing::{Broker, ErrorCode, Node};
 use std::time::Duration;
 use tokio::io::AsyncReadExt;

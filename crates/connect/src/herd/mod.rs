@@ -29,7 +29,7 @@ use crate::task::{ExactlyOnce, Runner};
 use ottla_client::Client;
 use ottla_client::admin::ClusterId;
 use ottla_host::Host;
-use ottla_host::http::Origin;
+use ottla_net::http::Origin;
 use std::sync::Arc;
 use std::time::Duration;
 use stores::{InternalTopic, Store};

@@ -4,9 +4,9 @@ use super::call::empty;
 use crate::herd::{Failing, Outcome};
 use crate::options::WorkerSettings;
 use ottla_host::Host;
-use ottla_host::http::header::{self, HeaderName, HeaderValue};
-use ottla_host::http::{self, Head, HeaderMap, Method, Passwords, Response, StatusCode, login_section};
 use ottla_java::pattern::Pattern;
+use ottla_net::http::header::{self, HeaderName, HeaderValue};
+use ottla_net::http::{self, Head, HeaderMap, Method, Passwords, Response, StatusCode, login_section};
 use ottla_wire::sasl::jaas::LoginModule;
 
 const REQUEST_HEADERS: &str = "X-Requested-With,Content-Type,Accept,Origin,Authorization";

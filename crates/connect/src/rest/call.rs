@@ -1,8 +1,8 @@
 //! A request as its handler sees it, and the forms of responses.
 
 use crate::herd::{Herd, Outcome, Refusal};
-use ottla_host::http::header::CONTENT_TYPE;
-use ottla_host::http::{self, Query, Request, Response, StatusCode};
+use ottla_net::http::header::CONTENT_TYPE;
+use ottla_net::http::{self, Query, Request, Response, StatusCode};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::json;

@@ -5,10 +5,10 @@ use super::{Access, Service};
 use crate::herd::{Failing, Herd, Outcome};
 use crate::options::Options;
 use ottla_host::Host;
-use ottla_host::http::{Origin, Server};
 use ottla_host::net::Listener;
 use ottla_host::tasks::TaskHandle;
-use ottla_host::tls::TlsSettings;
+use ottla_net::http::{Origin, Server};
+use ottla_net::tls::TlsSettings;
 use std::sync::Arc;
 
 const CONNECTIONS_MAX: usize = 1024;

@@ -16,8 +16,8 @@ pub(crate) use listeners::Listeners;
 
 use crate::herd::{Failing, Herd, Outcome, Refusal};
 use call::{Call, empty, error};
-use ottla_host::http::header::{ALLOW, HOST, HeaderValue, LOCATION};
-use ottla_host::http::{self, Handler, Head, Method, Query, Request, Response, StatusCode};
+use ottla_net::http::header::{ALLOW, HOST, HeaderValue, LOCATION};
+use ottla_net::http::{self, Handler, Head, Method, Query, Request, Response, StatusCode};
 use routes::{Audience, ROUTES, Route};
 use std::sync::Arc;
 use std::time::Duration;

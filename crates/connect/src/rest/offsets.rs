@@ -3,7 +3,7 @@
 use super::call::{Call, ok};
 use crate::catalogue::PluginType;
 use crate::herd::{OffsetChange, Outcome, Refusal};
-use ottla_host::http::Response;
+use ottla_net::http::Response;
 use serde::Deserialize;
 use serde_json::{Map, Value as Json, json};
 

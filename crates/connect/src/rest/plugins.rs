@@ -4,7 +4,7 @@ use super::call::{Call, error, ok};
 use super::connectors::draft;
 use crate::catalogue::PluginType;
 use crate::herd::{Outcome, Refusal};
-use ottla_host::http::{Response, StatusCode};
+use ottla_net::http::{Response, StatusCode};
 
 pub(super) async fn list(call: &Call) -> Outcome<Response> {
     let mut plugins = call.herd.runner.catalogue().plugins();

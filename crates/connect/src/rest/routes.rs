@@ -4,7 +4,7 @@ use super::call::Call;
 use super::{connectors, offsets, plugins, status, worker};
 use crate::herd::Outcome;
 use ottla_host::BoxFuture;
-use ottla_host::http::Response;
+use ottla_net::http::Response;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Audience {

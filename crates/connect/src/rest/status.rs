@@ -6,7 +6,7 @@ use crate::herd::{Herd, Outcome, Refusal};
 use crate::store::Job;
 use crate::store::config::{Connector, Restart, TargetState};
 use crate::store::status::{JobState, Status};
-use ottla_host::http::{Response, StatusCode};
+use ottla_net::http::{Response, StatusCode};
 use serde::Serialize;
 use serde_json::json;
 

@@ -4,9 +4,9 @@ use super::call::{Call, empty, ok, with_json};
 use super::connectors::draft;
 use crate::KAFKA_VERSION;
 use crate::herd::{Outcome, Refusal};
-use ottla_host::http::{self, Response, StatusCode};
 use ottla_host::metric::{CONTENT_TYPE, Registry, Scrape};
 use ottla_host::real::ProcessMetrics;
+use ottla_net::http::{self, Response, StatusCode};
 use serde_json::json;
 use std::time::Duration;
 

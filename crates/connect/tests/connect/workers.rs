@@ -4,11 +4,11 @@ use ottla_client::{Client, Start};
 use ottla_connect::{
     About, Done, Mode, OldName, Properties, Reader, Record, Room, RunningWorker, Source, Worker, sleep,
 };
-use ottla_host::http::{self, HttpEndpoint, Request, Response};
 use ottla_host::real::host_of_caller;
 use ottla_host::setting::{Kind, Setting};
-use ottla_host::tls::Authority;
 use ottla_host::{Host, properties, settings};
+use ottla_net::http::{self, HttpEndpoint, Request, Response};
+use ottla_net::tls::Authority;
 use ottla_testing::Broker;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};

@@ -3,8 +3,8 @@
 use super::gate::User;
 use crate::cluster::Cluster;
 use ottla_client::{NewRecord, Producer, Topic};
-use ottla_host::http::{Method, Request, StatusCode};
 use ottla_host::{Host, Monotonic};
+use ottla_net::http::{Method, Request, StatusCode};
 use ottla_wire::ErrorCode;
 use parking_lot::Mutex;
 use std::collections::VecDeque;

@@ -1,7 +1,7 @@
 //! The console's cookies, and the address at which the browser sees the console.
 
-use ottla_host::http::header::{COOKIE, HOST, HeaderValue};
-use ottla_host::http::{Peer, Request};
+use ottla_net::http::header::{COOKIE, HOST, HeaderValue};
+use ottla_net::http::{Peer, Request};
 use std::time::Duration;
 
 /// One cookie, as it is named for one request.

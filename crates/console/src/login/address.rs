@@ -1,9 +1,9 @@
 //! Which addresses demand a login, and which requests come from another site.
 
 use super::brokers::Entry;
-use ottla_host::http::header::{HOST, ORIGIN};
-use ottla_host::http::{HeaderMap, Origin};
 use ottla_host::net::is_loopback;
+use ottla_net::http::header::{HOST, ORIGIN};
+use ottla_net::http::{HeaderMap, Origin};
 
 /// What a listener demands of its visitors.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -6,7 +6,7 @@ use crate::parts::form::shell;
 use crate::parts::text::{lines, plain, visible};
 use crate::visit::{Notice, Page, Problem};
 use maud::{DOCTYPE, Markup, html};
-use ottla_host::http::StatusCode;
+use ottla_net::http::StatusCode;
 
 /// What the layout shows beside a page.
 #[derive(Default)]

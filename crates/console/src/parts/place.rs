@@ -1,7 +1,7 @@
 //! Where a page is, and the links that lead from there.
 
 use ottla_host::WallClock;
-use ottla_host::http::{Query, escape};
+use ottla_net::http::{Query, escape};
 use ottla_wire::ids::BrokerId;
 
 /// The parameter that names a notice. No link passes it on.
@@ -102,7 +102,7 @@ mod tests {
     #[test]
     fn every_name_survives_a_path() {
         for name in ["", ".", "..", "~", "~a", "a/b?c#d", "ü %"] {
-            let segments = ottla_host::http::segments(&format!("/groups/{}", segment(name))).unwrap();
+            let segments = ottla_net::http::segments(&format!("/groups/{}", segment(name))).unwrap();
             assert_eq!(name_of_segment(&segments[1]), name);
         }
     }

@@ -8,8 +8,8 @@ use super::{openapi, v2, v3};
 use crate::login::Demand;
 use bytes::Bytes;
 use ottla_client::admin::ClusterId;
-use ottla_host::http::header::{self, HeaderValue};
-use ottla_host::http::{
+use ottla_net::http::header::{self, HeaderValue};
+use ottla_net::http::{
     Handler, Head, Method, Origin, Peer, Query, Request, Response, StatusCode, Upload, response, segments,
 };
 use serde_json::Value;

@@ -4,9 +4,9 @@ use super::port::Port;
 use super::settings::RestConfig;
 use super::state::Service;
 use crate::login::StoredUsers;
-use ottla_host::http::{Origin, Server};
 use ottla_host::tasks::TaskHandle;
 use ottla_host::{Host, Tasks};
+use ottla_net::http::{Origin, Server};
 use std::sync::Arc;
 use std::time::Duration;
 

@@ -3,9 +3,9 @@
 
 use crate::login::{LoginOptions, is_free_setting};
 use ottla_client::config::{self, consumer, producer};
-use ottla_host::http::Origin;
 use ottla_host::setting::{Kind, Setting, Settings, Valid};
-use ottla_host::tls::{TlsError, TlsSettings};
+use ottla_net::http::Origin;
+use ottla_net::tls::{TlsError, TlsSettings};
 use std::collections::BTreeMap;
 use std::time::Duration;
 

@@ -1,8 +1,8 @@
 //! The files that pages load. All are in the program.
 
 use bytes::Bytes;
-use ottla_host::http::header::{CACHE_CONTROL, ETAG, HeaderValue, IF_NONE_MATCH};
-use ottla_host::http::{Request, Response, StatusCode, response};
+use ottla_net::http::header::{CACHE_CONTROL, ETAG, HeaderValue, IF_NONE_MATCH};
+use ottla_net::http::{Request, Response, StatusCode, response};
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 /// Path, media type and content. Rows with the same path are joined in their order.

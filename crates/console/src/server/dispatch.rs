@@ -9,8 +9,8 @@ use crate::pages::routes;
 use crate::parts::Place;
 use crate::visit::{Answer, Cx, Outcome, Page, Problem, Route};
 use ottla_host::Host;
-use ottla_host::http::header::{self, HeaderName, HeaderValue};
-use ottla_host::http::{Handler, Method, Query, Request, Response, StatusCode, escape, response, segments};
+use ottla_net::http::header::{self, HeaderName, HeaderValue};
+use ottla_net::http::{Handler, Method, Query, Request, Response, StatusCode, escape, response, segments};
 use std::sync::Arc;
 
 /// A page runs only our script, loads only our files, sends only to us, and is in nobody's frame.

@@ -3,7 +3,7 @@
 use super::secrets::{Config, Secrets, is_secret_name};
 use super::service::{Call, Kind, Service, ServiceError, items, text};
 use ottla_host::Host;
-use ottla_host::http::Method;
+use ottla_net::http::Method;
 use serde_json::{Value, json};
 
 pub(super) const KIND: Kind = Kind { title: "Connect", prefix: "ottla.console.connect." };

@@ -2,7 +2,7 @@
 
 use super::service::{Call, Kind, Service, ServiceError, items, text};
 use ottla_host::Host;
-use ottla_host::http::Method;
+use ottla_net::http::Method;
 use serde_json::{Value, json};
 
 pub(super) const KIND: Kind = Kind { title: "The schema registry", prefix: "ottla.console.schema.registry." };

@@ -1,8 +1,8 @@
 //! Requests with JSON to whichever node of a service is available.
 
 use ottla_host::Host;
-use ottla_host::http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HeaderValue};
-use ottla_host::http::{HttpEndpoint, HttpError, Method, Response, StatusCode, basic, escape, request};
+use ottla_net::http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HeaderValue};
+use ottla_net::http::{HttpEndpoint, HttpError, Method, Response, StatusCode, basic, escape, request};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -4,7 +4,7 @@ use crate::cluster::ViewError;
 use bytes::Bytes;
 use maud::Markup;
 use ottla_client::{ConnectError, RequestError};
-use ottla_host::http::{Response, StatusCode};
+use ottla_net::http::{Response, StatusCode};
 use ottla_wire::ErrorCode;
 
 /// The result of a handler.

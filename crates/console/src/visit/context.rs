@@ -9,7 +9,7 @@ use crate::settings::Options;
 use ottla_client::admin::Authorized;
 use ottla_client::{Admin, Client};
 use ottla_host::Host;
-use ottla_host::http::{Query, Request};
+use ottla_net::http::{Query, Request};
 use parking_lot::Mutex;
 use std::fmt::Display;
 use std::str::FromStr;

@@ -3,7 +3,7 @@
 use super::{Cx, Outcome};
 use crate::parts::name_of_segment;
 use ottla_host::BoxFuture;
-use ottla_host::http::Method;
+use ottla_net::http::Method;
 
 /// The function behind a row.
 pub(crate) type Handler = for<'a> fn(&'a Cx) -> BoxFuture<'a, Outcome>;

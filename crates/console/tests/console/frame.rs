@@ -1,7 +1,7 @@
 //! What holds for every page.
 
 use crate::site::Site;
-use ottla_host::http::{Method, request};
+use ottla_net::http::{Method, request};
 
 #[tokio::test]
 async fn unknown_address_is_a_page_with_the_security_policy() {

@@ -4,7 +4,7 @@
 use crate::site::{Got, Site};
 use ottla_client::consume::ReadRange;
 use ottla_client::{NewRecord, Topic, TopicPartition, partition_of_key};
-use ottla_host::http::{Method, escape, request};
+use ottla_net::http::{Method, escape, request};
 use ottla_testing::Broker;
 use std::time::SystemTime;
 

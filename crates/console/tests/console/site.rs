@@ -3,7 +3,7 @@
 use ottla_client::Client;
 use ottla_console::{Console, ConsoleConfig};
 use ottla_host::Host;
-use ottla_host::http::{HeaderMap, HttpEndpoint, Method, Request, escape, header, request};
+use ottla_net::http::{HeaderMap, HttpEndpoint, Method, Request, escape, header, request};
 use ottla_testing::Broker;
 use std::time::{Duration, Instant};
 

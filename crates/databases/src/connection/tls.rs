@@ -3,7 +3,7 @@
 use base64::prelude::{BASE64_STANDARD, Engine};
 use ottla_connect::{Done, Fault, Properties, host};
 use ottla_host::Disk;
-use ottla_host::tls::{ClientTls, TlsError, TlsSettings};
+use ottla_net::tls::{ClientTls, TlsError, TlsSettings};
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};

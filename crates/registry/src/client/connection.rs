@@ -2,9 +2,9 @@
 
 use super::settings::ClientSettings;
 use ottla_host::Host;
-use ottla_host::http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HeaderValue};
-use ottla_host::http::{HttpEndpoint, Method, Response, basic, request, unescape};
 use ottla_host::setting::Fault;
+use ottla_net::http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HeaderValue};
+use ottla_net::http::{HttpEndpoint, Method, Response, basic, request, unescape};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use std::collections::BTreeMap;

@@ -5,7 +5,7 @@ use crate::record::to_json;
 use ottla_client::group::{Change, MemberError, Membership, Share, Standing, Subscriber, Timeouts, Topics};
 use ottla_client::{Assignor, Client};
 use ottla_host::BoxFuture;
-use ottla_host::http::Origin;
+use ottla_net::http::Origin;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};

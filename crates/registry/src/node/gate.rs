@@ -3,9 +3,9 @@
 use super::RegistryError;
 use crate::rest::RestError;
 use ottla_host::Host;
-use ottla_host::http::header::{self, HeaderName};
-use ottla_host::http::{Head, HeaderMap, Method, Passwords, Response, StatusCode, login_section};
 use ottla_host::setting::{Kind, Setting, Valid};
+use ottla_net::http::header::{self, HeaderName};
+use ottla_net::http::{Head, HeaderMap, Method, Passwords, Response, StatusCode, login_section};
 use ottla_wire::sasl::jaas::LoginModule;
 
 ottla_host::settings! { #[derive(Clone)] pub(super) struct GateSettings {

@@ -2,9 +2,9 @@
 
 use super::{RegistryConfig, RegistryError};
 use ottla_host::Host;
-use ottla_host::http::{EndpointError, HttpEndpoint, Origin, Server};
 use ottla_host::net::Listener;
-use ottla_host::tls::TlsSettings;
+use ottla_net::http::{EndpointError, HttpEndpoint, Origin, Server};
+use ottla_net::tls::TlsSettings;
 use std::error::Error;
 
 /// Each producer and consumer of a cluster may keep a connection.

@@ -5,7 +5,7 @@ use super::{RestError, Site};
 use crate::record::{Record, subject, to_json};
 use crate::store::{LATEST, Selection, Store};
 use bytes::Bytes;
-use ottla_host::http::Query;
+use ottla_net::http::Query;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};

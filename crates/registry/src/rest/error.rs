@@ -1,7 +1,7 @@
 //! Errors with Confluent's codes and texts, which clients and scripts match.
 
 use crate::record::to_json;
-use ottla_host::http::StatusCode;
+use ottla_net::http::StatusCode;
 use serde_json::json;
 
 #[derive(Debug, thiserror::Error)]

@@ -6,7 +6,7 @@ use super::{RestError, Site};
 use crate::record::subject::DEFAULT_CONTEXT;
 use crate::store::Store;
 use Access::{Read, Register, Search, Write};
-use ottla_host::http::{Method, Query, Request, segments};
+use ottla_net::http::{Method, Query, Request, segments};
 
 /// What a route needs.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

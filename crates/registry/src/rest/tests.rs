@@ -9,8 +9,8 @@
 use super::{Options, Routed, Site};
 use crate::record::Record;
 use crate::store::{Entry, Store};
-use ottla_host::http::request;
 use ottla_host::setting::Settings;
+use ottla_net::http::request;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 

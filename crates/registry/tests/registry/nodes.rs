@@ -1,10 +1,10 @@
 //! Requests to running nodes.
 
 use ottla_client::{Client, NewRecord, Start, Topic};
-use ottla_host::http::{HttpEndpoint, Request, Response, request};
 use ottla_host::real::host_of_caller;
-use ottla_host::tls::{Authority, Lookup};
 use ottla_messages::api::ApiKey;
+use ottla_net::http::{HttpEndpoint, Request, Response, request};
+use ottla_net::tls::{Authority, Lookup};
 use ottla_registry::Registry;
 use ottla_testing::Broker;
 use serde_json::{Value, json};

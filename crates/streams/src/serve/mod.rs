@@ -6,10 +6,10 @@ mod state;
 pub(crate) use access::Access;
 pub use access::Refusal;
 
-use ottla_host::http::header::{AUTHORIZATION, HeaderValue, WWW_AUTHENTICATE};
-use ottla_host::http::{Handler, Method, Request, Response, Server, StatusCode, response};
 use ottla_host::net::Listener;
 use ottla_host::{Host, metric};
+use ottla_net::http::header::{AUTHORIZATION, HeaderValue, WWW_AUTHENTICATE};
+use ottla_net::http::{Handler, Method, Request, Response, Server, StatusCode, response};
 use state::Wanted;
 use std::sync::Arc;
 

@@ -1,8 +1,8 @@
 //! Pages with the rows of stores.
 
 use super::{Age, Found, Port};
-use ottla_host::http::header::{HeaderValue, LOCATION, RETRY_AFTER};
-use ottla_host::http::{Response, StatusCode, response, unescape};
+use ottla_net::http::header::{HeaderValue, LOCATION, RETRY_AFTER};
+use ottla_net::http::{Response, StatusCode, response, unescape};
 use parking_lot::Mutex;
 use std::sync::Arc;
 

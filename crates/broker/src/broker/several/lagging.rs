@@ -3,10 +3,10 @@
 use super::SECOND;
 use super::separate::Cluster;
 use crate::broker::tests::produce_request;
-use ottla_host::http::HttpEndpoint;
 use ottla_messages::delete_records::{DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic};
 use ottla_messages::offset_commit::{OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use ottla_metadata::internal::OFFSETS;
+use ottla_net::http::HttpEndpoint;
 use ottla_sim::{Crash, Sim};
 use ottla_wire::batch::{BatchBuilder, NewRecord};
 use ottla_wire::ids::Offset;

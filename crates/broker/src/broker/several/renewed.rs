@@ -6,9 +6,9 @@ use super::{NAMES, SECOND, ask, format_disk, start_with};
 use ottla_metadata::ConfigResource;
 use ottla_sim::Sim;
 
-const NODE: &str = include_str!("../../../../host/tests/data/version-1.pem");
-const AUTHORITY: &str = include_str!("../../../../host/tests/data/ca.pem");
-const OTHER_AUTHORITY: &str = include_str!("../../../../host/tests/data/other-ca.pem");
+const NODE: &str = include_str!("../../../../net/tests/data/version-1.pem");
+const AUTHORITY: &str = include_str!("../../../../net/tests/data/ca.pem");
+const OTHER_AUTHORITY: &str = include_str!("../../../../net/tests/data/other-ca.pem");
 
 #[test]
 fn followers_reach_their_leaders_once_they_trust_them() {

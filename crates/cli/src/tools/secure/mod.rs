@@ -8,7 +8,7 @@ use crate::failure::{Failure, While};
 use crate::{configuration, output, text};
 use ottla_host::Host;
 use ottla_host::real::Runtime;
-use ottla_host::tls::Authority;
+use ottla_net::tls::Authority;
 use ottla_raft::format::random_uuid;
 use roster::{Address, Machine, Roster};
 use std::fs::{self, DirBuilder, OpenOptions};

@@ -3,7 +3,7 @@
 use crate::failure::{Failure, While};
 use crate::{properties, text};
 use ottla_host::net::is_loopback;
-use ottla_host::tls::certified_hosts;
+use ottla_net::tls::certified_hosts;
 use std::fmt::Write as _;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};

@@ -1,7 +1,7 @@
 use super::roster::Address;
 use crate::arguments::{Command, parse};
 use crate::{configuration, properties};
-use ottla_host::tls::certified_hosts;
+use ottla_net::tls::certified_hosts;
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;

@@ -2,8 +2,8 @@
 //! name and a secret (`sasl.oauthbearer.*`, KIP-768).
 
 use super::{Lookup, SecurityError};
-use ottla_host::http::{HttpEndpoint, HttpError};
 use ottla_host::{Host, Monotonic};
+use ottla_net::http::{HttpEndpoint, HttpError};
 use ottla_wire::sasl::client::Login;
 use ottla_wire::sasl::jaas::LoginModule;
 use ottla_wire::sasl::{ALLOWED_URLS, Secret};

@@ -14,7 +14,7 @@ use jiff::Timestamp;
 use maud::{Markup, html};
 use ottla_client::admin::{Correction, Operation, PlannedOffset, Positions, ShareOffsets, StreamsGroup};
 use ottla_client::{Admin, At, Offsets, Topic, TopicPartition};
-use ottla_host::http::Query;
+use ottla_net::http::Query;
 use ottla_wire::ErrorCode;
 use std::collections::BTreeMap;
 

@@ -16,7 +16,7 @@ use crate::visit::{Answer, Cx, Outcome, Page, Problem, Resource};
 use maud::{Markup, html};
 use ottla_client::admin::Operation;
 use ottla_client::{NewRecord, Receipt};
-use ottla_host::http::{escape, unescape};
+use ottla_net::http::{escape, unescape};
 use std::collections::BTreeSet;
 
 const PREVIEWED: usize = 5;

@@ -4,8 +4,8 @@ use super::{one, source};
 use crate::search::{Limits, Query};
 use crate::visit::{Answer, Cx, Outcome, Problem};
 use ottla_client::data::Part;
-use ottla_host::http::header::{CONTENT_DISPOSITION, HeaderValue};
-use ottla_host::http::{Sink, StatusCode, escape, streamed};
+use ottla_net::http::header::{CONTENT_DISPOSITION, HeaderValue};
+use ottla_net::http::{Sink, StatusCode, escape, streamed};
 use std::io;
 
 /// Between two parts of a download, other searches get their turn.

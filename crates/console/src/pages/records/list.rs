@@ -16,7 +16,7 @@ use crate::search::{Found, Limits, Marks, Query, Start};
 use crate::visit::{Answer, Cx, Outcome, Page, Problem};
 use maud::{Markup, html};
 use ottla_client::admin::Operation;
-use ottla_host::http::StatusCode;
+use ottla_net::http::StatusCode;
 use std::time::Duration;
 
 const FIRST_SLICE: Duration = Duration::from_millis(400);

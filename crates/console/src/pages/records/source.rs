@@ -5,7 +5,7 @@ use crate::parts::Place;
 use crate::search::{Cursor, Found, Limits, Query, SearchError, Searches, Start};
 use crate::visit::{Cx, Problem};
 use ottla_client::{Producer, SendError};
-use ottla_host::http::escape;
+use ottla_net::http::escape;
 use ottla_registry::client::RegistryClient;
 use ottla_wire::ErrorCode;
 use std::sync::{Arc, OnceLock};

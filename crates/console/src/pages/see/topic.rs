@@ -16,7 +16,7 @@ use crate::parts::table::{self, Column, Key, Row};
 use crate::parts::text::visible;
 use crate::visit::{Answer, Cx, Outcome, Page, Problem};
 use maud::{Markup, html};
-use ottla_host::http::escape;
+use ottla_net::http::escape;
 use std::sync::Arc;
 
 const PARTITIONS: [Column; 9] = [

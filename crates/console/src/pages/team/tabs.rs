@@ -5,7 +5,7 @@ use crate::visit::{Cx, Page, Problem, Resource};
 use maud::{Markup, html};
 use ottla_client::RequestError;
 use ottla_client::admin::Operation;
-use ottla_host::http::escape;
+use ottla_net::http::escape;
 use ottla_wire::ErrorCode;
 
 const TABS: [(&str, &str); 4] =

@@ -3,7 +3,7 @@
 use super::json;
 use crate::rest::error::{RestError, TOO_LARGE};
 use ottla_host::Host;
-use ottla_host::http::{HeaderMap, Upload, header};
+use ottla_net::http::{HeaderMap, Upload, header};
 use serde_json::Value;
 use std::time::Duration;
 

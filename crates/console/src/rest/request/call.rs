@@ -5,7 +5,7 @@ use crate::login::User;
 use crate::rest::error::RestError;
 use crate::rest::state::Service;
 use ottla_client::Admin;
-use ottla_host::http::{Query, Request, Response};
+use ottla_net::http::{Query, Request, Response};
 use serde_json::Value;
 use std::sync::Arc;
 use std::time::Duration;

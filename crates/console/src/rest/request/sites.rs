@@ -3,8 +3,8 @@
 use crate::login::{Demand, is_loopback_host, is_same_origin};
 use crate::rest::error::{FORBIDDEN, RestError};
 use crate::rest::settings::Options;
-use ottla_host::http::HeaderMap;
-use ottla_host::http::header::{self, HeaderName};
+use ottla_net::http::HeaderMap;
+use ottla_net::http::header::{self, HeaderName};
 
 const METHODS: &str = "GET,POST,HEAD";
 const HEADERS: &str = "X-Requested-With,Content-Type,Accept,Origin,Authorization,Last-Event-ID";

@@ -16,7 +16,7 @@ use crate::login::{Demand, Logins, StoredUsers, User};
 use crate::search::Searches;
 use instances::Instances;
 use ottla_host::Host;
-use ottla_host::http::header::HeaderValue;
+use ottla_net::http::header::HeaderValue;
 use ottla_registry::client::RegistryClient;
 use producers::Producers;
 use schemas::Schemas;

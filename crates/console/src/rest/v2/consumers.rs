@@ -7,7 +7,7 @@ use crate::rest::request::{Answer, Call, Fields, Outcome, offset_at};
 use crate::rest::state::{Instance, Reading, Source};
 use jiff::Timestamp;
 use ottla_client::{At, Committed, Partitions, Topic, TopicPartition};
-use ottla_host::http::{StatusCode, disconnected, escape, response};
+use ottla_net::http::{StatusCode, disconnected, escape, response};
 use serde_json::{Map, Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::DerefMut;

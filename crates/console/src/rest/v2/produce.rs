@@ -10,7 +10,7 @@ use crate::rest::request::{Answer, Call, Fields, Outcome, media_type};
 use crate::rest::state::{Outgoing, Writer};
 use ottla_client::data::Part;
 use ottla_client::{Delivery, SendError};
-use ottla_host::http::{StatusCode, response};
+use ottla_net::http::{StatusCode, response};
 use ottla_registry::client::Wanted;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;

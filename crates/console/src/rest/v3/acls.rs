@@ -5,7 +5,7 @@ use crate::rest::error::RestError;
 use crate::rest::request::{Answer, Call, Fields, Outcome};
 use bytes::Bytes;
 use ottla_client::admin::{Acl, AclFilter, Operation, Pattern, ResourceKind};
-use ottla_host::http::{Response, StatusCode, escape, header};
+use ottla_net::http::{Response, StatusCode, escape, header};
 use serde_json::{Map, Value};
 use std::fmt::Debug;
 

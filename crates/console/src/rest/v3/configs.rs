@@ -6,10 +6,10 @@ use crate::rest::error::{RestError, UNKNOWN};
 use crate::rest::request::{Answer, Call, Fields, Outcome};
 use ottla_client::Route as Way;
 use ottla_client::admin::{ConfigKind, Configs, Setting, SettingSource, Topics};
-use ottla_host::http::{StatusCode, escape, response};
 use ottla_messages::incremental_alter_configs::{
     AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
 };
+use ottla_net::http::{StatusCode, escape, response};
 use ottla_wire::ids::BrokerId;
 use serde_json::{Value, json};
 

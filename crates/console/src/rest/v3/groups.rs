@@ -6,7 +6,7 @@ use crate::rest::error::{NOT_FOUND, RestError};
 use crate::rest::request::{Call, Outcome};
 use ottla_client::admin::{Coordinator, Group, GroupDescription, MemberDescription, PartitionLag};
 use ottla_client::{Groups, Lag, TopicPartition};
-use ottla_host::http::escape;
+use ottla_net::http::escape;
 
 /// A group, as paths and resource names have it.
 struct Named<'a> {

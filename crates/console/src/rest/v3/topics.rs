@@ -6,10 +6,10 @@ use crate::rest::error::{BAD_PAYLOAD, RestError};
 use crate::rest::request::{Answer, Call, Fields, Outcome};
 use ottla_client::Route as Way;
 use ottla_client::admin::{Authorized, Topic, TopicDescription, Topics};
-use ottla_host::http::{StatusCode, header, response};
 use ottla_messages::create_topics::{
     CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig, CreateTopicsRequest,
 };
+use ottla_net::http::{StatusCode, header, response};
 use ottla_wire::ids::BrokerId;
 use serde_json::Value;
 

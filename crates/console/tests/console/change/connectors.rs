@@ -3,7 +3,7 @@
 use super::{AUTHORIZER, USER, filled, shows, submit};
 use crate::site::Site;
 use ottla_client::admin::{Acl, Operation, ResourceKind};
-use ottla_host::http::{Handler, Method, Origin, Request, Response, Server, StatusCode, basic, response};
+use ottla_net::http::{Handler, Method, Origin, Request, Response, Server, StatusCode, basic, response};
 use ottla_testing::Broker;
 use parking_lot::Mutex;
 use serde_json::{Value, json};

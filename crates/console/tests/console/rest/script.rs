@@ -15,7 +15,7 @@
 
 use super::proxy::{Proxy, WAIT_MAX, texts};
 use crate::site::Got;
-use ottla_host::http::basic;
+use ottla_net::http::basic;
 use ottla_registry::{Registry, RegistryConfig};
 use ottla_testing::Broker;
 use serde_json::Value;

@@ -5,7 +5,7 @@ use super::world::{World, config, logged_in, start, until};
 use ottla_client::admin::{Acl, AclFilter, Operation, ResourceKind};
 use ottla_client::{Client, Start};
 use ottla_console::ScramUsers;
-use ottla_host::tls::Authority;
+use ottla_net::tls::Authority;
 use ottla_testing::Broker;
 use ottla_wire::sasl::Secret;
 use ottla_wire::sasl::scram::{Credential, ScramMechanism};

@@ -1,7 +1,7 @@
 //! A browser without a script: it keeps cookies, follows redirections, and finds the links and forms of a page.
 
 use crate::site::Got;
-use ottla_host::http::{HttpEndpoint, Method, Request, escape, header, request};
+use ottla_net::http::{HttpEndpoint, Method, Request, escape, header, request};
 use std::collections::BTreeMap;
 use std::time::Duration;
 

@@ -2,7 +2,7 @@
 
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD as BASE64;
-use ottla_host::http::{Handler, Origin, Query, Request, Response, Server, StatusCode, basic, escape, response};
+use ottla_net::http::{Handler, Origin, Query, Request, Response, Server, StatusCode, basic, escape, response};
 use parking_lot::Mutex;
 use ring::rand::SystemRandom;
 use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING as ES256, EcdsaKeyPair, KeyPair};

@@ -8,7 +8,7 @@ use ottla_client::admin::{
 };
 use ottla_client::{Groups, NewRecord, Offsets, Topic, TopicPartition};
 use ottla_console::Console;
-use ottla_host::http::Method;
+use ottla_net::http::Method;
 use ottla_wire::sasl::scram::ScramMechanism;
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -8,7 +8,7 @@ use crate::parts::text::visible;
 use crate::services::Call;
 use crate::visit::{Answer, Cx, Outcome, Page};
 use maud::html;
-use ottla_host::http::Method;
+use ottla_net::http::Method;
 
 pub(crate) async fn pause(cx: &Cx) -> Outcome {
     steer(cx, Method::PUT, "/connectors/*/pause", "pauses").await

@@ -14,8 +14,8 @@ use crate::services::secrets::{Config, Secrets};
 use crate::services::{Call, ServiceError};
 use crate::visit::{Answer, Cx, Outcome, Page, Problem};
 use maud::{Markup, html};
-use ottla_host::http::{Method, StatusCode};
 use ottla_host::text::unix_lines;
+use ottla_net::http::{Method, StatusCode};
 use serde_json::json;
 
 const NAME: &str = "name";

@@ -10,7 +10,7 @@ use crate::parts::text::visible;
 use crate::services::registry::Version;
 use crate::visit::{Cx, Outcome, Page};
 use maud::html;
-use ottla_host::http::escape;
+use ottla_net::http::escape;
 
 const SORT: &str = "name";
 

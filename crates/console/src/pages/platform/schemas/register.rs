@@ -9,7 +9,7 @@ use crate::parts::text::{lines, visible};
 use crate::services::registry::{Reference, Schema, Version};
 use crate::visit::{Answer, Cx, Outcome, Page, Problem};
 use maud::{Markup, html};
-use ottla_host::http::StatusCode;
+use ottla_net::http::StatusCode;
 
 pub(crate) struct Data {
     pub(crate) subject: String,

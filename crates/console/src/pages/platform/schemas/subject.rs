@@ -9,7 +9,7 @@ use crate::parts::{Place, segment};
 use crate::services::registry::{AVRO, Version};
 use crate::visit::{Cx, Outcome, Page, Problem};
 use maud::{Markup, html};
-use ottla_host::http::escape;
+use ottla_net::http::escape;
 
 pub(super) const FORMATS: [(&str, &str); 3] = [(AVRO, "Avro"), ("JSON", "JSON Schema"), ("PROTOBUF", "Protobuf")];
 /// Versions that the page links to, around the one that it shows.

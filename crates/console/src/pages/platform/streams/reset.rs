@@ -10,7 +10,7 @@ use crate::visit::{Answer, Cx, Outcome, Page, Problem, Resource};
 use maud::{Markup, html};
 use ottla_client::admin::Operation;
 use ottla_client::{At, Offsets, Topic};
-use ottla_host::http::StatusCode;
+use ottla_net::http::StatusCode;
 use ottla_wire::ErrorCode;
 
 const RIGHTS: &str = "Read on the group and Delete on its internal topics";

@@ -13,7 +13,7 @@ use crate::search::{Matcher, Query, Start};
 use ottla_client::admin::{LogOffsets, TopicDescription};
 use ottla_client::{At, Batch, ConsumeError, Consumer, Topic, TopicPartition};
 use ottla_host::Monotonic;
-use ottla_host::http::{Sink, events};
+use ottla_net::http::{Sink, events};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;

@@ -7,7 +7,7 @@ use super::entry::{Entries, Queued};
 use crate::rest::error::{BAD_BATCH, NO_LOGIN, RestError};
 use crate::rest::request::{Answer, BODY_BYTES_MAX, Call, Fields, Outcome, Splitter, discard};
 use ottla_host::Host;
-use ottla_host::http::{Sink, StatusCode, Upload, response, streamed};
+use ottla_net::http::{Sink, StatusCode, Upload, response, streamed};
 use serde_json::Value;
 use std::time::Duration;
 use tokio::sync::mpsc;

@@ -4,7 +4,7 @@ use super::follow::follow;
 use crate::rest::error::RestError;
 use crate::rest::request::{Answer, Call, Outcome};
 use crate::search::{Limits, Query};
-use ottla_host::http::{StatusCode, escape, response};
+use ottla_net::http::{StatusCode, escape, response};
 use serde_json::json;
 
 const HITS_MAX: usize = 1000;

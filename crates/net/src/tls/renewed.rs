@@ -2,8 +2,8 @@
 
 use super::settings::{Place, TlsSettings};
 use super::{ClientTls, ServerTls, TlsError};
-use crate::disk::Disk;
-use crate::{Host, Monotonic};
+use ottla_host::disk::Disk;
+use ottla_host::{Host, Monotonic};
 use parking_lot::Mutex;
 use std::fmt;
 use std::sync::Arc;

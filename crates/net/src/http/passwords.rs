@@ -1,14 +1,14 @@
 //! Basic authentication against the password file that a JAAS file names, as in Kafka Connect and Confluent's registry.
 
-use crate::disk::Disk;
-use crate::java::{JavaError, SystemProperties};
-use crate::{properties, text};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use ctutils::CtEq;
 use hyper::HeaderMap;
 use hyper::header::AUTHORIZATION;
 use md5::{Digest, Md5};
+use ottla_host::disk::Disk;
+use ottla_host::java::{JavaError, SystemProperties};
+use ottla_host::{properties, text};
 use std::collections::BTreeMap;
 use std::path::Path;
 

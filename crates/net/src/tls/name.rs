@@ -2,7 +2,7 @@
 //! rules are written.
 
 use super::encoding::wrapped;
-use crate::clock::WallClock;
+use ottla_host::clock::WallClock;
 use std::fmt::Write;
 use x509_parser::prelude::{FromDer, X509Certificate};
 use x509_parser::x509::AttributeTypeAndValue;

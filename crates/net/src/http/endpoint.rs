@@ -1,13 +1,13 @@
 //! Requests to an endpoint that settings name by its URL, such as that of an identity provider.
 
 use super::{HttpStream, Request, Response, basic, request};
-use crate::Host;
 use crate::tls::{ClientTls, Lookup, Renewed, TlsError, TlsSettings};
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full, LengthLimitError, Limited};
 use hyper::client::conn::http1;
 use hyper::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HOST, HeaderValue};
 use hyper::{HeaderMap, Method, StatusCode, Uri};
+use ottla_host::Host;
 use std::io;
 use std::pin::pin;
 use std::time::Duration;

@@ -1,8 +1,8 @@
 use super::header::AUTHORIZATION;
 use super::{EndpointError, Handler, Head, HttpEndpoint, HttpError, Method, Request, Response, Server, StatusCode};
 use super::{Peer, Upload, events, request, response, streamed};
-use crate::Runtime;
 use crate::tls::{Authority, TlsSettings};
+use ottla_host::Runtime;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::sync::{Arc, mpsc};

@@ -1,7 +1,7 @@
 //! Scheme, host and port of a server, as `listeners` names them.
 
-use crate::Host;
-use crate::net::{Listener, listen_at};
+use ottla_host::Host;
+use ottla_host::net::{Listener, listen_at};
 use std::{fmt, io};
 
 /// Connections that may wait to be accepted.

@@ -1,7 +1,7 @@
 //! The `ssl.*` settings of one listener or client.
 
 use super::TlsError;
-use crate::java::SystemProperties;
+use ottla_host::java::SystemProperties;
 use std::path::PathBuf;
 
 /// Finds the text of a setting by its name; None where it was not given.

@@ -3,12 +3,12 @@
 //! They travel in the extensions of a [`Request`] or [`Response`], so a table of routes has one type for both kinds.
 
 use super::{Request, Response, response};
-use crate::Host;
 use bytes::Bytes;
 use http_body_util::BodyExt;
 use hyper::StatusCode;
 use hyper::body::{Body, Frame, Incoming, SizeHint};
 use hyper::header::{CACHE_CONTROL, HeaderValue};
+use ottla_host::Host;
 use parking_lot::Mutex;
 use std::io;
 use std::pin::Pin;

@@ -1,4 +1,4 @@
-//! HTTP/1.1 over the sockets of this crate, for servers and for requests to endpoints that settings name.
+//! HTTP/1.1 over the sockets of `host`, for servers and for requests to endpoints that settings name.
 
 mod endpoint;
 mod message;

@@ -1,7 +1,7 @@
 //! An authority that signs certificates, for clusters that have none.
 
 use super::TlsError;
-use crate::clock::WallClock;
+use ottla_host::clock::WallClock;
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair, KeyUsagePurpose};
 use std::net::IpAddr;
 use x509_parser::extensions::GeneralName;

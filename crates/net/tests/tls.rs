@@ -4,8 +4,8 @@
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use ottla_host::clock::{Clock, Monotonic, WallClock};
-use ottla_host::tls::{Authority, ClientTls, Renewed, ServerTls, TlsError, TlsSettings};
 use ottla_host::{Host, Runtime};
+use ottla_net::tls::{Authority, ClientTls, Renewed, ServerTls, TlsError, TlsSettings};
 use std::future::poll_fn;
 use std::path::Path;
 use std::sync::Arc;

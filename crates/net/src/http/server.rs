@@ -2,8 +2,6 @@
 
 use super::streamed::{Outgoing, Progress, Upload};
 use super::{Head, HttpStream, Request, Response, response};
-use crate::Host;
-use crate::net::{Listener, Stream};
 use crate::tls::{Renewed, ServerTls, TlsError, TlsSettings};
 use bytes::Bytes;
 use http_body_util::BodyExt;
@@ -12,6 +10,8 @@ use hyper::body::Incoming;
 use hyper::header::{HeaderValue, RETRY_AFTER};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
+use ottla_host::Host;
+use ottla_host::net::{Listener, Stream};
 use std::future::poll_fn;
 use std::io;
 use std::net::SocketAddr;

@@ -1,9 +1,9 @@
 //! A connection as hyper takes it.
 
 use super::Request;
-use crate::net::Stream;
 use bytes::BytesMut;
 use hyper::rt::{Read, ReadBufCursor, Write};
+use ottla_host::net::Stream;
 use parking_lot::Mutex;
 use std::future::{pending, poll_fn};
 use std::io::{self, IoSlice};

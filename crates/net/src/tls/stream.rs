@@ -1,8 +1,8 @@
 //! An encrypted stream inside another.
 
-use crate::disk::File;
-use crate::net::Stream;
 use bytes::{Buf, BytesMut};
+use ottla_host::disk::File;
+use ottla_host::net::Stream;
 use rustls::Connection;
 use std::future::poll_fn;
 use std::io::{self, BufRead, IoSlice, Read, Write};
