@@ -116,7 +116,7 @@ def _api_versions() -> set[str]:
 
 LISTS: dict[str, Callable[[], set[str]]] = {
     **{f"ottla-{name}": functools.partial(rust_items.public_items, CRATES / name) for name in ("client", "streams", "testing")},
-    "ottla-registry": functools.partial(rust_items.public_items, CRATES / "registry"),
+    "ottla-registry": functools.partial(rust_items.public_items, CRATES / "registry", CRATES / "schema"),
     "ottla-connect": functools.partial(rust_items.public_items, CRATES / "connect"),
     "flags": _flags,
     "settings": _settings,

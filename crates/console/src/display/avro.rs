@@ -4,7 +4,7 @@
 
 use super::json::{float, short_float};
 use base64::prelude::{BASE64_STANDARD, Engine};
-use ottla_registry::schema::avro::{AvroSchema, Block, Cursor, Kind, Type, TypeId, write_long};
+use ottla_schema::avro::{AvroSchema, Block, Cursor, Kind, Type, TypeId, write_long};
 use serde_json::{Map, Value};
 use std::ops::Range;
 

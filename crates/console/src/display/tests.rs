@@ -1,6 +1,6 @@
 use super::{Body, Decoder, Format, Hit, KnownSchemas, Masks, RawRecord, UsableSchema, correct};
-use ottla_registry::client::SchemaId;
-use ottla_registry::schema::{Format as Language, Schema};
+use ottla_schema::client::SchemaId;
+use ottla_schema::{Format as Language, Schema};
 use proptest::prelude::{any, prop, proptest};
 use std::cell::RefCell;
 use std::sync::{Arc, LazyLock};

@@ -5,7 +5,7 @@ use crate::search::SearchError;
 use ottla_client::group::MemberError;
 use ottla_client::{CallError, CommitError, ConnectError, ConsumeError, RequestError, SendError};
 use ottla_net::http::StatusCode;
-use ottla_registry::client::ClientError;
+use ottla_schema::client::ClientError;
 use ottla_wire::ErrorCode;
 use serde_json::{Value, json};
 use std::fmt::Display;

@@ -120,11 +120,7 @@ impl RestConfig {
     #[must_use]
     pub fn warnings(&self) -> Vec<String> {
         let is_read = |name: &str| {
-            Options::ROWS
-                .iter()
-                .chain(LoginOptions::ROWS)
-                .chain(ottla_registry::client::ROWS)
-                .any(|row| row.name == name)
+            Options::ROWS.iter().chain(LoginOptions::ROWS).chain(ottla_schema::client::ROWS).any(|row| row.name == name)
                 || CLIENTS.iter().chain(&PASSED_ON).any(|prefix| name.starts_with(prefix))
                 || is_free_setting(name)
         };

@@ -11,7 +11,7 @@ use crate::display::{Decoder, Hit, Mask, Masks};
 use ottla_client::consume::ReadRange;
 use ottla_client::{Batch, Client, RequestError, TopicPartition};
 use ottla_host::Host;
-use ottla_registry::client::RegistryClient;
+use ottla_schema::client::RegistryClient;
 use ottla_wire::ErrorCode;
 use parking_lot::Mutex;
 use std::sync::Arc;

@@ -2,7 +2,7 @@
 
 use crate::display::{KnownSchemas, UsableSchema};
 use ottla_host::{Host, Monotonic};
-use ottla_registry::client::{ClientError, RegistryClient, SchemaId};
+use ottla_schema::client::{ClientError, RegistryClient, SchemaId};
 use parking_lot::Mutex;
 use std::sync::Arc;
 use std::time::Duration;

@@ -2,10 +2,10 @@
 
 use super::lenient::{integer, nullable};
 use super::{Key, Metadata, RuleSet, subject};
-use crate::schema::Format;
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use md5::{Digest, Md5};
+use ottla_schema::Format;
 use serde::{Deserialize, Serialize, Serializer};
 use std::collections::BTreeMap;
 

@@ -3,8 +3,8 @@
 use super::RestError;
 use super::call::{Call, typed};
 use crate::record::{Config, Merge, Metadata, Reference, RuleSet, Version};
-use crate::schema::{Format, InvalidSchema, Policy, Schema};
 use crate::store::{LATEST, Selection};
+use ottla_schema::{Format, InvalidSchema, Policy, Schema};
 use serde::Deserialize;
 use serde_json::Value;
 

@@ -4,7 +4,7 @@ use super::RestError;
 use super::call::Call;
 use super::evolution::parse_stored;
 use crate::record::{Guid, Metadata, Reference, RuleSet, Version};
-use crate::schema::Format;
+use ottla_schema::Format;
 use serde::Serialize;
 use std::borrow::Cow;
 

@@ -2,7 +2,7 @@
 
 use super::{Selection, Versions};
 use crate::record::Version;
-use crate::schema::{Import, InvalidSchema};
+use ottla_schema::{Import, InvalidSchema};
 use std::collections::BTreeSet;
 
 /// Limit for all imported texts together, because many names may refer to one large schema.

@@ -6,7 +6,7 @@ use crate::data::{Data, Schema};
 use crate::{Properties, host};
 use ottla_client::data::Part;
 use ottla_host::BoxFuture;
-use ottla_registry::client::{ClientError, RegistryClient, SchemaId, write_id};
+use ottla_schema::client::{ClientError, RegistryClient, SchemaId, write_id};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

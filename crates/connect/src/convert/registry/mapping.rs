@@ -2,8 +2,8 @@
 
 use crate::data::{BadRecord, Data, Logical, Schema, Type, Value};
 use crate::{Kind, Setting, Settings};
-use ottla_registry::client::Definition;
-use ottla_registry::schema::Schema as Registered;
+use ottla_schema::Schema as Registered;
+use ottla_schema::client::Definition;
 use serde_json::{Map, Value as Json};
 use std::fmt::Display;
 

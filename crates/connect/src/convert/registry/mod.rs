@@ -10,7 +10,7 @@ mod tests;
 
 use super::{Class, ConverterClass};
 use crate::{Setting, Settings};
-use ottla_registry::client::ROWS;
+use ottla_schema::client::ROWS;
 
 /// Declares a converter whose settings are those of its format and those of the registry's client.
 macro_rules! class {

@@ -5,7 +5,7 @@ use super::json_schema::JsonSchema;
 use super::mapping::{Mapped, Mapping, PRECISION};
 use super::protobuf::Protobuf;
 use crate::data::{Data, Decimal, Field, Logical, Schema, Type, Value};
-use ottla_registry::schema::{Format, Schema as Registered};
+use ottla_schema::{Format, Schema as Registered};
 
 fn mapping<M: Mapping>(switches: &[&str]) -> M {
     M::read(&switches.iter().map(|name| ((*name).to_owned(), "true".to_owned())).collect()).unwrap()

@@ -6,7 +6,7 @@ use crate::search::{Cursor, Found, Limits, Query, SearchError, Searches, Start};
 use crate::visit::{Cx, Problem};
 use ottla_client::{Producer, SendError};
 use ottla_net::http::escape;
-use ottla_registry::client::RegistryClient;
+use ottla_schema::client::RegistryClient;
 use ottla_wire::ErrorCode;
 use std::sync::{Arc, OnceLock};
 

@@ -2,10 +2,10 @@
 
 use super::budget::Budget;
 use super::{avro_read, avro_write, json_schema, protobuf_read, protobuf_write};
-use ottla_registry::client::write_message_path;
-use ottla_registry::schema::avro::AvroSchema;
-use ottla_registry::schema::json::JsonSchema;
-use ottla_registry::schema::{Format, InvalidSchema, Schema};
+use ottla_schema::avro::AvroSchema;
+use ottla_schema::client::write_message_path;
+use ottla_schema::json::JsonSchema;
+use ottla_schema::{Format, InvalidSchema, Schema};
 use prost_reflect::FileDescriptor;
 use prost_reflect::prost::Message;
 use serde_json::Value;

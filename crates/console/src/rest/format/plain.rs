@@ -3,7 +3,7 @@
 use crate::rest::error::RestError;
 use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
 use base64::{Engine, alphabet};
-use ottla_registry::schema::Format as SchemaFormat;
+use ottla_schema::Format as SchemaFormat;
 use serde_json::Value;
 
 /// The media type of v2 where no key or value is embedded.

@@ -17,7 +17,7 @@ use crate::search::Searches;
 use instances::Instances;
 use ottla_host::Host;
 use ottla_net::http::header::HeaderValue;
-use ottla_registry::client::RegistryClient;
+use ottla_schema::client::RegistryClient;
 use producers::Producers;
 use schemas::Schemas;
 use std::net::IpAddr;

@@ -11,7 +11,7 @@ use crate::rest::state::{Outgoing, Writer};
 use ottla_client::data::Part;
 use ottla_client::{Delivery, SendError};
 use ottla_net::http::{StatusCode, response};
-use ottla_registry::client::Wanted;
+use ottla_schema::client::Wanted;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -6,7 +6,7 @@ use crate::rest::RestError;
 use crate::rest::call::{Call, Decided, Outcome};
 use crate::rest::options::Listing;
 use crate::rest::view::View;
-use crate::schema::Format;
+use ottla_schema::Format;
 use serde_json::json;
 use std::collections::BTreeMap;
 

@@ -8,8 +8,8 @@ use crate::convert::registry::mapping::{
     Mapped, PRECISION, Unnamed, bad, chosen, parameter, parameters_json, scrubbed,
 };
 use crate::data::{Field, Logical, Schema, Type, Value};
-use ottla_registry::client::Definition;
-use ottla_registry::schema::Format;
+use ottla_schema::Format;
+use ottla_schema::client::Definition;
 use serde_json::{Value as Json, json};
 
 struct Definer<'a> {

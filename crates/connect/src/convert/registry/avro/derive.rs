@@ -4,7 +4,7 @@ use super::read::binary;
 use super::settings::{Avro, ENUM, FIXED_SIZE, MAP_ENTRY, NAMESPACE, PRECISION_DEFAULT, UNION};
 use crate::convert::registry::mapping::{Budget, Mapped, PRECISION, annotate, integer, only};
 use crate::data::{Field, Logical, Schema, Type, Value};
-use ottla_registry::schema::avro::{self, AvroSchema, Kind, TypeId};
+use ottla_schema::avro::{self, AvroSchema, Kind, TypeId};
 use serde_json::Value as Json;
 
 pub(super) struct Deriver<'a> {

@@ -11,9 +11,9 @@ pub(super) use settings::Avro;
 use super::mapping::{Budget, Mapped, Mapping, needed, other_format};
 use crate::data::json::Format;
 use crate::data::{Data, Schema};
-use ottla_registry::client::Definition;
-use ottla_registry::schema::Schema as Registered;
-use ottla_registry::schema::avro::AvroSchema;
+use ottla_schema::Schema as Registered;
+use ottla_schema::avro::AvroSchema;
+use ottla_schema::client::Definition;
 use std::sync::Arc;
 
 impl Mapping for Avro {

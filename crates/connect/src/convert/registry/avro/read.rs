@@ -2,7 +2,7 @@
 
 use crate::convert::registry::mapping::{Mapped, bad, integer, only};
 use crate::data::{Decimal, Logical, Schema, Type, Value};
-use ottla_registry::schema::avro::{AvroSchema, Cursor, Kind, TypeId};
+use ottla_schema::avro::{AvroSchema, Cursor, Kind, TypeId};
 
 /// Nulls and empty records take no bytes, so a few bytes can announce any number of them.
 const VALUES_PER_BYTE_MAX: usize = 8;

@@ -5,7 +5,7 @@ use super::settings::{Avro, UNION};
 use crate::convert::registry::mapping::{Budget, Mapped, bad, chosen, position};
 use crate::data::json::{Format, in_field};
 use crate::data::{BadRecord, Decimal, Schema, Type, Value};
-use ottla_registry::schema::avro::{AvroSchema, Field, Kind, TypeId, write_bytes, write_long};
+use ottla_schema::avro::{AvroSchema, Field, Kind, TypeId, write_bytes, write_long};
 
 pub(super) struct Writer<'a> {
     pub(super) settings: &'a Avro,

@@ -4,7 +4,7 @@ use super::payload::read;
 use super::settings::{ANY_JSON, JsonSchema, ONE_OF};
 use crate::convert::registry::mapping::{Budget, Mapped, annotate};
 use crate::data::{Field, Schema, Type};
-use ottla_registry::schema::json::Subschema;
+use ottla_schema::json::Subschema;
 use serde_json::Value as Json;
 use std::collections::BTreeSet;
 

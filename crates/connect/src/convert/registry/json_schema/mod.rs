@@ -9,8 +9,8 @@ pub(super) use settings::JsonSchema;
 
 use super::mapping::{Budget, Mapped, Mapping, bad, other_format};
 use crate::data::{Data, Schema};
-use ottla_registry::client::Definition;
-use ottla_registry::schema::{Format, Schema as Registered};
+use ottla_schema::client::Definition;
+use ottla_schema::{Format, Schema as Registered};
 use std::sync::Arc;
 
 impl Mapping for JsonSchema {

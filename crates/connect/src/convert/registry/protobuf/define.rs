@@ -4,8 +4,8 @@ use super::known::message_for;
 use super::settings::{Protobuf, TAG};
 use crate::convert::registry::mapping::{Mapped, PRECISION, Unnamed, bad, parameter, scrubbed};
 use crate::data::{Field, Schema, Type};
-use ottla_registry::client::Definition;
-use ottla_registry::schema::Format;
+use ottla_schema::Format;
+use ottla_schema::client::Definition;
 use prost_reflect::DescriptorPool;
 use std::collections::BTreeSet;
 

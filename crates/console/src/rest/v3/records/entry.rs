@@ -7,7 +7,7 @@ use crate::rest::state::{Naming, Outgoing, Sender, Service};
 use jiff::Timestamp;
 use ottla_client::data::Part;
 use ottla_client::{Delivery, SendError};
-use ottla_registry::client::Wanted;
+use ottla_schema::client::Wanted;
 use serde_json::{Value, json};
 use std::sync::Arc;
 

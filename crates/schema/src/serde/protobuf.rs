@@ -2,8 +2,8 @@
 
 use super::shared::{self, Failure};
 use crate::client::{Definition, Dependency, Registered, read_message_path, write_id, write_message_path};
-use crate::schema::protobuf::is_known_import;
-use crate::schema::{Format, Import, Schema};
+use crate::protobuf::is_known_import;
+use crate::{Format, Import, Schema};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use ottla_client::{DataError, Decode, Encode, Encoded, Place};
 use prost_reflect::{FileDescriptor, MessageDescriptor, ReflectMessage};

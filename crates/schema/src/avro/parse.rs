@@ -1,7 +1,7 @@
 //! Reads the JSON of an Avro schema. The JSON parser limits the depth.
 
 use super::model::{AvroSchema, Field, Kind, Name, Type, TypeId};
-use crate::schema::source::{Import, InvalidSchema};
+use crate::source::{Import, InvalidSchema};
 use serde_json::{Map, Value};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};

@@ -3,7 +3,7 @@
 use super::connection::{ClientError, Connection};
 use super::frame::SchemaId;
 use super::settings::{BY_BOTH, BY_RECORD, ClientSettings};
-use crate::schema::{Format, Import, InvalidSchema, Policy, Schema};
+use crate::{Format, Import, InvalidSchema, Policy, Schema};
 use ottla_client::data::Part;
 use ottla_host::Host;
 use ottla_host::setting::{Fault, Settings};

@@ -2,7 +2,7 @@
 
 use super::keywords::{is_schema, keyword, walk};
 use super::print::{Order, compact};
-use crate::schema::source::{Import, InvalidSchema};
+use crate::source::{Import, InvalidSchema};
 use serde_json::Value;
 use std::collections::BTreeMap;
 
@@ -53,15 +53,15 @@ impl JsonSchema {
         Subschema { whole: self, document: 0, json: &self.documents[0].root }
     }
 
-    pub(in crate::schema) fn canonical(&self) -> String {
+    pub(crate) fn canonical(&self) -> String {
         compact(&mut self.text.as_str(), Order::AsWritten)
     }
 
-    pub(in crate::schema) fn normalized(&self) -> String {
+    pub(crate) fn normalized(&self) -> String {
         compact(&mut self.text.as_str(), Order::ByName)
     }
 
-    pub(in crate::schema) fn validate(&self) -> Result<(), InvalidSchema> {
+    pub(crate) fn validate(&self) -> Result<(), InvalidSchema> {
         walk(self.root().json, &mut String::new(), &mut |json, pointer| {
             check_forms(json, pointer)?;
             match self.root().inner(json).resolved().json["$ref"].as_str() {

@@ -1,7 +1,7 @@
 //! The checks of names and default values in a new Avro schema.
 
 use super::model::{AvroSchema, Field, Kind, TypeId};
-use crate::schema::source::InvalidSchema;
+use crate::source::InvalidSchema;
 use serde_json::Value;
 
 /// The most comparisons of a value with a type. Nested unions of records could need exponentially many.
@@ -12,7 +12,7 @@ struct Defaults<'a> {
     steps: usize,
 }
 
-pub(in crate::schema) fn validate(schema: &AvroSchema) -> Result<(), InvalidSchema> {
+pub(crate) fn validate(schema: &AvroSchema) -> Result<(), InvalidSchema> {
     let mut defaults = Defaults { schema, steps: 0 };
     for of in &schema.types[schema.first_own..] {
         of.full_name().split('.').try_for_each(check_name)?;

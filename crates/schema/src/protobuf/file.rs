@@ -6,7 +6,7 @@ use super::parse::parse;
 use super::print::print;
 use super::tree::{File, Imports};
 use super::{descriptor, known};
-use crate::schema::source::{Import, InvalidSchema};
+use crate::source::{Import, InvalidSchema};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use prost_reflect::{DescriptorPool, FileDescriptor};
@@ -40,24 +40,24 @@ impl ProtobufSchema {
         compile(&self.file, &self.imports)
     }
 
-    pub(in crate::schema) fn validate(&self) -> Result<(), InvalidSchema> {
+    pub(crate) fn validate(&self) -> Result<(), InvalidSchema> {
         self.descriptor().map(drop)
     }
 
-    pub(in crate::schema) fn canonical(&self) -> String {
+    pub(crate) fn canonical(&self) -> String {
         print(&self.file)
     }
 
-    pub(in crate::schema) fn normalized(&self) -> String {
+    pub(crate) fn normalized(&self) -> String {
         print(&normalize(&self.file, &self.imports))
     }
 
-    pub(in crate::schema) fn serialized(&self) -> Result<String, InvalidSchema> {
+    pub(crate) fn serialized(&self) -> Result<String, InvalidSchema> {
         Ok(STANDARD.encode(self.descriptor()?.encode_to_vec()))
     }
 
     /// Returns the text without extensions, and without custom options other than Confluent's.
-    pub(in crate::schema) fn without_extensions(&self) -> String {
+    pub(crate) fn without_extensions(&self) -> String {
         let mut file = self.file.clone();
         file.body.change_all(&|block| {
             block.extends.clear();

@@ -3,7 +3,7 @@
 use super::known;
 use super::print::print;
 use super::tree::{File, Imports};
-use crate::schema::source::InvalidSchema;
+use crate::source::InvalidSchema;
 use prost_reflect::FileDescriptor;
 use protox::file::{FileResolver, GoogleFileResolver};
 use std::collections::BTreeMap;

@@ -11,7 +11,7 @@ const DEPTH_MAX: usize = 128;
 
 /// The forms of a schema's text.
 #[derive(Clone, Copy, PartialEq)]
-pub(in crate::schema) enum Layout {
+pub(crate) enum Layout {
     /// Imported schemas appear by name.
     Canonical,
     /// Properties and aliases are sorted, too.
@@ -31,7 +31,7 @@ struct Printer<'a> {
 /// Writes very large and very small numbers as Java does: `1.0E10`.
 struct JavaNumbers;
 
-pub(in crate::schema) fn print(schema: &AvroSchema, layout: Layout) -> String {
+pub(crate) fn print(schema: &AvroSchema, layout: Layout) -> String {
     let imported = schema.imported.iter().filter_map(|id| schema[*id].name.as_ref());
     let written = imported.filter(|_| layout != Layout::Resolved).collect();
     let json = Printer { schema, layout, written }.any(schema.root, "", 0);

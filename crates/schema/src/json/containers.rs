@@ -1,8 +1,8 @@
 //! Whether one JSON Schema accepts all objects or arrays of another.
 
 use super::part::{Demand, Part};
-use crate::schema::comparison::Comparison;
-use crate::schema::rules::Rule;
+use crate::comparison::Comparison;
+use crate::rules::Rule;
 use regex_lite::Regex;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};

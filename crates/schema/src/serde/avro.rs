@@ -2,7 +2,7 @@
 
 use super::shared::{self, Failure};
 use crate::client::{Definition, write_id};
-use crate::schema::{Format, Schema};
+use crate::{Format, Schema};
 use apache_avro::AvroSchema;
 use apache_avro::reader::datum::{GenericDatumReader, SpecificDatumReader};
 use apache_avro::writer::datum::GenericDatumWriter;

@@ -1,12 +1,15 @@
 //! Schemas of Avro, JSON Schema and Protobuf: their stored text, and whether one reads the data of another.
 //!
 //! The stored text has the layout of Confluent's registry, because the id and the GUID of a schema depend on its bytes.
+#![forbid(unsafe_code)]
 
 pub mod avro;
+pub mod client;
 mod comparison;
 pub mod json;
 pub mod protobuf;
 mod rules;
+pub mod serde;
 mod source;
 #[cfg(test)]
 mod tests;

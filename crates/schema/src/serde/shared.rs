@@ -2,8 +2,8 @@
 //!
 //! It is a static, because a format belongs to a type: `Encode` and `Decode` have no parameter that could carry it.
 
+use crate::Schema;
 use crate::client::{ClientError, Definition, Registered, RegistryClient, SchemaId};
-use crate::schema::Schema;
 use ottla_client::data::{DataFault, Part};
 use ottla_client::{DataError, Encoded, Place};
 use ottla_host::Host;

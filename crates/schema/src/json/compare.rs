@@ -3,9 +3,9 @@
 use super::containers;
 use super::document::JsonSchema;
 use super::part::{Demand, Part};
-use crate::schema::comparison::Comparison;
-use crate::schema::rules::{Incompatibility, Policy, Rule};
-use crate::schema::source::Format;
+use crate::comparison::Comparison;
+use crate::rules::{Incompatibility, Policy, Rule};
+use crate::source::Format;
 use serde_json::Value;
 use std::cmp::Ordering::{self, Greater, Less};
 use std::collections::{BTreeSet, VecDeque};
@@ -29,7 +29,7 @@ const LIMITS: [(&str, &str, Ordering, Rule, Rule); 12] = [
     ("array", "minContains", Greater, Rule::MinContainsAdded, Rule::MinContainsIncreased),
 ];
 
-pub(in crate::schema) fn compare(reader: &JsonSchema, writer: &JsonSchema, policy: Policy) -> Vec<Incompatibility> {
+pub(crate) fn compare(reader: &JsonSchema, writer: &JsonSchema, policy: Policy) -> Vec<Incompatibility> {
     Comparison::new(Part::of(reader.root()), Part::of(writer.root()), policy).run(Format::Json, check)
 }
 

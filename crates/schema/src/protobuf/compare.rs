@@ -3,9 +3,9 @@
 use super::file::ProtobufSchema;
 use super::names::{BYTES, Declared, Names, VARINT, encoding, find, scope_of};
 use super::tree::{Block, Field};
-use crate::schema::comparison::Comparison;
-use crate::schema::rules::{Incompatibility, Policy, Rule};
-use crate::schema::source::Format;
+use crate::comparison::Comparison;
+use crate::rules::{Incompatibility, Policy, Rule};
+use crate::source::Format;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A part is the full name of a message, or `None` for the file.
@@ -28,7 +28,7 @@ enum Meaning<'a> {
     Message(&'a str, Option<(&'a String, &'a Declared<'a>)>),
 }
 
-pub(in crate::schema) fn compare(reader: &ProtobufSchema, writer: &ProtobufSchema) -> Vec<Incompatibility> {
+pub(crate) fn compare(reader: &ProtobufSchema, writer: &ProtobufSchema) -> Vec<Incompatibility> {
     let files =
         [reader, writer].map(|one| (Names::of(&one.file, &one.imports), scope_of(&one.file.package), &one.file.body));
     let [read, written] = files.each_ref().map(|(names, scope, block)| Side { names, scope, block });

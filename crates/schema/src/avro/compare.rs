@@ -1,14 +1,14 @@
 //! The schema resolution of Avro's specification, as a check of two schemas.
 
 use super::model::{AvroSchema, Field, Kind, Type, TypeId};
-use crate::schema::comparison::Comparison;
-use crate::schema::rules::{Incompatibility, Policy, Rule};
-use crate::schema::source::Format;
+use crate::comparison::Comparison;
+use crate::rules::{Incompatibility, Policy, Rule};
+use crate::source::Format;
 use std::collections::{BTreeMap, BTreeSet};
 
 type Out = Comparison<TypeId>;
 
-pub(in crate::schema) fn compare(reader: &AvroSchema, writer: &AvroSchema) -> Vec<Incompatibility> {
+pub(crate) fn compare(reader: &AvroSchema, writer: &AvroSchema) -> Vec<Incompatibility> {
     Comparison::new(reader.root, writer.root, Policy::Strict).run(Format::Avro, |out, read, written| {
         let has_branch = |out: &mut Out, branches: &[TypeId], written: TypeId, steps: &str| {
             let mut named = branches.iter().filter(|branch| has_name(&reader[**branch], &writer[written]));

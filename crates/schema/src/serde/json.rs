@@ -1,8 +1,8 @@
 //! JSON with a registered JSON Schema.
 
 use super::shared::{self, Failure};
+use crate::Format;
 use crate::client::{Definition, write_id};
-use crate::schema::Format;
 use ottla_client::{DataError, Decode, Encode, Encoded, Place};
 use serde::Serialize;
 use serde::de::DeserializeOwned;

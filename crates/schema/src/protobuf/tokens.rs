@@ -1,6 +1,6 @@
 //! The words, numbers, strings and signs of a Protobuf file.
 
-use crate::schema::source::InvalidSchema;
+use crate::source::InvalidSchema;
 
 /// The deepest nesting of blocks and option values.
 pub(super) const DEPTH_MAX: usize = 32;
