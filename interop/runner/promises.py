@@ -117,7 +117,7 @@ def _api_versions() -> set[str]:
 LISTS: dict[str, Callable[[], set[str]]] = {
     **{f"ottla-{name}": functools.partial(rust_items.public_items, CRATES / name) for name in ("client", "streams", "testing")},
     "ottla-registry": functools.partial(rust_items.public_items, CRATES / "registry", CRATES / "schema"),
-    "ottla-connect": functools.partial(rust_items.public_items, CRATES / "connect"),
+    "ottla-connect": functools.partial(rust_items.public_items, CRATES / "connect", CRATES / "connector"),
     "flags": _flags,
     "settings": _settings,
     "metrics": _metrics,

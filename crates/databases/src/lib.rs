@@ -10,15 +10,17 @@ mod query;
 mod sink;
 
 use changes::Changes;
-use ottla_connect::Worker;
+use ottla_connector::Connector;
 
-/// Adds all connectors of this crate to a worker.
-pub fn add_to(worker: Worker) -> Worker {
-    worker
-        .source::<Changes<postgres::Postgres>>()
-        .source::<Changes<mysql::MySql>>()
-        .source::<Changes<mysql::MariaDb>>()
-        .source::<query::QuerySource>()
-        .sink::<sink::TableSink<sink::Confluent>>()
-        .sink::<sink::TableSink<sink::Debezium>>()
+/// Returns all connectors of this crate.
+#[must_use]
+pub fn connectors() -> Vec<Connector> {
+    vec![
+        Connector::source::<Changes<postgres::Postgres>>(),
+        Connector::source::<Changes<mysql::MySql>>(),
+        Connector::source::<Changes<mysql::MariaDb>>(),
+        Connector::source::<query::QuerySource>(),
+        Connector::sink::<sink::TableSink<sink::Confluent>>(),
+        Connector::sink::<sink::TableSink<sink::Debezium>>(),
+    ]
 }

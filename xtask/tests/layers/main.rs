@@ -18,8 +18,9 @@ const IMPORTS: &[(&str, &str)] = &[
     ("schema", "java host net wire client"),
     ("registry", "java host net wire messages client schema"),
     ("streams", "host net wire messages client"),
-    ("connect", "java host net wire messages client logging schema"),
-    ("databases", "java host net connect"),
+    ("connector", "java host wire client schema"),
+    ("connect", "java host net wire messages client logging schema connector"),
+    ("databases", "java host net connector"),
     ("console", "host net wire messages client metadata schema"),
     ("balance", "host wire client"),
     ("logging", "host"),
@@ -58,7 +59,7 @@ const PURE: &[&str] = &[
     "console/search/filter",
     "console/search/plan",
     "connect/assign",
-    "connect/data",
+    "connector/data",
     "connect/store",
     "connect/transform",
     "databases/changes/records",
@@ -141,9 +142,10 @@ fn nobody_sees_what_is_not_theirs() {
 #[test]
 fn built_in_connectors_use_only_what_other_authors_have() {
     for source in in_place("connect/connectors") {
-        for private in ["author", "catalogue", "config", "plugin", "task", "transform", "data::json", "data::date"] {
+        for private in ["catalogue", "config", "plugin", "task", "transform", "data::json", "data::date"] {
             assert!(!names(&source.code, private), "{} imports {private}, which is not for authors", source.path);
         }
+        assert!(!source.code.contains("ottla_connector::"), "{} imports hidden items", source.path);
     }
 }
 

@@ -49,6 +49,6 @@ fn run(mode: Mode, arguments: &WorkerArguments, connectors: &[PathBuf]) -> Resul
         );
     }
     let loggers = ottla_logging::start(arguments.log_format.into(), "info", LOGGERS);
-    let worker = ottla_databases::add_to(Worker::new());
+    let worker = Worker::new().with(ottla_databases::connectors());
     worker.run(mode, &arguments.file, connectors, loggers).map_err(|error| Failure::new(error.to_string()))
 }

@@ -2,17 +2,18 @@
 
 mod info;
 
-pub use crate::plugin::PluginType;
 pub use info::{ConfigInfo, ConfigInfos, ConfigKeyInfo, ConfigValueInfo};
+pub use ottla_connector::plugin::PluginType;
 
 use crate::config::rows;
 use crate::connectors::file_sink::FileSink;
 use crate::connectors::file_source::FileSource;
 use crate::convert::{CONVERTERS, ConverterClass, SIMPLE_HEADER, WITH_REGISTRY};
-use crate::plugin::class::{Class, is_named};
-use crate::plugin::{Connector, process};
+use crate::plugin::process;
 use crate::transform::{PREDICATES, TRANSFORMS};
 use crate::{KAFKA_VERSION, Setting, Sink, Source};
+use ottla_connector::Connector;
+use ottla_connector::class::{Class, is_named};
 use ottla_host::Host;
 use serde::Serialize;
 
@@ -74,7 +75,7 @@ impl Catalogue {
         process::discover(host, plugin_path).await.into_iter().for_each(|connector| self.add(connector));
     }
 
-    fn add(&mut self, connector: Connector) {
+    pub(crate) fn add(&mut self, connector: Connector) {
         let class = connector.about.class();
         match self.connectors.binary_search_by_key(&class, |known| known.about.class()) {
             Ok(_) => tracing::warn!(class, "two connectors have this name; the first one is used"),

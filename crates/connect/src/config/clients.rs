@@ -1,9 +1,9 @@
 //! The settings of a connector's clients: the worker's, then the connector's overrides as far as the policy allows (KIP-458).
 
 use super::rows::TaskDefaults;
-use crate::plugin::class::{Invalid, below};
 use crate::{Properties, Setting};
 use ottla_client::config::{admin, client, consumer, producer};
+use ottla_connector::class::{Invalid, below};
 use ottla_host::properties::providers::PROVIDERS;
 
 /// What a client is for.

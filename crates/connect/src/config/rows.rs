@@ -2,8 +2,8 @@
 
 use crate::Width::{Long, Medium, Short};
 use crate::convert::SIMPLE_HEADER;
-use crate::plugin::{Connector, PluginType};
 use crate::{Kind, Setting, Settings, Valid, settings};
+use ottla_connector::plugin::{Connector, PluginType};
 use std::time::Duration;
 
 const COMMON: &str = "Common";

@@ -1,10 +1,10 @@
 //! The topics of a connector: those that a sink reads, and the rules by which a source creates its own (KIP-158).
 
 use super::rows::SinkSettings;
-use crate::plugin::class::{Invalid, below};
-use crate::plugin::pattern::whole;
 use crate::{Kind, Properties, Setting, Valid};
 use ottla_client::Topic;
+use ottla_connector::class::{Invalid, below};
+use ottla_connector::pattern::whole;
 use ottla_host::setting::Field;
 use ottla_java::pattern::{Pattern, TooManySteps};
 

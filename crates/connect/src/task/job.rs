@@ -1,15 +1,15 @@
 //! A connector's config together with its worker's: resolved, checked, and ready to make plugins and clients.
 
 use super::metrics::Tasks;
-use crate::author::context::Context;
 use crate::catalogue::Catalogue;
 use crate::config::clients::{Policy, Role};
 use crate::config::rows::{CLASS, Common, Limits, NAME, SUPPORT, TaskDefaults};
 use crate::convert::{CONVERTER_TYPE, Converter, ConverterClass, SIMPLE_HEADER};
-use crate::plugin::class::{self, Invalid, below};
-use crate::plugin::{Connector, Opened, PluginType};
 use crate::{Done, Fault, OldName, Properties, Settings};
 use ottla_client::{Client, Topic};
+use ottla_connector::class::{self, Invalid, below};
+use ottla_connector::context::Context;
+use ottla_connector::plugin::{Connector, Opened, PluginType};
 use ottla_host::properties::providers::{Providers, Resolved};
 use ottla_host::{BoxFuture, Host, panics};
 use ottla_wire::ErrorCode;

@@ -1,6 +1,6 @@
 //! The metrics of tasks. They count on across the restarts of a task.
 
-use crate::plugin::PluginType;
+use ottla_connector::plugin::PluginType;
 use ottla_host::metric::{Counter, Metric, Scrape, Unit};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;

@@ -3,8 +3,8 @@
 use super::fields::{Fields, Nulls, USE_DEFAULTS, require_items};
 use super::{Build, Side, Transform, replacing};
 use crate::data::{BadRecord, Data, Schema, Type, Value, literal};
-use crate::plugin::class::Invalid;
 use crate::{Kind, Setting, settings};
+use ottla_connector::class::Invalid;
 
 settings! { pub(super) struct Cast {
     spec: Vec<String> = Setting::new("spec", Kind::List, "").required().high()

@@ -2,8 +2,8 @@
 
 use super::fields::{Nulls, Path, SYNTAX, USE_DEFAULTS};
 use super::{Build, Side, Transform, replacing};
-use crate::plugin::class::Invalid;
 use crate::{Kind, Setting, settings};
+use ottla_connector::class::Invalid;
 
 settings! { pub(super) struct ExtractField {
     field: String = Setting::new("field", Kind::String, "").required().doc("The field that remains."),

@@ -1,8 +1,8 @@
 //! A struct or a schemaless map taken apart, so that a transform has one rule for both.
 
 use crate::data::{BadRecord, Data, Field, Schema, Type, Value};
-use crate::plugin::class::Invalid;
 use crate::{Kind, Setting, Valid};
+use ottla_connector::class::Invalid;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

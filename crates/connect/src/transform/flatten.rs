@@ -3,8 +3,8 @@
 use super::fields::{Fields, Nulls, optional, require};
 use super::{Build, Side, Transform, replacing};
 use crate::data::{BadRecord, Data, Type, Value};
-use crate::plugin::class::Invalid;
 use crate::{Kind, Setting, settings};
+use ottla_connector::class::Invalid;
 use std::sync::Arc;
 
 /// Each nested field repeats the names of its parents, so that a small record could otherwise fill the memory.

@@ -3,8 +3,8 @@
 use super::fields::{Fields, Nulls, Path, USE_DEFAULTS, require, require_items};
 use super::{Build, Side, Transform, editing};
 use crate::data::literal;
-use crate::plugin::class::Invalid;
 use crate::{Kind, Setting, Valid, settings};
+use ottla_connector::class::Invalid;
 
 settings! { pub(super) struct InsertHeader {
     name: String = Setting::new("header", Kind::String, "").required().high().doc("Name of the new header."),

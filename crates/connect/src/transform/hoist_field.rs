@@ -2,8 +2,8 @@
 
 use super::fields::Fields;
 use super::{Build, Side, Transform, replacing};
-use crate::plugin::class::Invalid;
 use crate::{Kind, Setting, settings};
+use ottla_connector::class::Invalid;
 
 settings! { pub(super) struct HoistField {
     field: String = Setting::new("field", Kind::String, "").required().doc("Name of the new field."),

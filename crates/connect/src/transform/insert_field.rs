@@ -3,8 +3,8 @@
 use super::fields::{Fields, Nulls, USE_DEFAULTS};
 use super::{Build, Side, Transform, editing};
 use crate::data::{BadRecord, Data, Field, Logical, Schema, Type, Value};
-use crate::plugin::class::Invalid;
 use crate::{Kind, Record, Setting, settings};
+use ottla_connector::class::Invalid;
 
 const fn field(name: &'static str) -> Setting {
     Setting::new(name, Kind::String, "")

@@ -4,9 +4,9 @@ use super::new_record_state::is_envelope;
 use super::{Build, Side, Transform, editing};
 use crate::data::names::Adjustment;
 use crate::data::{BadRecord, Data, Field, Schema, Type, Value};
-use crate::plugin::class::Invalid;
-use crate::plugin::pattern::{Given, Rewrite, TOPICS_MAX};
 use crate::{Kind, Properties, Record, Setting, Settings, Valid, settings};
+use ottla_connector::class::Invalid;
+use ottla_connector::pattern::{Given, Rewrite, TOPICS_MAX};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

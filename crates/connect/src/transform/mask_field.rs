@@ -3,8 +3,8 @@
 use super::fields::{Fields, Nulls, USE_DEFAULTS, require_items};
 use super::{Build, Side, Transform, cast, replacing};
 use crate::data::{BadRecord, Data, Decimal, Type, Value};
-use crate::plugin::class::Invalid;
 use crate::{Kind, Setting, Valid, settings};
+use ottla_connector::class::Invalid;
 
 settings! { pub(super) struct MaskField {
     fields: Vec<String> = Setting::new("fields", Kind::List, "").required().high().doc("Fields to mask."),

@@ -24,8 +24,8 @@ pub(crate) use predicates::PREDICATES;
 pub(crate) use table::TRANSFORMS;
 
 use crate::data::BadRecord;
-use crate::plugin::class::{self, Class, Invalid, below};
 use crate::{Data, Kind, OldName, Properties, Record, Setting, Settings, settings};
+use ottla_connector::class::{self, Class, Invalid, below};
 use predicates::Predicate;
 
 /// Whether a record goes on.

@@ -3,8 +3,8 @@
 use super::fields::{Fields, Nulls, USE_DEFAULTS, optional};
 use super::{Build, Fate, Side, Transform};
 use crate::data::{BadRecord, Data, Value};
-use crate::plugin::class::Invalid;
 use crate::{Kind, Properties, Record, Setting, Settings, Valid, settings};
+use ottla_connector::class::Invalid;
 use std::mem::take;
 
 const PURPOSE: &str = "unwrapping a change event";

@@ -1,9 +1,9 @@
 //! Kafka's predicates.
 
 use crate::data::BadRecord;
-use crate::plugin::class::Class;
-use crate::plugin::pattern;
 use crate::{Kind, Record, Setting, Valid};
+use ottla_connector::class::Class;
+use ottla_connector::pattern;
 
 pub(crate) type Predicate = Box<dyn FnMut(&Record) -> Result<bool, BadRecord> + Send>;
 

@@ -2,8 +2,8 @@
 
 use super::fields::{Fields, Nulls, USE_DEFAULTS};
 use super::{Build, Side, Transform, replacing};
-use crate::plugin::class::Invalid;
 use crate::{Kind, OldName, Setting, settings};
+use ottla_connector::class::Invalid;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

@@ -3,8 +3,8 @@
 use super::fields::{Fields, Nulls, USE_DEFAULTS};
 use super::{Build, Side, Transform, replacing};
 use crate::data::{BadRecord, Data, Schema, Value};
-use crate::plugin::class::Invalid;
 use crate::{Kind, Setting, settings};
+use ottla_connector::class::Invalid;
 use std::sync::Arc;
 
 settings! { pub(super) struct SetSchemaMetadata {

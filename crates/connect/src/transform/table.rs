@@ -17,8 +17,8 @@ use super::timestamp_converter::TimestampConverter;
 use super::timezone::TimezoneConverter;
 use super::value_to_key::ValueToKey;
 use super::{Build, Fate, Transform};
-use crate::plugin::class::{Class, Invalid};
 use crate::{OldName, Properties, Settings};
+use ottla_connector::class::{Class, Invalid};
 
 pub(crate) static TRANSFORMS: &[Class<Transform>] = &[
     value::<LogicalRouter>("io.debezium.transforms.ByLogicalTableRouter"),

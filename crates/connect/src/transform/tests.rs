@@ -1,7 +1,8 @@
 use super::{Chain, Fate};
-use crate::convert::tests::{converter, decode, encode};
+use crate::convert::{CONVERTERS, Encoded, Origin};
 use crate::data::literal;
 use crate::{Data, Properties, Record};
+use ottla_connector::class::is_named;
 use serde_json::Value as Json;
 
 /// Runs a case of `cases.txt`. None stands for an error.
@@ -10,15 +11,22 @@ fn result(case: &str, key: Option<&str>, value: &str) -> Option<String> {
     let settings = case.split(" | ").map(|pair| pair.split_once('=').unwrap());
     let mut config: Properties = settings.map(|(name, text)| (format!("transforms.t.{name}"), text.into())).collect();
     config.insert("transforms".into(), "t".into());
-    let json = || converter("Json", "replace.null.with.default=false");
-    let mut record = Record::new("db.shop.orders", decode(&mut *json(), value.as_bytes()).ok()?);
-    record.key = key.map(|key| decode(&mut *json(), key.as_bytes()).unwrap()).unwrap_or_default();
+    let class = CONVERTERS.iter().find(|class| is_named(class.name, "Json")).unwrap();
+    let settings = ottla_host::properties::parse("converter.type=value\nreplace.null.with.default=false").unwrap();
+    let json = || class.configure("", &settings).unwrap();
+    let decode = |text: &str| json().decode(&Origin::default(), Some(text.as_bytes()));
+    let mut record = Record::new("db.shop.orders", decode(value).ok()?);
+    record.key = key.map(|key| decode(key).unwrap()).unwrap_or_default();
     (record.partition, record.offset, record.timestamp) = (Some(3), Some(17), Some(1_735_563_849_007));
     record.headers.push(("h".into(), literal::read(r#"["id","note"]"#)));
     if Chain::new(&config).ok()?.apply(&mut record).ok()? == Fate::Drop {
         return Some("dropped".into());
     }
-    let text = |data| String::from_utf8(encode(&mut *json(), data).ok()?.unwrap_or_else(|| "null".into())).ok();
+    let text = |data| {
+        let mut out = Vec::new();
+        let is_null = json().encode("", data, &mut out).ok()? != Encoded::Bytes;
+        if is_null { Some("null".into()) } else { String::from_utf8(out).ok() }
+    };
     let headers: Vec<_> =
         record.headers.iter().map(|(name, data)| format!(" {name}={}", literal::write(data))).collect();
     let place = format!("{} {} {}", record.topic, Json::from(record.partition), Json::from(record.timestamp));

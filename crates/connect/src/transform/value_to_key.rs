@@ -2,8 +2,8 @@
 
 use super::fields::{Fields, Nulls, Path, SYNTAX, USE_DEFAULTS, require, require_items};
 use super::{Build, Side, Transform, editing};
-use crate::plugin::class::Invalid;
 use crate::{Kind, Setting, settings};
+use ottla_connector::class::Invalid;
 
 const PURPOSE: &str = "copying fields from value to key";
 

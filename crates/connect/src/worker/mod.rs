@@ -10,7 +10,7 @@ use crate::herd::{Failing, Herd, Outcome, Refusal};
 use crate::options::{Mode, Options};
 use crate::rest::{Access, Listeners};
 use crate::task::{Runner, Setup};
-use crate::{Properties, Sink, Source};
+use crate::{Connector, Properties, Sink, Source};
 use ottla_host::Host;
 use ottla_host::properties::providers;
 use ottla_net::http::Origin;
@@ -62,6 +62,12 @@ impl Worker {
     /// Adds a sink connector.
     pub fn sink<S: Sink>(mut self) -> Worker {
         self.catalogue.add_sink::<S>();
+        self
+    }
+
+    /// Adds the connectors that a library offers.
+    pub fn with(mut self, connectors: impl IntoIterator<Item = Connector>) -> Worker {
+        connectors.into_iter().for_each(|connector| self.catalogue.add(connector));
         self
     }
 

@@ -4,7 +4,7 @@ use super::config::rows::Rows;
 use super::config::{Common, first_version};
 use super::database::{Database, Flavor, Offset};
 use super::reader::ChangeReader;
-use ottla_connect::{About, Done, Kind, OldName, Properties, Reader, Room, Setting, Settings, Source, host};
+use ottla_connector::{About, Done, Kind, OldName, Properties, Reader, Room, Setting, Settings, Source, host};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 

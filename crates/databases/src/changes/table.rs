@@ -1,6 +1,6 @@
 //! Tables as a database describes them, before any column is excluded, masked or renamed.
 
-use ottla_connect::Schema;
+use ottla_connector::Schema;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 

@@ -3,7 +3,7 @@
 use super::database::{Offset, Origin, Position, Query, Row};
 use super::snapshot::Seen;
 use super::table::{Table, TableId};
-use ottla_connect::Done;
+use ottla_connector::Done;
 use std::sync::Arc;
 
 /// A REPEATABLE READ transaction on a connection of its own. No call is cancelled, unless the view is dropped.

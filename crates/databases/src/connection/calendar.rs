@@ -3,7 +3,7 @@
 use jiff::civil::{Date, DateTime, datetime};
 use jiff::tz::{AmbiguousOffset, Offset, TimeZone};
 use jiff::{SignedDuration, Timestamp};
-use ottla_connect::{Done, Fault};
+use ottla_connector::{Done, Fault};
 
 /// Units of time in nanoseconds.
 pub(crate) const NANOSECOND: i128 = 1;

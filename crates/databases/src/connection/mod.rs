@@ -19,7 +19,7 @@ pub(crate) use tls::{Identity, SslMode, Store, Tls};
 pub(crate) use url::{Configured, Url};
 pub(crate) use wait::awaiting;
 
-use ottla_connect::{Done, Fault, host};
+use ottla_connector::{Done, Fault, host};
 use std::time::Duration;
 use std::{fmt, io};
 

@@ -1,7 +1,7 @@
 //! The sessions of a task, which its readers or writers share.
 
 use super::{Session, Url, awaiting};
-use ottla_connect::{Done, host};
+use ottla_connector::{Done, host};
 use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 use tokio::sync::{Mutex, Semaphore, SemaphorePermit};

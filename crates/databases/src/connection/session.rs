@@ -4,7 +4,7 @@ use super::postgres::{Client, ClientError, Row};
 use super::{Dialect, Endpoint, Url, mysql};
 use mysql_async::prelude::Queryable;
 use mysql_async::{Conn, QueryResult, TextProtocol};
-use ottla_connect::{Done, Fault};
+use ottla_connector::{Done, Fault};
 use std::sync::Arc;
 
 /// A connection. Dropping it rolls its transaction back.

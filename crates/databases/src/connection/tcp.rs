@@ -1,7 +1,7 @@
 //! The socket under a connection, and TLS on it.
 
 use super::{Endpoint, SslMode, certificate};
-use ottla_connect::Done;
+use ottla_connector::Done;
 use rustix::net::sockopt;
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;

@@ -1,7 +1,7 @@
 //! How far a connection is encrypted and its server is checked, and the stores for that.
 
 use base64::prelude::{BASE64_STANDARD, Engine};
-use ottla_connect::{Done, Fault, Properties, host};
+use ottla_connector::{Done, Fault, Properties, host};
 use ottla_host::Disk;
 use ottla_net::tls::{ClientTls, TlsError, TlsSettings};
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};

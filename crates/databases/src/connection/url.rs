@@ -2,7 +2,7 @@
 
 use super::tls::SYSTEM;
 use super::{Dialect, Endpoint, Identity, Names, SslMode, Store, Tls, is_host};
-use ottla_connect::{Done, Fault, Properties, Setting, Settings};
+use ottla_connector::{Done, Fault, Properties, Setting, Settings};
 use std::time::Duration;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);

@@ -1,6 +1,6 @@
 //! Reports a wait that lasts, in the log and in the status of its task.
 
-use ottla_connect::{begin_wait, host};
+use ottla_connector::{begin_wait, host};
 use std::future::poll_fn;
 use std::pin::pin;
 use std::task::Poll;

@@ -14,8 +14,8 @@ mod snapshot;
 mod types;
 
 use crate::changes::{Common, Database, Offset, Patterns, Start};
-use ottla_connect::data::{Field, Type};
-use ottla_connect::{About, Done, Schema};
+use ottla_connector::data::{Field, Type};
+use ottla_connector::{About, Done, Schema};
 use server::Server;
 use std::sync::Arc;
 

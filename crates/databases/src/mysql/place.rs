@@ -1,7 +1,7 @@
 //! Places in the binlog, and the origin of a record.
 
 use crate::changes::{Origin, Position, Transaction};
-use ottla_connect::Value;
+use ottla_connector::Value;
 use std::fmt;
 use std::sync::Arc;
 

@@ -8,7 +8,7 @@ use crate::changes::{Common, TableId};
 use crate::connection::{Endpoint, mysql};
 use mysql_async::prelude::Queryable;
 use mysql_async::{Conn, Value};
-use ottla_connect::{Done, Fault};
+use ottla_connector::{Done, Fault};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

@@ -2,7 +2,7 @@
 
 use crate::changes::Patterns;
 use crate::connection::{Endpoint, Identity, Names, SslMode, Store, Tls};
-use ottla_connect::{Done, Fault, Kind, Properties, Setting, Valid, settings};
+use ottla_connector::{Done, Fault, Kind, Properties, Setting, Valid, settings};
 use std::path::PathBuf;
 use std::time::Duration;
 

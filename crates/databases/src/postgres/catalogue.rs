@@ -7,7 +7,7 @@ use super::wire::Connection;
 use super::wire::pgoutput::Relation;
 use crate::changes::{Column, OnFailure, Table, TableId};
 use crate::marks::SNAPSHOT_ONLY;
-use ottla_connect::{Done, Fault, Schema, Value};
+use ottla_connector::{Done, Fault, Schema, Value};
 use std::sync::Arc;
 
 /// A table with the conversion for each of its columns.

@@ -12,8 +12,8 @@ mod unlogged;
 mod wire;
 
 use crate::changes::{Common, Database, Offset, Patterns, Start};
-use ottla_connect::data::Field;
-use ottla_connect::{About, Done, Fault};
+use ottla_connector::data::Field;
+use ottla_connector::{About, Done, Fault};
 use publication::IdentityRule;
 use server::Server;
 use settings::PostgresSettings;

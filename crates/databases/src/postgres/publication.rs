@@ -5,7 +5,7 @@ use super::server::{INSUFFICIENT_PRIVILEGE, Server, literal, qualified, quote};
 use super::settings::Autocreate;
 use super::wire::Connection;
 use crate::changes::{Patterns, TableId};
-use ottla_connect::{Done, Fault};
+use ottla_connector::{Done, Fault};
 use std::collections::BTreeSet;
 
 /// The SQLSTATE of a write on a standby.

@@ -5,8 +5,8 @@ use super::types::Styles;
 use super::wire::Connection;
 use crate::changes::{Common, Origin, TableId};
 use crate::connection::{Dialect, Endpoint};
-use ottla_connect::data::{Field, Type};
-use ottla_connect::{Done, Fault, Schema, Value};
+use ottla_connector::data::{Field, Type};
+use ottla_connector::{Done, Fault, Schema, Value};
 use std::sync::Arc;
 
 /// Versions as `server_version_num` has them. Publications came with the first.

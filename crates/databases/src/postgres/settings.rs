@@ -3,7 +3,7 @@
 use super::types::{HstoreMode, IntervalMode, unhex};
 use crate::changes::choices;
 use crate::connection::{Endpoint, Identity, Names, SslMode, Store, Tls};
-use ottla_connect::{Done, Fault, Kind, Setting, Valid, settings};
+use ottla_connector::{Done, Fault, Kind, Setting, Valid, settings};
 use std::path::PathBuf;
 use std::time::Duration;
 

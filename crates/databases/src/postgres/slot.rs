@@ -4,7 +4,7 @@ use super::server::{LOG_END, Server, VERSION_13, VERSION_17, literal};
 use super::settings::{FlushMode, Mismatch};
 use super::stream::{Place, lsn_text};
 use super::wire::Connection;
-use ottla_connect::{Done, Fault};
+use ottla_connector::{Done, Fault};
 
 const QUERY_CANCELED: &str = "57014";
 const TOO_MANY_SLOTS: &str = "53400";

@@ -5,7 +5,7 @@ use super::tables::OffsetNames;
 use super::values::Style;
 use crate::connection::calendar::{self, MICROSECOND, MILLISECOND, SECOND};
 use crate::connection::{Dialect, TextRow};
-use ottla_connect::{Done, Fault};
+use ottla_connector::{Done, Fault};
 use serde::{Deserialize, Serialize};
 
 /// Confluent's offset. Its connector ignores the two further fields, and so repeats the rows of a partial timestamp.

@@ -12,7 +12,7 @@ mod values;
 
 use crate::connection::{Configured, Pool, Url};
 use cursor::Cursor;
-use ottla_connect::{About, Done, Fault, Reader, Room, Source, background, host};
+use ottla_connector::{About, Done, Fault, Reader, Room, Source, background, host};
 use passes::{Chunk, Passes, Shared};
 use serde::{Deserialize, Serialize};
 use settings::QuerySettings;
@@ -52,7 +52,7 @@ impl Source for QuerySource {
         java: &["io.confluent.connect.jdbc.JdbcSourceConnector", "io.aiven.connect.jdbc.JdbcSourceConnector"],
         version: env!("CARGO_PKG_VERSION"),
     };
-    const OLD_NAMES: &'static [ottla_connect::OldName] = crate::sink::POOL_NAMES;
+    const OLD_NAMES: &'static [ottla_connector::OldName] = crate::sink::POOL_NAMES;
     type Settings = Configured<QuerySettings>;
     type Partition = Partition;
     type Cursor = Cursor;

@@ -9,7 +9,7 @@ use super::values::{Structs, Style};
 use crate::connection::calendar::{MILLISECOND, SECOND};
 use crate::connection::{Dialect, Failure, Pool, Session};
 use jiff::tz::TimeZone;
-use ottla_connect::{Done, Fault, Record, host, sleep};
+use ottla_connector::{Done, Fault, Record, host, sleep};
 use std::convert::Infallible;
 use std::sync::Arc;
 use tokio::sync::mpsc;

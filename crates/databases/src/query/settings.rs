@@ -1,7 +1,7 @@
 //! The settings of Confluent's and Aiven's JDBC sources.
 
 use crate::connection::Dialect;
-use ottla_connect::{Fault, Kind, Setting, Valid, settings};
+use ottla_connector::{Fault, Kind, Setting, Valid, settings};
 use std::time::Duration;
 
 const RESTARTS: &str = "after a fault the task restarts as errors.restart.* says";

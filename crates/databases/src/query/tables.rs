@@ -3,7 +3,7 @@
 use super::settings::QuerySettings;
 use crate::connection::{Dialect, Session};
 use crate::sink::OFFSETS_TABLE;
-use ottla_connect::{Done, Fault};
+use ottla_connector::{Done, Fault};
 use ottla_java::pattern::Pattern;
 use std::collections::BTreeMap;
 use std::fmt;

@@ -5,7 +5,7 @@ use super::tables::{OffsetNames, Patterns, TableName};
 use super::values::Style;
 use crate::connection::Dialect;
 use crate::connection::calendar::SECOND;
-use ottla_connect::{Settings, Value};
+use ottla_connector::{Settings, Value};
 use serde_json::json;
 
 fn settings(text: &str) -> QuerySettings {

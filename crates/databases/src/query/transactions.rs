@@ -6,7 +6,7 @@
 
 use super::settings::QuerySettings;
 use crate::connection::{Cause, Dialect, Failure, Pool, Session, awaiting};
-use ottla_connect::{Done, Fault, host, sleep};
+use ottla_connector::{Done, Fault, host, sleep};
 use ottla_host::Monotonic;
 use std::sync::Arc;
 use std::time::Duration;

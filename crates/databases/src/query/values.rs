@@ -6,8 +6,8 @@ use crate::connection::TextRow;
 use crate::connection::calendar::{self, DAY, INFINITY, MICROSECOND, MILLISECOND, NANOSECOND, SECOND, time_zone};
 use jiff::civil::Time;
 use jiff::tz::TimeZone;
-use ottla_connect::data::{Decimal, Field, Logical, Type};
-use ottla_connect::{Data, Done, Fault, Schema, Value};
+use ottla_connector::data::{Decimal, Field, Logical, Type};
+use ottla_connector::{Data, Done, Fault, Schema, Value};
 use std::sync::Arc;
 
 /// The most digits that an `int64` always holds.

@@ -6,8 +6,8 @@ use super::name::{SOURCE_FIELD, TableName};
 use super::settings::{Class, KeyMode, Options};
 use super::unavailable::{is_arrival, marked_fields};
 use crate::marks::UNAVAILABLE;
-use ottla_connect::data::{BadRecord, Field, Type};
-use ottla_connect::{Data, Record, Schema, Value};
+use ottla_connector::data::{BadRecord, Field, Type};
+use ottla_connector::{Data, Record, Schema, Value};
 use std::borrow::Cow;
 use std::sync::{Arc, LazyLock};
 

@@ -2,8 +2,8 @@
 
 use crate::connection::Dialect;
 use crate::connection::calendar::{MICROSECOND, MILLISECOND, NANOSECOND};
-use ottla_connect::Schema;
-use ottla_connect::data::{Logical, Type};
+use ottla_connector::Schema;
+use ottla_connector::data::{Logical, Type};
 
 /// A longer `length` of Debezium's Bits means that the column has none.
 pub(super) const BITS_MAX: u32 = 1 << 24;

@@ -19,7 +19,7 @@ pub(crate) use settings::{Confluent, Debezium, OFFSETS_TABLE, POOL_NAMES};
 use crate::connection::{Cause, Configured, Pool, Session, Url};
 use name::TableName;
 use offsets::{Claim, Offsets};
-use ottla_connect::{About, Done, Fault, Properties, Settings, Sink, TopicPartition};
+use ottla_connector::{About, Done, Fault, Properties, Settings, Sink, TopicPartition};
 use settings::{Mode, Options};
 use std::marker::PhantomData;
 use std::sync::Arc;
@@ -62,7 +62,7 @@ pub(crate) struct TableSink<O> {
 impl<O: Original> Sink for TableSink<O> {
     const ABOUT: About = O::ABOUT;
     const JAVA_TASK: Option<&'static str> = Some(O::TASK);
-    const OLD_NAMES: &'static [ottla_connect::OldName] = POOL_NAMES;
+    const OLD_NAMES: &'static [ottla_connector::OldName] = POOL_NAMES;
     type Settings = Configured<O>;
     type Writer = TableWriter;
 

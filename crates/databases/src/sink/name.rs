@@ -2,7 +2,7 @@
 
 use super::settings::{Class, Options};
 use crate::connection::Dialect;
-use ottla_connect::data::BadRecord;
+use ottla_connector::data::BadRecord;
 
 /// PostgreSQL cuts names off behind so many bytes.
 const NAME_BYTES_MAX: usize = 63;

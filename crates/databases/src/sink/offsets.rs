@@ -10,7 +10,7 @@
 
 use super::table::describe;
 use crate::connection::{Cause, Dialect, Failure, Session};
-use ottla_connect::{Done, Fault, TopicPartition, host};
+use ottla_connector::{Done, Fault, TopicPartition, host};
 
 /// The tokens with one mark are so many neighbouring numbers.
 const TOKENS_PER_MARK: i64 = 1 << 32;

@@ -3,7 +3,7 @@
 use super::unavailable::Placeholder;
 use crate::connection::calendar::{MICROSECOND, NANOSECOND, time_zone};
 use jiff::tz::TimeZone;
-use ottla_connect::{Done, Fault, Kind, OldName, Setting, Valid, settings};
+use ottla_connector::{Done, Fault, Kind, OldName, Setting, Valid, settings};
 
 const RESTARTS: &str = "after a fault the task restarts as errors.restart.* says";
 const OTHER_DATABASE: &str = "it concerns another database";

@@ -7,7 +7,7 @@ use super::name::folded;
 use super::settings::Words;
 use crate::connection::{Cause, Dialect, Failure, Session};
 use crate::marks::SNAPSHOT_ONLY;
-use ottla_connect::{Done, Fault, Value};
+use ottla_connector::{Done, Fault, Value};
 
 /// Other writers may create the table or its columns at the same time, so a failed statement is not final.
 const ATTEMPTS_MAX: usize = 3;

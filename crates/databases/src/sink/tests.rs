@@ -9,8 +9,8 @@ use super::table::{Access, Found, FoundColumn, Shape, Table};
 use super::unavailable::{Placeholder, departure, departure_length};
 use super::{Confluent, Debezium, Original};
 use crate::connection::Dialect::{self, MySql, Postgres};
-use ottla_connect::data::{Decimal, Field, Logical, Type};
-use ottla_connect::{Data, Done, Record, Schema, Value};
+use ottla_connector::data::{Decimal, Field, Logical, Type};
+use ottla_connector::{Data, Done, Record, Schema, Value};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

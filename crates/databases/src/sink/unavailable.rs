@@ -6,7 +6,7 @@
 use crate::connection::hex;
 use crate::marks::{NEW_KEY, OLD_KEY, UNAVAILABLE, placeholder_uuid};
 use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE, Engine};
-use ottla_connect::{Data, Record, Value};
+use ottla_connector::{Data, Record, Value};
 
 /// The setting `unavailable.value.placeholder` in the forms that the types of columns give it.
 pub(super) struct Placeholder {

@@ -9,8 +9,8 @@ use super::statements::{self, Step};
 use super::table::{Shape, Table};
 use super::unavailable::{departure, departure_length};
 use crate::connection::{Cause, Dialect, Failure, Pool, Session};
-use ottla_connect::data::BadRecord;
-use ottla_connect::{Batch, Done, Fault, Record, Writer, host, sleep};
+use ottla_connector::data::BadRecord;
+use ottla_connector::{Batch, Done, Fault, Record, Writer, host, sleep};
 use std::sync::Arc;
 use std::time::Duration;
 

@@ -2,8 +2,10 @@
 
 use super::child::Child;
 use super::records::{Incoming, outgoing};
-use crate::plugin::{AnyReader, AnySink, AnySource, AnyWriter, Code, Instance, OpenWriter, Opened, PluginType, moved};
 use crate::{Batch, Done, Fault, Properties, Room, Setting, TopicPartition};
+use ottla_connector::plugin::{
+    AnyReader, AnySink, AnySource, AnyWriter, Code, Instance, OpenWriter, Opened, PluginType, moved,
+};
 use ottla_host::BoxFuture;
 use ottla_host::setting::Value;
 use ottla_wire::Uuid;

@@ -1,7 +1,7 @@
 //! A child process and its three pipes.
 
-use crate::author::context::Context;
 use crate::{Done, Fault, background, host};
+use ottla_connector::context::Context;
 use rustix::process::{Pid, Signal, kill_process_group};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;

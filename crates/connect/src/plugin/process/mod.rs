@@ -4,12 +4,12 @@ mod calls;
 mod child;
 mod records;
 
-use super::{Connector, PluginType};
-use crate::author::context::Context;
 use crate::{About, Done, Fault, Kind, Setting};
 use calls::Program;
 use child::Child;
 use futures_util::future::join_all;
+use ottla_connector::context::Context;
+use ottla_connector::plugin::{Connector, PluginType};
 use ottla_host::Host;
 use serde::Deserialize;
 use serde_json::Value as Json;

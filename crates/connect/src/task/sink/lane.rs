@@ -1,7 +1,7 @@
 //! The state of one partition in a sink task.
 
-use crate::plugin::AnyWriter;
 use ottla_client::Batch as Consumed;
+use ottla_connector::plugin::AnyWriter;
 use ottla_host::{Monotonic, WallClock};
 use ottla_wire::Uuid;
 use std::time::Duration;

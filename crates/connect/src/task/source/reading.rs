@@ -1,9 +1,9 @@
 //! Polls one reader.
 
-use crate::plugin::AnyReader;
 use crate::task::job::Job;
 use crate::task::metrics::Counts;
 use crate::{Done, Fault, Record, Room};
+use ottla_connector::plugin::AnyReader;
 use ottla_host::Monotonic;
 use serde_json::Value as Json;
 use std::convert::Infallible;

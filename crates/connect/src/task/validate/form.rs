@@ -3,11 +3,11 @@
 use crate::catalogue::{ConfigInfos, ConfigKeyInfo};
 use crate::config::clients::Role;
 use crate::config::rows;
-use crate::plugin::Connector;
-use crate::plugin::class::{self, Class, Invalid, below};
 use crate::task::job::{PARTS, Shared};
 use crate::transform::{Condition, PREDICATES, TRANSFORMS, aliases};
 use crate::{KAFKA_VERSION, Kind, Properties, Setting, Settings, Width};
+use ottla_connector::class::{self, Class, Invalid, below};
+use ottla_connector::plugin::Connector;
 
 const TYPE: Setting =
     Setting::new("type", Kind::Class, "").required().high().form("", 0, Width::Long, "").doc("The plugin's class.");

@@ -6,10 +6,10 @@ use super::fields::Fields;
 use super::new_record_state::is_envelope;
 use super::{Build, Fate, Side, Transform};
 use crate::data::{BadRecord, Data, Schema, Type};
-use crate::plugin::class::Invalid;
-use crate::plugin::pattern::{Given, Rewrite, Router};
 use crate::{Kind, OldName, Record, Setting, Valid, settings};
 use expand::Expansion;
+use ottla_connector::class::Invalid;
+use ottla_connector::pattern::{Given, Rewrite, Router};
 
 const PLACEMENT: &str = "table.fields.additional.placement";
 

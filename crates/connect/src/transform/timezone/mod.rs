@@ -5,8 +5,8 @@ mod shift;
 use super::new_record_state::is_envelope;
 use super::{Build, Side, Transform, editing};
 use crate::data::{BadRecord, Field, Value};
-use crate::plugin::class::Invalid;
 use crate::{Kind, Record, Setting, settings};
+use ottla_connector::class::Invalid;
 use shift::Zone;
 use std::collections::BTreeMap;
 

@@ -10,7 +10,7 @@ macro_rules! choices {
         }
 
         impl $name {
-            pub(crate) const NAMES: ottla_connect::Valid = ottla_connect::Valid::OneOfAnyCase(&[$($($word,)+)+]);
+            pub(crate) const NAMES: ottla_connector::Valid = ottla_connector::Valid::OneOfAnyCase(&[$($($word,)+)+]);
         }
 
         impl ottla_host::setting::Field for $name {

@@ -3,8 +3,8 @@
 use super::modes::hex;
 use super::patterns::Patterns;
 use crate::changes::table::{Column, TableId};
-use ottla_connect::data::Type;
-use ottla_connect::{Done, Fault, Properties, Schema, Value};
+use ottla_connector::data::Type;
+use ottla_connector::{Done, Fault, Properties, Schema, Value};
 use sha2::Digest;
 
 /// The longest mask.

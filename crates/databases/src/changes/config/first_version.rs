@@ -1,6 +1,6 @@
 //! The settings of Debezium 1: its names, and its defaults where later releases have others.
 
-use ottla_connect::{Done, Fault, OldName, Properties};
+use ottla_connector::{Done, Fault, OldName, Properties};
 
 const SERVER_NAME: &str = "database.server.name";
 const AVRO_CONVERTERS: [&str; 2] =

@@ -2,8 +2,8 @@
 
 use super::choices::choices;
 use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE, Engine};
-use ottla_connect::data::{Decimal, Field, Logical, Type};
-use ottla_connect::{Schema, Value};
+use ottla_connector::data::{Decimal, Field, Logical, Type};
+use ottla_connector::{Schema, Value};
 
 const DAY_MICROS: i64 = 86_400_000_000;
 

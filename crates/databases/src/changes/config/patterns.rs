@@ -1,6 +1,6 @@
 //! Debezium's lists of regular expressions. They match whole names, in any case.
 
-use ottla_connect::{Done, Fault, Properties};
+use ottla_connector::{Done, Fault, Properties};
 use ottla_java::pattern::Pattern;
 use std::sync::{Arc, OnceLock};
 

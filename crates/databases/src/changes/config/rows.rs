@@ -2,8 +2,8 @@
 
 use super::choices::choices;
 use super::modes::{BinaryMode, DecimalMode, TimeMode};
-use ottla_connect::data::names::Adjustment;
-use ottla_connect::{Kind, Setting, Valid, settings};
+use ottla_connector::data::names::Adjustment;
+use ottla_connector::{Kind, Setting, Valid, settings};
 use std::time::Duration;
 
 const BUFFER: &str = "task.buffer.bytes bounds the records in memory, and they are sent as soon as they arrive";

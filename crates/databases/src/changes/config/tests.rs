@@ -1,6 +1,6 @@
 use super::first_version::{OLD_NAMES, translate};
 use super::*;
-use ottla_connect::OldName;
+use ottla_connector::OldName;
 
 /// Reads settings as a worker passes them on.
 fn read(has_schemas: bool, settings: &str) -> Result<Common, String> {

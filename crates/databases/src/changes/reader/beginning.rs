@@ -4,7 +4,7 @@ use super::first::{First, Job, Message, StreamStart};
 use super::{ChangeReader, POLL_WAIT, start};
 use crate::changes::database::{Database, Position, Stream};
 use crate::changes::snapshot::{FirstProgress, Piece};
-use ottla_connect::{Done, Room};
+use ottla_connector::{Done, Room};
 use std::time::Duration;
 
 pub(super) struct Beginning {

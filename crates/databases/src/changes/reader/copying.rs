@@ -4,7 +4,7 @@ use super::{COPIER_WAIT, ChangeReader};
 use crate::changes::database::{Database, Query, Session};
 use crate::changes::snapshot::{Kind, Step};
 use crate::changes::table::TableId;
-use ottla_connect::{Done, Room};
+use ottla_connector::{Done, Room};
 use std::time::Duration;
 
 /// The most tables that are searched for the snapshot's last row.

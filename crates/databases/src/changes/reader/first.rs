@@ -6,7 +6,7 @@ use crate::changes::config::patterns::Patterns;
 use crate::changes::database::{Database, Event, Offset, Query, Session, Stream};
 use crate::changes::snapshot::{Cut, FirstCopier, FirstProgress, Piece, Request, Rewind, Transaction, Turn};
 use crate::changes::view::{Batch, Moment, Taker, View};
-use ottla_connect::{Done, Fault, Wait, background, begin_wait, host, sleep};
+use ottla_connector::{Done, Fault, Wait, background, begin_wait, host, sleep};
 use ottla_host::Monotonic;
 use std::sync::Arc;
 use std::time::Duration;

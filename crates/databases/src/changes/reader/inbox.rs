@@ -2,8 +2,8 @@
 
 use super::signal::Signal;
 use crate::changes::config::Common;
-use ottla_connect::client::{Client, Consumer, Start};
-use ottla_connect::{Done, TopicPartition, background, host};
+use ottla_connector::client::{Client, Consumer, Start};
+use ottla_connector::{Done, TopicPartition, background, host};
 use tokio::sync::mpsc;
 
 const SIGNALS_MAX: usize = 16;

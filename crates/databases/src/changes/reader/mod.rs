@@ -19,7 +19,7 @@ use super::snapshot::{Copier, Cut, Notice, Step, Transaction};
 use super::table::TableId;
 use beginning::Beginning;
 use inbox::Inbox;
-use ottla_connect::{Done, Fault, Metric, Reader, Room, Unit, host};
+use ottla_connector::{Done, Fault, Metric, Reader, Room, Unit, host};
 use ottla_host::{Host, Monotonic};
 use signal::Signal;
 use std::sync::Arc;

@@ -3,7 +3,7 @@
 use super::signal::expression;
 use crate::changes::database::Offset;
 use crate::changes::snapshot::{Cut, FirstProgress, Kind, Progress, Request};
-use ottla_connect::{Done, Fault};
+use ottla_connector::{Done, Fault};
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 

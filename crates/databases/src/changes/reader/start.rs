@@ -7,7 +7,7 @@ use crate::changes::config::rows::{Guardrail, SnapshotMode};
 use crate::changes::config::{Common, uuid};
 use crate::changes::database::{Database, Offset, Session, Start};
 use crate::changes::snapshot::{Copier, Cut, FirstProgress, Kind, Limits, Progress, Request};
-use ottla_connect::{Done, Fault, host};
+use ottla_connector::{Done, Fault, host};
 
 /// Larger chunks need more memory and are not faster.
 const CHUNK_ROWS_MAX: usize = 2039;

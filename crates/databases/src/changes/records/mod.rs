@@ -13,7 +13,7 @@ use super::database::{Change, Offset, Operation, Origin};
 use super::snapshot::{Edge, Kind, Reads};
 use super::table::{Table, TableId};
 use crate::marks::{NEW_KEY, OLD_KEY};
-use ottla_connect::{Data, Record, Value};
+use ottla_connector::{Data, Record, Value};
 use shape::Shape;
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -3,8 +3,8 @@
 use super::transactions::{common_schema, required};
 use crate::changes::config::Common;
 use crate::changes::snapshot::{Kind, Notice};
-use ottla_connect::data::{Field, Type};
-use ottla_connect::{Data, Record, Schema, Value};
+use ottla_connector::data::{Field, Type};
+use ottla_connector::{Data, Record, Schema, Value};
 
 pub(crate) fn heartbeat(common: &Common, millis: i64) -> Record {
     let rows = &common.rows;

@@ -6,8 +6,8 @@ use crate::changes::config::columns::Rule;
 use crate::changes::database::{Change, Row};
 use crate::changes::table::{Column, Table};
 use crate::marks::UNAVAILABLE;
-use ottla_connect::data::{Decimal, Field, Logical, Type};
-use ottla_connect::{Data, Schema, Value};
+use ottla_connector::data::{Decimal, Field, Logical, Type};
+use ottla_connector::{Data, Schema, Value};
 use std::sync::Arc;
 
 pub(super) struct Shape {

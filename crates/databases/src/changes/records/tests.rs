@@ -1,8 +1,8 @@
 use super::*;
 use crate::changes::database::Flavor;
 use crate::changes::{Column, Row};
-use ottla_connect::Schema;
-use ottla_connect::data::Type;
+use ottla_connector::Schema;
+use ottla_connector::data::Type;
 
 fn common(settings: &str) -> Result<Common, String> {
     let given = settings.split_whitespace().chain(["topic.prefix=shop"]).filter_map(|pair| pair.split_once('='));

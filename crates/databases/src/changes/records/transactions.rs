@@ -3,8 +3,8 @@
 use crate::changes::config::Common;
 use crate::changes::config::modes::semantic;
 use crate::changes::database::Offset;
-use ottla_connect::data::{Field, Type};
-use ottla_connect::{Data, Record, Schema, Value};
+use ottla_connector::data::{Field, Type};
+use ottla_connector::{Data, Record, Schema, Value};
 use std::sync::Arc;
 
 const ID: &str = "transaction_id";

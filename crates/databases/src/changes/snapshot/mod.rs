@@ -30,7 +30,7 @@ pub(crate) use steps::{Edge, Limits, Notice, Reads, Step};
 
 use super::database::{Change, Chunk, Position, Query, Row};
 use super::table::{Table, TableId};
-use ottla_connect::Value;
+use ottla_connector::Value;
 use progress::{Cover, Place};
 use std::collections::VecDeque;
 use std::sync::Arc;

@@ -3,7 +3,7 @@
 use super::{Seen, Transaction};
 use crate::changes::database::{Change, Row};
 use crate::changes::table::{Table, TableId};
-use ottla_connect::Value;
+use ottla_connector::Value;
 use std::collections::BTreeMap;
 use std::io::Write;
 use std::sync::Arc;

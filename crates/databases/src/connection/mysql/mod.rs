@@ -5,7 +5,7 @@ mod relay;
 use super::{Endpoint, SslMode, tcp};
 use futures_util::future::try_join;
 use mysql_async::{Conn, Error, OptsBuilder};
-use ottla_connect::{Done, Fault};
+use ottla_connector::{Done, Fault};
 use relay::{Greeted, Greeting, Relay};
 
 /// The largest `max_allowed_packet` that a server can have.

@@ -13,7 +13,7 @@
 //! ```
 
 use crate::connection::{Endpoint, tcp};
-use ottla_connect::{Done, background, host};
+use ottla_connector::{Done, background, host};
 use std::io;
 use std::path::PathBuf;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};

@@ -7,7 +7,7 @@
 use super::{Connection, Fields, Malformed, Refusal, SESSION};
 use crate::connection::{Dialect, Url};
 use bytes::Bytes;
-use ottla_connect::{Done, Fault};
+use ottla_connector::{Done, Fault};
 use postgres_protocol::message::frontend;
 use std::sync::Arc;
 

@@ -3,7 +3,7 @@
 use super::fields::Malformed;
 use crate::connection::Endpoint;
 use bytes::{Buf, Bytes, BytesMut};
-use ottla_connect::{Done, Fault};
+use ottla_connector::{Done, Fault};
 use std::sync::Arc;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, ReadHalf};
 

@@ -2,7 +2,7 @@
 
 use super::{Connection, Fields, Malformed, Refusal, Remedies};
 use bytes::Bytes;
-use ottla_connect::Fault;
+use ottla_connector::Fault;
 use postgres_protocol::authentication::md5_hash;
 use postgres_protocol::authentication::sasl::{ChannelBinding, SCRAM_SHA_256, SCRAM_SHA_256_PLUS, ScramSha256};
 use postgres_protocol::message::frontend;

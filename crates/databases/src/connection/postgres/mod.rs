@@ -12,7 +12,7 @@ pub(crate) use frames::{Frames, Socket};
 
 use super::Endpoint;
 use bytes::{Bytes, BytesMut};
-use ottla_connect::{Done, Fault};
+use ottla_connector::{Done, Fault};
 use tokio::io::{AsyncWriteExt, WriteHalf};
 
 /// The settings for every statement. They fix the text form of values, whatever the server's defaults are.

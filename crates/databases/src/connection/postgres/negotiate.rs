@@ -4,7 +4,7 @@ use super::login::{Login, Setback};
 use super::{Connection, Frames, Remedies, Socket};
 use crate::connection::{Endpoint, SslMode, certificate, tcp};
 use bytes::BytesMut;
-use ottla_connect::Done;
+use ottla_connector::Done;
 use postgres_protocol::message::frontend;
 use std::sync::Arc;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};

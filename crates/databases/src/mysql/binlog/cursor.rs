@@ -4,7 +4,7 @@ use super::group::{Ending, Group};
 use crate::changes::Offset;
 use crate::mysql::gtid::GtidSet;
 use crate::mysql::place::{FIRST_EVENT, Place};
-use ottla_connect::{Done, Fault};
+use ottla_connector::{Done, Fault};
 use serde_json::Value as Json;
 
 #[derive(Debug, Default)]

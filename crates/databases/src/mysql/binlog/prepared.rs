@@ -7,7 +7,7 @@ use super::wire::{Received, Request, Wire};
 use crate::mysql::catalogue::Catalogue;
 use crate::mysql::place::{FIRST_EVENT, Place};
 use crate::mysql::server::Server;
-use ottla_connect::Done;
+use ottla_connector::Done;
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;

@@ -5,7 +5,7 @@ use super::group::Contents;
 use super::wire::{Received, Request, Wire};
 use crate::mysql::place::Place;
 use crate::mysql::server::Server;
-use ottla_connect::{Done, Fault};
+use ottla_connector::{Done, Fault};
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;

@@ -6,7 +6,7 @@ use crate::mysql::catalogue::Catalogue;
 use crate::mysql::image::{Damaged, Reader, Release, Storage, TableMap, is_set, table_number};
 use crate::mysql::server::Server;
 use crate::mysql::types::{Cell, ColumnDefinition, Shape, TableDefinition};
-use ottla_connect::{Fault, Value};
+use ottla_connector::{Fault, Value};
 use std::collections::HashMap;
 use std::sync::Arc;
 

@@ -9,7 +9,7 @@ use crate::mysql::catalogue::Catalogue;
 use crate::mysql::gtid::{GtidSet, Source, uuid_text};
 use crate::mysql::place::Place;
 use crate::mysql::server::{Link, Server, ServerKind};
-use ottla_connect::Done;
+use ottla_connector::Done;
 use std::sync::Arc;
 
 /// Checks that the user may read the binlog.

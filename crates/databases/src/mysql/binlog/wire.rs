@@ -12,7 +12,7 @@ use mysql_async::binlog::BinlogChecksumAlg;
 use mysql_async::binlog::events::{Event, TransactionPayloadEvent};
 use mysql_async::prelude::Queryable;
 use mysql_async::{BinlogStream, BinlogStreamRequest, Sid};
-use ottla_connect::{Done, Fault, host};
+use ottla_connector::{Done, Fault, host};
 use ottla_host::Host;
 use std::collections::HashMap;
 use std::sync::Arc;

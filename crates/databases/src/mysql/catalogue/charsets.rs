@@ -3,7 +3,7 @@
 use crate::changes::hex;
 use crate::mysql::server::{Link, ServerKind};
 use crate::mysql::types::{Charset, CharsetTable};
-use ottla_connect::{Done, Fault};
+use ottla_connector::{Done, Fault};
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 

@@ -10,7 +10,7 @@ use crate::changes::TableId;
 use crate::connection::Dialect;
 use charsets::Charsets;
 pub(super) use charsets::bytes_of_hex;
-use ottla_connect::Done;
+use ottla_connector::Done;
 use std::sync::Arc;
 
 const EPOCH: &str = "1970-01-01 00:00:00";

@@ -7,8 +7,8 @@ use crate::mysql::catalogue::{Catalogue, condition, quoted};
 use crate::mysql::place::Provenance;
 use crate::mysql::server::Server;
 use crate::mysql::types::{ColumnDefinition, Family};
-use ottla_connect::data::{Field, Type};
-use ottla_connect::{Data, Done, Record, Schema, Value, host};
+use ottla_connector::data::{Field, Type};
+use ottla_connector::{Data, Done, Record, Schema, Value, host};
 use std::sync::Arc;
 
 /// What one record says.

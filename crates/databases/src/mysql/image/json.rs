@@ -4,7 +4,7 @@ use super::storage::decimal;
 use super::{Damaged, Reader};
 use crate::mysql::types::Civil;
 use base64::Engine;
-use ottla_connect::data::Decimal;
+use ottla_connector::data::Decimal;
 
 /// MySQL refuses documents that are nested deeper than 100.
 const DEPTH_MAX: usize = 150;

@@ -7,7 +7,7 @@ use crate::connection::Dialect;
 use crate::mysql::catalogue::quoted;
 use crate::mysql::server::{Link, is_system_database};
 use mysql_async::prelude::Queryable;
-use ottla_connect::{Done, Fault};
+use ottla_connector::{Done, Fault};
 
 /// The user may not read a database, a table or a column.
 const DENIED: [u16; 3] = [1044, 1142, 1143];

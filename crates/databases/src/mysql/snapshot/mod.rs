@@ -15,7 +15,7 @@ use crate::changes::{Chunk, Patterns, Query, Seen, Session, Table, TableId};
 use futures_util::{StreamExt, TryStreamExt};
 use mysql_async::prelude::{Query as _, Queryable, WithParams};
 use mysql_async::{BinaryProtocol, ResultSetStream};
-use ottla_connect::{Done, Fault, host};
+use ottla_connector::{Done, Fault, host};
 use select::Select;
 use std::sync::Arc;
 use visible::Visibility;

@@ -7,7 +7,7 @@ use crate::mysql::server::{Link, Server};
 use crate::mysql::types::{Cell, Civil, ColumnDefinition, Family, Shape};
 use mysql_async::prelude::Queryable;
 use mysql_async::{Params, Value};
-use ottla_connect::{Done, Fault};
+use ottla_connector::{Done, Fault};
 use std::sync::Arc;
 
 /// Selects a value for each column. The numbers by which ENUM and SET columns of the key are sorted follow them.
@@ -88,7 +88,7 @@ impl Select {
                     shortened(self.shape.value(index, cell, on_failure)?)
                 }
                 Some(cell) => self.shape.value(index, cell, on_failure)?,
-                None => ottla_connect::Value::Null,
+                None => ottla_connector::Value::Null,
             });
         }
         Ok(values)
@@ -177,10 +177,10 @@ fn cell(family: Family, value: Value) -> Option<Cell<'static>> {
 }
 
 /// Debezium's snapshots omit the last zeros of a TIMESTAMP's fraction. A key keeps them, so that it equals its changes.
-fn shortened(timestamp: ottla_connect::Value) -> ottla_connect::Value {
+fn shortened(timestamp: ottla_connector::Value) -> ottla_connector::Value {
     match timestamp.as_str().filter(|text| text.contains('.')) {
         Some(text) => {
-            ottla_connect::Value::String(format!("{}Z", text.trim_end_matches(['Z', '0']).trim_end_matches('.')))
+            ottla_connector::Value::String(format!("{}Z", text.trim_end_matches(['Z', '0']).trim_end_matches('.')))
         }
         None => timestamp,
     }

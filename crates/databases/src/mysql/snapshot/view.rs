@@ -14,7 +14,7 @@ use crate::mysql::place::{Place, Provenance};
 use crate::mysql::server::{Link, Server, ServerKind};
 use crate::mysql::types::Shape;
 use mysql_async::prelude::Queryable;
-use ottla_connect::{Done, host};
+use ottla_connector::{Done, host};
 use std::sync::Arc;
 
 const QUIET_ATTEMPTS_MAX: usize = 50;

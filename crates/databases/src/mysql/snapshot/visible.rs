@@ -9,7 +9,7 @@ use crate::changes::Seen;
 use crate::connection::Dialect;
 use crate::mysql::place::Place;
 use crate::mysql::server::{Link, ServerKind};
-use ottla_connect::{Done, sleep};
+use ottla_connector::{Done, sleep};
 use std::time::Duration;
 
 /// The attempts to prove a place visible before a chunk uses an older one, which only removes more of its rows.

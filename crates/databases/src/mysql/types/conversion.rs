@@ -4,8 +4,8 @@ use super::cell::parse_time;
 use super::{Cell, Charset, Civil, ColumnDefinition, Family};
 use crate::changes::{DecimalMode, Modes, semantic};
 use crate::mysql::image::{Damaged, json_text};
-use ottla_connect::data::{Field, Type};
-use ottla_connect::{Schema, Value};
+use ottla_connector::data::{Field, Type};
+use ottla_connector::{Schema, Value};
 use std::net::{Ipv4Addr, Ipv6Addr};
 
 const MISMATCH: Damaged = Damaged("a value does not have the type of its column");
@@ -144,7 +144,7 @@ impl Conversion {
             (1, false) => Value::Int8(number as i8),
             (1, true) | (2, false) => Value::Int16(number as i16),
             (2 | 3, _) | (4, false) => Value::Int32(number as i32),
-            (8, true) if self.options.is_bigint_precise => ottla_connect::data::Decimal::new(number, 0).into(),
+            (8, true) if self.options.is_bigint_precise => ottla_connector::data::Decimal::new(number, 0).into(),
             _ => Value::Int64(number as i64),
         }
     }

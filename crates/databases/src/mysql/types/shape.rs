@@ -3,7 +3,7 @@
 use super::conversion::Conversion;
 use super::{Cell, Charset, ColumnDefinition, Options, TableDefinition};
 use crate::changes::{Column, OnFailure, Table};
-use ottla_connect::{Done, Fault, Value};
+use ottla_connector::{Done, Fault, Value};
 use std::sync::Arc;
 
 pub(crate) struct Shape {

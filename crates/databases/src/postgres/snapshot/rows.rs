@@ -4,7 +4,7 @@ use crate::changes::{Query, Row, TableId};
 use crate::postgres::catalogue::{Layout, Shape};
 use crate::postgres::server::{Server, literal, qualified, quote};
 use crate::postgres::wire::{Connection, Fields, Reply, texts};
-use ottla_connect::{Done, Fault, Value};
+use ottla_connector::{Done, Fault, Value};
 
 /// A table that can be read whole.
 pub(super) struct Described {

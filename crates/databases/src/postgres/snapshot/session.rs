@@ -5,7 +5,7 @@ use super::tables;
 use crate::changes::{Chunk, Patterns, Position, Query, Seen, Session, Table, TableId};
 use crate::postgres::server::{CLOCK_US, INSUFFICIENT_PRIVILEGE, LOG_END, Server, Stamp, VERSION_13, literal};
 use crate::postgres::wire::Connection;
-use ottla_connect::{Done, Fault, host};
+use ottla_connector::{Done, Fault, host};
 use std::sync::Arc;
 use std::time::Duration;
 

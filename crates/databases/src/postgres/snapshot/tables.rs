@@ -4,7 +4,7 @@ use crate::changes::{Patterns, TableId};
 use crate::postgres::catalogue;
 use crate::postgres::server::{Server, VERSION_13, literal};
 use crate::postgres::wire::Connection;
-use ottla_connect::Done;
+use ottla_connector::Done;
 use std::collections::BTreeSet;
 
 /// Lists the captured tables that `wanted` matches. A partition is left out if its rows go to the topic of its root.

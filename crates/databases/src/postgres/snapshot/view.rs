@@ -9,7 +9,7 @@ use crate::changes::{Batch, Held, Moment, Offset, Origin, Patterns, Position, Qu
 use crate::postgres::server::{CLOCK_US, INSUFFICIENT_PRIVILEGE, Server, Stamp, literal, qualified};
 use crate::postgres::stream::Place;
 use crate::postgres::wire::{Connection, Reply};
-use ottla_connect::{Done, Fault};
+use ottla_connector::{Done, Fault};
 use std::sync::Arc;
 
 /// The transaction lasts as long as the copy. A scan that joins another one would begin in the middle of its table.

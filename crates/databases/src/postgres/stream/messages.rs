@@ -1,8 +1,8 @@
 //! The records of `pg_logical_emit_message`.
 
 use crate::changes::{BinaryMode, Common, Filter, block_schema, semantic};
-use ottla_connect::data::{Field, Type};
-use ottla_connect::{Data, Done, Record, Schema, Value};
+use ottla_connector::data::{Field, Type};
+use ottla_connector::{Data, Done, Record, Schema, Value};
 use std::sync::Arc;
 
 pub(crate) struct Messages {

@@ -16,7 +16,7 @@ use super::settings::FlushMode;
 use super::wire::pgoutput::{self, Message, Relation, Tuple};
 use super::wire::{Connection, Received, Replication, Status};
 use crate::changes::{Event, Offset, Operation, Origin, Position, Stream, TableId, Transaction};
-use ottla_connect::{Done, host};
+use ottla_connector::{Done, host};
 use ottla_host::Monotonic;
 use place::{Mark, Step};
 use std::sync::Arc;

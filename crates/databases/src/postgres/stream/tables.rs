@@ -7,7 +7,7 @@ use crate::postgres::types::Form;
 use crate::postgres::unlogged::KeyGap;
 use crate::postgres::wire::Connection;
 use crate::postgres::wire::pgoutput::{Cell, Relation, Tuple};
-use ottla_connect::{Done, Fault, Value};
+use ottla_connector::{Done, Fault, Value};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

@@ -1,8 +1,8 @@
 //! The DEFAULT of a column, for the types whose defaults Debezium puts into schemas, and the zero of a column without one.
 
 use super::{Figure, Form, Styles};
-use ottla_connect::Value;
-use ottla_connect::data::Decimal;
+use ottla_connector::Value;
+use ottla_connector::data::Decimal;
 
 const CLOCKS: [&str; 5] = ["current_timestamp", "current_time", "current_date", "localtime", "localtimestamp"];
 

@@ -4,8 +4,8 @@ use super::geometry::Figure;
 use super::{literals, time};
 use crate::changes::{BinaryMode, DecimalMode, Modes, choices, semantic};
 use crate::marks::placeholder_uuid;
-use ottla_connect::data::{Decimal, Field, Type};
-use ottla_connect::{Schema, Value};
+use ottla_connector::data::{Decimal, Field, Type};
+use ottla_connector::{Schema, Value};
 
 choices! { HstoreMode { Json = "json", Map = "map", } }
 choices! { IntervalMode { Numeric = "numeric", String = "string", } }

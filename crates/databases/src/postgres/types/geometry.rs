@@ -2,8 +2,8 @@
 
 use super::literals::unhex;
 use crate::changes::semantic;
-use ottla_connect::data::{Field, Type};
-use ottla_connect::{Schema, Value};
+use ottla_connector::data::{Field, Type};
+use ottla_connector::{Schema, Value};
 
 const WKB_POINT: u32 = 1;
 const WKB_LINE_STRING: u32 = 2;

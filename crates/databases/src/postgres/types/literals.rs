@@ -1,6 +1,6 @@
 //! The text of arrays, `hstore`, bytes, bits and money.
 
-use ottla_connect::data::Decimal;
+use ottla_connector::data::Decimal;
 use std::borrow::Cow;
 
 /// An item of an array, or a value of an `hstore`. None is NULL.

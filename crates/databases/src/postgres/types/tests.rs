@@ -1,6 +1,6 @@
 use super::*;
 use crate::changes::{BinaryMode, DecimalMode, Modes, TimeMode};
-use ottla_connect::{Data, Value};
+use ottla_connector::{Data, Value};
 
 fn styles() -> Styles {
     Styles {
@@ -110,7 +110,7 @@ fn placeholders_follow_their_schemas() {
 #[test]
 fn money_is_rounded_to_the_digits_of_the_setting() {
     let value = |text| Form::Money.value(text, &Styles { money_digits: 1, ..styles() });
-    assert_eq!(value("-$0.25"), Some("-0.3".parse::<ottla_connect::data::Decimal>().unwrap().into()));
+    assert_eq!(value("-$0.25"), Some("-0.3".parse::<ottla_connector::data::Decimal>().unwrap().into()));
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Dates, times and intervals as PostgreSQL writes them with the styles `ISO` and `iso_8601`.
 
 use crate::changes::TimeMode;
-use ottla_connect::Value;
+use ottla_connector::Value;
 
 const DAY_US: i64 = 86_400_000_000;
 /// The numbers by which PostgreSQL's JDBC driver, and so Debezium, represents `infinity` and `-infinity`.

@@ -10,7 +10,7 @@ pub(super) use replication::{Received, Replication, Status};
 
 use crate::connection::Endpoint;
 use crate::connection::postgres::SESSION;
-use ottla_connect::{Done, Fault};
+use ottla_connector::{Done, Fault};
 use postgres_protocol::message::frontend;
 use std::sync::Arc;
 

@@ -7,7 +7,7 @@ use super::pgoutput::EPOCH_US;
 use super::{Connection, Fields, Remedies};
 use crate::connection::postgres::{Frames, Refusal, Socket};
 use bytes::{BufMut, Bytes};
-use ottla_connect::{Done, background, host};
+use ottla_connector::{Done, background, host};
 use postgres_protocol::message::frontend;
 use std::time::Duration;
 use tokio::io::{AsyncWriteExt, WriteHalf};

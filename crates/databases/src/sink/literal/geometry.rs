@@ -2,7 +2,7 @@
 
 use super::target::Figure;
 use crate::connection::hex;
-use ottla_connect::{Data, Value};
+use ottla_connector::{Data, Value};
 
 const WKB_LINE_STRING: u32 = 2;
 const WKB_POLYGON: u32 = 3;

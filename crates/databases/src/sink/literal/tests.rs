@@ -1,7 +1,7 @@
 use super::*;
 use crate::connection::Dialect::{MySql, Postgres};
 use crate::sink::tests::options;
-use ottla_connect::data::{Field, Logical, Type};
+use ottla_connector::data::{Field, Logical, Type};
 
 fn literal(dialect: Dialect, column: &str, schema: Schema, value: &Value) -> Result<String, BadRecord> {
     let is_binlog = schema.name.as_deref() == Some("io.debezium.unsigned");

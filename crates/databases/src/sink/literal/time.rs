@@ -8,8 +8,8 @@ use crate::sink::meaning::Meaning;
 use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
-use ottla_connect::Value;
-use ottla_connect::data::BadRecord;
+use ottla_connector::Value;
+use ottla_connector::data::BadRecord;
 
 /// The calendar repeats every 400 years, so any year can be shifted into the range of jiff.
 const CYCLE_YEARS: i128 = 400;

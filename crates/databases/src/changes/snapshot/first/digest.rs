@@ -2,7 +2,7 @@
 
 use crate::changes::database::Row;
 use crate::changes::table::{Column, Table, TableId};
-use ottla_connect::Value;
+use ottla_connector::Value;
 use sha2::{Digest, Sha256};
 
 pub(super) fn of_name(table: &TableId) -> u64 {
@@ -66,7 +66,7 @@ fn finish(hasher: Sha256) -> u128 {
 mod tests {
     use super::*;
     use crate::changes::semantic;
-    use ottla_connect::data::Type;
+    use ottla_connector::data::Type;
 
     fn digest(kind: &str, text: &str) -> u128 {
         let schema = Some(semantic(Type::String, &format!("io.debezium.{kind}")));

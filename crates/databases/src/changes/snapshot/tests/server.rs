@@ -1,7 +1,7 @@
 //! A database whose commits are in the log before they are visible. A row is its key, its version and a large value.
 
 use crate::changes::{Chunk, Column, Origin, Position, Query, Row, Seen, Table, TableId, Transaction};
-use ottla_connect::Value;
+use ottla_connector::Value;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

@@ -15,7 +15,7 @@ use crate::mysql::gtid::Gtid;
 use crate::mysql::image::Damaged;
 use crate::mysql::place::Provenance;
 use crate::mysql::server::{Server, ServerKind};
-use ottla_connect::{Done, Fault, host};
+use ottla_connector::{Done, Fault, host};
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;

@@ -11,7 +11,7 @@ use crate::mysql::ddl::{Effect, Statement};
 use crate::mysql::image::Damaged;
 use crate::mysql::server::is_system_database;
 use crate::mysql::types::TableDefinition;
-use ottla_connect::Done;
+use ottla_connector::Done;
 use std::sync::Arc;
 use std::time::Duration;
 

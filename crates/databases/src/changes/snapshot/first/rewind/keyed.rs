@@ -11,7 +11,7 @@ use super::{ENTRY_BYTES, Image, image, image_bytes, logged_digest, scanned_diges
 use crate::changes::database::{Change, Operation, Row};
 use crate::changes::table::Table;
 use crate::changes::view::Held;
-use ottla_connect::Value;
+use ottla_connector::Value;
 use std::collections::BTreeMap;
 
 #[derive(Default)]

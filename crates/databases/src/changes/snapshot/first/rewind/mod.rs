@@ -10,7 +10,7 @@ use crate::changes::table::{Table, TableId};
 use crate::changes::view::Held;
 use keyed::Keyed;
 use keyless::Keyless;
-use ottla_connect::Value;
+use ottla_connector::Value;
 use std::collections::{BTreeMap, VecDeque};
 
 /// The memory of an entry in a map, beside its values.
@@ -205,7 +205,7 @@ mod tests {
     use crate::changes::database::Operation;
     use crate::changes::semantic;
     use crate::changes::table::Column;
-    use ottla_connect::data::Type;
+    use ottla_connector::data::Type;
     use std::sync::Arc;
 
     /// The first column is the key. Each has a name and the name of its schema.

@@ -12,7 +12,7 @@ type Object<'a> = BTreeMap<Cow<'a, str>, &'a str>;
 
 impl Format {
     /// Reads one JSON value. The depth of the recursion is that of the schema.
-    pub(crate) fn read(self, schema: Option<&Schema>, text: &str) -> Result<Value, BadRecord> {
+    pub fn read(self, schema: Option<&Schema>, text: &str) -> Result<Value, BadRecord> {
         match schema {
             Some(schema) => self.typed(schema, text.trim_ascii()),
             None => Ok(text.parse::<serde_json::Value>()?.into()),

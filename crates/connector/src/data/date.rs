@@ -33,7 +33,7 @@ fn fixed(pattern: &str) -> DateFormat {
 }
 
 /// Returns the ms since 1970 of a date, a time or a timestamp.
-pub(crate) fn instant(value: &Value) -> Option<i64> {
+pub fn instant(value: &Value) -> Option<i64> {
     match *value {
         Value::Date(days) => Some(i64::from(days) * DAY_MS),
         Value::Time(ms) => Some(ms.into()),
@@ -43,7 +43,7 @@ pub(crate) fn instant(value: &Value) -> Option<i64> {
 }
 
 /// Returns the date, the time or the timestamp of an instant.
-pub(crate) fn at(ms: i64, logical: Logical) -> Option<Value> {
+pub fn at(ms: i64, logical: Logical) -> Option<Value> {
     match logical {
         Logical::Date => ms.div_euclid(DAY_MS).try_into().ok().map(Value::Date),
         Logical::Time => ms.rem_euclid(DAY_MS).try_into().ok().map(Value::Time),
@@ -53,7 +53,7 @@ pub(crate) fn at(ms: i64, logical: Logical) -> Option<Value> {
 }
 
 /// A checked pattern.
-pub(crate) struct DateFormat(Vec<Piece>);
+pub struct DateFormat(Vec<Piece>);
 
 #[derive(Clone, Copy)]
 enum Piece {
@@ -73,7 +73,7 @@ impl Piece {
 }
 
 impl DateFormat {
-    pub(crate) fn new(pattern: &str) -> Result<DateFormat, String> {
+    pub fn new(pattern: &str) -> Result<DateFormat, String> {
         let (mut pieces, mut is_quoted) = (Vec::new(), false);
         let mut letters = pattern.chars().peekable();
         while let Some(letter) = letters.next() {
@@ -92,7 +92,7 @@ impl DateFormat {
     }
 
     /// Formats ms since 1970. Returns None beyond the year 9999.
-    pub(crate) fn format(&self, ms: i64) -> Option<String> {
+    pub fn format(&self, ms: i64) -> Option<String> {
         let time = OffsetDateTime::UNIX_EPOCH.checked_add(Duration::milliseconds(ms))?;
         let mut text = String::new();
         for piece in &self.0 {
@@ -115,7 +115,7 @@ impl DateFormat {
     }
 
     /// Returns ms since 1970. As in Java, a field that is too large carries over, and text behind the pattern is ignored.
-    pub(crate) fn parse(&self, text: &str) -> Option<i64> {
+    pub fn parse(&self, text: &str) -> Option<i64> {
         let mut parser = Parser { rest: text, year: 1970, month: 1, day: 1, hour: None, half_day_hours: 0, ms: 0 };
         for (at, piece) in self.0.iter().enumerate() {
             match *piece {

@@ -4,7 +4,7 @@ use super::{Class, ConvertError, Converter, ConverterClass, Encoded, Origin};
 use crate::data::{Data, literal};
 
 /// The default for headers. It converts no keys or values.
-pub(crate) const SIMPLE_HEADER: ConverterClass =
+pub const SIMPLE_HEADER: ConverterClass =
     Class { name: "org.apache.kafka.connect.storage.SimpleHeaderConverter", rows: &[], make: |_| Ok(Box::new(Simple)) };
 
 struct Simple;

@@ -19,8 +19,8 @@ pub struct Class<T> {
 #[error("{message}")]
 pub struct Invalid {
     /// The setting at which a form shows the message; empty if it is not known.
-    pub(crate) setting: String,
-    pub(crate) message: String,
+    pub setting: String,
+    pub message: String,
 }
 
 impl Invalid {
@@ -35,7 +35,7 @@ impl Invalid {
     }
 
     /// Puts a prefix before the name of the setting, also in the message.
-    pub(crate) fn under(self, prefix: &str) -> Invalid {
+    pub fn under(self, prefix: &str) -> Invalid {
         let (short, setting) = (&self.setting, format!("{prefix}{}", self.setting));
         let message = self.message.replace(&format!("configuration {short}:"), &format!("configuration {setting}:"));
         let message = message.replace(&format!("configuration \"{short}\""), &format!("configuration \"{setting}\""));
@@ -51,31 +51,31 @@ impl From<setting::Fault> for Invalid {
 
 impl<T> Class<T> {
     /// Makes an instance from `settings`, which stood under `prefix`.
-    pub(crate) fn configure(&self, prefix: &str, settings: &Properties) -> Result<T, Invalid> {
+    pub fn configure(&self, prefix: &str, settings: &Properties) -> Result<T, Invalid> {
         self.rows.iter().try_for_each(|row| read(row, prefix, settings).map(drop))?;
         (self.make)(settings).map_err(|invalid| invalid.under(prefix))
     }
 }
 
 /// Reads one of `settings`, which stood under `prefix`.
-pub(crate) fn read(row: &Setting, prefix: &str, settings: &Properties) -> Result<Option<Value>, Invalid> {
+pub fn read(row: &Setting, prefix: &str, settings: &Properties) -> Result<Option<Value>, Invalid> {
     row.read(settings).map_err(|fault| Invalid::new(row.name, fault.0).under(prefix))
 }
 
 /// Returns the settings that begin with `prefix`, without it.
-pub(crate) fn below(config: &Properties, prefix: &str) -> Properties {
+pub fn below(config: &Properties, prefix: &str) -> Properties {
     config.iter().filter_map(|(name, value)| Some((name.strip_prefix(prefix)?.to_owned(), value.clone()))).collect()
 }
 
 /// Returns whether `name` is the class, its simple name, or that without the kind of plugin at its end.
-pub(crate) fn is_named(class: &str, name: &str) -> bool {
+pub fn is_named(class: &str, name: &str) -> bool {
     let simple = class.rsplit('.').next().unwrap_or(class);
     let rest = simple.strip_prefix(name.trim());
     class == name.trim() || matches!(rest, Some("" | "Connector" | "Converter" | "HeaderConverter"))
 }
 
 /// Returns the class that `setting` names. The error lists the known ones.
-pub(crate) fn find<'a, T>(
+pub fn find<'a, T>(
     classes: impl Iterator<Item = &'a Class<T>> + Clone,
     setting: &str,
     config: &Properties,

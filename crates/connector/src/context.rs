@@ -1,7 +1,7 @@
 //! What a connector's code reaches without a parameter: timers and tasks of its worker.
 
-use super::waits::{Wait, Waits};
-use super::{Done, Fault};
+use crate::author::{Done, Fault};
+use crate::waits::{Wait, Waits};
 use ottla_host::properties::providers::Resolved;
 use ottla_host::real::host_of_caller;
 use ottla_host::{Host, panics};
@@ -15,16 +15,16 @@ tokio::task_local! {
 
 /// The surroundings of a connector's code.
 #[derive(Clone)]
-pub(crate) struct Context {
-    pub(crate) host: Host,
+pub struct Context {
+    pub host: Host,
     /// The settings whose secrets no message may show.
-    pub(crate) secrets: Vec<Arc<Resolved>>,
-    pub(crate) waits: Waits,
+    pub secrets: Vec<Arc<Resolved>>,
+    pub waits: Waits,
 }
 
 impl Context {
     /// Returns the context of the running task. In an author's test, that is the caller's tokio runtime.
-    pub(crate) fn current() -> Context {
+    pub fn current() -> Context {
         CONTEXT.try_with(Context::clone).unwrap_or_else(|_| Context {
             host: host_of_caller().expect("connectors run in a worker or on a tokio runtime"),
             secrets: Vec::new(),
@@ -33,18 +33,18 @@ impl Context {
     }
 
     /// Runs `work` in this context. A panic becomes a fault, and no fault shows a secret.
-    pub(crate) async fn run<T>(&self, work: impl Future<Output = Done<T>>) -> Done<T> {
+    pub async fn run<T>(&self, work: impl Future<Output = Done<T>>) -> Done<T> {
         let result = CONTEXT.scope(self.clone(), panics::contain(work)).await;
         result.unwrap_or_else(|panic| Err(panic.into())).map_err(|fault| self.conceal(fault))
     }
 
     /// Returns a fault without the values of config providers.
-    pub(crate) fn conceal(&self, fault: Fault) -> Fault {
+    pub fn conceal(&self, fault: Fault) -> Fault {
         fault.map(|text| self.hide(text))
     }
 
     /// Returns a message without the values of config providers.
-    pub(crate) fn hide(&self, message: &str) -> String {
+    pub fn hide(&self, message: &str) -> String {
         self.secrets.iter().fold(message.to_owned(), |message, secrets| secrets.hide(&message))
     }
 }

@@ -1,9 +1,12 @@
 //! Connect's data model: a value, and optionally a shared schema that the value follows by position.
 
-pub(crate) mod date;
+#[doc(hidden)]
+pub mod date;
 mod decimal;
-pub(crate) mod json;
-pub(crate) mod literal;
+#[doc(hidden)]
+pub mod json;
+#[doc(hidden)]
+pub mod literal;
 pub mod names;
 mod schema;
 mod text;
@@ -122,7 +125,7 @@ pub struct Record {
     /// Its headers. Names may repeat.
     pub headers: Vec<(String, Data)>,
     /// Its offset on the way to a sink, for transforms.
-    pub(crate) offset: Option<i64>,
+    pub offset: Option<i64>,
 }
 
 impl Record {

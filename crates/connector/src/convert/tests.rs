@@ -1,17 +1,17 @@
 use super::{CONVERTERS, ConvertError, Converter, Encoded, Origin, SIMPLE_HEADER};
 use crate::Data;
-use crate::plugin::class::is_named;
+use crate::class::is_named;
 
-pub(crate) fn converter(name: &str, settings: &str) -> Box<dyn Converter> {
+pub(super) fn converter(name: &str, settings: &str) -> Box<dyn Converter> {
     let class = CONVERTERS.iter().chain([&SIMPLE_HEADER]).find(|class| is_named(class.name, name)).unwrap();
     class.configure("", &ottla_host::properties::parse(&format!("converter.type=value\n{settings}")).unwrap()).unwrap()
 }
 
-pub(crate) fn decode(converter: &mut dyn Converter, bytes: &[u8]) -> Result<Data, ConvertError> {
+pub(super) fn decode(converter: &mut dyn Converter, bytes: &[u8]) -> Result<Data, ConvertError> {
     converter.decode(&Origin::default(), Some(bytes))
 }
 
-pub(crate) fn encode(converter: &mut dyn Converter, data: &Data) -> Result<Option<Vec<u8>>, ConvertError> {
+pub(super) fn encode(converter: &mut dyn Converter, data: &Data) -> Result<Option<Vec<u8>>, ConvertError> {
     let mut out = Vec::new();
     Ok((converter.encode("", data, &mut out)? == Encoded::Bytes).then_some(out))
 }

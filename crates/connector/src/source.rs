@@ -1,6 +1,6 @@
 //! A source brings records into Kafka.
 
-use super::{About, Done};
+use crate::author::{About, Done};
 use crate::data::Record;
 use ottla_host::metric::Metric;
 use ottla_host::setting::Settings;
@@ -69,13 +69,16 @@ pub trait Reader: Send + 'static {
 /// Takes the records of one poll.
 #[derive(Debug)]
 pub struct Room {
-    pub(crate) records: Vec<Record>,
-    pub(crate) measures: Vec<(&'static Metric, f64)>,
+    #[doc(hidden)]
+    pub records: Vec<Record>,
+    #[doc(hidden)]
+    pub measures: Vec<(&'static Metric, f64)>,
     bytes_left: usize,
 }
 
 impl Room {
-    pub(crate) fn new(bytes: usize) -> Room {
+    #[doc(hidden)]
+    pub fn new(bytes: usize) -> Room {
         Room { records: Vec::new(), measures: Vec::new(), bytes_left: bytes }
     }
 

@@ -4,7 +4,7 @@ use super::text::{Text, joined};
 use super::{Data, Logical, Schema, Value, date};
 
 /// Returns the text of a value. Strings have quotes only inside of arrays, maps and structs.
-pub(crate) fn write(data: &Data) -> String {
+pub fn write(data: &Data) -> String {
     match &data.value {
         Value::String(_) | Value::Bytes(_) => data.to_string(),
         value => nested(data.schema.as_deref(), value),
@@ -40,7 +40,7 @@ fn quoted(text: &str) -> String {
 }
 
 /// Returns the narrowest type that [`write`] turns into the same text, so that `007` or a long id lose nothing.
-pub(crate) fn read(text: &str) -> Data {
+pub fn read(text: &str) -> Data {
     let instant = |format: &date::DateFormat, logical| {
         Some(Data::new(Schema::from(logical), date::at(format.parse(text)?, logical)?))
     };

@@ -54,7 +54,7 @@ impl Format {
     }
 
     /// Reads a schema. JSON's null stands for none.
-    pub(crate) fn read_schema(self, text: &str) -> Result<Option<Arc<Schema>>, BadRecord> {
+    pub fn read_schema(self, text: &str) -> Result<Option<Arc<Schema>>, BadRecord> {
         serde_json::from_str::<Option<Json>>(text)?.map(|json| self.schema(&json)).transpose()
     }
 

@@ -11,7 +11,7 @@ use super::BadRecord;
 
 /// The choices in reading and writing JSON.
 #[derive(Clone, Copy)]
-pub(crate) struct Format {
+pub struct Format {
     /// Whether decimals are written as numbers, and not as the Base64 of their bytes.
     pub(crate) has_numeric_decimals: bool,
     /// Whether null becomes the default of its schema.
@@ -20,7 +20,7 @@ pub(crate) struct Format {
 
 impl Format {
     /// For readers that do not look at schemas.
-    pub(crate) const PLAIN: Format = Format { has_numeric_decimals: true, uses_defaults: false };
+    pub const PLAIN: Format = Format { has_numeric_decimals: true, uses_defaults: false };
 }
 
 impl From<serde_json::Error> for BadRecord {

@@ -8,7 +8,7 @@ const SHOWN_MAX: usize = 8;
 
 /// The reasons for which the parts of one task wait now, the oldest first.
 #[derive(Clone, Default)]
-pub(crate) struct Waits(watch::Sender<Vec<Arc<str>>>);
+pub struct Waits(watch::Sender<Vec<Arc<str>>>);
 
 /// Shows a reason in the status of a task until it is dropped. [`begin_wait`](crate::begin_wait) makes one.
 #[must_use = "the wait ends when this value is dropped"]
@@ -24,7 +24,7 @@ impl Waits {
     }
 
     /// Returns each different reason on a line, or None if nothing waits.
-    pub(crate) fn text(&self) -> Option<String> {
+    pub fn text(&self) -> Option<String> {
         let reasons = self.0.borrow();
         let mut lines: Vec<&str> = Vec::new();
         for reason in reasons.iter() {
@@ -36,7 +36,7 @@ impl Waits {
     }
 
     /// Passes the text to `show` now and after each change. It never returns.
-    pub(crate) async fn follow<T>(&self, show: impl Fn(Option<String>)) -> T {
+    pub async fn follow<T>(&self, show: impl Fn(Option<String>)) -> T {
         let mut changes = self.0.subscribe();
         loop {
             show(self.text());

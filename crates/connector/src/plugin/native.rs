@@ -22,7 +22,9 @@ struct Reading<S: Source> {
 }
 
 impl Connector {
-    pub(crate) fn source<S: Source>() -> Connector {
+    /// Returns the class of a source connector.
+    #[must_use]
+    pub fn source<S: Source>() -> Connector {
         let code = Arc::new(SourceCode::<S>(PhantomData));
         Connector {
             about: S::ABOUT,
@@ -34,7 +36,9 @@ impl Connector {
         }
     }
 
-    pub(crate) fn sink<S: Sink>() -> Connector {
+    /// Returns the class of a sink connector.
+    #[must_use]
+    pub fn sink<S: Sink>() -> Connector {
         let code = Arc::new(SinkCode::<S>(PhantomData));
         Connector {
             about: S::ABOUT,

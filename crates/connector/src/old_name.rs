@@ -1,12 +1,13 @@
 //! Settings that were renamed between releases of the Java original.
 
-use super::class::Invalid;
 use crate::Properties;
+use crate::class::Invalid;
 
 /// An earlier name of a setting. The worker copies its value to the present name, unless that has a value too.
 #[derive(Clone, Copy, Debug)]
 pub struct OldName {
-    pub(crate) old: &'static str,
+    #[doc(hidden)]
+    pub old: &'static str,
     new: &'static str,
     hides_data: bool,
 }

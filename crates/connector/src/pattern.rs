@@ -1,33 +1,33 @@
 //! Java's regular expressions as the settings of plugins have them.
 
-use super::class::Invalid;
+use crate::class::Invalid;
 use crate::data::BadRecord;
 use ottla_java::pattern::{Pattern, Replacement, Search, SyntaxError, TooManySteps};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The most topics whose result is remembered.
-pub(crate) const TOPICS_MAX: usize = 4096;
+pub const TOPICS_MAX: usize = 4096;
 
 /// The name and the value of a setting.
 #[derive(Clone, Copy)]
-pub(crate) struct Given<'a> {
-    pub(crate) setting: &'a str,
-    pub(crate) text: &'a str,
+pub struct Given<'a> {
+    pub setting: &'a str,
+    pub text: &'a str,
 }
 
 /// Rewrites the names that a pattern matches as a whole.
-pub(crate) struct Rewrite {
+pub struct Rewrite {
     whole: Pattern,
     search: Search,
     replacement: Replacement,
 }
 
 /// Renames topics.
-pub(crate) type Router = Box<dyn FnMut(&str) -> Result<Arc<str>, BadRecord> + Send>;
+pub type Router = Box<dyn FnMut(&str) -> Result<Arc<str>, BadRecord> + Send>;
 
 /// Compiles an expression that matches only whole names.
-pub(crate) fn whole(setting: &str, pattern: &str) -> Result<Pattern, Invalid> {
+pub fn whole(setting: &str, pattern: &str) -> Result<Pattern, Invalid> {
     Pattern::new(pattern).map_err(|error| invalid(setting, pattern, &error))
 }
 
@@ -42,7 +42,7 @@ impl From<TooManySteps> for BadRecord {
 }
 
 /// Returns `compute` with a memory, so that an expression runs once for each topic and not for each record.
-pub(crate) fn by_topic<T: Clone>(compute: impl Fn(&str) -> T) -> impl FnMut(&str) -> T {
+pub fn by_topic<T: Clone>(compute: impl Fn(&str) -> T) -> impl FnMut(&str) -> T {
     let mut known = BTreeMap::<String, T>::new();
     move |topic| {
         if let Some(result) = known.get(topic) {
@@ -56,7 +56,7 @@ pub(crate) fn by_topic<T: Clone>(compute: impl Fn(&str) -> T) -> impl FnMut(&str
 }
 
 impl Rewrite {
-    pub(crate) fn new(pattern: Given<'_>, replacement: Given<'_>) -> Result<Rewrite, Invalid> {
+    pub fn new(pattern: Given<'_>, replacement: Given<'_>) -> Result<Rewrite, Invalid> {
         let whole = whole(pattern.setting, pattern.text)?;
         let search = Search::new(pattern.text).map_err(|error| invalid(pattern.setting, pattern.text, &error))?;
         let replacement = Replacement::new(&search, replacement.text)
@@ -65,12 +65,12 @@ impl Rewrite {
     }
 
     /// Returns None if the pattern does not match.
-    pub(crate) fn apply(&self, name: &str) -> Result<Option<String>, TooManySteps> {
+    pub fn apply(&self, name: &str) -> Result<Option<String>, TooManySteps> {
         self.whole.matches(name)?.then(|| self.search.replace_first(name, &self.replacement)).transpose()
     }
 
     /// Returns a router that keeps the topics which do not match.
-    pub(crate) fn into_router(self) -> Router {
+    pub fn into_router(self) -> Router {
         Box::new(by_topic(move |topic| Ok(self.apply(topic)?.as_deref().unwrap_or(topic).into())))
     }
 }

@@ -6,9 +6,9 @@ mod primitive;
 mod registry;
 mod string;
 #[cfg(test)]
-pub(crate) mod tests;
+mod tests;
 
-pub use crate::plugin::class::{Class, Invalid};
+pub use crate::class::{Class, Invalid};
 pub use ottla_client::Encoded;
 
 use crate::data::{BadRecord, Type};
@@ -27,7 +27,7 @@ pub const CONVERTER_TYPE: Setting = Setting::new("converter.type", Kind::String,
     .doc("The part of the record that is converted. The worker sets it.");
 
 /// The converters for keys, values and headers.
-pub(crate) static CONVERTERS: &[ConverterClass] = &[
+pub static CONVERTERS: &[ConverterClass] = &[
     primitive::class("org.apache.kafka.connect.converters.BooleanConverter", |_| Ok(primitive::of(Type::Boolean))),
     primitive::class("org.apache.kafka.connect.converters.ByteArrayConverter", |_| Ok(primitive::of(Type::Bytes))),
     primitive::class("org.apache.kafka.connect.converters.DoubleConverter", |_| Ok(primitive::of(Type::Float64))),
@@ -40,9 +40,9 @@ pub(crate) static CONVERTERS: &[ConverterClass] = &[
 ];
 
 /// The converters for keys and values only, because headers have no subject in a registry.
-pub(crate) static WITH_REGISTRY: &[ConverterClass] = &[registry::AVRO, registry::JSON_SCHEMA, registry::PROTOBUF];
+pub static WITH_REGISTRY: &[ConverterClass] = &[registry::AVRO, registry::JSON_SCHEMA, registry::PROTOBUF];
 
-pub(crate) use header::SIMPLE_HEADER;
+pub use header::SIMPLE_HEADER;
 
 /// Converts one part of the records of one task.
 ///

@@ -1,10 +1,5 @@
 //! The traits that a connector implements, and the types in their signatures.
 
-pub(crate) mod context;
-pub(crate) mod sink;
-pub(crate) mod source;
-pub(crate) mod waits;
-
 use std::collections::BTreeMap;
 use std::fmt;
 
@@ -74,7 +69,7 @@ pub struct About {
 
 impl About {
     /// Returns the name that the REST interface shows.
-    pub(crate) fn class(&self) -> &'static str {
+    pub fn class(&self) -> &'static str {
         self.java.first().unwrap_or(&self.name)
     }
 }

@@ -1,6 +1,6 @@
 //! A sink takes records out of Kafka.
 
-use super::{About, Done, Fault};
+use crate::author::{About, Done, Fault};
 use crate::data::Record;
 use ottla_client::TopicPartition;
 use ottla_host::setting::Settings;
@@ -65,14 +65,16 @@ pub struct Batch {
     /// The offset behind the batch, and behind transaction markers and filtered records that follow it.
     pub end: i64,
     /// Whether `errors.tolerance` is `all`.
-    pub(crate) may_reject: bool,
+    pub may_reject: bool,
     /// Reasons by offset. The lock, a leaf, lets a writer reject while it iterates over the records.
-    pub(crate) rejected: Mutex<BTreeMap<i64, String>>,
-    pub(crate) is_given_back: bool,
+    pub rejected: Mutex<BTreeMap<i64, String>>,
+    #[doc(hidden)]
+    pub is_given_back: bool,
 }
 
 impl Batch {
-    pub(crate) fn new(records: Vec<(i64, Record)>, end: i64) -> Batch {
+    #[doc(hidden)]
+    pub fn new(records: Vec<(i64, Record)>, end: i64) -> Batch {
         Batch { records, end, may_reject: false, rejected: Mutex::default(), is_given_back: false }
     }
 

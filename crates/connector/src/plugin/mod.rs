@@ -1,0 +1,100 @@
+//! Plugins as the runtime holds them, whatever their Rust type or their language.
+
+mod native;
+
+use crate::{About, Batch, Done, OldName, Properties, Room, Setting, TopicPartition};
+use ottla_host::BoxFuture;
+use ottla_wire::Uuid;
+use serde::{Deserialize, Serialize};
+use serde_json::Value as Json;
+use std::sync::Arc;
+
+/// The kinds of plugins, in the order in which the REST interface lists them.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum PluginType {
+    /// A connector that reads topics.
+    Sink,
+    /// A connector that writes topics.
+    Source,
+    /// Changes single records.
+    Transformation,
+    /// Selects the records of a transformation.
+    Predicate,
+    /// Converts keys and values.
+    Converter,
+    /// Converts headers.
+    HeaderConverter,
+}
+
+/// A class of connectors.
+#[derive(Clone)]
+pub struct Connector {
+    pub about: About,
+    pub kind: PluginType,
+    pub java_task: Option<&'static str>,
+    pub rows: &'static [Setting],
+    pub old_names: &'static [OldName],
+    pub code: Arc<dyn Code>,
+}
+
+/// The calls of a connector that need no instance.
+pub trait Code: Send + Sync {
+    fn open<'a>(&'a self, config: &'a Properties) -> BoxFuture<'a, Done<Opened>>;
+
+    /// Checks an operator's offset, and returns the partition as the connector spells it.
+    fn check_offset(&self, _config: &Properties, partition: Json, _cursor: Option<&Json>) -> Done<Json> {
+        Ok(partition)
+    }
+
+    /// Deletes the offsets that a sink's target stores for these partitions, or for all.
+    fn forget<'a>(&'a self, _config: &'a Properties, _partitions: Option<&'a [TopicPartition]>) -> BoxFuture<'a, Done> {
+        Box::pin(async { Ok(()) })
+    }
+}
+
+/// An open connector.
+pub struct Opened {
+    pub instance: Instance,
+    pub is_exactly_once: bool,
+}
+
+pub enum Instance {
+    Source(Box<dyn AnySource>),
+    Sink(Box<dyn AnySink>),
+}
+
+/// A [`crate::Source`] whose partitions and cursors are JSON.
+pub trait AnySource: Send + Sync {
+    fn partitions(&self) -> BoxFuture<'_, Done<Vec<Json>>>;
+    fn read<'a>(&'a self, partition: &'a Json, from: Option<&'a Json>) -> BoxFuture<'a, Done<Box<dyn AnyReader>>>;
+}
+
+/// A [`crate::Reader`] together with its cursor.
+pub trait AnyReader: Send {
+    /// Returns the cursor if it has moved.
+    fn poll<'a>(&'a mut self, room: &'a mut Room) -> BoxFuture<'a, Done<Option<Json>>>;
+    fn committed<'a>(&'a mut self, cursor: &'a Json) -> BoxFuture<'a, Done>;
+}
+
+/// A writer, and the next offset if the target stores it.
+pub type OpenWriter = (Box<dyn AnyWriter>, Option<i64>);
+
+/// A [`crate::Sink`] of any type.
+pub trait AnySink: Send + Sync {
+    /// The id is None if the brokers have no topic ids.
+    fn write<'a>(&'a self, partition: &'a TopicPartition, topic_id: Option<Uuid>) -> BoxFuture<'a, Done<OpenWriter>>;
+}
+
+/// A [`crate::Writer`] of any type.
+pub trait AnyWriter: Send {
+    fn put<'a>(&'a mut self, batch: &'a mut Batch) -> BoxFuture<'a, Done<i64>>;
+}
+
+/// Stores a cursor, and returns it if it differs from the last one.
+pub fn moved(last: &mut Json, cursor: Json) -> Option<Json> {
+    (*last != cursor).then(|| {
+        last.clone_from(&cursor);
+        cursor
+    })
+}
