@@ -94,7 +94,7 @@ def _served() -> Iterator[tuple[str, str, str]]:
         yield "registry", method, "/" + "/".join(re.findall('"(.*?)"', segments))
     for method, path in re.findall(r'^    \w+ +([A-Z]+) +"(/.*?)"', _code("connect"), re.M):
         yield "connect", method, path
-    for method, path in re.findall(r'route!\(\s*"([A-Z]+) ([^"?]*)', _code("console")):
+    for method, path in re.findall(r'route!\(\s*"([A-Z]+) ([^"?]*)', _code("proxy")):
         yield "proxy", method, path.replace("~", "/v3/clusters/*")
     for kind, path in re.findall(r'Route::(\w+)\(\s*"(.*?)"', _code("console")):
         yield "console", "POST" if kind.endswith("action") else "GET", path

@@ -12,6 +12,7 @@ mod plan;
 mod run;
 #[cfg(test)]
 mod tests;
+pub mod timings;
 mod words;
 
 pub use cluster::{Cluster, Edit, Owner, Remote};

@@ -1,11 +1,11 @@
 //! The settings of a console and of its clusters.
 
-use crate::display::Masks;
-use crate::login::{LoginOptions, StoredUsers, is_free_setting};
 use crate::services::Services;
 use ottla_client::config::Given;
 use ottla_host::setting::{Kind, Setting, Settings, nearest};
 use ottla_net::http::Origin;
+use ottla_search::display::Masks;
+use ottla_web::login::{LoginOptions, StoredUsers, is_free_setting};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

@@ -2,9 +2,9 @@
 
 use ottla_broker::Broker;
 use ottla_client::config::client;
-use ottla_console::{ScramUsers, StoredUsers};
 use ottla_metadata::Image;
 use ottla_metadata::settings::{BrokerConfig, Listener};
+use ottla_web::login::{ScramUsers, StoredUsers};
 use ottla_wire::sasl::scram::{Credential, ScramMechanism};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;

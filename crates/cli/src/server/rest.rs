@@ -5,11 +5,11 @@ use super::{ServiceArguments, logging, logins};
 use crate::configuration;
 use crate::failure::{Failure, While};
 use ottla_broker::Broker;
-use ottla_console::{RestConfig, RestProxy};
 use ottla_host::Host;
 use ottla_host::properties::providers::Resolved;
 use ottla_host::real::{Runtime, raise_file_limit, stop_signal};
 use ottla_metadata::settings::BrokerConfig;
+use ottla_proxy::{RestConfig, RestProxy};
 use std::collections::BTreeMap;
 
 /// Begins the proxy's settings in a broker's file.

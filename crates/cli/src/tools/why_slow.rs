@@ -3,9 +3,9 @@
 use crate::connection;
 use crate::failure::Failure;
 use crate::output;
+use ottla_balance::timings::{Latency, Measured, Response, STAGES, Window, causes, millis};
 use ottla_client::admin::{Brokers, Timings, Topics};
 use ottla_client::{Admin, RequestError, Wait};
-use ottla_console::timings::{Latency, Measured, Response, STAGES, Window, causes, millis};
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::BrokerId;
 use std::time::{Duration, Instant};

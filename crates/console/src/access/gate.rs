@@ -3,12 +3,12 @@
 use super::cookies::Cookie;
 use super::sessions::Sessions;
 use crate::cluster::Seen;
-use crate::login::{self, Demand, Key, LoginError, Logins, random_text};
 use crate::settings::{ClusterConfig, ConsoleConfig};
 use ottla_client::Client;
 use ottla_host::Host;
 use ottla_net::http::Request;
 use ottla_net::http::header::HeaderValue;
+use ottla_web::login::{self, Demand, Key, LoginError, Logins, random_text};
 use parking_lot::Mutex;
 use std::sync::{Arc, Once, Weak};
 use std::time::Duration;

@@ -10,13 +10,13 @@ pub(crate) use cookies::site_of;
 pub(crate) use gate::{Gate, User};
 
 use crate::cluster::Cluster;
-use crate::login::{Demand, is_loopback_host, is_same_origin};
 use crate::settings::ConsoleConfig;
 use audit::Audit;
 use ottla_host::Host;
 use ottla_host::net::is_loopback;
 use ottla_net::http::header::HOST;
 use ottla_net::http::{Method, Peer, Request};
+use ottla_web::login::{Demand, is_loopback_host, is_same_origin};
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 

@@ -1,6 +1,6 @@
 //! What one round of the survey has learned about a cluster. Facts never change.
 
-use crate::timings::Window;
+use ottla_balance::timings::Window;
 use ottla_host::WallClock;
 use ottla_wire::Uuid;
 use ottla_wire::ids::BrokerId;

@@ -10,7 +10,7 @@ use super::facts::{
 };
 use super::history::{self, History};
 use crate::parts::Place;
-use crate::timings::Window;
+use ottla_balance::timings::Window;
 use ottla_client::admin::TimingsDescription;
 use ottla_host::WallClock;
 use ottla_wire::ids::BrokerId;

@@ -3,7 +3,6 @@
 mod change;
 mod frame;
 mod records;
-mod rest;
 mod see;
 mod site;
 mod team;

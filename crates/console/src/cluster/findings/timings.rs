@@ -4,7 +4,7 @@ use super::Finding;
 use crate::cluster::facts::{Facts, Subject};
 use crate::parts::number::{second, span_ms};
 use crate::parts::picture::Tone;
-use crate::timings::{Measured, Response, causes};
+use ottla_balance::timings::{Measured, Response, causes};
 use ottla_wire::ids::BrokerId;
 
 /// A cause is a finding if it adds this much to an average request. Single slow requests need nobody.

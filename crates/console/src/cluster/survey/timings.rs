@@ -1,7 +1,7 @@
 //! Reads the timings of the brokers in each round, and subtracts an earlier reading.
 
 use crate::cluster::facts::{BrokerFacts, Facts};
-use crate::timings::Window;
+use ottla_balance::timings::Window;
 use ottla_client::Admin;
 use ottla_client::admin::{Timings, TimingsDescription};
 use ottla_host::{Host, Monotonic};

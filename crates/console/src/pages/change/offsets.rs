@@ -138,7 +138,7 @@ impl Wanted<'_> {
 }
 
 fn time(text: &str) -> Option<Target> {
-    Timestamp::from_millisecond(crate::search::time(text)?).ok().map(Target::Time)
+    Timestamp::from_millisecond(ottla_search::time(text)?).ok().map(Target::Time)
 }
 
 pub(super) async fn ask(cx: &Cx) -> Outcome {

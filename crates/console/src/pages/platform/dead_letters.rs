@@ -1,6 +1,5 @@
 //! The tab Dead letters of a share group: what sending them back would do, and the redrive itself.
 
-use crate::display::Masks;
 use crate::pages::change::action::{Command, Question, lacks};
 use crate::pages::heads::GroupHead;
 use crate::parts::Place;
@@ -11,6 +10,7 @@ use crate::parts::text::visible;
 use crate::visit::{Answer, Cx, Outcome, Page, Problem};
 use maud::{Markup, html};
 use ottla_client::admin::{Configs, DeadLetters, LeftOut, Operation, RedriveError, SentBack};
+use ottla_search::display::Masks;
 use std::time::Duration;
 
 /// Letters that are not sent, of which the page lists the reasons.

@@ -5,18 +5,18 @@
 
 use super::source::{self, READING, passing};
 use super::{content, letters, one};
-use crate::display::Hit;
 use crate::pages::heads::TopicHead;
 use crate::parts::Place;
 use crate::parts::form::{Field, Submit, confirm, hidden, post};
 use crate::parts::number::{counted, exact};
 use crate::parts::text::visible;
-use crate::search::{Correction, Cursor, Limits, Marks, ORIGINALS_MAX, Original, Searches, Start};
 use crate::visit::{Answer, Cx, Outcome, Page, Problem, Resource};
 use maud::{Markup, html};
 use ottla_client::admin::Operation;
 use ottla_client::{NewRecord, Receipt};
 use ottla_net::http::{escape, unescape};
+use ottla_search::display::Hit;
+use ottla_search::{Correction, Cursor, Limits, Marks, ORIGINALS_MAX, Original, Searches, Start};
 use std::collections::BTreeSet;
 
 const PREVIEWED: usize = 5;

@@ -1,10 +1,10 @@
 //! Writes the same record as a shell command, and as a program in Rust, Python and Java.
 
-use crate::display::{Body, Format, Hit, Shown};
 use crate::parts::form::quoted;
 use crate::parts::text::{is_hidden, lines};
 use crate::visit::Cx;
 use maud::{Markup, html};
+use ottla_search::display::{Body, Format, Hit, Shown};
 
 /// Larger records make no example.
 const BYTES_MAX: usize = 4096;

@@ -1,11 +1,11 @@
 //! Renders keys, values and headers, in a line or in full.
 
-use crate::display::{Body, Hit, Shown, hex, json};
 use crate::parts::number::{bytes, exact, time};
 use crate::parts::text::{lines, visible};
-use crate::search::Marks;
 use maud::{Markup, html};
 use ottla_host::WallClock;
+use ottla_search::Marks;
+use ottla_search::display::{Body, Hit, Shown, hex, json};
 
 /// Bytes of a text in one line.
 pub(super) const LINE_BYTES: usize = 240;

@@ -1,11 +1,11 @@
 //! Downloads: the hits of a search as lines of JSON, and the stored bytes of one key or value.
 
 use super::{one, source};
-use crate::search::{Limits, Query};
 use crate::visit::{Answer, Cx, Outcome, Problem};
 use ottla_client::data::Part;
 use ottla_net::http::header::{CONTENT_DISPOSITION, HeaderValue};
 use ottla_net::http::{Sink, StatusCode, escape, streamed};
+use ottla_search::{Limits, Query};
 use std::io;
 
 /// Between two parts of a download, other searches get their turn.

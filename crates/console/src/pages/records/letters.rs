@@ -1,6 +1,6 @@
 //! The headers of dead letters, as share groups, Kafka Connect and Spring write them.
 
-use crate::display::{Body, Hit};
+use ottla_search::display::{Body, Hit};
 
 /// The headers that name the topic from which a dead letter came.
 const ORIGINS: [&str; 3] = ["__dlq.errors.topic", "__connect.errors.topic", "kafka_dlt-original-topic"];

@@ -6,17 +6,17 @@
 use super::code::{self, Connection};
 use super::content;
 use super::source::{self, CHOOSING, READING, passing};
-use crate::display::{Format, Hit};
 use crate::pages::heads::TopicHead;
 use crate::parts::Place;
 use crate::parts::form::{Field, choices};
 use crate::parts::number::{count, counted, exact};
 use crate::parts::text::visible;
-use crate::search::{Found, Limits, Marks, Query, Start};
 use crate::visit::{Answer, Cx, Outcome, Page, Problem};
 use maud::{Markup, html};
 use ottla_client::admin::Operation;
 use ottla_net::http::StatusCode;
+use ottla_search::display::{Format, Hit};
+use ottla_search::{Found, Limits, Marks, Query, Start};
 use std::time::Duration;
 
 const FIRST_SLICE: Duration = Duration::from_millis(400);

@@ -2,14 +2,14 @@
 
 use super::content;
 use super::source::{self, READING, passing};
-use crate::display::{Body, Hit};
 use crate::pages::heads::TopicHead;
 use crate::parts::Place;
 use crate::parts::number::{date, exact};
-use crate::search::{Limits, Marks};
 use crate::visit::{Cx, Outcome, Page, Problem};
 use maud::html;
 use ottla_host::WallClock;
+use ottla_search::display::{Body, Hit};
+use ottla_search::{Limits, Marks};
 
 /// Bytes of a key or value that the page shows. The download has all.
 const SHOWN_BYTES: usize = 128 << 10;

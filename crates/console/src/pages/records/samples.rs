@@ -4,12 +4,12 @@ use super::again::{self, Chosen};
 use super::code::Connection;
 use super::list::{self, Progress};
 use super::{one, write};
-use crate::display::{Body, Hit, Shown};
 use crate::pages::gallery::Sample;
 use crate::pages::heads::TopicHead;
 use crate::parts::Place;
-use crate::search::{Cursor, Found, Query};
 use crate::visit::Page;
+use ottla_search::display::{Body, Hit, Shown};
+use ottla_search::{Cursor, Found, Query};
 
 pub(crate) const SAMPLES: &[Sample] = &[
     Sample {

@@ -1,12 +1,12 @@
 //! How these pages reach records: the searches of the cluster, and the user's producer.
 
-use crate::display::Masks;
 use crate::parts::Place;
-use crate::search::{Cursor, Found, Limits, Query, SearchError, Searches, Start};
 use crate::visit::{Cx, Problem};
 use ottla_client::{Producer, SendError};
 use ottla_net::http::escape;
 use ottla_schema::client::RegistryClient;
+use ottla_search::display::Masks;
+use ottla_search::{Cursor, Found, Limits, Query, SearchError, Searches, Start};
 use ottla_wire::ErrorCode;
 use std::sync::{Arc, OnceLock};
 

@@ -1,7 +1,6 @@
 //! Writes a record that a person has typed, and the first record of a new topic.
 
 use super::source;
-use crate::display::Format;
 use crate::pages::heads::TopicHead;
 use crate::parts::Place;
 use crate::parts::form::{Field, Submit, post};
@@ -9,6 +8,7 @@ use crate::visit::{Answer, Cx, Outcome, Page, Problem, Resource};
 use maud::{Markup, html};
 use ottla_client::admin::Operation;
 use ottla_client::{NewRecord, Topic};
+use ottla_search::display::Format;
 use ottla_wire::ErrorCode;
 
 const FORMATS: [(&str, &str); 7] = [

@@ -10,9 +10,9 @@ use crate::parts::Place;
 use crate::parts::number::{bytes, exact, latency_ms, rate, span_ms};
 use crate::parts::picture::{Tone, spark};
 use crate::parts::text::visible;
-use crate::timings::{Window, average_ms};
 use crate::visit::{Cx, Outcome, Page, Resource, Rights};
 use maud::{Markup, Render, html};
+use ottla_balance::timings::{Window, average_ms};
 use ottla_client::admin::TimeSum;
 use ottla_wire::ids::BrokerId;
 

@@ -2,7 +2,6 @@
 
 use super::tabs;
 use crate::access::{peer_of, site_of};
-use crate::login::{self, Demand, LoginError, random_text};
 use crate::parts::Place;
 use crate::parts::form;
 use crate::parts::text::visible;
@@ -10,6 +9,7 @@ use crate::visit::{Answer, Cx, Outcome, Page};
 use maud::html;
 use ottla_net::http::header::{HeaderValue, LOCATION, SET_COOKIE};
 use ottla_net::http::{Response, StatusCode, escape, response, unescape};
+use ottla_web::login::{self, Demand, LoginError, random_text};
 use ottla_wire::sasl::Secret;
 use std::sync::Arc;
 use std::time::Duration;

@@ -3,9 +3,9 @@
 use super::provider::Provider;
 use super::world::{PASSWORD, World, until};
 use ottla_client::Topic;
-use ottla_console::{RestConfig, RestProxy};
 use ottla_net::http::{HttpEndpoint, basic, request};
 use ottla_net::tls::Authority;
+use ottla_proxy::{RestConfig, RestProxy};
 use ottla_testing::Broker;
 use serde_json::json;
 use std::time::Duration;

@@ -1,0 +1,18 @@
+//! The routes of Confluent's REST Proxy, v2 and v3, and a search of records. Each request reaches the brokers as its user.
+//!
+//! Imports go down: `proxy`, `port`, `openapi`, `v2` and `v3`, `request`, `state`, `format`, `settings` and `error`.
+#![forbid(unsafe_code)]
+
+mod error;
+mod format;
+mod openapi;
+mod port;
+mod proxy;
+mod request;
+mod settings;
+mod state;
+mod v2;
+mod v3;
+
+pub use proxy::RestProxy;
+pub use settings::RestConfig;

@@ -1,0 +1,78 @@
+//! A row of the table of routes. Dispatch and the OpenAPI description both derive from it.
+
+use super::call::{Call, Outcome};
+use ottla_host::BoxFuture;
+
+type Run = for<'a> fn(&'a Call) -> BoxFuture<'a, Outcome>;
+
+/// One operation.
+pub(crate) struct Route {
+    /// Method, path and the names of the query's parameters: `GET /topics/{topic_name}?a&b`.
+    line: &'static str,
+    pub(crate) summary: &'static str,
+    /// The status of success.
+    pub(crate) status: u16,
+    /// The name of the body's schema in `bodies.json`.
+    pub(crate) body: Option<&'static str>,
+    /// Whether the function reads the body itself, piece by piece.
+    pub(crate) is_streamed: bool,
+    pub(crate) run: Run,
+}
+
+impl Route {
+    pub(crate) const fn new(line: &'static str, summary: &'static str, run: Run) -> Route {
+        Route { line, summary, status: 200, body: None, is_streamed: false, run }
+    }
+
+    pub(crate) const fn status(self, status: u16) -> Route {
+        Route { status, ..self }
+    }
+
+    pub(crate) const fn body(self, schema: &'static str) -> Route {
+        Route { body: Some(schema), ..self }
+    }
+
+    pub(crate) const fn streamed(self) -> Route {
+        Route { is_streamed: true, ..self }
+    }
+
+    pub(crate) fn method(&self) -> &'static str {
+        self.line.split(' ').next().unwrap_or_default()
+    }
+
+    /// Returns the segments of the path. `~` in the line stands for the path of a cluster.
+    pub(crate) fn segments(&self) -> impl Iterator<Item = &'static str> + use<> {
+        let path = self.line.split([' ', '?']).nth(1).unwrap_or_default();
+        let (cluster, path) = path.strip_prefix('~').map_or(("", path), |rest| ("v3/clusters/{cluster_id}", rest));
+        cluster.split('/').chain(path.split('/')).filter(|segment| !segment.is_empty())
+    }
+
+    pub(crate) fn query(&self) -> impl Iterator<Item = &'static str> + use<> {
+        self.line.split(['?', '&']).skip(1)
+    }
+
+    pub(crate) fn is_v3(&self) -> bool {
+        self.segments().next() == Some("v3")
+    }
+
+    /// Returns the parameters of the path with their values, or None if the route has another path.
+    pub(crate) fn matched(&self, path: &[String]) -> Option<Vec<(&'static str, String)>> {
+        let (mut names, mut given) = (Vec::new(), path.iter());
+        for segment in self.segments() {
+            match (segment.strip_prefix('{'), given.next()?) {
+                (Some(name), value) => names.push((name.trim_end_matches('}'), value.clone())),
+                (None, value) if value == segment => {}
+                (None, _) => return None,
+            }
+        }
+        given.next().is_none().then_some(names)
+    }
+}
+
+/// Declares a route whose function is `async fn(&Call) -> Outcome`.
+macro_rules! route {
+    ($line:literal, $summary:literal, $run:path) => {
+        $crate::request::Route::new($line, $summary, |call| Box::pin($run(call)))
+    };
+}
+pub(crate) use route;

@@ -1,0 +1,133 @@
+//! Produces the records of a request. All are encoded before the first is sent, so a wrong one writes nothing.
+
+use super::topics::of_topic;
+use crate::error::{
+    FORBIDDEN, KAFKA_ERROR, NO_KEY_SCHEMA, NO_LOGIN, NO_VALUE_SCHEMA, RETRIABLE, RestError, TOO_LARGE, UNPROCESSABLE,
+    WRONG_MEDIA_TYPE,
+};
+use crate::format::{Format, V2_MEDIA_TYPE};
+use crate::request::{Answer, Call, Fields, Outcome, media_type};
+use crate::state::{Outgoing, Writer};
+use ottla_client::data::Part;
+use ottla_client::{Delivery, SendError};
+use ottla_net::http::{StatusCode, response};
+use ottla_schema::client::Wanted;
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+const FIELDS: [&str; 5] = ["records", "key_schema", "key_schema_id", "value_schema", "value_schema_id"];
+/// Most bytes of a request's encoded keys and values. The defaults of a schema can make them much larger than the body.
+const ENCODED_BYTES_MAX: usize = 64 << 20;
+
+/// Encodes the keys or the values of a request.
+struct Encoder {
+    part: Part,
+    format: Format,
+    writer: Option<Arc<Writer>>,
+}
+
+pub(super) async fn produce(call: &Call) -> Outcome {
+    let format = media_type(call.request.headers()).map_or(Some(Format::Binary), |given| Format::of_media_type(&given));
+    let format = format.ok_or_else(|| RestError::new(WRONG_MEDIA_TYPE, "HTTP 415 Unsupported Media Type"))?;
+    let fields = call.fields()?.only(&FIELDS)?;
+    let records = fields.objects("records")?;
+    if records.is_empty() {
+        return Err(RestError::new(UNPROCESSABLE, "records must not be empty"));
+    }
+    let partition = call.optional("partition_id").map(|_| call.number("partition_id")).transpose()?;
+    let (keys, values) = (Encoder::new(call, Part::Key, format).await?, Encoder::new(call, Part::Value, format).await?);
+    let mut bytes = 0;
+    let encode = |record: Fields<'_>| {
+        let partition = record.only(&["key", "value", "partition"])?.get("partition")?.or(partition);
+        let (key, value) = (keys.encode(record)?, values.encode(record)?);
+        bytes += key.iter().chain(&value).map(Vec::len).sum::<usize>();
+        if bytes > ENCODED_BYTES_MAX {
+            let text = format!("The encoded records have more than {} MiB.", ENCODED_BYTES_MAX >> 20);
+            return Err(RestError::new(TOO_LARGE, text));
+        }
+        Ok(Outgoing { partition, key, value, ..Outgoing::default() })
+    };
+    let outgoing: Vec<Outgoing> = records.into_iter().map(encode).collect::<Result<_, RestError>>()?;
+    let (status, offsets) = results(queue(call, &outgoing).await?).await;
+    let json = json!({"offsets": offsets, "key_schema_id": keys.id(), "value_schema_id": values.id()});
+    Ok(Answer::Raw(response(status, V2_MEDIA_TYPE, json.to_string())))
+}
+
+/// Hands the records to the producer in their order. The whole request fails only while none was queued.
+async fn queue(call: &Call, records: &[Outgoing]) -> Result<Vec<Result<Delivery, SendError>>, RestError> {
+    let sender = call.service.producers.sender(&call.user, call.name("topic_name")).await?;
+    // Each of these errors has cost a wait for metadata, which the next record for that partition is spared.
+    let (mut queued, mut refused) = (Vec::new(), BTreeMap::<Option<i32>, SendError>::new());
+    for record in records {
+        let result = match refused.get(&record.partition) {
+            Some(error) => Err(error.clone()),
+            None => sender.enqueue(record).await,
+        };
+        let is_first = queued.is_empty();
+        match &result {
+            Err(SendError::Topic(error)) if is_first && of_topic(error.clone()).code != FORBIDDEN => {
+                return Err(of_topic(error.clone()));
+            }
+            Err(SendError::NoPartition { .. }) if is_first && call.optional("partition_id").is_some() => {
+                return Err(RestError::no_partition());
+            }
+            Err(error @ (SendError::Topic(_) | SendError::NoPartition { .. })) => {
+                drop(refused.insert(record.partition, error.clone()))
+            }
+            Ok(_) | Err(_) => {}
+        }
+        queued.push(result);
+    }
+    Ok(queued)
+}
+
+/// Waits for the acknowledgements. The status is 200 unless the login or a right is missing.
+async fn results(queued: Vec<Result<Delivery, SendError>>) -> (StatusCode, Vec<Value>) {
+    let (mut status, mut offsets) = (StatusCode::OK, Vec::new());
+    for delivery in queued {
+        offsets.push(match async { delivery?.await }.await {
+            Ok(receipt) => json!({"partition": receipt.partition, "offset": receipt.offset.unwrap_or(-1), "error_code": null, "error": null}),
+            Err(error) => {
+                let code = if error.is_final() { KAFKA_ERROR } else { RETRIABLE };
+                let error = RestError::from(error);
+                let is_denied = matches!(error.code, NO_LOGIN | FORBIDDEN);
+                status = if is_denied { error.status() } else { status };
+                json!({"partition": null, "offset": null, "error_code": if is_denied { error.code } else { code }, "error": error.message})
+            }
+        });
+    }
+    (status, offsets)
+}
+
+impl Encoder {
+    async fn new(call: &Call, part: Part, format: Format) -> Result<Encoder, RestError> {
+        let fields = call.fields()?;
+        let wanted = match (format, fields.get(&format!("{part}_schema_id"))?, fields.get(&format!("{part}_schema"))?) {
+            (Format::Registered(_), Some(id), None) => Wanted::Id(id),
+            (Format::Registered(format), None, Some(text)) => Wanted::Text(format, text),
+            (Format::Registered(_), Some(_), Some(_)) => {
+                return Err(RestError::bad(format_args!("Use {part}_schema or {part}_schema_id, not both.")));
+            }
+            _ => return Ok(Encoder { part, format, writer: None }),
+        };
+        let writer = call.service.schemas.writer((call.name("topic_name"), part), None, &wanted).await?;
+        Ok(Encoder { part, format, writer: Some(writer) })
+    }
+
+    fn id(&self) -> Option<i32> {
+        self.writer.as_ref().map(|writer| writer.id)
+    }
+
+    fn encode(&self, record: Fields<'_>) -> Result<Option<Vec<u8>>, RestError> {
+        let (part, data) = (self.part, record.raw(&self.part.to_string()));
+        match (&self.writer, self.format) {
+            (Some(writer), _) => writer.encode(data),
+            (None, Format::Registered(_)) if !data.is_null() => {
+                let code = if part == Part::Key { NO_KEY_SCHEMA } else { NO_VALUE_SCHEMA };
+                Err(RestError::new(code, format_args!("Request includes {part}s but does not include {part} schema")))
+            }
+            (None, format) => format.encode(data),
+        }
+    }
+}

@@ -1,0 +1,143 @@
+//! One record of a request to produce, from its JSON to its result.
+
+use crate::error::{RestError, UNKNOWN};
+use crate::format::{Format, from_base64};
+use crate::request::{Call, Fields};
+use crate::state::{Naming, Outgoing, Sender, Service};
+use jiff::Timestamp;
+use ottla_client::data::Part;
+use ottla_client::{Delivery, SendError};
+use ottla_schema::client::Wanted;
+use serde_json::{Value, json};
+use std::sync::Arc;
+
+const PART_FIELDS: [&str; 7] =
+    ["type", "subject", "subject_name_strategy", "schema_id", "schema_version", "schema", "data"];
+
+/// Queues the records of one request.
+pub(super) struct Entries {
+    service: Arc<Service>,
+    sender: Sender,
+    topic: String,
+    /// Set once the topic turned out to be missing, so that not each further record waits for it.
+    no_topic: Option<RestError>,
+}
+
+/// A record that waits for its acknowledgement.
+pub(super) struct Queued {
+    delivery: Delivery,
+    /// The JSON text of the fields `key` and `value`, each behind a comma.
+    parts: String,
+}
+
+impl Entries {
+    pub(super) async fn open(call: &Call) -> Result<Entries, RestError> {
+        let topic = call.name("topic_name");
+        let sender = call.service.producers.sender(&call.user, topic).await?;
+        Ok(Entries { service: call.service.clone(), sender, topic: topic.to_owned(), no_topic: None })
+    }
+
+    /// Encodes a record and hands it to the producer.
+    pub(super) async fn queue(&mut self, fields: Fields<'_>) -> Result<Queued, RestError> {
+        let fields = fields.only(&["id", "partition_id", "headers", "key", "value", "timestamp"])?;
+        let headers = fields.objects("headers")?.into_iter().map(header).collect::<Result<_, _>>()?;
+        let (partition, timestamp, mut parts) = (fields.get("partition_id")?, timestamp(fields)?, String::new());
+        self.no_topic.clone().map_or(Ok(()), Err)?;
+        let key = self.encode(fields, Part::Key, &mut parts).await?;
+        let value = self.encode(fields, Part::Value, &mut parts).await?;
+        match self.sender.enqueue(&Outgoing { partition, key, value, headers, timestamp }).await {
+            Ok(delivery) => Ok(Queued { delivery, parts }),
+            Err(SendError::Topic(error)) => {
+                let error = RestError::from(error);
+                self.no_topic = Some(error.clone()).filter(|error| error.code == UNKNOWN);
+                Err(error)
+            }
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    /// Returns the bytes of the key or the value, and appends their description to `parts`.
+    async fn encode(&self, record: Fields<'_>, part: Part, parts: &mut String) -> Result<Option<Vec<u8>>, RestError> {
+        let Some(fields) = record.object(&part.to_string())? else { return Ok(None) };
+        let fields = fields.only(&PART_FIELDS)?;
+        let format = fields
+            .get::<String>("type")?
+            .map(|name| Format::named(&name).ok_or_else(|| RestError::bad(format_args!("type cannot be {name}"))));
+        let (bytes, mut shown) = match format.transpose()? {
+            Some(format @ (Format::Binary | Format::Json | Format::Text)) => {
+                if let Some(name) = PART_FIELDS[1..6].iter().find(|name| !fields.raw(name).is_null()) {
+                    return Err(RestError::bad(format_args!("'type={}' cannot be used with '{name}'.", format.name())));
+                }
+                (format.encode(fields.raw("data"))?, json!({"type": format.name()}))
+            }
+            format => {
+                let (naming, wanted) = (naming(fields)?, wanted(fields, format)?);
+                let writer = self.service.schemas.writer((&self.topic, part), naming.as_ref(), &wanted).await?;
+                let name = Format::Registered(writer.codec.format()).name();
+                let shown = json!({"type": name, "subject": writer.subject, "schema_id": writer.id, "schema_version": writer.version});
+                (writer.encode(fields.raw("data"))?, shown)
+            }
+        };
+        if let Some(bytes) = &bytes {
+            shown["size"] = bytes.len().into();
+            parts.push_str(&format!(r#","{part}":{shown}"#));
+        }
+        Ok(bytes)
+    }
+}
+
+impl Queued {
+    /// Waits for the broker's acknowledgement, and returns the result as JSON text. `first` is its first field.
+    pub(super) async fn written(self, first: &str, cluster: &str) -> Result<String, RestError> {
+        let receipt = self.delivery.await?;
+        let (topic, cluster) = (Value::from(&*receipt.topic), Value::from(cluster));
+        let (partition, offset, parts) = (receipt.partition, receipt.offset.unwrap_or(-1), self.parts);
+        let time = Value::from(Timestamp::from_millisecond(receipt.timestamp).ok().map(|time| time.to_string()));
+        Ok(format!(
+            r#"{{{first},"cluster_id":{cluster},"topic_name":{topic},"partition_id":{partition},"offset":{offset},"timestamp":{time}{parts}}}"#
+        ))
+    }
+}
+
+fn header(fields: Fields<'_>) -> Result<(String, Option<Vec<u8>>), RestError> {
+    let name: String = fields.only(&["name", "value"])?.need("name")?;
+    let wrong = || RestError::bad(format_args!("The value of the header {name} is not a base64 string."));
+    let value = fields.get::<String>("value")?.map(|text| from_base64(&text).ok_or_else(wrong)).transpose()?;
+    Ok((name, value))
+}
+
+fn timestamp(fields: Fields<'_>) -> Result<Option<i64>, RestError> {
+    let Some(time) = fields.get::<Timestamp>("timestamp")? else { return Ok(None) };
+    if time < Timestamp::UNIX_EPOCH {
+        Err(RestError::bad("timestamp cannot be before 1970."))
+    } else {
+        Ok(Some(time.as_millisecond()))
+    }
+}
+
+fn naming(fields: Fields<'_>) -> Result<Option<Naming>, RestError> {
+    Ok(Some(match (fields.get::<String>("subject")?, fields.get::<String>("subject_name_strategy")?.as_deref()) {
+        (None, None) => return Ok(None),
+        (Some(subject), None) if !subject.is_empty() => Naming::Subject(subject),
+        (Some(_), None) => return Err(RestError::bad("subject cannot be empty.")),
+        (Some(_), Some(_)) => {
+            return Err(RestError::bad("Only one of 'subject_name_strategy' or 'subject' can be used."));
+        }
+        (None, Some("TOPIC_NAME")) => Naming::ByTopic,
+        (None, Some("RECORD_NAME")) => Naming::ByRecord,
+        (None, Some("TOPIC_RECORD_NAME")) => Naming::ByTopicAndRecord,
+        (None, Some(other)) => return Err(RestError::bad(format_args!("subject_name_strategy cannot be {other}"))),
+    }))
+}
+
+fn wanted(fields: Fields<'_>, format: Option<Format>) -> Result<Wanted, RestError> {
+    match (format, fields.get("schema")?, fields.get("schema_id")?, fields.get("schema_version")?) {
+        (Some(Format::Registered(format)), Some(text), None, None) => Ok(Wanted::Text(format, text)),
+        (None, None, Some(id), None) => Ok(Wanted::Id(id)),
+        (None, None, None, Some(number @ 1..)) => Ok(Wanted::Number(number)),
+        (None, None, None, None) => Ok(Wanted::Latest),
+        _ => Err(RestError::bad(
+            "Use 'type' with 'schema', or 'schema_id', or a 'schema_version' from 1 on, or none of them for the latest version.",
+        )),
+    }
+}

@@ -1,0 +1,150 @@
+//! Produces a stream or a batch of records.
+//!
+//! Records enter the producer in the order of the request, and their results leave through one queue in the same
+//! order. A result is made only from the broker's acknowledgement.
+
+use super::entry::{Entries, Queued};
+use crate::error::{BAD_BATCH, NO_LOGIN, RestError};
+use crate::request::{Answer, BODY_BYTES_MAX, Call, Fields, Outcome, Splitter, discard};
+use ottla_host::Host;
+use ottla_net::http::{Sink, StatusCode, Upload, response, streamed};
+use serde_json::Value;
+use std::time::Duration;
+use tokio::sync::mpsc;
+
+/// Results that may wait for the client. Many clients read nothing before they have sent their whole body.
+const RESULTS_MAX: usize = 100_000;
+/// Time without a byte after which a stream ends.
+const IDLE_MAX: Duration = Duration::from_secs(100);
+const ID_BYTES_MAX: usize = 80;
+
+type Pending = Result<Queued, RestError>;
+
+/// The request's half of a stream.
+struct Incoming {
+    host: Host,
+    upload: Upload,
+    splitter: Splitter,
+}
+
+pub(in crate::v3) async fn produce(call: &Call) -> Outcome {
+    let bytes_max =
+        Some(call.service.config.options.record_bytes_max).filter(|bytes| (1..BODY_BYTES_MAX).contains(bytes));
+    let (mut entries, host) = (Entries::open(call).await?, call.service.host.clone());
+    let upload = Upload::take(&call.request).expect("the route is streamed");
+    let mut incoming = Incoming { host, upload, splitter: Splitter::new(bytes_max.unwrap_or(BODY_BYTES_MAX)) };
+    let first = incoming.next().await.transpose().ok_or_else(RestError::empty_body)?;
+    let (cluster, logged_out) = (call.name("cluster_id").to_owned(), call.logged_out());
+    Ok(Answer::Raw(streamed(StatusCode::OK, "application/json", move |sink| async move {
+        let (queue, results) = mpsc::channel(RESULTS_MAX);
+        let reading = async move {
+            let ended = tokio::select! {
+                biased;
+                () = logged_out => Err(RestError::new(NO_LOGIN, "The login no longer holds.")),
+                ended = incoming.queue_all(first, &mut entries, &queue) => ended,
+            };
+            if let Err(error) = ended {
+                drop(queue.send(Err(error)).await);
+                discard(&incoming.host, incoming.upload).await;
+            }
+        };
+        tokio::join!(Box::pin(reading), report(results, &sink, &cluster));
+        Ok(())
+    })))
+}
+
+pub(in crate::v3) async fn produce_batch(call: &Call) -> Outcome {
+    let batch = read_batch(call)?;
+    let (mut entries, mut pending) = (Entries::open(call).await?, Vec::new());
+    for (id, fields) in batch {
+        pending.push((Value::from(id), entries.queue(fields).await));
+    }
+    let (mut successes, mut failures) = (Vec::new(), Vec::new());
+    for (id, queued) in pending {
+        match settled(queued, &format!(r#""id":{id}"#), call.name("cluster_id")).await {
+            Ok(success) => successes.push(success),
+            Err(mut failure) => {
+                failure["id"] = id;
+                failures.push(failure);
+            }
+        }
+    }
+    let text = format!(r#"{{"successes":[{}],"failures":{}}}"#, successes.join(","), Value::from(failures));
+    Ok(Answer::Raw(response(StatusCode::MULTI_STATUS, "application/json", text)))
+}
+
+/// Returns the entries of a batch with their ids.
+fn read_batch(call: &Call) -> Result<Vec<(&str, Fields<'_>)>, RestError> {
+    let refuse = |text: &str| Err(RestError::new(BAD_BATCH, text));
+    if call.body.is_null() {
+        return refuse("Request body is empty. Data is required.");
+    }
+    let (entries, mut batch) = (call.fields()?.objects("entries")?, Vec::<(&str, Fields<'_>)>::new());
+    if entries.len() > call.service.config.options.batch_entries_max {
+        return refuse("Too many entries in batch.");
+    }
+    for entry in entries {
+        let has_letters = |id: &str| id.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte));
+        let Some(id) = entry.raw("id").as_str().filter(|id| (1..=ID_BYTES_MAX).contains(&id.len()) && has_letters(id))
+        else {
+            return refuse("Batch entry identifier is not a valid string.");
+        };
+        if batch.iter().any(|(other, _)| *other == id) {
+            return refuse("Batch entry IDs are not distinct.");
+        }
+        batch.push((id, entry));
+    }
+    if batch.is_empty() { refuse("Empty batch.") } else { Ok(batch) }
+}
+
+async fn report(mut results: mpsc::Receiver<Pending>, sink: &Sink, cluster: &str) {
+    while let Some(pending) = results.recv().await {
+        let result = settled(pending, r#""error_code":200"#, cluster).await;
+        sink.send(result.unwrap_or_else(|failure| failure.to_string()) + "\r\n").await;
+    }
+}
+
+/// Returns the text of a success, or the JSON of a failure.
+async fn settled(pending: Pending, first: &str, cluster: &str) -> Result<String, Value> {
+    let written = async { pending?.written(first, cluster).await };
+    written.await.map_err(|error| error.to_result())
+}
+
+impl Incoming {
+    /// Queues all records. An error ends the stream; that of a single record is among the results.
+    async fn queue_all(
+        &mut self,
+        first: Result<Value, RestError>,
+        entries: &mut Entries,
+        queue: &mpsc::Sender<Pending>,
+    ) -> Result<(), RestError> {
+        let mut next = Some(first?);
+        // The place for the result comes first, so that no record is queued without one.
+        while let Some(record) = next
+            && let Ok(place) = queue.reserve().await
+        {
+            place.send(entries.queue(Fields::of(&record)?).await);
+            next = self.next().await?;
+        }
+        Ok(())
+    }
+
+    async fn next(&mut self) -> Result<Option<Value>, RestError> {
+        loop {
+            if let Some(record) = self.splitter.next()? {
+                return Ok(Some(record));
+            }
+            let idle = || {
+                RestError::bad(format_args!(
+                    "The stream ends, because nothing has arrived for {} s.",
+                    IDLE_MAX.as_secs()
+                ))
+            };
+            let piece = self.host.within(IDLE_MAX, self.upload.next()).await.ok_or_else(idle)?;
+            match piece.map_err(|_| RestError::bad("The request body is incomplete."))? {
+                Some(piece) => self.splitter.push(&piece),
+                None => return self.splitter.finish().map(|()| None),
+            }
+        }
+    }
+}

@@ -1,0 +1,76 @@
+//! The formats that a person can choose for keys and values.
+
+/// How bytes are read.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub enum Format {
+    /// By the bytes themselves. Only this format reads schema ids and the records of Kafka's internal topics.
+    #[default]
+    Detect,
+    /// A JSON document.
+    Json,
+    /// UTF-8 text.
+    Text,
+    /// 4 bytes, as Kafka's `IntegerSerializer` writes them.
+    Int,
+    /// 8 bytes, as Kafka's `LongSerializer` writes them.
+    Long,
+    /// 8 bytes, as Kafka's `DoubleSerializer` writes them.
+    Double,
+    /// Protobuf without a schema.
+    Protobuf,
+    /// Hexadecimal bytes.
+    Bytes,
+}
+
+impl Format {
+    /// Each format with its name in a URL and its label.
+    pub const ALL: [(Format, &str, &str); 8] = [
+        (Format::Detect, "", "detected"),
+        (Format::Json, "json", "JSON"),
+        (Format::Text, "text", "text"),
+        (Format::Int, "int", "32-bit integer"),
+        (Format::Long, "long", "64-bit integer"),
+        (Format::Double, "double", "64-bit float"),
+        (Format::Protobuf, "protobuf", "Protobuf without schema"),
+        (Format::Bytes, "bytes", "bytes"),
+    ];
+
+    /// Returns the format with this name in a URL.
+    pub fn named(name: &str) -> Result<Format, String> {
+        let found = Format::ALL.iter().find(|(_, own, _)| *own == name).map(|(format, ..)| *format);
+        found.ok_or_else(|| format!("There is no format {name}. Use json, text, int, long, double, protobuf or bytes."))
+    }
+
+    /// Returns its name for people.
+    pub fn label(self) -> &'static str {
+        Format::ALL.iter().find(|(format, ..)| *format == self).map_or("", |(.., label)| label)
+    }
+
+    /// Returns the bytes of a key or value that a person has typed. Bytes and Protobuf are typed in hexadecimal.
+    pub fn encode(self, typed: &str) -> Result<Vec<u8>, String> {
+        let word = typed.trim();
+        let bytes = match self {
+            Format::Detect | Format::Text => Some(typed.into()),
+            Format::Json => match serde_json::from_str::<serde_json::Value>(typed) {
+                Ok(_) => Some(typed.into()),
+                Err(error) => return Err(format!("The text is not JSON: {error}.")),
+            },
+            Format::Int => word.parse().ok().map(|number: i32| number.to_be_bytes().into()),
+            Format::Long => word.parse().ok().map(|number: i64| number.to_be_bytes().into()),
+            Format::Double => word.parse().ok().map(|number: f64| number.to_be_bytes().into()),
+            Format::Protobuf | Format::Bytes => {
+                return from_hex(word).ok_or_else(|| "Type bytes as pairs of hexadecimal digits: 0a ff.".to_owned());
+            }
+        };
+        bytes.ok_or_else(|| format!("{word} is not a {}.", self.label()))
+    }
+}
+
+fn from_hex(text: &str) -> Option<Vec<u8>> {
+    let digits: Vec<u32> = text
+        .chars()
+        .filter(|letter| !letter.is_whitespace())
+        .map(|letter| letter.to_digit(16))
+        .collect::<Option<_>>()?;
+    digits.chunks(2).map(|pair| u8::try_from(pair.first()? * 16 + pair.get(1)?).ok()).collect()
+}

@@ -1,0 +1,28 @@
+//! Finds records in a topic by key, time, offset and content.
+//!
+//! ```text
+//! query ─► run ─► plan: which window of which partition is next, and which hits are due
+//!           └───► matcher, on a thread of its own: key and raw bytes first, then filter and decoding
+//! ```
+//! A search keeps no state. It ends at a limit and returns a cursor, with which any node goes on.
+#![forbid(unsafe_code)]
+
+mod cursor;
+pub mod display;
+mod error;
+mod filter;
+mod matcher;
+mod originals;
+mod plan;
+mod query;
+mod run;
+mod schemas;
+mod spans;
+
+pub use cursor::Cursor;
+pub use error::SearchError;
+pub use filter::Marks;
+pub use matcher::Matcher;
+pub use originals::{Correction, ORIGINALS_MAX, Original};
+pub use query::{Query, Start, time};
+pub use run::{Found, Limits, Searches};

@@ -1,0 +1,87 @@
+use super::{Plan, Searched, Window};
+use crate::Cursor;
+use crate::display::{Body, Hit, Shown};
+use proptest::prelude::{any, prop, proptest};
+
+/// For each offset of each partition: None for a gap, or whether its record is a hit.
+type Logs = Vec<Vec<Option<bool>>>;
+
+fn hit(partition: i32, offset: i64) -> Hit {
+    let null = Shown { body: Body::Null, format: String::new(), size: 0, remark: None };
+    let timestamp = offset * i64::from(partition + 1);
+    Hit { partition, offset, timestamp, key: null.clone(), value: null, headers: Vec::new() }
+}
+
+/// A broker whose fetches end at each multiple of `segment`, and a matcher.
+fn read(logs: &Logs, window: &Window, segment: i64) -> Searched {
+    let reached = (window.offsets.start / segment + 1) * segment;
+    let log = &logs[window.partition as usize];
+    let mut offsets: Vec<i64> =
+        window.offsets.clone().filter(|at| *at < reached && log[*at as usize].is_some()).collect();
+    if window.is_backwards {
+        offsets.reverse();
+    }
+    let edge = offsets.last().map(|at| hit(window.partition, *at).timestamp);
+    offsets.retain(|at| log[*at as usize] == Some(true));
+    let is_cut = offsets.len() > window.hits_max;
+    offsets.truncate(window.hits_max);
+    offsets.sort_unstable();
+    let hits = offsets.into_iter().map(|at| hit(window.partition, at)).collect();
+    Searched { reached, bytes: 1000, hits, is_cut, edge, is_slow: false }
+}
+
+/// Searches to the end in runs of at most `hits_max` hits, each stopped after `windows_max` windows that made progress.
+fn search(logs: &Logs, is_backwards: bool, segment: i64, (hits_max, windows_max): (usize, usize)) -> Vec<Hit> {
+    let mut rest = Cursor((0..).zip(logs).map(|(partition, log)| (partition, 0..log.len() as i64)).collect());
+    let mut all = Vec::new();
+    while !rest.is_empty() {
+        let spans = rest.to_string().parse().unwrap();
+        let mut plan = if is_backwards { Plan::backwards(spans, hits_max) } else { Plan::forwards(spans, hits_max) };
+        let mut windows = 0;
+        while let Some(window) = plan.next_window().filter(|_| windows < windows_max) {
+            let searched = read(logs, &window, segment);
+            windows += usize::from(!is_backwards || searched.reached >= window.offsets.end);
+            plan.take(&window, searched);
+        }
+        let hits;
+        (hits, rest) = plan.finish();
+        assert!(hits.len() <= hits_max);
+        all.extend(hits);
+    }
+    all
+}
+
+proptest! {
+    #[test]
+    fn stopped_and_continued_search_finds_each_hit_once_in_the_order_of_its_partition(
+        logs in prop::collection::vec(prop::collection::vec(any::<Option<bool>>(), 0..120), 1..4),
+        is_backwards: bool, segment in 1..200_i64, limits in (1..30_usize, 1..6_usize),
+    ) {
+        let found = search(&logs, is_backwards, segment, limits);
+        for (partition, log) in (0..).zip(&logs) {
+            let mut expected: Vec<i64> = (0..).zip(log).filter(|(_, is_hit)| **is_hit == Some(true)).map(|(at, _)| at).collect();
+            if is_backwards {
+                expected.reverse();
+            }
+            let offsets: Vec<i64> = found.iter().filter(|hit| hit.partition == partition).map(|hit| hit.offset).collect();
+            assert_eq!(offsets, expected);
+        }
+    }
+
+    #[test]
+    fn hits_of_all_partitions_come_in_the_order_of_their_times(
+        logs in prop::collection::vec(prop::collection::vec(any::<Option<bool>>(), 0..120), 1..4),
+        is_backwards: bool, segment in 1..200_i64, hits_max in 1..30_usize,
+    ) {
+        let found = search(&logs, is_backwards, segment, (hits_max, usize::MAX));
+        assert!(found.iter().map(|hit| if is_backwards { -hit.timestamp } else { hit.timestamp }).is_sorted());
+    }
+}
+
+#[test]
+fn offsets_that_retention_has_deleted_are_left_out() {
+    let mut plan = Plan::forwards(Cursor(vec![(0, 0..100)]), 10);
+    assert!(plan.keep_within(0, &(90..500)));
+    assert!(!plan.keep_within(0, &(90..500)));
+    assert_eq!(plan.next_window().unwrap().offsets, 90..100);
+}

@@ -1,0 +1,123 @@
+//! What a search looks for, read from the parameters of a URL.
+
+use super::cursor::Cursor;
+use super::error::SearchError;
+use crate::display::Format;
+use jiff::Timestamp;
+use jiff::civil::DateTime;
+use jiff::tz::TimeZone;
+use ottla_client::partition_of_key;
+
+/// One search in one topic.
+#[derive(Clone, Debug, Default)]
+pub struct Query {
+    /// The topic to search.
+    pub topic: String,
+    /// Where the search begins.
+    pub start: Start,
+    /// The only partition to search.
+    pub partition: Option<i32>,
+    /// The whole key, as it is typed in `key_format`.
+    pub key: Option<String>,
+    /// Whether the key is looked for also outside of the partition that murmur2 gives it.
+    pub is_key_anywhere: bool,
+    /// Plain text or an expression. The empty filter takes every record.
+    pub filter: String,
+    /// How keys are decoded.
+    pub key_format: Format,
+    /// How values are decoded.
+    pub value_format: Format,
+    /// Whether records of aborted and open transactions are left out.
+    pub is_committed: bool,
+    /// What an earlier search has left.
+    pub rest: Option<Cursor>,
+    /// The ends that an earlier search has seen. Only later records are searched.
+    pub since: Option<Cursor>,
+}
+
+/// Where a search begins. Only a search from the newest record goes backwards.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub enum Start {
+    #[default]
+    /// At the end, going backwards.
+    Newest,
+    /// At the log start.
+    Oldest,
+    /// In ms since 1970.
+    Time(i64),
+    /// At this offset of each partition.
+    Offset(i64),
+}
+
+impl Query {
+    /// Reads the parameters. An empty one counts as absent.
+    pub fn parse(topic: &str, parameter: &dyn Fn(&str) -> Option<String>) -> Result<Query, SearchError> {
+        let given = |name| parameter(name).filter(|value| !value.is_empty());
+        let text = |name| given(name).unwrap_or_default();
+        let partition = |text: String| text.trim().parse().map_err(|_| format!("{text} is not a partition's number."));
+        Ok(Query {
+            topic: topic.to_owned(),
+            start: start(&text("from"), text("at").trim())?,
+            partition: given("partition").map(partition).transpose()?,
+            key: given("key"),
+            is_key_anywhere: text("partitions") == "all",
+            filter: text("filter").trim().to_owned(),
+            key_format: Format::named(&text("key_format"))?,
+            value_format: Format::named(&text("value_format"))?,
+            is_committed: match text("isolation").as_str() {
+                "" | "read_committed" => true,
+                "read_uncommitted" => false,
+                other => Err(format!("There is no isolation {other}. Use read_committed or read_uncommitted."))?,
+            },
+            rest: given("rest").map(|text| text.parse()).transpose()?,
+            since: given("since").map(|text| text.parse()).transpose()?,
+        })
+    }
+
+    /// Returns the bytes of the key that is looked for.
+    pub(super) fn key_bytes(&self) -> Result<Option<Vec<u8>>, String> {
+        self.key.as_deref().map(|key| self.key_format.encode(key)).transpose()
+    }
+
+    /// Returns true if it has a key or a filter.
+    pub fn is_narrowed(&self) -> bool {
+        self.key.is_some() || !self.filter.is_empty()
+    }
+
+    /// Returns true if the key alone chooses the partition.
+    pub fn is_by_key(&self) -> bool {
+        self.key.is_some() && !self.is_key_anywhere && self.partition.is_none()
+    }
+
+    /// Returns the partitions to search, of a topic that has `count`.
+    pub fn partitions(&self, count: i32) -> Result<Vec<i32>, SearchError> {
+        let of_key = self.key_bytes()?.filter(|_| self.is_by_key()).and_then(|key| partition_of_key(&key, count));
+        match self.partition.or(of_key) {
+            None => Ok((0..count).collect()),
+            Some(partition) if (0..count).contains(&partition) => Ok(vec![partition]),
+            Some(partition) => {
+                Err(format!("{} has no partition {partition}. Its last one is {}.", self.topic, count - 1).into())
+            }
+        }
+    }
+}
+
+fn start(from: &str, at: &str) -> Result<Start, String> {
+    let offset = || at.replace(',', "").parse().ok().filter(|offset| *offset >= 0).map(Start::Offset);
+    let wrong_time = "Give the time as 2026-12-23 02:57 in UTC, or with a zone: 2026-12-23T03:57+01:00.";
+    match from {
+        "newest" => Ok(Start::Newest),
+        "oldest" => Ok(Start::Oldest),
+        "time" => time(at).map(Start::Time).ok_or_else(|| wrong_time.to_owned()),
+        "offset" => offset().ok_or_else(|| "Give the offset as a number, such as 1200.".to_owned()),
+        "" if at.is_empty() => Ok(Start::Newest),
+        "" => offset().or_else(|| time(at).map(Start::Time)).ok_or_else(|| wrong_time.to_owned()),
+        other => Err(format!("A search cannot begin at {other}. Use newest, oldest, time or offset.")),
+    }
+}
+
+/// Reads ms since 1970, a time with a zone, or a day or time in UTC.
+pub fn time(text: &str) -> Option<i64> {
+    let in_utc = || TimeZone::UTC.to_timestamp(text.parse::<DateTime>().ok()?).ok();
+    text.parse().ok().or_else(|| text.parse::<Timestamp>().ok().or_else(in_utc).map(Timestamp::as_millisecond))
+}

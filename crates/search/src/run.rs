@@ -1,0 +1,216 @@
+//! Runs searches: fetches the windows that the plan names, and has them searched on threads of their own.
+
+use super::cursor::Cursor;
+use super::error::SearchError;
+use super::matcher::{Matcher, Pass};
+use super::plan::{Plan, Searched, Window};
+use super::query::{Query, Start};
+use super::schemas::Schemas;
+use super::spans::{logs, spans};
+use crate::display::{Decoder, Hit, Mask, Masks};
+use ottla_client::consume::ReadRange;
+use ottla_client::{Batch, Client, RequestError, TopicPartition};
+use ottla_host::Host;
+use ottla_schema::client::RegistryClient;
+use ottla_wire::ErrorCode;
+use parking_lot::Mutex;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::{Semaphore, SemaphorePermit, oneshot};
+
+/// One search runs on each. Further searches wait, in the order in which they came.
+const THREADS: [&str; 4] = ["search-0", "search-1", "search-2", "search-3"];
+/// A window that takes longer is halved, so that a search ends soon after its time.
+const SLOW_WINDOW: Duration = Duration::from_millis(500);
+/// How long after its time a search may go on in order to see each partition once.
+const OVERTIME: Duration = Duration::from_secs(10);
+/// Each pass learns some schemas.
+const PASSES_MAX: usize = 8;
+const REMARKS_MAX: usize = 5;
+
+/// What all searches in one cluster share.
+pub struct Searches {
+    host: Host,
+    masks: Masks,
+    schemas: Schemas,
+    turns: Semaphore,
+    /// As many as `turns` has permits. Lock order: a leaf.
+    idle_threads: Mutex<Vec<&'static str>>,
+}
+
+/// When a search ends early.
+#[derive(Clone, Copy, Debug)]
+pub struct Limits {
+    /// The most records that it returns.
+    pub hits: usize,
+    /// Counted from the moment at which it is the search's turn.
+    pub time: Duration,
+}
+
+/// The result of a search.
+#[derive(Clone, Debug, Default)]
+pub struct Found {
+    /// The matching records.
+    pub hits: Vec<Hit>,
+    /// What was not searched, for [`Query::rest`].
+    pub rest: Cursor,
+    /// Where the partitions of the search ended, for [`Query::since`].
+    pub ends: Cursor,
+    /// The offsets that were searched, and those together with the rest.
+    pub searched: i64,
+    /// The number of offsets in the searched ranges.
+    pub total: i64,
+    /// Whether it has ended because its hits take all the memory that they may.
+    pub is_full: bool,
+    /// Sentences about records that are left out.
+    pub remarks: Vec<String>,
+}
+
+/// The right to use one of the threads.
+struct Turn<'s> {
+    searches: &'s Searches,
+    thread: &'static str,
+    _permit: Option<SemaphorePermit<'s>>,
+}
+
+impl Limits {
+    /// The limits of one page.
+    pub const PAGE: Limits = Limits { hits: 100, time: Duration::from_secs(10) };
+}
+
+impl Searches {
+    /// It starts no thread and opens no connection before the first search.
+    pub fn new(host: Host, masks: Masks, registry: Option<RegistryClient>) -> Searches {
+        let (turns, idle_threads) = (Semaphore::new(THREADS.len()), Mutex::new(THREADS.to_vec()));
+        Searches { host, masks, schemas: Schemas::new(registry), turns, idle_threads }
+    }
+
+    /// Returns what is hidden in a topic.
+    pub fn mask(&self, topic: &str) -> Mask {
+        self.masks.of(topic)
+    }
+
+    /// Checks the key and the filter of a query.
+    pub fn matcher(&self, query: &Query) -> Result<Arc<Matcher>, SearchError> {
+        Matcher::new(query, self.mask(&query.topic)).map(Arc::new)
+    }
+
+    /// Searches with the rights of `client`. Dropping the future stops the search.
+    pub async fn find(&self, client: &Client, query: &Query, limits: Limits) -> Result<Found, SearchError> {
+        let matcher = self.matcher(query)?;
+        let spans = Box::pin(spans(&client.admin(), query)).await?;
+        let (total, mut remarks) = (spans.wanted.count(), spans.remarks);
+        let mut plan = match query.start {
+            Start::Newest => Plan::backwards(spans.wanted, limits.hits),
+            Start::Oldest | Start::Time(_) | Start::Offset(_) => Plan::forwards(spans.wanted, limits.hits),
+        };
+        if query.is_narrowed() {
+            plan.expect_few_hits();
+        }
+        let turn = self.turn().await;
+        let deadline = self.host.clock.monotonic() + limits.time;
+        while let Some(window) = plan.next_window() {
+            let now = self.host.clock.monotonic();
+            if now >= deadline + OVERTIME || now >= deadline && plan.has_seen_all_partitions() {
+                break;
+            }
+            match Box::pin(turn.search(client, query, &matcher, &window)).await {
+                Ok((searched, remark)) => {
+                    remarks.extend(remark.filter(|remark| !remarks.contains(remark)));
+                    remarks.truncate(REMARKS_MAX);
+                    plan.take(&window, searched);
+                }
+                Err(error) if error.code() == Some(ErrorCode::OFFSET_OUT_OF_RANGE) => {
+                    let logs = Box::pin(logs(&client.admin(), query, &[window.partition])).await?;
+                    logs.first().filter(|log| plan.keep_within(window.partition, log)).ok_or(error)?;
+                }
+                Err(error) => return Err(error.into()),
+            }
+        }
+        let (is_full, (hits, rest)) = (plan.is_full(), plan.finish());
+        remarks.truncate(REMARKS_MAX);
+        Ok(Found { hits, searched: total - rest.count(), total, rest, ends: spans.ends, is_full, remarks })
+    }
+
+    /// Returns the hits among records that the caller has read.
+    pub async fn sift(&self, matcher: &Arc<Matcher>, batch: &Batch) -> Vec<Hit> {
+        let batch = batch.clone();
+        self.turn().await.pass(matcher, move |pass| pass.sift(&batch)).await.unwrap_or_default()
+    }
+
+    /// Runs `work` with the decoder of a query, again if it has named schemas that had to be fetched first.
+    pub(super) async fn decode<T: Send + 'static>(
+        &self,
+        matcher: &Arc<Matcher>,
+        work: impl Fn(&Decoder<'_>) -> T + Send + Sync + 'static,
+    ) -> Option<T> {
+        self.turn().await.pass(matcher, move |pass| work(&pass.decoder)).await
+    }
+
+    async fn turn(&self) -> Turn<'_> {
+        let permit = self.turns.acquire().await.ok();
+        let thread = self.idle_threads.lock().pop().expect("each permit stands for an idle thread");
+        Turn { searches: self, thread, _permit: permit }
+    }
+}
+
+impl Turn<'_> {
+    async fn search(
+        &self,
+        client: &Client,
+        query: &Query,
+        matcher: &Arc<Matcher>,
+        window: &Window,
+    ) -> Result<(Searched, Option<String>), RequestError> {
+        let Window { partition, offsets, bytes_max, .. } = window.clone();
+        let (place, clock) = (TopicPartition::new(&query.topic, partition), &self.searches.host.clock);
+        let range = ReadRange { offsets: offsets.clone(), bytes_max, is_committed: query.is_committed };
+        let fetched = client.read_range(&place, &range).await?;
+        let (reached, bytes, began) = (fetched.reached, fetched.bytes, clock.monotonic());
+        if window.is_backwards && (offsets.start + 1..offsets.end).contains(&reached) {
+            return Ok((Searched { reached, bytes, ..Searched::default() }, None));
+        }
+        let window = window.clone();
+        let work = move |pass: &mut Pass<'_>| (pass.search(&window, fetched.clone()), pass.remark.take());
+        let (mut searched, mut remark) = self.pass(matcher, work).await.unwrap_or_default();
+        if searched.reached <= offsets.start {
+            let (first, last) = (offsets.start, offsets.end - 1);
+            remark = Some(format!("Offsets {first} to {last} of partition {partition} cannot be read now."));
+            searched.reached = offsets.end;
+        }
+        searched.is_slow = clock.monotonic().since(began) > SLOW_WINDOW;
+        Ok((searched, remark))
+    }
+
+    /// Returns None if the work has panicked.
+    async fn pass<T: Send + 'static>(
+        &self,
+        matcher: &Arc<Matcher>,
+        work: impl Fn(&mut Pass<'_>) -> T + Send + Sync + 'static,
+    ) -> Option<T> {
+        let Searches { host, schemas, .. } = self.searches;
+        let (work, mut known, mut passes) = (Arc::new(work), schemas.known(host.clock.monotonic()), 0);
+        loop {
+            let (matcher, work, (sender, receiver)) = (matcher.clone(), work.clone(), oneshot::channel());
+            let on_thread = move || {
+                let is_dropped = || sender.is_closed();
+                let mut pass = matcher.pass(&known, &is_dropped);
+                let outcome = (work(&mut pass), pass.decoder.missing.take());
+                drop(sender.send(outcome));
+            };
+            host.tasks.offload(self.thread, Box::new(on_thread)).await;
+            let (result, missing) = receiver.await.ok()?;
+            passes += 1;
+            match schemas.learn(host, &missing).await {
+                Some(more) if passes < PASSES_MAX => known = more,
+                Some(_) | None => return Some(result),
+            }
+        }
+    }
+}
+
+impl Drop for Turn<'_> {
+    fn drop(&mut self) {
+        self.searches.idle_threads.lock().push(self.thread);
+    }
+}
