@@ -1,38 +1,50 @@
 //! The pages and actions. Each page has `load`, which waits for brokers, and `render`, a pure function of what was loaded.
 
-mod change;
+mod brokers;
+mod connectors;
 #[cfg(test)]
 pub(crate) mod gallery;
+mod groups;
 pub(crate) mod heads;
 pub(crate) mod layout;
 pub(crate) mod menus;
-mod platform;
+mod overview;
 mod records;
-mod see;
+mod schemas;
+mod sections;
+mod streams;
 mod team;
+mod topics;
+mod transactions;
 
 use crate::visit::Route;
 
-/// All routes, a table for each folder.
+/// All routes, a table for each noun.
 const ROUTES: &[&[Route]] = &[
-    // The cluster, its topics, groups and brokers.
-    see::ROUTES,
+    overview::ROUTES,
+    topics::ROUTES,
     records::ROUTES,
-    change::ROUTES,
-    platform::ROUTES,
-    // Logins and the Access pages.
+    groups::ROUTES,
+    brokers::ROUTES,
+    transactions::ROUTES,
+    streams::ROUTES,
+    connectors::ROUTES,
+    schemas::ROUTES,
     team::ROUTES,
 ];
 
-/// The pages of the gallery, a table for each folder.
+/// The pages of the gallery, a table for each noun.
 #[cfg(test)]
 const SAMPLES: &[&[gallery::Sample]] = &[
-    // The cluster, its topics, groups and brokers.
-    see::SAMPLES,
+    overview::SAMPLES,
+    topics::SAMPLES,
     records::SAMPLES,
-    change::SAMPLES,
-    platform::SAMPLES,
-    // Logins and the Access pages.
+    groups::SAMPLES,
+    brokers::SAMPLES,
+    transactions::SAMPLES,
+    streams::SAMPLES,
+    connectors::SAMPLES,
+    schemas::SAMPLES,
     team::SAMPLES,
 ];
 

@@ -1,0 +1,161 @@
+//! *Brokers*: a column for each broker, so that the odd one stands out, and the quorum.
+
+use crate::cluster::View;
+use crate::cluster::facts::{BrokerFacts, Subject, total};
+use crate::cluster::history::{PRODUCE, RESPONSE};
+use crate::pages::menus::{BROKERS_BUTTONS, buttons};
+use crate::pages::sections::cells::{self, known};
+use crate::pages::sections::past;
+use crate::parts::Place;
+use crate::parts::number::{bytes, exact, latency_ms, rate, span_ms};
+use crate::parts::picture::{Tone, spark};
+use crate::parts::text::visible;
+use crate::visit::{Cx, Outcome, Page, Resource, Rights};
+use maud::{Markup, Render, html};
+use ottla_balance::timings::{Window, average_ms};
+use ottla_client::admin::TimeSum;
+use ottla_wire::ids::BrokerId;
+
+/// Renders one cell.
+type Cell = fn(&View, &Load<'_>) -> Markup;
+
+/// The rows of the table.
+const ROWS: &[(&str, Cell)] = &[
+    ("State", |_, it| {
+        html! {
+            @if it.broker.is_down { span.bad { "down" } } @else if it.broker.response_ms.is_none() { span.bad { "no response" } } @else { small { "up" } }
+        }
+    }),
+    ("Address", |_, it| visible(&it.broker.address)),
+    ("Rack", |_, it| visible(it.broker.rack.as_deref().unwrap_or_default())),
+    ("Responds to the console in", |_, it| html! { (known(it.broker.response_ms, latency_ms)) }),
+    (past::SPARK_LABEL, |view, it| {
+        spark(&view.past(Some(Subject::Broker(it.broker.id)), RESPONSE, past::SPARK), Tone::Calm)
+    }),
+    ("Produce, on average", |_, it| timed(it, |window| Some(window.produce?.average.iter().sum()))),
+    ("Produce, slowest 1 %", |_, it| timed(it, |_| it.broker.produce_ms())),
+    ("… read from the socket", |_, it| stage(it, 0)),
+    ("… queue behind other requests", |_, it| stage(it, 1)),
+    ("… append", |_, it| stage(it, 2)),
+    ("… replicate", |_, it| stage(it, 3)),
+    ("… send the response", |_, it| stage(it, 4)),
+    ("… over the last 5 min", |view, it| {
+        let points = || view.past(Some(Subject::Broker(it.broker.id)), PRODUCE, past::SPARK);
+        html! { @if it.broker.timings.is_some() { (spark(&points(), Tone::Calm)) } }
+    }),
+    ("Fetch, slowest 1 %", |_, it| timed(it, |window| Some(window.fetch?.slowest_ms()))),
+    ("Producers wait for its copy", awaited),
+    ("Its write of a copy", |_, it| timed(it, |window| average_ms(window.copies))),
+    ("Leads partitions", |_, it| html! { (exact(it.leads)) }),
+    ("Preferred leader, but follows", |_, it| trouble(it.displaced)),
+    ("Follows partitions", |_, it| html! { (exact(it.replicas - it.leads)) }),
+    ("Out of sync", |_, it| trouble(it.out_of_sync)),
+    ("Records written to it", |_, it| html! { (rate(it.written).per_second()) }),
+    (
+        "Size of its replicas",
+        |_, it| html! { (known(total(&mut it.broker.disks.iter().map(|disk| Some(disk.used_bytes))), bytes)) },
+    ),
+    ("Free on its fullest disk", |_, it| {
+        html! {
+            @if it.broker.disks.iter().any(|disk| disk.has_failed) { span.bad { "a disk has failed" } }
+            @else { (known(it.broker.disks.iter().filter_map(|disk| disk.free_bytes).min(), bytes)) }
+        }
+    }),
+    ("First certificate ends in", |view, it| {
+        let end = it.broker.certificates.iter().map(|(_, end)| end.0).min();
+        html! { @if let Some(end) = end { (span_ms(end.saturating_sub(view.at.0))) } }
+    }),
+];
+
+/// The work of one broker.
+struct Load<'a> {
+    broker: &'a BrokerFacts,
+    replicas: i64,
+    leads: i64,
+    displaced: i64,
+    out_of_sync: i64,
+    /// Records per second in the partitions that it leads.
+    written: f64,
+}
+
+pub(super) async fn show(cx: &Cx) -> Outcome {
+    let view = cx.view().await?;
+    let rights = if view.fault.is_none() { cx.rights(Resource::Cluster).await? } else { Rights::NONE };
+    Ok(render(&cx.place, &view, rights).into())
+}
+
+pub(super) fn render(place: &Place, view: &View, rights: Rights) -> Page {
+    let loads = loads(view);
+    let about_brokers = view.findings().iter().filter(|finding| finding.step.1.starts_with("/brokers"));
+    let body = html! {
+        div.title {
+            h1 { "Brokers " small { (view.brokers.len()) " in cluster " (visible(&view.cluster_id)) } }
+            (buttons(place, &place.link(""), BROKERS_BUTTONS, rights))
+        }
+        (cells::findings(place, &about_brokers.collect::<Vec<_>>()))
+        div.table.beside { table {
+            thead { tr { td {} @for broker in &view.brokers { th scope="col" { a href=(place.broker(BrokerId(broker.id))) { "Broker " (broker.id) } } } } }
+            tbody { @for (label, cell) in ROWS {
+                @let cells: Vec<Markup> = loads.iter().map(|load| cell(view, load)).collect();
+                @if cells.iter().any(|cell| !cell.0.is_empty()) { tr { th scope="row" { (label) } @for cell in cells { td { (cell) } } } }
+            } }
+        } }
+        @if view.brokers.iter().any(|broker| broker.response_ms.is_some() && broker.timings.is_none()) {
+            p.quiet { "The stages of requests and the end of certificates come from Ottla's brokers only, and take the right DescribeConfigs on the cluster." }
+        }
+        (quorum(view))
+    };
+    Page::new("Brokers", body)
+}
+
+fn loads(view: &View) -> Vec<Load<'_>> {
+    let empty = |broker| Load { broker, replicas: 0, leads: 0, displaced: 0, out_of_sync: 0, written: 0.0 };
+    let mut loads: Vec<Load<'_>> = view.brokers.iter().map(empty).collect();
+    for partition in view.topics.iter().flat_map(|topic| &topic.partitions) {
+        for (rank, id) in partition.replicas.iter().enumerate() {
+            let Ok(index) = loads.binary_search_by_key(&id.0, |load| load.broker.id) else { continue };
+            let (load, leads) = (&mut loads[index], partition.leader == Some(*id));
+            load.replicas += 1;
+            load.leads += i64::from(leads);
+            load.displaced += i64::from(rank == 0 && !leads);
+            load.out_of_sync += i64::from(!partition.isr.contains(id));
+            load.written += if leads { partition.rate.into() } else { 0.0 };
+        }
+    }
+    loads
+}
+
+/// Renders a time from a broker's timings. A row is left out if no broker has timings.
+fn timed(it: &Load<'_>, time: impl Fn(&Window) -> Option<f64>) -> Markup {
+    it.broker.timings.as_ref().map_or_else(Markup::default, |window| known(time(window), latency_ms).render())
+}
+
+fn stage(it: &Load<'_>, at: usize) -> Markup {
+    timed(it, |window| Some(window.produce?.slowest[at]))
+}
+
+/// Renders the average wait at all leaders, of the produce requests that this follower was the last to confirm.
+fn awaited(view: &View, it: &Load<'_>) -> Markup {
+    let mut all = TimeSum::default();
+    let waits = view.brokers.iter().flat_map(|leader| &leader.timings).flat_map(|window| &window.waits);
+    for (_, sum) in waits.filter(|(follower, _)| follower.0 == it.broker.id) {
+        all = TimeSum { count: all.count.saturating_add(sum.count), micros: all.micros.saturating_add(sum.micros) };
+    }
+    if all.count > 0 { known(average_ms(all), latency_ms).render() } else { timed(it, |_| None) }
+}
+
+fn trouble(number: i64) -> Markup {
+    html! { span.warn[number > 0].quiet[number == 0] { (exact(number)) } }
+}
+
+fn quorum(view: &View) -> Markup {
+    html! {
+        @if let Some(quorum) = &view.quorum {
+            h2 { "Quorum " small { "the controllers that vote on the metadata" } }
+            dl.facts { @for (id, keeps_up) in &quorum.voters {
+                dt { "Controller " (id) }
+                dd { @if *id == quorum.leader { "leads" } @else if *keeps_up { "follows" } @else { span.bad { "does not follow" } } }
+            } }
+        }
+    }
+}

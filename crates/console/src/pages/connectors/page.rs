@@ -1,0 +1,133 @@
+//! One connector: the states and traces of its tasks, its offsets, topics and config.
+
+use crate::pages::sections::guard;
+use crate::parts::number::counted;
+use crate::parts::table::{self, Column};
+use crate::parts::text::{lines, visible};
+use crate::parts::{Place, form, segment};
+use crate::services::connect::{Connector, Job};
+use crate::services::secrets::Config;
+use crate::visit::{Cx, Outcome, Page};
+use maud::{Markup, html};
+
+/// Offsets that the page lists.
+const OFFSETS_MAX: usize = 100;
+/// Characters of a trace that the page shows.
+const TRACE_CHARS: usize = 20_000;
+
+/// Nothing in it has a secret.
+pub(super) struct Data {
+    pub(super) connector: Connector,
+    pub(super) config: Config,
+    /// Workers before Kafka 3.5 do not show offsets.
+    pub(super) offsets: Result<Vec<(String, String)>, String>,
+    /// Those that the user may see.
+    pub(super) topics: Vec<String>,
+    pub(super) may_write: bool,
+}
+
+pub(super) fn link(place: &Place, name: &str) -> String {
+    place.link(&format!("/connectors/{}", segment(name)))
+}
+
+pub(super) fn state(state: &str) -> Markup {
+    let state = state.to_lowercase();
+    html! { span.bad[state == "failed"].warn[state != "failed" && state != "running"] { (visible(&state)) } }
+}
+
+pub(super) async fn show(cx: &Cx) -> Outcome {
+    let (name, guarded) = (cx.name(0), guard::workers(cx).await?);
+    let workers = guarded.service;
+    let config = workers.config(name).await?;
+    let (secrets, mut connector) = (workers.secrets(&config).await?, workers.connector(name).await?);
+    connector.jobs.iter_mut().for_each(|job| job.trace = secrets.hide_in_text(&job.trace));
+    let hide =
+        |(partition, offset): (String, String)| (secrets.hide_in_text(&partition), secrets.hide_in_text(&offset));
+    let offsets = match workers.offsets(name).await {
+        Ok(offsets) => Ok(offsets.into_iter().map(hide).collect()),
+        Err(error) => Err(secrets.hide_in_text(&error.to_string())),
+    };
+    // A worker with `topic.tracking.enable=false` refuses.
+    let (mut topics, view) = (workers.topics(name).await.unwrap_or_default(), cx.view().await?);
+    topics.retain(|topic| view.topic(topic).is_some());
+    let data =
+        Data { connector, config: secrets.hide_in_config(&config), offsets, topics, may_write: guarded.may_write };
+    Ok(render(&cx.place, &data).into())
+}
+
+pub(super) fn render(place: &Place, data: &Data) -> Page {
+    let connector = &data.connector;
+    let body = html! {
+        div.title { h1 {
+            (visible(&connector.name)) " "
+            small { (visible(&connector.kind)) " connector, " (counted(connector.tasks().count(), "task")) ", " (state(&connector.state()))
+                @if connector.tasks().any(Job::has_failed) { span.bad { " with a failed task" } } }
+        }
+        @if place.may_change && data.may_write { (buttons(place, connector)) } }
+        @for job in connector.jobs.iter().filter(|job| !job.trace.is_empty()) { (trace(job)) }
+        h2 { "Tasks" }
+        (jobs(connector))
+        @if !data.topics.is_empty() {
+            h2 { "Topics" }
+            p { @for (at, topic) in data.topics.iter().enumerate() { @if at > 0 { ", " } a.link href=(place.topic(topic)) { (visible(topic)) } } }
+        }
+        h2 { "Offsets " small { "where it continues" } }
+        @match &data.offsets {
+            Ok(offsets) if offsets.is_empty() => p.empty { "It has committed no offset yet." },
+            Ok(offsets) => (pairs(["Partition", "Offset"], offsets.iter().take(OFFSETS_MAX).map(|(place, offset)| (place, offset)))),
+            Err(text) => p.empty { "The worker does not show them: " (visible(text)) },
+        }
+        @if data.offsets.as_ref().is_ok_and(|offsets| offsets.len() > OFFSETS_MAX) { p.quiet { "These are the first " (OFFSETS_MAX) "." } }
+        h2 { "Config" }
+        (pairs(["Setting", "Value"], data.config.iter()))
+    };
+    Page::new(&connector.name, body)
+}
+
+fn buttons(place: &Place, connector: &Connector) -> Markup {
+    let base = link(place, &connector.name);
+    let button = |action: &str, label: &str, fields: Markup| {
+        html! { form method="post" action={ (base) "/" (action) } { (fields) button { (label) } } }
+    };
+    html! {
+        div.buttons {
+            @if connector.has_failed() { (button("restart", "Restart what has failed", form::hidden("only", "failed"))) }
+            @if ["paused", "stopped"].contains(&connector.state().as_str()) {
+                (button("resume", "Resume", html! {}))
+            } @else {
+                (button("pause", "Pause", html! {}))
+            }
+            (button("restart", "Restart", html! {}))
+            a.button href={ (base) "/config" } { "Change the config…" }
+            a.button href={ (base) "/delete" } { "Delete…" }
+        }
+    }
+}
+
+fn title(job: &Job) -> String {
+    job.task.map_or_else(|| "The connector".to_owned(), |task| format!("Task {task}"))
+}
+
+/// Java's traces begin with a wrapper, and name the reason in their last cause.
+fn trace(job: &Job) -> Markup {
+    let trace: String = job.trace.chars().take(TRACE_CHARS).collect();
+    let cause = job.trace.lines().rev().find_map(|line| line.strip_prefix("Caused by: "));
+    let reason: String = cause.or(trace.lines().next()).unwrap_or_default().chars().take(TRACE_CHARS).collect();
+    html! {
+        h2.bad { (title(job)) " has failed" }
+        p.reason { (visible(&reason)) }
+        @if trace.trim_end() != reason { details { summary { "Whole trace" } pre.text { (lines(&trace)) } } }
+    }
+}
+
+fn jobs(connector: &Connector) -> Markup {
+    let rows = html! {
+        @for job in &connector.jobs { tr { td { (title(job)) } td { (state(&job.state)) } td { (visible(&job.worker)) } } }
+    };
+    table::plain(&[Column::text("Part"), Column::text("State"), Column::text("Worker")], rows)
+}
+
+fn pairs<'a>(titles: [&'static str; 2], rows: impl Iterator<Item = (&'a String, &'a String)>) -> Markup {
+    let rows = html! { @for (name, value) in rows { tr { td.wrap { (visible(name)) } td.wrap { (visible(value)) } } } };
+    html! { div.pairs { (table::plain(&titles.map(Column::text), rows)) } }
+}

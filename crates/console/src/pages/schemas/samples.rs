@@ -1,0 +1,56 @@
+//! These pages with fixed data.
+
+use super::list::{self, Subject};
+use super::{register, subject};
+use crate::pages::gallery::Sample;
+use crate::parts::{Place, table};
+use crate::services::registry::{AVRO, Schema, Version};
+use crate::visit::Page;
+
+const FIELDS: [&str; 3] = [
+    r#"{"name":"id","type":"long"},{"name":"amount","type":"int"}"#,
+    r#"{"name":"id","type":"long"},{"name":"amount","type":"long"},{"name":"note","type":"string","default":""}"#,
+    r#"{"name":"id","type":"long"},{"name":"amount","type":"long"},{"name":"country","type":"string"}"#,
+];
+
+#[rustfmt::skip]
+pub(in crate::pages) const SAMPLES: &[Sample] = &[
+    Sample { name: "schemas", url: "/schemas", render: subjects },
+    Sample { name: "schema", url: "/schemas/orders-value", render: subject },
+    Sample { name: "schema-check", url: "/new-schema", render: check },
+];
+
+fn version(number: usize) -> Version {
+    let text = format!(r#"{{"type":"record","name":"Order","namespace":"shop","fields":[{}]}}"#, FIELDS[number - 1]);
+    let schema = Schema { format: AVRO.into(), text, references: Vec::new() };
+    Version { subject: "orders-value".into(), number: number as i64, id: 40 + number as i64, schema }
+}
+
+fn subjects(place: &Place) -> Page {
+    let subject = |name: &str, number, topic: Option<&str>| Subject {
+        name: name.into(),
+        latest: Some(version(number)),
+        topic: topic.map(str::to_owned),
+    };
+    let cut =
+        table::cut(place, vec![subject("orders-value", 2, Some("orders")), subject("shop.Address", 1, None)], "name");
+    list::render(place, &list::Data { count: 2, cut, may_write: true })
+}
+
+fn subject(place: &Place) -> Page {
+    let data = subject::Data {
+        numbers: vec![1, 2],
+        version: version(2),
+        earlier: Some(version(1)),
+        compatibility: "BACKWARD".into(),
+        topic: Some("orders".into()),
+        may_write: true,
+    };
+    subject::render(place, &data)
+}
+
+fn check(place: &Place) -> Page {
+    let conflicts = vec!["The field 'country' at path '/fields/2' in the new schema has no default value and is missing in the old schema".into()];
+    let check = Some(register::Check { latest: Some(version(2)), conflicts, command: String::new() });
+    register::render(place, &register::Data { subject: "orders-value".into(), schema: version(3).schema, check })
+}

@@ -1,0 +1,7 @@
+//! What the pages of several nouns share.
+
+pub(super) mod action;
+pub(super) mod cells;
+pub(super) mod guard;
+pub(super) mod past;
+pub(super) mod settings;

@@ -1,0 +1,95 @@
+//! The length of time that plots show, and the past of a topic, which its log knows.
+
+use crate::cluster::facts::TopicFacts;
+use crate::cluster::history::Window;
+use crate::parts::Place;
+use crate::visit::Cx;
+use maud::{Markup, html};
+use ottla_client::admin::{At, LogOffsets};
+use ottla_client::{Admin, TopicPartition};
+use ottla_host::WallClock;
+use parking_lot::Mutex;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The value of `span`, the label, and the points of each choice.
+const SPANS: [(&str, &str, Window); 3] = [
+    ("", "10 min", Window { step_ms: 10_000, points: 60 }),
+    ("hour", "1 h", Window { step_ms: 60_000, points: 60 }),
+    ("day", "24 h", Window { step_ms: 720_000, points: 120 }),
+];
+/// The points of the small lines in tables.
+pub(crate) const SPARK: Window = Window { step_ms: 10_000, points: 30 };
+pub(crate) const SPARK_LABEL: &str = "Last 5 min";
+/// Longest time that one request spends on the past of a topic. A refresh goes on from there.
+const SEARCH_MAX: Duration = Duration::from_millis(500);
+/// Topics with more partitions have only the history of the survey, because each point is a search in each partition.
+const PARTITIONS_MAX: usize = 200;
+const SUMS_MAX: usize = 10_000;
+
+/// For a topic and a time, the sum of the offsets that its partitions had. None if a search has failed.
+#[derive(Default)]
+struct Sums(Mutex<BTreeMap<Moment, Option<i64>>>);
+
+/// A topic and a time.
+type Moment = (Arc<str>, i64);
+
+/// Returns the window that the query names.
+pub(crate) fn window(place: &Place) -> Window {
+    SPANS.iter().find(|(value, ..)| *value == place.parameter("span")).unwrap_or(&SPANS[0]).2
+}
+
+/// Renders the heading above plots, with the choice of their length.
+pub(crate) fn heading(place: &Place, title: &str) -> Markup {
+    let chosen = window(place).step_ms;
+    html! {
+        h2 { (title) small.spans {
+            @for (value, label, window) in SPANS { " " a href=(place.with(&[("span", value)])) aria-current=[(window.step_ms == chosen).then_some("true")] { (label) } }
+        } }
+    }
+}
+
+/// Fills the gaps of a topic's rate from the timestamps in its log, the newest first.
+pub(crate) async fn fill(cx: &Cx, topic: &TopicFacts, now: WallClock, points: &mut [f32]) {
+    let (Ok(admin), window, sums) = (cx.admin().await, window(&cx.place), cx.cluster.kept::<Sums>()) else { return };
+    if topic.partitions.len() > PARTITIONS_MAX {
+        return;
+    }
+    let fill = async {
+        for (back, point) in (0..).zip(points.iter_mut().rev()).skip(1).filter(|(_, point)| point.is_nan()) {
+            let to = window.time(now, back);
+            let (last, first) = (sums.get(&admin, topic, to).await, sums.get(&admin, topic, to - window.step_ms).await);
+            if let (Some(first), Some(last)) = (first, last) {
+                *point = (last - first).max(0) as f32 * 1000.0 / window.step_ms as f32;
+            }
+        }
+    };
+    cx.host.within(SEARCH_MAX, Box::pin(fill)).await;
+}
+
+impl Sums {
+    async fn get(&self, admin: &Admin, topic: &TopicFacts, time: i64) -> Option<i64> {
+        let key = (topic.name.clone(), time);
+        if let Some(sum) = self.0.lock().get(&key) {
+            return *sum;
+        }
+        let sum = Box::pin(sum_at(admin, topic, time)).await;
+        let mut sums = self.0.lock();
+        if sums.len() >= SUMS_MAX {
+            sums.clear();
+        }
+        sums.insert(key, sum);
+        sum
+    }
+}
+
+async fn sum_at(admin: &Admin, topic: &TopicFacts, time: i64) -> Option<i64> {
+    let places = (0..).zip(&topic.partitions).map(|(number, _)| TopicPartition::new(&*topic.name, number));
+    let offsets = LogOffsets::of(places, At::Time(time));
+    let mut sum = 0_i64;
+    for (found, partition) in admin.describe(offsets).await.ok()?.into_values().zip(&topic.partitions) {
+        sum = sum.saturating_add(found.ok()?.map_or(partition.log?.end, |found| found.offset));
+    }
+    Some(sum)
+}

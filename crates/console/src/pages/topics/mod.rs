@@ -1,0 +1,35 @@
+//! Topics: the list, the tabs of one topic, and its changes. Its records have their own folder.
+
+pub(super) mod change;
+mod list;
+mod page;
+#[cfg(test)]
+mod samples;
+pub(super) mod welcome;
+
+#[cfg(test)]
+pub(super) use samples::SAMPLES;
+
+use super::schemas;
+use super::sections::settings::{self, Owner::Topic};
+use crate::visit::Route;
+
+#[rustfmt::skip]
+pub(super) const ROUTES: &[Route] = &[
+    Route::page("/topics", |cx| Box::pin(list::show(cx))),
+    Route::page("/topics/*", |cx| Box::pin(page::show_first_tab(cx))),
+    Route::page("/topics/*/partitions", |cx| Box::pin(page::show_partitions(cx))),
+    Route::page("/topics/*/groups", |cx| Box::pin(page::show_groups(cx))),
+    Route::page("/new-topic", |cx| Box::pin(change::ask_new(cx))),
+    Route::action("/new-topic", "create topic", |cx| Box::pin(change::create(cx))),
+    Route::page("/topics/*/grow", |cx| Box::pin(change::ask_grow(cx))),
+    Route::action("/topics/*/grow", "add partitions", |cx| Box::pin(change::grow(cx))),
+    Route::page("/topics/*/empty", |cx| Box::pin(change::ask_empty(cx))),
+    Route::action("/topics/*/empty", "empty topic", |cx| Box::pin(change::empty(cx))),
+    Route::page("/topics/*/delete", |cx| Box::pin(change::ask_delete(cx))),
+    Route::action("/topics/*/delete", "delete topic", |cx| Box::pin(change::delete(cx))),
+    Route::page("/topics/*/settings", |cx| Box::pin(settings::show(cx, Topic))),
+    Route::action("/topics/*/settings", "change topic setting", |cx| Box::pin(settings::change(cx, Topic))),
+    Route::action("/topics/*/settings/reset", "reset topic setting", |cx| Box::pin(settings::reset(cx, Topic))),
+    Route::page("/topics/*/schemas", |cx| Box::pin(schemas::list::show_of_topic(cx))),
+];
