@@ -9,7 +9,7 @@ use super::facts::{
     PartitionFacts, Position, QuorumFacts, Subject, TopicFacts, TopicSettings,
 };
 use super::history::{self, History};
-use crate::parts::Place;
+use crate::parts::PageAddress;
 use ottla_balance::timings::Window;
 use ottla_client::admin::TimingsDescription;
 use ottla_host::WallClock;
@@ -53,7 +53,7 @@ impl Line<'_> {
 }
 
 pub(crate) fn facts(text: &str) -> Facts {
-    let mut facts = Facts { at: Place::sample("/").now, has_rates: true, ..Facts::default() };
+    let mut facts = Facts { at: PageAddress::sample("/").now, has_rates: true, ..Facts::default() };
     for line in text.lines().map(|line| Line(line.split_whitespace().collect())).filter(|line| !line.0.is_empty()) {
         match line.0[0] {
             "broker" => facts.brokers.push(broker(&line)),

@@ -1,7 +1,7 @@
 //! Each page with fixed data, compared with a file in `tests/gallery`. The browser lane takes its pictures from these files.
 
 use super::layout::{Around, document};
-use crate::parts::Place;
+use crate::parts::PageAddress;
 use crate::visit::Page;
 use std::path::Path;
 
@@ -13,12 +13,12 @@ pub(crate) struct Sample {
     /// The name of its file.
     pub(crate) name: &'static str,
     pub(crate) url: &'static str,
-    pub(crate) render: fn(&Place) -> Page,
+    pub(crate) render: fn(&PageAddress) -> Page,
 }
 
 /// Returns the document with a line for each row and block, so that a difference is short.
 fn text(sample: &Sample) -> String {
-    let place = Place::sample(sample.url);
+    let place = PageAddress::sample(sample.url);
     let clusters = vec![("shop-production".to_owned(), "/".to_owned(), true)];
     let mut text = document(&place, &Around { clusters, ..Around::default() }, &(sample.render)(&place)).0;
     for end in ["</head>", "</header>", "</tr>", "</li>", "</figure>", "</h1>", "</h2>", "</nav>", "</main>", "</html>"]

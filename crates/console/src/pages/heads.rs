@@ -2,10 +2,10 @@
 
 use super::menus::{self, Item};
 use crate::cluster::facts::{BrokerFacts, GroupFacts, GroupKind, TopicFacts, TopicSettings};
-use crate::parts::Place;
+use crate::parts::PageAddress;
 use crate::parts::number::{bytes, count, counted, span_ms};
 use crate::parts::text::visible;
-use crate::visit::{Cx, Page, Problem, Resource, Rights};
+use crate::visit::{Page, PageContext, Problem, Resource, Rights};
 use maud::{Markup, html};
 use ottla_wire::ids::BrokerId;
 
@@ -45,7 +45,7 @@ struct Head<'a> {
 
 impl TopicHead {
     /// Fails if the topic does not exist, or if the user may not describe it.
-    pub(crate) async fn load(cx: &Cx, name: &str) -> Result<TopicHead, Problem> {
+    pub(crate) async fn load(cx: &PageContext, name: &str) -> Result<TopicHead, Problem> {
         let rights = cx.rights(Resource::Topic(name)).await?;
         let summary = cx.view().await?.topic(name).map(|topic| topic_summary(topic)).unwrap_or_default();
         Ok(TopicHead { name: name.to_owned(), rights, summary })
@@ -61,7 +61,7 @@ impl TopicHead {
         TopicHead { name: "orders".to_owned(), rights: Rights::ALL, summary }
     }
 
-    pub(crate) fn page(&self, place: &Place, body: Markup) -> Page {
+    pub(crate) fn page(&self, place: &PageAddress, body: Markup) -> Page {
         let (TopicHead { name, rights, summary }, base) = (self, place.topic(&self.name));
         Head { name, summary, base, rights: *rights, tabs: menus::TOPIC_TABS, buttons: menus::TOPIC_BUTTONS }
             .page(place, body)
@@ -70,7 +70,7 @@ impl TopicHead {
 
 impl GroupHead {
     /// Fails if the group does not exist, or if the user may not describe it.
-    pub(crate) async fn load(cx: &Cx, name: &str) -> Result<GroupHead, Problem> {
+    pub(crate) async fn load(cx: &PageContext, name: &str) -> Result<GroupHead, Problem> {
         let rights = cx.rights(Resource::Group(name)).await?;
         let view = cx.view().await?;
         let group = view.group(name).ok_or_else(|| Problem::missing(format!("The cluster has no group {name}.")))?;
@@ -89,7 +89,7 @@ impl GroupHead {
         GroupHead { name: "billing".to_owned(), kind: GroupKind::Consumer, rights: Rights::ALL, summary }
     }
 
-    pub(crate) fn page(&self, place: &Place, body: Markup) -> Page {
+    pub(crate) fn page(&self, place: &PageAddress, body: Markup) -> Page {
         let (GroupHead { name, rights, summary, .. }, base) = (self, place.group(&self.name));
         let [tabs, buttons] = &[menus::GROUP_TABS, menus::GROUP_BUTTONS].map(|items| menus::of_kind(items, self.kind));
         Head { name, summary, base, rights: *rights, tabs, buttons }.page(place, body)
@@ -98,7 +98,7 @@ impl GroupHead {
 
 impl BrokerHead {
     /// Fails if `id` is not that of a broker.
-    pub(crate) async fn load(cx: &Cx, id: &str) -> Result<BrokerHead, Problem> {
+    pub(crate) async fn load(cx: &PageContext, id: &str) -> Result<BrokerHead, Problem> {
         let view = cx.view().await?;
         let broker = id.parse().ok().and_then(|id| view.broker(id));
         let broker = broker.ok_or_else(|| Problem::missing(format!("The cluster has no broker {id}.")))?;
@@ -120,7 +120,7 @@ impl BrokerHead {
         )
     }
 
-    pub(crate) fn page(&self, place: &Place, body: Markup) -> Page {
+    pub(crate) fn page(&self, place: &PageAddress, body: Markup) -> Page {
         let (BrokerHead { name, rights, summary, .. }, base) = (self, place.broker(self.id));
         Head { name, summary, base, rights: *rights, tabs: menus::BROKER_TABS, buttons: menus::BROKER_BUTTONS }
             .page(place, body)
@@ -129,7 +129,7 @@ impl BrokerHead {
 
 impl Head<'_> {
     #[expect(clippy::needless_pass_by_value, reason = "callers pass the result of html!")]
-    fn page(&self, place: &Place, body: Markup) -> Page {
+    fn page(&self, place: &PageAddress, body: Markup) -> Page {
         let page = html! {
             div.title {
                 h1 { (visible(self.name)) " " small { (visible(self.summary)) } }

@@ -1,7 +1,7 @@
 //! What is around each page: the cluster, the navigation, a notice, and the help for the keys.
 
 use super::menus::{SECTIONS, Section};
-use crate::parts::Place;
+use crate::parts::PageAddress;
 use crate::parts::form::shell;
 use crate::parts::text::{lines, plain, visible};
 use crate::visit::{Notice, Page, Problem};
@@ -19,7 +19,7 @@ pub(crate) struct Around {
 }
 
 /// Renders a whole document.
-pub(crate) fn document(place: &Place, around: &Around, page: &Page) -> Markup {
+pub(crate) fn document(place: &PageAddress, around: &Around, page: &Page) -> Markup {
     html! {
         (DOCTYPE)
         html lang="en" {
@@ -43,7 +43,7 @@ pub(crate) fn document(place: &Place, around: &Around, page: &Page) -> Markup {
     }
 }
 
-fn top(place: &Place, around: &Around, page: &Page) -> Markup {
+fn top(place: &PageAddress, around: &Around, page: &Page) -> Markup {
     html! {
         div.top {
             a.brand href=(place.link("/")) { "Ottla" }
@@ -64,7 +64,7 @@ fn top(place: &Place, around: &Around, page: &Page) -> Markup {
     }
 }
 
-fn navigation(place: &Place, page: &Page) -> Markup {
+fn navigation(place: &PageAddress, page: &Page) -> Markup {
     let is_here = |section: &Section| match (page.section, section.path) {
         (Some(own), path) => own == path,
         (None, "/") => place.here() == place.link("/"),
@@ -96,7 +96,7 @@ fn keys() -> Markup {
 }
 
 /// Returns the page of a form that was sent without a session.
-pub(crate) fn session_ended(place: &Place) -> Page {
+pub(crate) fn session_ended(place: &PageAddress) -> Page {
     let body = html! {
         h1 { "Your session has ended" }
         p.problem role="alert" { "Nothing was changed. " a.link href=(place.link("/login")) { "Log in" } " and send the form again." }
@@ -105,7 +105,7 @@ pub(crate) fn session_ended(place: &Place) -> Page {
 }
 
 /// Returns the page of a failed request. `is_action` tells that a form has sent it.
-pub(crate) fn problem(place: &Place, problem: &Problem, is_action: bool) -> Page {
+pub(crate) fn problem(place: &PageAddress, problem: &Problem, is_action: bool) -> Page {
     let title = match problem.status {
         StatusCode::FORBIDDEN => "This is not allowed",
         StatusCode::NOT_FOUND => "This does not exist",

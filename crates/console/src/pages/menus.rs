@@ -1,7 +1,7 @@
 //! The navigation, and the tabs and buttons of topics, groups and brokers, as tables.
 
 use crate::cluster::facts::GroupKind;
-use crate::parts::Place;
+use crate::parts::PageAddress;
 use crate::visit::Rights;
 use maud::{Markup, html};
 use ottla_client::admin::Operation;
@@ -95,7 +95,7 @@ fn allowed(items: &[Item], rights: Rights) -> impl Iterator<Item = &Item> {
 }
 
 /// Renders the tabs below `base`.
-pub(crate) fn tabs(place: &Place, base: &str, items: &[Item], rights: Rights) -> Markup {
+pub(crate) fn tabs(place: &PageAddress, base: &str, items: &[Item], rights: Rights) -> Markup {
     let is_here = |item: &Item| match item.path {
         "" => place.here() == base,
         path => place.is_within(&format!("{base}{path}")),
@@ -108,7 +108,7 @@ pub(crate) fn tabs(place: &Place, base: &str, items: &[Item], rights: Rights) ->
 }
 
 /// Renders the buttons for changes below `base`.
-pub(crate) fn buttons(place: &Place, base: &str, items: &[Item], rights: Rights) -> Markup {
+pub(crate) fn buttons(place: &PageAddress, base: &str, items: &[Item], rights: Rights) -> Markup {
     html! {
         div.buttons { @if place.may_change { @for item in allowed(items, rights) { a.button href={ (base) (item.path) } { (item.label) } } } }
     }

@@ -1,6 +1,6 @@
 //! Tables, and lists that are filtered, sorted and cut by `?find=…&sort=-behind&after=NAME`.
 
-use super::Place;
+use super::PageAddress;
 use super::number::exact;
 use maud::{Markup, html};
 use std::cmp::Ordering;
@@ -81,13 +81,13 @@ pub(crate) fn has(text: &str, part: &str) -> bool {
 }
 
 /// Returns the page of `rows` that the query names.
-pub(crate) fn cut<T: Row>(place: &Place, rows: Vec<T>, default_sort: &str) -> Cut<T> {
+pub(crate) fn cut<T: Row>(place: &PageAddress, rows: Vec<T>, default_sort: &str) -> Cut<T> {
     let (chosen, range) = choose(place, &rows.iter().map(|row| row as &dyn Row).collect::<Vec<_>>(), default_sort);
     let mut rows: Vec<Option<T>> = rows.into_iter().map(Some).collect();
     Cut { rows: chosen.into_iter().filter_map(|index| rows[index].take()).collect(), range }
 }
 
-fn choose(place: &Place, rows: &[&dyn Row], default_sort: &str) -> (Vec<usize>, Range) {
+fn choose(place: &PageAddress, rows: &[&dyn Row], default_sort: &str) -> (Vec<usize>, Range) {
     let (find, (sort, is_descending)) = (place.parameter("find").trim(), order(place, default_sort));
     let mut found: Vec<(Key<'_>, usize)> = (0..rows.len())
         .filter(|&index| rows[index].matches(find))
@@ -109,14 +109,14 @@ fn choose(place: &Place, rows: &[&dyn Row], default_sort: &str) -> (Vec<usize>, 
 }
 
 /// Returns the column to sort by, and whether the largest value comes first.
-fn order<'a>(place: &'a Place, default_sort: &'a str) -> (&'a str, bool) {
+fn order<'a>(place: &'a PageAddress, default_sort: &'a str) -> (&'a str, bool) {
     let sort = place.query.get("sort").filter(|sort| !sort.is_empty()).unwrap_or(default_sort);
     sort.strip_prefix('-').map_or((sort, false), |sort| (sort, true))
 }
 
 /// Renders the search field of a list with `extra` inputs, and the links to its other pages.
 #[expect(clippy::needless_pass_by_value, reason = "callers pass the result of html!")]
-pub(crate) fn bar(place: &Place, range: &Range, placeholder: &str, extra: Markup) -> Markup {
+pub(crate) fn bar(place: &PageAddress, range: &Range, placeholder: &str, extra: Markup) -> Markup {
     html! {
         div.bar {
             form action=(place.here()) data-live {
@@ -131,7 +131,7 @@ pub(crate) fn bar(place: &Place, range: &Range, placeholder: &str, extra: Markup
 }
 
 /// Renders the position in a list, and the links to its other pages.
-pub(crate) fn pager(place: &Place, range: &Range) -> Markup {
+pub(crate) fn pager(place: &PageAddress, range: &Range) -> Markup {
     let figure = |number: usize| exact(number as i64);
     html! {
         span.end.pager {
@@ -145,7 +145,7 @@ pub(crate) fn pager(place: &Place, range: &Range) -> Markup {
 }
 
 /// Renders a table whose headings sort it.
-pub(crate) fn table(place: &Place, columns: &[Column], default_sort: &str, rows: Markup) -> Markup {
+pub(crate) fn table(place: &PageAddress, columns: &[Column], default_sort: &str, rows: Markup) -> Markup {
     let (sort, is_descending) = order(place, default_sort);
     let heading = |column: &Column| {
         let is_chosen = column.sort == sort;
@@ -193,7 +193,7 @@ mod tests {
 
     fn page(query: &str) -> Cut<(String, i64)> {
         let rows = (0..120).map(|number| (format!("Row-{number:03}"), number % 3)).collect();
-        cut(&Place::sample(&format!("/rows?{query}")), rows, "name")
+        cut(&PageAddress::sample(&format!("/rows?{query}")), rows, "name")
     }
 
     #[test]

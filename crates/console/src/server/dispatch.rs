@@ -6,8 +6,8 @@ use crate::access::{Access, Denial, Entry, ListenerIndex, User};
 use crate::cluster::Cluster;
 use crate::pages::layout::{self, Around};
 use crate::pages::routes;
-use crate::parts::Place;
-use crate::visit::{Answer, Cx, Outcome, Page, Problem, Route};
+use crate::parts::PageAddress;
+use crate::visit::{Answer, Outcome, Page, PageContext, Problem, Route};
 use ottla_host::Host;
 use ottla_net::http::header::{self, HeaderName, HeaderValue};
 use ottla_net::http::{Handler, Method, Query, Request, Response, StatusCode, escape, response, segments};
@@ -79,19 +79,29 @@ impl Site {
     }
 
     /// Returns the context of a request before its route and its user are known.
-    fn context(&self, request: Request) -> Cx {
+    fn context(&self, request: Request) -> PageContext {
         let target = request.uri().path_and_query().map_or("/", |target| target.as_str());
         let first = request.uri().path().split('/').nth(1).unwrap_or_default();
         let named = self.clusters.iter().find(|cluster| !first.is_empty() && cluster.config.name == first);
         let cluster = named.unwrap_or(&self.clusters[0]).clone();
         let below = if named.is_some() { &target[first.len() + 1..] } else { target };
-        let place = Place::new(&cluster.prefix(), below, self.host.clock.wall());
+        let place = PageAddress::new(&cluster.prefix(), below, self.host.clock.wall());
         let form = Query::parse(std::str::from_utf8(request.body()).ok());
         let (host, access, user) = (self.host.clone(), self.access.clone(), User::default());
-        Cx { place, host, user, request, form, cluster, access, names: Vec::new(), details: Default::default() }
+        PageContext {
+            place,
+            host,
+            user,
+            request,
+            form,
+            cluster,
+            access,
+            names: Vec::new(),
+            details: Default::default(),
+        }
     }
 
-    async fn run(&self, cx: &Cx, route: &Route) -> Outcome {
+    async fn run(&self, cx: &PageContext, route: &Route) -> Outcome {
         let is_change = route.is_action && !route.is_open;
         let outcome = match is_change {
             true if cx.options().is_read_only => {
@@ -112,7 +122,7 @@ impl Site {
                 Ok(Answer::Page(page)) if !page.status.is_success() => Some((page.status, "refused")),
                 Ok(_) => None,
             };
-            let (Cx { request, cluster, names, .. }, detail) = (cx, cx.details.lock().join(", "));
+            let (PageContext { request, cluster, names, .. }, detail) = (cx, cx.details.lock().join(", "));
             // The response to a login carries the new user.
             let new_user = if let Ok(Answer::Raw(response)) = &outcome { response.extensions().get() } else { None };
             let user = new_user.unwrap_or(&cx.user);
@@ -121,7 +131,7 @@ impl Site {
         outcome
     }
 
-    fn finish(&self, cx: &Cx, outcome: Outcome) -> Response {
+    fn finish(&self, cx: &PageContext, outcome: Outcome) -> Response {
         let is_action = cx.request.method() == Method::POST;
         let page = match outcome {
             // A refresh would send a GET to the address of the action.
@@ -145,7 +155,7 @@ impl Site {
         html(&cx.place, &self.around(cx), &page)
     }
 
-    fn around(&self, cx: &Cx) -> Around {
+    fn around(&self, cx: &PageContext) -> Around {
         let entry = |cluster: &Arc<Cluster>| {
             let config = &cluster.config;
             // A stranger at the login page learns no address.
@@ -164,7 +174,7 @@ impl Site {
 }
 
 /// Returns the row of a request, and puts the names of its path into `cx`.
-fn find(cx: &mut Cx) -> Result<&'static Route, Problem> {
+fn find(cx: &mut PageContext) -> Result<&'static Route, Problem> {
     let here = cx.place.here();
     let missing = || Problem::missing("The console has no page at this address.");
     let segments = segments(&here[cx.cluster.prefix().len()..]).ok_or_else(missing)?;
@@ -183,7 +193,7 @@ fn find(cx: &mut Cx) -> Result<&'static Route, Problem> {
 }
 
 /// Returns the response to a request that has no user. It names no cluster.
-fn deny(cx: &Cx, denial: Denial) -> Response {
+fn deny(cx: &PageContext, denial: Denial) -> Response {
     match denial {
         Denial::NoSession if cx.request.method() != Method::POST && !cx.is_refresh() => {
             redirect(&format!("{}?next={}", cx.place.link("/login"), escape(&cx.place.with(&[]))))
@@ -195,7 +205,7 @@ fn deny(cx: &Cx, denial: Denial) -> Response {
     }
 }
 
-fn html(place: &Place, around: &Around, page: &Page) -> Response {
+fn html(place: &PageAddress, around: &Around, page: &Page) -> Response {
     response(page.status, "text/html; charset=utf-8", layout::document(place, around, page).0)
 }
 

@@ -3,7 +3,7 @@
 use super::Problem;
 use crate::access::{Access, User};
 use crate::cluster::{Cluster, View};
-use crate::parts::Place;
+use crate::parts::PageAddress;
 use crate::parts::form::{CONFIRM, quoted};
 use crate::settings::Options;
 use ottla_client::admin::Authorized;
@@ -19,8 +19,8 @@ use std::sync::Arc;
 pub(crate) type Rights = ottla_client::admin::Operations;
 
 /// One request.
-pub(crate) struct Cx {
-    pub(crate) place: Place,
+pub(crate) struct PageContext {
+    pub(crate) place: PageAddress,
     pub(crate) host: Host,
     pub(crate) user: User,
     pub(crate) request: Request,
@@ -42,7 +42,7 @@ pub(crate) enum Resource<'a> {
     Group(&'a str),
 }
 
-impl Cx {
+impl PageContext {
     /// Returns the name for a `*` of the route, counted from 0.
     pub(crate) fn name(&self, index: usize) -> &str {
         self.names.get(index).map_or("", String::as_str)

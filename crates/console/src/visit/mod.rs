@@ -5,5 +5,5 @@ mod context;
 mod route;
 
 pub(crate) use answer::{Answer, Notice, Outcome, Page, Problem};
-pub(crate) use context::{Cx, Resource, Rights};
+pub(crate) use context::{PageContext, Resource, Rights};
 pub(crate) use route::Route;

@@ -1,12 +1,12 @@
 //! A row of the routes: a page or an action.
 
-use super::{Cx, Outcome};
+use super::{Outcome, PageContext};
 use crate::parts::name_of_segment;
 use ottla_host::BoxFuture;
 use ottla_net::http::Method;
 
 /// The function behind a row.
-pub(crate) type Handler = for<'a> fn(&'a Cx) -> BoxFuture<'a, Outcome>;
+pub(crate) type Handler = for<'a> fn(&'a PageContext) -> BoxFuture<'a, Outcome>;
 
 /// A path with its handler. The server checks origin, session and read-only mode, and writes the audit.
 pub(crate) struct Route {

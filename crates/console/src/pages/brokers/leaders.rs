@@ -1,12 +1,12 @@
 //! Elections: the preferred replica leads again, or any replica leads where none does.
 
 use crate::pages::sections::action::{Command, Question, all_done, lacks};
-use crate::parts::Place;
+use crate::parts::PageAddress;
 use crate::parts::form::{self, Field, Submit};
 use crate::parts::number::counted;
 use crate::parts::table::{self, Column};
 use crate::parts::text::visible;
-use crate::visit::{Answer, Cx, Outcome, Page, Problem, Resource};
+use crate::visit::{Answer, Outcome, Page, PageContext, Problem, Resource};
 use maud::{Markup, html};
 use ottla_client::TopicPartition;
 use ottla_client::admin::{Election, Operation, PartitionDescription, Topics};
@@ -27,7 +27,7 @@ fn preferring() -> Command {
     Command::new("leader-election", &["--election-type", "preferred", "--all-topic-partitions"])
 }
 
-pub(super) async fn ask(cx: &Cx) -> Outcome {
+pub(super) async fn ask(cx: &PageContext) -> Outcome {
     let mut partitions = Vec::new();
     for topic in cx.admin().await?.list(Topics::all()).await? {
         let displaced = topic.partitions.into_iter().filter(|found| found.leader != found.replicas.first().copied());
@@ -37,7 +37,7 @@ pub(super) async fn ask(cx: &Cx) -> Outcome {
     Ok(render(&cx.place, &Data { may_alter, partitions, command: preferring().text(cx) }).into())
 }
 
-pub(super) fn render(place: &Place, data: &Data) -> Page {
+pub(super) fn render(place: &PageAddress, data: &Data) -> Page {
     let (led, unled): (Vec<_>, Vec<_>) = data.partitions.iter().partition(|(_, found)| found.leader.is_some());
     let preferred = Question {
         title: "Preferred leaders",
@@ -66,7 +66,7 @@ pub(super) fn render(place: &Place, data: &Data) -> Page {
     Page::new("Elect leaders", body).section("/brokers").still()
 }
 
-fn list(place: &Place, partitions: &[&(String, PartitionDescription)]) -> Markup {
+fn list(place: &PageAddress, partitions: &[&(String, PartitionDescription)]) -> Markup {
     let columns =
         [Column::text("Partition"), Column::text("Leader"), Column::text("Replicas"), Column::text("In sync")];
     let rows = html! {
@@ -85,7 +85,7 @@ fn list(place: &Place, partitions: &[&(String, PartitionDescription)]) -> Markup
     }
 }
 
-pub(super) async fn elect(cx: &Cx) -> Outcome {
+pub(super) async fn elect(cx: &PageContext) -> Outcome {
     let mut results = cx.admin().await?.create(Election::preferred()).await?;
     let has = |result: &Result<(), ottla_client::RequestError>, code| {
         result.as_ref().is_err_and(|error| error.code() == Some(code))
@@ -103,7 +103,7 @@ pub(super) async fn elect(cx: &Cx) -> Outcome {
     Ok(Answer::done(cx.place.here(), sentence, preferring().text(cx)))
 }
 
-pub(super) async fn elect_unclean(cx: &Cx) -> Outcome {
+pub(super) async fn elect_unclean(cx: &PageContext) -> Outcome {
     let name = cx.field("partition").trim();
     let read = name.rsplit_once('-').and_then(|(topic, number)| Some(TopicPartition::new(topic, number.parse().ok()?)));
     let place =

@@ -6,11 +6,11 @@ use crate::cluster::history::{PRODUCE, RESPONSE};
 use crate::pages::menus::{BROKERS_BUTTONS, buttons};
 use crate::pages::sections::cells::{self, known};
 use crate::pages::sections::past;
-use crate::parts::Place;
+use crate::parts::PageAddress;
 use crate::parts::number::{bytes, exact, latency_ms, rate, span_ms};
 use crate::parts::picture::{Tone, spark};
 use crate::parts::text::visible;
-use crate::visit::{Cx, Outcome, Page, Resource, Rights};
+use crate::visit::{Outcome, Page, PageContext, Resource, Rights};
 use maud::{Markup, Render, html};
 use ottla_balance::timings::{Window, average_ms};
 use ottla_client::admin::TimeSum;
@@ -78,13 +78,13 @@ struct Load<'a> {
     written: f64,
 }
 
-pub(super) async fn show(cx: &Cx) -> Outcome {
+pub(super) async fn show(cx: &PageContext) -> Outcome {
     let view = cx.view().await?;
     let rights = if view.fault.is_none() { cx.rights(Resource::Cluster).await? } else { Rights::NONE };
     Ok(render(&cx.place, &view, rights).into())
 }
 
-pub(super) fn render(place: &Place, view: &View, rights: Rights) -> Page {
+pub(super) fn render(place: &PageAddress, view: &View, rights: Rights) -> Page {
     let loads = loads(view);
     let about_brokers = view.findings().iter().filter(|finding| finding.step.1.starts_with("/brokers"));
     let body = html! {

@@ -4,11 +4,11 @@ use crate::cluster::View;
 use crate::cluster::facts::{DiskFacts, Subject, TopicFacts};
 use crate::pages::heads::BrokerHead;
 use crate::pages::sections::cells::{self, known};
-use crate::parts::Place;
+use crate::parts::PageAddress;
 use crate::parts::number::{bytes, exact, rate};
 use crate::parts::table::{self, Column, Key, Row};
 use crate::parts::text::visible;
-use crate::visit::{Cx, Outcome, Page};
+use crate::visit::{Outcome, Page, PageContext};
 use maud::{Markup, html};
 use ottla_wire::ids::BrokerId;
 
@@ -39,11 +39,11 @@ struct Share<'a> {
     written: f64,
 }
 
-pub(super) async fn show(cx: &Cx) -> Outcome {
+pub(super) async fn show(cx: &PageContext) -> Outcome {
     Ok(render(&cx.place, &BrokerHead::load(cx, cx.name(0)).await?, &cx.view().await?).into())
 }
 
-fn render(place: &Place, head: &BrokerHead, view: &View) -> Page {
+fn render(place: &PageAddress, head: &BrokerHead, view: &View) -> Page {
     let disks = view.broker(head.id.0).map_or(&[][..], |broker| &broker.disks);
     let shares: Vec<_> =
         view.topics.iter().map(|topic| Share::of(topic, head.id)).filter(|it| it.replicas > 0).collect();
@@ -84,7 +84,7 @@ impl Share<'_> {
         share
     }
 
-    fn render(&self, place: &Place) -> Markup {
+    fn render(&self, place: &PageAddress) -> Markup {
         html! {
             tr {
                 td.name { a href={ (place.topic(self.name)) "/partitions" } { (visible(self.name)) } }
@@ -116,6 +116,6 @@ impl Row for Share<'_> {
 }
 
 #[cfg(test)]
-pub(super) fn sample(place: &Place) -> Page {
+pub(super) fn sample(place: &PageAddress) -> Page {
     render(place, &BrokerHead::sample(), &crate::cluster::sample::view())
 }

@@ -1,12 +1,12 @@
 //! The replicas of a topic's partitions move to other brokers, and moves are cancelled.
 
 use crate::pages::sections::action::{Command, Question, all_done, lacks};
-use crate::parts::Place;
+use crate::parts::PageAddress;
 use crate::parts::form::{self, Field, Submit};
 use crate::parts::number::counted;
 use crate::parts::table::{self, Column};
 use crate::parts::text::visible;
-use crate::visit::{Answer, Cx, Outcome, Page, Problem, Resource};
+use crate::visit::{Answer, Outcome, Page, PageContext, Problem, Resource};
 use maud::{Markup, html};
 use ottla_client::admin::{Brokers, Operation, Reassignment, Reassignments, Replicas, TopicDescription};
 use ottla_client::{Topic, TopicPartition};
@@ -30,7 +30,7 @@ pub(super) fn listed(brokers: &[BrokerId]) -> String {
     brokers.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
 }
 
-pub(super) async fn ask(cx: &Cx) -> Outcome {
+pub(super) async fn ask(cx: &PageContext) -> Outcome {
     let admin = cx.admin().await?;
     let topic = match cx.query("topic").trim() {
         "" => None,
@@ -48,7 +48,7 @@ pub(super) async fn ask(cx: &Cx) -> Outcome {
     Ok(render(&cx.place, &Data { may_alter: rights.allows(Operation::Alter), brokers, moves, topic }).into())
 }
 
-pub(super) fn render(place: &Place, data: &Data) -> Page {
+pub(super) fn render(place: &PageAddress, data: &Data) -> Page {
     let name = data.topic.as_ref().map_or("", |topic| &topic.name);
     let body = html! {
         h1 { "Move replicas" }
@@ -68,7 +68,7 @@ pub(super) fn render(place: &Place, data: &Data) -> Page {
     if data.topic.is_some() || data.moves.is_empty() { page.still() } else { page }
 }
 
-fn moves(place: &Place, data: &Data) -> Markup {
+fn moves(place: &PageAddress, data: &Data) -> Markup {
     let columns = [
         Column::text("Partition"),
         Column::text("Copied to"),
@@ -99,7 +99,7 @@ fn moves(place: &Place, data: &Data) -> Markup {
     }
 }
 
-fn editor(place: &Place, data: &Data, topic: &TopicDescription) -> Markup {
+fn editor(place: &PageAddress, data: &Data, topic: &TopicDescription) -> Markup {
     let columns = [
         Column::text("Partition"),
         Column::text("Replicas now"),
@@ -141,7 +141,7 @@ fn reassigning(action: &[&str], topic: &str, partitions: &[(i32, Vec<i32>)]) -> 
     Command::new("reassign-partitions", action).file("--reassignment-json-file", file.to_string())
 }
 
-pub(super) async fn start(cx: &Cx) -> Outcome {
+pub(super) async fn start(cx: &PageContext) -> Outcome {
     let (name, admin) = (cx.field("topic"), cx.admin().await?);
     cx.confirmed(name)?;
     let (mut wanted, mut replicas) = (Vec::new(), Replicas::default());
@@ -164,7 +164,7 @@ pub(super) async fn start(cx: &Cx) -> Outcome {
     Ok(Answer::done(cx.place.here(), sentence, reassigning(&["--execute", "--additional"], name, &wanted).text(cx)))
 }
 
-pub(super) async fn cancel(cx: &Cx) -> Outcome {
+pub(super) async fn cancel(cx: &PageContext) -> Outcome {
     let (place, admin) = (TopicPartition::new(cx.field("topic"), cx.number("partition")?), cx.admin().await?);
     cx.audit(&place);
     let moving = admin.list(Reassignments::of([place.clone()])).await?.remove(&place);

@@ -3,7 +3,7 @@
 use super::{leaders, list, page, replicas};
 use crate::cluster::sample::view;
 use crate::pages::gallery::Sample;
-use crate::parts::Place;
+use crate::parts::PageAddress;
 use crate::visit::{Page, Rights};
 use ottla_client::TopicPartition;
 use ottla_client::admin::{PartitionDescription, Reassignment, TopicDescription};
@@ -35,7 +35,7 @@ fn partition(partition: i32, replicas: &[i32], isr: &[i32]) -> PartitionDescript
     }
 }
 
-fn elections(place: &Place) -> Page {
+fn elections(place: &PageAddress) -> Page {
     let partitions = [("audit", partition(0, &[3, 2], &[])), ("orders", partition(1, &[2, 1, 3], &[1, 2]))];
     let partitions = partitions.map(|(topic, found)| (topic.to_owned(), found)).into();
     let command =
@@ -43,7 +43,7 @@ fn elections(place: &Place) -> Page {
     leaders::render(place, &leaders::Data { may_alter: true, partitions, command: command.to_owned() })
 }
 
-fn moves(place: &Place) -> Page {
+fn moves(place: &PageAddress) -> Page {
     let moving = Reassignment { replicas: brokers(&[3, 1, 2]), adding: brokers(&[3]), removing: brokers(&[2]) };
     let partitions = vec![partition(0, &[1, 2], &[1, 2]), partition(1, &[2, 3], &[2, 3]), partition(2, &[3, 1], &[1])];
     let topic = Some(TopicDescription { name: "orders".to_owned(), id: Uuid::ZERO, is_internal: false, partitions });

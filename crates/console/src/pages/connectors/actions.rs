@@ -6,19 +6,19 @@ use crate::pages::sections::guard;
 use crate::parts::form::{self, Submit};
 use crate::parts::text::visible;
 use crate::services::Call;
-use crate::visit::{Answer, Cx, Outcome, Page};
+use crate::visit::{Answer, Outcome, Page, PageContext};
 use maud::html;
 use ottla_net::http::Method;
 
-pub(super) async fn pause(cx: &Cx) -> Outcome {
+pub(super) async fn pause(cx: &PageContext) -> Outcome {
     steer(cx, Method::PUT, "/connectors/*/pause", "pauses").await
 }
 
-pub(super) async fn resume(cx: &Cx) -> Outcome {
+pub(super) async fn resume(cx: &PageContext) -> Outcome {
     steer(cx, Method::PUT, "/connectors/*/resume", "resumes").await
 }
 
-pub(super) async fn restart(cx: &Cx) -> Outcome {
+pub(super) async fn restart(cx: &PageContext) -> Outcome {
     match cx.field("only") {
         "" => steer(cx, Method::POST, "/connectors/*/restart?includeTasks=true", "restarts with its tasks").await,
         _ => {
@@ -33,7 +33,7 @@ pub(super) async fn restart(cx: &Cx) -> Outcome {
     }
 }
 
-async fn steer(cx: &Cx, method: Method, pattern: &str, verb: &str) -> Outcome {
+async fn steer(cx: &PageContext, method: Method, pattern: &str, verb: &str) -> Outcome {
     let (name, workers) = (cx.name(0), guard::workers(cx).await?.writable()?);
     let call = Call::new(method, pattern, &[name]);
     workers.service.send(&cx.host, &call).await?;
@@ -44,7 +44,7 @@ fn deletion(name: &str) -> Call {
     Call::new(Method::DELETE, "/connectors/*", &[name])
 }
 
-pub(super) async fn ask_delete(cx: &Cx) -> Outcome {
+pub(super) async fn ask_delete(cx: &PageContext) -> Outcome {
     let (place, name, workers) = (&cx.place, cx.name(0), guard::workers(cx).await?);
     workers.service.config(name).await?;
     let question = Question {
@@ -61,7 +61,7 @@ pub(super) async fn ask_delete(cx: &Cx) -> Outcome {
         .into())
 }
 
-pub(super) async fn delete(cx: &Cx) -> Outcome {
+pub(super) async fn delete(cx: &PageContext) -> Outcome {
     let (name, workers) = (cx.name(0), guard::workers(cx).await?.writable()?);
     cx.confirmed(name)?;
     workers.service.send(&cx.host, &deletion(name)).await?;

@@ -5,14 +5,14 @@
 use super::page::link;
 use crate::pages::sections::guard;
 use crate::pages::topics::change::pairs;
-use crate::parts::Place;
+use crate::parts::PageAddress;
 use crate::parts::form::{self, Field};
 use crate::parts::table::{self, Column};
 use crate::parts::text::{plain, visible, without_tags};
 use crate::services::connect::{CLASS, Checked, Plugin, Workers};
 use crate::services::secrets::{Config, Secrets};
 use crate::services::{Call, ServiceError};
-use crate::visit::{Answer, Cx, Outcome, Page, Problem};
+use crate::visit::{Answer, Outcome, Page, PageContext, Problem};
 use maud::{Markup, html};
 use ottla_host::text::unix_lines;
 use ottla_net::http::{Method, StatusCode};
@@ -70,7 +70,7 @@ impl Draft {
     }
 
     /// Applies the fields of a form. `field` lists the settings that it has shown, `secret` those without their values.
-    fn fill(&mut self, cx: &Cx) -> Result<(), Problem> {
+    fn fill(&mut self, cx: &PageContext) -> Result<(), Problem> {
         for name in cx.form.all("field") {
             // Browsers send each kind of line break as CR LF.
             let value = unix_lines(cx.field(&format!("{FIELD}{name}")));
@@ -138,7 +138,7 @@ fn hidden(error: ServiceError, secrets: &Secrets) -> Problem {
     problem
 }
 
-pub(super) async fn ask_new(cx: &Cx) -> Outcome {
+pub(super) async fn ask_new(cx: &PageContext) -> Outcome {
     let workers = writable(cx).await?;
     if cx.query("class").is_empty() {
         return Ok(render_plugins(&cx.place, &workers.plugins().await?).into());
@@ -147,29 +147,29 @@ pub(super) async fn ask_new(cx: &Cx) -> Outcome {
     Ok(render(&cx.place, &draft.check(workers, Stage::Opened).await?.0).into())
 }
 
-pub(super) async fn ask_change(cx: &Cx) -> Outcome {
+pub(super) async fn ask_change(cx: &PageContext) -> Outcome {
     let workers = writable(cx).await?;
     let draft = Draft::open(workers, Some(cx.name(0)), "").await?;
     Ok(render(&cx.place, &draft.check(workers, Stage::Opened).await?.0).into())
 }
 
 /// A validation makes the worker connect to what the config names, so even the form is only for those who may change it.
-async fn writable(cx: &Cx) -> Result<Workers<'_>, Problem> {
+async fn writable(cx: &PageContext) -> Result<Workers<'_>, Problem> {
     if !cx.place.may_change {
         return Err(Problem::forbidden("You can only read in this console."));
     }
     guard::workers(cx).await?.writable()
 }
 
-pub(super) async fn create(cx: &Cx) -> Outcome {
+pub(super) async fn create(cx: &PageContext) -> Outcome {
     save(cx, None).await
 }
 
-pub(super) async fn change(cx: &Cx) -> Outcome {
+pub(super) async fn change(cx: &PageContext) -> Outcome {
     save(cx, Some(cx.name(0))).await
 }
 
-async fn save(cx: &Cx, connector: Option<&str>) -> Outcome {
+async fn save(cx: &PageContext, connector: Option<&str>) -> Outcome {
     let workers = writable(cx).await?;
     let mut draft = Draft::open(workers, connector, cx.field("class")).await?;
     draft.fill(cx)?;
@@ -187,7 +187,7 @@ async fn save(cx: &Cx, connector: Option<&str>) -> Outcome {
     Ok(Answer::done(link(&cx.place, name), format!("The config of {name} is saved."), command))
 }
 
-pub(super) fn render_plugins(place: &Place, plugins: &[Plugin]) -> Page {
+pub(super) fn render_plugins(place: &PageAddress, plugins: &[Plugin]) -> Page {
     let rows = html! {
         @for Plugin { class, kind, version } in plugins {
             tr {
@@ -212,7 +212,7 @@ pub(super) fn render_plugins(place: &Place, plugins: &[Plugin]) -> Page {
     .still()
 }
 
-pub(super) fn render(place: &Place, data: &Data) -> Page {
+pub(super) fn render(place: &PageAddress, data: &Data) -> Page {
     let title = data.connector.as_deref().unwrap_or("New connector");
     let is_first = |row: &&Row| {
         let Checked { is_required, is_important, default, errors, .. } = &row.setting;

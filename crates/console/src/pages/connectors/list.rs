@@ -2,12 +2,12 @@
 
 use super::page::{link, state};
 use crate::pages::sections::guard;
-use crate::parts::Place;
+use crate::parts::PageAddress;
 use crate::parts::number::counted;
 use crate::parts::table::{self, Column, Key, Row};
 use crate::parts::text::visible;
 use crate::services::connect::Connector;
-use crate::visit::{Cx, Outcome, Page};
+use crate::visit::{Outcome, Page, PageContext};
 use maud::html;
 use std::collections::BTreeSet;
 
@@ -32,7 +32,7 @@ impl Row for &Connector {
     }
 }
 
-pub(super) async fn show(cx: &Cx) -> Outcome {
+pub(super) async fn show(cx: &PageContext) -> Outcome {
     if cx.cluster.config.services.connect.is_none() {
         let setting = "ottla.console.connect.url=http://localhost:8083";
         return Ok(guard::unconfigured("Connectors", "Connect worker", setting).into());
@@ -42,7 +42,7 @@ pub(super) async fn show(cx: &Cx) -> Outcome {
         .into())
 }
 
-pub(super) fn render(place: &Place, data: &Data) -> Page {
+pub(super) fn render(place: &PageAddress, data: &Data) -> Page {
     let cut = table::cut(place, data.connectors.iter().collect(), SORT);
     let columns = [
         Column::text("Connector").sorted("name"),

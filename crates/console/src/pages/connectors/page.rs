@@ -4,10 +4,10 @@ use crate::pages::sections::guard;
 use crate::parts::number::counted;
 use crate::parts::table::{self, Column};
 use crate::parts::text::{lines, visible};
-use crate::parts::{Place, form, segment};
+use crate::parts::{PageAddress, form, segment};
 use crate::services::connect::{Connector, Job};
 use crate::services::secrets::Config;
-use crate::visit::{Cx, Outcome, Page};
+use crate::visit::{Outcome, Page, PageContext};
 use maud::{Markup, html};
 
 /// Offsets that the page lists.
@@ -26,7 +26,7 @@ pub(super) struct Data {
     pub(super) may_write: bool,
 }
 
-pub(super) fn link(place: &Place, name: &str) -> String {
+pub(super) fn link(place: &PageAddress, name: &str) -> String {
     place.link(&format!("/connectors/{}", segment(name)))
 }
 
@@ -35,7 +35,7 @@ pub(super) fn state(state: &str) -> Markup {
     html! { span.bad[state == "failed"].warn[state != "failed" && state != "running"] { (visible(&state)) } }
 }
 
-pub(super) async fn show(cx: &Cx) -> Outcome {
+pub(super) async fn show(cx: &PageContext) -> Outcome {
     let (name, guarded) = (cx.name(0), guard::workers(cx).await?);
     let workers = guarded.service;
     let config = workers.config(name).await?;
@@ -55,7 +55,7 @@ pub(super) async fn show(cx: &Cx) -> Outcome {
     Ok(render(&cx.place, &data).into())
 }
 
-pub(super) fn render(place: &Place, data: &Data) -> Page {
+pub(super) fn render(place: &PageAddress, data: &Data) -> Page {
     let connector = &data.connector;
     let body = html! {
         div.title { h1 {
@@ -84,7 +84,7 @@ pub(super) fn render(place: &Place, data: &Data) -> Page {
     Page::new(&connector.name, body)
 }
 
-fn buttons(place: &Place, connector: &Connector) -> Markup {
+fn buttons(place: &PageAddress, connector: &Connector) -> Markup {
     let base = link(place, &connector.name);
     let button = |action: &str, label: &str, fields: Markup| {
         html! { form method="post" action={ (base) "/" (action) } { (fields) button { (label) } } }

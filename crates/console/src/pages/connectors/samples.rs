@@ -3,7 +3,7 @@
 use super::config::{self, Row, Stage, Value};
 use super::{list, page};
 use crate::pages::gallery::Sample;
-use crate::parts::Place;
+use crate::parts::PageAddress;
 use crate::services::connect::{Checked, Connector, Job};
 use crate::visit::Page;
 
@@ -32,7 +32,7 @@ fn warehouse() -> Connector {
     connector("warehouse", "sink", &["RUNNING", "RUNNING", "FAILED"])
 }
 
-fn all_connectors(place: &Place) -> Page {
+fn all_connectors(place: &PageAddress) -> Page {
     let connectors = vec![
         connector("archive", "sink", &["PAUSED"; 2]),
         connector("shop-db", "source", &["RUNNING"; 2]),
@@ -41,7 +41,7 @@ fn all_connectors(place: &Place) -> Page {
     list::render(place, &list::Data { connectors, may_write: true })
 }
 
-fn one_connector(place: &Place) -> Page {
+fn one_connector(place: &PageAddress) -> Page {
     let config = [
         ("connection.password", "[hidden]"),
         ("connection.url", "jdbc:postgresql://warehouse/shop"),
@@ -58,7 +58,7 @@ fn one_connector(place: &Place) -> Page {
     page::render(place, &data)
 }
 
-fn connector_form(place: &Place) -> Page {
+fn connector_form(place: &PageAddress) -> Page {
     let row = |name: &str, doc: &str, value| Row {
         setting: Checked { name: name.into(), doc: doc.into(), ..Checked::default() },
         value,

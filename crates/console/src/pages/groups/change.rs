@@ -3,12 +3,12 @@
 use crate::cluster::facts::GroupKind;
 use crate::pages::heads::GroupHead;
 use crate::pages::sections::action::{Command, Question, lacks};
-use crate::parts::Place;
+use crate::parts::PageAddress;
 use crate::parts::form::{self, Submit};
 use crate::parts::number::counted;
 use crate::parts::table::{self, Column};
 use crate::parts::text::{plain, visible};
-use crate::visit::{Answer, Cx, Outcome, Page, Problem};
+use crate::visit::{Answer, Outcome, Page, PageContext, Problem};
 use maud::html;
 use ottla_client::admin::{Group, MemberDescription, Members, Operation, ShareGroup, StreamsGroup};
 use ottla_client::{Admin, RequestError};
@@ -32,13 +32,13 @@ pub(super) async fn member_count(admin: &Admin, name: &str, kind: GroupKind) -> 
     })
 }
 
-pub(super) async fn ask_remove(cx: &Cx) -> Outcome {
+pub(super) async fn ask_remove(cx: &PageContext) -> Outcome {
     let head = GroupHead::load(cx, cx.name(0)).await?;
     let members = cx.admin().await?.describe(Group::named(cx.name(0))).await?.members;
     Ok(render_remove(&cx.place, &Removal { head, members }).into())
 }
 
-pub(super) fn render_remove(place: &Place, data: &Removal) -> Page {
+pub(super) fn render_remove(place: &PageAddress, data: &Removal) -> Page {
     let columns =
         [Column::text("Member"), Column::text("Client").wide(), Column::text("Host"), Column::number("Partitions")];
     let rows = html! {
@@ -69,7 +69,7 @@ pub(super) fn render_remove(place: &Place, data: &Removal) -> Page {
     data.head.page(place, question.render(place)).still()
 }
 
-pub(super) async fn remove(cx: &Cx) -> Outcome {
+pub(super) async fn remove(cx: &PageContext) -> Outcome {
     let (name, admin) = (cx.name(0), cx.admin().await?);
     cx.confirmed(name)?;
     let mut chosen = admin.describe(Group::named(name)).await?.members;
@@ -96,14 +96,14 @@ fn deleting(name: &str, kind: GroupKind) -> Command {
     Command::new(tool, &["--delete"]).option("--group", name)
 }
 
-pub(super) async fn ask_delete(cx: &Cx) -> Outcome {
+pub(super) async fn ask_delete(cx: &PageContext) -> Outcome {
     let head = GroupHead::load(cx, cx.name(0)).await?;
     let (name, kind) = (cx.name(0), head.kind);
     let members = member_count(&cx.admin().await?, name, kind).await?;
     Ok(render_delete(&cx.place, &Deletion { head, members, command: deleting(name, kind).text(cx) }).into())
 }
 
-pub(super) fn render_delete(place: &Place, data: &Deletion) -> Page {
+pub(super) fn render_delete(place: &PageAddress, data: &Deletion) -> Page {
     let question = Question {
         title: "Delete the group",
         consequence: html! {
@@ -119,7 +119,7 @@ pub(super) fn render_delete(place: &Place, data: &Deletion) -> Page {
     data.head.page(place, question.render(place)).still()
 }
 
-pub(super) async fn delete(cx: &Cx) -> Outcome {
+pub(super) async fn delete(cx: &PageContext) -> Outcome {
     let name = cx.name(0);
     cx.confirmed(name)?;
     let command = deleting(name, GroupHead::load(cx, name).await?.kind).text(cx);

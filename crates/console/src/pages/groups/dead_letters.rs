@@ -2,12 +2,12 @@
 
 use crate::pages::heads::GroupHead;
 use crate::pages::sections::action::{Command, Question, lacks};
-use crate::parts::Place;
+use crate::parts::PageAddress;
 use crate::parts::form::{self, Field, Submit};
 use crate::parts::number::{count, counted, exact};
 use crate::parts::table::{self, Column};
 use crate::parts::text::visible;
-use crate::visit::{Answer, Cx, Outcome, Page, Problem};
+use crate::visit::{Answer, Outcome, Page, PageContext, Problem};
 use maud::{Markup, html};
 use ottla_client::admin::{Configs, DeadLetters, LeftOut, Operation, RedriveError, SentBack};
 use ottla_search::display::Masks;
@@ -68,7 +68,7 @@ fn problem(error: RedriveError) -> Problem {
     }
 }
 
-pub(super) async fn show(cx: &Cx) -> Outcome {
+pub(super) async fn show(cx: &PageContext) -> Outcome {
     let (name, admin) = (cx.name(0), cx.admin().await?);
     let head = GroupHead::load(cx, name).await?;
     let settings = admin.describe(Configs::group(name)).await?;
@@ -84,7 +84,7 @@ pub(super) async fn show(cx: &Cx) -> Outcome {
     Ok(render(&cx.place, &Data { head, topic, preview, command: command.text(cx) }).into())
 }
 
-pub(super) fn render(place: &Place, data: &Data) -> Page {
+pub(super) fn render(place: &PageAddress, data: &Data) -> Page {
     let Some(topic) = &data.topic else {
         let setting = format!("{}/settings?name=errors.deadletterqueue.topic.name", place.group(&data.head.name));
         let body = html! {
@@ -123,7 +123,7 @@ pub(super) fn render(place: &Place, data: &Data) -> Page {
     data.head.page(place, question.render(place)).still()
 }
 
-fn preview(place: &Place, report: &Report) -> Markup {
+fn preview(place: &PageAddress, report: &Report) -> Markup {
     let sent = html! {
         @for SentBack { topic, records, other_readers } in &report.sent {
             tr {
@@ -155,7 +155,7 @@ fn preview(place: &Place, report: &Report) -> Markup {
 }
 
 /// Refuses a target that would show what is masked in a topic of the group. Without a target, records go where they came from.
-async fn check_masks(cx: &Cx, group: &str, to: &str) -> Result<(), Problem> {
+async fn check_masks(cx: &PageContext, group: &str, to: &str) -> Result<(), Problem> {
     let (view, masks) = (cx.view().await?, Masks::parse(&cx.options().masks).map_err(Problem::bad)?);
     let mut read =
         view.group(group).into_iter().flat_map(|group| group.by_topic()).map(|positions| &*positions[0].topic);
@@ -165,7 +165,7 @@ async fn check_masks(cx: &Cx, group: &str, to: &str) -> Result<(), Problem> {
     })
 }
 
-pub(super) async fn send_back(cx: &Cx) -> Outcome {
+pub(super) async fn send_back(cx: &PageContext) -> Outcome {
     let (name, admin) = (cx.name(0), cx.admin().await?);
     cx.confirmed(name)?;
     check_masks(cx, name, cx.field("to").trim()).await?;

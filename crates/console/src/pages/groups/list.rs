@@ -5,13 +5,13 @@ use crate::cluster::facts::{GroupFacts, GroupKind, Subject};
 use crate::cluster::history::BEHIND;
 use crate::pages::sections::cells::{self, known};
 use crate::pages::sections::past;
-use crate::parts::Place;
+use crate::parts::PageAddress;
 use crate::parts::form::choices;
 use crate::parts::number::exact;
 use crate::parts::picture::spark;
 use crate::parts::table::{self, Column, Key, Row, has};
 use crate::parts::text::visible;
-use crate::visit::{Cx, Outcome, Page};
+use crate::visit::{Outcome, Page, PageContext};
 use maud::{Markup, html};
 
 const SORT: &str = "-behind";
@@ -30,11 +30,11 @@ const STATES: [(&str, &str); 4] =
 const KINDS: [(&str, &str); 5] =
     [("", "any kind"), ("classic", "classic"), ("consumer", "consumer"), ("share", "share"), ("streams", "streams")];
 
-pub(super) async fn show(cx: &Cx) -> Outcome {
+pub(super) async fn show(cx: &PageContext) -> Outcome {
     Ok(render(&cx.place, &cx.view().await?).into())
 }
 
-pub(super) fn render(place: &Place, view: &View) -> Page {
+pub(super) fn render(place: &PageAddress, view: &View) -> Page {
     let (state, kind) = (place.parameter("state"), place.parameter("kind"));
     let groups = view.groups.iter().map(|group| &**group);
     let chosen = groups
@@ -55,7 +55,7 @@ pub(super) fn render(place: &Place, view: &View) -> Page {
     Page::new("Groups", body)
 }
 
-pub(crate) fn row(place: &Place, view: &View, group: &GroupFacts) -> Markup {
+pub(crate) fn row(place: &PageAddress, view: &View, group: &GroupFacts) -> Markup {
     let tone = cells::tone(view, &group.positions);
     let topics: Vec<&str> = group.by_topic().map(|positions| &*positions[0].topic).collect();
     html! {

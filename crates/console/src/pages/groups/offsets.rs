@@ -3,13 +3,13 @@
 use crate::cluster::facts::GroupKind;
 use crate::pages::heads::GroupHead;
 use crate::pages::sections::action::{Command, Question, lacks};
-use crate::parts::Place;
+use crate::parts::PageAddress;
 use crate::parts::form::{self, Field, Submit};
 use crate::parts::number::{count, counted, exact};
 use crate::parts::picture::{Tone, strip};
 use crate::parts::table::{self, Column};
 use crate::parts::text::visible;
-use crate::visit::{Answer, Cx, Outcome, Page, Problem};
+use crate::visit::{Answer, Outcome, Page, PageContext, Problem};
 use jiff::Timestamp;
 use maud::{Markup, html};
 use ottla_client::admin::{Correction, Operation, PlannedOffset, Positions, ShareOffsets, StreamsGroup};
@@ -141,7 +141,7 @@ fn time(text: &str) -> Option<Target> {
     Timestamp::from_millisecond(ottla_search::time(text)?).ok().map(Target::Time)
 }
 
-pub(super) async fn ask(cx: &Cx) -> Outcome {
+pub(super) async fn ask(cx: &PageContext) -> Outcome {
     let (name, admin) = (cx.name(0), cx.admin().await?);
     let head = GroupHead::load(cx, name).await?;
     let kind = head.kind;
@@ -170,7 +170,7 @@ pub(super) async fn ask(cx: &Cx) -> Outcome {
     Ok(render(&cx.place, &data).into())
 }
 
-pub(super) fn render(place: &Place, data: &Data) -> Page {
+pub(super) fn render(place: &PageAddress, data: &Data) -> Page {
     let given = |name| place.query.get(name).unwrap_or_default();
     let is_share = data.head.kind == GroupKind::Share;
     let body = html! {
@@ -196,7 +196,7 @@ pub(super) fn render(place: &Place, data: &Data) -> Page {
     data.head.page(place, body).still()
 }
 
-fn preview(place: &Place, data: &Data, plan: &BTreeMap<TopicPartition, PlannedOffset>) -> Markup {
+fn preview(place: &PageAddress, data: &Data, plan: &BTreeMap<TopicPartition, PlannedOffset>) -> Markup {
     // A group that is behind the oldest record continues there.
     let step = |(place, planned): (&TopicPartition, &PlannedOffset)| {
         Some(planned.offset.saturating_sub((*data.now.get(place)?).max(planned.start)))
@@ -257,7 +257,7 @@ fn effect(step: Option<i64>, correction: Option<Correction>) -> Markup {
     }
 }
 
-pub(super) async fn commit(cx: &Cx) -> Outcome {
+pub(super) async fn commit(cx: &PageContext) -> Outcome {
     let (name, admin) = (cx.name(0), cx.admin().await?);
     cx.confirmed(name)?;
     let wanted = Wanted::read(&cx.form).map_err(Problem::bad)?;

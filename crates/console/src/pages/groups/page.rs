@@ -6,13 +6,13 @@ use crate::cluster::history::{BEHIND, LAG, READ};
 use crate::pages::heads::GroupHead;
 use crate::pages::sections::cells::{self, known};
 use crate::pages::sections::past;
-use crate::parts::Place;
+use crate::parts::PageAddress;
 use crate::parts::form::shell;
 use crate::parts::number::{Figure, count, counted, exact, rate, span_ms};
 use crate::parts::picture::{Plot, plot, strip};
 use crate::parts::table::{self, Column, Key, Row};
 use crate::parts::text::visible;
-use crate::visit::{Cx, Outcome, Page, Problem};
+use crate::visit::{Outcome, Page, PageContext, Problem};
 use maud::{Markup, html};
 use ottla_client::admin::{Group, GroupDescription, ShareGroup, StreamsGroup, StreamsGroupDescription};
 use ottla_client::{Admin, RequestError, TopicPartition};
@@ -59,7 +59,7 @@ struct PartitionRow<'a> {
     members: Vec<&'a Member>,
 }
 
-pub(super) async fn show(cx: &Cx) -> Outcome {
+pub(super) async fn show(cx: &PageContext) -> Outcome {
     let (head, view) = (GroupHead::load(cx, cx.name(0)).await?, cx.view().await?);
     let group = view.group(&head.name).cloned().ok_or_else(|| Problem::missing("The group has just been deleted."))?;
     let members = Box::pin(members(&cx.admin().await?, &group)).await.map_err(Problem::from);
@@ -106,7 +106,7 @@ fn of_streams(group: &StreamsGroupDescription) -> Vec<Member> {
     members
 }
 
-fn render(place: &Place, loaded: &Loaded) -> Page {
+fn render(place: &PageAddress, loaded: &Loaded) -> Page {
     let Loaded { head, view, group, members, command } = loaded;
     let rows = rows(view, group, members.as_deref().unwrap_or_default());
     let sort = if rows.len() > IN_ORDER_MAX { "-behind" } else { "partition" };
@@ -177,7 +177,7 @@ fn pace(view: &View, group: &GroupFacts) -> String {
     }
 }
 
-fn plots(place: &Place, view: &View, group: &GroupFacts) -> Markup {
+fn plots(place: &PageAddress, view: &View, group: &GroupFacts) -> Markup {
     let window = past::window(place);
     let one = |title, figure, value: Option<f64>, scale: fn(f64) -> Figure| {
         let points = &view.past(Some(Subject::Group(group.name.clone())), figure, window);
@@ -213,7 +213,7 @@ fn member_table(members: &Result<Vec<Member>, Problem>) -> Markup {
 }
 
 impl PartitionRow<'_> {
-    fn render(&self, place: &Place, view: &View) -> Markup {
+    fn render(&self, place: &PageAddress, view: &View) -> Markup {
         let TopicPartition { topic, partition } = &self.place;
         let tone = cells::tone(view, self.position.map_or(&[], slice::from_ref));
         let next = self.position.map(|position| position.next);
@@ -249,7 +249,7 @@ impl Row for PartitionRow<'_> {
 }
 
 #[cfg(test)]
-pub(super) fn sample(place: &Place) -> Page {
+pub(super) fn sample(place: &PageAddress) -> Page {
     let view = crate::cluster::sample::view();
     let group = view.group("billing").unwrap().clone();
     let member = |number: i32| Member {

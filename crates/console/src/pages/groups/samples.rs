@@ -5,7 +5,7 @@ use crate::cluster::facts::{GroupFacts, GroupKind};
 use crate::cluster::sample::view;
 use crate::pages::gallery::Sample;
 use crate::pages::heads::GroupHead;
-use crate::parts::Place;
+use crate::parts::PageAddress;
 use crate::visit::{Page, Rights};
 use ottla_client::TopicPartition;
 use ottla_client::admin::{LeftOut, MemberDescription, Obstacle, SentBack};
@@ -20,7 +20,7 @@ pub(in crate::pages) const SAMPLES: &[Sample] = &[
     Sample { name: "group-dead-letters", url: "/groups/workers/dead-letters", render: letters },
 ];
 
-fn members(place: &Place) -> Page {
+fn members(place: &PageAddress) -> Page {
     let member = |number: i32| MemberDescription {
         id: format!("billing-{number}-5f0c9a7e"),
         instance: None,
@@ -34,12 +34,12 @@ fn members(place: &Place) -> Page {
     change::render_remove(place, &change::Removal { head: GroupHead::sample(), members: (1..4).map(member).collect() })
 }
 
-fn group_deletion(place: &Place) -> Page {
+fn group_deletion(place: &PageAddress) -> Page {
     let command = "ottla consumer-groups --bootstrap-server localhost:9092 --delete --group billing".to_owned();
     change::render_delete(place, &change::Deletion { head: GroupHead::sample(), members: 6, command })
 }
 
-fn letters(place: &Place) -> Page {
+fn letters(place: &PageAddress) -> Page {
     let group = GroupFacts {
         name: "workers".into(),
         kind: GroupKind::Share,

@@ -3,16 +3,16 @@
 use crate::cluster::View;
 use crate::cluster::facts::Subject;
 use crate::pages::sections::cells;
-use crate::parts::Place;
+use crate::parts::PageAddress;
 use crate::parts::number::exact;
 use crate::parts::table::{self, Column, has};
 use crate::parts::text::visible;
-use crate::visit::{Answer, Cx, Outcome, Page};
+use crate::visit::{Answer, Outcome, Page, PageContext};
 use maud::html;
 
 const SHOWN_MAX: usize = 50;
 
-pub(super) async fn show(cx: &Cx) -> Outcome {
+pub(super) async fn show(cx: &PageContext) -> Outcome {
     let view = cx.view().await?;
     let (wanted, found) = (cx.query("to").trim(), find(&view, cx.query("to").trim()));
     let whole: Vec<_> = found.iter().filter(|(_, name, _)| name.eq_ignore_ascii_case(wanted)).collect();
@@ -34,7 +34,7 @@ fn find(view: &View, part: &str) -> Vec<(Subject, String, &'static str)> {
     found
 }
 
-pub(super) fn render(place: &Place, view: &View) -> Page {
+pub(super) fn render(place: &PageAddress, view: &View) -> Page {
     let part = place.parameter("to").trim();
     let found = find(view, part);
     let rows = html! {

@@ -10,8 +10,8 @@ use crate::pages::topics::welcome;
 use crate::parts::number::{Figure, bytes, count, counted, exact, latency_ms, second};
 use crate::parts::picture::{Plot, plot};
 use crate::parts::text::visible;
-use crate::parts::{Place, table};
-use crate::visit::{Cx, Outcome, Page, Resource, Rights};
+use crate::parts::{PageAddress, table};
+use crate::visit::{Outcome, Page, PageContext, Resource, Rights};
 use maud::{Markup, html};
 
 const FINDINGS_SHOWN: usize = 12;
@@ -20,13 +20,13 @@ const FINDINGS_MAX: usize = 500;
 const GROUPS_SHOWN: usize = 8;
 const CHANGES_SHOWN: usize = 8;
 
-pub(super) async fn show(cx: &Cx) -> Outcome {
+pub(super) async fn show(cx: &PageContext) -> Outcome {
     let view = cx.view().await?;
     let rights = if welcome::is_due(&view) { cx.rights(Resource::Cluster).await? } else { Rights::NONE };
     Ok(render(&cx.place, &view, rights).into())
 }
 
-pub(super) fn render(place: &Place, view: &View, rights: Rights) -> Page {
+pub(super) fn render(place: &PageAddress, view: &View, rights: Rights) -> Page {
     if welcome::is_due(view) {
         return welcome::render(place, rights);
     }
@@ -51,7 +51,7 @@ pub(super) fn render(place: &Place, view: &View, rights: Rights) -> Page {
     Page::new("Now", body)
 }
 
-fn plots(place: &Place, view: &View) -> Markup {
+fn plots(place: &PageAddress, view: &View) -> Markup {
     let (traffic, window) = (Traffic::of(view), past::window(place));
     let flow: fn(f64) -> Figure = |rate| bytes(rate as i64).per_second();
     let one = |title, figure, value, scale| {
@@ -70,7 +70,7 @@ fn plots(place: &Place, view: &View) -> Markup {
     }
 }
 
-fn furthest_behind(place: &Place, view: &View) -> Markup {
+fn furthest_behind(place: &PageAddress, view: &View) -> Markup {
     let mut worst: Vec<(Option<i64>, &GroupFacts)> = Vec::new();
     for group in view.groups.iter().filter(|group| group.lag() > Some(0)) {
         let behind = group.behind_ms();
@@ -101,7 +101,7 @@ fn none_behind(view: &View) -> &'static str {
     }
 }
 
-fn changes(place: &Place, view: &View) -> Markup {
+fn changes(place: &PageAddress, view: &View) -> Markup {
     html! {
         @if !view.changes.is_empty() {
             h2 { "Recent changes " small { "UTC" } }

@@ -6,11 +6,11 @@
 use super::source::{self, READING, passing};
 use super::{content, letters, one};
 use crate::pages::heads::TopicHead;
-use crate::parts::Place;
+use crate::parts::PageAddress;
 use crate::parts::form::{Field, Submit, confirm, hidden, post};
 use crate::parts::number::{counted, exact};
 use crate::parts::text::visible;
-use crate::visit::{Answer, Cx, Outcome, Page, Problem, Resource};
+use crate::visit::{Answer, Outcome, Page, PageContext, Problem, Resource};
 use maud::{Markup, html};
 use ottla_client::admin::Operation;
 use ottla_client::{NewRecord, Receipt};
@@ -31,7 +31,7 @@ pub(super) struct Chosen {
     pub(super) remarks: Vec<String>,
 }
 
-pub(super) async fn show(cx: &Cx) -> Outcome {
+pub(super) async fn show(cx: &PageContext) -> Outcome {
     let head = TopicHead::load(cx, cx.name(0)).await?;
     let chosen = if cx.query("offset").is_empty() {
         let mut query = source::query(cx)?;
@@ -49,7 +49,7 @@ pub(super) async fn show(cx: &Cx) -> Outcome {
     Ok(render(&cx.place, &head, &chosen).into())
 }
 
-pub(super) fn render(place: &Place, head: &TopicHead, Chosen { hits, rest, remarks }: &Chosen) -> Page {
+pub(super) fn render(place: &PageAddress, head: &TopicHead, Chosen { hits, rest, remarks }: &Chosen) -> Page {
     let marks = Marks::default();
     let further = place.with(&[("rest", &rest.to_string())]);
     let body = html! {
@@ -74,7 +74,7 @@ pub(super) fn render(place: &Place, head: &TopicHead, Chosen { hits, rest, remar
     head.page(place, body).still()
 }
 
-fn form(place: &Place, topic: &str, hits: &[Hit], rest: &Cursor) -> Markup {
+fn form(place: &PageAddress, topic: &str, hits: &[Hit], rest: &Cursor) -> Markup {
     let origins: BTreeSet<Option<&str>> = hits.iter().map(letters::origin).collect();
     let named: Vec<&str> = origins.iter().flatten().take(NAMES_MAX).map(|name| content::start(name, 249)).collect();
     let (to, hint) = match named[..] {
@@ -106,7 +106,7 @@ fn form(place: &Place, topic: &str, hits: &[Hit], rest: &Cursor) -> Markup {
     post(action, fields, Submit::Go(&format!("Send {}", counted(hits.len(), "record"))))
 }
 
-pub(super) async fn send(cx: &Cx) -> Outcome {
+pub(super) async fn send(cx: &PageContext) -> Outcome {
     let (topic, searches) = (cx.name(0), source::searches(cx)?);
     let wanted: Cursor = cx.field("records").parse().map_err(Problem::bad)?;
     if wanted.count() > 1 {
@@ -138,7 +138,7 @@ pub(super) async fn send(cx: &Cx) -> Outcome {
     Ok(Answer::done(next, sentence, ""))
 }
 
-fn correction(cx: &Cx) -> Result<Option<Correction>, Problem> {
+fn correction(cx: &PageContext) -> Result<Option<Correction>, Problem> {
     match (cx.field("field").trim(), cx.field("typed")) {
         ("", "") => Ok(None),
         ("", _) => Err(Problem::bad("Name the field that gets the new value, such as value.amount.")),
@@ -146,7 +146,7 @@ fn correction(cx: &Cx) -> Result<Option<Correction>, Problem> {
     }
 }
 
-fn target<'a>(cx: &'a Cx, searches: &Searches, original: &'a Original) -> Result<&'a str, Problem> {
+fn target<'a>(cx: &'a PageContext, searches: &Searches, original: &'a Original) -> Result<&'a str, Problem> {
     let Original { partition, offset, key, value, headers, .. } = original;
     let refused = |why| Problem::bad(format!("Nothing was sent. Offset {offset} of partition {partition} {why}"));
     if key.is_none() && value.is_none() && headers.iter().any(|(name, _)| letters::is_of_share_group(name)) {
@@ -161,7 +161,7 @@ fn target<'a>(cx: &'a Cx, searches: &Searches, original: &'a Original) -> Result
     }
 }
 
-async fn check(cx: &Cx, searches: &Searches, target: &str) -> Result<(), Problem> {
+async fn check(cx: &PageContext, searches: &Searches, target: &str) -> Result<(), Problem> {
     let source = cx.name(0);
     if !searches.mask(source).is_kept_by(&searches.mask(target)) {
         let why = format!("{source} has masked fields that {target} would show (ottla.console.mask)");
@@ -174,7 +174,12 @@ async fn check(cx: &Cx, searches: &Searches, target: &str) -> Result<(), Problem
 }
 
 /// In its own topic a record keeps its partition, so that it follows the others of its key, whatever partitioner they had.
-async fn produce(cx: &Cx, originals: &[Original], targets: &[&str], keeps_key: bool) -> Result<Vec<Receipt>, Problem> {
+async fn produce(
+    cx: &PageContext,
+    originals: &[Original],
+    targets: &[&str],
+    keeps_key: bool,
+) -> Result<Vec<Receipt>, Problem> {
     let without: Vec<Vec<u8>> = cx.form.all("without").filter_map(unescape).collect();
     let (producer, mut deliveries, mut failure) = (source::producer(cx).await?, Vec::new(), None);
     for (original, target) in originals.iter().zip(targets) {

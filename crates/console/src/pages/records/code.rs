@@ -2,7 +2,7 @@
 
 use crate::parts::form::quoted;
 use crate::parts::text::{is_hidden, lines};
-use crate::visit::Cx;
+use crate::visit::PageContext;
 use maud::{Markup, html};
 use ottla_search::display::{Body, Format, Hit, Shown};
 
@@ -25,7 +25,7 @@ struct Example<'a> {
 }
 
 impl Connection {
-    pub(super) fn of(cx: &Cx) -> Connection {
+    pub(super) fn of(cx: &PageContext) -> Connection {
         Connection { bootstrap: cx.cluster.config.bootstrap().to_owned(), producer: cx.shell("console-producer", &[]) }
     }
 }

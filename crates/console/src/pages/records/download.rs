@@ -1,7 +1,7 @@
 //! Downloads: the hits of a search as lines of JSON, and the stored bytes of one key or value.
 
 use super::{one, source};
-use crate::visit::{Answer, Cx, Outcome, Problem};
+use crate::visit::{Answer, Outcome, PageContext, Problem};
 use ottla_client::data::Part;
 use ottla_net::http::header::{CONTENT_DISPOSITION, HeaderValue};
 use ottla_net::http::{Sink, StatusCode, escape, streamed};
@@ -12,7 +12,7 @@ use std::io;
 const PART: Limits = Limits { hits: 2000, time: std::time::Duration::from_secs(2) };
 
 /// Sends all hits among the records that the topic has now. A failure breaks the connection, so that no cut file looks whole.
-pub(super) async fn hits(cx: &Cx) -> Outcome {
+pub(super) async fn hits(cx: &PageContext) -> Outcome {
     let (query, searches, client) = (source::query(cx)?, source::searches(cx)?, cx.client().await?);
     let mut found = Box::pin(searches.find(&client, &query, PART)).await?;
     let name = format!("attachment; filename*=UTF-8''{}.jsonl", escape(&query.topic));
@@ -35,7 +35,7 @@ pub(super) async fn hits(cx: &Cx) -> Outcome {
     Ok(Answer::Raw(response))
 }
 
-pub(super) async fn part(cx: &Cx) -> Outcome {
+pub(super) async fn part(cx: &PageContext) -> Outcome {
     let ((partition, offset), searches) = (one::address(cx)?, source::searches(cx)?);
     let (query, name) = (source::query_of(cx, partition, offset)?, cx.name(3));
     let part = match name {

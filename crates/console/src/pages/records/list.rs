@@ -7,11 +7,11 @@ use super::code::{self, Connection};
 use super::content;
 use super::source::{self, CHOOSING, READING, passing};
 use crate::pages::heads::TopicHead;
-use crate::parts::Place;
+use crate::parts::PageAddress;
 use crate::parts::form::{Field, choices};
 use crate::parts::number::{count, counted, exact};
 use crate::parts::text::visible;
-use crate::visit::{Answer, Cx, Outcome, Page, Problem};
+use crate::visit::{Answer, Outcome, Page, PageContext, Problem};
 use maud::{Markup, html};
 use ottla_client::admin::Operation;
 use ottla_net::http::StatusCode;
@@ -39,7 +39,7 @@ pub(super) struct Progress {
     pub(super) spent: Duration,
 }
 
-pub(super) async fn show(cx: &Cx) -> Outcome {
+pub(super) async fn show(cx: &PageContext) -> Outcome {
     if cx.is_refresh() && !(cx.query("rest").is_empty() && cx.query("since").is_empty()) {
         return Ok(Page::new(cx.name(0), results(&cx.place, &search(cx).await?)).still().into());
     }
@@ -59,7 +59,7 @@ pub(super) async fn show(cx: &Cx) -> Outcome {
 }
 
 /// Returns the URL without the fields that a form has sent empty, so that it is short enough to pass on.
-fn without_defaults(place: &Place) -> Option<String> {
+fn without_defaults(place: &PageAddress) -> Option<String> {
     let has_no_at = matches!(place.parameter("from"), "newest" | "oldest");
     let is_default = |name: &&str| match (*name, place.query.get(name)) {
         ("at", Some(_)) if has_no_at => true,
@@ -70,11 +70,11 @@ fn without_defaults(place: &Place) -> Option<String> {
     (!defaults.is_empty()).then(|| place.with(&defaults))
 }
 
-fn is_following(place: &Place) -> bool {
+fn is_following(place: &PageAddress) -> bool {
     place.parameter("follow") == "true"
 }
 
-async fn search(cx: &Cx) -> Result<Progress, Problem> {
+async fn search(cx: &PageContext) -> Result<Progress, Problem> {
     let (mut query, sum) = (source::query(cx)?, |name| cx.query(name).parse::<u32>().unwrap_or(0));
     let (mut limits, earlier) = (Limits::PAGE, sum("found") as usize);
     if is_following(&cx.place) {
@@ -96,7 +96,7 @@ async fn search(cx: &Cx) -> Result<Progress, Problem> {
 }
 
 pub(super) fn render(
-    place: &Place,
+    place: &PageAddress,
     head: &TopicHead,
     connection: &Connection,
     progress: &Result<Progress, Problem>,
@@ -115,7 +115,7 @@ pub(super) fn render(
     head.page(place, body).still().status(progress.as_ref().map_or_else(|problem| problem.status, |_| StatusCode::OK))
 }
 
-fn form(place: &Place) -> Markup {
+fn form(place: &PageAddress) -> Markup {
     let given = |name| place.parameter(name);
     let formats = Format::ALL.map(|(_, name, label)| (name, label));
     let has_more = READING.iter().chain(&["partition", "partitions"]).any(|name| !given(name).is_empty());
@@ -143,7 +143,7 @@ fn form(place: &Place) -> Markup {
     }
 }
 
-fn results(place: &Place, progress: &Progress) -> Markup {
+fn results(place: &PageAddress, progress: &Progress) -> Markup {
     let marks = Marks::of(&progress.query.filter);
     html! {
         div #progress .bar data-status { @if is_following(place) { (following(place, progress)) } @else { (status(place, progress)) } }
@@ -157,7 +157,7 @@ fn results(place: &Place, progress: &Progress) -> Markup {
 }
 
 /// Returns the URL that the script fetches next.
-fn more(place: &Place, Progress { found, total, hits, spent, .. }: &Progress) -> Option<String> {
+fn more(place: &PageAddress, Progress { found, total, hits, spent, .. }: &Progress) -> Option<String> {
     if is_following(place) {
         return Some(place.with(&[("since", &found.ends.to_string()), ("found", &hits.to_string())]));
     }
@@ -169,7 +169,7 @@ fn more(place: &Place, Progress { found, total, hits, spent, .. }: &Progress) ->
         .then(|| place.with(&[("rest", &rest), ("total", &total), ("found", &hits), ("spent", &spent), ("wait", "")]))
 }
 
-fn following(place: &Place, progress: &Progress) -> Markup {
+fn following(place: &PageAddress, progress: &Progress) -> Markup {
     let skipped = progress.query.since.as_ref().map_or(0, |_| progress.found.rest.count());
     html! {
         button.running type="button" data-stop { "Stop" }
@@ -181,7 +181,7 @@ fn following(place: &Place, progress: &Progress) -> Markup {
     }
 }
 
-fn status(place: &Place, progress: &Progress) -> Markup {
+fn status(place: &PageAddress, progress: &Progress) -> Markup {
     let Progress { query, found, total, hits, .. } = progress;
     let (searched, is_narrowed) = (total - found.rest.count(), query.is_narrowed());
     let link = |path: &str| passing(place, passing(place, place.topic(&query.topic) + path, &CHOOSING), &READING);
@@ -207,7 +207,7 @@ fn status(place: &Place, progress: &Progress) -> Markup {
 }
 
 /// Renders the link to the next page. Without script, that page takes its whole time in one request.
-fn further(place: &Place, Progress { found, total, .. }: &Progress) -> Markup {
+fn further(place: &PageAddress, Progress { found, total, .. }: &Progress) -> Markup {
     let (rest, total) = (found.rest.to_string(), total.to_string());
     let link = |wait| place.with(&[("rest", &rest), ("total", &total), ("found", ""), ("spent", ""), ("wait", wait)]);
     html! {
@@ -219,7 +219,7 @@ fn further(place: &Place, Progress { found, total, .. }: &Progress) -> Markup {
     }
 }
 
-fn row(place: &Place, topic: &str, hit: &Hit, marks: &Marks) -> Markup {
+fn row(place: &PageAddress, topic: &str, hit: &Hit, marks: &Marks) -> Markup {
     let (Hit { partition, offset, .. }, topic) = (hit, place.topic(topic));
     let link = |path: String| passing(place, path, &READING);
     html! {

@@ -3,9 +3,9 @@
 use super::content;
 use super::source::{self, READING, passing};
 use crate::pages::heads::TopicHead;
-use crate::parts::Place;
+use crate::parts::PageAddress;
 use crate::parts::number::{date, exact};
-use crate::visit::{Cx, Outcome, Page, Problem};
+use crate::visit::{Outcome, Page, PageContext, Problem};
 use maud::html;
 use ottla_host::WallClock;
 use ottla_search::display::{Body, Hit};
@@ -14,20 +14,20 @@ use ottla_search::{Limits, Marks};
 /// Bytes of a key or value that the page shows. The download has all.
 const SHOWN_BYTES: usize = 128 << 10;
 
-pub(super) async fn show(cx: &Cx) -> Outcome {
+pub(super) async fn show(cx: &PageContext) -> Outcome {
     let (head, (partition, offset)) = (TopicHead::load(cx, cx.name(0)).await?, address(cx)?);
     let hit = load(cx, partition, offset).await?;
     Ok(render(&cx.place, &head, &hit, source::searches(cx)?.mask(&head.name).is_empty()).into())
 }
 
 /// Returns the partition and the offset in the path.
-pub(super) fn address(cx: &Cx) -> Result<(i32, i64), Problem> {
+pub(super) fn address(cx: &PageContext) -> Result<(i32, i64), Problem> {
     let address = cx.name(1).parse().ok().zip(cx.name(2).parse().ok().filter(|offset| *offset >= 0));
     address.ok_or_else(|| Problem::missing("The address of a record ends with its partition and its offset."))
 }
 
 /// Returns the record at an offset.
-pub(super) async fn load(cx: &Cx, partition: i32, offset: i64) -> Result<Hit, Problem> {
+pub(super) async fn load(cx: &PageContext, partition: i32, offset: i64) -> Result<Hit, Problem> {
     let mut found = source::find(cx, &source::query_of(cx, partition, offset)?, Limits::PAGE).await?;
     let usual = "It may have been deleted, or belong to a transaction that was not committed.";
     let why = found.remarks.first().map_or(usual, String::as_str);
@@ -36,7 +36,7 @@ pub(super) async fn load(cx: &Cx, partition: i32, offset: i64) -> Result<Hit, Pr
 }
 
 /// `is_unmasked` is true if the topic has no mask, so that the stored bytes may be downloaded.
-pub(super) fn render(place: &Place, head: &TopicHead, hit: &Hit, is_unmasked: bool) -> Page {
+pub(super) fn render(place: &PageAddress, head: &TopicHead, hit: &Hit, is_unmasked: bool) -> Page {
     let (Hit { partition, offset, timestamp, .. }, topic) = (hit, place.topic(&head.name));
     let link = |path: String| passing(place, path, &READING);
     let body = html! {

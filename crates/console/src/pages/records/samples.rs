@@ -6,7 +6,7 @@ use super::list::{self, Progress};
 use super::{one, write};
 use crate::pages::gallery::Sample;
 use crate::pages::heads::TopicHead;
-use crate::parts::Place;
+use crate::parts::PageAddress;
 use crate::visit::Page;
 use ottla_search::display::{Body, Hit, Shown};
 use ottla_search::{Cursor, Found, Query};
@@ -72,7 +72,7 @@ fn hits() -> Vec<Hit> {
     hits
 }
 
-fn records(place: &Place, hits: Vec<Hit>, left: i64) -> Page {
+fn records(place: &PageAddress, hits: Vec<Hit>, left: i64) -> Page {
     let query =
         Query::parse("orders", &|name| Some(place.parameter(name).to_owned())).expect("the samples have right URLs");
     let (total, count) = (if left > 0 { 8_700_000 } else { 1 }, hits.len());
@@ -87,7 +87,7 @@ fn records(place: &Place, hits: Vec<Hit>, left: i64) -> Page {
     )
 }
 
-fn chosen(place: &Place, count: i64) -> Page {
+fn chosen(place: &PageAddress, count: i64) -> Page {
     let hits = (0..count).rev().map(letter).collect();
     again::render(place, &TopicHead::sample(), &Chosen { hits, rest: Cursor::default(), remarks: Vec::new() })
 }

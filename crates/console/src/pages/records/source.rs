@@ -1,7 +1,7 @@
 //! How these pages reach records: the searches of the cluster, and the user's producer.
 
-use crate::parts::Place;
-use crate::visit::{Cx, Problem};
+use crate::parts::PageAddress;
+use crate::visit::{PageContext, Problem};
 use ottla_client::{Producer, SendError};
 use ottla_net::http::escape;
 use ottla_schema::client::RegistryClient;
@@ -29,7 +29,7 @@ impl From<SearchError> for Problem {
 }
 
 /// Returns the searches of this cluster.
-pub(super) fn searches(cx: &Cx) -> Result<Arc<Searches>, Problem> {
+pub(super) fn searches(cx: &PageContext) -> Result<Arc<Searches>, Problem> {
     let kept = cx.cluster.kept::<OnceLock<Result<Arc<Searches>, String>>>();
     let make = || {
         let registry = cx.cluster.config.services.decoding.as_ref().map(RegistryClient::new).transpose();
@@ -40,26 +40,26 @@ pub(super) fn searches(cx: &Cx) -> Result<Arc<Searches>, Problem> {
 }
 
 /// Reads the search in the URL.
-pub(super) fn query(cx: &Cx) -> Result<Query, Problem> {
+pub(super) fn query(cx: &PageContext) -> Result<Query, Problem> {
     Ok(Query::parse(cx.name(0), &|name| cx.place.query.get(name).map(str::to_owned))?)
 }
 
 /// Returns the search for exactly these offsets.
-pub(super) fn query_of(cx: &Cx, partition: i32, offset: i64) -> Result<Query, Problem> {
+pub(super) fn query_of(cx: &PageContext, partition: i32, offset: i64) -> Result<Query, Problem> {
     let reading = |name: &str| READING.contains(&name).then(|| cx.query(name).to_owned());
     let rest = Some(Cursor(vec![(partition, offset..offset.saturating_add(1))]));
     Ok(Query { start: Start::Oldest, partition: Some(partition), rest, ..Query::parse(cx.name(0), &reading)? })
 }
 
 /// Searches as the user.
-pub(super) async fn find(cx: &Cx, query: &Query, limits: Limits) -> Result<Found, Problem> {
+pub(super) async fn find(cx: &PageContext, query: &Query, limits: Limits) -> Result<Found, Problem> {
     let found = Box::pin(searches(cx)?.find(&cx.client().await?, query, limits)).await?;
     cx.audit(format_args!("{} records", found.hits.len()));
     Ok(found)
 }
 
 /// Returns `link` with those of the named parameters that this page has.
-pub(super) fn passing(place: &Place, mut link: String, names: &[&str]) -> String {
+pub(super) fn passing(place: &PageAddress, mut link: String, names: &[&str]) -> String {
     for name in names.iter().filter(|name| !place.parameter(name).is_empty()) {
         link.push(if link.contains('?') { '&' } else { '?' });
         link += &format!("{name}={}", escape(place.parameter(name)));
@@ -68,7 +68,7 @@ pub(super) fn passing(place: &Place, mut link: String, names: &[&str]) -> String
 }
 
 /// Starts an idempotent producer of the user.
-pub(super) async fn producer(cx: &Cx) -> Result<Producer, Problem> {
+pub(super) async fn producer(cx: &PageContext) -> Result<Producer, Problem> {
     let client = cx.client().await?;
     // The client may know a topic from before it grew or was created again.
     Box::pin(client.refresh_metadata()).await?;

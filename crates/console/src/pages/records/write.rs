@@ -2,9 +2,9 @@
 
 use super::source;
 use crate::pages::heads::TopicHead;
-use crate::parts::Place;
+use crate::parts::PageAddress;
 use crate::parts::form::{Field, Submit, post};
-use crate::visit::{Answer, Cx, Outcome, Page, Problem, Resource};
+use crate::visit::{Answer, Outcome, Page, PageContext, Problem, Resource};
 use maud::{Markup, html};
 use ottla_client::admin::Operation;
 use ottla_client::{NewRecord, Topic};
@@ -23,7 +23,7 @@ const FORMATS: [(&str, &str); 7] = [
 const NULL: &str = "null";
 
 /// Renders the form for a cluster without topics.
-pub(crate) fn first_record(place: &Place) -> Markup {
+pub(crate) fn first_record(place: &PageAddress) -> Markup {
     let fields = html! {
         (Field::new("topic", "Topic").value("hello").hint("It is created if it does not exist.").required().text())
         (Field::new("value", "First record").placeholder("Any text, or JSON").required().text())
@@ -31,11 +31,11 @@ pub(crate) fn first_record(place: &Place) -> Markup {
     post(place.link("/first-record"), fields, Submit::Go("Write"))
 }
 
-pub(super) async fn show(cx: &Cx) -> Outcome {
+pub(super) async fn show(cx: &PageContext) -> Outcome {
     Ok(render(&cx.place, &TopicHead::load(cx, cx.name(0)).await?).into())
 }
 
-pub(super) fn render(place: &Place, head: &TopicHead) -> Page {
+pub(super) fn render(place: &PageAddress, head: &TopicHead) -> Page {
     let fields = html! {
         (Field::new("key", "Key").hint("Records with the same key keep their order. An empty field writes no key.").text())
         (Field::new("value", "Value").area())
@@ -52,13 +52,13 @@ pub(super) fn render(place: &Place, head: &TopicHead) -> Page {
     head.page(place, html! { h2 { "Write a record" } (post(place.here(), fields, Submit::Go("Write"))) }).still()
 }
 
-pub(super) async fn write(cx: &Cx) -> Outcome {
+pub(super) async fn write(cx: &PageContext) -> Outcome {
     // This fails for a topic that does not exist, which a producer would wait for or create.
     cx.rights(Resource::Topic(cx.name(0))).await?;
     write_to(cx, cx.name(0)).await
 }
 
-pub(super) async fn write_first(cx: &Cx) -> Outcome {
+pub(super) async fn write_first(cx: &PageContext) -> Outcome {
     let topic = cx.field("topic").trim();
     cx.audit(topic);
     match Box::pin(cx.admin().await?.create(Topic::named(topic))).await {
@@ -67,7 +67,7 @@ pub(super) async fn write_first(cx: &Cx) -> Outcome {
     }
 }
 
-async fn write_to(cx: &Cx, topic: &str) -> Outcome {
+async fn write_to(cx: &PageContext, topic: &str) -> Outcome {
     let key = if cx.field("key").is_empty() { None } else { typed(cx, "key")? };
     let mut record = NewRecord::to(topic).key(key).value(typed(cx, "value")?);
     for line in cx.field("headers").lines().filter(|line| !line.trim().is_empty()) {
@@ -89,7 +89,7 @@ async fn write_to(cx: &Cx, topic: &str) -> Outcome {
 }
 
 /// Returns the bytes of the key or the value. A browser sends each line break as CR LF.
-fn typed(cx: &Cx, name: &str) -> Result<Option<Vec<u8>>, Problem> {
+fn typed(cx: &PageContext, name: &str) -> Result<Option<Vec<u8>>, Problem> {
     match cx.field(&format!("{name}_format")) {
         NULL => Ok(None),
         format => Format::named(format)

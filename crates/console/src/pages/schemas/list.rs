@@ -3,12 +3,12 @@
 use super::subject::{format, link, text, topic_of};
 use crate::pages::heads::TopicHead;
 use crate::pages::sections::guard;
-use crate::parts::Place;
+use crate::parts::PageAddress;
 use crate::parts::number::counted;
 use crate::parts::table::{self, Column, Cut, Key, Row};
 use crate::parts::text::visible;
 use crate::services::registry::Version;
-use crate::visit::{Cx, Outcome, Page};
+use crate::visit::{Outcome, Page, PageContext};
 use maud::html;
 use ottla_net::http::escape;
 
@@ -37,7 +37,7 @@ impl Row for Subject {
     }
 }
 
-pub(super) async fn show(cx: &Cx) -> Outcome {
+pub(super) async fn show(cx: &PageContext) -> Outcome {
     if cx.cluster.config.services.registry.is_none() {
         let setting = "ottla.console.schema.registry.url=http://localhost:8081";
         return Ok(guard::unconfigured("Schemas", "schema registry", setting).into());
@@ -58,7 +58,7 @@ pub(super) async fn show(cx: &Cx) -> Outcome {
     Ok(render(&cx.place, &Data { count, cut, may_write: registry.may_write }).into())
 }
 
-pub(super) fn render(place: &Place, data: &Data) -> Page {
+pub(super) fn render(place: &PageAddress, data: &Data) -> Page {
     let columns = [
         Column::text("Subject").sorted(SORT),
         Column::text("Topic").wide(),
@@ -86,7 +86,7 @@ pub(super) fn render(place: &Place, data: &Data) -> Page {
     Page::new("Schemas", body).still()
 }
 
-pub(crate) async fn show_of_topic(cx: &Cx) -> Outcome {
+pub(crate) async fn show_of_topic(cx: &PageContext) -> Outcome {
     let (place, head) = (&cx.place, TopicHead::load(cx, cx.name(0)).await?);
     let registry = match guard::registry(cx).await {
         Ok(registry) => registry,

@@ -3,11 +3,11 @@
 use super::difference::in_lines;
 use super::subject::{FORMATS, link, text};
 use crate::pages::sections::guard;
-use crate::parts::Place;
+use crate::parts::PageAddress;
 use crate::parts::form::{self, Field, Submit};
 use crate::parts::text::{lines, visible};
 use crate::services::registry::{Reference, Schema, Version};
-use crate::visit::{Answer, Cx, Outcome, Page, Problem};
+use crate::visit::{Answer, Outcome, Page, PageContext, Problem};
 use maud::{Markup, html};
 use ottla_net::http::StatusCode;
 
@@ -25,7 +25,7 @@ pub(super) struct Check {
 }
 
 /// The form begins with the latest version of the subject that the parameter `subject` names.
-pub(super) async fn ask(cx: &Cx) -> Outcome {
+pub(super) async fn ask(cx: &PageContext) -> Outcome {
     let (subject, registry) = (cx.query("subject"), guard::registry(cx).await?.writable()?);
     let latest = if subject.is_empty() { None } else { registry.latest(subject).await? };
     let schema = latest.unwrap_or_default().schema;
@@ -33,7 +33,7 @@ pub(super) async fn ask(cx: &Cx) -> Outcome {
     Ok(render(&cx.place, &Data { subject: subject.to_owned(), schema, check: None }).into())
 }
 
-fn read(cx: &Cx) -> Result<(&str, Schema), Problem> {
+fn read(cx: &PageContext) -> Result<(&str, Schema), Problem> {
     let mut references = Vec::new();
     for line in cx.field("imports").lines().filter(|line| !line.trim().is_empty()) {
         let malformed = || Problem::bad(format!("The import \"{line}\" must have the form name=subject:version."));
@@ -57,7 +57,7 @@ fn reference(line: &str) -> Option<Reference> {
     Some(Reference { name: name.trim().into(), subject: subject.trim().into(), version: version.trim().parse().ok()? })
 }
 
-pub(super) async fn check(cx: &Cx) -> Outcome {
+pub(super) async fn check(cx: &PageContext) -> Outcome {
     let registry = guard::registry(cx).await?.writable()?;
     let (subject, schema) = read(cx)?;
     let (latest, conflicts) = (registry.latest(subject).await?, registry.conflicts(subject, &schema).await?);
@@ -67,7 +67,7 @@ pub(super) async fn check(cx: &Cx) -> Outcome {
     Ok(render(&cx.place, &Data { subject: subject.to_owned(), schema, check }).status(status).into())
 }
 
-pub(super) async fn register(cx: &Cx) -> Outcome {
+pub(super) async fn register(cx: &PageContext) -> Outcome {
     let registry = guard::registry(cx).await?.writable()?;
     let (subject, schema) = read(cx)?;
     let call = schema.registration(subject);
@@ -76,7 +76,7 @@ pub(super) async fn register(cx: &Cx) -> Outcome {
     Ok(Answer::done(link(&cx.place, subject), sentence, guard::curl(registry.service, &call)))
 }
 
-pub(super) fn render(place: &Place, data: &Data) -> Page {
+pub(super) fn render(place: &PageAddress, data: &Data) -> Page {
     let import = |Reference { name, subject, version }: &Reference| format!("{name}={subject}:{version}\n");
     let imports: String = data.schema.references.iter().map(import).collect();
     let fields = html! {
@@ -99,7 +99,7 @@ pub(super) fn render(place: &Place, data: &Data) -> Page {
     Page::new("Register a schema", body).section("/schemas").still()
 }
 
-fn verdict(place: &Place, Data { subject, schema, .. }: &Data, check: &Check, imports: &str) -> Markup {
+fn verdict(place: &PageAddress, Data { subject, schema, .. }: &Data, check: &Check, imports: &str) -> Markup {
     let fields =
         [("subject", subject.as_str()), ("format", &schema.format), ("schema", &schema.text), ("imports", imports)];
     let fields = html! { @for (name, value) in fields { (form::hidden(name, value)) } };

@@ -3,7 +3,7 @@
 use super::list::{self, Subject};
 use super::{register, subject};
 use crate::pages::gallery::Sample;
-use crate::parts::{Place, table};
+use crate::parts::{PageAddress, table};
 use crate::services::registry::{AVRO, Schema, Version};
 use crate::visit::Page;
 
@@ -26,7 +26,7 @@ fn version(number: usize) -> Version {
     Version { subject: "orders-value".into(), number: number as i64, id: 40 + number as i64, schema }
 }
 
-fn subjects(place: &Place) -> Page {
+fn subjects(place: &PageAddress) -> Page {
     let subject = |name: &str, number, topic: Option<&str>| Subject {
         name: name.into(),
         latest: Some(version(number)),
@@ -37,7 +37,7 @@ fn subjects(place: &Place) -> Page {
     list::render(place, &list::Data { count: 2, cut, may_write: true })
 }
 
-fn subject(place: &Place) -> Page {
+fn subject(place: &PageAddress) -> Page {
     let data = subject::Data {
         numbers: vec![1, 2],
         version: version(2),
@@ -49,7 +49,7 @@ fn subject(place: &Place) -> Page {
     subject::render(place, &data)
 }
 
-fn check(place: &Place) -> Page {
+fn check(place: &PageAddress) -> Page {
     let conflicts = vec!["The field 'country' at path '/fields/2' in the new schema has no default value and is missing in the old schema".into()];
     let check = Some(register::Check { latest: Some(version(2)), conflicts, command: String::new() });
     register::render(place, &register::Data { subject: "orders-value".into(), schema: version(3).schema, check })

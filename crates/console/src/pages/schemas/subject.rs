@@ -5,9 +5,9 @@ use crate::cluster::facts::Facts;
 use crate::pages::sections::guard;
 use crate::parts::number::counted;
 use crate::parts::text::{lines, visible};
-use crate::parts::{Place, segment};
+use crate::parts::{PageAddress, segment};
 use crate::services::registry::{AVRO, Version};
-use crate::visit::{Cx, Outcome, Page, Problem};
+use crate::visit::{Outcome, Page, PageContext, Problem};
 use maud::{Markup, html};
 use ottla_net::http::escape;
 
@@ -25,7 +25,7 @@ pub(super) struct Data {
     pub(super) may_write: bool,
 }
 
-pub(super) fn link(place: &Place, subject: &str) -> String {
+pub(super) fn link(place: &PageAddress, subject: &str) -> String {
     place.link(&format!("/schemas/{}", segment(subject)))
 }
 
@@ -41,7 +41,7 @@ pub(super) fn topic_of(facts: &Facts, subject: &str) -> Option<String> {
     facts.topic(topic).filter(|_| is_named_after).map(|_| topic.to_owned())
 }
 
-pub(super) async fn show(cx: &Cx) -> Outcome {
+pub(super) async fn show(cx: &PageContext) -> Outcome {
     let (name, guarded) = (cx.name(0), guard::registry(cx).await?);
     let (registry, view) = (guarded.service, cx.view().await?);
     let numbers = registry.numbers(name).await?;
@@ -58,7 +58,7 @@ pub(super) async fn show(cx: &Cx) -> Outcome {
     Ok(render(&cx.place, &data).into())
 }
 
-pub(super) fn render(place: &Place, data: &Data) -> Page {
+pub(super) fn render(place: &PageAddress, data: &Data) -> Page {
     let Version { subject, number, id, schema } = &data.version;
     let body = html! {
         div.title { h1 { (visible(subject)) " " small { (format(&schema.format)) ", " (counted(data.numbers.len(), "version")) } }
@@ -105,7 +105,7 @@ fn rule(compatibility: &str) -> &'static str {
     }
 }
 
-fn versions(place: &Place, data: &Data, parameter: &str, chosen: i64) -> Markup {
+fn versions(place: &PageAddress, data: &Data, parameter: &str, chosen: i64) -> Markup {
     let first = data.numbers.partition_point(|number| *number < chosen).saturating_sub(LINKS_MAX / 2);
     let shown = data.version.number.to_string();
     html! {

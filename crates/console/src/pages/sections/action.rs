@@ -2,8 +2,8 @@
 
 use crate::parts::form::quoted;
 use crate::parts::text::visible;
-use crate::parts::{Place, form};
-use crate::visit::{Cx, Problem};
+use crate::parts::{PageAddress, form};
+use crate::visit::{PageContext, Problem};
 use maud::{Markup, html};
 use ottla_client::admin::ByPartition;
 
@@ -20,7 +20,7 @@ pub(crate) struct Question<'a> {
 }
 
 impl Question<'_> {
-    pub(crate) fn render(&self, place: &Place) -> Markup {
+    pub(crate) fn render(&self, place: &PageAddress) -> Markup {
         html! {
             section.action {
                 h2 { (visible(self.title)) }
@@ -70,7 +70,7 @@ impl Command {
         Command { input: Some(line), ..self.option(name, "/dev/stdin") }
     }
 
-    pub(crate) fn text(&self, cx: &Cx) -> String {
+    pub(crate) fn text(&self, cx: &PageContext) -> String {
         let call = cx.shell(self.tool, &self.words.iter().map(String::as_str).collect::<Vec<_>>());
         match &self.input {
             Some(line) => format!("printf '%s\\n' {} | {call}", quoted(line)),

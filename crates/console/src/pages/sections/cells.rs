@@ -3,7 +3,7 @@
 use crate::cluster::View;
 use crate::cluster::facts::{Facts, Position, Subject};
 use crate::cluster::findings::{Finding, is_near_loss};
-use crate::parts::Place;
+use crate::parts::PageAddress;
 use crate::parts::number::{Figure, count, counted, span_ms};
 use crate::parts::picture::Tone;
 use crate::parts::text::visible;
@@ -15,7 +15,7 @@ const BEHIND_MS: i64 = 60_000;
 /// Names in one cell.
 const NAMES_MAX: usize = 3;
 
-pub(crate) fn findings(place: &Place, findings: &[&Finding]) -> Markup {
+pub(crate) fn findings(place: &PageAddress, findings: &[&Finding]) -> Markup {
     html! {
         ul.findings {
             @for finding in findings {
@@ -34,14 +34,14 @@ pub(crate) fn findings(place: &Place, findings: &[&Finding]) -> Markup {
 }
 
 /// Renders the findings about one topic, group or broker.
-pub(crate) fn findings_about(place: &Place, view: &View, subject: &Subject) -> Markup {
+pub(crate) fn findings_about(place: &PageAddress, view: &View, subject: &Subject) -> Markup {
     findings(
         place,
         &view.findings().iter().filter(|finding| finding.subject.as_ref() == Some(subject)).collect::<Vec<_>>(),
     )
 }
 
-pub(crate) fn link(place: &Place, subject: &Subject) -> String {
+pub(crate) fn link(place: &PageAddress, subject: &Subject) -> String {
     match subject {
         Subject::Broker(id) => place.broker(BrokerId(*id)),
         Subject::Topic(name) => place.topic(name),

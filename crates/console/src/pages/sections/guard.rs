@@ -4,7 +4,7 @@ use crate::parts::form::quoted;
 use crate::services::connect::Workers;
 use crate::services::registry::Registry;
 use crate::services::{Call, Service, ServiceError, topic_rights};
-use crate::visit::{Cx, Page, Problem};
+use crate::visit::{Page, PageContext, Problem};
 use maud::html;
 use ottla_client::admin::Operation;
 
@@ -24,19 +24,19 @@ impl<T> Guarded<T> {
     }
 }
 
-pub(crate) async fn workers(cx: &Cx) -> Result<Guarded<Workers<'_>>, Problem> {
+pub(crate) async fn workers(cx: &PageContext) -> Result<Guarded<Workers<'_>>, Problem> {
     let unset = || Problem::missing("No Connect worker is configured. Set ottla.console.connect.url.");
     let service = cx.cluster.config.services.connect.as_ref().ok_or_else(unset)?;
     guard(cx, Workers { host: &cx.host, service }, "connectors", &cx.options().connect_topic).await
 }
 
-pub(crate) async fn registry(cx: &Cx) -> Result<Guarded<Registry<'_>>, Problem> {
+pub(crate) async fn registry(cx: &PageContext) -> Result<Guarded<Registry<'_>>, Problem> {
     let unset = || Problem::missing("No schema registry is configured. Set ottla.console.schema.registry.url.");
     let service = cx.cluster.config.services.registry.as_ref().ok_or_else(unset)?;
     guard(cx, Registry { host: &cx.host, service }, "schemas", &cx.options().registry_topic).await
 }
 
-async fn guard<T>(cx: &Cx, service: T, noun: &'static str, topic: &str) -> Result<Guarded<T>, Problem> {
+async fn guard<T>(cx: &PageContext, service: T, noun: &'static str, topic: &str) -> Result<Guarded<T>, Problem> {
     let rights = topic_rights(&cx.admin().await?, topic).await?;
     if !rights.allows(Operation::Read) {
         return Err(Problem::forbidden(format!("Seeing {noun} takes the right Read on the topic that stores them.")));

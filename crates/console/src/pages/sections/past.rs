@@ -2,8 +2,8 @@
 
 use crate::cluster::facts::TopicFacts;
 use crate::cluster::history::Window;
-use crate::parts::Place;
-use crate::visit::Cx;
+use crate::parts::PageAddress;
+use crate::visit::PageContext;
 use maud::{Markup, html};
 use ottla_client::admin::{At, LogOffsets};
 use ottla_client::{Admin, TopicPartition};
@@ -36,12 +36,12 @@ struct Sums(Mutex<BTreeMap<Moment, Option<i64>>>);
 type Moment = (Arc<str>, i64);
 
 /// Returns the window that the query names.
-pub(crate) fn window(place: &Place) -> Window {
+pub(crate) fn window(place: &PageAddress) -> Window {
     SPANS.iter().find(|(value, ..)| *value == place.parameter("span")).unwrap_or(&SPANS[0]).2
 }
 
 /// Renders the heading above plots, with the choice of their length.
-pub(crate) fn heading(place: &Place, title: &str) -> Markup {
+pub(crate) fn heading(place: &PageAddress, title: &str) -> Markup {
     let chosen = window(place).step_ms;
     html! {
         h2 { (title) small.spans {
@@ -51,7 +51,7 @@ pub(crate) fn heading(place: &Place, title: &str) -> Markup {
 }
 
 /// Fills the gaps of a topic's rate from the timestamps in its log, the newest first.
-pub(crate) async fn fill(cx: &Cx, topic: &TopicFacts, now: WallClock, points: &mut [f32]) {
+pub(crate) async fn fill(cx: &PageContext, topic: &TopicFacts, now: WallClock, points: &mut [f32]) {
     let (Ok(admin), window, sums) = (cx.admin().await, window(&cx.place), cx.cluster.kept::<Sums>()) else { return };
     if topic.partitions.len() > PARTITIONS_MAX {
         return;

@@ -2,13 +2,13 @@
 
 use crate::pages::heads::{BrokerHead, GroupHead, TopicHead};
 use crate::pages::sections::action::{Command, Question, lacks};
-use crate::parts::Place;
+use crate::parts::PageAddress;
 use crate::parts::form::{self, Field, Submit};
 use crate::parts::number::{bytes, span_ms};
 use crate::parts::table::{self, Column, Key, Row};
 use crate::parts::text::{visible, without_tags};
 use crate::services::secrets::HIDDEN;
-use crate::visit::{Answer, Cx, Outcome, Problem, Rights};
+use crate::visit::{Answer, Outcome, PageContext, Problem, Rights};
 use maud::{Markup, html};
 use ottla_client::admin::{ConfigKind, Configs, DocumentedSetting, Operation, Setting, SettingSource};
 
@@ -73,7 +73,7 @@ impl Row for &DocumentedSetting {
     }
 }
 
-pub(crate) async fn show(cx: &Cx, owner: Owner) -> Outcome {
+pub(crate) async fn show(cx: &PageContext, owner: Owner) -> Outcome {
     let (place, name) = (&cx.place, cx.name(0));
     if owner == Owner::Broker {
         // A request to a broker that is not in the cluster would wait for it.
@@ -103,7 +103,7 @@ pub(crate) async fn show(cx: &Cx, owner: Owner) -> Outcome {
     Ok(page.still().into())
 }
 
-async fn describe(cx: &Cx, owner: Owner) -> Result<Vec<DocumentedSetting>, Problem> {
+async fn describe(cx: &PageContext, owner: Owner) -> Result<Vec<DocumentedSetting>, Problem> {
     let mut settings = cx.admin().await?.describe(owner.configs(cx.name(0)).documented()).await?;
     // Brokers leave secrets out. The console does not rely on that.
     for setting in settings.iter_mut().map(|found| &mut found.setting).filter(|setting| setting.is_sensitive) {
@@ -119,14 +119,14 @@ fn find<'a>(settings: &'a [DocumentedSetting], name: &str) -> Result<&'a Documen
 }
 
 /// Returns the list, or the one setting that the parameter `name` chooses.
-pub(crate) fn render(place: &Place, data: &Data) -> Result<Markup, Problem> {
+pub(crate) fn render(place: &PageAddress, data: &Data) -> Result<Markup, Problem> {
     match place.query.get("name") {
         Some(name) => Ok(render_one(place, data, find(&data.settings, name)?)),
         None => Ok(render_list(place, data)),
     }
 }
 
-fn render_list(place: &Place, data: &Data) -> Markup {
+fn render_list(place: &PageAddress, data: &Data) -> Markup {
     let cut = table::cut(place, data.settings.iter().collect(), SORT);
     let columns = [
         Column::text("Setting").sorted("name"),
@@ -151,7 +151,7 @@ fn render_list(place: &Place, data: &Data) -> Markup {
     html! { (table::bar(place, &cut.range, "Find a setting", html! {})) (table::table(place, &columns, SORT, rows)) }
 }
 
-fn render_one(place: &Place, data: &Data, DocumentedSetting { setting, doc, .. }: &DocumentedSetting) -> Markup {
+fn render_one(place: &PageAddress, data: &Data, DocumentedSetting { setting, doc, .. }: &DocumentedSetting) -> Markup {
     let consequence = html! {
         p { (visible(&without_tags(doc))) }
         dl.facts {
@@ -174,7 +174,7 @@ fn render_one(place: &Place, data: &Data, DocumentedSetting { setting, doc, .. }
     Question { title: &setting.name, consequence, lacks: lacks(data.may_alter, right), form, command: "" }.render(place)
 }
 
-fn forms(place: &Place, data: &Data, setting: &Setting) -> Markup {
+fn forms(place: &PageAddress, data: &Data, setting: &Setting) -> Markup {
     let field = Field::new("value", "New value").value(setting.value.as_deref().unwrap_or_default());
     let shared = html! {
         (form::hidden("name", &setting.name))
@@ -208,7 +208,7 @@ fn forms(place: &Place, data: &Data, setting: &Setting) -> Markup {
     }
 }
 
-pub(crate) async fn change(cx: &Cx, owner: Owner) -> Outcome {
+pub(crate) async fn change(cx: &PageContext, owner: Owner) -> Outcome {
     let (name, value, whose) = (cx.field("name"), cx.field("value").trim(), whose(cx, owner)?);
     let is_secret = find(&describe(cx, owner).await?, name)?.setting.is_sensitive;
     let shown = if is_secret { HIDDEN } else { value };
@@ -224,7 +224,7 @@ pub(crate) async fn change(cx: &Cx, owner: Owner) -> Outcome {
     Ok(Answer::done(cx.place.here(), format!("{name} is set to {shown}."), command.text(cx)))
 }
 
-pub(crate) async fn reset(cx: &Cx, owner: Owner) -> Outcome {
+pub(crate) async fn reset(cx: &PageContext, owner: Owner) -> Outcome {
     let (name, whose) = (cx.field("name"), whose(cx, owner)?);
     cx.audit(format_args!("{name}{}", if whose.is_empty() { " for all brokers" } else { "" }));
     cx.admin().await?.alter(owner.configs(whose).unset(name)).await?;
@@ -233,7 +233,7 @@ pub(crate) async fn reset(cx: &Cx, owner: Owner) -> Outcome {
 }
 
 /// Returns the name of the owner of a change; nothing for all brokers. Checks the confirmation of a dangerous one.
-fn whose(cx: &Cx, owner: Owner) -> Result<&str, Problem> {
+fn whose(cx: &PageContext, owner: Owner) -> Result<&str, Problem> {
     if is_destructive(cx.field("name")) {
         cx.confirmed(cx.name(0))?;
     }

@@ -2,7 +2,7 @@
 
 use super::owners;
 use crate::cluster::facts::GroupKind;
-use crate::visit::{Cx, Problem};
+use crate::visit::{PageContext, Problem};
 use ottla_client::admin::{Group, StreamsGroup, StreamsGroupDescription, Tasks};
 use ottla_client::{Committed, Offsets, TopicPartition};
 use std::collections::{BTreeMap, BTreeSet};
@@ -57,7 +57,7 @@ pub(super) struct Restore {
 }
 
 impl Application {
-    pub(super) async fn load(cx: &Cx) -> Result<Application, Problem> {
+    pub(super) async fn load(cx: &PageContext) -> Result<Application, Problem> {
         let (name, admin, view) = (cx.name(0), cx.admin().await?, cx.view().await?);
         let kind = view.group(name).ok_or_else(|| Problem::missing(format!("There is no application {name}.")))?.kind;
         let lag = |(place, committed): (TopicPartition, Committed)| {

@@ -2,11 +2,11 @@
 
 use super::{owners, page};
 use crate::cluster::facts::{Facts, GroupFacts, GroupKind};
-use crate::parts::Place;
+use crate::parts::PageAddress;
 use crate::parts::number::{bytes, count, counted};
 use crate::parts::table::{self, Column, Key, Row};
 use crate::parts::text::visible;
-use crate::visit::{Cx, Outcome, Page};
+use crate::visit::{Outcome, Page, PageContext};
 use maud::{Markup, html};
 use std::collections::BTreeMap;
 
@@ -35,13 +35,13 @@ impl Row for Listed<'_> {
     }
 }
 
-pub(super) async fn show(cx: &Cx) -> Outcome {
+pub(super) async fn show(cx: &PageContext) -> Outcome {
     let view = cx.view().await?;
     Ok(render(&cx.place, &view).into())
 }
 
 /// A classic group counts as an application if it has internal topics.
-pub(super) fn render(place: &Place, facts: &Facts) -> Page {
+pub(super) fn render(place: &PageAddress, facts: &Facts) -> Page {
     let (mut owned, mut unowned) = (BTreeMap::<&str, (usize, i64)>::new(), Vec::new());
     for (topic, owner) in owners::internal_topics(facts) {
         let Some(owner) = owner else {
@@ -75,7 +75,7 @@ pub(super) fn render(place: &Place, facts: &Facts) -> Page {
     Page::new("Streams", body)
 }
 
-fn applications(place: &Place, listed: Vec<Listed<'_>>) -> Markup {
+fn applications(place: &PageAddress, listed: Vec<Listed<'_>>) -> Markup {
     let cut = table::cut(place, listed, SORT);
     let columns = [
         Column::text("Application").sorted("name"),
@@ -101,7 +101,7 @@ fn applications(place: &Place, listed: Vec<Listed<'_>>) -> Markup {
 }
 
 /// Returns a table of topics with their sizes.
-pub(super) fn orphans(place: &Place, topics: &[(&str, Option<i64>)]) -> Markup {
+pub(super) fn orphans(place: &PageAddress, topics: &[(&str, Option<i64>)]) -> Markup {
     let rows = html! {
         @for (topic, size) in topics.iter().take(ORPHANS_MAX) {
             tr {

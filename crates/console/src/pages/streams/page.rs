@@ -6,8 +6,8 @@ use crate::parts::number::{bytes, count, counted};
 use crate::parts::table::{self, Column};
 use crate::parts::text::visible;
 use crate::parts::topology::{Node, Shape, Topology};
-use crate::parts::{Place, segment};
-use crate::visit::{Cx, Outcome, Page, Resource};
+use crate::parts::{PageAddress, segment};
+use crate::visit::{Outcome, Page, PageContext, Resource};
 use maud::{Markup, html};
 use ottla_client::admin::Operation;
 
@@ -21,13 +21,13 @@ pub(super) struct Data {
     pub(super) may_reset: bool,
 }
 
-pub(super) async fn show(cx: &Cx) -> Outcome {
+pub(super) async fn show(cx: &PageContext) -> Outcome {
     let application = Application::load(cx).await?;
     let may_reset = cx.rights(Resource::Group(cx.name(0))).await?.allows(Operation::Read);
     Ok(render(&cx.place, &Data { application, may_reset }).into())
 }
 
-pub(super) fn link(place: &Place, name: &str) -> String {
+pub(super) fn link(place: &PageAddress, name: &str) -> String {
     place.link(&format!("/streams/{}", segment(name)))
 }
 
@@ -36,7 +36,7 @@ pub(super) fn heading(application: &Application) -> Markup {
     html! { h1 { (visible(&application.name)) " " small { "Streams application, " (members) ", " (application.state.to_lowercase()) } } }
 }
 
-pub(super) fn render(place: &Place, Data { application, may_reset }: &Data) -> Page {
+pub(super) fn render(place: &PageAddress, Data { application, may_reset }: &Data) -> Page {
     let unused = application.orphans.iter().map(|topic| (topic.as_str(), application.bytes.get(topic).copied()));
     let body = html! {
         div.title { (heading(application)) div.buttons {
@@ -60,7 +60,7 @@ pub(super) fn render(place: &Place, Data { application, may_reset }: &Data) -> P
     Page::new(&application.name, body)
 }
 
-fn topology(place: &Place, application: &Application) -> Topology {
+fn topology(place: &PageAddress, application: &Application) -> Topology {
     let (mut picture, mut topics) = (Topology::default(), Vec::<(&str, usize)>::new());
     for step in application.steps.iter().take(STEPS_MAX) {
         let at = picture.nodes.len();
@@ -98,7 +98,7 @@ fn step_node(application: &Application, step: &Step) -> Node {
     Node { shape: Shape::Step, label, note, is_trouble: false, link: None }
 }
 
-fn topic_node(place: &Place, application: &Application, topic: &str) -> Node {
+fn topic_node(place: &PageAddress, application: &Application, topic: &str) -> Node {
     let behind = application.behind(topic);
     let note = match behind {
         None => "not read yet".to_owned(),

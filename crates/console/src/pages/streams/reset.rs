@@ -3,10 +3,10 @@
 use super::application::Application;
 use super::page::{heading, link};
 use crate::pages::sections::action::{Command, Question, lacks};
-use crate::parts::Place;
+use crate::parts::PageAddress;
 use crate::parts::form::{self, Submit};
 use crate::parts::text::visible;
-use crate::visit::{Answer, Cx, Outcome, Page, Problem, Resource};
+use crate::visit::{Answer, Outcome, Page, PageContext, Problem, Resource};
 use maud::{Markup, html};
 use ottla_client::admin::Operation;
 use ottla_client::{At, Offsets, Topic};
@@ -39,7 +39,7 @@ fn command(application: &Application) -> Command {
 }
 
 /// Half a reset would count records twice, so all rights are checked before anything changes.
-async fn may_reset(cx: &Cx, application: &Application) -> Result<bool, Problem> {
+async fn may_reset(cx: &PageContext, application: &Application) -> Result<bool, Problem> {
     for topic in &application.internal {
         match cx.rights(Resource::Topic(topic)).await {
             Ok(rights) if rights.allows(Operation::Delete) => {}
@@ -52,13 +52,13 @@ async fn may_reset(cx: &Cx, application: &Application) -> Result<bool, Problem> 
     Ok(cx.rights(Resource::Group(&application.name)).await?.allows(Operation::Read))
 }
 
-pub(super) async fn ask(cx: &Cx) -> Outcome {
+pub(super) async fn ask(cx: &PageContext) -> Outcome {
     let application = Application::load(cx).await?;
     let (may_reset, command) = (may_reset(cx, &application).await?, command(&application).text(cx));
     Ok(render(&cx.place, &Data { application, may_reset, command }).into())
 }
 
-pub(super) fn render(place: &Place, Data { application, may_reset, command }: &Data) -> Page {
+pub(super) fn render(place: &PageAddress, Data { application, may_reset, command }: &Data) -> Page {
     let internal: Vec<&str> = application.internal.iter().map(String::as_str).collect();
     let fields = html! { (form::hidden("topics", &internal.join(","))) (form::confirm(&application.name)) };
     let question = Question {
@@ -78,14 +78,14 @@ pub(super) fn render(place: &Place, Data { application, may_reset, command }: &D
     Page::new(&application.name, html! { (heading(application)) (question.render(place)) }).still()
 }
 
-fn topics(place: &Place, names: &[&str]) -> Markup {
+fn topics(place: &PageAddress, names: &[&str]) -> Markup {
     html! {
         @for name in names { div { a href=(place.topic(name)) { (visible(name)) } } }
         @if names.is_empty() { i { "no topic" } }
     }
 }
 
-pub(super) async fn reset(cx: &Cx) -> Outcome {
+pub(super) async fn reset(cx: &PageContext) -> Outcome {
     let (name, admin) = (cx.name(0), cx.admin().await?);
     cx.confirmed(name)?;
     let application = Application::load(cx).await?;

@@ -2,7 +2,7 @@
 
 use super::{application, list, page, reset};
 use crate::pages::gallery::Sample;
-use crate::parts::Place;
+use crate::parts::PageAddress;
 use crate::visit::Page;
 
 #[rustfmt::skip]
@@ -12,7 +12,7 @@ pub(in crate::pages) const SAMPLES: &[Sample] = &[
     Sample { name: "streams-reset", url: "/streams/fraud/reset", render: reset },
 ];
 
-fn applications(place: &Place) -> Page {
+fn applications(place: &PageAddress) -> Page {
     let facts =
         "topic fraud-eu-totals-changelog\npartition bytes=7MB\ntopic fraud-totals-changelog\npartition bytes=412MB
         topic orders\npartition log=0..50000\ntopic ranking-top-changelog\npartition bytes=88MB
@@ -21,11 +21,11 @@ fn applications(place: &Place) -> Page {
     list::render(place, &crate::cluster::sample::facts(facts))
 }
 
-fn one_application(place: &Place) -> Page {
+fn one_application(place: &PageAddress) -> Page {
     page::render(place, &page::Data { application: application::sample(), may_reset: true })
 }
 
-fn reset(place: &Place) -> Page {
+fn reset(place: &PageAddress) -> Page {
     let command = "ottla streams-groups --bootstrap-server localhost:9092 --reset-offsets --all-input-topics --to-earliest \
                    --delete-all-internal-topics --execute --group fraud";
     reset::render(place, &reset::Data { application: application::sample(), may_reset: true, command: command.into() })

@@ -2,10 +2,10 @@
 
 use super::tabs;
 use crate::access::{peer_of, site_of};
-use crate::parts::Place;
+use crate::parts::PageAddress;
 use crate::parts::form;
 use crate::parts::text::visible;
-use crate::visit::{Answer, Cx, Outcome, Page};
+use crate::visit::{Answer, Outcome, Page, PageContext};
 use maud::html;
 use ottla_net::http::header::{HeaderValue, LOCATION, SET_COOKIE};
 use ottla_net::http::{Response, StatusCode, escape, response, unescape};
@@ -30,7 +30,7 @@ struct Data<'a> {
     error: Option<String>,
 }
 
-fn render(place: &Place, data: &Data<'_>) -> Page {
+fn render(place: &PageAddress, data: &Data<'_>) -> Page {
     let body = html! { div.login {
         h1 { "Log in" }
         @if let Some(error) = &data.error { p.bad role="alert" { (visible(error)) } }
@@ -55,7 +55,7 @@ fn render(place: &Place, data: &Data<'_>) -> Page {
     Page::new("Log in", body).bare()
 }
 
-fn page(cx: &Cx, next: &str, error: Option<&LoginError>) -> Page {
+fn page(cx: &PageContext, next: &str, error: Option<&LoginError>) -> Page {
     let logins = &cx.access.gate(&cx.cluster).logins;
     let (takes_passwords, provider) = (logins.takes_passwords(), logins.provider_name());
     let data =
@@ -69,7 +69,7 @@ fn page(cx: &Cx, next: &str, error: Option<&LoginError>) -> Page {
 }
 
 /// Returns `next` if it is a path of this site, and else the first page. A login must not lead to another site.
-fn destination(place: &Place, next: &str) -> String {
+fn destination(place: &PageAddress, next: &str) -> String {
     let is_plain = next.len() <= NEXT_BYTES_MAX && next.bytes().all(|byte| byte.is_ascii_graphic() && byte != b'\\');
     if is_plain && next.starts_with('/') && !next.starts_with("//") { next.to_owned() } else { place.link("/") }
 }
@@ -82,7 +82,7 @@ fn redirect(to: &str, cookie: HeaderValue) -> Response {
 }
 
 /// Begins the session of a login, or shows why there is none.
-fn enter(cx: &Cx, next: &str, login: Result<Arc<login::User>, LoginError>) -> Answer {
+fn enter(cx: &PageContext, next: &str, login: Result<Arc<login::User>, LoginError>) -> Answer {
     match login {
         Ok(login) => {
             let (user, cookie) = cx.access.gate(&cx.cluster).begin(&cx.request, login);
@@ -97,13 +97,13 @@ fn enter(cx: &Cx, next: &str, login: Result<Arc<login::User>, LoginError>) -> An
     }
 }
 
-pub(super) async fn show(cx: &Cx) -> Outcome {
+pub(super) async fn show(cx: &PageContext) -> Outcome {
     let next = cx.query("next");
     let needs_none = cx.user.name.is_some() || cx.access.demand(&cx.request, &cx.cluster) == Demand::Nothing;
     Ok(if needs_none { Answer::go(destination(&cx.place, next)) } else { page(cx, next, None).into() })
 }
 
-pub(super) async fn with_password(cx: &Cx) -> Outcome {
+pub(super) async fn with_password(cx: &PageContext) -> Outcome {
     let (logins, name) = (&cx.access.gate(&cx.cluster).logins, cx.field("name"));
     cx.audit(format_args!("password of {name}"));
     let login = match logins.takes_passwords() {
@@ -114,11 +114,11 @@ pub(super) async fn with_password(cx: &Cx) -> Outcome {
 }
 
 /// Returns the address to which the provider sends the browser back.
-fn way_back(cx: &Cx) -> String {
+fn way_back(cx: &PageContext) -> String {
     site_of(&cx.request) + &cx.place.link("/login/done")
 }
 
-pub(super) async fn to_provider(cx: &Cx) -> Outcome {
+pub(super) async fn to_provider(cx: &PageContext) -> Outcome {
     let (gate, next) = (cx.access.gate(&cx.cluster), destination(&cx.place, cx.query("next")));
     let seed = format!("{}.{}", random_text(&cx.host), escape(&next));
     Ok(match gate.logins.begin_at_provider(&seed, &way_back(cx)).await {
@@ -127,7 +127,7 @@ pub(super) async fn to_provider(cx: &Cx) -> Outcome {
     })
 }
 
-pub(super) async fn from_provider(cx: &Cx) -> Outcome {
+pub(super) async fn from_provider(cx: &PageContext) -> Outcome {
     let gate = cx.access.gate(&cx.cluster);
     let cookie = gate.cookie(&cx.request, "login");
     let seed = cookie.get().unwrap_or_default();
@@ -151,22 +151,22 @@ pub(super) async fn from_provider(cx: &Cx) -> Outcome {
     Ok(answer)
 }
 
-pub(super) async fn out(cx: &Cx) -> Outcome {
+pub(super) async fn out(cx: &PageContext) -> Outcome {
     Ok(Answer::Raw(redirect(&cx.place.link("/login"), cx.access.gate(&cx.cluster).end(&cx.request))))
 }
 
 #[cfg(test)]
-pub(super) fn sample(place: &Place) -> Page {
+pub(super) fn sample(place: &PageAddress) -> Page {
     render(place, &Data { takes_passwords: true, provider: Some("id.example.com"), name: "", next: "/", error: None })
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{Place, destination};
+    use super::{PageAddress, destination};
 
     #[test]
     fn login_leads_only_to_this_site() {
-        let place = Place::sample("/login");
+        let place = PageAddress::sample("/login");
         assert_eq!(destination(&place, "/topics/a%2Fb?find=x"), "/topics/a%2Fb?find=x");
         for next in
             ["", "https://a.example", "//a.example", "/\\a.example", "/\t/a.example", "javascript:1", "/a\r\nb: c"]

@@ -1,12 +1,12 @@
 //! The quotas of users, clients and addresses.
 
 use super::tabs::{self, Listed};
-use crate::parts::Place;
+use crate::parts::PageAddress;
 use crate::parts::form::{self, Field, Submit};
 use crate::parts::number;
 use crate::parts::table::{self, Column, Key, Row};
 use crate::parts::text::visible;
-use crate::visit::{Answer, Cx, Outcome, Page, Problem};
+use crate::visit::{Answer, Outcome, Page, PageContext, Problem};
 use maud::{Markup, html};
 use ottla_client::admin::{Operation, Quota, QuotaEntity, QuotaFilter};
 use std::collections::BTreeMap;
@@ -61,13 +61,13 @@ fn entity<'a>(field: &dyn Fn(&str) -> &'a str) -> QuotaEntity {
     entity
 }
 
-pub(super) async fn show(cx: &Cx) -> Outcome {
+pub(super) async fn show(cx: &PageContext) -> Outcome {
     let found = cx.admin().await?.list(QuotaFilter::all()).await;
     let quotas = tabs::listed(found, "You may not see the quotas; that takes DescribeConfigs on the cluster.")?;
     Ok(render(&cx.place, quotas, tabs::may(cx, Operation::AlterConfigs).await?).into())
 }
 
-fn render(place: &Place, quotas: Listed<Vec<(QuotaEntity, Values)>>, may_alter: bool) -> Page {
+fn render(place: &PageAddress, quotas: Listed<Vec<(QuotaEntity, Values)>>, may_alter: bool) -> Page {
     let button = (may_alter && quotas.is_ok()).then_some(("Set a quota…", "/access/quota"));
     let body = match quotas {
         Err(why) => html! { p.empty { (why) } },
@@ -92,7 +92,7 @@ fn render(place: &Place, quotas: Listed<Vec<(QuotaEntity, Values)>>, may_alter: 
     tabs::page(place, "Quotas", button, &body)
 }
 
-fn row(place: &Place, line: &Line, may_alter: bool) -> Markup {
+fn row(place: &PageAddress, line: &Line, may_alter: bool) -> Markup {
     let query: Vec<_> =
         line.entity.iter().map(|(kind, name)| (kind.as_str(), name.as_deref().unwrap_or(DEFAULT))).collect();
     html! { tr {
@@ -109,13 +109,13 @@ fn row(place: &Place, line: &Line, may_alter: bool) -> Markup {
 }
 
 /// Returns the present quotas of exactly this entity.
-async fn values_of(cx: &Cx, entity: &QuotaEntity) -> Result<Values, Problem> {
+async fn values_of(cx: &PageContext, entity: &QuotaEntity) -> Result<Values, Problem> {
     let filter =
         entity.iter().fold(QuotaFilter::all().strict(), |filter, (kind, name)| filter.of(kind, name.as_deref()));
     Ok(cx.admin().await?.list(filter).await?.pop().map(|(_, values)| values).unwrap_or_default())
 }
 
-pub(super) async fn show_form(cx: &Cx) -> Outcome {
+pub(super) async fn show_form(cx: &PageContext) -> Outcome {
     let entity = entity(&|name| cx.query(name));
     let values = if entity.is_empty() { Values::new() } else { values_of(cx, &entity).await? };
     let hints =
@@ -136,7 +136,7 @@ pub(super) async fn show_form(cx: &Cx) -> Outcome {
     Ok(tabs::form_page(&cx.place, "Set quotas", LIST, &body).into())
 }
 
-pub(super) async fn set(cx: &Cx) -> Outcome {
+pub(super) async fn set(cx: &PageContext) -> Outcome {
     let entity = entity(&|name| cx.field(name));
     if entity.is_empty() {
         return Err(Problem::bad("Name a user, a client id or an address."));
@@ -169,7 +169,7 @@ pub(super) async fn set(cx: &Cx) -> Outcome {
     Ok(Answer::done(cx.place.link(LIST), sentence, shell(cx, &entity, &added, &removed)))
 }
 
-fn shell(cx: &Cx, entity: &QuotaEntity, added: &str, removed: &str) -> String {
+fn shell(cx: &PageContext, entity: &QuotaEntity, added: &str, removed: &str) -> String {
     let mut arguments = vec!["--alter"];
     for (kind, _, word) in PARTS {
         match entity.get(kind) {
@@ -187,7 +187,7 @@ fn shell(cx: &Cx, entity: &QuotaEntity, added: &str, removed: &str) -> String {
 }
 
 #[cfg(test)]
-pub(super) fn sample(place: &Place) -> Page {
+pub(super) fn sample(place: &PageAddress) -> Page {
     let line = |kind: &str, name: &'static str, values: &[(usize, f64)]| {
         let values = values.iter().map(|(at, value)| (QUOTAS[*at].0.to_owned(), *value)).collect();
         (entity(&|asked| if asked == kind { name } else { "" }), values)

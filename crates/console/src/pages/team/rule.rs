@@ -1,10 +1,10 @@
 //! One ACL: in words, in a URL, as a shell command, and the forms that add and remove it.
 
 use super::tabs;
-use crate::parts::Place;
+use crate::parts::PageAddress;
 use crate::parts::form::{self, Field, Submit};
 use crate::parts::text::{plain, visible};
-use crate::visit::{Answer, Cx, Outcome, Page, Problem};
+use crate::visit::{Answer, Outcome, Page, PageContext, Problem};
 use maud::html;
 use ottla_client::admin::{Acl, AclFilter, Operation, Pattern, ResourceKind};
 use ottla_metadata::acl::{self, CLUSTER_NAME, ResourceType, WILDCARD};
@@ -71,7 +71,7 @@ pub(super) fn clause(acl: &Acl) -> String {
 }
 
 /// Returns the link to a form that is filled with a rule.
-pub(super) fn link(place: &Place, path: &str, acl: &Acl) -> String {
+pub(super) fn link(place: &PageAddress, path: &str, acl: &Acl) -> String {
     let fields = fields(acl);
     tabs::link(place, path, &fields.each_ref().map(|(name, value)| (*name, value.as_str())))
 }
@@ -123,7 +123,7 @@ fn typed(mut acl: Acl) -> Result<Acl, Problem> {
     Ok(if acl.kind == ResourceKind::Cluster { acl.on(ResourceKind::Cluster, CLUSTER_NAME) } else { acl })
 }
 
-fn shell(cx: &Cx, verb: &str, acl: &Acl) -> String {
+fn shell(cx: &PageContext, verb: &str, acl: &Acl) -> String {
     let effect = if acl.allows { "allow" } else { "deny" };
     let (principal, host) = (format!("--{effect}-principal"), format!("--{effect}-host"));
     let (operation, kind) = (format!("{:?}", acl.operation), format!("--{}", words(acl.kind).0));
@@ -140,11 +140,11 @@ fn shell(cx: &Cx, verb: &str, acl: &Acl) -> String {
     cx.shell("acls", &arguments)
 }
 
-pub(super) async fn show_add(cx: &Cx) -> Outcome {
+pub(super) async fn show_add(cx: &PageContext) -> Outcome {
     Ok(render_add(&cx.place).into())
 }
 
-pub(super) fn render_add(place: &Place) -> Page {
+pub(super) fn render_add(place: &PageAddress) -> Page {
     let field = |name: &'static str, label: &'static str| Field::new(name, label).value(place.parameter(name));
     let names: Vec<String> = all_operations().map(|operation| format!("{operation:?}")).collect();
     let operations: Vec<(&str, &str)> = names.iter().map(|name| (name.as_str(), name.as_str())).collect();
@@ -162,7 +162,7 @@ pub(super) fn render_add(place: &Place) -> Page {
     tabs::form_page(place, "Add a rule", "/access", &form)
 }
 
-pub(super) async fn add(cx: &Cx) -> Outcome {
+pub(super) async fn add(cx: &PageContext) -> Outcome {
     let acl = typed(parse(&|name| cx.field(name))?)?;
     cx.audit(clause(&acl));
     cx.admin().await?.create(acl.clone()).await?;
@@ -170,7 +170,7 @@ pub(super) async fn add(cx: &Cx) -> Outcome {
     Ok(Answer::done(question(&cx.place, &acl), format!("A new rule {}.", clause(&acl)), shell(cx, "--add", &acl)))
 }
 
-pub(super) async fn show_remove(cx: &Cx) -> Outcome {
+pub(super) async fn show_remove(cx: &PageContext) -> Outcome {
     let acl = parse(&|name| cx.query(name))?;
     let fields = html! { @for (name, value) in fields(&acl) { (form::hidden(name, &value)) } };
     let body = html! {
@@ -182,7 +182,7 @@ pub(super) async fn show_remove(cx: &Cx) -> Outcome {
     Ok(tabs::form_page(&cx.place, "Remove a rule", "/access", &body).into())
 }
 
-pub(super) async fn remove(cx: &Cx) -> Outcome {
+pub(super) async fn remove(cx: &PageContext) -> Outcome {
     let acl = parse(&|name| cx.field(name))?;
     cx.audit(clause(&acl));
     if cx.admin().await?.delete(AclFilter::only(acl.clone())).await?.is_empty() {
@@ -194,13 +194,13 @@ pub(super) async fn remove(cx: &Cx) -> Outcome {
 }
 
 /// Returns whether a broker shows the rule as expected, or shows no rules to this user any more.
-async fn has(cx: &Cx, acl: &Acl, is_expected: bool) -> bool {
+async fn has(cx: &PageContext, acl: &Acl, is_expected: bool) -> bool {
     let Ok(admin) = cx.admin().await else { return true };
     admin.list(AclFilter::only(acl.clone())).await.map_or(true, |found| found.is_empty() != is_expected)
 }
 
 /// Returns the link to the question whose answer a rule changes.
-fn question(place: &Place, acl: &Acl) -> String {
+fn question(place: &PageAddress, acl: &Acl) -> String {
     if acl.pattern == Pattern::Prefixed || acl.name == WILDCARD {
         return place.link("/access");
     }

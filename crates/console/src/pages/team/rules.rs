@@ -3,10 +3,10 @@
 use super::question::{Question, Reason, meaning};
 use super::rule;
 use super::tabs::{self, Listed};
-use crate::parts::Place;
+use crate::parts::PageAddress;
 use crate::parts::table::{self, Column, Key, Row};
 use crate::parts::text::{plain, visible};
-use crate::visit::{Cx, Outcome, Page, Problem, Resource, Rights};
+use crate::visit::{Outcome, Page, PageContext, Problem, Resource, Rights};
 use maud::{Markup, html};
 use ottla_client::admin::{Acl, AclFilter, Operation, ResourceKind};
 
@@ -38,7 +38,7 @@ impl Row for Line<'_> {
     }
 }
 
-pub(super) async fn show(cx: &Cx) -> Outcome {
+pub(super) async fn show(cx: &PageContext) -> Outcome {
     let question = Question::parse(&|name| cx.query(name)).map_err(Problem::bad)?;
     let without_right =
         "You may not see the rules; that takes Describe on the cluster. You can ask about your own rights.";
@@ -53,7 +53,7 @@ pub(super) async fn show(cx: &Cx) -> Outcome {
 }
 
 /// Returns what the brokers report. They report nothing for a resource that is missing or hidden.
-async fn own_rights(cx: &Cx, question: &Question) -> Option<Rights> {
+async fn own_rights(cx: &PageContext, question: &Question) -> Option<Rights> {
     let resource = match question.kind {
         ResourceKind::Topic => Resource::Topic(&question.name),
         ResourceKind::Group => Resource::Group(&question.name),
@@ -65,7 +65,7 @@ async fn own_rights(cx: &Cx, question: &Question) -> Option<Rights> {
     cx.rights(resource).await.ok().filter(|rights| rights.allows(Operation::Describe))
 }
 
-fn render(place: &Place, data: &Data) -> Page {
+fn render(place: &PageAddress, data: &Data) -> Page {
     let body = html! {
         (ask(place, data))
         @if let Some(question) = &data.question { (answer(place, data, question)) }
@@ -79,7 +79,7 @@ fn render(place: &Place, data: &Data) -> Page {
     tabs::page(place, "Rights", button, &body)
 }
 
-fn ask(place: &Place, data: &Data) -> Markup {
+fn ask(place: &PageAddress, data: &Data) -> Markup {
     let user = place.query.get("user").unwrap_or(rule::who(&data.own_principal));
     html! {
         form.question method="get" action=(place.link("/access")) {
@@ -94,7 +94,7 @@ fn ask(place: &Place, data: &Data) -> Markup {
     }
 }
 
-fn answer(place: &Place, data: &Data, question: &Question) -> Markup {
+fn answer(place: &PageAddress, data: &Data, question: &Question) -> Markup {
     if data.acls.is_err() && data.own_rights.is_none() {
         return html! { p.empty { "Without the rules, the brokers answer only about you, and about what you may see." } };
     }
@@ -124,7 +124,13 @@ fn answer(place: &Place, data: &Data, question: &Question) -> Markup {
     }
 }
 
-fn reason_row(place: &Place, data: &Data, question: &Question, row: &(Operation, Reason), is_allowed: bool) -> Markup {
+fn reason_row(
+    place: &PageAddress,
+    data: &Data,
+    question: &Question,
+    row: &(Operation, Reason),
+    is_allowed: bool,
+) -> Markup {
     let (operation, reason) = row;
     let deciding = match reason {
         Reason::Rule(acl) if acl.allows == is_allowed => Some(acl),
@@ -161,7 +167,7 @@ fn reason_row(place: &Place, data: &Data, question: &Question, row: &(Operation,
     } }
 }
 
-fn list(place: &Place, acls: &[Acl], may_alter: bool) -> Markup {
+fn list(place: &PageAddress, acls: &[Acl], may_alter: bool) -> Markup {
     if acls.is_empty() {
         return html! { p.empty { "There are no rules yet." } };
     }
@@ -184,7 +190,7 @@ fn list(place: &Place, acls: &[Acl], may_alter: bool) -> Markup {
 }
 
 #[cfg(test)]
-pub(super) fn sample(place: &Place) -> Page {
+pub(super) fn sample(place: &PageAddress) -> Page {
     let acls = vec![
         Acl::allow("User:alice").to(Operation::Read).on_prefix(ResourceKind::Topic, "ord"),
         Acl::allow("User:alice").to(Operation::Read).on(ResourceKind::Group, "billing"),

@@ -1,7 +1,7 @@
 //! What the Access pages share: their tabs, their forms' frame, and lists that the brokers refuse.
 
-use crate::parts::Place;
-use crate::visit::{Cx, Page, Problem, Resource};
+use crate::parts::PageAddress;
+use crate::visit::{Page, PageContext, Problem, Resource};
 use maud::{Markup, html};
 use ottla_client::RequestError;
 use ottla_client::admin::Operation;
@@ -15,7 +15,7 @@ const TABS: [(&str, &str); 4] =
 pub(super) type Listed<T> = Result<T, &'static str>;
 
 /// Returns a page below the tabs. `button` is the label and the path of what the user may add there.
-pub(super) fn page(place: &Place, tab: &str, button: Option<(&str, &str)>, body: &Markup) -> Page {
+pub(super) fn page(place: &PageAddress, tab: &str, button: Option<(&str, &str)>, body: &Markup) -> Page {
     let markup = html! {
         div.title {
             h1 { "Access" }
@@ -32,7 +32,7 @@ pub(super) fn page(place: &Place, tab: &str, button: Option<(&str, &str)>, body:
 }
 
 /// Returns the page of a form. `back` is the path of the list that it changes.
-pub(super) fn form_page(place: &Place, title: &str, back: &str, body: &Markup) -> Page {
+pub(super) fn form_page(place: &PageAddress, title: &str, back: &str, body: &Markup) -> Page {
     let markup = html! {
         h1 { (title) }
         (body)
@@ -42,7 +42,7 @@ pub(super) fn form_page(place: &Place, title: &str, back: &str, body: &Markup) -
 }
 
 /// Returns the link to a path with a query.
-pub(super) fn link(place: &Place, path: &str, query: &[(&str, &str)]) -> String {
+pub(super) fn link(place: &PageAddress, path: &str, query: &[(&str, &str)]) -> String {
     let pairs = query.iter().filter(|(_, value)| !value.is_empty());
     let pairs: Vec<String> = pairs.map(|(name, value)| format!("{name}={}", escape(value))).collect();
     format!("{}?{}", place.link(path), pairs.join("&"))
@@ -71,12 +71,12 @@ pub(super) fn listed<T>(result: Result<T, RequestError>, without_right: &'static
 }
 
 /// Returns whether to show the buttons of a change that takes this right on the cluster.
-pub(super) async fn may(cx: &Cx, operation: Operation) -> Result<bool, Problem> {
+pub(super) async fn may(cx: &PageContext, operation: Operation) -> Result<bool, Problem> {
     Ok(cx.place.may_change && cx.rights(Resource::Cluster).await?.allows(operation))
 }
 
 /// Waits until a broker shows a change that the controller has made, so that the next page has it. Gives up after two seconds.
-pub(super) async fn settle<'a>(cx: &Cx, is_shown: &(dyn Fn() -> ottla_host::BoxFuture<'a, bool> + Sync)) {
+pub(super) async fn settle<'a>(cx: &PageContext, is_shown: &(dyn Fn() -> ottla_host::BoxFuture<'a, bool> + Sync)) {
     for _ in 0..40 {
         if is_shown().await {
             return;

@@ -2,12 +2,12 @@
 
 use super::rule::{principal, who};
 use super::tabs::{self, Listed};
-use crate::parts::Place;
+use crate::parts::PageAddress;
 use crate::parts::form::{self, Field, Submit};
 use crate::parts::number;
 use crate::parts::table::{self, Column, Key, Row};
 use crate::parts::text::visible;
-use crate::visit::{Answer, Cx, Outcome, Page, Problem};
+use crate::visit::{Answer, Outcome, Page, PageContext, Problem};
 use maud::{Markup, html};
 use ottla_client::admin::{NewToken, Token, TokenExpiry, Tokens};
 use ottla_host::WallClock;
@@ -29,12 +29,12 @@ impl Row for Token {
     }
 }
 
-pub(super) async fn show(cx: &Cx) -> Outcome {
+pub(super) async fn show(cx: &PageContext) -> Outcome {
     let tokens = tabs::listed(cx.admin().await?.list(Tokens::all()).await, "You may not see delegation tokens.")?;
     Ok(render(&cx.place, tokens, &cx.user.principal).into())
 }
 
-fn render(place: &Place, tokens: Listed<Vec<Token>>, own: &str) -> Page {
+fn render(place: &PageAddress, tokens: Listed<Vec<Token>>, own: &str) -> Page {
     let button = (place.may_change && tokens.is_ok()).then_some(("Create a token…", "/access/new-token"));
     let purpose = "A delegation token lets a job log in as its owner for a while, without the owner's password.";
     let body = match tokens {
@@ -61,7 +61,7 @@ fn render(place: &Place, tokens: Listed<Vec<Token>>, own: &str) -> Page {
     tabs::page(place, "Tokens", button, &body)
 }
 
-fn row(place: &Place, token: &Token, own: &str) -> Markup {
+fn row(place: &PageAddress, token: &Token, own: &str) -> Markup {
     let may_renew = place.may_change && (token.owner == own || token.renewers.iter().any(|one| one == own));
     let left = |at: i64| number::span_ms(at.saturating_sub(place.now.0).max(0));
     html! { tr {
@@ -77,7 +77,7 @@ fn row(place: &Place, token: &Token, own: &str) -> Markup {
     } }
 }
 
-pub(super) async fn show_form(cx: &Cx) -> Outcome {
+pub(super) async fn show_form(cx: &PageContext) -> Outcome {
     let fields = html! {
         (Field::new("owner", "Owner").hint("Empty for yourself. Another owner takes CreateTokens on that user.").text())
         (Field::new("hours", "Hours").value("24").hint("Its longest life. Brokers may want it renewed earlier.").required().number())
@@ -86,7 +86,7 @@ pub(super) async fn show_form(cx: &Cx) -> Outcome {
     Ok(tabs::form_page(&cx.place, "Create a delegation token", LIST, &form).into())
 }
 
-pub(super) async fn create(cx: &Cx) -> Outcome {
+pub(super) async fn create(cx: &PageContext) -> Outcome {
     let own = &cx.user.principal;
     let life_ms = i64::from(cx.number::<u32>("hours")?.max(1)) * HOUR_MS;
     let owner = Some(cx.field("owner").trim()).filter(|owner| !owner.is_empty()).map_or(own.clone(), principal);
@@ -119,12 +119,12 @@ pub(super) async fn create(cx: &Cx) -> Outcome {
     Ok(Page::new("The token is created", markup).still().into())
 }
 
-async fn find(cx: &Cx, id: &str) -> Result<Token, Problem> {
+async fn find(cx: &PageContext, id: &str) -> Result<Token, Problem> {
     let tokens = cx.admin().await?.list(Tokens::all()).await?;
     tokens.into_iter().find(|token| token.id == id).ok_or_else(|| Problem::missing("You see no such token."))
 }
 
-pub(super) async fn renew(cx: &Cx) -> Outcome {
+pub(super) async fn renew(cx: &PageContext) -> Outcome {
     let token = find(cx, cx.field("id")).await?;
     cx.audit(format_args!("token {} of {}", token.id, token.owner));
     let expires = cx.admin().await?.alter(TokenExpiry::renewed(token.hmac, -1)).await?;
@@ -135,11 +135,11 @@ pub(super) async fn renew(cx: &Cx) -> Outcome {
     Ok(Answer::done(cx.place.link(LIST), sentence, shell))
 }
 
-fn ending(cx: &Cx) -> String {
+fn ending(cx: &PageContext) -> String {
     cx.shell("delegation-tokens", &["--expire", "--expiry-time-period", "-1", "--hmac", "HMAC"])
 }
 
-pub(super) async fn show_end(cx: &Cx) -> Outcome {
+pub(super) async fn show_end(cx: &PageContext) -> Outcome {
     let token = find(cx, cx.query("id")).await?;
     let body = html! {
         p { "Nobody can log in any more with the token " (visible(&token.id)) " of " b { (visible(who(&token.owner))) } "." }
@@ -149,7 +149,7 @@ pub(super) async fn show_end(cx: &Cx) -> Outcome {
     Ok(tabs::form_page(&cx.place, "End a delegation token", LIST, &body).into())
 }
 
-pub(super) async fn end(cx: &Cx) -> Outcome {
+pub(super) async fn end(cx: &PageContext) -> Outcome {
     let token = find(cx, cx.field("id")).await?;
     cx.audit(format_args!("token {} of {}", token.id, token.owner));
     cx.admin().await?.alter(TokenExpiry::ending(token.hmac, -1)).await?;
@@ -158,7 +158,7 @@ pub(super) async fn end(cx: &Cx) -> Outcome {
 }
 
 #[cfg(test)]
-pub(super) fn sample(place: &Place) -> Page {
+pub(super) fn sample(place: &PageAddress) -> Page {
     let token = |id: &str, owner: &str, hours: i64| Token {
         id: id.to_owned(),
         hmac: ottla_wire::sasl::token::TokenHmac::new(b"secret"),

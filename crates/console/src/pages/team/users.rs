@@ -1,11 +1,11 @@
 //! The SCRAM users of the cluster, and their passwords.
 
 use super::tabs::{self, Listed};
-use crate::parts::Place;
+use crate::parts::PageAddress;
 use crate::parts::form::{self, Field, Submit};
 use crate::parts::table::{self, Column, Key, Row};
 use crate::parts::text::{plain, visible};
-use crate::visit::{Answer, Cx, Outcome, Page, Problem, Resource};
+use crate::visit::{Answer, Outcome, Page, PageContext, Problem, Resource};
 use maud::{Markup, html};
 use ottla_client::admin::{Operation, User, Users};
 use ottla_wire::ErrorCode;
@@ -26,7 +26,7 @@ impl Row for Line {
     }
 }
 
-pub(super) async fn show(cx: &Cx) -> Outcome {
+pub(super) async fn show(cx: &PageContext) -> Outcome {
     let without_right = "You may not see the users; that takes Describe on the cluster.";
     // Apache Kafka 4.4 never responds if it refuses the list of all users, which blocks the user's connection.
     if !cx.rights(Resource::Cluster).await?.allows(Operation::Describe) {
@@ -42,7 +42,7 @@ pub(super) async fn show(cx: &Cx) -> Outcome {
     Ok(render(&cx.place, users, tabs::may(cx, Operation::Alter).await?).into())
 }
 
-fn render(place: &Place, users: Listed<Vec<Line>>, may_alter: bool) -> Page {
+fn render(place: &PageAddress, users: Listed<Vec<Line>>, may_alter: bool) -> Page {
     let button = (may_alter && users.is_ok()).then_some(("Add a user…", "/access/password"));
     let body = match users {
         Err(why) => html! { p.empty { (why) } },
@@ -62,7 +62,7 @@ fn render(place: &Place, users: Listed<Vec<Line>>, may_alter: bool) -> Page {
     tabs::page(place, "Users", button, &body)
 }
 
-fn row(place: &Place, Line(name, mechanisms): &Line, may_alter: bool) -> Markup {
+fn row(place: &PageAddress, Line(name, mechanisms): &Line, may_alter: bool) -> Markup {
     html! { tr {
         td.name { (visible(name)) }
         td.wide { (mechanisms.iter().map(|one| one.name()).collect::<Vec<_>>().join(", ")) }
@@ -76,7 +76,7 @@ fn row(place: &Place, Line(name, mechanisms): &Line, may_alter: bool) -> Markup 
     } }
 }
 
-pub(super) async fn show_password(cx: &Cx) -> Outcome {
+pub(super) async fn show_password(cx: &PageContext) -> Outcome {
     let (place, name) = (&cx.place, cx.query("user"));
     let mechanisms = [ScramMechanism::Sha512, ScramMechanism::Sha256].map(|one| (one.name(), one.name()));
     let fields = html! {
@@ -92,7 +92,7 @@ pub(super) async fn show_password(cx: &Cx) -> Outcome {
 }
 
 /// Returns the mechanisms that a user has a password for, each with its iterations.
-async fn credentials(cx: &Cx, name: &str) -> Result<Vec<(ScramMechanism, i32)>, Problem> {
+async fn credentials(cx: &PageContext, name: &str) -> Result<Vec<(ScramMechanism, i32)>, Problem> {
     match cx.admin().await?.list(Users::all().named(name)).await?.remove(name) {
         Some(Ok(found)) => Ok(found.iter().filter_map(|one| Some((one.mechanism?, one.iterations))).collect()),
         Some(Err(error)) if error.code() != Some(ErrorCode::RESOURCE_NOT_FOUND) => Err(error.into()),
@@ -100,7 +100,7 @@ async fn credentials(cx: &Cx, name: &str) -> Result<Vec<(ScramMechanism, i32)>, 
     }
 }
 
-fn shell(cx: &Cx, name: &str, option: &str, values: &[String]) -> String {
+fn shell(cx: &PageContext, name: &str, option: &str, values: &[String]) -> String {
     // Brokers take one change of a user in a request.
     let command = |value: &String| {
         cx.shell("configs", &["--alter", "--entity-type", "users", "--entity-name", name, option, value])
@@ -108,7 +108,7 @@ fn shell(cx: &Cx, name: &str, option: &str, values: &[String]) -> String {
     values.iter().map(command).collect::<Vec<_>>().join(" && ")
 }
 
-pub(super) async fn set_password(cx: &Cx) -> Outcome {
+pub(super) async fn set_password(cx: &PageContext) -> Outcome {
     let (name, password) = (cx.field("user"), cx.field("password"));
     if name.trim().is_empty() || password.is_empty() {
         return Err(Problem::bad("A user needs a name and a password."));
@@ -128,11 +128,11 @@ pub(super) async fn set_password(cx: &Cx) -> Outcome {
     Ok(Answer::done(cx.place.link(LIST), sentence, shell(cx, name, "--add-config", &values)))
 }
 
-async fn has(cx: &Cx, name: &str, count: usize) -> bool {
+async fn has(cx: &PageContext, name: &str, count: usize) -> bool {
     credentials(cx, name).await.map_or(true, |found| found.len() == count)
 }
 
-pub(super) async fn show_delete(cx: &Cx) -> Outcome {
+pub(super) async fn show_delete(cx: &PageContext) -> Outcome {
     let name = cx.query("user");
     let fields = html! { (form::hidden("user", name)) (form::confirm(name)) };
     let body = html! {
@@ -142,7 +142,7 @@ pub(super) async fn show_delete(cx: &Cx) -> Outcome {
     Ok(tabs::form_page(&cx.place, "Delete a user", LIST, &body).into())
 }
 
-pub(super) async fn delete(cx: &Cx) -> Outcome {
+pub(super) async fn delete(cx: &PageContext) -> Outcome {
     let name = cx.field("user");
     cx.audit(name);
     cx.confirmed(name)?;
@@ -163,7 +163,7 @@ pub(super) async fn delete(cx: &Cx) -> Outcome {
 }
 
 #[cfg(test)]
-pub(super) fn sample(place: &Place) -> Page {
+pub(super) fn sample(place: &PageAddress) -> Page {
     let line = |name: &str, count: usize| Line(name.to_owned(), ScramMechanism::ALL[2 - count..].to_vec());
     render(place, Ok(vec![line("admin", 2), line("alice", 1), line("shop", 1)]), true)
 }

@@ -2,11 +2,11 @@
 
 use crate::pages::heads::TopicHead;
 use crate::pages::sections::action::{Command, Question, all_done, lacks};
-use crate::parts::Place;
+use crate::parts::PageAddress;
 use crate::parts::form::{self, Field, Submit};
 use crate::parts::number::counted;
 use crate::parts::text::visible;
-use crate::visit::{Answer, Cx, Outcome, Page, Problem};
+use crate::visit::{Answer, Outcome, Page, PageContext, Problem};
 use maud::html;
 use ottla_client::admin::{Operation, Records};
 use ottla_client::{Topic, TopicPartition};
@@ -35,12 +35,12 @@ pub(super) struct Data {
     pub(super) command: String,
 }
 
-pub(super) async fn ask_new(cx: &Cx) -> Outcome {
+pub(super) async fn ask_new(cx: &PageContext) -> Outcome {
     Ok(render_new(&cx.place).into())
 }
 
 /// The form is shown to each user, because the right to create may hold for some names only.
-pub(super) fn render_new(place: &Place) -> Page {
+pub(super) fn render_new(place: &PageAddress) -> Page {
     let by_cluster = "the cluster's default";
     let fields = html! {
         (Field::new("name", "Name").required().hint("Letters, digits, dots, dashes and underscores.").text())
@@ -59,7 +59,7 @@ pub(super) fn render_new(place: &Place) -> Page {
     Page::new("New topic", body).section("/topics").still()
 }
 
-pub(super) async fn create(cx: &Cx) -> Outcome {
+pub(super) async fn create(cx: &PageContext) -> Outcome {
     let name = cx.field("name").trim();
     cx.audit(name);
     let (mut topic, mut command) = (Topic::named(name), Command::new("topics", &["--create"]).option("--topic", name));
@@ -98,7 +98,7 @@ pub(crate) fn pairs(text: &str) -> Result<Vec<(&str, &str)>, Problem> {
     Ok(pairs)
 }
 
-async fn load(cx: &Cx, command: impl FnOnce(usize) -> String) -> Result<Data, Problem> {
+async fn load(cx: &PageContext, command: impl FnOnce(usize) -> String) -> Result<Data, Problem> {
     let name = cx.name(0);
     let head = TopicHead::load(cx, name).await?;
     let partitions = partitions(cx, name).await?;
@@ -107,7 +107,7 @@ async fn load(cx: &Cx, command: impl FnOnce(usize) -> String) -> Result<Data, Pr
     Ok(Data { head, partitions, readers, command: command(partitions) })
 }
 
-async fn partitions(cx: &Cx, name: &str) -> Result<usize, Problem> {
+async fn partitions(cx: &PageContext, name: &str) -> Result<usize, Problem> {
     Ok(cx.admin().await?.describe(Topic::named(name)).await?.partitions.len())
 }
 
@@ -116,11 +116,11 @@ fn of_existing(action: &str, name: &str) -> Command {
     Command::new("topics", &[action]).option("--topic", &name.replace('.', "[.]"))
 }
 
-pub(super) async fn ask_grow(cx: &Cx) -> Outcome {
+pub(super) async fn ask_grow(cx: &PageContext) -> Outcome {
     Ok(render_grow(&cx.place, &load(cx, |_| String::new()).await?).into())
 }
 
-pub(super) fn render_grow(place: &Place, data: &Data) -> Page {
+pub(super) fn render_grow(place: &PageAddress, data: &Data) -> Page {
     let more = (data.partitions + 1).to_string();
     let fields = html! {
         (Field::new("partitions", "Partitions in all").value(&more).required().number())
@@ -139,7 +139,7 @@ pub(super) fn render_grow(place: &Place, data: &Data) -> Page {
     data.head.page(place, question.render(place)).still()
 }
 
-pub(super) async fn grow(cx: &Cx) -> Outcome {
+pub(super) async fn grow(cx: &PageContext) -> Outcome {
     let (name, count) = (cx.name(0), cx.number::<i32>("partitions")?);
     cx.confirmed(name)?;
     cx.audit(format_args!("to {count} partitions"));
@@ -153,17 +153,17 @@ fn emptying(name: &str, partitions: usize) -> Command {
     Command::new("delete-records", &[]).file("--offset-json-file", json!({ "partitions": all }).to_string())
 }
 
-pub(super) async fn ask_empty(cx: &Cx) -> Outcome {
+pub(super) async fn ask_empty(cx: &PageContext) -> Outcome {
     Ok(render_empty(&cx.place, &load(cx, |count| emptying(cx.name(0), count).text(cx)).await?).into())
 }
 
-pub(super) fn render_empty(place: &Place, data: &Data) -> Page {
+pub(super) fn render_empty(place: &PageAddress, data: &Data) -> Page {
     let consequence =
         "All records are deleted for good. The topic keeps its partitions and settings, and offsets count on.";
     render_loss(place, data, "Empty the topic", consequence)
 }
 
-pub(super) async fn empty(cx: &Cx) -> Outcome {
+pub(super) async fn empty(cx: &PageContext) -> Outcome {
     let name = cx.name(0);
     cx.confirmed(name)?;
     let count = partitions(cx, name).await?;
@@ -177,17 +177,17 @@ pub(super) async fn empty(cx: &Cx) -> Outcome {
     ))
 }
 
-pub(super) async fn ask_delete(cx: &Cx) -> Outcome {
+pub(super) async fn ask_delete(cx: &PageContext) -> Outcome {
     Ok(render_delete(&cx.place, &load(cx, |_| of_existing("--delete", cx.name(0)).text(cx)).await?).into())
 }
 
-pub(super) fn render_delete(place: &Place, data: &Data) -> Page {
+pub(super) fn render_delete(place: &PageAddress, data: &Data) -> Page {
     let consequence =
         "The topic is deleted for good, with its records, its settings and the offsets that groups have in it.";
     render_loss(place, data, "Delete the topic", consequence)
 }
 
-pub(super) async fn delete(cx: &Cx) -> Outcome {
+pub(super) async fn delete(cx: &PageContext) -> Outcome {
     let name = cx.name(0);
     cx.confirmed(name)?;
     cx.admin().await?.delete(Topic::named(name)).await?;
@@ -196,7 +196,7 @@ pub(super) async fn delete(cx: &Cx) -> Outcome {
 }
 
 /// Returns the page of an action that deletes records.
-fn render_loss(place: &Place, data: &Data, title: &str, consequence: &str) -> Page {
+fn render_loss(place: &PageAddress, data: &Data, title: &str, consequence: &str) -> Page {
     let question = Question {
         title,
         consequence: html! {

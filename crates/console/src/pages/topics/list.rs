@@ -8,13 +8,13 @@ use crate::pages::heads::retention;
 use crate::pages::menus::{TOPICS_BUTTONS, buttons};
 use crate::pages::sections::cells::{self, known};
 use crate::pages::sections::past;
-use crate::parts::Place;
+use crate::parts::PageAddress;
 use crate::parts::form::Field;
 use crate::parts::number::{bytes, count, exact, rate};
 use crate::parts::picture::{Tone, spark};
 use crate::parts::table::{self, Column, Key, Row};
 use crate::parts::text::visible;
-use crate::visit::{Cx, Outcome, Page, Resource, Rights};
+use crate::visit::{Outcome, Page, PageContext, Resource, Rights};
 use maud::{Markup, html};
 
 const SORT: &str = "name";
@@ -43,14 +43,14 @@ pub(super) enum State {
 
 struct TopicRow<'a>(&'a View, &'a TopicFacts);
 
-pub(super) async fn show(cx: &Cx) -> Outcome {
+pub(super) async fn show(cx: &PageContext) -> Outcome {
     let view = cx.view().await?;
     // The list of the last round is worth showing while the brokers are away.
     let rights = if view.fault.is_none() { cx.rights(Resource::Cluster).await? } else { Rights::NONE };
     Ok(render(&cx.place, &view, rights).into())
 }
 
-pub(super) fn render(place: &Place, view: &View, rights: Rights) -> Page {
+pub(super) fn render(place: &PageAddress, view: &View, rights: Rights) -> Page {
     let with_internal = place.query.flag("internal");
     if welcome::is_due(view) && !with_internal {
         return welcome::render(place, rights);
@@ -107,7 +107,7 @@ impl TopicRow<'_> {
         self.0.readers(&self.1.name).filter_map(|(_, positions)| behind_ms(positions)).max()
     }
 
-    fn render(&self, place: &Place) -> Markup {
+    fn render(&self, place: &PageAddress) -> Markup {
         let TopicRow(view, topic) = *self;
         let readers: Vec<&str> = view.readers(&topic.name).map(|(group, _)| &*group.name).collect();
         let tone = view.readers(&topic.name).map(|(_, positions)| cells::tone(view, positions)).max();

@@ -8,13 +8,13 @@ use crate::pages::heads::TopicHead;
 use crate::pages::menus::TOPIC_TABS;
 use crate::pages::sections::cells::{self, known};
 use crate::pages::sections::past;
-use crate::parts::Place;
+use crate::parts::PageAddress;
 use crate::parts::form::shell;
 use crate::parts::number::{bytes, count, exact, rate};
 use crate::parts::picture::{Plot, plot, strip};
 use crate::parts::table::{self, Column, Key, Row};
 use crate::parts::text::visible;
-use crate::visit::{Answer, Cx, Outcome, Page, Problem};
+use crate::visit::{Answer, Outcome, Page, PageContext, Problem};
 use maud::{Markup, html};
 use ottla_net::http::escape;
 use std::sync::Arc;
@@ -50,12 +50,12 @@ struct PartitionRow<'a>(String, &'a TopicFacts, &'a PartitionFacts);
 
 struct ReaderRow<'a>(&'a GroupFacts, &'a [Position]);
 
-pub(super) async fn show_first_tab(cx: &Cx) -> Outcome {
+pub(super) async fn show_first_tab(cx: &PageContext) -> Outcome {
     let notice = cx.place.query.get("notice").map(|id| format!("?notice={}", escape(id)));
     Ok(Answer::go(cx.place.topic(cx.name(0)) + TOPIC_TABS[0].path + &notice.unwrap_or_default()))
 }
 
-pub(super) async fn show_partitions(cx: &Cx) -> Outcome {
+pub(super) async fn show_partitions(cx: &PageContext) -> Outcome {
     let loaded = load(cx).await?;
     let Loaded { view, topic, .. } = &loaded;
     let mut points = view.past(Some(Subject::Topic(topic.name.clone())), WRITTEN, past::window(&cx.place));
@@ -64,11 +64,11 @@ pub(super) async fn show_partitions(cx: &Cx) -> Outcome {
     Ok(partitions(&cx.place, &loaded, &points, &command).into())
 }
 
-pub(super) async fn show_groups(cx: &Cx) -> Outcome {
+pub(super) async fn show_groups(cx: &PageContext) -> Outcome {
     Ok(groups(&cx.place, &load(cx).await?).into())
 }
 
-async fn load(cx: &Cx) -> Result<Loaded, Problem> {
+async fn load(cx: &PageContext) -> Result<Loaded, Problem> {
     let head = TopicHead::load(cx, cx.name(0)).await?;
     let mut view = cx.view().await?;
     if view.topic(&head.name).is_none() && !cx.is_refresh() {
@@ -82,7 +82,7 @@ async fn load(cx: &Cx) -> Result<Loaded, Problem> {
     Ok(Loaded { head: TopicHead::of(&topic, head.rights), view, topic })
 }
 
-fn partitions(place: &Place, loaded: &Loaded, points: &[f32], command: &str) -> Page {
+fn partitions(place: &PageAddress, loaded: &Loaded, points: &[f32], command: &str) -> Page {
     let Loaded { head, view, topic } = loaded;
     let rows = topic.partitions.iter().enumerate().map(|(number, it)| PartitionRow(number.to_string(), topic, it));
     let cut = table::cut(place, rows.collect(), "partition");
@@ -99,7 +99,7 @@ fn partitions(place: &Place, loaded: &Loaded, points: &[f32], command: &str) -> 
     head.page(place, body)
 }
 
-fn groups(place: &Place, Loaded { head, view, topic }: &Loaded) -> Page {
+fn groups(place: &PageAddress, Loaded { head, view, topic }: &Loaded) -> Page {
     let cut = table::cut(place, view.readers(&topic.name).map(|(group, it)| ReaderRow(group, it)).collect(), "-behind");
     let body = html! {
         @if cut.range.total == 0 { p.empty { "No group has committed an offset in this topic." } } @else {
@@ -111,7 +111,7 @@ fn groups(place: &Place, Loaded { head, view, topic }: &Loaded) -> Page {
 }
 
 impl PartitionRow<'_> {
-    fn render(&self, place: &Place) -> Markup {
+    fn render(&self, place: &PageAddress) -> Markup {
         let PartitionRow(number, topic, partition) = self;
         let log = partition.log;
         html! {
@@ -160,7 +160,7 @@ impl ReaderRow<'_> {
         self.1.iter().filter_map(|position| position.rate).map(f64::from).sum()
     }
 
-    fn render(&self, place: &Place, view: &View) -> Markup {
+    fn render(&self, place: &PageAddress, view: &View) -> Markup {
         let ReaderRow(group, positions) = *self;
         let (tone, slowest) = (cells::tone(view, positions), positions.iter().max_by_key(|it| (it.behind_ms, it.lag)));
         let slowest = slowest.and_then(|it| Some((view.partition(&it.topic, it.partition)?.log?, it.next)));
@@ -201,12 +201,12 @@ fn sample() -> Loaded {
 }
 
 #[cfg(test)]
-pub(super) fn sample_partitions(place: &Place) -> Page {
+pub(super) fn sample_partitions(place: &PageAddress) -> Page {
     let points = sample().view.past(Some(Subject::Topic("orders".into())), WRITTEN, past::window(place));
     partitions(place, &sample(), &points, "ottla topics --bootstrap-server kafka-1:9092 --describe --topic orders")
 }
 
 #[cfg(test)]
-pub(super) fn sample_groups(place: &Place) -> Page {
+pub(super) fn sample_groups(place: &PageAddress) -> Page {
     groups(place, &sample())
 }

@@ -5,7 +5,7 @@ use crate::cluster::sample::view;
 use crate::pages::gallery::Sample;
 use crate::pages::heads::TopicHead;
 use crate::pages::sections::settings;
-use crate::parts::Place;
+use crate::parts::PageAddress;
 use crate::visit::{Page, Rights};
 use ottla_client::admin::{DocumentedSetting, Setting, SettingSource};
 
@@ -24,7 +24,7 @@ pub(in crate::pages) const SAMPLES: &[Sample] = &[
     Sample { name: "topic-setting", url: "/topics/orders/settings?name=retention.ms", render: topic_settings },
 ];
 
-fn topic_settings(place: &Place) -> Page {
+fn topic_settings(place: &PageAddress) -> Page {
     let setting = |name: &str, value: &str, source, default: &str, doc: &str| DocumentedSetting {
         doc: doc.to_owned(),
         kind: None,

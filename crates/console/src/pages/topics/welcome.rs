@@ -2,7 +2,7 @@
 
 use crate::cluster::View;
 use crate::pages::records::first_record;
-use crate::parts::Place;
+use crate::parts::PageAddress;
 use crate::visit::{Page, Rights};
 use maud::html;
 use ottla_client::admin::Operation;
@@ -12,7 +12,7 @@ pub(crate) fn is_due(view: &View) -> bool {
     view.topics.iter().all(|topic| topic.is_internal) && view.findings().is_empty()
 }
 
-pub(crate) fn render(place: &Place, rights: Rights) -> Page {
+pub(crate) fn render(place: &PageAddress, rights: Rights) -> Page {
     let body = html! {
         @if place.may_change && rights.allows(Operation::Create) {
             h1 { "The cluster is up " small { "and waits for its first record" } }

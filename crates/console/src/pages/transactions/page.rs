@@ -5,8 +5,8 @@ use crate::parts::form::{self, Submit};
 use crate::parts::number::{counted, exact, span_ms};
 use crate::parts::table::{self, Column, Key, Row};
 use crate::parts::text::visible;
-use crate::parts::{Place, segment};
-use crate::visit::{Answer, Cx, Outcome, Page, Problem, Resource};
+use crate::parts::{PageAddress, segment};
+use crate::visit::{Answer, Outcome, Page, PageContext, Problem, Resource};
 use maud::{Markup, html};
 use ottla_client::admin::{
     Brokers, Configs, HangingTransaction, HangingTransactions, LogOffsets, Operation, ProducerState, Producers, Topics,
@@ -61,7 +61,7 @@ impl Row for &Open {
     }
 }
 
-pub(super) async fn show(cx: &Cx) -> Outcome {
+pub(super) async fn show(cx: &PageContext) -> Outcome {
     let admin = cx.admin().await?;
     let (open, listed) = open(&admin).await?;
     let timeout_max = timeout_max(&admin).await;
@@ -70,7 +70,7 @@ pub(super) async fn show(cx: &Cx) -> Outcome {
     Ok(render(&cx.place, &Data { open, listed, hanging, may_abort_hanging, timeout_max }).into())
 }
 
-async fn may_write_markers(cx: &Cx) -> Result<bool, Problem> {
+async fn may_write_markers(cx: &PageContext) -> Result<bool, Problem> {
     let rights = cx.rights(Resource::Cluster).await?;
     Ok(rights.allows(Operation::Alter) || rights.allows(Operation::ClusterAction))
 }
@@ -135,7 +135,7 @@ async fn hanging(
     admin.list(HangingTransactions::among(producers, timeout)).await
 }
 
-pub(super) fn render(place: &Place, data: &Data) -> Page {
+pub(super) fn render(place: &PageAddress, data: &Data) -> Page {
     let timeout = span_ms(i64::try_from(data.timeout_max.as_millis()).unwrap_or(i64::MAX));
     let body = html! {
         h1 { "Transactions " small { (data.listed) " open, " (data.hanging.len()) " hanging" } }
@@ -155,7 +155,7 @@ pub(super) fn render(place: &Place, data: &Data) -> Page {
     Page::new("Transactions", body).still()
 }
 
-fn open_table(place: &Place, data: &Data) -> Markup {
+fn open_table(place: &PageAddress, data: &Data) -> Markup {
     let cut = table::cut(place, data.open.iter().collect(), SORT);
     let columns = [
         Column::text("Transactional id").sorted("name"),
@@ -182,7 +182,7 @@ fn open_table(place: &Place, data: &Data) -> Markup {
     html! { (table::bar(place, &cut.range, "Find an id or a topic", html! {})) (table::table(place, &columns, SORT, rows)) }
 }
 
-fn partitions(place: &Place, found: &TransactionDescription, shown: usize) -> Markup {
+fn partitions(place: &PageAddress, found: &TransactionDescription, shown: usize) -> Markup {
     html! {
         @for (at, partition) in found.partitions.iter().take(shown).enumerate() {
             @if at > 0 { ", " }
@@ -192,7 +192,7 @@ fn partitions(place: &Place, found: &TransactionDescription, shown: usize) -> Ma
     }
 }
 
-fn hanging_table(place: &Place, data: &Data) -> Markup {
+fn hanging_table(place: &PageAddress, data: &Data) -> Markup {
     let columns = [
         Column::text("Partition"),
         Column::number("Silent for"),
@@ -220,14 +220,14 @@ fn terminating(id: &str) -> Command {
     Command::new("transactions", &["forceTerminateTransaction"]).option("--transactionalId", id)
 }
 
-pub(super) async fn ask_terminate(cx: &Cx) -> Outcome {
+pub(super) async fn ask_terminate(cx: &PageContext) -> Outcome {
     let id = cx.name(0);
     let found = cx.admin().await?.describe(Transaction::of(id)).await?;
     Ok(render_terminate(&cx.place, &Open { id: id.to_owned(), found }, &terminating(id).text(cx)).into())
 }
 
 /// Brokers do not report the rights on a transactional id, so the form is shown to each user.
-pub(super) fn render_terminate(place: &Place, Open { id, found }: &Open, command: &str) -> Page {
+pub(super) fn render_terminate(place: &PageAddress, Open { id, found }: &Open, command: &str) -> Page {
     let fields = html! { (form::hidden("started", &started(found))) (form::confirm(id)) };
     let question = Question {
         title: "Abort the transaction",
@@ -256,7 +256,7 @@ fn started(found: &TransactionDescription) -> String {
     found.started_ms.unwrap_or(-1).to_string()
 }
 
-pub(super) async fn terminate(cx: &Cx) -> Outcome {
+pub(super) async fn terminate(cx: &PageContext) -> Outcome {
     let (id, admin) = (cx.name(0), cx.admin().await?);
     cx.confirmed(id)?;
     let found = admin.describe(Transaction::of(id)).await?;
@@ -272,7 +272,7 @@ pub(super) async fn terminate(cx: &Cx) -> Outcome {
 
 /// Returns the transaction that the path names by topic, partition and first offset, with its command. A marker in a transaction
 /// that a coordinator still knows would break its atomicity, so each request checks that it hangs.
-async fn named_hanging(cx: &Cx) -> Result<(HangingTransaction, String), Problem> {
+async fn named_hanging(cx: &PageContext) -> Result<(HangingTransaction, String), Problem> {
     let gone = || Problem::missing("No transaction hangs at this offset. It may have ended meanwhile.");
     let place = TopicPartition::new(cx.name(0), cx.name(1).parse().map_err(|_| gone())?);
     let (start, admin) = (cx.name(2).parse::<i64>().map_err(|_| gone())?, cx.admin().await?);
@@ -283,7 +283,7 @@ async fn named_hanging(cx: &Cx) -> Result<(HangingTransaction, String), Problem>
     Ok((HangingTransaction::of(place, producer), command.text(cx)))
 }
 
-pub(super) async fn ask_abort(cx: &Cx) -> Outcome {
+pub(super) async fn ask_abort(cx: &PageContext) -> Outcome {
     let (hanging, command) = named_hanging(cx).await?;
     let (place, name) = (&cx.place, hanging.place.to_string());
     let question = Question {
@@ -298,7 +298,7 @@ pub(super) async fn ask_abort(cx: &Cx) -> Outcome {
     Ok(Page::new("Hanging transaction", html! { h1 { "Hanging transaction" } (question.render(place)) }).still().into())
 }
 
-pub(super) async fn abort(cx: &Cx) -> Outcome {
+pub(super) async fn abort(cx: &PageContext) -> Outcome {
     let (hanging, command) = named_hanging(cx).await?;
     let name = hanging.place.to_string();
     cx.confirmed(&name)?;

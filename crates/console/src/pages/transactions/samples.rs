@@ -2,7 +2,7 @@
 
 use super::page;
 use crate::pages::gallery::Sample;
-use crate::parts::Place;
+use crate::parts::PageAddress;
 use crate::visit::Page;
 use ottla_client::TopicPartition;
 use ottla_client::admin::{ProducerState, TransactionDescription};
@@ -15,7 +15,7 @@ pub(in crate::pages) const SAMPLES: &[Sample] = &[
     Sample { name: "transaction", url: "/transactions/payments-1", render: one_transaction },
 ];
 
-fn open(place: &Place, number: i32, age_ms: i64) -> page::Open {
+fn open(place: &PageAddress, number: i32, age_ms: i64) -> page::Open {
     let found = TransactionDescription {
         producer: ProducerId(4000 + i64::from(number)),
         producer_epoch: 12,
@@ -27,7 +27,7 @@ fn open(place: &Place, number: i32, age_ms: i64) -> page::Open {
     page::Open { id: format!("payments-{number}"), found }
 }
 
-fn all_transactions(place: &Place) -> Page {
+fn all_transactions(place: &PageAddress) -> Page {
     let producer = ProducerState {
         producer: ProducerId(3017),
         producer_epoch: 5,
@@ -42,7 +42,7 @@ fn all_transactions(place: &Place) -> Page {
     page::render(place, &page::Data { open, listed: 2, hanging, may_abort_hanging: true, timeout_max })
 }
 
-fn one_transaction(place: &Place) -> Page {
+fn one_transaction(place: &PageAddress) -> Page {
     let command =
         "ottla transactions --bootstrap-server localhost:9092 forceTerminateTransaction --transactionalId payments-1";
     page::render_terminate(place, &open(place, 1, 48_000), command)

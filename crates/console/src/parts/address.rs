@@ -9,7 +9,7 @@ const NOTICE: &str = "notice";
 
 /// All that the rendering of a page knows about its request.
 #[derive(Clone)]
-pub(crate) struct Place {
+pub(crate) struct PageAddress {
     /// `/NAME` of the cluster, or empty.
     prefix: String,
     /// The escaped path below the prefix.
@@ -22,20 +22,20 @@ pub(crate) struct Place {
     pub(crate) may_change: bool,
 }
 
-impl Place {
+impl PageAddress {
     /// Returns the place of `target`, a path with its query, below `prefix`.
-    pub(crate) fn new(prefix: &str, target: &str, now: WallClock) -> Place {
+    pub(crate) fn new(prefix: &str, target: &str, now: WallClock) -> PageAddress {
         let (path, raw_query) = target.split_once('?').unwrap_or((target, ""));
         // Two slashes at the start of a link would name another host.
         let path = format!("/{}", path.trim_start_matches(['/', '\\']));
         let query = Query::parse(Some(raw_query));
-        Place { prefix: prefix.to_owned(), path, raw_query: raw_query.to_owned(), query, now, may_change: true }
+        PageAddress { prefix: prefix.to_owned(), path, raw_query: raw_query.to_owned(), query, now, may_change: true }
     }
 
     /// Returns a place at the fixed time of the samples, 2026-12-23 03:00:00 UTC.
     #[cfg(test)]
-    pub(crate) fn sample(target: &str) -> Place {
-        Place::new("", target, WallClock(1_797_994_800_000))
+    pub(crate) fn sample(target: &str) -> PageAddress {
+        PageAddress::new("", target, WallClock(1_797_994_800_000))
     }
 
     /// Returns the link to a path of this cluster.
@@ -109,7 +109,7 @@ mod tests {
 
     #[test]
     fn changed_query_keeps_the_other_parameters_but_no_notice() {
-        let place = Place::new("/eu", "//topics?find=a+b&after=x&notice=1", WallClock(0));
+        let place = PageAddress::new("/eu", "//topics?find=a+b&after=x&notice=1", WallClock(0));
         assert_eq!(place.with(&[("after", ""), ("sort", "-a&b")]), "/eu/topics?find=a+b&sort=-a%26b");
     }
 }
