@@ -11,6 +11,7 @@ pub mod panics;
 pub mod planted;
 pub mod properties;
 pub mod real;
+pub mod secrets;
 pub mod setting;
 pub mod tasks;
 pub mod text;

@@ -1,8 +1,8 @@
 //! Connect's REST interface, as Ottla's and Java's workers serve it.
 
-use super::secrets::{Config, Secrets, is_secret_name};
 use super::service::{Call, Kind, Service, ServiceError, items, text};
 use ottla_host::Host;
+use ottla_host::secrets::{Config, Secrets, is_secret_name};
 use ottla_net::http::Method;
 use serde_json::{Value, json};
 
@@ -116,15 +116,19 @@ impl Workers<'_> {
         Ok(config.as_object().into_iter().flatten().map(|(name, value)| (name.clone(), text(value))).collect())
     }
 
-    /// Returns the secrets of a config. If the workers cannot describe its class, names and values alone decide.
+    /// Returns the secrets of a config. Where the workers cannot describe a class, names and values alone decide.
     pub(crate) async fn secrets(self, config: &Config) -> Result<Secrets, ServiceError> {
-        let class = config.get(CLASS).map_or("", String::as_str);
-        let definitions = match self.get("/connector-plugins/*/config", &[class]).await {
-            Err(ServiceError::Missing(_) | ServiceError::Refused(_)) => Value::Null,
-            definitions => definitions?,
-        };
-        let passwords = items(&definitions).filter(|definition| definition["type"] == "PASSWORD");
-        Ok(Secrets::of(config, &passwords.map(|definition| text(&definition["name"])).collect::<Vec<_>>()))
+        let mut declared = Vec::new();
+        for (name, class) in config {
+            let Some(prefix) = prefix_of_plugin(name) else { continue };
+            let definitions = match self.get("/connector-plugins/*/config", &[class]).await {
+                Err(ServiceError::Missing(_) | ServiceError::Refused(_)) => Value::Null,
+                definitions => definitions?,
+            };
+            let passwords = items(&definitions).filter(|definition| definition["type"] == "PASSWORD");
+            declared.extend(passwords.map(|definition| format!("{prefix}{}", text(&definition["name"]))));
+        }
+        Ok(Secrets::of(config, &declared))
     }
 
     /// Returns each partition of the source, or of Kafka, with its offset, both as text.
@@ -181,5 +185,15 @@ fn checked(row: &Value) -> Checked {
         choices,
         errors: items(&value["errors"]).map(text).collect(),
         name,
+    }
+}
+
+/// Returns the prefix of a plugin's own settings, if `setting` names the class of a plugin.
+fn prefix_of_plugin(setting: &str) -> Option<String> {
+    match setting.split('.').collect::<Vec<_>>()[..] {
+        ["connector", "class"] => Some(String::new()),
+        ["key" | "value" | "header", "converter"] => Some(format!("{setting}.")),
+        [kind @ ("transforms" | "predicates"), alias, "type"] => Some(format!("{kind}.{alias}.")),
+        _ => None,
     }
 }

@@ -2,7 +2,6 @@
 
 pub(crate) mod connect;
 pub(crate) mod registry;
-pub(crate) mod secrets;
 mod service;
 
 pub(crate) use service::{Call, Service, ServiceError};

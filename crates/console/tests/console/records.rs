@@ -326,3 +326,28 @@ async fn download_has_all_hits_as_an_attachment() {
     amounts.sort_unstable();
     assert_eq!(amounts, Vec::from_iter(0..2100));
 }
+
+#[tokio::test]
+async fn records_of_connect_show_no_secret_in_any_format_filter_or_download() {
+    let site = Site::start().await;
+    create(&site, "state", 1).await;
+    for value in [
+        r#"{"properties":{"connector.class":"DbSource","pin":"hunter1"}}"#,
+        r#"{"properties":{"topics":"db://me:hunter2@db","task.class":"DbTask"}}"#,
+        r#"{"key":"hunter3","algorithm":"HmacSHA256","creation-timestamp":1}"#,
+        r#"{"state":"FAILED","trace":"hunter4 was refused","worker_id":"a:8083","generation":1}"#,
+        r#"{"properties":{"city":"Prague"}}"#,
+    ] {
+        write(&site, record("state", value.as_bytes())).await;
+    }
+    for path in ["records", "records?value_format=text", "download", "download?value_format=bytes"] {
+        let got = site.get(&format!("/topics/state/{path}")).await.text;
+        assert!(got.contains("DbSource") && got.contains("FAILED") && !got.contains("hunter"), "{got}");
+    }
+    assert!(site.get("/topics/state/download").await.text.contains("Prague"));
+    assert_eq!(site.get("/topics/state/download?filter=hunter").await.text.trim(), "");
+    for offset in 0..5 {
+        let got = site.get(&format!("/topics/state/records/0/{offset}/value")).await;
+        assert_eq!(got.status, if offset < 4 { 403 } else { 200 });
+    }
+}

@@ -3,7 +3,7 @@
 use super::format::Format;
 use super::mask::Mask;
 use super::record::{Body, Hit, MASKED, RawRecord, Shown};
-use super::{avro, internal, members, protobuf};
+use super::{avro, internal, members, protobuf, workers};
 use ottla_client::data::Part;
 use ottla_schema::Schema;
 use ottla_schema::avro::AvroSchema;
@@ -97,6 +97,7 @@ impl<'d> Decoder<'d> {
         matches!(self.format(part), Format::Detect | Format::Json | Format::Text)
             && !is_binary
             && !self.mask.touches(part)
+            && !workers::may_have_secrets(bytes)
             && memchr::memchr(b'\\', bytes).is_none()
             && record.schema_header(part).is_none()
     }
@@ -137,7 +138,8 @@ impl<'d> Decoder<'d> {
     /// Decodes and masks the key or the value.
     pub(crate) fn decode<'a>(&self, record: &RawRecord<'a>, part: Part) -> Decoded<'a> {
         let Some(bytes) = record.part(part) else { return Decoded::new(Content::Null, "null") };
-        if !self.mask.touches(part) {
+        let has_secrets = workers::may_have_secrets(bytes);
+        if !self.mask.touches(part) && !has_secrets {
             return match self.format(part) {
                 Format::Detect => self.detect(record, part, bytes),
                 format => read_as(format, bytes).unwrap_or_else(|| {
@@ -148,7 +150,7 @@ impl<'d> Decoder<'d> {
         }
         // A mask names fields. In any format without names, those fields could be anywhere, so all is hidden.
         let Decoded { content, format, remark } = self.detect(record, part, bytes);
-        let content = match content {
+        let content = match if has_secrets { workers::without_secrets(content) } else { content } {
             Content::Tree(mut tree, _)
                 if (tree.is_object() || tree.is_array()) && format != Format::Protobuf.label() =>
             {

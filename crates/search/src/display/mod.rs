@@ -12,6 +12,7 @@ mod protobuf;
 mod record;
 #[cfg(test)]
 mod tests;
+mod workers;
 
 pub(crate) use correct::correct;
 pub(crate) use decode::{Content, Decoder, KnownSchemas, UsableSchema};
@@ -20,3 +21,4 @@ pub(crate) use mask::Mask;
 pub use mask::Masks;
 pub(crate) use record::RawRecord;
 pub use record::{Body, Hit, Shown, hex};
+pub use workers::may_have_secrets;

@@ -5,6 +5,7 @@ use crate::catalogue::ConfigInfos;
 use crate::herd::{Herd, Outcome, Refusal};
 use crate::store::config::{self, Connector, Restart, TargetState};
 use crate::store::{Entry, Job};
+use ottla_host::secrets::Secrets;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -114,9 +115,9 @@ impl Herd {
 }
 
 fn warn_of_plain_passwords(connector: &str, config: &Properties) {
+    let secrets = Secrets::of(config, &[]);
     for (setting, value) in config {
-        let is_secret = ["password", "secret", "jaas.config"].iter().any(|word| setting.contains(word));
-        if is_secret && !value.is_empty() && !value.contains("${") {
+        if secrets.has(setting) && !value.is_empty() && !value.contains("${") {
             tracing::warn!(
                 connector,
                 setting,

@@ -8,11 +8,11 @@ use crate::transform::{Condition, PREDICATES, TRANSFORMS, aliases};
 use crate::{KAFKA_VERSION, Kind, Properties, Setting, Settings, Width};
 use ottla_connector::class::{self, Class, Invalid, below};
 use ottla_connector::plugin::Connector;
+use ottla_host::secrets::HIDDEN;
 
 const TYPE: Setting =
     Setting::new("type", Kind::Class, "").required().high().form("", 0, Width::Long, "").doc("The plugin's class.");
 const VERSION: Setting = rows::version("plugin.version").high().form("", 1, Width::Long, "");
-pub(super) const HIDDEN: &str = "[hidden]";
 
 pub(super) struct Form<'a> {
     shared: &'a Shared,

@@ -6,9 +6,9 @@ use crate::parts::table::{self, Column};
 use crate::parts::text::{lines, visible};
 use crate::parts::{PageAddress, form, segment};
 use crate::services::connect::{Connector, Job};
-use crate::services::secrets::Config;
 use crate::visit::{Outcome, Page, PageContext};
 use maud::{Markup, html};
+use ottla_host::secrets::Config;
 
 /// Offsets that the page lists.
 const OFFSETS_MAX: usize = 100;

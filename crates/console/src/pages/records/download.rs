@@ -5,6 +5,7 @@ use crate::visit::{Answer, Outcome, PageContext, Problem};
 use ottla_client::data::Part;
 use ottla_net::http::header::{CONTENT_DISPOSITION, HeaderValue};
 use ottla_net::http::{Sink, StatusCode, escape, streamed};
+use ottla_search::display::may_have_secrets;
 use ottla_search::{Limits, Query};
 use std::io;
 
@@ -50,5 +51,8 @@ pub(super) async fn part(cx: &PageContext) -> Outcome {
     let original = Box::pin(searches.originals(&cx.client().await?, &query, &wanted, None)).await?.pop();
     let bytes = original.and_then(|original| if part == Part::Key { original.key } else { original.value });
     let bytes = bytes.ok_or_else(|| Problem::missing(format!("The record has no {name}.")))?;
+    if may_have_secrets(&bytes) {
+        return Err(Problem::forbidden(format!("The {name} is a record of Connect that may hold secrets.")));
+    }
     Ok(Answer::download(format!("{}-{partition}-{offset}.{name}", query.topic), bytes))
 }

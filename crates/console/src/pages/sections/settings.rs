@@ -7,10 +7,10 @@ use crate::parts::form::{self, Field, Submit};
 use crate::parts::number::{bytes, span_ms};
 use crate::parts::table::{self, Column, Key, Row};
 use crate::parts::text::{visible, without_tags};
-use crate::services::secrets::HIDDEN;
 use crate::visit::{Answer, Outcome, PageContext, Problem, Rights};
 use maud::{Markup, html};
 use ottla_client::admin::{ConfigKind, Configs, DocumentedSetting, Operation, Setting, SettingSource};
+use ottla_host::secrets::HIDDEN;
 
 /// Settings that are set come first.
 const SORT: &str = "source";
