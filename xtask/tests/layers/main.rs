@@ -3,6 +3,7 @@
 
 mod features;
 mod sources;
+mod walks;
 
 use sources::{Source, crates, dependencies, sources};
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,0 +1,97 @@
+//! The pages that explain the code name only crates, files and functions that exist.
+
+use crate::sources::{Source, crates, root, sources};
+use std::collections::BTreeSet;
+use std::fs;
+
+/// A text between backticks.
+struct Quote<'a> {
+    text: &'a str,
+    /// The quote before it, if only an arrow stands between them.
+    after: Option<&'a str>,
+}
+
+/// The sources of all crates, and every word in their code.
+struct Tree {
+    sources: Vec<Source>,
+    words: BTreeSet<String>,
+}
+
+fn words(text: &str) -> impl Iterator<Item = &str> {
+    text.split(|letter: char| !letter.is_alphanumeric() && letter != '_').filter(|word| !word.is_empty())
+}
+
+fn defines(code: &str, name: &str) -> bool {
+    words(code).zip(words(code).skip(1)).any(|(kind, word)| word == name && ["fn", "struct", "enum"].contains(&kind))
+}
+
+fn quotes(page: &str) -> Vec<Quote<'_>> {
+    let prose = page.split("```").step_by(2);
+    let pieces: Vec<Vec<&str>> = prose.map(|part| part.split('`').collect()).collect();
+    let mut quotes = Vec::new();
+    for pieces in &pieces {
+        for at in (1..pieces.len()).step_by(2) {
+            let after = (at > 1 && pieces[at - 1].trim() == "→").then(|| pieces[at - 2]);
+            quotes.push(Quote { text: pieces[at], after });
+        }
+    }
+    quotes
+}
+
+impl Tree {
+    fn read() -> Tree {
+        let sources: Vec<Source> = crates().iter().flat_map(|name| sources(name)).collect();
+        let words = sources.iter().flat_map(|source| words(&source.code)).map(str::to_owned).collect();
+        Tree { sources, words }
+    }
+
+    /// Returns the files whose paths end with `path`. A page may leave out `src/`.
+    fn files(&self, path: &str) -> Vec<&Source> {
+        let end = format!("/{}", path.replace("src/", ""));
+        self.sources.iter().filter(|source| source.path.replace("src/", "").ends_with(&end)).collect()
+    }
+
+    /// Returns what is wrong with a quote. Settings, topics and other texts that are no names of code are right.
+    fn fault(&self, Quote { text, after }: &Quote<'_>) -> Option<String> {
+        if text.ends_with(".rs") {
+            return self.files(text).is_empty().then(|| format!("no file is named {text}"));
+        }
+        if let Some(file) = after.filter(|file| file.ends_with(".rs")) {
+            let name = words(text).last()?;
+            if !self.files(file).iter().any(|source| defines(&source.code, name)) {
+                return Some(format!("{file} does not define {name}"));
+            }
+        }
+        let is_name = text.contains("::") || text.ends_with("()") || words(text).eq([*text]) && !text.starts_with('_');
+        let unknown = words(text).find(|word| is_name && !self.words.contains(*word))?;
+        Some(format!("no source has the name {unknown} of {text}"))
+    }
+
+    fn faults(&self, page: &str) -> Vec<String> {
+        quotes(page).iter().filter_map(|quote| self.fault(quote)).collect()
+    }
+}
+
+#[test]
+fn files_and_functions_of_the_walks_exist() {
+    let tree = Tree::read();
+    let mut faults = Vec::new();
+    for entry in fs::read_dir(root().join("docs/walks")).unwrap() {
+        let path = entry.unwrap().path();
+        let found = tree.faults(&fs::read_to_string(&path).unwrap());
+        faults.extend(found.iter().map(|fault| format!("{}: {fault}", path.file_name().unwrap().display())));
+    }
+    assert!(faults.is_empty(), "the walks are stale:\n{}", faults.join("\n"));
+    let planted = "`broker/gone.rs`, `wire/batch/valid.rs` → `ValidBatch::handle` and `peer.vanished()`";
+    assert_eq!(tree.faults(planted).len(), 3);
+}
+
+#[test]
+fn picture_of_the_house_has_each_crate_once() {
+    let page = fs::read_to_string(root().join("docs/ARCHITECTURE.md")).unwrap();
+    let picture = page.split("```").nth(1).unwrap();
+    let rooms = picture.split('│').skip(1).flat_map(|room| words(room.lines().next().unwrap_or_default()));
+    let mut shown: Vec<&str> = rooms.collect();
+    shown.sort_unstable();
+    assert_eq!(shown, crates());
+}
