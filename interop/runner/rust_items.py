@@ -65,7 +65,7 @@ def _exports(path: pathlib.Path, module: str) -> Iterator[str]:
         names += re.findall(r"(\w+)\s*[,};]", used)
     yield from (f"use {module}{name}" for name in names)
     folder = path.parent if path.stem in ("lib", "mod") else path.with_suffix("")
-    for name in re.findall(r"^pub mod (\w+);", code, re.M):
+    for name in re.findall(r"^pub mod (\w+);", code, re.MULTILINE):
         yield from _exports(_module_file(folder, name), f"{module}{name}::")
     if path.stem == "lib":
         yield from _exported_modules(code, path.parents[2], module)
@@ -73,9 +73,9 @@ def _exports(path: pathlib.Path, module: str) -> Iterator[str]:
 
 def _exported_modules(code: str, crates: pathlib.Path, module: str) -> Iterator[str]:
     """Yields the names in those crates, and modules of other crates, that a crate exports from its root."""
-    for crate, name in re.findall(r"^pub use ottla_(?!client)(\w+) as (\w+);", code, re.M):
+    for crate, name in re.findall(r"^pub use ottla_(?!client)(\w+) as (\w+);", code, re.MULTILINE):
         yield from _exports(crates / crate / "src" / "lib.rs", f"{module}{name}::")
-    for crate, used in re.findall(r"^pub use ottla_(\w+)::(\w+|\{[^}]*\});", code, re.M):
+    for crate, used in re.findall(r"^pub use ottla_(\w+)::(\w+|\{[^}]*\});", code, re.MULTILINE):
         for name in re.findall(r"\w+", used):
             file = _module_file(crates / crate / "src", name)
             yield from _exports(file, f"{module}{name}::") if file.exists() else ()
