@@ -10,6 +10,7 @@ from .members import Member
 from .network import Network, SmallDisk
 from .nodes import CHECKPOINT_EVERY_MS, Cluster
 from .transactions import LANES as COPIERS
+from .waiting import until
 
 # Topics with three partitions of three replicas each. The copier reads orders and writes copies.
 TOPICS = ("orders", "copies", "readings")
@@ -201,7 +202,7 @@ class Story:
         for topic, count in (("orders", orders), ("readings", readings), ("copies", orders if self.copier else 0)):
             ledger = [*cache.java_program(COPIERS / "java", "Ledger"), "check", self.cluster.address, topic, str(count)]
             self._keep_copying(lambda ledger=ledger: cache.output(ledger, within_s=CAUGHT_UP_WITHIN_S))
-        self._wait(lambda: not self._unhandled(), lambda: f"the group has not handled {self._unhandled()}")
+        self._wait("the group handles every record", lambda: not self._unhandled(), self._unhandled)
         for member in self.members:
             member.leave()
         offsets = self._offsets()
@@ -248,10 +249,9 @@ class Story:
         """Waits until every client has done something new."""
         before = {program: program.progress() for program in self.programs}
         handled = sum(len(member.handled) for member in self.members)
-        self._wait(lambda: all(program.progress() > count for program, count in before.items())
+        self._wait("all clients go on", lambda: all(program.progress() > count for program, count in before.items())
                    and sum(len(member.handled) for member in self.members) > handled,
-                   lambda: f"not all clients go on: {'; '.join(map(str, [*self.programs, *self.members]))}",
-                   GOES_ON_WITHIN_S)
+                   lambda: "; ".join(map(str, [*self.programs, *self.members])), GOES_ON_WITHIN_S)
 
     def _keep_copying(self, check):
         """Runs a check while the copier, which ends at a fatal error, is started again whenever it has ended."""
@@ -265,18 +265,18 @@ class Story:
 
         thread = threading.Thread(target=call, daemon=True)
         thread.start()
-        self._wait(lambda: not thread.is_alive(), "a check does not end", 2 * CAUGHT_UP_WITHIN_S)
+        self._wait("a check ends", lambda: not thread.is_alive(), within_s=2 * CAUGHT_UP_WITHIN_S)
         if isinstance(result[0], Exception):
             raise result[0]
 
-    def _wait(self, until, complaint, within_s=CAUGHT_UP_WITHIN_S):
-        deadline = time.monotonic() + within_s
-        while not until():
-            if self.copier is not None and self.copier.process.poll() is not None:
+    def _wait(self, what, holds, found=str, within_s=CAUGHT_UP_WITHIN_S):
+        """Waits, and starts the copier again whenever it has ended."""
+        def look():
+            if not (is_done := holds()) and self.copier is not None and self.copier.process.poll() is not None:
                 self.copier.start()
-            if time.monotonic() > deadline:
-                raise AssertionError(complaint() if callable(complaint) else complaint)
-            time.sleep(0.05)
+            return is_done
+
+        until(what, look, found, within_s=within_s)
 
     def _unhandled(self):
         unseen = {place: set(range(end)) for place, (end, _) in self._offsets().items()}

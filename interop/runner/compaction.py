@@ -1,9 +1,9 @@
 """One compacted topic, two servers: each goes on compacting what the other has compacted."""
-import time
 
 from . import cache, dump
 from .clients import LANES
 from .servers import Node
+from .waiting import until
 
 SETTINGS = {
     "log.cleaner.backoff.ms": "100",
@@ -64,11 +64,8 @@ class Compacted:
         """Writes to the topic; what its keys hold must be the same before and after it is compacted."""
         self._client("fill", number, "transactions" if server == "kafka" else "plain")
         self.told = self._client("tell")
-        deadline = time.monotonic() + COMPACTED_WITHIN_S
-        while self._compacted_to() < self._last_segment():
-            if time.monotonic() > deadline:
-                raise AssertionError(f"compacted to {self._compacted_to()}, the last segment is {self._last_segment()}")
-            time.sleep(0.1)
+        until("compaction reaches the last segment", lambda: self._compacted_to() >= self._last_segment(),
+              lambda: (self._compacted_to(), self._last_segment()), within_s=COMPACTED_WITHIN_S)
         self._tell()
 
     def _tell(self):

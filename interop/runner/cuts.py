@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterable, Iterator
 from .cluster import Story
 from .nodes import Peer
 from .tally import Tally
+from .waiting import until
 
 Check = tuple[str, Callable[[], object]]
 
@@ -59,10 +60,7 @@ class CutBrokers(Story):
         leader = self.cluster.leader("orders")
         with self._cut(pair for pair in itertools.permutations(self.cluster.brokers, 2) if leader in pair):
             began = time.monotonic()
-            while self.cluster.leader("orders") is leader:
-                if time.monotonic() - began > HANDED_OVER_WITHIN_S:
-                    raise AssertionError(f"{leader} still leads")
-                time.sleep(0.2)
+            until(f"{leader} hands over", lambda: self.cluster.leader("orders") is not leader, within_s=HANDED_OVER_WITHIN_S)
             print(f"     handed over after {time.monotonic() - began:.1f} s", flush=True)
             self._expect_leaders(1)
             self._go_on()

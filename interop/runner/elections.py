@@ -1,11 +1,11 @@
 """A part of the lane `mixed`: Ottla's controller reads the log end of an Apache Kafka broker for an unclean election."""
 import pathlib
 import subprocess
-import time
 
 from .nodes import WHOLE_WITHIN_S, Cluster
 from .servers import ottla_binary
 from .tally import Tally
+from .waiting import until
 
 TOPIC = ("--topic", "unclean")
 
@@ -46,10 +46,7 @@ def _write(address: str, count: int) -> None:
 
 
 def _wait_for(address: str, text: str, command: tuple[str, ...] = ("topics", "--describe", *TOPIC)) -> None:
-    deadline = time.monotonic() + WHOLE_WITHIN_S
-    while text not in (printed := _tool(address, *command)):
-        assert time.monotonic() < deadline, f"no {text!r} after {WHOLE_WITHIN_S} s in {printed}"
-        time.sleep(0.5)
+    until(repr(text), lambda: text in _tool(address, *command), lambda: _tool(address, *command), within_s=WHOLE_WITHIN_S)
 
 
 def _tool(address: str, name: str, *words: str, lines: str = "") -> str:

@@ -2,10 +2,10 @@
 import re
 import signal
 import subprocess
-import time
 
 from . import cache
 from .servers import ottla_binary
+from .waiting import until
 
 TOOLS = "org.apache.kafka.tools"
 PAIRS = {
@@ -167,25 +167,19 @@ class Pairs:
 
     def _wait_for_shares(self, group, wanted):
         """Waits until the members have so many partitions each."""
-        deadline = time.monotonic() + 60
-        while time.monotonic() < deadline:
+        def shares():
             text = subprocess.run(self._ottla("consumer-groups", "--describe", "--group", group, "--members"),
                                   capture_output=True, text=True, timeout=60).stdout
-            shares = sorted(int(line.split()[-1]) for line in text.splitlines() if line.startswith(group))
-            if shares == wanted:
-                return
-            time.sleep(0.3)
-        raise AssertionError(f"not shared as {wanted}: {text}")
+            return sorted(int(line.split()[-1]) for line in text.splitlines() if line.startswith(group))
+
+        until(f"the partitions are shared as {wanted}", lambda: shares() == wanted, shares)
 
     def _wait_for_lag(self, group, wanted):
-        deadline = time.monotonic() + 30
-        while time.monotonic() < deadline:
+        def lags():
             text = self._output(self._ottla("consumer-groups", "--describe", "--group", group))
-            lags = [line.split()[5] for line in text.splitlines() if line.startswith(group) and " group-a " in line]
-            if len(lags) == 3 and all(lag == str(wanted) for lag in lags):
-                return
-            time.sleep(0.5)
-        raise RuntimeError(f"group {group} does not come to a lag of {wanted}:\n{text}")
+            return [line.split()[5] for line in text.splitlines() if line.startswith(group) and " group-a " in line]
+
+        until(f"group {group} has a lag of {wanted}", lambda: lags() == [str(wanted)] * 3, lags)
 
     def _kafka_consumer(self, tool, *arguments):
         return self._kafka(PAIRS[tool], *arguments)

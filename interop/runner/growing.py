@@ -6,7 +6,6 @@ import shlex
 import shutil
 import signal
 import subprocess
-import time
 from collections.abc import Callable
 
 from . import cache
@@ -15,6 +14,7 @@ from .nodes import Cluster, Peer
 from .servers import REPOSITORY, ottla_binary
 from .tally import Tally
 from .transactions import LANES as COPIERS
+from .waiting import until
 
 WITHIN_S = 180
 # Bytes a second at which no partition of the topic `history` is copied before a check has ended.
@@ -57,14 +57,6 @@ def recipe(page: str, heading: str) -> list[str]:
     return [line for block in section.split("```")[1::2] for line in block.strip().splitlines()]
 
 
-def wait(what: str, is_reached: Callable[[], object]) -> None:
-    """Looks until something holds."""
-    deadline = time.monotonic() + WITHIN_S
-    while not is_reached():
-        assert time.monotonic() < deadline, f"{what}: not within {WITHIN_S} s"
-        time.sleep(0.2)
-
-
 class Story:
     """Three nodes with both roles, a fourth broker that comes and goes, a writer and a reader."""
 
@@ -90,7 +82,7 @@ class Story:
         for name, words in (("writer", ["100", "100"]), ("reader", ["readers"])):
             program = cache.python_program("librdkafka", COPIERS / "librdkafka" / f"{name}.py")
             self.programs.append(Program(name, [*program, self.cluster.address, "orders", *words], self.folder / f"{name}.log"))
-        wait("the offsets topic is made", lambda: len(self.placement()) == PARTITIONS)
+        until("the offsets topic is made", lambda: len(self.placement()) == PARTITIONS)
         self.settle()
         self.throttles = self.read_throttles()
         assert len(self.throttles) == 2, self.throttles
@@ -116,13 +108,13 @@ class Story:
         self.fourth.stop()
         self.cluster.start_again([third])
         held = r"Broker 3 holds offsets from 0 on: log end 5, leader epoch 0\. As the leader it loses an unknown number"
-        wait("the replica shows its log", lambda: re.search(held, self.tool("explain lonely-0", code=None)))
+        until("the replica shows its log", lambda: re.search(held, self.tool("explain lonely-0", code=None)))
         said = self.tool("explain lonely-0")
         assert "What broker 4 holds is unknown" in said and "\nStart broker 4." in said, said
         self.start(self.fourth, [])
         self.settle()
         self.tool("topics --delete --topic lonely")
-        wait("the topic is gone", lambda: len(self.placement()) == PARTITIONS)
+        until("the topic is gone", lambda: len(self.placement()) == PARTITIONS)
 
     def interrupt(self) -> None:
         """Presses Ctrl-C during a slow drain."""
@@ -133,7 +125,7 @@ class Story:
         self.check_at_rest()
         assert "Broker 4 gets nothing" in self.tool("balance --sample-seconds 0")
         self.tool("drain 4 --undo")
-        wait("the cordon is lifted", lambda: "cordoned" not in self.tool("balance --sample-seconds 0"))
+        until("the cordon is lifted", lambda: "cordoned" not in self.tool("balance --sample-seconds 0"))
 
     def remove(self) -> None:
         """Kills a slow drain, then types "Remove a broker"."""
@@ -158,8 +150,8 @@ class Story:
             voters = {int(row[0]): row[1] for row in rows if row[-1] != "Observer"}
             return len(voters) == 3 and voters[node.number] == directory
 
-        wait("the new disk has a vote", votes)
-        wait("the replicas are copied", lambda: not self.type([missing], node)[0].strip())
+        until("the new disk has a vote", votes)
+        until("the replicas are copied", lambda: not self.type([missing], node)[0].strip())
         self.settle()
 
     def refill(self) -> None:
@@ -168,16 +160,16 @@ class Story:
         assert self.held(4) == 0
         self.tool("drain 4 --undo")
         if self.fourth.server == "ottla":
-            wait("the balancer moves", lambda: re.search(r"balancer: Moved [1-9]", self.fourth.log.read_text()))
+            until("the balancer moves", lambda: re.search(r"balancer: Moved [1-9]", self.fourth.log.read_text()))
         else:
-            wait("the cordon is lifted", lambda: self.tool("balance --execute", code=None) and self.held(4))
+            until("the cordon is lifted", lambda: self.tool("balance --execute", code=None) and self.held(4))
         self.check_share()
 
     def remove_dead(self) -> None:
         """Kills the fourth broker, and types "Remove a broker"."""
         place = next(place for place, replicas in self.placement().items() if 4 in replicas)
         self.fourth.kill()
-        wait("the broker is missed", lambda: "broker 4 is fenced" in self.tool(f"explain {place}", code=None))
+        until("the broker is missed", lambda: "broker 4 is fenced" in self.tool(f"explain {place}", code=None))
         self.type_removal()
         assert "3 of 3 replicas in sync" in self.tool(f"explain {place}")
 
@@ -186,7 +178,7 @@ class Story:
         third = self.cluster.nodes[2]
         self.tool("topics --create --topic pair --replica-assignment 1:3")
         third.kill()
-        wait("the broker is missed", lambda: "broker 3 is fenced" in self.tool("explain orders-0", code=None))
+        until("the broker is missed", lambda: "broker 3 is fenced" in self.tool("explain orders-0", code=None))
         assert "`ottla topics --alter --topic orders --replication-factor 2`" in self.tool("explain orders-0")
         said = self.tool("drain 3 --sample-seconds 0", code=1)
         assert sorted(self.placement()["pair-0"]) == [1, 2], said
@@ -197,7 +189,7 @@ class Story:
         self.tool("topics --delete --topic pair")
         self.cluster.start_again([third])
         self.tool("topics --alter --topic orders,history,__consumer_offsets --replication-factor 3")
-        wait("the broker has its replicas again", lambda: self.held(3) == PARTITIONS)
+        until("the broker has its replicas again", lambda: self.held(3) == PARTITIONS)
         self.check_at_rest()
 
     def upgrade(self) -> None:
@@ -230,7 +222,7 @@ class Story:
     def count(self) -> None:
         """Ends the writer. The reader has checked the order of all records."""
         wrote = self.programs[0].finish()
-        wait(f"{wrote} records of each partition are read", lambda: self.progress()[1] == wrote)
+        until(f"{wrote} records of each partition are read", lambda: self.progress()[1] == wrote)
         assert self.tool("get-offsets --topic orders").split() == [f"orders:{index}:{wrote}" for index in range(3)]
 
     def end(self) -> None:
@@ -261,7 +253,7 @@ class Story:
         drain, unregister = recipe("cluster.md", "Remove a broker")
         said = self.type([drain], self.fourth)[0]
         assert said.endswith("Broker 4 holds nothing and may be switched off.\n"), said
-        wait("no partition names the broker", lambda: self.held(4) == 0)
+        until("no partition names the broker", lambda: self.held(4) == 0)
         self.check_at_rest()
         if self.fourth.process is not None:
             self.fourth.stop()
@@ -273,7 +265,7 @@ class Story:
         """Starts a node as its own server, which may be Apache Kafka."""
         node.properties.write_text(node.properties.read_text() + "".join(f"{line}\n" for line in overrides))
         node.start(node.server)
-        wait(f"{node} serves", lambda: node.number in self.serving())
+        until(f"{node} serves", lambda: node.number in self.serving())
 
     def while_stopped(self, work: Callable[[Peer], object]) -> None:
         """Stops all nodes at once, works on each, and starts them."""
@@ -298,7 +290,7 @@ class Story:
             return bool(moving) and "throttled to 1.0 kB/s" in self.tool(f"explain {moving[0]}")
 
         try:
-            wait("a move is throttled", is_throttled)
+            until("a move is throttled", is_throttled)
         except BaseException:
             drain.kill()
             raise
@@ -313,7 +305,7 @@ class Story:
     def check_at_rest(self) -> None:
         """Checks that nothing moves, and that only the operator's throttles are there."""
         assert "No partition reassignments" in self.tool("reassign-partitions --list")
-        wait(f"the throttles are {self.throttles}", lambda: self.read_throttles() == self.throttles)
+        until(f"the throttles are {self.throttles}", lambda: self.read_throttles() == self.throttles)
         self.settle()
 
     def settle(self) -> None:
@@ -324,7 +316,7 @@ class Story:
     def go_on(self) -> None:
         """Waits until the reader has read something that is written from now on."""
         written = self.progress()[0]
-        wait("the clients go on", lambda: self.progress()[1] > written)
+        until("the clients go on", lambda: self.progress()[1] > written)
 
     def progress(self) -> tuple[int, int]:
         """Returns how many records of each partition were acknowledged, and read."""

@@ -3,9 +3,9 @@ import json
 import signal
 import subprocess
 import threading
-import time
 
 from . import cache
+from .waiting import until
 
 LANES = cache.INTEROP / "lanes" / "members"
 PROGRAMS = {
@@ -258,7 +258,7 @@ class Story:
             shares = [member.assigned for member in self.members]
             return None not in shares and (all(shares) or not evenly) and sum(map(len, shares)) == len(every) and set().union(*shares) == every
 
-        self._wait(settled, "the members do not share the partitions")
+        self._wait("the members share the partitions", settled)
 
     def _handle_all(self):
         """Waits until every record was handled by one of them."""
@@ -271,16 +271,16 @@ class Story:
                     unseen[place].difference_update(range(first, last + 1))
             return {place: f"{min(gap)} … {max(gap)}" for place, gap in unseen.items() if gap}
 
-        self._wait(lambda: not missing(), lambda: f"not handled are {missing()}")
+        self._wait("every record is handled", lambda: not missing(), missing)
 
-    def _wait(self, until, complaint):
-        deadline = time.monotonic() + SETTLED_WITHIN_S
-        while not until():
-            dead = [member for member in self.members if member.process.poll() is not None]
-            if dead or time.monotonic() > deadline:
-                what = complaint() if callable(complaint) else complaint
-                raise AssertionError(f"{what}: {'; '.join(map(str, dead or self.members))}")
-            time.sleep(0.05)
+    def _wait(self, what, holds, found=str):
+        def look():
+            dead = [str(member) for member in self.members if member.process.poll() is not None]
+            is_done = holds()
+            assert is_done or not dead, f"members have ended before {what} {found()}: {'; '.join(dead)}"
+            return is_done
+
+        until(what, look, lambda: f"{found()}: {'; '.join(map(str, self.members))}", within_s=SETTLED_WITHIN_S)
 
     def _produce(self):
         self._desk("produce", ",".join(self.topics), str(RECORDS))

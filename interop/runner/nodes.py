@@ -1,9 +1,9 @@
 """Several nodes as one cluster, each Ottla or Apache Kafka: started, killed, frozen and started again one by one."""
 import signal
-import time
 
 from . import cache
 from .servers import Node, ottla_binary, random_id
+from .waiting import until
 
 # How old the high watermarks on disk may be.
 CHECKPOINT_EVERY_MS = 500
@@ -108,7 +108,7 @@ class Cluster:
         for node in nodes:
             node.wait(node.server)
         started = {node.number for node in nodes if node in self.brokers}
-        _wait(lambda: started - self._serving(), lambda missing: f"brokers {missing} are not in the cluster")
+        until(f"brokers {started} are in the cluster", lambda: started <= self._serving(), self._serving, within_s=WHOLE_WITHIN_S)
 
     def kill(self):
         """Ends every process with SIGKILL, frozen ones too."""
@@ -132,7 +132,7 @@ class Cluster:
 
     def wait_until_whole(self):
         """Waits until every partition has all of its replicas in sync."""
-        _wait(self._missing, lambda missing: f"not all replicas are in sync: {missing[:600]}")
+        until("all replicas are in sync", lambda: not self._missing(), lambda: self._missing()[:600], within_s=WHOLE_WITHIN_S)
 
     def _missing(self):
         try:
@@ -155,12 +155,3 @@ class Cluster:
     def _tool(self, name, *words):
         """What one of Ottla's tools prints. They serve every cluster, whichever servers it has."""
         return cache.output([ottla_binary(), name, "--bootstrap-server", self.address, *words], within_s=90)
-
-
-def _wait(missing, complaint):
-    """Looks until nothing is missing any more."""
-    deadline = time.monotonic() + WHOLE_WITHIN_S
-    while left := missing():
-        if time.monotonic() > deadline:
-            raise AssertionError(f"{complaint(left)} after {WHOLE_WITHIN_S} s")
-        time.sleep(0.1)

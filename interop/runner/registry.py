@@ -10,13 +10,14 @@ import re
 import subprocess
 import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 from . import cache
 from .servers import Node, free_ports, ottla_binary
 from .tally import Tally
+from .waiting import until
 
 LANE = cache.INTEROP / "lanes" / "registry"
 PATIENCE_S = 90
@@ -45,13 +46,6 @@ def call(port: int, path: str, body: object = None, login: str = "") -> tuple[in
             return response.status, json.load(response)
         except (OSError, http.client.HTTPException):
             return 0, None
-
-
-def until(what: str, is_done: Callable[[], object]) -> None:
-    deadline = time.monotonic() + PATIENCE_S
-    while not is_done():
-        assert time.monotonic() < deadline, f"waited {PATIENCE_S} s for {what}"
-        time.sleep(0.01)
 
 
 def schema(number: int) -> str:
@@ -86,7 +80,7 @@ class Registry:
             self.process = subprocess.Popen(["schema-registry-start", self.file], executable=ottla_binary(), stderr=log)
 
     def wait(self) -> None:
-        until(f"the registry of {self.log}", lambda: call(self.port, "/")[0] or self.process.poll() is not None)
+        until(f"the registry of {self.log}", lambda: call(self.port, "/")[0] or self.process.poll() is not None, pause_s=0.01)
         assert self.process.poll() is None, self.log.read_text()[-2000:]
 
     def kill(self) -> None:
@@ -176,7 +170,7 @@ class _Kills:
 
     def _progress(self) -> None:
         goal = len(self.acknowledged) + SCHEMAS_PER_KILL // 2
-        until("more registrations", lambda: len(self.acknowledged) >= goal)
+        until("more registrations", lambda: len(self.acknowledged) >= goal, pause_s=0.01)
 
     def _register(self, client: int) -> None:
         """A failed registration is not repeated, so that a record without an acknowledgement may compete for the next id."""

@@ -1,11 +1,11 @@
 """The lane `security`: real clients log in and show certificates, and those that cannot prove who they are get nowhere."""
 import re
 import socket
-import time
 
 from . import cache
 from .provider import Provider
 from .servers import Node, free_ports, ottla_binary, random_id
+from .waiting import until
 
 LANES = cache.INTEROP / "lanes" / "secured"
 CLIENTS = {
@@ -195,9 +195,8 @@ class World:
             client.recv(100)
             assert client.recv(100) == b"", "the connection stays"
         # The line is written right behind the end of the connection.
-        deadline = time.monotonic() + 20
-        while not (lines := self.node.log.read_text().count("does not speak TLS")) and time.monotonic() < deadline:
-            time.sleep(0.05)
+        until("the line in the log", lambda: "does not speak TLS" in self.node.log.read_text())
+        lines = self.node.log.read_text().count("does not speak TLS")
         assert lines == 1, f"{lines} lines"
 
 
@@ -239,12 +238,8 @@ def replicate(server, folder, world, settings):
 
 def _until_registered(node):
     """Returns when both brokers are known to clients. The port of a node is open before."""
-    deadline = time.monotonic() + 60
     command = [ottla_binary(), "broker-api-versions", "--bootstrap-server", node.address]
-    while cache.output(command).count("(id: ") < 2:
-        if time.monotonic() > deadline:
-            raise AssertionError("the second node does not join")
-        time.sleep(0.2)
+    until("the second node joins", lambda: cache.output(command).count("(id: ") >= 2)
 
 
 def start_secured(folder):

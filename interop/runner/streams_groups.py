@@ -6,13 +6,13 @@ import pathlib
 import signal
 import statistics
 import subprocess
-import time
 import urllib.request
 from collections.abc import Callable
 
 from . import cache, client
 from .servers import Node, free_ports, ottla_binary
 from .tally import Tally
+from .waiting import until
 
 SOURCES = cache.INTEROP / "lanes" / "streams-groups"
 PATIENCE_S = 180
@@ -98,7 +98,7 @@ class Story:
 
     def migrate(self) -> None:
         self._start("first", "streams")
-        _until("a heartbeat of the new instance", lambda: "StreamsGroupHeartbeat" in self._requests())
+        until("a heartbeat of the new instance", lambda: "StreamsGroupHeartbeat" in self._requests())
         self._ask("counted")
         self._ask("listed Classic Stable")
         self._stop("classic")
@@ -109,7 +109,7 @@ class Story:
         end = int(self._tool("get-offsets", "--topic", "__consumer_offsets").split(":")[-1])
         self._tool("configs", "--alter", "--topic", "__consumer_offsets", "--add-config",
                    "segment.ms=500,min.cleanable.dirty.ratio=0,delete.retention.ms=0")
-        _until("the compaction of __consumer_offsets", lambda: self._compacted_to() >= end)
+        until("the compaction of __consumer_offsets", lambda: self._compacted_to() >= end)
         self._change_server(self.node.kill, "ottla")
 
     def scale(self) -> None:
@@ -143,7 +143,7 @@ class Story:
         assert not self._tool("streams-groups", *reset, "--to-current", "--dry-run", "--export").split()
         self._tool("streams-groups", "--delete", "--group", "word-count", "--delete-all-internal-topics")
         assert not self._tool("streams-groups", "--list").split()
-        _until("the deletion of the internal topics", lambda: "word-count-" not in self._tool("topics", "--list"))
+        until("the deletion of the internal topics", lambda: "word-count-" not in self._tool("topics", "--list"))
 
     def _compare(self, *arguments: str) -> None:
         command = cache.java("tools", "org.apache.kafka.tools.streams.StreamsGroupCommand", "--bootstrap-server", self.node.address)
@@ -226,14 +226,6 @@ class Story:
         checkpoint = self.node.data / "cleaner-offset-checkpoint"
         lines = checkpoint.read_text().splitlines() if checkpoint.exists() else []
         return max((int(line.split()[2]) for line in lines if line.startswith("__consumer_offsets 0 ")), default=-1)
-
-
-def _until(what: str, holds: Callable[[], bool]) -> None:
-    deadline = time.monotonic() + PATIENCE_S
-    while not holds():
-        if time.monotonic() > deadline:
-            raise TimeoutError(f"waited in vain for {what}")
-        time.sleep(0.2)
 
 
 def run_figures(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:

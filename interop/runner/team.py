@@ -8,16 +8,16 @@ import pathlib
 import re
 import socket
 import subprocess
-import time
 import urllib.error
 import urllib.parse
 import urllib.request
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from dataclasses import dataclass
 
 from . import cache
 from .servers import REPOSITORY, Node, free_ports, ottla_binary
 from .tally import Tally
+from .waiting import until
 
 SCRAM = "org.apache.kafka.common.security.scram.ScramLoginModule required"
 WITHIN_S = 120
@@ -111,13 +111,6 @@ def _paths(kinds: str) -> list[str]:
     return sorted({route.replace("*", name, 1).replace("*", "0") for route in routes for name in ("orders", "billing", "1")})
 
 
-def _until(what: str, holds: Callable[[], object]) -> None:
-    deadline = time.monotonic() + WITHIN_S
-    while not holds():
-        assert time.monotonic() < deadline, f"never: {what}"
-        time.sleep(0.2)
-
-
 def _listens(url: str) -> bool:
     parts = urllib.parse.urlsplit(url)
     with socket.socket() as probe:
@@ -184,7 +177,7 @@ class World:
                 path.write_text("".join(f"{name}={value}\n" for name, value in settings.items()))
                 self._spawn(stack, "console", [ottla_binary(), "console", "--command-config", str(path),
                                                "--bootstrap-server", f"{self.node.host}:{self.users_port}"])
-            _until("the console and the provider listen", lambda: _listens(self.url) and _listens(self.provider))
+            until("the console and the provider listen", lambda: _listens(self.url) and _listens(self.provider))
             yield
 
     def _spawn(self, stack: contextlib.ExitStack, name: str, command: list[str]) -> None:
@@ -229,7 +222,7 @@ class World:
         rule = {"effect": "allow", "user": "alice", "operation": "Read", "kind": "topic", "name": "orders"}
         self._does("/access/add-rule", rule, "alice may Read and Describe topic orders.")
         self._does("/access/quota", {"user": f"{SECRET}-user", "producer_byte_rate": "1000000"}, f"user {SECRET}-user 1")
-        _until("the survey has the groups", lambda: f"{SECRET}-group" in self.admin.get("/groups").text)
+        until("the survey has the groups", lambda: f"{SECRET}-group" in self.admin.get("/groups").text)
 
     @staticmethod
     def _sees_only_orders(browser: Browser) -> None:
@@ -270,7 +263,7 @@ class World:
         self._sees_only_orders(dana)
         assert "alice" in self.admin.get("/access/tokens").words
         dana.post("/logout", {})
-        _until("the token ends with the session", lambda: "alice" not in self.admin.get("/access/tokens").words)
+        until("the token ends with the session", lambda: "alice" not in self.admin.get("/access/tokens").words)
 
     def ends_sessions(self) -> None:
         alice, (dana, _) = self._logged_in("alice"), self._by_provider("dana.developers")
@@ -279,7 +272,7 @@ class World:
         tokens = self.admin.get("/access/tokens").text
         token = re.findall(r'>alice</td><td[^>]*>([^<]+)<', tokens)[0]
         self._does("/access/end-token", {"id": token}, "The token of alice has ended.")
-        _until("both sessions end", lambda: not alice.is_logged_in() and not dana.is_logged_in())
+        until("both sessions end", lambda: not alice.is_logged_in() and not dana.is_logged_in())
 
     def audits(self) -> None:
         def entries() -> list[dict[str, str]]:
@@ -289,7 +282,7 @@ class World:
             return [json.loads(line) for line in lines.splitlines()]
 
         read = {"user": "dana.developers", "principal": "User:alice", "from": "127.0.0.1", "names": "orders", "result": "done"}
-        _until("the audit has dana's read", lambda: any(read.items() <= entry.items() for entry in entries()))
+        until("the audit has dana's read", lambda: any(read.items() <= entry.items() for entry in entries()))
         assert any(entry["user"] == "nobody" and "AUTHORIZATION_FAILED" in entry["result"] for entry in entries())
         assert "-secret" not in str(entries()), "a password is in the audit"
 

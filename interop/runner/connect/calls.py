@@ -8,7 +8,8 @@ from typing import Any
 
 from .. import cache
 from ..servers import Node
-from .worker import Worker, append, sink, source, until
+from ..waiting import until
+from .worker import Worker, append, sink, source
 
 CALLS = cache.INTEROP / "connect" / "calls.txt"
 ANSWERS = cache.INTEROP / "connect" / "answers.json"

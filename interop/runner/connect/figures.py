@@ -8,7 +8,8 @@ import urllib.request
 from typing import NamedTuple
 
 from ..servers import Node
-from .worker import Worker, append, sink, size, source, until
+from ..waiting import until
+from .worker import Worker, append, sink, size, source
 
 IDLE_S = 10
 # Both kinds have Kafka's default timeouts and the same batches.

@@ -8,7 +8,8 @@ import time
 from collections.abc import Iterator
 
 from ..servers import Node
-from .worker import Settings, Worker, append, sink, size, source, tool, until, wait_for_copy
+from ..waiting import until
+from .worker import Settings, Worker, append, sink, size, source, tool, wait_for_copy
 
 SESSION_TIMEOUT_S = 8
 SHORT_SESSION = {"session.timeout.ms": str(1000 * SESSION_TIMEOUT_S)}

@@ -3,7 +3,8 @@ import json
 import re
 
 from ..servers import Node
-from .worker import PATIENCE_S, Settings, Worker, append, sink, source, until, wait_for_copy, write_properties
+from ..waiting import until
+from .worker import PATIENCE_S, Settings, Worker, append, sink, source, wait_for_copy, write_properties
 
 JSON = "org.apache.kafka.connect.json.JsonConverter"
 LINES = 1000

@@ -3,7 +3,8 @@ import base64
 import json
 
 from ..servers import Node
-from .worker import PATIENCE_S, Worker, append, sink, source, tool, until, wait_for_copy
+from ..waiting import until
+from .worker import PATIENCE_S, Worker, append, sink, source, tool, wait_for_copy
 
 SECRET = "s3cr3t-value"
 EXTENSION = "org.apache.kafka.connect.rest.basic.auth.extension"

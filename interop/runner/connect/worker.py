@@ -4,12 +4,11 @@ import json
 import os
 import pathlib
 import subprocess
-import time
-from collections.abc import Callable
 from typing import Any, NamedTuple, Self
 
 from .. import cache
 from ..servers import Node, free_ports, ottla_binary
+from ..waiting import until
 
 PATIENCE_S = 180
 STRINGS = "org.apache.kafka.connect.storage.StringConverter"
@@ -145,14 +144,6 @@ def append(file: pathlib.Path, numbers: range) -> None:
 
 def size(file: pathlib.Path) -> int:
     return file.stat().st_size if file.exists() else 0
-
-
-def until(what: str, condition: Callable[[], object], found: Callable[[], object] = str, pause_s: float = 0.05) -> None:
-    deadline = time.monotonic() + PATIENCE_S
-    while not condition():
-        if time.monotonic() > deadline:
-            raise RuntimeError(f"not in time: {what} {found()}")
-        time.sleep(pause_s)
 
 
 def tool(node: Node, name: str, *arguments: str) -> str:

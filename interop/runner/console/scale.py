@@ -7,9 +7,9 @@ import re
 import statistics
 import time
 
-from ..registry import until
 from ..servers import free_ports
 from ..tally import Tally
+from ..waiting import until
 from .browser import Way, chromium
 from .stage import PATIENCE_S, Site, Stage, kafka
 from .visitor import Visitor

@@ -9,8 +9,9 @@ from collections.abc import Callable, Iterable
 from typing import Any
 
 from .. import cache
-from ..registry import running, until
+from ..registry import running
 from ..servers import Node, free_ports, ottla_binary
+from ..waiting import until
 from .browser import Way
 from .visitor import Visitor
 

@@ -11,8 +11,9 @@ from typing import NamedTuple
 from .. import cache
 from ..connect import Checks
 from ..connect.figures import SETTINGS, cpu_s, peak_mb
-from ..connect.worker import PATIENCE_S, tool, until
+from ..connect.worker import PATIENCE_S, tool
 from ..servers import Node
+from ..waiting import until
 from .debezium import ChangesWorker
 from .servers import Database, MySql, Postgres
 from .writers import connector, fill, topic_prefix

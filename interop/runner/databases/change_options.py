@@ -5,8 +5,9 @@ import subprocess
 from typing import Any
 
 from ..connect import Checks
-from ..connect.worker import PATIENCE_S, Settings, until
+from ..connect.worker import PATIENCE_S, Settings
 from ..servers import Node, ottla_binary
+from ..waiting import until
 from . import debezium
 from .debezium import ChangesWorker, Topics, payload, read_topics, wait_for_topics
 from .servers import Postgres

@@ -7,8 +7,9 @@ from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple
 
 from .. import cache
-from ..connect.worker import PATIENCE_S, Settings, Worker, tool, until
+from ..connect.worker import PATIENCE_S, Settings, Worker, tool
 from ..servers import Node
+from ..waiting import until
 
 JSON = "org.apache.kafka.connect.json.JsonConverter"
 RECORDINGS = cache.INTEROP / "databases"

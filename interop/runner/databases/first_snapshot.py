@@ -9,8 +9,9 @@ from collections.abc import Iterator
 from typing import Any
 
 from ..connect import Checks
-from ..connect.worker import Settings, until
+from ..connect.worker import Settings
 from ..servers import Node
+from ..waiting import until
 from .debezium import ChangesWorker, final_topics
 from .kills import SERVERS
 from .servers import Database, MariaDb, MySql, Postgres

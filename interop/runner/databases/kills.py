@@ -8,8 +8,9 @@ from collections.abc import Callable
 
 from ..connect import Checks
 from ..connect.kills import SHORTEST_SESSION
-from ..connect.worker import Settings, tool, until
+from ..connect.worker import Settings, tool
 from ..servers import Node
+from ..waiting import until
 from .debezium import ChangesWorker
 from .servers import Database, MariaDb, MySql, Postgres
 from .writers import JOURNAL, TABLES, WRITERS, Replay, Writers, connector, topic_prefix

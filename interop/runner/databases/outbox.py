@@ -13,8 +13,9 @@ from typing import Any
 
 from ..connect import Checks
 from ..connect.kills import SHORTEST_SESSION
-from ..connect.worker import Settings, until
+from ..connect.worker import Settings
 from ..servers import Node
+from ..waiting import until
 from .debezium import ChangesWorker, wait_for_topics
 from .kills import SERVERS
 from .servers import Database, Postgres

@@ -10,8 +10,9 @@ import tempfile
 from typing import Any, ClassVar, Self
 
 from .. import cache
-from ..connect.worker import PATIENCE_S, Settings, until
+from ..connect.worker import PATIENCE_S, Settings
 from ..servers import free_ports
+from ..waiting import until
 
 IS_ROOT = os.geteuid() == 0
 

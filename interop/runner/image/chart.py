@@ -15,10 +15,11 @@ import subprocess
 from typing import Any
 
 from .. import cache, servers
+from ..waiting import until
 from . import clients
 from .archive import Image, tool
 from .compose import yaml
-from .engine import Container, Engine, Spec, engine, until
+from .engine import Container, Engine, Spec, engine
 
 CHART = servers.REPOSITORY / "packaging" / "helm" / "ottla"
 NAME, DOMAIN = "shop-ottla", "shop-ottla-nodes.data.svc.cluster.local"
@@ -223,7 +224,7 @@ def _cluster(image: Image, folder: pathlib.Path) -> None:
         kubelet.test()
         client = {"security.protocol": "SASL_SSL", "ssl.ca.pem": kubelet.files("Secret", f"{NAME}-tls")["ca.crt"],
                   "sasl.mechanism": "PLAIN", "sasl.username": "app", "sasl.password": password}
-        until(lambda: {"greetings", "stock"} <= clients.metadata(ports[0], client).topics.keys(), "the topics of the values")
+        until("the topics of the values", lambda: {"greetings", "stock"} <= clients.metadata(ports[0], client).topics.keys())
         assert clients.is_refused(ports[0], client | {"sasl.password": "wrong"}) and clients.is_refused(ports[0], {})
         without_certificate = {"security.protocol": "SSL", "ssl.ca.pem": client["ssl.ca.pem"]}
         assert all(clients.is_refused(docker.network.publish(pods[0].spec.name, port), without_certificate) for port in (9092, 9093, 9094))
@@ -235,10 +236,10 @@ def _replace_pods(kubelet: Kubelet, pods: list[Container], ports: list[int], cli
     clients.send(ports[0], "four nodes", client)
     kubelet.delete(pods[2])
     clients.send(ports[0], "three nodes", client)
-    until(lambda: "__cluster_metadata" in pods[1].execute(*SAFE_TO_STOP).stdout, "the quorum to miss node 2")
+    until("the quorum to miss node 2", lambda: "__cluster_metadata" in pods[1].execute(*SAFE_TO_STOP).stdout)
     with concurrent.futures.ThreadPoolExecutor() as pool:
         stopping = pool.submit(kubelet.delete, pods[1])
-        until(lambda: "wait-seconds" in pods[1].shell("ps -o args") or stopping.done(), "the hook")
+        until("the hook", lambda: "wait-seconds" in pods[1].shell("ps -o args") or stopping.done())
         clients.send(ports[0], "while the hook waits", client)
         assert not stopping.done(), stopping.result()
         pods[2] = kubelet.start(2)

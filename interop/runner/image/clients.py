@@ -4,7 +4,8 @@ import subprocess
 from typing import Any
 
 from .. import cache
-from .engine import WITHIN_S, until
+from ..waiting import until
+from .engine import WITHIN_S
 
 STORE_PASSWORD = "store-secret"
 Settings = dict[str, str]
@@ -41,8 +42,8 @@ def read(port: int, count: int, settings: Settings | None = None, topic: str = "
 
     try:
         consumer.assign([kafka.TopicPartition(topic, 0, 0)])
-        until(has_all, f"{count} records")
-        until(lambda: _commits(consumer), "a commit")
+        until(f"{count} records", has_all)
+        until("a commit", lambda: _commits(consumer))
     finally:
         consumer.close()
     return values
@@ -80,7 +81,7 @@ def is_refused(port: int, settings: Settings) -> bool:
             producer.poll(0)
             return False
 
-    until(lambda: is_served() or errors, "a response or an error")
+    until("a response or an error", lambda: is_served() or errors)
     return not is_served()
 
 

@@ -12,9 +12,10 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from .. import cache
+from ..waiting import until
 from . import clients
 from .archive import Image
-from .engine import Container, Engine, Spec, engine, until
+from .engine import Container, Engine, Spec, engine
 
 FILES = cache.INTEROP / "image" / "compose"
 PUBLISHED = r"\$\{(\w+):-\d+\}"
@@ -101,7 +102,7 @@ def _use(compose: dict[str, Any], port: int, brokers: int) -> None:
         return len(found.brokers), {name: len(found.topics[name].partitions) for name in topics if name in found.topics}
 
     settings, topics = compose.get("x-client", {}), compose.get("x-topics", {})
-    until(lambda: shape() == (brokers, topics), f"{brokers} brokers and the topics {topics}", lambda: str(shape()))
+    until(f"{brokers} brokers and the topics {topics}", lambda: shape() == (brokers, topics), lambda: str(shape()))
     clients.round_trip(port, settings)
     for changes in compose.get("x-refused", []):
         changed = {name: value for name, value in (settings | changes).items() if value is not None}

@@ -13,9 +13,9 @@ import shutil
 import signal
 import subprocess
 import tarfile
-import time
 from collections.abc import Callable, Iterator
 
+from ..waiting import until
 from .archive import Image, tool
 from .network import Network, program
 
@@ -66,7 +66,7 @@ class Container:
         assert text, f"bubblewrap has not started: {self.errors()}"
         self._pid = json.loads(text)["child-pid"]
         if gate is None:
-            until(lambda: not self.is_running() or self.first_process() != "bwrap", "the command to begin")
+            until("the command to begin", lambda: not self.is_running() or self.first_process() != "bwrap", pause_s=0.005)
 
     def is_running(self) -> bool:
         return self._process is not None and self._process.poll() is None
@@ -116,7 +116,7 @@ class Container:
 
     def until(self, is_done: Callable[[], object], what: str) -> None:
         """Waits for something that needs the container to run."""
-        until(lambda: is_done() or not self.is_running(), f"{what} in {self.spec.name}", self.errors)
+        until(f"{what} in {self.spec.name}", lambda: is_done() or not self.is_running(), lambda: self.errors()[-2000:])
         assert self.is_running(), f"{self.spec.name} has ended before {what}: {self.output()}{self.errors()[-2000:]}"
 
     def until_logged(self, pattern: str) -> None:
@@ -212,11 +212,3 @@ def engine(image: Image, folder: pathlib.Path, names: list[str] | None = None) -
         for container in made.containers:
             container.remove()
         made.network.close()
-
-
-def until(is_done: Callable[[], object], what: str, log: Callable[[], str] = str) -> None:
-    deadline, pause = time.monotonic() + WITHIN_S, 0.005
-    while not is_done():
-        assert time.monotonic() < deadline, f"waited {WITHIN_S} s for {what}: {log()[-2000:]}"
-        time.sleep(pause)
-        pause = min(0.5, pause * 1.5)

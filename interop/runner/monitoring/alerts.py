@@ -16,6 +16,7 @@ from .. import cache
 from ..network import SmallDisk
 from ..servers import REPOSITORY, free_ports
 from ..tally import Tally
+from ..waiting import until
 from .prometheus import Prometheus, alert_names, queries
 from .world import (
     Watched,
@@ -26,7 +27,6 @@ from .world import (
     repeated,
     scrape,
     tool,
-    until,
 )
 
 SETTINGS = {

@@ -10,7 +10,7 @@ from typing import Any
 from .. import cache
 from ..servers import REPOSITORY, free_ports
 from ..tally import Tally
-from .world import until
+from ..waiting import until
 
 RULES = REPOSITORY / "packaging" / "monitoring" / "alerts.yml"
 DASHBOARD = RULES.with_name("dashboard.json")

@@ -6,7 +6,8 @@ import time
 
 from ..servers import Node, free_ports, ottla_binary
 from ..tally import Tally
-from .world import SYNC_MS, Watched, load, repeated, scrape, tool, until
+from ..waiting import until
+from .world import SYNC_MS, Watched, load, repeated, scrape, tool
 
 # Above what a busy test machine adds, and below what the faults add.
 SLOW_MS = 500

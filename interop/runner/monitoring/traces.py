@@ -11,7 +11,8 @@ from typing import Any
 from .. import cache
 from ..servers import Node, free_ports
 from ..tally import Tally
-from .world import load, producer, scrape, tool, until
+from ..waiting import until
+from .world import load, producer, scrape, tool
 
 SERVER, ERROR = 2, 2
 

@@ -4,7 +4,6 @@ import os
 import pathlib
 import sysconfig
 import threading
-import time
 import urllib.request
 from collections.abc import Callable, Iterator
 from typing import Any
@@ -121,11 +120,3 @@ def scrape(address: str, path: str = "/metrics") -> str:
     """The text of a metrics port."""
     with urllib.request.urlopen(f"http://{address}{path}", timeout=60) as response:
         return str(response.read().decode())
-
-
-def until(what: str, look: Callable[[], object], told: Callable[[], object] = str) -> None:
-    """Waits until `look` returns something true. `told` describes the state after a timeout."""
-    deadline = time.monotonic() + WITHIN_S
-    while not look():
-        assert time.monotonic() < deadline, f"not within {WITHIN_S} s: {what} {told()}"
-        time.sleep(0.3)

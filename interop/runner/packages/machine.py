@@ -5,10 +5,10 @@ import pathlib
 import platform
 import shutil
 import subprocess
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 
 from .. import cache
+from ..waiting import until
 
 BOOT = pathlib.Path(__file__).with_name("boot.sh")
 PATH = "/usr/sbin:/usr/bin:/sbin:/bin"
@@ -28,15 +28,6 @@ def debian(suite: str, *packages: str) -> pathlib.Path:
         (partial / "var/cache/apt/archives/partial").mkdir(parents=True)
 
     return pathlib.Path(cache.prepared("-".join(["root", suite, *packages]), make))
-
-
-def until(what: str, is_there: Callable[[], object]) -> None:
-    """Waits for an event."""
-    deadline = time.monotonic() + PATIENCE_S
-    while not is_there():
-        if time.monotonic() > deadline:
-            raise TimeoutError(f"waited {PATIENCE_S} s until {what}")
-        time.sleep(0.2)
 
 
 class Machine:

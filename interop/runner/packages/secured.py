@@ -5,8 +5,9 @@ import pathlib
 from .. import cache
 from ..network import Network
 from ..tally import Tally
+from ..waiting import until
 from .files import Packages, commands
-from .machine import Machine, until
+from .machine import Machine
 from .single import expect
 
 PAGE = "secure-cluster.md"

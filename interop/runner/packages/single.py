@@ -5,8 +5,9 @@ import socket
 import subprocess
 
 from .. import cache
+from ..waiting import until
 from .files import Packages, commands
-from .machine import PATIENCE_S, Machine, until
+from .machine import PATIENCE_S, Machine
 
 READ = "ottla console-consumer --topic hello --from-beginning --timeout-ms 120000 --max-messages"
 DATA = "var/lib/ottla/data"

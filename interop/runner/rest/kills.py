@@ -11,9 +11,10 @@ import threading
 from collections.abc import Iterator
 
 from ..nodes import Cluster
-from ..registry import PATIENCE_S, call, until
+from ..registry import PATIENCE_S, call
 from ..servers import free_ports, ottla_binary
 from ..tally import Tally
+from ..waiting import until
 
 PARTITIONS = 4
 EVENTS_PER_KILL = 100

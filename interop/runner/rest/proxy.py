@@ -5,8 +5,9 @@ import pathlib
 import subprocess
 from collections.abc import Iterator
 
-from ..registry import BROKER, Registry, call, running, until
+from ..registry import BROKER, Registry, call, running
 from ..servers import Node, free_ports, ottla_binary
+from ..waiting import until
 
 
 @dataclasses.dataclass

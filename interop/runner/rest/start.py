@@ -6,9 +6,10 @@ import re
 import socket
 import subprocess
 
-from ..registry import PATIENCE_S, call, until
+from ..registry import PATIENCE_S, call
 from ..servers import free_ports, ottla_binary
 from ..tally import Tally
+from ..waiting import until
 
 DEFAULT_PORT = 8082
 

@@ -8,8 +8,9 @@ import subprocess
 from .. import cache
 from ..servers import Node
 from ..tally import Tally
+from ..waiting import until
 from .members import LANES, Member
-from .queue import ALONE, SETTINGS, WITHIN_S, Queue, ottla, until
+from .queue import ALONE, SETTINGS, WITHIN_S, Queue, ottla
 
 # Sizes for each of --rounds.
 RECORDS = 200_000
@@ -107,7 +108,7 @@ class Measured:
             for number in range(groups):
                 ottla(queue.address, "share-groups", "--group", f"idle-{number}", "--reset-offsets", "--topic", "idle", "--to-earliest", "--execute")
                 members.append(Member("rust", queue, group=f"idle-{number}"))
-            until(lambda: "every record in every group", lambda: all(len(each.accepted) == len(records) for each in members))
+            until("every record in every group", lambda: all(len(each.accepted) == len(records) for each in members))
             grown = self._bytes() - before
         finally:
             for member in members:

@@ -4,8 +4,9 @@ import itertools
 import random
 
 from ..nodes import Cluster
+from ..waiting import until
 from .members import CLIENTS, Delivery, Member
-from .queue import Place, Queue, contains, equal, ottla, until
+from .queue import Place, Queue, contains, equal, ottla
 
 PATTERN = ["accept"] * 7 + ["retry", "reject"] + ["accept"] * 31 + ["release"]
 RECORDS_OF_A_ROUND = 800
@@ -44,7 +45,7 @@ class Crew:
         """Sends records and returns while they are worked on."""
         before = len(self.deliveries())
         self.send(count)
-        until(lambda: f"deliveries: {self}", lambda: len(self.deliveries()) > before)
+        until("deliveries", lambda: len(self.deliveries()) > before, lambda: self)
 
     def feed_until_all_work(self) -> None:
         def all_work() -> bool:
@@ -52,7 +53,7 @@ class Crew:
             for member in self.living:
                 member.check_alive()
             return all(member.accepted for member in self.living)
-        until(lambda: f"a confirmed record of each member: {self}", all_work)
+        until("a confirmed record of each member", all_work, lambda: self)
 
     def deliveries(self) -> list[Delivery]:
         return [delivery for member in self.everyone for delivery in member.deliveries]

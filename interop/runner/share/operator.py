@@ -5,8 +5,9 @@ import subprocess
 
 from ..servers import ottla_binary
 from ..tally import Tally
+from ..waiting import until
 from .members import Member
-from .queue import Queue, contains, equal, ottla, until
+from .queue import Queue, contains, equal, ottla
 
 LETTERS_OF_A_KILL = 300
 # Keys that reach every partition.
@@ -35,7 +36,7 @@ def _inspect(address: str) -> None:
     contains(said, "stuck-0: the group has no members")
     holder = Member("go", queue, work_ms=600_000)
     try:
-        until(lambda: f"a delivery: {holder}", lambda: holder.deliveries)
+        until("a delivery", lambda: holder.deliveries, lambda: holder)
         contains(queue.groups("--inspect"), "offset 0 was released or timed out 3 times; after 2 more failures it goes to dlq.stuck.")
     finally:
         holder.kill()
@@ -72,7 +73,7 @@ def _reject(queue: Queue, count: int) -> list[str]:
     """Rejects records, waits for their letters, and returns their headers, keys and values."""
     wanted = sum(queue.ends(queue.letters).values()) + count
     lines = queue.consume(count, "--reject", "--formatter-property", "print.headers=true", "--formatter-property", "print.key=true")
-    until(lambda: f"{wanted} dead letters", lambda: sum(queue.ends(queue.letters).values()) >= wanted)
+    until(f"{wanted} dead letters", lambda: sum(queue.ends(queue.letters).values()) >= wanted)
     return lines
 
 
@@ -86,10 +87,10 @@ def _redrive_killed(address: str, isolation: str, rounds: int) -> None:
     queue.groups("--redrive", "--execute")
     member = Member("rust", queue)
     try:
-        until(lambda: f"all records: {member}", lambda: len(member.deliveries) >= count)
+        until("all records", lambda: len(member.deliveries) >= count, lambda: member)
         # Each partition is delivered in order, so a second copy would come before these last records.
         queue.send((f"last-{number}", 0) for number in range(LAST))
-        until(lambda: f"the last records: {member}", lambda: sum(each.key.startswith("last") for each in member.deliveries) >= LAST)
+        until("the last records", lambda: sum(each.key.startswith("last") for each in member.deliveries) >= LAST, lambda: member)
     finally:
         member.kill()
     times = collections.Counter(delivery.key for delivery in member.deliveries)

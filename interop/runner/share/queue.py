@@ -1,9 +1,9 @@
 """A topic, a share group and a dead letter topic, set up and read with Ottla's tools, which serve either server."""
-import time
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 
 from .. import cache
 from ..servers import ottla_binary
+from ..waiting import until
 
 # Shorter than Kafka's defaults, so that members start soon, and the dead are found out soon.
 SETTINGS = {
@@ -27,15 +27,6 @@ Place = tuple[int, int]
 def ottla(address: str, tool: str, *words: str, input_text: str | None = None) -> str:
     """Returns what one of Ottla's tools prints."""
     return cache.output([ottla_binary(), tool, "--bootstrap-server", address, *words], input_text, WITHIN_S)
-
-
-def until(what: Callable[[], str], holds: Callable[[], object]) -> None:
-    """Waits for an event; `what` describes it if it does not come."""
-    deadline = time.monotonic() + WITHIN_S
-    while not holds():
-        if time.monotonic() > deadline:
-            raise AssertionError(f"waited {WITHIN_S} s for {what()}")
-        time.sleep(0.2)
 
 
 def equal(found: object, wanted: object) -> None:
@@ -83,7 +74,7 @@ class Queue:
         """Waits until the stored state has no unfinished record."""
         def lags() -> list[str]:
             return [line.split()[-1] for line in self.groups("--describe").splitlines() if line.split()[:2] == [self.name, self.name]]
-        until(lambda: f"the end of the queue: {self.groups('--inspect')}", lambda: set(lags()) == {"0"})
+        until("the end of the queue", lambda: set(lags()) == {"0"}, lambda: self.groups('--inspect'))
 
     def dead_letters(self) -> list[Place]:
         count = sum(self.ends(self.letters).values())

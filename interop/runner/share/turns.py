@@ -11,8 +11,9 @@ from .. import cache
 from ..nodes import Cluster
 from ..servers import Node
 from ..tally import Tally
+from ..waiting import until
 from .members import LANES
-from .queue import ALONE, SETTINGS, WITHIN_S, equal, ottla, until
+from .queue import ALONE, SETTINGS, WITHIN_S, equal, ottla
 
 STATES = "__share_group_state"
 OFFSETS = "__consumer_offsets"
@@ -65,7 +66,7 @@ class Groups:
 
     def delete(self, group: str) -> None:
         """Deletes a group as soon as the sessions of its members have ended."""
-        until(lambda: f"{group} to be empty", lambda: "Empty" in self._tool(group, "--describe", "--state"))
+        until(f"{group} to be empty", lambda: "Empty" in self._tool(group, "--describe", "--state"))
         self._tool(group, "--delete")
         for known in (self.topics, self.read, self.released):
             del known[group]
@@ -96,7 +97,7 @@ def in_one_directory(server: str, folder: pathlib.Path, tally: Tally) -> bool:
         groups.turn()
         if deleted:
             groups.delete(deleted)
-        until(lambda: f"{kind} to prune {STATES}", lambda: first_offset() > before)
+        until(f"{kind} to prune {STATES}", lambda: first_offset() > before)
 
     node.format(server)
     return _steps(tally, node.kill, {

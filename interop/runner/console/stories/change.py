@@ -8,7 +8,7 @@ import re
 from collections.abc import Callable
 
 from ...nodes import Cluster
-from ...registry import until
+from ...waiting import until
 from ..browser import Way
 from ..shell import confirm, run, shown, tool
 from ..stage import PATIENCE_S, Site, Stage, kafka, story

@@ -6,8 +6,9 @@ import struct
 from typing import Any
 
 from ... import cache
-from ...registry import call, until
+from ...registry import call
 from ...servers import free_ports
+from ...waiting import until
 from ..browser import Way
 from ..stage import Site, Stage, story
 

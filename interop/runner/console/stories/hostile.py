@@ -11,7 +11,7 @@ import urllib.parse
 from typing import Any
 
 from ... import cache
-from ...registry import until
+from ...waiting import until
 from ..browser import Way
 from ..mock import serving
 from ..stage import PATIENCE_S, Site, Stage, kafka, story

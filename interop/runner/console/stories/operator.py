@@ -7,8 +7,8 @@ import socket
 import subprocess
 import time
 
-from ...registry import until
 from ...servers import free_ports, ottla_binary
+from ...waiting import until
 from ..browser import Way, playwright
 from ..stage import PATIENCE_S, Site, Stage, kafka, story
 from ..visitor import PATIENCE_MS, Visitor

@@ -3,9 +3,10 @@ import re
 import subprocess
 
 from ...connect.worker import Worker, source, write_properties
-from ...registry import Registry, running, until
+from ...registry import Registry, running
 from ...servers import Node, free_ports
 from ...streams_groups import java
+from ...waiting import until
 from ..browser import Way
 from ..shell import confirm, run, shown, tool
 from ..stage import BROKER, PATIENCE_S, Stage, kafka, story

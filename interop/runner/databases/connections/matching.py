@@ -1,6 +1,6 @@
 """The reader of the binlog gives each column its own sign and collation, and stops at a change that has no rows."""
-from ...connect.worker import until
 from ...servers import Node
+from ...waiting import until
 from ..debezium import ChangesWorker
 from ..mysql.steps import finish, plain_config, wait_for_trace, wait_until_streaming
 from ..servers import MySql

@@ -6,8 +6,9 @@ from collections.abc import Iterator
 from typing import Any
 
 from ... import cache
-from ...connect.worker import PATIENCE_S, until
+from ...connect.worker import PATIENCE_S
 from ...servers import free_ports
+from ...waiting import until
 from ..servers import Database
 from ..tables.bench import Bench, struct
 

@@ -1,8 +1,9 @@
 """The query source and the table sink say what they wait for, and wait only for what can end."""
 import contextlib
 
-from ...connect.worker import Worker, until
+from ...connect.worker import Worker
 from ...servers import Node, free_ports
+from ...waiting import until
 from ..mysql.steps import GTIDS
 from ..servers import MySql
 from ..tables.bench import WORKER, Bench, struct

@@ -6,8 +6,8 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-from ...connect.worker import until
 from ...servers import Node
+from ...waiting import until
 from ..debezium import ChangesWorker, Record, read_topics
 from ..servers import MySql
 from .steps import (

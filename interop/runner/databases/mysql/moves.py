@@ -6,8 +6,9 @@ import collections
 from functools import partial
 from typing import Any
 
-from ...connect.worker import Settings, until
+from ...connect.worker import Settings
 from ...servers import Node
+from ...waiting import until
 from ..debezium import ChangesWorker, Record
 from ..servers import MySql
 from .steps import (

@@ -1,8 +1,9 @@
 """Wrong settings of MySQL, MariaDB and their connectors: each error names what mends it."""
 import json
 
-from ...connect.worker import Settings, until
+from ...connect.worker import Settings
 from ...servers import Node, free_ports
+from ...waiting import until
 from ..debezium import ChangesWorker
 from ..servers import MySql
 from .steps import (

@@ -3,8 +3,9 @@ import pathlib
 import time
 from collections.abc import Callable
 
-from ...connect.worker import Settings, until
+from ...connect.worker import Settings
 from ...servers import Node
+from ...waiting import until
 from ..debezium import JSON, ChangesWorker, Topics, read_topics, wait_for_topics
 from ..servers import MariaDb, MySql
 

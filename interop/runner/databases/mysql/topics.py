@@ -1,8 +1,9 @@
 """One workload over all column types of MySQL and MariaDB: Ottla's topics equal Debezium's."""
 import re
 
-from ...connect.worker import Settings, until
+from ...connect.worker import Settings
 from ...servers import Node
+from ...waiting import until
 from .. import debezium
 from ..debezium import ChangesWorker, Topics
 from ..servers import MySql

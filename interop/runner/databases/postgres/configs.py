@@ -1,5 +1,6 @@
 """Configs as a user of Debezium has them."""
-from ...connect.worker import Settings, until
+from ...connect.worker import Settings
+from ...waiting import until
 from ..debezium import JSON, ChangesWorker
 from ..servers import Postgres
 

@@ -1,6 +1,6 @@
 """Snapshots in many chunks: keys whose text is awkward, tables without a key, and a standby as the server."""
-from ...connect.worker import until
 from ...servers import Node
+from ...waiting import until
 from ..debezium import ChangesWorker, Topics, wait_for_topics
 from ..servers import Postgres
 from .configs import WITHOUT_SCHEMAS, config

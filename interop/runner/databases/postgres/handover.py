@@ -8,8 +8,9 @@ import contextlib
 from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple
 
-from ...connect.worker import Settings, until
+from ...connect.worker import Settings
 from ...servers import Node
+from ...waiting import until
 from ..debezium import ChangesWorker, Topics, read_topics, wait_for_topics
 from ..servers import Postgres
 from .configs import WITHOUT_SCHEMAS, config, wait_for_reader

@@ -5,9 +5,10 @@ import signal
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
-from ...connect.worker import Settings, until
+from ...connect.worker import Settings
 from ...security import Certificates
 from ...servers import Node
+from ...waiting import until
 from ..debezium import JSON, ChangesWorker, read_topics, wait_for_topics
 from ..servers import Postgres
 from .configs import CLASS, WITHOUT_SCHEMAS, config, wait_for_reader

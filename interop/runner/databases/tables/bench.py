@@ -4,8 +4,9 @@ from collections.abc import Callable, Sequence
 from typing import Any
 
 from ... import cache
-from ...connect.worker import PATIENCE_S, Settings, Worker, until
+from ...connect.worker import PATIENCE_S, Settings, Worker
 from ...servers import Node, ottla_binary
+from ...waiting import until
 from ..debezium import read_topics
 from ..servers import Database, Postgres
 

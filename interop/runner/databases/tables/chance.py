@@ -5,8 +5,9 @@ import os
 import random
 from collections.abc import Iterator
 
-from ...connect.worker import Settings, Worker, until
+from ...connect.worker import Settings, Worker
 from ...servers import Node
+from ...waiting import until
 from ..servers import Database, MariaDb, Postgres
 from . import columns
 from .bench import CHANGES_SINK, WORKER, Rows

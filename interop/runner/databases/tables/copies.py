@@ -7,8 +7,9 @@ import threading
 import time
 from collections.abc import Iterator
 
-from ...connect.worker import Settings, Worker, until
+from ...connect.worker import Settings, Worker
 from ...servers import Node
+from ...waiting import until
 from ..servers import Database, MySql, Postgres
 from .bench import CHANGES_SINK, QUICK_RESTARTS, WORKER, Bench, login
 

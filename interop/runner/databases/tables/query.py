@@ -3,7 +3,7 @@ import contextlib
 import time
 from typing import Any
 
-from ...connect.worker import until
+from ...waiting import until
 from .bench import Bench
 
 DATA = "org.apache.kafka.connect.data."

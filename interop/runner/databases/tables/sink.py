@@ -2,7 +2,8 @@
 import contextlib
 import signal
 
-from ...connect.worker import Worker, tool, until
+from ...connect.worker import Worker, tool
+from ...waiting import until
 from .bench import WORKER, Bench, struct
 
 UPSERT = {"insert.mode": "upsert", "pk.mode": "record_key", "delete.enabled": "true"}
