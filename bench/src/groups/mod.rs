@@ -146,10 +146,9 @@ fn await_coordinators(client: &mut Client, name: impl Fn(usize) -> String, offse
     Ok(refused)
 }
 
-/// The partition of `__consumer_offsets` that a group of ASCII name lies in: Java's hash of it.
+/// The partition of `__consumer_offsets` that a group lies in: Java's hash of it.
 fn partition_of(group: &str) -> u32 {
-    let hash = group.bytes().fold(0_i32, |hash, byte| hash.wrapping_mul(31).wrapping_add(i32::from(byte)));
-    hash.checked_abs().unwrap_or(0).unsigned_abs() % OFFSETS_PARTITIONS
+    ottla_java::hash::code(group).checked_abs().unwrap_or(0).unsigned_abs() % OFFSETS_PARTITIONS
 }
 
 fn find(client: &mut Client, group: &str) -> Result<()> {

@@ -39,5 +39,5 @@ pub(crate) fn checked(settings: &BTreeMap<String, String>) -> Result<BrokerConfi
 pub(crate) fn resolved(settings: &BTreeMap<String, String>) -> Result<Resolved, Failure> {
     let allowed = SystemProperties::of_environment().check_providers(|name| settings.get(name).map(String::as_str));
     allowed.map_err(|error| Failure::new(error.to_string()))?;
-    providers::resolve(settings).map_err(|error| Failure::new(error.to_string()))
+    providers::resolve(settings, ottla_java::pattern::matches).map_err(|error| Failure::new(error.to_string()))
 }

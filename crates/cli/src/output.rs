@@ -55,27 +55,3 @@ pub(crate) fn counted(count: impl Into<i64>, noun: &str) -> String {
     let count = count.into();
     format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }
-
-/// A float or double as Java prints it: `1024.0`, and `2.048E7` from ten millions on.
-pub(crate) fn java_double<F: Into<f64> + Copy + fmt::Debug + fmt::LowerExp>(value: F) -> String {
-    let size = value.into().abs();
-    if size == 0.0 || (1e-3..1e7).contains(&size) || !size.is_finite() {
-        return format!("{value:?}").replace("inf", "Infinity");
-    }
-    let text = format!("{value:e}");
-    let (mantissa, exponent) = text.split_once('e').unwrap_or((&text, "0"));
-    let fraction = if mantissa.contains('.') { "" } else { ".0" };
-    format!("{mantissa}{fraction}E{exponent}")
-}
-
-#[cfg(test)]
-mod tests {
-    use super::java_double;
-
-    #[test]
-    fn numbers_look_as_java_prints_them() {
-        let shown = [0.0, 0.5, 1024.0, 9_999_999.0, 10_000_000.0, 20_480_000.0, 0.000_25].map(java_double);
-        assert_eq!(shown, ["0.0", "0.5", "1024.0", "9999999.0", "1.0E7", "2.048E7", "2.5E-4"]);
-        assert_eq!(java_double(0.1_f32), "0.1");
-    }
-}

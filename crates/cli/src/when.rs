@@ -1,9 +1,8 @@
 //! Times as options take them: a date with a time, a duration, now.
 
+use jiff::civil::DateTime;
+use ottla_java::date::{DateFormat, PatternError};
 use std::time::{SystemTime, UNIX_EPOCH};
-
-/// Milliseconds of a day.
-const DAY_MS: i64 = 86_400_000;
 
 /// Milliseconds since 1970.
 pub(crate) fn now_ms() -> i64 {
@@ -30,26 +29,20 @@ fn instant(date: &str, time: &str) -> Option<i64> {
     let [year, month, day] = numbers(date, '-')?;
     let (clock, fraction) = time.split_once('.').unwrap_or((time, "0"));
     let [hour, minute, second] = numbers(clock, ':')?;
-    let valid = (1..=12).contains(&month)
-        && (1..=days_of(year, month)).contains(&day)
-        && (0..24).contains(&hour)
-        && (0..60).contains(&minute)
-        && (0..60).contains(&second);
-    if !valid || fraction.is_empty() || fraction.len() > 3 {
-        return None;
-    }
+    let narrow = |field| i8::try_from(field).ok();
+    let civil = DateTime::new(year, narrow(month)?, narrow(day)?, narrow(hour)?, narrow(minute)?, narrow(second)?, 0);
+    let seconds = civil.ok()?.duration_since(jiff::civil::date(1970, 1, 1).into()).as_secs();
     // As in Kafka, the digits count milliseconds: `.5` is five of them.
-    let ms: i64 = fraction.parse().ok().filter(|ms| *ms >= 0)?;
-    let of_day = ((hour * 60 + minute) * 60 + second) * 1000 + ms;
-    Some(days_since_1970(year, month, day) * DAY_MS + of_day - offset_ms(zone)?)
+    let [ms] = numbers(fraction, '.').filter(|_| fraction.len() <= 3)?;
+    Some(seconds * 1000 + i64::from(ms) - offset_ms(zone)?)
 }
 
-fn numbers<const N: usize>(text: &str, separator: char) -> Option<[i64; N]> {
+fn numbers<const N: usize>(text: &str, separator: char) -> Option<[i16; N]> {
     let digits = |part: &str| {
         let fits = !part.is_empty() && part.len() <= 4 && part.bytes().all(|byte| byte.is_ascii_digit());
         fits.then(|| part.parse().ok()).flatten()
     };
-    text.split(separator).map(digits).collect::<Option<Vec<i64>>>()?.try_into().ok()
+    text.split(separator).map(digits).collect::<Option<Vec<i16>>>()?.try_into().ok()
 }
 
 /// The offset of a zone from UTC.
@@ -66,7 +59,7 @@ fn offset_ms(zone: &str) -> Option<i64> {
     };
     let [hours] = numbers(hours, ':')?;
     let [minutes] = numbers(minutes, ':')?;
-    let ms = (hours * 60 + minutes) * 60_000;
+    let ms = i64::from(hours * 60 + minutes) * 60_000;
     match sign {
         "+" => Some(ms),
         "-" => Some(-ms),
@@ -74,122 +67,24 @@ fn offset_ms(zone: &str) -> Option<i64> {
     }
 }
 
-fn is_leap(year: i64) -> bool {
-    year % 4 == 0 && (year % 100 != 0 || year % 400 == 0)
+/// Checks the value of an option that is a pattern of Java's `SimpleDateFormat`.
+pub(crate) fn date_pattern(pattern: &str) -> Result<String, PatternError> {
+    DateFormat::new(pattern).map(|_| pattern.to_owned())
 }
 
-fn days_of(year: i64, month: i64) -> i64 {
-    match month {
-        2 if is_leap(year) => 29,
-        2 => 28,
-        4 | 6 | 9 | 11 => 30,
-        _ => 31,
-    }
-}
-
-/// Days from 1970-01-01 to a day of the Gregorian calendar.
-fn days_since_1970(year: i64, month: i64, day: i64) -> i64 {
-    let before = |year: i64| year * 365 + year.div_euclid(4) - year.div_euclid(100) + year.div_euclid(400);
-    let months: i64 = (1..month).map(|month| days_of(year, month)).sum();
-    before(year - 1) - before(1969) + months + day - 1
-}
-
-/// A time in UTC by the letters of Java's SimpleDateFormat: y, M, d, H, m, s and S; quotes hold text.
+/// Returns a time in UTC by a constant or checked pattern. One beyond the calendar is shown as its ms since 1970.
 pub(crate) fn formatted(ms: i64, pattern: &str) -> String {
-    let (year, month, day) = date_of(ms.div_euclid(DAY_MS));
-    let of_day = ms.rem_euclid(DAY_MS);
-    let mut out = String::new();
-    let mut letters = pattern.chars().peekable();
-    while let Some(letter) = letters.next() {
-        let mut width = 1;
-        while letters.next_if_eq(&letter).is_some() {
-            width += 1;
-        }
-        let value = match letter {
-            'y' => year,
-            'M' => month,
-            'd' => day,
-            'H' => of_day / 3_600_000,
-            'm' => of_day / 60_000 % 60,
-            's' => of_day / 1000 % 60,
-            'S' => of_day % 1000,
-            '\'' => {
-                out.extend(letters.by_ref().take_while(|letter| *letter != '\''));
-                continue;
-            }
-            other => {
-                out.extend(std::iter::repeat_n(other, width));
-                continue;
-            }
-        };
-        let value = if letter == 'y' && width == 2 { value % 100 } else { value };
-        out.push_str(&format!("{value:0width$}"));
-    }
-    out
-}
-
-/// The day of the Gregorian calendar that is so many days after 1970-01-01.
-fn date_of(days: i64) -> (i64, i64, i64) {
-    // A year too early at most, from where the right one is the next.
-    let mut year = 1970 + days.div_euclid(366).min(days.div_euclid(365));
-    while days_since_1970(year + 1, 1, 1) <= days {
-        year += 1;
-    }
-    let month = (1..=12).rev().find(|month| days_since_1970(year, *month, 1) <= days).unwrap_or(1);
-    (year, month, days - days_since_1970(year, month, 1) + 1)
+    DateFormat::new(pattern).ok().and_then(|format| format.format(ms)).unwrap_or_else(|| ms.to_string())
 }
 
 /// A duration in ms, as ISO 8601 has it: `P2DT3H4M5.6S`, each part and the whole with a sign if it likes.
 pub(crate) fn duration(text: &str) -> Result<i64, String> {
-    parts(text).ok_or_else(|| "Text cannot be parsed to a Duration".to_owned())
-}
-
-fn parts(text: &str) -> Option<i64> {
-    let upper = text.to_ascii_uppercase();
-    let (sign, rest) = match upper.strip_prefix('-') {
-        Some(rest) => (-1, rest),
-        None => (1, upper.strip_prefix('+').unwrap_or(&upper)),
-    };
-    let rest = rest.strip_prefix('P')?;
-    let (days, time) = match rest.split_once('T') {
-        Some((_, "")) => return None,
-        Some((days, time)) => (days, time),
-        None => (rest, ""),
-    };
-    if days.is_empty() && time.is_empty() {
-        return None;
-    }
-    let mut sum = units(days, &[('D', DAY_MS)])?;
-    sum = sum.checked_add(units(time, &[('H', 3_600_000), ('M', 60_000), ('S', 1000)])?)?;
-    sum.checked_mul(sign)
-}
-
-/// The sum of numbers that are each followed by their unit, in the order of `known`; only seconds may have a fraction.
-fn units(mut text: &str, known: &[(char, i64)]) -> Option<i64> {
-    let mut sum: i64 = 0;
-    for (unit, ms) in known {
-        let Some((number, rest)) = text.split_once(*unit) else { continue };
-        sum = sum.checked_add(amount(number, *unit, *ms)?)?;
-        text = rest;
-    }
-    text.is_empty().then_some(sum)
-}
-
-fn amount(number: &str, unit: char, ms: i64) -> Option<i64> {
-    let (whole, fraction) = match number.split_once('.') {
-        Some((whole, fraction)) if unit == 'S' && fraction.len() <= 9 => (whole, fraction),
-        Some(_) => return None,
-        None => (number, ""),
-    };
-    let value: i64 = whole.parse().ok()?;
-    let thousandths: i64 = format!("{fraction:0<3}").get(..3)?.parse().ok()?;
-    let thousandths = if whole.starts_with('-') { -thousandths } else { thousandths };
-    value.checked_mul(ms)?.checked_add(thousandths)
+    ottla_java::duration::signed_ms(text).ok_or_else(|| "Text cannot be parsed to a Duration".to_owned())
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{datetime, duration, formatted};
+    use super::{date_pattern, datetime, formatted};
 
     #[test]
     fn a_time_is_utc_unless_it_says_otherwise() {
@@ -216,17 +111,8 @@ mod tests {
         {
             assert_eq!(formatted(datetime(text).unwrap(), "yyyy-MM-dd'T'HH:mm:ss.SSS"), text);
         }
-        assert_eq!(formatted(0, "yy'T'H"), "70T0");
-    }
-
-    #[test]
-    fn a_duration_is_the_sum_of_its_parts() {
-        assert_eq!(duration("PT0S"), Ok(0));
-        assert_eq!(duration("P1DT2H3M4.5S"), Ok(93_784_500));
-        assert_eq!(duration("-PT1M"), Ok(-60_000));
-        assert_eq!(duration("PT-1.5S"), Ok(-1500));
-        for wrong in ["gaga", "P", "PT", "P1H", "PT1D", "PT1.5M", "PT1S2M"] {
-            assert!(duration(wrong).is_err(), "{wrong}");
-        }
+        assert_eq!(formatted(0, "yy'T'H MMM"), "70T0 Jan");
+        assert_eq!(formatted(i64::MAX, "yyyy"), i64::MAX.to_string());
+        assert!(date_pattern("yyyy-MM-ddTHH").is_err());
     }
 }

@@ -151,21 +151,10 @@ pub fn quoted(text: &str) -> String {
     out
 }
 
-/// A double as Java writes it: with a point always, with an exponent outside of 0.001 to 10,000,000.
+/// Returns a double as Java writes it. Those that JSON has no number for are strings.
 fn double(number: f64) -> String {
-    if !number.is_finite() {
-        let sign = if number < 0.0 { "-" } else { "" };
-        return if number.is_nan() { "\"NaN\"".to_owned() } else { format!("\"{sign}Infinity\"") };
-    }
-    let size = number.abs();
-    if size == 0.0 || (1e-3..1e7).contains(&size) {
-        let text = format!("{number}");
-        return if text.contains('.') { text } else { text + ".0" };
-    }
-    let text = format!("{number:e}");
-    let (digits, exponent) = text.split_once('e').unwrap_or((&text, "0"));
-    let point = if digits.contains('.') { "" } else { ".0" };
-    format!("{digits}{point}E{exponent}")
+    let text = ottla_java::float::text(number);
+    if number.is_finite() { text } else { quoted(&text) }
 }
 
 const LETTERS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
@@ -189,12 +178,7 @@ mod tests {
 
     #[test]
     fn doubles_are_written_as_java_writes_them() {
-        let pairs =
-            [(0.0, "0.0"), (1.0, "1.0"), (-2.5, "-2.5"), (1e7, "1.0E7"), (1.25e-4, "1.25E-4"), (123_456.0, "123456.0")];
-        for (number, text) in pairs {
-            assert_eq!(double(number), text);
-        }
-        assert_eq!(double(f64::NAN), "\"NaN\"");
+        assert_eq!([1e7, f64::NAN].map(double), ["1.0E7", "\"NaN\""]);
     }
 
     #[test]

@@ -4,7 +4,6 @@ pub mod broker;
 pub mod client_metrics;
 pub mod config;
 pub mod describe;
-mod duration;
 pub mod dynamic;
 pub mod group;
 pub mod group_config;

@@ -29,7 +29,9 @@ fn with_passwords(own: &Configs) -> Result<Configs, Fault> {
     allowed.map_err(|error| Fault(error.to_string()))?;
     let (secret, mut open): (Configs, Configs) =
         own.clone().into_iter().partition(|(name, _)| name.starts_with(PROVIDERS) || dynamic::is_password(name));
-    open.extend(providers::resolve(&secret).map_err(|error| Fault(error.to_string()))?.values);
+    open.extend(
+        providers::resolve(&secret, ottla_java::pattern::matches).map_err(|error| Fault(error.to_string()))?.values,
+    );
     Ok(open)
 }
 

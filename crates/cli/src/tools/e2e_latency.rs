@@ -3,11 +3,12 @@
 use super::numbers::Numbers;
 use crate::connection::{Trouble, admin_with, properties};
 use crate::failure::Failure;
-use crate::output::{self, java_double};
+use crate::output;
 use crate::records::{Consumer, Options, Record, Subscription};
 use crate::records::{Producer, Settings, Written};
 use crate::when::now_ms;
 use ottla_client::{Admin, Topic, Wait};
+use ottla_java::float;
 use ottla_wire::batch::{Header, NewRecord};
 use ottla_wire::error::ErrorCode;
 use std::time::{Duration, Instant};
@@ -91,7 +92,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
         record.arrives(&mut consumer)?;
         let elapsed = started.elapsed();
         if index.is_multiple_of(REPORT_EVERY) {
-            output::line(format_args!("{index}\t{}", java_double(elapsed.as_secs_f64() * 1000.0)));
+            output::line(format_args!("{index}\t{}", float::text(elapsed.as_secs_f64() * 1000.0)));
         }
         latencies.push(elapsed);
     }

@@ -173,6 +173,20 @@ mod tests {
     use super::{At, Rule, time};
 
     #[test]
+    fn pattern_of_a_tool_means_what_it_means_in_java() {
+        for case in include_str!(concat!(env!("CARGO_MANIFEST_DIR"), "/../java/src/pattern/java.txt"))
+            .lines()
+            .filter(|case| !case.starts_with('#') && !case.ends_with("error"))
+        {
+            let [pattern, topic, _, java] = case.split('\t').collect::<Vec<_>>()[..] else { panic!("{case}") };
+            // A colon ends the pattern of a rule.
+            if !pattern.contains(':') {
+                assert_eq!(Rule::parse(pattern).unwrap().has(topic, 0).unwrap(), java.starts_with("true"), "{case}");
+            }
+        }
+    }
+
+    #[test]
     fn a_rule_names_a_partition_a_range_or_all() {
         let has = |rule: &str, topic: &str, partition: i32| Rule::parse(rule).unwrap().has(topic, partition).unwrap();
         assert!(has("orders:1", "orders", 1) && !has("orders:1", "orders", 2));

@@ -56,7 +56,7 @@ impl Given {
     /// # Errors
     /// A provider cannot be used or lacks a value.
     pub fn resolved(&self) -> Result<Given, ProviderError> {
-        let Resolved { mut values, provided, .. } = providers::resolve(&self.values)?;
+        let Resolved { mut values, provided, .. } = providers::resolve(&self.values, ottla_java::pattern::matches)?;
         // A secret that looks like a reference must not be replaced again.
         values.retain(|name, _| !name.starts_with(PROVIDERS));
         Ok(Given { values, provided })

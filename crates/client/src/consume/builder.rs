@@ -12,7 +12,7 @@ use crate::client::{Client, Finish};
 use crate::config::{Given, consumer};
 use crate::group::{Assignor, Desk, Member, Protocol, StreamsMember};
 use ottla_host::BoxFuture;
-use regex_lite::Regex;
+use ottla_java::pattern::Pattern;
 use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::sync::Arc;
@@ -81,12 +81,16 @@ impl ConsumerBuilder {
         self
     }
 
-    /// Reads all topics whose whole name a regular expression matches, also those that are created later.
+    /// Reads all topics whose whole name one of Java's regular expressions matches, also those that are created later.
     pub fn pattern(mut self, pattern: &str) -> ConsumerBuilder {
-        let read = Regex::new(&format!("^(?:{pattern})$"));
         let wrong = |error| StartError::Conflict(format!("{pattern:?} is no regular expression: {error}"));
-        let subscription = |regex: Regex| Subscription::Pattern(Arc::new(move |topic| regex.is_match(topic)));
-        self.subscription = read.map(subscription).map_err(wrong);
+        let subscription = |pattern: Pattern| {
+            Subscription::Pattern(Arc::new(move |topic| {
+                let matches = pattern.matches(topic);
+                matches.inspect_err(|error| tracing::error!(topic, %error, "the topic is not read")) == Ok(true)
+            }))
+        };
+        self.subscription = Pattern::new(pattern).map(subscription).map_err(wrong);
         self
     }
 

@@ -63,7 +63,7 @@ impl Shared {
     pub(super) fn new(setup: Setup) -> Done<Shared> {
         let Setup { host, catalogue, mut worker, group, exactly_once } = setup;
         worker.entry("header.converter".to_owned()).or_insert_with(|| SIMPLE_HEADER.name.to_owned());
-        let providers = Providers::new(&worker)?;
+        let providers = Providers::new(&worker, ottla_java::pattern::matches)?;
         let worker = Arc::new(providers.resolve(&worker)?);
         let secrets = worker.clone();
         let hidden = |invalid: Invalid| Fault::Stuck(secrets.hide(&invalid.message));

@@ -2,10 +2,10 @@
 
 use super::{Build, Side, Transform, editing};
 use crate::data::BadRecord;
-use crate::data::date::DateFormat;
 use crate::{Kind, Setting, settings};
 use ottla_connector::class::Invalid;
 use ottla_connector::pattern::{Given, Rewrite};
+use ottla_java::date::DateFormat;
 
 settings! { pub(super) struct RegexRouter {
     regex: String = Setting::new("regex", Kind::String, "").required().high().doc("Must match the whole topic."),

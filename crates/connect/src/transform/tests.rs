@@ -96,6 +96,22 @@ fn old_names_of_settings_mean_the_same_as_the_new_ones() {
 }
 
 #[test]
+fn pattern_of_a_transform_means_what_it_means_in_java() {
+    for case in include_str!(concat!(env!("CARGO_MANIFEST_DIR"), "/../java/src/pattern/java.txt"))
+        .lines()
+        .filter(|case| !case.starts_with('#') && !case.ends_with("error"))
+    {
+        let [pattern, topic, _, java] = case.split('\t').collect::<Vec<_>>()[..] else { panic!("{case}") };
+        let mut config = ottla_host::properties::parse("transforms=t\ntransforms.t.type=RegexRouter").unwrap();
+        config.insert("transforms.t.regex".into(), pattern.into());
+        config.insert("transforms.t.replacement".into(), "!".into());
+        let mut record = Record::new(topic, "x");
+        Chain::new(&config).unwrap().apply(&mut record).unwrap();
+        assert_eq!(record.topic.starts_with('!') && *record.topic != *topic, java.starts_with("true"), "{case}");
+    }
+}
+
+#[test]
 fn pattern_that_needs_too_many_steps_makes_a_bad_record() {
     let config = r"transforms=t
         transforms.t.type=RegexRouter

@@ -2,10 +2,11 @@
 
 use super::fields::{Fields, Nulls, USE_DEFAULTS};
 use super::{Build, Side, Transform, replacing};
-use crate::data::date::{self, DateFormat};
+use crate::data::date;
 use crate::data::{BadRecord, Data, Logical, Schema, Type, Value};
 use crate::{Kind, Setting, Valid, settings};
 use ottla_connector::class::Invalid;
+use ottla_java::date::DateFormat;
 use std::sync::Arc;
 
 const MS_NS: i128 = 1_000_000;

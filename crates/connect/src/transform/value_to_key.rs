@@ -28,16 +28,11 @@ impl Build for ValueToKey {
                 key.put(&*path.text, path.get(&record.value, self.nulls, PURPOSE)?)?;
             }
             if key.origin.is_none() {
-                key.entries.sort_by_key(|(name, _)| bucket(name, paths.len()));
+                // The order of a key's fields decides its partition.
+                ottla_java::hash::sort_as_map(&mut key.entries, paths.len(), |(name, _)| name);
             }
             record.key = key.close();
             Ok(())
         }))
     }
-}
-
-/// Returns the place of a name in Java's `HashMap` of this size. The order of a key's fields decides its partition.
-fn bucket(name: &str, size: usize) -> usize {
-    let hash = name.encode_utf16().fold(0u32, |hash, unit| hash.wrapping_mul(31).wrapping_add(unit.into()));
-    (hash ^ (hash >> 16)) as usize % (size * 4).div_ceil(3).next_power_of_two()
 }

@@ -77,7 +77,9 @@ impl Worker {
     /// # Errors
     /// A setting is wrong, a port is taken, or the brokers or the worker's topics cannot be used.
     pub async fn start(self, host: Host, mode: Mode, settings: Properties) -> Result<RunningWorker, WorkerError> {
-        let resolved = providers::resolve(&settings).failed_to("read the worker's settings").map_err(WorkerError)?;
+        let resolved = providers::resolve(&settings, ottla_java::pattern::matches)
+            .failed_to("read the worker's settings")
+            .map_err(WorkerError)?;
         let hide = |text: String| WorkerError(Refusal::Failed(resolved.hide(&text)));
         let options = Options::read(mode, resolved.values.clone()).map_err(|fault| hide(fault.0))?;
         Box::pin(self.open(host, options, settings)).await.map_err(|refusal| hide(refusal.to_string()))

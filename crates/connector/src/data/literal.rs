@@ -2,6 +2,7 @@
 
 use super::text::{Text, joined};
 use super::{Data, Logical, Schema, Value, date};
+use ottla_java::date::DateFormat;
 
 /// Returns the text of a value. Strings have quotes only inside of arrays, maps and structs.
 pub fn write(data: &Data) -> String {
@@ -15,9 +16,9 @@ fn nested(schema: Option<&Schema>, value: &Value) -> String {
     let item = |value| nested(schema.and_then(Schema::items).map(AsRef::as_ref), value);
     match value {
         Value::String(_) | Value::Bytes(_) => quoted(&Text(schema, value).to_string()),
-        Value::Date(_) => date::ISO_DATE.show(value),
-        Value::Time(_) => date::ISO_TIME.show(value),
-        Value::Timestamp(_) => date::ISO_TIMESTAMP.show(value),
+        Value::Date(_) => date::show(&date::ISO_DATE, value),
+        Value::Time(_) => date::show(&date::ISO_TIME, value),
+        Value::Timestamp(_) => date::show(&date::ISO_TIMESTAMP, value),
         Value::Array(items) => format!("[{}]", joined(items.iter().map(item), ",")),
         Value::Map(entries) => {
             let keys = schema.and_then(Schema::keys);
@@ -41,9 +42,8 @@ fn quoted(text: &str) -> String {
 
 /// Returns the narrowest type that [`write`] turns into the same text, so that `007` or a long id lose nothing.
 pub fn read(text: &str) -> Data {
-    let instant = |format: &date::DateFormat, logical| {
-        Some(Data::new(Schema::from(logical), date::at(format.parse(text)?, logical)?))
-    };
+    let instant =
+        |format: &DateFormat, logical| Some(Data::new(Schema::from(logical), date::at(format.parse(text)?, logical)?));
     let guesses: [&dyn Fn() -> Option<Data>; 11] = [
         &|| text.parse::<bool>().ok().map(Data::from),
         &|| text.parse::<i8>().ok().map(Data::from),

@@ -2,7 +2,8 @@
 
 use super::{Data, Schema, Value, date};
 use base64::prelude::{BASE64_STANDARD, Engine};
-use std::fmt::{self, Display, Formatter, LowerExp};
+use ottla_java::float;
+use std::fmt::{self, Display, Formatter};
 
 /// Displays a value with its schema.
 pub(super) struct Text<'a>(pub(super) Option<&'a Schema>, pub(super) &'a Value);
@@ -24,13 +25,13 @@ impl Display for Text<'_> {
             Value::Int16(number) => write!(f, "{number}"),
             Value::Int32(number) => write!(f, "{number}"),
             Value::Int64(number) => write!(f, "{number}"),
-            Value::Float32(number) => float(*number, f),
-            Value::Float64(number) => float(*number, f),
+            Value::Float32(number) => f.write_str(&float::text(*number)),
+            Value::Float64(number) => f.write_str(&float::text(*number)),
             Value::Decimal(number) => write!(f, "{number}"),
             Value::String(text) => f.write_str(text),
             // Java shows the address of the array.
             Value::Bytes(bytes) => f.write_str(&BASE64_STANDARD.encode(bytes)),
-            Value::Date(_) | Value::Time(_) | Value::Timestamp(_) => f.write_str(&date::JAVA.show(value)),
+            Value::Date(_) | Value::Time(_) | Value::Timestamp(_) => f.write_str(&date::show(&date::JAVA, value)),
             Value::Array(items) => write!(f, "[{}]", joined(items.iter().map(|value| item(value).to_string()), ", ")),
             Value::Map(entries) => {
                 let keys = schema.and_then(Schema::keys);
@@ -55,17 +56,4 @@ pub fn utf8_lossy(bytes: &[u8]) -> String {
 
 pub(super) fn joined(items: impl Iterator<Item = String>, separator: &str) -> String {
     items.collect::<Vec<_>>().join(separator)
-}
-
-/// Writes the shortest digits that identify the number, with an exponent outside of 0.001 to 10 million.
-fn float<F: Copy + Into<f64> + fmt::Debug + LowerExp>(number: F, f: &mut Formatter<'_>) -> fmt::Result {
-    let wide: f64 = number.into();
-    if wide.is_infinite() {
-        return f.write_str(if wide < 0.0 { "-Infinity" } else { "Infinity" });
-    }
-    if wide == 0.0 || wide.is_nan() || (1e-3..1e7).contains(&wide.abs()) {
-        return write!(f, "{number:?}");
-    }
-    let text = format!("{number:e}");
-    f.write_str(&text.replace('e', if text.contains('.') { "E" } else { ".0E" }))
 }

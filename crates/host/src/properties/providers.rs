@@ -2,6 +2,8 @@
 
 mod source;
 
+pub use source::Matches;
+
 use source::Source;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -103,8 +105,8 @@ struct Reference<'a> {
 /// # Errors
 /// A provider cannot be used, or has nothing under a key. Kafka leaves the reference in the value then, which would make a
 /// password of it.
-pub fn resolve(given: &BTreeMap<String, String>) -> Result<Resolved, ProviderError> {
-    Providers::new(given)?.resolve(given)
+pub fn resolve(given: &BTreeMap<String, String>, matches: Matches) -> Result<Resolved, ProviderError> {
+    Providers::new(given, matches)?.resolve(given)
 }
 
 impl Providers {
@@ -112,8 +114,8 @@ impl Providers {
     ///
     /// # Errors
     /// A provider cannot be used.
-    pub fn new(given: &BTreeMap<String, String>) -> Result<Providers, ProviderError> {
-        sources(given).map(Providers)
+    pub fn new(given: &BTreeMap<String, String>, matches: Matches) -> Result<Providers, ProviderError> {
+        sources(given, matches).map(Providers)
     }
 
     /// Replaces the references to these providers. Providers that `given` names itself are not used.
@@ -133,14 +135,14 @@ impl Providers {
 }
 
 /// The providers by name.
-fn sources(given: &BTreeMap<String, String>) -> Result<BTreeMap<String, Source>, ProviderError> {
+fn sources(given: &BTreeMap<String, String>, matches: Matches) -> Result<BTreeMap<String, Source>, ProviderError> {
     let names = given.get(PROVIDERS).map_or("", String::as_str).split(',').map(str::trim);
     let mut sources = BTreeMap::new();
     for name in names.filter(|name| !name.is_empty()) {
         let class = given.get(&format!("{PROVIDERS}.{name}.class"));
         let class = class.ok_or_else(|| ProviderError::NoClass(name.to_owned()))?.trim();
         let parameter = |parameter: &str| given.get(&format!("{PROVIDERS}.{name}.param.{parameter}"));
-        sources.insert(name.to_owned(), Source::new(name, class, parameter)?);
+        sources.insert(name.to_owned(), Source::new(name, class, parameter, matches)?);
     }
     Ok(sources)
 }

@@ -44,6 +44,14 @@ struct Compiled {
     regex: Arc<Regex>,
 }
 
+/// Compiles a pattern and matches one whole text, as the static `Pattern.matches` does.
+///
+/// # Errors
+/// The pattern is invalid, or the match needs too many steps.
+pub fn matches(java: &str, text: &str) -> Result<bool, Box<dyn std::error::Error>> {
+    Ok(Pattern::new(java)?.matches(text)?)
+}
+
 impl Compiled {
     fn new(java: &str, translated: &str) -> Result<Compiled, SyntaxError> {
         match RegexBuilder::new(translated).backtrack_limit(STEPS_MAX).build() {

@@ -1,21 +1,12 @@
 //! The order of Java's hash sets and tree sets, which Kafka's text of a topology depends on.
 
+use ottla_java::hash;
 use std::cmp::Ordering;
 
 /// Returns texts in the order in which a `HashSet` with room for `capacity` returns them.
-pub(super) fn hash_order<T: AsRef<str>>(texts: Vec<T>, capacity: usize) -> Vec<T> {
-    let mut buckets = capacity.next_power_of_two().max(16);
-    while texts.len() > buckets / 4 * 3 {
-        buckets *= 2;
-    }
-    let mut ordered = texts;
-    ordered.sort_by_key(|text| bucket(text.as_ref(), buckets));
-    ordered
-}
-
-fn bucket(text: &str, buckets: usize) -> usize {
-    let hash = text.encode_utf16().fold(0u32, |hash, unit| hash.wrapping_mul(31).wrapping_add(u32::from(unit)));
-    (hash ^ (hash >> 16)) as usize & (buckets - 1)
+pub(super) fn hash_order<T: AsRef<str>>(mut texts: Vec<T>, capacity: usize) -> Vec<T> {
+    hash::sort_as_map(&mut texts, capacity.max(hash::DEFAULT_CAPACITY), T::as_ref);
+    texts
 }
 
 /// A `TreeSet`, whose order depends on the comparisons at the time of each insertion. Kafka's comparison changes while it

@@ -1,7 +1,7 @@
 //! Sources that read all topics whose names match.
 
 use super::physical::Topic;
-use regex_lite::Regex;
+use ottla_java::pattern::Pattern;
 use std::sync::OnceLock;
 
 /// The names that a source reads, and the topics that have them.
@@ -9,7 +9,7 @@ use std::sync::OnceLock;
 pub(crate) struct TopicPattern {
     /// The pattern as the user has written it.
     pub(crate) text: Topic,
-    regex: Regex,
+    regex: Pattern,
     found: Found,
 }
 
@@ -30,15 +30,16 @@ impl PartialEq for TopicPattern {
 impl Eq for TopicPattern {}
 
 impl TopicPattern {
-    /// Reads a regular expression, which has to match whole names.
+    /// Reads one of Java's regular expressions, which has to match whole names.
     pub(super) fn new(text: &str) -> Result<TopicPattern, String> {
-        let regex = Regex::new(&format!("^(?:{text})$")).map_err(|error| error.to_string())?;
+        let regex = Pattern::new(text).map_err(|error| error.to_string())?;
         let text = Topic { name: text.to_owned(), internal: false };
         Ok(TopicPattern { text, regex, found: Found::default() })
     }
 
     pub(crate) fn matches(&self, topic: &str) -> bool {
-        self.regex.is_match(topic)
+        self.regex.matches(topic).inspect_err(|error| tracing::error!(topic, %error, "the topic is not read"))
+            == Ok(true)
     }
 
     fn newest(&self) -> &Found {
@@ -72,7 +73,7 @@ mod tests {
 
     #[test]
     fn a_pattern_matches_whole_names_and_has_the_topics_that_were_found_last() {
-        let pattern = TopicPattern::new("orders-.*|returns").unwrap();
+        let pattern = TopicPattern::new(r"(?!my).*orders-\p{Digit}|\Qreturns\E").unwrap();
         let names = |pattern: &TopicPattern| -> Vec<String> {
             pattern.topics().iter().map(|topic| topic.name.clone()).collect()
         };

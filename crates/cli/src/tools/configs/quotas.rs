@@ -4,9 +4,10 @@ use super::Ended;
 use super::changes::Changes;
 use super::entity::{Entity, Kind};
 use crate::failure::Failure;
-use crate::output::{self, java_double};
+use crate::output;
 use ottla_client::admin::{Quota, QuotaEntity, QuotaFilter};
 use ottla_client::{Admin, RequestError, Wait};
+use ottla_java::float;
 use std::collections::BTreeMap;
 
 /// Quotas of users and clients.
@@ -24,7 +25,7 @@ pub(super) fn describe(admin: &Admin, entities: &[Entity]) -> Result<(), Ended> 
     for (entity, quotas) in find(admin, entities)? {
         let of: Vec<String> = NAMES.iter().filter_map(|(_, kind, shown)| part(&entity, kind, shown)).collect();
         let quotas: Vec<String> =
-            quotas.iter().map(|(name, value)| format!("{name}={}", java_double(*value))).collect();
+            quotas.iter().map(|(name, value)| format!("{name}={}", float::text(*value))).collect();
         output::line(format_args!("Quota configs for {} are {}", of.join(", "), quotas.join(", ")));
     }
     Ok(())

@@ -1,6 +1,6 @@
 //! Kafka's deserializers by class name: how the bytes of keys, values and headers become text.
 
-use crate::output::java_double;
+use ottla_java::float;
 
 /// The package of the classes.
 const PACKAGE: &str = "org.apache.kafka.common.serialization.";
@@ -57,8 +57,8 @@ impl Deserializer {
             Deserializer::Short => i16::from_be_bytes(sized(bytes, "Short")?).to_string(),
             Deserializer::Integer => i32::from_be_bytes(sized(bytes, "Integer")?).to_string(),
             Deserializer::Long => i64::from_be_bytes(sized(bytes, "Long")?).to_string(),
-            Deserializer::Float => java_double(f32::from_be_bytes(sized(bytes, "Float")?)),
-            Deserializer::Double => java_double(f64::from_be_bytes(sized(bytes, "Double")?)),
+            Deserializer::Float => float::text(f32::from_be_bytes(sized(bytes, "Float")?)),
+            Deserializer::Double => float::text(f64::from_be_bytes(sized(bytes, "Double")?)),
             Deserializer::Boolean => match sized::<1>(bytes, "Boolean")? {
                 [0] => "false".to_owned(),
                 [1] => "true".to_owned(),

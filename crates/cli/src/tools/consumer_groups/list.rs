@@ -90,7 +90,7 @@ pub(in crate::tools) fn names(
     Ok(names)
 }
 
-/// Says whether a regular expression can be subscribed to.
+/// Says whether a regular expression can be subscribed to. Brokers read those with RE2's syntax, not with Java's.
 pub(super) fn validate(regex: &str) {
     match Regex::new(regex) {
         Ok(_) => output::line(format_args!("The regular expression `{regex}` is valid.")),

@@ -63,7 +63,7 @@ pub(crate) struct Arguments {
     #[arg(long, default_value_t = 5000)]
     reporting_interval: u32,
     /// How times are printed, in the letters of Java's SimpleDateFormat. They are in UTC.
-    #[arg(long, default_value = "yyyy-MM-dd HH:mm:ss:SSS")]
+    #[arg(long, default_value = "yyyy-MM-dd HH:mm:ss:SSS", value_parser = crate::when::date_pattern)]
     date_format: String,
     /// Leave out the line with the names of the columns.
     #[arg(long)]

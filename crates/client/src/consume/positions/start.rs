@@ -52,46 +52,13 @@ pub(in crate::consume) fn reset(text: &str) -> Result<Option<Start>, String> {
         "earliest" => Ok(Some(Start::Earliest)),
         "latest" => Ok(Some(Start::Latest)),
         "none" => Ok(None),
-        other => match other.strip_prefix("by_duration:").and_then(duration) {
+        other => match other.strip_prefix("by_duration:").and_then(ottla_java::duration::parse) {
             Some(ago) => Ok(Some(Start::Ago(ago))),
             None => Err(format!(
                 "auto.offset.reset must be earliest, latest, none or by_duration:PnDTnHnMnS, not {other:?}"
             )),
         },
     }
-}
-
-/// Reads a duration as ISO 8601 writes it: `P1DT2H30M0.5S`. A negative one is none.
-fn duration(text: &str) -> Option<Duration> {
-    let upper = text.to_ascii_uppercase();
-    let rest = upper.strip_prefix('+').unwrap_or(&upper).strip_prefix('P')?;
-    let (days, time) = match rest.split_once('T') {
-        Some((_, "")) => return None,
-        Some(parts) => parts,
-        None => (rest, ""),
-    };
-    if days.is_empty() && time.is_empty() {
-        return None;
-    }
-    let days = units(days, &[('D', 86_400)])?;
-    days.checked_add(units(time, &[('H', 3600), ('M', 60), ('S', 1)])?)
-}
-
-/// Returns the sum of numbers that are each followed by their unit, in the order of `known`. Only seconds may have a fraction.
-fn units(mut text: &str, known: &[(char, u64)]) -> Option<Duration> {
-    let mut sum = Duration::ZERO;
-    for (unit, seconds) in known {
-        let Some((number, rest)) = text.split_once(*unit) else { continue };
-        text = rest;
-        let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
-        let is_number = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
-        if whole.is_empty() || !is_number(whole) || !is_number(fraction) || (*unit != 'S' && number.contains('.')) {
-            return None;
-        }
-        let nanos: u32 = format!("{fraction:0<9}").get(..9)?.parse().ok()?;
-        sum = sum.checked_add(Duration::new(whole.parse::<u64>().ok()?.checked_mul(*seconds)?, nanos))?;
-    }
-    text.is_empty().then_some(sum)
 }
 
 #[cfg(test)]

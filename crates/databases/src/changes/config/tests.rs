@@ -36,6 +36,19 @@ fn old_lists_hide_what_they_name() {
 }
 
 #[test]
+fn pattern_of_a_connector_means_what_it_means_in_java() {
+    for case in include_str!(concat!(env!("CARGO_MANIFEST_DIR"), "/../java/src/pattern/java.txt"))
+        .lines()
+        .filter(|case| !case.starts_with('#') && !case.ends_with("error"))
+    {
+        let [pattern, name, _, java] = case.split('\t').collect::<Vec<_>>()[..] else { panic!("{case}") };
+        // Debezium ignores the case of all letters.
+        let expected = java.starts_with("true") || pattern.starts_with("(?i:");
+        assert_eq!(Patterns::of([pattern]).unwrap().matches(name), expected, "{case}");
+    }
+}
+
+#[test]
 fn lists_are_javas_expressions() {
     assert_eq!(
         published(true, r"table.include.list=(?!staff).* column.exclude.list=\Qshop.people.\E\p{Alpha}+d"),

@@ -5,6 +5,7 @@ use crate::changes::config::modes::semantic;
 use crate::changes::database::Offset;
 use ottla_connector::data::{Field, Type};
 use ottla_connector::{Data, Record, Schema, Value};
+use ottla_java::hash;
 use std::sync::Arc;
 
 const ID: &str = "transaction_id";
@@ -82,8 +83,8 @@ impl Ledger {
 
     pub(super) fn end(&mut self, label: String, micros: i64) -> Record {
         let (total, mut counts) = (self.total(), std::mem::take(&mut self.counts));
-        let buckets = (counts.len() * 4).div_ceil(3).next_power_of_two().max(16);
-        counts.sort_by_key(|(name, _)| java_hash(name) as usize % buckets);
+        // Debezium lists the tables in the order of a `HashMap`.
+        hash::sort_as_map(&mut counts, hash::DEFAULT_CAPACITY, |(name, _)| name);
         let counts =
             counts.into_iter().map(|(name, count)| Value::Struct(vec![Value::String(name), Value::Int64(count)]));
         self.id = None;
@@ -106,10 +107,4 @@ impl Ledger {
         Record::new(self.topic.clone(), Data::new(self.value.clone(), value))
             .with_key(Data::new(self.key.clone(), Value::Struct(vec![id])))
     }
-}
-
-/// Returns the hash by which Java's `HashMap` orders its keys, because Debezium lists the tables in that order.
-fn java_hash(name: &str) -> u32 {
-    let hash = name.encode_utf16().fold(0u32, |hash, unit| hash.wrapping_mul(31).wrapping_add(unit.into()));
-    hash ^ hash >> 16
 }

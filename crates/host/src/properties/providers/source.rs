@@ -2,7 +2,7 @@
 
 use super::ProviderError;
 use crate::{properties, text};
-use regex_lite::Regex;
+use std::error::Error;
 use std::ffi::OsStr;
 use std::fs::File;
 use std::io::Read;
@@ -13,6 +13,9 @@ const PACKAGE: &str = "org.apache.kafka.common.config.provider.";
 /// Larger files hold no settings.
 const FILE_BYTES_MAX: u64 = 1 << 20;
 
+/// Returns whether a pattern matches a whole text. Callers pass `ottla_java::pattern::matches`, which this crate cannot import.
+pub type Matches = fn(pattern: &str, text: &str) -> Result<bool, Box<dyn Error>>;
+
 /// A config provider.
 pub(super) enum Source {
     /// Keys of properties files.
@@ -20,7 +23,7 @@ pub(super) enum Source {
     /// Files of directories.
     Directory(Allowed),
     /// Environment variables whose whole name matches (`allowlist.pattern`).
-    Environment(Option<Regex>),
+    Environment(Option<(String, Matches)>),
 }
 
 /// Directories and files that a provider may read; None for all (`allowed.paths`).
@@ -32,6 +35,7 @@ impl Source {
         name: &str,
         class: &str,
         parameter: impl Fn(&str) -> Option<&'a String>,
+        matches: Matches,
     ) -> Result<Source, ProviderError> {
         let wrong = |parameter, reason| ProviderError::Parameter { name: name.to_owned(), parameter, reason };
         let allowed = || {
@@ -43,8 +47,9 @@ impl Source {
             Some("DirectoryConfigProvider") => Ok(Source::Directory(allowed()?)),
             Some("EnvVarConfigProvider") => {
                 const PATTERN: &str = "allowlist.pattern";
-                let pattern = parameter(PATTERN).map(|pattern| Regex::new(&format!("^(?:{pattern})$"))).transpose();
-                Ok(Source::Environment(pattern.map_err(|error| wrong(PATTERN, error.to_string()))?))
+                let Some(pattern) = parameter(PATTERN) else { return Ok(Source::Environment(None)) };
+                matches(pattern, "").map_err(|error| wrong(PATTERN, error.to_string()))?;
+                Ok(Source::Environment(Some((pattern.clone(), matches))))
             }
             Some(_) | None => Err(ProviderError::Class { name: name.to_owned(), class: class.to_owned() }),
         }
@@ -67,7 +72,9 @@ impl Source {
                 String::from_utf8(bytes(&file)?).map_err(|_| "the file is not UTF-8 text".to_owned())
             }
             Source::Environment(_) if !path.is_empty() => Err("environment variables have no path".to_owned()),
-            Source::Environment(Some(pattern)) if !pattern.is_match(key) => {
+            Source::Environment(Some((pattern, matches)))
+                if !matches(pattern, key).map_err(|error| error.to_string())? =>
+            {
                 Err("allowlist.pattern does not allow the variable".to_owned())
             }
             Source::Environment(_) => match std::env::var(key) {

@@ -1,4 +1,5 @@
 use super::{ProviderError, Providers, resolve};
+use ottla_java::pattern::matches;
 use std::collections::BTreeMap;
 
 const PACKAGE: &str = "org.apache.kafka.common.config.provider";
@@ -27,7 +28,7 @@ fn settings(dir: &tempfile::TempDir, pairs: &[(&str, &str)]) -> BTreeMap<String,
 }
 
 fn value(dir: &tempfile::TempDir, pairs: &[(&str, &str)]) -> Result<String, String> {
-    let resolved = resolve(&settings(dir, pairs)).map_err(|error| error.to_string())?;
+    let resolved = resolve(&settings(dir, pairs), matches).map_err(|error| error.to_string())?;
     Ok(resolved.values["a"].clone())
 }
 
@@ -48,10 +49,10 @@ fn references_are_replaced_by_what_their_provider_has() {
 #[test]
 fn settings_with_text_from_a_provider_are_known() {
     let dir = directory();
-    let resolved = resolve(&settings(&dir, &[("a", "x${dir:DIR:token}"), ("b", "${c}")])).unwrap();
+    let resolved = resolve(&settings(&dir, &[("a", "x${dir:DIR:token}"), ("b", "${c}")]), matches).unwrap();
     assert_eq!(resolved.provided.into_iter().collect::<Vec<_>>(), ["a"]);
     let without = BTreeMap::from([("a".to_owned(), "${env:PATH}".to_owned())]);
-    assert!(resolve(&without).unwrap().values == without, "nothing is replaced without config.providers");
+    assert!(resolve(&without, matches).unwrap().values == without, "nothing is replaced without config.providers");
 }
 
 #[test]
@@ -82,7 +83,7 @@ fn providers_read_only_what_their_parameters_allow() {
         assert!(value(&dir, &[paths, ("a", text)]).unwrap_err().contains("allowed.paths does not allow"), "{text}");
     }
     let pattern = |pattern| ("config.providers.env.param.allowlist.pattern", pattern);
-    assert!(value(&dir, &[pattern("PA.*"), ("a", "${env:PATH}")]).is_ok());
+    assert!(value(&dir, &[pattern(r"(?!SECRET)\p{Upper}+"), ("a", "${env:PATH}")]).is_ok());
     assert!(value(&dir, &[pattern("PA"), ("a", "${env:PATH}")]).unwrap_err().contains("does not allow"));
     assert!(value(&dir, &[pattern("("), ("a", "1")]).unwrap_err().contains("param.allowlist.pattern"));
 }
@@ -92,16 +93,16 @@ fn providers_that_cannot_be_made_are_named() {
     let dir = directory();
     let mut given = settings(&dir, &[("config.providers.env.class", "com.example.Vault")]);
     let class = ProviderError::Class { name: "env".to_owned(), class: "com.example.Vault".to_owned() };
-    assert!(resolve(&given).err() == Some(class));
+    assert!(resolve(&given, matches).err() == Some(class));
     given.remove("config.providers.env.class");
-    assert!(resolve(&given).err() == Some(ProviderError::NoClass("env".to_owned())));
+    assert!(resolve(&given, matches).err() == Some(ProviderError::NoClass("env".to_owned())));
 }
 
 #[test]
 fn providers_of_one_map_resolve_another_and_hide_their_texts() {
     let dir = directory();
     let config = [("url".to_owned(), format!("db://me:${{dir:{}:token}}@host", dir.path().display()))].into();
-    let resolved = Providers::new(&settings(&dir, &[])).unwrap().resolve(&config).unwrap();
+    let resolved = Providers::new(&settings(&dir, &[]), matches).unwrap().resolve(&config).unwrap();
     assert_eq!(resolved.values["url"], "db://me:t0ken@host");
     assert_eq!(resolved.hide("password t0ken is wrong"), "password [hidden] is wrong");
 }

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::settings::describe::Configs;
-use crate::settings::duration::parse_duration;
 
 /// The broker's settings for all share groups.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -157,7 +156,7 @@ impl ShareStart {
         match text {
             "earliest" => Some(ShareStart::Earliest),
             "latest" => Some(ShareStart::Latest),
-            _ => parse_duration(text.strip_prefix("by_duration:")?).map(ShareStart::Ago),
+            _ => ottla_java::duration::parse(text.strip_prefix("by_duration:")?).map(ShareStart::Ago),
         }
     }
 }

@@ -1,6 +1,5 @@
 use super::{Exceeding, check_overrides, exceeding};
 use crate::settings::describe::{Configs, Layers, Source};
-use crate::settings::duration::parse_duration;
 use crate::settings::group::{Bounds, ROWS};
 use crate::settings::{broker, group_config};
 
@@ -74,9 +73,7 @@ fn share_groups_begin_at_a_place_or_a_duration() {
         assert_eq!(fault(&[("share.auto.offset.reset", good)]), "fine", "{good}");
     }
     assert!(fault(&[("share.auto.offset.reset", "none")]).ends_with("'by_duration:<PnDTnHnMn.nS>'."));
-    for bad in ["", "P", "PT", "1H", "P1H", "PT1D", "PT1M1H", "-PT1S", "PT-1S", "PT1.5H", "P1DT", "PT1S1S"] {
-        assert_eq!(parse_duration(bad), None, "{bad}");
-    }
+    assert_ne!(fault(&[("share.auto.offset.reset", "by_duration:-PT1S")]), "fine");
 }
 
 #[test]
