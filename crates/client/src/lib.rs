@@ -3,12 +3,9 @@
 #![forbid(unsafe_code)]
 
 pub mod admin;
-#[allow(dead_code, reason = "consumers and the admin client use the rest")]
 mod client;
-#[allow(dead_code, reason = "consumers and the admin client use the rest")]
 mod cluster;
 pub mod config;
-#[allow(dead_code, reason = "producers use the rest")]
 pub mod connection;
 pub mod consume;
 pub mod data;

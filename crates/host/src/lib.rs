@@ -1,5 +1,6 @@
 //! What lies outside of the program: two clocks, disk, network, chance, tasks. Everything else reaches them through here.
 
+mod backoff;
 pub mod chance;
 pub mod clock;
 pub mod disk;
@@ -18,6 +19,7 @@ pub mod text;
 use std::sync::Arc;
 use std::time::Duration;
 
+pub use backoff::{Backoff, Pauses};
 pub use chance::Chance;
 pub use clock::{Clock, Monotonic, WallClock};
 pub use disk::{Disk, File};

@@ -8,12 +8,13 @@ use crate::facts::{Facts, Partition, State};
 use crate::plan::{Move, Reason, next_group, summary};
 use crate::words::{bytes, counted, ids};
 use ottla_client::{RequestError, TopicPartition};
+use ottla_host::Backoff;
 use ottla_wire::ids::BrokerId;
 use std::cell::Cell;
 use std::time::Duration;
 
 /// The first and the longest pause between two looks at the reassignments.
-const POLL: [Duration; 2] = [Duration::from_millis(20), Duration::from_secs(1)];
+const POLL: Backoff = Backoff::up_to(Duration::from_millis(20), Duration::from_secs(1));
 /// Time between two reports of progress.
 const REVIEW: Duration = Duration::from_secs(10);
 /// A move is cancelled when it could not go on at so many reviews in a row. A restart of a broker takes fewer.
@@ -151,7 +152,9 @@ impl<'a> Mover<'a> {
     }
 
     fn watch(&self, group: &[Move]) -> Result<(), Error> {
-        let (mut pause, mut unreviewed, mut stuck_reviews) = (POLL[0], Duration::ZERO, 0);
+        let mut pauses = POLL.pauses();
+        let mut unreviewed = Duration::ZERO;
+        let mut stuck_reviews = 0;
         loop {
             let running = self.running(group)?;
             if running.is_empty() {
@@ -166,9 +169,9 @@ impl<'a> Mover<'a> {
                 }
                 unreviewed = Duration::ZERO;
             }
+            let pause = pauses.next_pause();
             self.cluster.pause(pause)?;
             unreviewed += pause;
-            pause = (pause * 2).min(POLL[1]);
         }
     }
 
@@ -220,7 +223,7 @@ impl<'a> Mover<'a> {
             if group.iter().all(|one| now(one).is_some_and(|it| it.leader.as_ref() == one.to.first())) {
                 break;
             }
-            self.cluster.pause(POLL[0] * (1 << look))?;
+            self.cluster.pause(POLL.first * (1 << look))?;
         }
         Ok(done)
     }
@@ -231,7 +234,7 @@ impl<'a> Mover<'a> {
         let count = counted(moving.len(), "reassignment");
         (self.report)(&format!("Waiting for {count} begun elsewhere, such as {first}; see `ottla explain {first}`."));
         while !self.cluster.moving()?.is_empty() {
-            self.cluster.pause(POLL[1])?;
+            self.cluster.pause(POLL.longest)?;
         }
         Ok(())
     }

@@ -5,7 +5,7 @@ use crate::outgoing::Toward;
 use bytes::Bytes;
 use futures_util::future::join_all;
 use ottla_client::{CallError, Connection, Identity, Reply, Security};
-use ottla_host::{BoxFuture, Host, Monotonic};
+use ottla_host::{Backoff, BoxFuture, Host, Monotonic};
 use ottla_messages::api::{Api, ApiKey, Request, VersionRange};
 use ottla_messages::frame::Head;
 use ottla_metadata::BrokerConfig;
@@ -24,7 +24,7 @@ const PROBE_MAX: Duration = Duration::from_secs(1);
 /// Time that a former controller gets to respond to requests already sent.
 const PARTING_MAX: Duration = Duration::from_secs(1);
 /// Initial and maximum backoff before a request is sent again. A new leader ends the pause.
-const PAUSE: (Duration, Duration) = (Duration::from_millis(20), Duration::from_secs(1));
+const PAUSE: Backoff = Backoff::up_to(Duration::from_millis(20), Duration::from_secs(1));
 
 /// Serves requests to the controller of this process as its listener does.
 pub(crate) trait Handlers: Send + Sync {
@@ -158,7 +158,7 @@ impl ActiveController {
         deadline: Monotonic,
         last: &Mutex<String>,
     ) -> Result<Reply<R::Api>, NoAnswer> {
-        let mut pause = PAUSE.0;
+        let mut pauses = PAUSE.pauses();
         loop {
             let leader = self.way.leader();
             let attempt = match leader {
@@ -171,12 +171,13 @@ impl ActiveController {
                 Attempt::Never(why) => return Err(why),
                 Attempt::Again(why) => *last.lock() = why,
             }
+            let pause = pauses.next_pause();
             let jitter = self.way.host.chance.below("controller retry", pause.as_nanos() as u64 / 2);
             let until = self.way.host.clock.monotonic() + pause + Duration::from_nanos(jitter);
             tokio::select! {
                 biased;
-                () = self.way.control.until_led_by_another(leader) => pause = PAUSE.0,
-                () = self.way.host.tasks.sleep_until(until) => pause = (pause * 2).min(PAUSE.1),
+                () = self.way.control.until_led_by_another(leader) => pauses = PAUSE.pauses(),
+                () = self.way.host.tasks.sleep_until(until) => {}
             }
         }
     }

@@ -1,7 +1,7 @@
 //! Registers a controller's endpoints and supported features, so that every node can report them to clients (KIP-919).
 
 use super::channel::ActiveController;
-use ottla_host::Host;
+use ottla_host::{Backoff, Host};
 use ottla_messages::controller_registration::{ControllerRegistrationRequest, Feature, Listener};
 use ottla_metadata::features::FEATURES;
 use ottla_metadata::image::NodeEndpoint;
@@ -12,7 +12,7 @@ use std::time::Duration;
 /// Time that the active controller has for a response.
 const ANSWER_MAX: Duration = Duration::from_secs(5);
 /// Initial and maximum backoff after an attempt without success, as in Kafka.
-const PAUSE: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(120));
+const PAUSE: Backoff = Backoff::up_to(Duration::from_millis(100), Duration::from_secs(120));
 
 /// Registers the controller of this process with the active one; tries until that has succeeded.
 pub(crate) async fn introduce(host: Host, node: BrokerId, controller: ActiveController, endpoints: Vec<NodeEndpoint>) {
@@ -37,7 +37,7 @@ pub(crate) async fn introduce(host: Host, node: BrokerId, controller: ActiveCont
         listeners: endpoints.iter().map(listener).collect(),
         features: features.collect(),
     };
-    let mut pause = PAUSE.0;
+    let mut pauses = PAUSE.pauses();
     loop {
         let answer = controller.call(&request, host.clock.monotonic() + ANSWER_MAX).await;
         let outcome = answer.map_err(|error| error.to_string()).and_then(|reply| {
@@ -51,7 +51,6 @@ pub(crate) async fn introduce(host: Host, node: BrokerId, controller: ActiveCont
             Ok(()) => return,
             Err(error) => tracing::debug!(error, "this controller is not registered yet"),
         }
-        host.tasks.sleep_until(host.clock.monotonic() + pause).await;
-        pause = (pause * 2).min(PAUSE.1);
+        host.sleep(pauses.next_pause()).await;
     }
 }

@@ -18,8 +18,8 @@ use ottla_coordinator::machine::Refused;
 use ottla_coordinator::runtime::{Marker, Shard};
 use ottla_coordinator::transaction::command::{Answer, Command, Marked, Markers, TopicPartition};
 use ottla_coordinator::transaction::{Fault, Transactions};
-use ottla_host::Host;
 use ottla_host::tasks::TaskHandle;
+use ottla_host::{Backoff, Host, Pauses};
 use ottla_log::Refusal;
 use ottla_metadata::BrokerConfig;
 use ottla_metadata::internal::OFFSETS;
@@ -32,7 +32,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// Initial and maximum backoff before a marker is written again to a partition that is not available.
-const BACKOFF: (Duration, Duration) = (Duration::from_millis(10), Duration::from_secs(1));
+const BACKOFF: Backoff = Backoff::up_to(Duration::from_millis(10), Duration::from_secs(1));
 
 /// Writes markers to partitions.
 pub(super) struct MarkerWriter {
@@ -145,7 +145,7 @@ pub(super) async fn drive(writer: Arc<MarkerWriter>, shard: Shard<Transactions>)
                 }
             }
             Ok(_) | Err(Fault::Refused(Refused::NotCoordinator)) => return,
-            Err(_) => writer.pause(BACKOFF.0).await,
+            Err(_) => writer.pause(BACKOFF.first).await,
         }
     }
 }
@@ -162,7 +162,7 @@ async fn replace(
     if let Some(former) = former {
         former.abort();
         while !former.is_finished() {
-            writer.pause(BACKOFF.0).await;
+            writer.pause(BACKOFF.first).await;
         }
     }
     end_transaction(writer, shard, markers).await;
@@ -171,8 +171,7 @@ async fn replace(
 /// Partitions that lack their marker.
 struct Missing {
     partitions: Vec<TopicPartition>,
-    /// The pause that follows if the next attempt fails.
-    backoff: Duration,
+    pauses: Pauses,
 }
 
 /// Writes the markers of one transaction, as often as it takes, and reports them.
@@ -181,10 +180,10 @@ struct Missing {
 /// the transaction with the last report, so the producer's next transaction cannot overtake an attempt that still runs.
 async fn end_transaction(writer: Arc<MarkerWriter>, shard: Shard<Transactions>, markers: Markers) {
     let mut attempts = FuturesUnordered::new();
-    let mut missing = Missing { partitions: markers.partitions.iter().cloned().collect(), backoff: BACKOFF.0 };
+    let mut missing = Missing { partitions: markers.partitions.iter().cloned().collect(), pauses: BACKOFF.pauses() };
     while !shard.is_closed() {
         for (leader, partitions) in writer.by_leader(missing.partitions) {
-            attempts.push(attempt(&writer, &shard, &markers, leader, Missing { partitions, backoff: missing.backoff }));
+            attempts.push(attempt(&writer, &shard, &markers, leader, Missing { partitions, pauses: missing.pauses }));
         }
         match attempts.next().await {
             Some(ControlFlow::Continue(rest)) => missing = rest,
@@ -200,7 +199,7 @@ async fn attempt(
     shard: &Shard<Transactions>,
     markers: &Markers,
     leader: Option<BrokerId>,
-    Missing { partitions, backoff }: Missing,
+    Missing { partitions, mut pauses }: Missing,
 ) -> ControlFlow<(), Missing> {
     let end = TransactionEnd {
         producer_id: markers.producer.id,
@@ -226,9 +225,9 @@ async fn attempt(
         return ControlFlow::Break(());
     }
     if !rest.is_empty() {
-        writer.pause(backoff).await;
+        writer.pause(pauses.next_pause()).await;
     }
-    ControlFlow::Continue(Missing { partitions: rest, backoff: (backoff * 2).min(BACKOFF.1) })
+    ControlFlow::Continue(Missing { partitions: rest, pauses })
 }
 
 /// Outcome of a marker write.
@@ -276,7 +275,7 @@ async fn report(
         match shard.ask(Command::Marked(marked.clone())).await {
             Ok(_) => return true,
             Err(Fault::Refused(Refused::NotCoordinator)) => return false,
-            Err(_) => writer.pause(BACKOFF.1).await,
+            Err(_) => writer.pause(BACKOFF.longest).await,
         }
     }
 }

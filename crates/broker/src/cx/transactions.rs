@@ -44,12 +44,11 @@ impl Cx {
         // The previous transaction may lack its last markers. Its client already has the EndTxn response, so this
         // request waits for them.
         let deadline = self.monotonic() + settings.add_backoff_max;
-        let mut pause = FIRST_PAUSE.min(settings.add_backoff);
+        let mut pauses = ottla_host::Backoff::up_to(FIRST_PAUSE, settings.add_backoff).pauses();
         loop {
             match self.add_to_transaction(&add).await {
                 Err(Fault::ConcurrentTransactions) if self.monotonic() < deadline => {
-                    self.sleep_until(self.monotonic() + pause).await;
-                    pause = (pause * 2).min(settings.add_backoff);
+                    self.sleep_until(self.monotonic() + pauses.next_pause()).await;
                 }
                 added => return added,
             }

@@ -5,6 +5,7 @@
 use super::Around;
 use crate::cluster::ActiveController;
 use crate::storage::{Placement, Storage};
+use ottla_host::Backoff;
 use ottla_messages::assign_replicas_to_dirs::{
     AssignReplicasToDirsRequest, RequestDirectoryData, RequestPartitionData, RequestTopicData,
 };
@@ -19,14 +20,14 @@ pub(super) const REPLICAS_MAX: usize = 2_250;
 /// How long a response may take.
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// Initial and maximum backoff while the image lacks a reported assignment.
-const PAUSES: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(10));
+const PAUSES: Backoff = Backoff::up_to(Duration::from_millis(100), Duration::from_secs(10));
 
 /// Interval between free space checks of the log directories.
 const ROOM_LOOK_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Reports assignments while the broker runs. Each is resent until the image contains it.
 pub(super) async fn report(around: Arc<Around>, storage: Arc<Storage>, controller: ActiveController) {
-    let mut pause = PAUSES.0;
+    let mut pauses = PAUSES.pauses();
     loop {
         storage.look_for_room(&around.image.load_full()).await;
         let misplaced = storage.misplaced(REPLICAS_MAX);
@@ -37,7 +38,7 @@ pub(super) async fn report(around: Arc<Around>, storage: Arc<Storage>, controlle
                 () = storage.more_misplaced() => {}
                 () = around.host.tasks.sleep_until(next_look) => {}
             }
-            pause = PAUSES.0;
+            pauses = PAUSES.pauses();
             continue;
         }
         let directories = by_directory(&misplaced);
@@ -47,8 +48,7 @@ pub(super) async fn report(around: Arc<Around>, storage: Arc<Storage>, controlle
         if let Err(error) = controller.call(&request, clock.monotonic() + TIMEOUT).await {
             tracing::debug!(%error, "the controller was not told of log directories");
         }
-        around.host.tasks.sleep_until(clock.monotonic() + pause).await;
-        pause = (pause * 2).min(PAUSES.1);
+        around.host.tasks.sleep_until(clock.monotonic() + pauses.next_pause()).await;
     }
 }
 

@@ -6,7 +6,7 @@ use super::works::Works;
 use super::{Around, Lags};
 use bytes::Bytes;
 use ottla_client::{CallError, Connection, OpenError};
-use ottla_host::Monotonic;
+use ottla_host::{Backoff, Monotonic};
 use ottla_log::epochs::EpochEnd;
 use ottla_messages::api::ApiKey;
 use ottla_messages::fetch::{FetchResponse, PartitionData};
@@ -21,8 +21,9 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Notify;
 
-/// Shortest pause after a failure; `replica.fetch.backoff.ms` is the longest.
+/// Shortest pause after a failure; `replica.fetch.backoff.ms` is the longest, up to `PAUSE_MAX`.
 const PAUSE_MIN: Duration = Duration::from_millis(20);
+const PAUSE_MAX: Duration = Duration::from_millis(20 << 10);
 
 /// Shortest time that a fetch lets the leader wait for records.
 const WAIT_MIN: Duration = Duration::from_millis(10);
@@ -343,9 +344,9 @@ impl Fetcher {
                  advertised.listeners of the leader names: look whether this machine reaches it"
             );
         }
-        let pause = PAUSE_MIN * 2_u32.saturating_pow(self.failures.min(10));
         self.failures += 1;
-        let until = self.now() + pause.min(self.around.settings.backoff.max(PAUSE_MIN));
+        let backoff = Backoff { first: PAUSE_MIN, longest: self.around.settings.backoff.min(PAUSE_MAX) };
+        let until = self.now() + backoff.after(self.failures);
         // Partition changes can wait, because they either need the same leader or only remove partitions.
         self.around.host.tasks.sleep_until(until).await;
     }

@@ -8,6 +8,7 @@ pub(super) use post::Post;
 use super::services::{Services, Warning};
 use compose::Composed;
 use ottla_coordinator::share::ShareKey;
+use ottla_host::{Backoff, Pauses};
 use ottla_metadata::settings::config::shares::ShareSettings;
 use ottla_replica::Partition;
 use ottla_share::DeadLetters;
@@ -20,8 +21,7 @@ use std::time::Duration;
 /// Maximum letters in a batch.
 pub(super) const RECORDS_MAX: usize = 125;
 /// The first and the longest pause after a failed attempt.
-const PAUSE_MIN: Duration = Duration::from_millis(100);
-const PAUSE_MAX: Duration = Duration::from_secs(5);
+const BACKOFF: Backoff = Backoff::up_to(Duration::from_millis(100), Duration::from_secs(5));
 
 /// Why letters were not written.
 enum Fault {
@@ -36,13 +36,12 @@ pub(super) struct Sender<'a> {
     services: &'a Services,
     key: &'a ShareKey,
     source: &'a Partition,
-    /// The pause after the next failure.
-    pause: Duration,
+    pauses: Pauses,
 }
 
 impl<'a> Sender<'a> {
     pub(super) fn new(services: &'a Services, key: &'a ShareKey, source: &'a Partition) -> Sender<'a> {
-        Sender { services, key, source, pause: PAUSE_MIN }
+        Sender { services, key, source, pauses: BACKOFF.pauses() }
     }
 
     /// Makes one attempt for the first of the pending records. Returns those that may be archived now, in their order.
@@ -50,7 +49,7 @@ impl<'a> Sender<'a> {
         let (group, partition) = (&self.key.group, self.source.view().name());
         match self.attempt(settings, pending).await {
             Ok(written) => {
-                self.pause = PAUSE_MIN;
+                self.pauses = BACKOFF.pauses();
                 written
             }
             Err(Fault::Forbidden(reason)) => {
@@ -67,8 +66,7 @@ impl<'a> Sender<'a> {
                         "dead letters cannot be written, and their records stay unfinished until they are: check the topic and its ACLs"
                     );
                 }
-                self.services.host.sleep(self.pause).await;
-                self.pause = (self.pause * 2).min(PAUSE_MAX);
+                self.services.host.sleep(self.pauses.next_pause()).await;
                 Vec::new()
             }
         }

@@ -2,7 +2,6 @@
 //! send their requests through here.
 
 mod ask;
-mod backoff;
 mod controllers;
 mod error;
 mod image;
@@ -13,22 +12,19 @@ mod route;
 mod wishes;
 mod within;
 
-#[allow(unused_imports, reason = "producers, consumers and the admin client judge answers by it")]
 pub(crate) use ask::Verdict;
-pub(crate) use backoff::Backoff;
 pub use error::RequestError;
 use image::Image;
 pub use metadata::{Metadata, Node, Partition, Topic};
 pub(crate) use nodes::Lane;
 use nodes::{Address, Nodes};
-#[allow(unused_imports, reason = "consumers keep one")]
 pub(crate) use refresh::Watch;
 pub use route::Route;
 pub(crate) use within::within;
 
 use crate::config::{Settings, admin, client};
 use crate::connection::{Connection, Identity, Security};
-use ottla_host::{Host, Monotonic};
+use ottla_host::{Backoff, Host, Monotonic};
 use ottla_wire::ErrorCode;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
@@ -142,7 +138,7 @@ impl Cluster {
 
     /// The pause after `failures` failures in a row (`retry.backoff.ms`).
     pub(crate) fn pause_after(&self, failures: u32) -> Duration {
-        self.backoff.after(failures, &*self.host.chance)
+        self.backoff.jittered(failures, &*self.host.chance)
     }
 
     /// Returns the connection that all short requests along a route share.

@@ -1,9 +1,8 @@
 //! Connections that everything in a client shares, by address. One that has broken is opened anew at its next use.
 
-use super::backoff::Backoff;
 use super::error::RequestError;
 use crate::connection::{Connection, Era, Identity, OpenError};
-use ottla_host::{Host, Monotonic};
+use ottla_host::{Backoff, Host, Monotonic};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -84,7 +83,7 @@ impl Nodes {
             if *at >= begun {
                 return Err(RequestError::Unreachable(error.clone()));
             }
-            let again = *at + self.backoff.after(state.failures, &*self.host.chance);
+            let again = *at + self.backoff.jittered(state.failures, &*self.host.chance);
             self.host.tasks.sleep_until(again.min(deadline)).await;
         }
         match self.open(address, deadline).await {

@@ -3,7 +3,7 @@
 
 use super::keys::KeySet;
 use super::token::key_id;
-use ottla_host::{Host, Monotonic};
+use ottla_host::{Backoff, Host, Monotonic};
 use ottla_net::http::HttpEndpoint;
 use parking_lot::Mutex;
 use std::fmt;
@@ -29,10 +29,7 @@ pub struct Pace {
 impl Pace {
     /// Returns the time until the next fetch after so many failures in a row.
     fn pause(&self, failures: u32) -> Duration {
-        match failures.checked_sub(1) {
-            None => self.refresh,
-            Some(doubled) => self.retry.saturating_mul(1 << doubled.min(20)).min(self.retry_max),
-        }
+        if failures == 0 { self.refresh } else { Backoff::up_to(self.retry, self.retry_max).after(failures) }
     }
 }
 

@@ -6,6 +6,7 @@ use crate::convert::{ConvertError, Converter, Encoded, LookupError, Origin};
 use crate::data::BadRecord;
 use crate::transform::{Chain, Fate};
 use crate::{Data, Done, Fault, Record};
+use ottla_host::Backoff;
 use std::fmt::Display;
 use std::ops::Range;
 use std::time::Duration;
@@ -109,7 +110,8 @@ impl<'a> Pipeline<'a> {
 
     /// An outage ends in a fault and never in a refusal, so that it cannot make dead letters of good records.
     async fn look_up(&mut self, part: Part) -> Done<Option<Refusal>> {
-        let (attempt, mut delay) = (self.attempt, FIRST_RETRY_DELAY);
+        let attempt = self.attempt;
+        let mut pauses = Backoff::up_to(FIRST_RETRY_DELAY, self.errors.retry_delay_max).pauses();
         let deadline =
             attempt.now() + self.errors.retry_timeout_ms.try_into().map_or(Duration::MAX, Duration::from_millis);
         loop {
@@ -126,8 +128,7 @@ impl<'a> Pipeline<'a> {
                     attempt.counts().retries.add(1);
                 }
             }
-            attempt.job.host().sleep(delay.min(self.errors.retry_delay_max).min(deadline - attempt.now())).await;
-            delay = delay.saturating_mul(2);
+            attempt.job.host().sleep(pauses.next_pause().min(deadline - attempt.now())).await;
         }
     }
 

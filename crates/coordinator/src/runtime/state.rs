@@ -21,14 +21,14 @@ use super::batch::{Making, Marker};
 use super::replica::{Append, WriteLimits};
 use crate::machine::{Decision, Machine, Now, Refused, Ticket};
 use active::Active;
-use ottla_host::Monotonic;
 use ottla_host::planted::{self, Bug};
+use ottla_host::{Backoff, Monotonic};
 use ottla_wire::codec::Compression;
 use ottla_wire::ids::Offset;
 use std::time::Duration;
 
 /// Shortest and longest time from a failed append, or a failed load, to the next load.
-const BACKOFF: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(5));
+const BACKOFF: Backoff = Backoff::up_to(Duration::from_millis(50), Duration::from_secs(5));
 
 /// Settings of the runtime.
 #[derive(Clone, Copy, PartialEq, Debug)]
@@ -326,10 +326,8 @@ impl<M: Machine> State<M> {
             active.forget_waiting();
             return out.push(Effect::RefuseAll(Refused::Unavailable));
         }
-        let (shortest, longest) = BACKOFF;
-        let backoff = longest.min(shortest * 2_u32.saturating_pow(self.failures.min(16)));
         self.failures = self.failures.saturating_add(1);
-        self.phase = Phase::Failed { again: now.monotonic + backoff };
+        self.phase = Phase::Failed { again: now.monotonic + BACKOFF.after(self.failures) };
         out.push(Effect::RefuseAll(Refused::Unavailable));
     }
 

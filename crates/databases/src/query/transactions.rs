@@ -7,7 +7,7 @@
 use super::settings::QuerySettings;
 use crate::connection::{Cause, Dialect, Failure, Pool, Session, awaiting};
 use ottla_connector::{Done, Fault, host, sleep};
-use ottla_host::Monotonic;
+use ottla_host::{Backoff, Monotonic};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{Mutex, watch};
@@ -16,7 +16,7 @@ use tokio::sync::{Mutex, watch};
 pub(super) const APPLICATION: &str = "ottla-query-source";
 
 /// The pause between two listings doubles from the first value to the second.
-const PAUSES: (Duration, Duration) = (Duration::from_millis(20), Duration::from_secs(1));
+const PAUSES: Backoff = Backoff::up_to(Duration::from_millis(20), Duration::from_secs(1));
 /// InnoDB renews its list of transactions only if no session has read it for 100 ms.
 const INNODB_CACHE_MS: u64 = 110;
 const STALE_LISTS_MAX: u64 = 30;
@@ -116,7 +116,7 @@ impl Transactions {
         let mut listing = self.list().await?;
         while let Some(statement) = listing.statement_from_before(began) {
             obstacle.send_replace(format!("the statement of session {}", statement.session));
-            sleep(PAUSES.1 / 4).await;
+            sleep(PAUSES.longest / 4).await;
             listing = self.list().await?;
         }
         let running = listing.open.clone();
@@ -132,11 +132,10 @@ impl Transactions {
         mut listing: Arc<Listing>,
         obstacle: &watch::Sender<String>,
     ) -> Done<Arc<Listing>> {
-        let mut pause = PAUSES.0;
+        let mut pauses = PAUSES.pauses();
         while let Some(open) = awaited.first() {
             obstacle.send_replace(open.description(self.pool.url.dialect));
-            sleep(pause).await;
-            pause = (pause * 2).min(PAUSES.1);
+            sleep(pauses.next_pause()).await;
             listing = self.list().await?;
             awaited.retain(|open| listing.open.contains(open));
         }

@@ -7,8 +7,8 @@ use crate::coordinators::shards::Shards;
 use ottla_coordinator::share::{
     Answer, Command, Operation, ShareKey, ShareStates, StateError, StateWrite, StoredState, Summary,
 };
-use ottla_host::Host;
 use ottla_host::metric::Histogram;
+use ottla_host::{Backoff, Host};
 use ottla_metadata::Image;
 use ottla_metadata::image::NO_LEADER;
 use ottla_metadata::internal::SHARES;
@@ -21,7 +21,7 @@ use std::time::Duration;
 /// No attempt begins later than this after the first.
 const RETRY_MAX: Duration = Duration::from_secs(15);
 /// The first and the longest pause between two attempts.
-const BACKOFF: (Duration, Duration) = (Duration::from_millis(5), Duration::from_millis(500));
+const BACKOFF: Backoff = Backoff::up_to(Duration::from_millis(5), Duration::from_millis(500));
 
 /// Tells a partition leader that the state of a share partition was replaced or deleted. Kafka has no request for that.
 /// No leader has this epoch, so every broker of either kind refuses the read, and nothing is stored.
@@ -125,16 +125,15 @@ impl StateClient {
 
     async fn apply(&self, key: &ShareKey, operation: Operation) -> Result<Answer, StateError> {
         let deadline = self.host.clock.monotonic() + RETRY_MAX;
-        let mut pause = BACKOFF.0;
+        let mut pauses = BACKOFF.pauses();
         loop {
             let answer = self.attempt(key, operation.clone()).await;
             let Err(error) = &answer else { return answer };
-            let next = self.host.clock.monotonic() + pause;
+            let next = self.host.clock.monotonic() + pauses.next_pause();
             if next > deadline || !self.may_pass(error.code, key) {
                 return answer;
             }
             self.host.tasks.sleep_until(next).await;
-            pause = (pause * 2).min(BACKOFF.1);
         }
     }
 
