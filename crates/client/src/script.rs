@@ -1,91 +1,10 @@
-//! Rules of pure cores as text: commands in, effects out. `OTTLA_REWRITE_SCRIPTS=1` writes what comes out into the scripts, to
-//! be reviewed as a diff.
+//! What the scripts of consumers and of group members share.
 
 use crate::partition::TopicPartition;
-use std::collections::BTreeMap;
-use std::path::Path;
-use std::str::FromStr;
+use ottla_sim::script::Words;
 
-/// One command with its words: `verb key=value … flag`.
-pub(crate) struct Words<'a> {
-    pub(crate) verb: &'a str,
-    values: BTreeMap<&'a str, &'a str>,
-}
-
-impl<'a> Words<'a> {
-    fn parse(line: &'a str) -> Words<'a> {
-        let mut words = line.split_whitespace();
-        let verb = words.next().unwrap_or_default();
-        let values = words.map(|word| word.split_once('=').unwrap_or((word, ""))).collect();
-        Words { verb, values }
-    }
-
-    pub(crate) fn has(&self, key: &str) -> bool {
-        self.values.contains_key(key)
-    }
-
-    pub(crate) fn text(&self, key: &str) -> Option<&'a str> {
-        self.values.get(key).copied()
-    }
-
-    pub(crate) fn number<T: FromStr>(&self, key: &str) -> Option<T> {
-        self.text(key).map(|text| text.parse().unwrap_or_else(|_| panic!("{key}={text} in {}", self.verb)))
-    }
-
-    pub(crate) fn need<T: FromStr>(&self, key: &str) -> T {
-        self.number(key).unwrap_or_else(|| panic!("{} needs {key}", self.verb))
-    }
-
-    /// The parts of `key=a,b,c`.
-    pub(crate) fn list(&self, key: &str) -> impl Iterator<Item = &'a str> {
-        self.text(key).unwrap_or_default().split(',').filter(|part| !part.is_empty())
-    }
-
-    /// The partitions of `key=orders-0,orders-1`.
-    pub(crate) fn places(&self, key: &str) -> impl Iterator<Item = TopicPartition> {
-        self.list(key).map(|text| {
-            let place = text.rsplit_once('-').and_then(|(topic, partition)| Some((topic, partition.parse().ok()?)));
-            let (topic, partition) = place.unwrap_or_else(|| panic!("{text} in {} is no partition", self.verb));
-            TopicPartition::new(topic, partition)
-        })
-    }
-}
-
-/// The script with what comes out of each of its commands.
-fn play(script: &str, run: &mut dyn FnMut(&Words<'_>) -> Vec<String>) -> String {
-    let mut played = String::new();
-    let mut is_outcome = false;
-    for line in script.lines() {
-        is_outcome &= !line.is_empty();
-        if is_outcome {
-            continue;
-        }
-        played.push_str(line);
-        played.push('\n');
-        if !line.is_empty() && !line.starts_with('#') {
-            played.push_str("----\n");
-            for effect in run(&Words::parse(line)) {
-                played.push_str(&effect);
-                played.push('\n');
-            }
-            is_outcome = true;
-        }
-    }
-    played
-}
-
-/// Plays `name` of `src/`. A command is followed by its outcome, which ends at the next empty line.
-#[expect(clippy::disallowed_methods, reason = "scripts are part of the source, not of a node's disk")]
-pub(crate) fn check(name: &str, mut run: impl FnMut(&Words<'_>) -> Vec<String>) {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("src").join(name);
-    let script = std::fs::read_to_string(&path).expect("the script is part of the source");
-    let played = play(&script, &mut run);
-    if std::env::var_os("OTTLA_REWRITE_SCRIPTS").is_some() {
-        std::fs::write(&path, played).expect("the source can be written");
-        return;
-    }
-    for (at, (expected, found)) in script.lines().zip(played.lines()).enumerate() {
-        assert_eq!(expected, found, "{name}:{}", at + 1);
-    }
-    assert_eq!(script, played, "{name}");
+/// Returns the partitions of `of=orders-0,orders-1`.
+pub(crate) fn places(words: &Words<'_>) -> Vec<TopicPartition> {
+    let pairs = words.list("of").map(|text| text.rsplit_once('-').expect("a partition is named topic-index"));
+    pairs.map(|(topic, index)| TopicPartition::new(topic, index.parse().expect("an index is a number"))).collect()
 }

@@ -8,8 +8,6 @@ pub mod group;
 mod line;
 pub mod machine;
 pub mod runtime;
-#[cfg(test)]
-mod script;
 pub mod share;
 pub mod transaction;
 

@@ -14,5 +14,3 @@ pub use partition::{
 
 #[cfg(test)]
 mod explored;
-#[cfg(test)]
-mod script;

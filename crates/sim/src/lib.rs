@@ -25,6 +25,7 @@ mod exec;
 pub mod net;
 mod node;
 pub mod random;
+pub mod script;
 mod sim;
 pub mod stall;
 

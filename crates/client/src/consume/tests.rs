@@ -8,9 +8,10 @@ use super::positions::{Ends, Fault, Fetched, Need, Positions, Ticket};
 use super::{Position, Start};
 use crate::group::Partitions;
 use crate::partition::TopicPartition;
-use crate::script::{Words, check};
+use crate::script::places;
 use ottla_host::Monotonic;
 use ottla_messages::fetch::AbortedTransaction;
+use ottla_sim::script::Words;
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::{BrokerId, Uuid};
 use std::collections::BTreeMap;
@@ -44,7 +45,7 @@ impl Scene {
 
     fn run(&mut self, words: &Words<'_>) -> Vec<String> {
         let mut said = Vec::new();
-        for place in words.places("of") {
+        for place in places(words) {
             let version = words.number("version").unwrap_or(self.versions.get(&place).copied().unwrap_or(0));
             said.extend(self.one(words, &place, version));
         }
@@ -133,7 +134,7 @@ impl Scene {
 
 fn play_positions(name: &str, reset: &str) {
     let mut scene = Scene::new(reset);
-    check(&format!("consume/scripts/{name}.txt"), |words| scene.run(words));
+    ottla_sim::scripts!("consume/scripts").check(name, |line| scene.run(&Words::parse(line)));
 }
 
 #[test]
@@ -174,7 +175,8 @@ fn paused_and_leaving_partitions_are_not_fetched() {
 #[test]
 fn records_are_committable_up_to_the_first_unfinished_one() {
     let mut finished = Finished::new(Position::at(0));
-    check("consume/scripts/finished.txt", |words| {
+    ottla_sim::scripts!("consume/scripts").check("finished", |line| {
+        let words = &Words::parse(line);
         let at = words.text("at").map(position);
         let said = match words.verb {
             "hand" => Some(format!("part {}", finished.hand(at.unwrap()))),
@@ -193,14 +195,15 @@ fn records_are_committable_up_to_the_first_unfinished_one() {
             other => panic!("{other}"),
         };
         let state = format!("next {}, may commit {}", finished.handed(), finished.committable());
-        said.into_iter().chain([state]).collect()
+        said.into_iter().chain([state]).collect::<Vec<_>>()
     });
 }
 
 #[test]
 fn fetch_session_names_only_what_has_changed() {
     let mut session = Session::default();
-    check("consume/scripts/session.txt", |words| {
+    ottla_sim::scripts!("consume/scripts").check("session", |line| {
+        let words = &Words::parse(line);
         if words.verb == "answer" {
             let error = ErrorCode::from_code(words.number("error").unwrap_or(0));
             let is_read = session.answered(error, words.number("session").unwrap_or(0));
@@ -226,14 +229,15 @@ fn fetch_session_names_only_what_has_changed() {
         let named = ask.partitions.iter().map(|(place, wanted)| format!("{place} from {}", wanted.offset));
         let forgotten = ask.forgotten.iter().map(|(place, id)| format!("forget {place} of topic {}", id.0[0]));
         let head = format!("session {} epoch {}", ask.session, ask.epoch);
-        [head].into_iter().chain(named).chain(forgotten).collect()
+        [head].into_iter().chain(named).chain(forgotten).collect::<Vec<_>>()
     });
 }
 
 #[test]
 fn aborted_records_are_left_out_up_to_their_marker() {
     let mut aborted = Aborted::new(&[]);
-    check("consume/scripts/aborted.txt", |words| {
+    ottla_sim::scripts!("consume/scripts").check("aborted", |line| {
+        let words = &Words::parse(line);
         if words.verb == "answer" {
             let one = |text: &str| {
                 let (producer_id, first_offset) = text.split_once('@').unwrap();

@@ -3,7 +3,8 @@
 use super::classic::Classic;
 use super::consumer::Consumer;
 use super::{Answer, Closing, Effect, Partitions, Request, Subscriber};
-use crate::script::{Words, check};
+use crate::script::places;
+use ottla_sim::script::Words;
 use ottla_wire::error::ErrorCode;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -51,7 +52,7 @@ fn request(request: &Request) -> String {
 
 fn answer(words: &Words<'_>) -> Answer {
     let text = |key| words.text(key).unwrap_or_default().to_owned();
-    let partitions = || words.places("of").collect();
+    let partitions = || places(words).into_iter().collect();
     match words.verb {
         "joined" => {
             let members: Vec<Subscriber> = words
@@ -101,7 +102,8 @@ fn closing(words: &Words<'_>) -> (bool, Closing) {
 
 fn play_classic(name: &str) {
     let mut member = Classic::new(Duration::from_secs(3), false);
-    check(&format!("group/scripts/{name}.txt"), |words| {
+    ottla_sim::scripts!("group/scripts").check(name, |line| {
+        let words = &Words::parse(line);
         let now = Duration::from_secs(words.number("now").unwrap_or(0));
         let mut effects = Vec::new();
         let mut ended = None;
@@ -121,13 +123,14 @@ fn play_classic(name: &str) {
             _ => ended = member.step(now, answer(words), &mut effects).err(),
         }
         let ended = ended.map(|error| format!("the membership ends: {error}"));
-        effects.iter().map(effect).chain(ended).chain([next(member.due(), &member.request())]).collect()
+        effects.iter().map(effect).chain(ended).chain([next(member.due(), &member.request())]).collect::<Vec<_>>()
     });
 }
 
 fn play_consumer(name: &str) {
     let mut member = Consumer::new("m".into());
-    check(&format!("group/scripts/{name}.txt"), |words| {
+    ottla_sim::scripts!("group/scripts").check(name, |line| {
+        let words = &Words::parse(line);
         let now = Duration::from_secs(words.number("now").unwrap_or(0));
         let mut effects = Vec::new();
         let mut ended = None;
@@ -144,7 +147,7 @@ fn play_consumer(name: &str) {
             _ => ended = member.step(now, answer(words), &mut effects).err(),
         }
         let ended = ended.map(|error| format!("the membership ends: {error}"));
-        effects.iter().map(effect).chain(ended).chain([next(member.due(), &member.request())]).collect()
+        effects.iter().map(effect).chain(ended).chain([next(member.due(), &member.request())]).collect::<Vec<_>>()
     });
 }
 

@@ -3,10 +3,10 @@
 use super::states::{Progress, State};
 use super::{Answer, Change, Command, Operation, ShareKey, ShareStates, StateBatch, StateWrite};
 use crate::machine::{Machine, Now, Origin, Stored, Ticket};
-use crate::script::{Words, scripts};
 use ottla_host::WallClock;
 use ottla_messages::records::metadata::{MetadataRecord, PartitionRecord, RemoveTopicRecord, TopicRecord};
 use ottla_metadata::Image;
+use ottla_sim::script::Words;
 use ottla_wire::Uuid;
 use std::fmt::Write;
 use std::sync::Arc;
@@ -167,21 +167,9 @@ fn show_change(change: &Change) -> String {
     }
 }
 
-scripts! {
-    "share/scripts", Scene::new();
-    snapshot_follows_a_number_of_updates
-    higher_delivery_count_wins_then_higher_state
-    start_offset_never_decreases
-    complete_count_belongs_to_its_start_offset
-    older_leader_is_fenced
-    new_state_epoch_fences_leaders
-    repeated_initialization_erases_nothing
-    checkpoint_supersedes_older_records
-    deletion_is_a_tombstone
-    state_of_a_deleted_group_is_not_written_over_its_successor
-    deleted_topic_loses_its_state
-    topic_deleted_without_a_coordinator_loses_its_state
-    invalid_operations_are_refused
+#[test]
+fn scripts_have_the_outcomes_that_they_state() {
+    ottla_sim::scripts!("share/scripts").check_all(Scene::new, Scene::run);
 }
 
 #[test]

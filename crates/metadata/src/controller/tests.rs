@@ -1,12 +1,10 @@
-//! Scripts: a line that begins with `>` is a command, the lines below it are what the controller decides. Run the tests
-//! with `OTTLA_REWRITE_SCRIPTS=1` to write what it decides now, and review the difference.
+//! Scripts: a line that begins with `>` is a command, the lines below it are what the controller decides.
 
 mod surveyed;
 mod walks;
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
-use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -607,123 +605,9 @@ fn answered(out: &mut String, answer: &Answer) {
     }
 }
 
-#[expect(clippy::disallowed_methods, reason = "the scripts lie in the source tree")]
-fn write(path: &std::path::Path, text: &str) {
-    std::fs::write(path, text).unwrap();
-}
-
-fn script(name: &str) {
-    let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("src/controller/tests").join(name);
-    let expected = std::fs::read_to_string(&path).unwrap();
-    let mut world = World::new();
-    let mut actual = String::new();
-    for line in expected.lines() {
-        if let Some(command) = line.strip_prefix("> ") {
-            writeln!(actual, "{line}").unwrap();
-            actual.push_str(&world.run(command));
-        } else if line.is_empty() || line.starts_with('#') {
-            writeln!(actual, "{line}").unwrap();
-        }
-    }
-    if std::env::var_os("OTTLA_REWRITE_SCRIPTS").is_some() {
-        write(&path, &actual);
-    }
-    assert!(actual == expected, "{name} decides otherwise now:\n{actual}");
-}
-
 #[test]
-fn brokers_come_serve_and_leave() {
-    script("brokers.txt");
-}
-
-#[test]
-fn brokers_and_their_processes_register() {
-    script("registration.txt");
-}
-
-#[test]
-fn silent_brokers_are_found() {
-    script("sessions.txt");
-}
-
-#[test]
-fn brokers_hand_over_before_they_stop() {
-    script("shutdown.txt");
-}
-
-#[test]
-fn leaders_propose_who_is_in_sync() {
-    script("isr.txt");
-}
-
-#[test]
-fn directories_are_assigned_and_fail() {
-    script("directories.txt");
-}
-
-#[test]
-fn replicas_stay_eligible_below_the_minimum() {
-    script("eligible.txt");
-}
-
-#[test]
-fn topics_are_created_and_deleted() {
-    script("topics.txt");
-}
-
-#[test]
-fn partitions_are_placed_and_added() {
-    script("partitions.txt");
-}
-
-#[test]
-fn leaders_are_elected() {
-    script("elections.txt");
-}
-
-#[test]
-fn unclean_elections_take_the_best_log() {
-    script("unclean.txt");
-}
-
-#[test]
-fn last_leader_gives_way_to_a_log_that_continues_its_own() {
-    script("last_leader.txt");
-}
-
-#[test]
-fn replicas_stay_eligible_while_their_minimum_is_the_same() {
-    script("same_minimum.txt");
-}
-
-#[test]
-fn partitions_are_reassigned() {
-    script("reassignments.txt");
-}
-
-#[test]
-fn features_are_finalized() {
-    script("features.txt");
-}
-
-#[test]
-fn settings_are_changed() {
-    script("configs.txt");
-}
-
-#[test]
-fn settings_of_groups_are_changed() {
-    script("group_configs.txt");
-}
-
-#[test]
-fn acls_are_added_and_removed() {
-    script("acls.txt");
-}
-
-#[test]
-fn quotas_are_set_and_removed() {
-    script("quotas.txt");
+fn scripts_have_the_outcomes_that_they_state() {
+    ottla_sim::scripts!("controller/tests", Prompt).check_all(World::new, World::run);
 }
 
 #[test]

@@ -1,9 +1,9 @@
 //! Rules of a fetcher, as scripts.
 
 use super::{Effect, Event, Fetcher, Found, PartitionId, Position, SessionError, common_end};
-use crate::script::{Words, check};
 use ottla_host::Monotonic;
 use ottla_log::epochs::{EpochEnd, EpochStart, Epochs};
+use ottla_sim::script::Words;
 use ottla_wire::ids::{LeaderEpoch, Offset, PartitionIndex};
 use ottla_wire::{ErrorCode, Uuid};
 use std::time::Duration;
@@ -107,27 +107,9 @@ fn effect(effect: &Effect) -> String {
     }
 }
 
-macro_rules! scripts {
-    ($($name:ident)*) => {$(
-        #[test]
-        fn $name() {
-            let mut scene = Scene::new();
-            check(concat!("fetch/scripts/", stringify!($name), ".txt"), |words| scene.run(words));
-        }
-    )*};
-}
-
-scripts! {
-    requests_name_only_what_has_changed
-    a_new_log_start_is_told
-    a_lost_session_begins_anew
-    an_answer_of_a_former_epoch_is_ignored
-    diverging_logs_are_truncated_and_asked_again
-    a_log_without_epochs_is_believed_to_its_watermark
-    out_of_range
-    a_fenced_partition_waits_for_metadata
-    a_partition_rests_after_an_error
-    a_new_leader_is_asked_again_soon
+#[test]
+fn scripts_have_the_outcomes_that_they_state() {
+    ottla_sim::scripts!("fetch/scripts").check_all(Scene::new, |scene, line| scene.run(&Words::parse(line)));
 }
 
 #[test]

@@ -1,8 +1,8 @@
 //! Rules of a replica, as scripts.
 
 use super::{Assignment, Cut, Effect, Eligible, Ends, Event, FollowerFetch, IsrOutcome, Moment, Replica, Role};
-use crate::script::{Words, check};
 use ottla_host::Monotonic;
+use ottla_sim::script::Words;
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::{BrokerId, LeaderEpoch, Offset};
 use std::sync::Arc;
@@ -159,31 +159,7 @@ fn effect(effect: &Effect) -> String {
     }
 }
 
-macro_rules! scripts {
-    ($($name:ident)*) => {$(
-        #[test]
-        fn $name() {
-            let mut scene = Scene::new();
-            check(concat!("state/scripts/", stringify!($name), ".txt"), |words| scene.run(words));
-        }
-    )*};
-}
-
-scripts! {
-    a_single_replica_commits_what_it_has
-    the_watermark_waits_for_the_isr
-    the_watermark_waits_for_a_follower_that_is_about_to_join
-    the_watermark_stands_still_below_min_isr
-    a_follower_joins_at_the_start_of_the_epoch
-    a_follower_joins_only_if_its_broker_may
-    a_follower_joins_after_it_has_removed_what_the_leader_has_removed
-    a_consumer_reads_from_a_follower_in_sync_that_has_its_offset
-    a_follower_that_lags_leaves
-    a_follower_at_rest_does_not_lag
-    a_proposal_counts_until_it_is_surely_refused
-    metadata_with_an_equal_partition_epoch_counts
-    roles_change_with_the_epoch
-    a_follower_takes_over_watermark_and_log_start
-    a_leader_that_is_cut_off_hands_over_once
-    a_leader_keeps_what_only_it_has_acknowledged
+#[test]
+fn scripts_have_the_outcomes_that_they_state() {
+    ottla_sim::scripts!("state/scripts").check_all(Scene::new, |scene, line| scene.run(&Words::parse(line)));
 }

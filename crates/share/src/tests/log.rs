@@ -27,9 +27,9 @@ impl Log {
     /// `key=a` is the key of all further records.
     pub(super) fn append(&mut self, words: &Words<'_>) {
         let offsets = offsets(words.plain(0));
-        let [keys, times] = ["keys", "times"].map(|name| words.value::<String>(name).unwrap_or_default());
+        let [keys, times] = ["keys", "times"].map(|name| words.number::<String>(name).unwrap_or_default());
         let (mut keys, mut times) = (keys.split_terminator(','), times.split_terminator(','));
-        let further = words.value::<String>("key");
+        let further = words.number::<String>("key");
         let mut records = Vec::new();
         for offset in offsets.start.0..offsets.end.0 {
             let (key, time) =

@@ -77,12 +77,12 @@ impl Stage {
     /// `load-cut 0 0-5=acknowledged:1 reader=1 leader=3 epochs=1@0,3@4 end=9`: the epochs begin at these offsets.
     fn load_cut(&mut self, words: &Words<'_>) -> Vec<String> {
         let state = stored(words);
-        let [reader, leader] = ["reader", "leader"].map(|name| LeaderEpoch(words.value(name).unwrap()));
-        let epochs: String = words.value("epochs").unwrap();
+        let [reader, leader] = ["reader", "leader"].map(|name| LeaderEpoch(words.number(name).unwrap()));
+        let epochs: String = words.number("epochs").unwrap();
         let epochs = epochs.split(',').map(|entry| entry.split_once('@').unwrap());
         let newest = state.newest_epoch(reader, leader);
         let mut later = epochs.filter(|(epoch, _)| newest.is_some_and(|newest| number::<i32>(epoch) > newest.0));
-        let end = Offset(later.next().map_or_else(|| words.value("end").unwrap(), |(_, start)| number(start)));
+        let end = Offset(later.next().map_or_else(|| words.number("end").unwrap(), |(_, start)| number(start)));
         match state.cut_back(end) {
             Some(cut) => {
                 [vec![format!("cut back to {end}, initialize start={}", cut.start())], self.load(&cut)].concat()
@@ -102,11 +102,11 @@ impl Stage {
 
     /// `fetch a records=5 bytes=200 range=2 exact`.
     fn fetch(&mut self, words: &Words<'_>) -> Vec<String> {
-        let whole = RecordLimit::WholeBatches { range_records: words.value("range").unwrap_or(500) };
+        let whole = RecordLimit::WholeBatches { range_records: words.number("range").unwrap_or(500) };
         let limits = FetchLimits {
-            records: words.value("records").unwrap_or(500),
+            records: words.number("records").unwrap_or(500),
             mode: if words.has("exact") { RecordLimit::Exact } else { whole },
-            bytes: words.value("bytes").unwrap_or(usize::MAX / 2),
+            bytes: words.number("bytes").unwrap_or(usize::MAX / 2),
             at_least_one: true,
         };
         let (cx, mut out) = (Context { now: self.now, wall: self.wall, settings: &self.settings }, Vec::new());

@@ -24,13 +24,13 @@ impl Default for Stage {
 impl Stage {
     pub(super) fn run(&mut self, verb: &str, words: &Words<'_>) -> Vec<String> {
         let id = SessionId { group: words.plain(0), member: words.plain(1) };
-        let (epoch, connection) = (words.value("epoch").unwrap_or(0), words.value("connection").unwrap_or(1));
+        let (epoch, connection) = (words.number("epoch").unwrap_or(0), words.number("connection").unwrap_or(1));
         let ended = |ended: Ended<u32>| format!("holder {} of {} has left", ended.member, ended.group);
         let result = match verb {
             "fetch" => {
                 let (added, forgotten) = (&partitions(words, "add"), &partitions(words, "forget"));
                 let acknowledges = words.has("acks");
-                let existing = words.value("existing").unwrap_or(0);
+                let existing = words.number("existing").unwrap_or(0);
                 let request = SessionRequest { id, epoch, connection, added, forgotten, acknowledges, existing };
                 let next_holder = || {
                     self.holders += 1;
@@ -64,7 +64,7 @@ impl Stage {
 /// Reads `0,3-5`.
 fn partitions(words: &Words<'_>, key: &str) -> Vec<PartitionId> {
     words
-        .value::<String>(key)
+        .text(key)
         .unwrap_or_default()
         .split_terminator(',')
         .map(offsets)

@@ -1,5 +1,4 @@
-//! Exchanges as text: tokens of the client in, what the server answers out. `OTTLA_REWRITE_SCRIPTS=1` writes what comes out
-//! into the scripts, to be reviewed as a diff.
+//! Exchanges as text: tokens of the client in, what the server answers out.
 
 use super::client::{self, Login};
 use super::jaas::LoginModule;
@@ -8,7 +7,6 @@ use super::server::{AuthenticationError, Bearer, Delegated, Directory, Exchange,
 use super::{Mechanism, Secret};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
-use std::path::Path;
 
 /// Salt and nonces of RFC 7677, section 3.
 const SALT: &str = "W22ZaJ0SNY7soEsUEjb6gQ==";
@@ -133,54 +131,9 @@ fn run(exchange: &mut Exchange, line: &str) -> String {
     }
 }
 
-/// A command is followed by `----` and its outcome, which ends at an empty line.
-fn play(script: &str) -> String {
-    let mut exchange = Exchange::new(Mechanism::Plain);
-    let mut played = String::new();
-    let mut is_outcome = false;
-    for line in script.lines() {
-        is_outcome &= !line.is_empty();
-        if is_outcome {
-            continue;
-        }
-        played += &format!("{line}\n");
-        if !line.is_empty() && !line.starts_with('#') {
-            played += &format!("----\n{}", run(&mut exchange, line));
-            is_outcome = true;
-        }
-    }
-    played
-}
-
-#[expect(clippy::disallowed_methods, reason = "scripts are part of the source, not of a node's disk")]
-fn check(name: &str) {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/sasl/scripts").join(name);
-    let script = std::fs::read_to_string(&path).expect("the script is there");
-    let played = play(&script);
-    if std::env::var_os("OTTLA_REWRITE_SCRIPTS").is_some() {
-        std::fs::write(&path, played).expect("the script can be written");
-        return;
-    }
-    for (at, (expected, found)) in script.lines().zip(played.lines()).enumerate() {
-        assert_eq!(expected, found, "{name}:{}", at + 1);
-    }
-    assert_eq!(script, played, "{name}");
-}
-
-macro_rules! scripts {
-    ($($name:ident)*) => {$(
-        #[test]
-        fn $name() {
-            check(concat!(stringify!($name), ".txt"));
-        }
-    )*};
-}
-
-scripts! {
-    plain
-    scram
-    oauthbearer
-    jaas_strings
+#[test]
+fn scripts_have_the_outcomes_that_they_state() {
+    ottla_sim::scripts!("sasl/scripts").check_all(|| Exchange::new(Mechanism::Plain), run);
 }
 
 #[test]

@@ -1,5 +1,4 @@
-//! The rules of one partition as stories: `OTTLA_REWRITE_SCRIPTS=1` writes what comes out into the scripts, to be reviewed
-//! as a diff.
+//! The rules of one partition as stories.
 
 use super::{BatchId, Expired, Refusal, Rules, Sequences};
 use ottla_host::Monotonic;
@@ -7,8 +6,6 @@ use ottla_wire::ErrorCode;
 use ottla_wire::ids::{ProducerEpoch, ProducerId};
 use std::collections::BTreeMap;
 use std::fmt::Write;
-use std::fs;
-use std::path::Path;
 use std::time::Duration;
 
 /// Time after which a batch is given up unless the story says otherwise.
@@ -125,43 +122,18 @@ fn say(out: &mut String, line: &str) {
     writeln!(out, "{line}").unwrap();
 }
 
-/// Runs a script: paragraphs of commands, `----` and what came out. `rules …` begins anew.
-fn play(script: &str) -> String {
-    let mut out = String::new();
-    let mut scene = Scene::new("");
-    for paragraph in script.split("\n\n").map(str::trim).filter(|paragraph| !paragraph.is_empty()) {
-        let (commands, _) = paragraph.split_once("----").unwrap_or((paragraph, ""));
-        let mut said = String::new();
-        for line in commands.lines().filter(|line| !line.starts_with('#')) {
-            if line.starts_with("rules") {
-                scene = Scene::new(line);
-            } else {
-                scene.run(line, &mut said);
-            }
-        }
-        writeln!(out, "{}", commands.trim_end()).unwrap();
-        if !said.is_empty() {
-            write!(out, "----\n{said}").unwrap();
-        }
-        out.push('\n');
+/// `rules …` begins a new scene.
+fn run(scene: &mut Scene, line: &str) -> String {
+    let mut said = String::new();
+    if line.starts_with("rules") {
+        *scene = Scene::new(line);
+    } else {
+        scene.run(line, &mut said);
     }
-    out.trim_end().to_owned() + "\n"
+    said
 }
 
 #[test]
-#[expect(clippy::disallowed_methods, reason = "scripts are part of the source, not of a node's disk")]
 fn scripts() {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/produce/sequences/scripts");
-    let mut files: Vec<_> = fs::read_dir(&folder).unwrap().map(|entry| entry.unwrap().path()).collect();
-    files.sort();
-    assert!(!files.is_empty());
-    for file in files {
-        let script = fs::read_to_string(&file).unwrap();
-        let played = play(&script);
-        if std::env::var_os("OTTLA_REWRITE_SCRIPTS").is_some() {
-            fs::write(&file, played).unwrap();
-        } else {
-            assert_eq!(played, script, "{}", file.display());
-        }
-    }
+    ottla_sim::scripts!("produce/sequences/scripts", Paragraphs).check_all(|| Scene::new(""), run);
 }

@@ -6,8 +6,8 @@ use crate::group::consumer::Partitions;
 use crate::group::consumer::tests::scene::{Came, Scene, topic_id};
 use crate::group::{self, GroupSettings, Groups, Record, offsets};
 use crate::machine::{Machine, Origin};
-use crate::script::{Words, scripts};
 use ottla_messages::records::group::{OffsetCommitKey, OffsetCommitValue};
+use ottla_sim::script::Words;
 use ottla_wire::Uuid;
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -201,23 +201,9 @@ fn show_record(record: &Record<'_>) -> String {
     format!("{key}: {}", value.as_deref().unwrap_or("tombstone"))
 }
 
-scripts! {
-    "group/share/scripts", Story::new();
-    only_initialized_partitions_are_assigned
-    members_share_partitions_without_revocation
-    different_subscriptions_are_balanced_by_topic
-    group_has_a_maximum_size
-    member_epoch_is_the_current_or_the_previous_one
-    member_expires_with_its_session
-    initialization_is_repeated
-    added_partitions_of_known_topic_start_at_offset_zero
-    offsets_change_only_in_an_empty_group
-    state_is_deleted_before_the_group
-    offsets_are_deleted_by_topic
-    deleted_topic_is_forgotten
-    other_kinds_of_groups_are_not_found
-    empty_group_does_not_expire
-    group_replaces_offsets_that_compaction_has_left
+#[test]
+fn scripts_have_the_outcomes_that_they_state() {
+    ottla_sim::scripts!("group/share/scripts").check_all(Story::new, Story::run);
 }
 
 #[test]

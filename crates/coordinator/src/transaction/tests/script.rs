@@ -1,68 +1,39 @@
-//! Stories as text: commands in, records and answers out. `OTTLA_REWRITE_SCRIPTS=1` writes what comes out into the
-//! scripts, to be reviewed as a diff.
+//! Stories as text: commands in, records and answers out.
 
 use super::super::command::{Add, Answer, Command, End, Filter, Init, Marked, Markers, Producer, TopicPartition};
 use super::super::state::Transaction;
 use super::super::{Change, Fault, TransactionSettings, Transactions};
 use crate::machine::{Decision, Machine, Now, Origin, Ticket};
-use crate::script::scripts;
 use ottla_host::{Monotonic, WallClock};
+use ottla_sim::script::Words;
 use ottla_wire::ids::{ProducerEpoch, ProducerId};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fmt::Write;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// One command with its words: `verb key=value … flag`.
-struct Words<'a> {
-    verb: &'a str,
-    values: BTreeMap<&'a str, &'a str>,
+fn id_in(words: &Words<'_>) -> Arc<str> {
+    words.text("id").unwrap_or("a").into()
 }
 
-impl<'a> Words<'a> {
-    fn parse(line: &'a str) -> Words<'a> {
-        let mut words = line.split_whitespace();
-        let verb = words.next().unwrap_or_default();
-        let values = words.map(|word| word.split_once('=').unwrap_or((word, ""))).collect();
-        Words { verb, values }
-    }
+/// `7/3`: producer id 7 at epoch 3.
+fn producer_in(words: &Words<'_>, key: &str) -> Option<Producer> {
+    let (id, epoch) = words.text(key)?.split_once('/').unwrap();
+    Some(Producer { id: ProducerId(id.parse().unwrap()), epoch: ProducerEpoch(epoch.parse().unwrap()) })
+}
 
-    fn has(&self, key: &str) -> bool {
-        self.values.contains_key(key)
-    }
+fn level_in(words: &Words<'_>) -> i16 {
+    words.number("level").unwrap_or(2)
+}
 
-    fn text(&self, key: &str) -> Option<&'a str> {
-        self.values.get(key).copied()
-    }
+fn connection_in(words: &Words<'_>) -> u64 {
+    words.number("connection").unwrap_or(0)
+}
 
-    fn number(&self, key: &str) -> Option<i64> {
-        self.text(key).map(|text| text.parse().unwrap_or_else(|_| panic!("{key}={text} in {}", self.verb)))
-    }
-
-    fn id(&self) -> Arc<str> {
-        self.text("id").unwrap_or("a").into()
-    }
-
-    /// `7/3`: producer id 7 at epoch 3.
-    fn producer(&self, key: &str) -> Option<Producer> {
-        let (id, epoch) = self.text(key)?.split_once('/').unwrap();
-        Some(Producer { id: ProducerId(id.parse().unwrap()), epoch: ProducerEpoch(epoch.parse().unwrap()) })
-    }
-
-    fn level(&self) -> i16 {
-        i16::try_from(self.number("level").unwrap_or(2)).unwrap()
-    }
-
-    fn connection(&self) -> u64 {
-        u64::try_from(self.number("connection").unwrap_or(0)).unwrap()
-    }
-
-    /// `t-0,t-1`
-    fn partitions(&self) -> BTreeSet<TopicPartition> {
-        let named = self.text("of").unwrap_or_default().split(',').filter(|name| !name.is_empty());
-        let one = named.map(|name| name.rsplit_once('-').unwrap());
-        one.map(|(topic, partition)| (topic.into(), partition.parse().unwrap())).collect()
-    }
+/// `t-0,t-1`
+fn partitions_in(words: &Words<'_>) -> BTreeSet<TopicPartition> {
+    let one = words.list("of").map(|name| name.rsplit_once('-').unwrap());
+    one.map(|(topic, partition)| (topic.into(), partition.parse().unwrap())).collect()
 }
 
 /// A machine at a time, and the log that it has written.
@@ -88,22 +59,22 @@ impl Scene {
     }
 
     fn run(&mut self, line: &str) -> String {
-        let words = Words::parse(line);
+        let words = &Words::parse(line);
         let mut out = String::new();
         match words.verb {
-            "wait" => self.wait(&words, &mut out),
+            "wait" => self.wait(words, &mut out),
             "restart" => self.restart(&mut out),
             "level" => {
-                self.level = i16::try_from(words.number("to").unwrap()).unwrap();
+                self.level = words.need("to");
                 self.ask(Command::Version(self.level), &mut out);
             }
-            "epoch" => self.set_epoch(&words),
-            _ => self.ask(self.command(&words, None), &mut out),
+            "epoch" => self.set_epoch(words),
+            _ => self.ask(self.command(words, None), &mut out),
         }
         // As a broker does: it gets a producer id from the controller, and sends the command again.
         if out.ends_with("needs a producer id\n") && !words.has("alone") {
             self.fresh += 1;
-            self.ask(self.command(&words, Some(ProducerId(self.fresh))), &mut out);
+            self.ask(self.command(words, Some(ProducerId(self.fresh))), &mut out);
         }
         out
     }
@@ -133,14 +104,14 @@ impl Scene {
 
     /// The producer of a transactional id has used its epochs up to this one.
     fn set_epoch(&mut self, words: &Words<'_>) {
-        let mut transaction = self.machine.get(&words.id()).unwrap().clone();
-        transaction.producer.epoch = ProducerEpoch(i16::try_from(words.number("to").unwrap()).unwrap());
-        self.machine.replay(Change::Transaction(words.id(), Some(Box::new(transaction))));
+        let mut transaction = self.machine.get(&id_in(words)).unwrap().clone();
+        transaction.producer.epoch = ProducerEpoch(words.need("to"));
+        self.machine.replay(Change::Transaction(id_in(words), Some(Box::new(transaction))));
     }
 
     /// Passes time; checks come when they are due.
     fn wait(&mut self, words: &Words<'_>, out: &mut String) {
-        let end = self.now.monotonic + Duration::from_secs(u64::try_from(words.number("seconds").unwrap()).unwrap());
+        let end = self.now.monotonic + Duration::from_secs(words.need("seconds"));
         while let Some(deadline) = self.machine.deadline().filter(|deadline| *deadline <= end) {
             self.pass(deadline.max(self.now.monotonic));
             let command = self.machine.due(self.now).expect("a check is due at its deadline");
@@ -164,14 +135,14 @@ impl Scene {
     }
 
     fn command(&self, words: &Words<'_>, fresh: Option<ProducerId>) -> Command {
-        let transactional_id = words.id();
-        let producer = words.producer("by").unwrap_or(Producer { id: ProducerId(1), epoch: ProducerEpoch(0) });
-        let (partitions, client_version, connection) = (words.partitions(), words.level(), words.connection());
-        let add = Add { transactional_id: words.id(), producer, partitions, client_version, connection };
+        let transactional_id = id_in(words);
+        let producer = producer_in(words, "by").unwrap_or(Producer { id: ProducerId(1), epoch: ProducerEpoch(0) });
+        let (partitions, client_version, connection) = (partitions_in(words), level_in(words), connection_in(words));
+        let add = Add { transactional_id: id_in(words), producer, partitions, client_version, connection };
         match words.verb {
             "init" => {
-                let timeout_ms = i32::try_from(words.number("timeout").unwrap_or(60_000)).unwrap();
-                Command::Init(Init { transactional_id, timeout_ms, expected: words.producer("expected"), fresh })
+                let timeout_ms = words.number("timeout").unwrap_or(60_000);
+                Command::Init(Init { transactional_id, timeout_ms, expected: producer_in(words, "expected"), fresh })
             }
             "add" => Command::Add(add),
             "verify" => Command::Verify(add),
@@ -180,12 +151,12 @@ impl Scene {
                 Command::End(End { transactional_id, producer, commit, client_version, fresh, connection })
             }
             "markers" => {
-                let received = words.number("received").map(|ticket| Ticket(u64::try_from(ticket).unwrap()));
+                let received = words.number("received").map(Ticket);
                 Command::NextMarkers(received.or((!words.has("begins")).then_some(self.given)))
             }
             "marked" => {
-                let ticket = words.number("ticket").map_or(self.given, |ticket| Ticket(u64::try_from(ticket).unwrap()));
-                Command::Marked(Marked { transactional_id, producer, partitions: words.partitions(), ticket })
+                let ticket = words.number("ticket").map_or(self.given, Ticket);
+                Command::Marked(Marked { transactional_id, producer, partitions: partitions_in(words), ticket })
             }
             "describe" => Command::Describe(transactional_id),
             "list" => Command::List(Filter {
@@ -255,22 +226,7 @@ fn marker(one: &Markers) -> String {
     format!("{kind} {id} {producer} {partitions} coordinator epoch {epoch} level {level}")
 }
 
-scripts! {
-    "transaction/scripts", Scene::new();
-    commit
-    old_clients
-    validation
-    fencing
-    recovery
-    repeated_ends
-    exhausted_epochs
-    timeouts
-    timeouts_of_old_clients
-    unused_ids
-    drivers
-    late_ends
-    late_adds
-    verification
-    show
-    levels
+#[test]
+fn scripts_have_the_outcomes_that_they_state() {
+    ottla_sim::scripts!("transaction/scripts").check_all(Scene::new, Scene::run);
 }

@@ -1,5 +1,4 @@
-//! Stories as text: commands in, effects out. `OTTLA_REWRITE_SCRIPTS=1` writes what comes out into the scripts, to be
-//! reviewed as a diff.
+//! Stories as text: commands in, effects out.
 
 use crate::state::change::VoterChange;
 use crate::state::event::{Answer, Body, Effect, Election, Event, Found, Refusal, Request, RequestToken};
@@ -9,72 +8,39 @@ use crate::state::peers::Timing;
 use crate::state::role::Role;
 use crate::state::{CallId, Start, State};
 use ottla_host::Monotonic;
+use ottla_sim::script::Words;
 use ottla_wire::ids::{BrokerId, LeaderEpoch, Offset};
-use std::collections::BTreeMap;
 use std::fmt::Write;
-use std::path::Path;
-use std::str::FromStr;
 use std::time::Duration;
 
-/// One command with its words: `verb key=value … flag`.
-struct Words<'a> {
-    verb: &'a str,
-    values: BTreeMap<&'a str, &'a str>,
+fn node_in(words: &Words<'_>, key: &str) -> Option<BrokerId> {
+    words.number(key).map(BrokerId)
 }
 
-impl<'a> Words<'a> {
-    fn parse(line: &'a str) -> Words<'a> {
-        let mut words = line.split_whitespace();
-        let verb = words.next().unwrap_or_default();
-        let values = words.map(|word| word.split_once('=').unwrap_or((word, ""))).collect();
-        Words { verb, values }
-    }
+fn epoch_in(words: &Words<'_>) -> LeaderEpoch {
+    LeaderEpoch(words.need("epoch"))
+}
 
-    fn has(&self, key: &str) -> bool {
-        self.values.contains_key(key)
-    }
+fn offset_in(words: &Words<'_>, key: &str) -> Offset {
+    Offset(words.need(key))
+}
 
-    fn text(&self, key: &str) -> Option<&'a str> {
-        self.values.get(key).copied()
-    }
+fn place_in(words: &Words<'_>, key: &str) -> OffsetAndEpoch {
+    place(words.text(key).unwrap_or_else(|| panic!("{} needs {key}", words.verb)))
+}
 
-    fn number<T: FromStr>(&self, key: &str) -> Option<T> {
-        self.text(key).map(|text| text.parse().unwrap_or_else(|_| panic!("{key}={text} in {}", self.verb)))
-    }
+fn nodes_in(words: &Words<'_>, key: &str) -> Vec<ReplicaKey> {
+    words.list(key).map(key_of).collect()
+}
 
-    fn need<T: FromStr>(&self, key: &str) -> T {
-        self.number(key).unwrap_or_else(|| panic!("{} needs {key}", self.verb))
-    }
-
-    fn node(&self, key: &str) -> Option<BrokerId> {
-        self.number(key).map(BrokerId)
-    }
-
-    fn epoch(&self) -> LeaderEpoch {
-        LeaderEpoch(self.need("epoch"))
-    }
-
-    fn offset(&self, key: &str) -> Offset {
-        Offset(self.need(key))
-    }
-
-    fn place(&self, key: &str) -> OffsetAndEpoch {
-        place(self.text(key).unwrap_or_else(|| panic!("{} needs {key}", self.verb)))
-    }
-
-    fn nodes(&self, key: &str) -> Vec<ReplicaKey> {
-        self.text(key).map(|text| text.split(',').filter(|id| !id.is_empty()).map(key_of).collect()).unwrap_or_default()
-    }
-
-    fn epochs(&self) -> Vec<(LeaderEpoch, Offset)> {
-        let pairs = self.text("epochs").unwrap_or_default().split(',').filter(|pair| !pair.is_empty());
-        pairs
-            .map(|pair| {
-                let (epoch, start) = pair.split_once(':').unwrap();
-                (LeaderEpoch(epoch.parse().unwrap()), Offset(start.parse().unwrap()))
-            })
-            .collect()
-    }
+fn epochs_in(words: &Words<'_>) -> Vec<(LeaderEpoch, Offset)> {
+    words
+        .list("epochs")
+        .map(|pair| {
+            let (epoch, start) = pair.split_once(':').unwrap();
+            (LeaderEpoch(epoch.parse().unwrap()), Offset(start.parse().unwrap()))
+        })
+        .collect()
 }
 
 /// `7@2`: offset 7 in epoch 2.
@@ -120,21 +86,21 @@ struct Scene {
 
 impl Scene {
     fn run(&mut self, line: &str) -> String {
-        let words = Words::parse(line);
+        let words = &Words::parse(line);
         let mut out = Vec::new();
         match words.verb {
-            "start" => self.state = Some(start(&words, self.now, &mut out)),
+            "start" => self.state = Some(start(words, self.now, &mut out)),
             "state" => return self.describe(),
-            "add" => return self.change(&VoterChange::Add(voter(words.nodes("id")[0]))),
+            "add" => return self.change(&VoterChange::Add(voter(nodes_in(words, "id")[0]))),
             "record" => return self.change(&VoterChange::Record),
-            "remove" => return self.change(&VoterChange::Remove(words.nodes("id")[0])),
+            "remove" => return self.change(&VoterChange::Remove(nodes_in(words, "id")[0])),
             "jitter" => self.state.as_mut().unwrap().set_jitter(words.need("thousandths")),
             "wait" => {
                 self.now = self.now + Duration::from_millis(words.need("ms"));
                 self.step(Event::Tick, &mut out);
             }
             _ => {
-                let event = self.event(&words);
+                let event = self.event(words);
                 self.step(event, &mut out);
             }
         }
@@ -161,17 +127,19 @@ impl Scene {
             }
             "answer" => Event::Response { call: CallId(words.need("call")), answer: answer(words) },
             "no-response" => Event::NoResponse { call: CallId(words.need("call")), refused: words.has("refused") },
-            "written" => Event::Written { end: words.offset("end") },
-            "flushed" => Event::Flushed { end: words.offset("end") },
-            "appended" => Event::Appended { end: words.offset("end"), epochs: words.epochs() },
+            "written" => Event::Written { end: offset_in(words, "end") },
+            "flushed" => Event::Flushed { end: offset_in(words, "end") },
+            "appended" => Event::Appended { end: offset_in(words, "end"), epochs: epochs_in(words) },
             "append-failed" => Event::AppendFailed,
             "adopted" => Event::Adopted {
-                snapshot: words.place("id"),
-                voters: words.has("voters").then(|| voters(words.nodes("voters"))),
+                snapshot: place_in(words, "id"),
+                voters: words.has("voters").then(|| voters(nodes_in(words, "voters"))),
             },
-            "voters" => Event::VotersWritten { offset: words.offset("offset"), voters: voters(words.nodes("are")) },
-            "snapshot-taken" => Event::SnapshotTaken { snapshot: words.place("id") },
-            "cleaned" => Event::Cleaned { start: words.offset("start") },
+            "voters" => {
+                Event::VotersWritten { offset: offset_in(words, "offset"), voters: voters(nodes_in(words, "are")) }
+            }
+            "snapshot-taken" => Event::SnapshotTaken { snapshot: place_in(words, "id") },
+            "cleaned" => Event::Cleaned { start: offset_in(words, "start") },
             "resign" => Event::Resign,
             "stop" => Event::Stop,
             other => panic!("unknown command {other}"),
@@ -204,14 +172,14 @@ impl Scene {
 
 fn start(words: &Words<'_>, now: Monotonic, out: &mut Vec<Effect>) -> State {
     let election = words.has("epoch").then(|| Election {
-        epoch: words.epoch(),
-        leader: words.node("leader"),
-        voted: words.nodes("voted").first().copied(),
+        epoch: epoch_in(words),
+        leader: node_in(words, "leader"),
+        voted: nodes_in(words, "voted").first().copied(),
     });
     let log = LogFacts {
         start: Offset(words.number("log-start").unwrap_or(0)),
         end: Offset(words.number("log-end").unwrap_or(0)),
-        epochs: words.epochs(),
+        epochs: epochs_in(words),
         snapshots: words
             .text("snapshots")
             .unwrap_or_default()
@@ -221,34 +189,34 @@ fn start(words: &Words<'_>, now: Monotonic, out: &mut Vec<Effect>) -> State {
             .collect(),
     };
     let start = Start {
-        me: words.nodes("id")[0],
+        me: nodes_in(words, "id")[0],
         timing: Timing::default(),
         election,
         log,
-        voters: VoterHistory::new(voters(words.nodes("voters"))),
-        own: words.has("reports").then(|| voter(words.nodes("id")[0])),
-        bootstrap: words.nodes("bootstrap").iter().map(|key| key.id).collect(),
+        voters: VoterHistory::new(voters(nodes_in(words, "voters"))),
+        own: words.has("reports").then(|| voter(nodes_in(words, "id")[0])),
+        bootstrap: nodes_in(words, "bootstrap").iter().map(|key| key.id).collect(),
         jitter: 0,
     };
     State::start(start, now, out)
 }
 
 fn request(words: &Words<'_>) -> Request {
-    let from = words.nodes("from")[0];
-    let epoch = words.epoch();
-    let voter = words.nodes("for").first().copied();
+    let from = nodes_in(words, "from")[0];
+    let epoch = epoch_in(words);
+    let voter = nodes_in(words, "for").first().copied();
     let endpoints = if words.has("told") { voter_endpoints(from) } else { Vec::new() };
     match words.verb {
         "vote" => {
-            Request::Vote { candidate: from, epoch, voter, last: words.place("last"), pre_vote: words.has("pre") }
+            Request::Vote { candidate: from, epoch, voter, last: place_in(words, "last"), pre_vote: words.has("pre") }
         }
         "begin" => Request::BeginEpoch { leader: from.id, epoch, voter, endpoints },
-        "end" => Request::EndEpoch { leader: from.id, epoch, successors: words.nodes("successors"), endpoints },
+        "end" => Request::EndEpoch { leader: from.id, epoch, successors: nodes_in(words, "successors"), endpoints },
         "update" => Request::UpdateVoter { epoch, voter: self::voter(from) },
         "fetch" => Request::Fetch {
             replica: from,
             epoch,
-            from: words.place("at"),
+            from: place_in(words, "at"),
             high_watermark: words.number("hw").map(Offset),
             max_wait: Duration::from_millis(words.number("wait").unwrap_or(0)),
             bytes_max: 1,
@@ -256,7 +224,7 @@ fn request(words: &Words<'_>) -> Request {
         _ => Request::FetchSnapshot {
             replica: from,
             epoch,
-            snapshot: words.place("id"),
+            snapshot: place_in(words, "id"),
             position: words.number("position").unwrap_or(0),
             bytes_max: 1,
         },
@@ -303,8 +271,8 @@ fn answer(words: &Words<'_>) -> Answer {
         "no-snapshot" => Refusal::SnapshotNotFound,
         other => panic!("unknown refusal {other}"),
     });
-    let endpoints = words.nodes("told").first().map_or_else(Vec::new, |key| voter_endpoints(*key));
-    Answer { refusal, epoch: words.epoch(), leader: words.node("leader"), endpoints, body }
+    let endpoints = nodes_in(words, "told").first().map_or_else(Vec::new, |key| voter_endpoints(*key));
+    Answer { refusal, epoch: epoch_in(words), leader: node_in(words, "leader"), endpoints, body }
 }
 
 fn some(value: Option<impl ToString>) -> String {
@@ -377,69 +345,7 @@ fn answer_text(answer: &Answer) -> String {
     text
 }
 
-/// Runs a script; answers it with what came out.
-fn play(script: &str) -> String {
-    let mut scene = Scene::default();
-    let mut played = String::new();
-    let mut skipping = false;
-    for line in script.lines() {
-        if skipping {
-            skipping = !line.is_empty();
-        }
-        if skipping {
-            continue;
-        }
-        played.push_str(line);
-        played.push('\n');
-        if !line.is_empty() && !line.starts_with('#') {
-            played.push_str("----\n");
-            played.push_str(&scene.run(line));
-            skipping = true;
-        }
-    }
-    played
-}
-
-/// A command without its outcome is followed by an empty line; the outcome ends at the next one.
-#[expect(clippy::disallowed_methods, reason = "scripts are part of the source, not of a node's disk")]
-fn check(name: &str) {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/state/scripts").join(name);
-    let script = std::fs::read_to_string(&path).unwrap();
-    let played = play(&script);
-    if std::env::var_os("OTTLA_REWRITE_SCRIPTS").is_some() {
-        std::fs::write(&path, played).unwrap();
-        return;
-    }
-    for (at, (expected, found)) in script.lines().zip(played.lines()).enumerate() {
-        assert_eq!(expected, found, "{name}:{}", at + 1);
-    }
-    assert_eq!(script, played, "{name}");
-}
-
-macro_rules! scripts {
-    ($($name:ident)*) => {$(
-        #[test]
-        fn $name() {
-            check(concat!(stringify!($name), ".txt"));
-        }
-    )*};
-}
-
-scripts! {
-    election_of_one
-    election_of_three
-    split_votes
-    pre_vote
-    votes_are_durable
-    old_epochs_are_fenced
-    divergence
-    high_watermark
-    leader_gone
-    resignation
-    partitioned_leader
-    snapshot_fetch
-    dynamic_voters
-    voter_changes
-    recorded_voters
-    observer
+#[test]
+fn scripts_have_the_outcomes_that_they_state() {
+    ottla_sim::scripts!("state/scripts").check_all(Scene::default, Scene::run);
 }

@@ -1,5 +1,4 @@
-//! Stories as text: commands in, answers and changes out. `OTTLA_REWRITE_SCRIPTS=1` writes what comes out into the
-//! scripts, to be reviewed as a diff.
+//! Stories as text: commands in, answers and changes out.
 
 use super::super::{
     Abilities, Answer, ClassicGroup, Command, Heartbeat, Identity, Join, Joined, Leave, Protocol, State, Sync, Timer,
@@ -12,57 +11,29 @@ use ottla_host::{Monotonic, WallClock};
 use ottla_messages::records::consumer_protocol::ConsumerProtocolSubscription;
 use ottla_messages::records::group::GroupMetadataValue;
 use ottla_metadata::Image;
+use ottla_sim::script::Words;
 use ottla_wire::{ApiVersion, Encoder};
-use std::collections::BTreeMap;
 use std::fmt::Write;
-use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
 const GROUP: &str = "g";
 
-/// One command with its words: `verb name key=value … flag`.
-struct Words<'a> {
-    verb: &'a str,
-    values: BTreeMap<&'a str, &'a str>,
+fn text_in(words: &Words<'_>, key: &str) -> Arc<str> {
+    words.text(key).unwrap_or_default().into()
 }
 
-impl<'a> Words<'a> {
-    fn parse(line: &'a str) -> Words<'a> {
-        let mut words = line.split_whitespace();
-        let verb = words.next().unwrap_or_default();
-        let values = words.map(|word| word.split_once('=').unwrap_or((word, ""))).collect();
-        Words { verb, values }
-    }
+fn identity_in(words: &Words<'_>) -> Identity {
+    Identity { member_id: text_in(words, "member"), instance_id: words.text("instance").map(Arc::from) }
+}
 
-    fn has(&self, key: &str) -> bool {
-        self.values.contains_key(key)
-    }
-
-    fn text(&self, key: &str) -> Option<&'a str> {
-        self.values.get(key).copied()
-    }
-
-    fn shared(&self, key: &str) -> Arc<str> {
-        self.text(key).unwrap_or_default().into()
-    }
-
-    fn number(&self, key: &str) -> Option<i32> {
-        self.text(key).map(|text| text.parse().unwrap_or_else(|_| panic!("{key}={text} in {}", self.verb)))
-    }
-
-    fn who(&self) -> Identity {
-        Identity { member_id: self.shared("member"), instance_id: self.text("instance").map(Arc::from) }
-    }
-
-    /// `range:t1+t2,sticky:t1`: names, and what is said to each.
-    fn protocols(&self) -> impl Iterator<Item = Protocol> {
-        let pairs = self.text("protocols").unwrap_or("range:t").split(',').filter(|pair| !pair.is_empty());
-        pairs.map(|pair| {
-            let (name, topics) = pair.split_once(':').unwrap_or((pair, ""));
-            Protocol { name: name.into(), metadata: subscription(topics) }
-        })
-    }
+/// `range:t1+t2,sticky:t1`: names, and what is said to each.
+fn protocols_in(words: &Words<'_>) -> impl Iterator<Item = Protocol> {
+    let pairs = words.text("protocols").unwrap_or("range:t").split(',').filter(|pair| !pair.is_empty());
+    pairs.map(|pair| {
+        let (name, topics) = pair.split_once(':').unwrap_or((pair, ""));
+        Protocol { name: name.into(), metadata: subscription(topics) }
+    })
 }
 
 /// A subscription of a consumer to `t1+t2`; `?text` stands for bytes that are none.
@@ -108,23 +79,23 @@ impl Scene {
     }
 
     fn run(&mut self, line: &str) -> String {
-        let words = Words::parse(line);
+        let words = &Words::parse(line);
         let mut out = String::new();
         let before = self.summary();
         match words.verb {
-            "settings" => self.set(&words),
-            "wait" => self.wait(&words, &mut out),
+            "settings" => self.set(words),
+            "wait" => self.wait(words, &mut out),
             "restart" => self.restart(&mut out),
-            "describe" => self.ask(group::Command::DescribeClassic(vec![words.shared("group")]), &mut out),
-            "list" => self.list(&words, &mut out),
+            "describe" => self.ask(group::Command::DescribeClassic(vec![text_in(words, "group")]), &mut out),
+            "list" => self.list(words, &mut out),
             "delete" => self.ask(group::Command::Delete(GROUP.into()), &mut out),
-            "commit" => self.commit(&words, &mut out),
+            "commit" => self.commit(words, &mut out),
             "subscribed" => {
                 let is = self.group().is_some_and(|group| group.is_subscribed(words.text("to").unwrap()));
                 writeln!(out, "{is}").unwrap();
             }
             _ => {
-                let command = self.command(&words);
+                let command = self.command(words);
                 self.ask(group::Command::Classic(command), &mut out);
             }
         }
@@ -136,19 +107,19 @@ impl Scene {
     }
 
     fn set(&mut self, words: &Words<'_>) {
-        let millis = |key| words.number(key).map(|ms| Duration::from_millis(u64::try_from(ms).unwrap()));
+        let millis = |key| words.number(key).map(Duration::from_millis);
         if let Some(delay) = millis("delay") {
             self.settings.initial_rebalance_delay = delay;
         }
         if let Some(max) = words.number("max") {
-            self.settings.classic_size_max = usize::try_from(max).unwrap();
+            self.settings.classic_size_max = max;
         }
         self.machine = Groups::new(Arc::new(self.settings.clone()), Arc::new(Image::default()));
         self.log.iter().for_each(|(key, value)| self.machine.load(key, value.as_deref(), Origin::Plain).unwrap());
     }
 
     fn command(&mut self, words: &Words<'_>) -> Command {
-        let (group, who) = (GROUP.into(), words.who());
+        let (group, who) = (GROUP.into(), identity_in(words));
         let generation = words.number("generation").or_else(|| self.group().map(ClassicGroup::generation)).unwrap_or(0);
         match words.verb {
             "join" => Command::Join(Box::new(self.join(words))),
@@ -178,8 +149,8 @@ impl Scene {
     }
 
     fn join(&mut self, words: &Words<'_>) -> Join {
-        let who = words.who();
-        let name = who.instance_id.clone().unwrap_or_else(|| words.shared("client"));
+        let who = identity_in(words);
+        let name = who.instance_id.clone().unwrap_or_else(|| text_in(words, "client"));
         if who.member_id.is_empty() {
             self.fresh += 1;
         }
@@ -187,11 +158,11 @@ impl Scene {
             group: GROUP.into(),
             fresh_id: format!("{name}-{}", self.fresh).into(),
             who,
-            client: Client { id: words.shared("client"), host: "/10.0.0.1".into() },
+            client: Client { id: text_in(words, "client"), host: "/10.0.0.1".into() },
             session_timeout_ms: words.number("session").unwrap_or(10_000),
             rebalance_timeout_ms: words.number("rebalance").unwrap_or(60_000),
             protocol_type: words.text("type").unwrap_or("consumer").into(),
-            protocols: words.protocols().collect(),
+            protocols: protocols_in(words).collect(),
             reason: "".into(),
             abilities: Abilities { comes_again: words.has("again"), skips_assignment: words.has("skips") },
         }
@@ -249,7 +220,7 @@ impl Scene {
 
     /// Passes time; deadlines come when they are due.
     fn wait(&mut self, words: &Words<'_>, out: &mut String) {
-        let ms = u64::try_from(words.number("ms").unwrap()).unwrap();
+        let ms = words.need("ms");
         let end = self.now.monotonic + Duration::from_millis(ms);
         while let Some(deadline) = self.machine.deadline().filter(|deadline| *deadline <= end) {
             self.pass(deadline.max(self.now.monotonic));
@@ -286,7 +257,7 @@ impl Scene {
     fn commit(&self, words: &Words<'_>, out: &mut String) {
         let generation = words.number("generation").unwrap_or(-1);
         let group = self.group().unwrap();
-        let valid = group.validate_committer(&words.who(), generation, words.has("transactional"));
+        let valid = group.validate_committer(&identity_in(words), generation, words.has("transactional"));
         writeln!(out, "{}", valid.as_ref().map_or_else(refused, |()| "valid".to_owned())).unwrap();
     }
 
@@ -392,66 +363,7 @@ fn record(value: &GroupMetadataValue<'_>) -> String {
     out
 }
 
-fn play(script: &str) -> String {
-    let mut scene = Scene::new();
-    let mut played = String::new();
-    let mut skipping = false;
-    for line in script.lines() {
-        if skipping {
-            skipping = !line.is_empty();
-        }
-        if skipping {
-            continue;
-        }
-        played.push_str(line);
-        played.push('\n');
-        if !line.is_empty() && !line.starts_with('#') {
-            played.push_str("----\n");
-            played.push_str(&scene.run(line));
-            skipping = true;
-        }
-    }
-    played
-}
-
-/// A command without its outcome is followed by an empty line; the outcome ends at the next one.
-#[expect(clippy::disallowed_methods, reason = "scripts are part of the source, not of a node's disk")]
-fn check(name: &str) {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/group/classic/scripts").join(name);
-    let script = std::fs::read_to_string(&path).unwrap();
-    let played = play(&script);
-    if std::env::var_os("OTTLA_REWRITE_SCRIPTS").is_some() {
-        std::fs::write(&path, played).unwrap();
-        return;
-    }
-    for (at, (expected, found)) in script.lines().zip(played.lines()).enumerate() {
-        assert_eq!(expected, found, "{name}:{}", at + 1);
-    }
-    assert_eq!(script, played, "{name}");
-}
-
-macro_rules! scripts {
-    ($($name:ident)*) => {$(
-        #[test]
-        fn $name() {
-            check(concat!(stringify!($name), ".txt"));
-        }
-    )*};
-}
-
-scripts! {
-    first_rebalance
-    initial_delay
-    member_id_required
-    protocol_vote
-    rejoin
-    static_members
-    sync
-    sessions
-    rebalance_timeouts
-    leave
-    group_size
-    loading
-    commits
-    show
+#[test]
+fn scripts_have_the_outcomes_that_they_state() {
+    ottla_sim::scripts!("group/classic/scripts").check_all(Scene::new, Scene::run);
 }

@@ -1,5 +1,4 @@
-//! Stories as text: commands in, records and answers out. `OTTLA_REWRITE_SCRIPTS=1` writes what comes out into the scripts, to
-//! be reviewed as a diff.
+//! Stories as text: commands in, records and answers out.
 
 use super::scene::Scene;
 use crate::group::command::Client;
@@ -12,51 +11,22 @@ use ottla_messages::records::consumer_protocol::consumer_protocol_subscription::
 use ottla_messages::records::consumer_protocol::{ConsumerProtocolAssignment, ConsumerProtocolSubscription};
 use ottla_messages::records::group::consumer_group_current_member_assignment::TopicPartitions;
 use ottla_metadata::Image;
+use ottla_sim::script::{Scripts, Words};
 use ottla_wire::{ApiVersion, Cursor, Encoder, Uuid};
-use std::collections::BTreeMap;
 use std::fmt::Write;
-use std::path::Path;
-use std::str::FromStr;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// One command with its words: `verb key=value … flag`.
-pub(in crate::group) struct Words<'a> {
-    pub(in crate::group) verb: &'a str,
-    values: BTreeMap<&'a str, &'a str>,
+pub(in crate::group) fn text_in(words: &Words<'_>, key: &str) -> Option<Arc<str>> {
+    words.text(key).map(Arc::from)
 }
 
-impl<'a> Words<'a> {
-    pub(in crate::group) fn parse(line: &'a str) -> Words<'a> {
-        let mut words = line.split_whitespace();
-        let verb = words.next().unwrap_or_default();
-        let values = words.map(|word| word.split_once('=').unwrap_or((word, ""))).collect();
-        Words { verb, values }
-    }
+pub(in crate::group) fn list_in(words: &Words<'_>, key: &str) -> Option<Vec<Arc<str>>> {
+    words.text(key).map(|text| text.split(',').filter(|name| !name.is_empty()).map(Arc::from).collect())
+}
 
-    pub(in crate::group) fn text(&self, key: &str) -> Option<&'a str> {
-        self.values.get(key).copied()
-    }
-
-    pub(in crate::group) fn shared(&self, key: &str) -> Option<Arc<str>> {
-        self.text(key).map(Arc::from)
-    }
-
-    pub(in crate::group) fn number<T: FromStr>(&self, key: &str) -> Option<T> {
-        self.text(key).map(|text| text.parse().unwrap_or_else(|_| panic!("{key}={text} in {}", self.verb)))
-    }
-
-    pub(in crate::group) fn need<T: FromStr>(&self, key: &str) -> T {
-        self.number(key).unwrap_or_else(|| panic!("{} needs {key}", self.verb))
-    }
-
-    pub(in crate::group) fn list(&self, key: &str) -> Option<Vec<Arc<str>>> {
-        self.text(key).map(|text| text.split(',').filter(|name| !name.is_empty()).map(Arc::from).collect())
-    }
-
-    pub(in crate::group) fn group(&self) -> Arc<str> {
-        self.shared("g").unwrap_or_else(|| "g".into())
-    }
+pub(in crate::group) fn group_in(words: &Words<'_>) -> Arc<str> {
+    text_in(words, "g").unwrap_or_else(|| "g".into())
 }
 
 /// `foo:0,1/bar:2` as partitions.
@@ -73,21 +43,21 @@ fn owned(text: &str, image: &Image) -> Vec<(Uuid, Vec<i32>)> {
 
 /// A heartbeat from its words: a join says all, another what is there.
 fn heartbeat(words: &Words<'_>, image: &Image) -> Heartbeat {
-    let member = words.shared("m").unwrap_or_default();
+    let member = text_in(words, "m").unwrap_or_default();
     let epoch = words.need("epoch");
     let is_join = epoch == 0;
     Heartbeat {
-        group: words.group(),
+        group: group_in(words),
         fresh_id: "fresh".into(),
         epoch,
-        instance: words.shared("instance"),
-        rack: words.shared("rack"),
+        instance: text_in(words, "instance"),
+        rack: text_in(words, "rack"),
         rebalance_ms: words.number("rebalance").or(is_join.then_some(60_000)),
-        names: words.list("names"),
-        pattern: words.shared("pattern"),
-        assignor: words.shared("assignor"),
+        names: list_in(words, "names"),
+        pattern: text_in(words, "pattern"),
+        assignor: text_in(words, "assignor"),
         owned: words.text("owned").or(is_join.then_some("")).map(|text| owned(text, image)),
-        client: Client { id: words.shared("client").unwrap_or_else(|| "c".into()), host: "/h".into() },
+        client: Client { id: text_in(words, "client").unwrap_or_else(|| "c".into()), host: "/h".into() },
         member,
     }
 }
@@ -201,31 +171,31 @@ fn lines(records: &[Record<'_>]) -> String {
 
 impl Scene {
     pub(in crate::group) fn run(&mut self, line: &str) -> String {
-        let words = Words::parse(line);
+        let words = &Words::parse(line);
         match words.verb {
             "topic" => self.topic(words.text("t").unwrap(), words.need("n"), words.number("id").unwrap_or(0)),
             "no-topic" => self.no_topic(words.text("t").unwrap()),
             "broker" => self.broker(words.need("id"), words.text("rack").unwrap()),
             "config" => {
-                self.config(&words.group(), words.text("name").unwrap(), words.text("value").unwrap());
+                self.config(&group_in(words), words.text("name").unwrap(), words.text("value").unwrap());
             }
-            "beat" => return self.run_beat(&words),
+            "beat" => return self.run_beat(words),
             "wait" => return lines(&self.wait(Duration::from_millis(words.need("ms")))),
             "fail-over" => self.fail_over(),
             "clock" => self.now.wall.0 += words.need::<i64>("by"),
             "lookups" => self.loses_lookups = words.has("lost"),
-            "describe" => return self.describe(&words.group()),
+            "describe" => return self.describe(&group_in(words)),
             "delete" => {
-                let came = self.ask(group::Command::Delete(words.group()));
+                let came = self.ask(group::Command::Delete(group_in(words)));
                 let answer = match &came.answers[0].1 {
                     Ok(_) => "deleted\n".to_owned(),
                     Err(fault) => fault_text(fault) + "\n",
                 };
                 return lines(&came.records) + &answer;
             }
-            "commit" => return self.run_commit(&words),
+            "commit" => return self.run_commit(words),
             "join" | "sync" | "hb" | "leave" => {
-                let command = classic_command(&words, self.image());
+                let command = classic_command(words, self.image());
                 let came = self.ask(group::Command::Classic(command));
                 let answers = came.answers.iter().map(|(_, answer)| classic_text(answer) + "\n");
                 return lines(&came.records) + &answers.collect::<String>();
@@ -251,13 +221,13 @@ impl Scene {
 
     /// Whether a member may commit a partition.
     fn run_commit(&mut self, words: &Words<'_>) -> String {
-        let group = self.groups.consumer_for_test(&words.group());
+        let group = self.groups.consumer_for_test(&group_in(words));
         let who = classic::Identity {
             member_id: words.text("m").unwrap_or_default().into(),
             instance_id: words.text("instance").map(Arc::from),
         };
         let commit = Commit {
-            group: words.group(),
+            group: group_in(words),
             who,
             epoch: words.need("epoch"),
             knows_epochs: !words.has("old"),
@@ -304,23 +274,25 @@ impl Scene {
 
 /// JoinGroup, SyncGroup, Heartbeat and LeaveGroup as words.
 pub(in crate::group) fn classic_command(words: &Words<'_>, image: &Image) -> classic::Command {
-    let group = words.group();
-    let who =
-        classic::Identity { member_id: words.shared("m").unwrap_or_default(), instance_id: words.shared("instance") };
+    let group = group_in(words);
+    let who = classic::Identity {
+        member_id: text_in(words, "m").unwrap_or_default(),
+        instance_id: text_in(words, "instance"),
+    };
     let generation = words.number("generation").unwrap_or(-1);
     match words.verb {
         "join" => {
-            let names = words.list("protocols").unwrap_or_else(|| vec!["range".into()]);
+            let names = list_in(words, "protocols").unwrap_or_else(|| vec!["range".into()]);
             let metadata = subscription(words, image);
             let protocol = |name: Arc<str>| classic::Protocol { name, metadata: Arc::clone(&metadata) };
             classic::Command::Join(Box::new(classic::Join {
                 group,
                 who,
-                fresh_id: words.shared("fresh").unwrap_or_else(|| "fresh".into()),
+                fresh_id: text_in(words, "fresh").unwrap_or_else(|| "fresh".into()),
                 client: Client { id: "c".into(), host: "/h".into() },
                 session_timeout_ms: words.number("session").unwrap_or(30_000),
                 rebalance_timeout_ms: 60_000,
-                protocol_type: words.shared("type").unwrap_or_else(|| "consumer".into()),
+                protocol_type: text_in(words, "type").unwrap_or_else(|| "consumer".into()),
                 protocols: names.into_iter().map(protocol).collect(),
                 reason: "".into(),
                 abilities: classic::Abilities { comes_again: words.has("again"), skips_assignment: true },
@@ -354,7 +326,7 @@ fn by_name(text: &str) -> Vec<(String, Vec<i32>)> {
 fn subscription(words: &Words<'_>, _image: &Image) -> Arc<[u8]> {
     let owned = by_name(words.text("owned").unwrap_or_default());
     let value = ConsumerProtocolSubscription {
-        topics: words.list("names").unwrap_or_default().iter().map(|name| name.to_string().into()).collect(),
+        topics: list_in(words, "names").unwrap_or_default().iter().map(|name| name.to_string().into()).collect(),
         owned_partitions: owned
             .into_iter()
             .map(|(topic, partitions)| SubscriptionPartition { topic: topic.into(), partitions })
@@ -426,7 +398,7 @@ fn settings(words: &Words<'_>) -> GroupSettings {
     if let Some(size) = words.number("size") {
         settings.consumer.size_max = size;
     }
-    if let Some(assignors) = words.list("assignors") {
+    if let Some(assignors) = list_in(words, "assignors") {
         settings.consumer.assignors = assignors.iter().map(ToString::to_string).collect();
     }
     settings.consumer.migration = match words.text("migration") {
@@ -439,96 +411,27 @@ fn settings(words: &Words<'_>) -> GroupSettings {
     settings
 }
 
-impl Words<'_> {
-    pub(in crate::group) fn has(&self, key: &str) -> bool {
-        self.values.contains_key(key)
-    }
-}
-
-/// Plays the scripts of one kind of group.
-pub(in crate::group) struct Player {
-    /// The kind's folder.
-    pub folder: &'static str,
-    /// Reads a line `settings …`, which begins a new scene.
-    pub settings: fn(&Words<'_>) -> GroupSettings,
-    /// Runs a command and returns its outcome.
-    pub run: fn(&mut Scene, &str) -> String,
-}
-
-impl Player {
-    /// A command without its outcome is followed by an empty line; the outcome ends at the next one.
-    #[expect(clippy::disallowed_methods, reason = "scripts are part of the source, not of a node's disk")]
-    pub(in crate::group) fn check(&self, name: &str) {
-        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("src/group/{}/scripts", self.folder)).join(name);
-        let script = std::fs::read_to_string(&path).unwrap();
-        let played = self.play(&script);
-        if std::env::var_os("OTTLA_REWRITE_SCRIPTS").is_some() {
-            std::fs::write(&path, played).unwrap();
-            return;
-        }
-        for (at, (expected, found)) in script.lines().zip(played.lines()).enumerate() {
-            assert_eq!(expected, found, "{name}:{}", at + 1);
-        }
-        assert_eq!(script, played, "{name}");
-    }
-
-    /// Runs a script; answers it with what came out. `settings` in its first command changes Kafka's defaults.
-    fn play(&self, script: &str) -> String {
-        let mut scene = Scene::new((self.settings)(&Words::parse("settings")));
-        let mut played = String::new();
-        let mut skipping = false;
-        for line in script.lines() {
-            if skipping {
-                skipping = !line.is_empty();
+/// Plays the scripts of one kind of group. A line `settings …` has no outcome and begins a new scene.
+pub(in crate::group) fn check(
+    scripts: Scripts,
+    settings: fn(&Words<'_>) -> GroupSettings,
+    run: fn(&mut Scene, &str) -> String,
+) {
+    let new_scene = |line: &str| Scene::new(settings(&Words::parse(line)));
+    for name in scripts.names() {
+        let mut scene = new_scene("settings");
+        scripts.check(&name, |line| {
+            if line.starts_with("settings ") {
+                scene = new_scene(line);
+                return None;
             }
-            if skipping {
-                continue;
-            }
-            played.push_str(line);
-            played.push('\n');
-            if line.is_empty() || line.starts_with('#') {
-                continue;
-            }
-            if let Some(words) = line.strip_prefix("settings ") {
-                scene = Scene::new((self.settings)(&Words::parse(&format!("settings {words}"))));
-                continue;
-            }
-            played.push_str("----\n");
-            played.push_str(&(self.run)(&mut scene, line));
-            skipping = true;
-        }
+            Some(run(&mut scene, line))
+        });
         scene.check_loading();
-        played
     }
 }
 
-macro_rules! scripts {
-    ($($name:ident)*) => {$(
-        #[test]
-        fn $name() {
-            Player { folder: "consumer", settings, run: Scene::run }.check(concat!(stringify!($name), ".txt"));
-        }
-    )*};
-}
-
-scripts! {
-    join_and_leave
-    lost_lookups
-    reconcile
-    epochs
-    validation
-    static_members
-    sessions
-    patterns
-    topics_change
-    assignment_interval
-    clock_set_back
-    group_settings
-    commits
-    delete
-    upgrade
-    upgrade_refused
-    downgrade
-    classic_members
-    static_downgrade
+#[test]
+fn scripts_have_the_outcomes_that_they_state() {
+    check(ottla_sim::scripts!("group/consumer/scripts"), settings, Scene::run);
 }

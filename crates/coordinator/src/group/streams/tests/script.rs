@@ -3,10 +3,11 @@
 use super::text;
 use crate::group::classic::Identity;
 use crate::group::consumer::tests::scene::{Came, Scene};
-use crate::group::consumer::tests::script::{Player, Words, classic_command, fault_text};
+use crate::group::consumer::tests::script::{check, classic_command, fault_text, group_in, list_in, text_in};
 use crate::group::offsets::{self, Commit, CommitPartition, CommitTopic, Delete, Fetch, Transaction};
 use crate::group::streams::{Endpoint, Heartbeat, Progress, Role, StreamsGroup, Tasks, Topology};
 use crate::group::{Answer, Command, Fault, GroupKind, GroupSettings, Record};
+use ottla_sim::script::Words;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,27 +24,27 @@ fn settings(words: &Words<'_>) -> GroupSettings {
 
 /// A heartbeat from its words. A member that joins has the topology `in,+log` and a process of its own by default.
 fn heartbeat(words: &Words<'_>) -> Result<Heartbeat, Fault> {
-    let (member, epoch) = (words.shared("m").unwrap_or_default(), words.need("epoch"));
+    let (member, epoch) = (text_in(words, "m").unwrap_or_default(), words.need("epoch"));
     let joins = epoch == 0;
     let topology = words.text("topology").or(joins.then_some("in,+log")).filter(|text| !text.is_empty());
     let topology = topology.map(|text| Topology::validated(text::topology(text, words.number("version").unwrap_or(0))));
     let mut owned = Tasks::default();
     for (label, role) in text::ROLES.into_iter().zip(Role::ALL) {
-        words.list(label).into_iter().flatten().for_each(|task| owned.insert(role, text::task(&task)));
+        list_in(words, label).into_iter().flatten().for_each(|task| owned.insert(role, text::task(&task)));
     }
     let tag = |pair: &Arc<str>| pair.split_once(':').map(|(key, value)| (key.into(), value.into()));
     let offsets = |key| words.text(key).map(text::offsets).map(Arc::new);
     let beat = Heartbeat {
-        group: words.group(),
+        group: group_in(words),
         epoch,
         endpoint_epoch: words.number("endpoints").unwrap_or(0),
-        instance: words.shared("instance"),
+        instance: text_in(words, "instance"),
         rebalance_ms: joins.then_some(30_000),
         topology: topology.transpose()?.map(Arc::new),
         owned: (joins || text::ROLES.iter().any(|label| words.has(label))).then_some(owned),
-        process: words.shared("process").or_else(|| joins.then(|| member.to_lowercase().into())),
+        process: text_in(words, "process").or_else(|| joins.then(|| member.to_lowercase().into())),
         endpoint: words.number("port").map(|port| Endpoint { host: "host".into(), port }),
-        tags: words.list("tags").map(|tags| tags.iter().filter_map(tag).collect()),
+        tags: list_in(words, "tags").map(|tags| tags.iter().filter_map(tag).collect()),
         progress: Progress { offsets: offsets("offsets"), ends: offsets("ends") },
         shuts_down: words.has("shutdown"),
         knows_missing_tags: !words.has("old"),
@@ -57,12 +58,12 @@ fn commit(words: &Words<'_>) -> Commit {
     let partition =
         CommitPartition { index: words.need("p"), offset: words.number("offset").unwrap_or(7), ..Default::default() };
     Commit {
-        group: words.group(),
-        who: Identity { member_id: words.shared("m").unwrap_or_default(), instance_id: None },
+        group: group_in(words),
+        who: Identity { member_id: text_in(words, "m").unwrap_or_default(), instance_id: None },
         epoch: words.need("epoch"),
         knows_epochs: !words.has("old"),
         topics: vec![CommitTopic {
-            name: words.shared("t").unwrap(),
+            name: text_in(words, "t").unwrap(),
             partitions: vec![partition],
             ..Default::default()
         }],
@@ -71,7 +72,7 @@ fn commit(words: &Words<'_>) -> Commit {
 }
 
 fn command(scene: &Scene, words: &Words<'_>) -> Result<Option<Command>, Fault> {
-    let group = words.group();
+    let group = group_in(words);
     Ok(Some(match words.verb {
         "beat" => Command::Streams(Box::new(heartbeat(words)?)),
         "describe" => Command::DescribeStreams(vec![group]),
@@ -81,14 +82,14 @@ fn command(scene: &Scene, words: &Words<'_>) -> Result<Option<Command>, Fault> {
         "fetch" => {
             let fetch = Fetch {
                 group,
-                member: words.shared("m"),
+                member: text_in(words, "m"),
                 epoch: words.number("epoch").unwrap_or(-1),
                 ..Fetch::default()
             };
             Command::Offsets(offsets::Command::Fetch(Box::new(fetch)))
         }
         "delete-offset" => {
-            let topics = vec![(words.shared("t").unwrap(), vec![words.need("p")])];
+            let topics = vec![(text_in(words, "t").unwrap(), vec![words.need("p")])];
             Command::Offsets(offsets::Command::Delete(Box::new(Delete { group, topics })))
         }
         "join" | "sync" | "hb" | "leave" => Command::Classic(classic_command(words, scene.image())),
@@ -121,8 +122,8 @@ fn lines(records: &[Record<'_>]) -> String {
 }
 
 fn run(scene: &mut Scene, line: &str) -> String {
-    let words = Words::parse(line);
-    let outcome = match (words.verb, command(scene, &words)) {
+    let words = &Words::parse(line);
+    let outcome = match (words.verb, command(scene, words)) {
         (_, Err(fault)) => fault_text(&fault) + "\n",
         (_, Ok(Some(command))) => {
             let Came { records, answers } = scene.ask(command);
@@ -130,7 +131,7 @@ fn run(scene: &mut Scene, line: &str) -> String {
         }
         ("wait", _) => lines(&scene.wait(Duration::from_millis(words.need("ms")))),
         ("txn-commit", _) => {
-            let commit = Commit { transaction: Some(Transaction::for_test()), ..commit(&words) };
+            let commit = Commit { transaction: Some(Transaction::for_test()), ..commit(words) };
             let group = scene.groups.get::<StreamsGroup>(&commit.group).unwrap();
             let checked =
                 group.validate_commit(&commit).and_then(|valid| valid.check(&commit.topics[0], words.need("p")));
@@ -142,7 +143,7 @@ fn run(scene: &mut Scene, line: &str) -> String {
         }
         _ => scene.run(line),
     };
-    check_loading(scene, &words.group());
+    check_loading(scene, &group_in(words));
     outcome
 }
 
@@ -167,37 +168,7 @@ fn check_loading(scene: &mut Scene, id: &str) {
     }
 }
 
-macro_rules! scripts {
-    ($($name:ident)*) => {$(
-        #[test]
-        fn $name() {
-            Player { folder: "streams", settings, run }.check(concat!(stringify!($name), ".txt"));
-        }
-    )*};
-}
-
-scripts! {
-    member_joins_with_the_topology_and_no_tasks
-    member_is_removed_when_its_session_or_rebalance_timeout_ends
-    static_member_comes_back_to_its_tasks
-    lost_response_is_repeated
-    source_topics_must_exist
-    internal_topics_get_their_partition_counts
-    topics_of_wrong_size_stop_the_assignment
-    empty_group_waits_and_assignments_keep_their_distance
-    active_task_goes_to_its_most_advanced_standby
-    task_moves_after_its_release
-    members_of_one_process_never_share_a_task
-    older_epoch_commits_tasks_held_since_then
-    endpoints_go_to_members_with_an_old_version
-    status_codes
-    offsets_may_precede_the_group_after_compaction
-    task_with_state_moves_after_its_warm_up
-    warm_up_survives_the_coordinator_and_failures
-    standbys_spread_over_rack_tags
-    empty_group_accepts_a_changed_topology
-    empty_group_changes_its_protocol_and_keeps_its_offsets
-    new_members_wait_for_the_last_classic_member
-    group_and_offsets_are_deleted_when_unused
-    group_settings_hold_within_the_bounds
+#[test]
+fn scripts_have_the_outcomes_that_they_state() {
+    check(ottla_sim::scripts!("group/streams/scripts"), settings, run);
 }

@@ -1,5 +1,4 @@
-//! Stories as text: commands in, effects out. `OTTLA_REWRITE_SCRIPTS=1` writes what comes out into the scripts, to be
-//! reviewed as a diff.
+//! Stories as text: commands in, effects out.
 
 use super::toy::{Alarm, Ask, Toy};
 use crate::machine::{Now, Refused, Ticket};
@@ -11,7 +10,6 @@ use ottla_host::{Monotonic, WallClock};
 use ottla_wire::batch::{Batches, ValidBatch};
 use ottla_wire::ids::{Offset, ProducerEpoch, ProducerId};
 use std::fmt::Write;
-use std::path::Path;
 use std::time::Duration;
 
 /// A state under a script, and the log that the script writes.
@@ -220,67 +218,13 @@ fn records(batch: &[u8]) -> String {
     text
 }
 
-/// A command without its outcome is followed by an empty line; the outcome ends at the next one.
-fn play(script: &str) -> String {
-    let mut scene = None;
-    let mut played = String::new();
-    let mut skipping = false;
-    for line in script.lines() {
-        if skipping {
-            skipping = !line.is_empty();
-        }
-        if skipping {
-            continue;
-        }
-        played.push_str(line);
-        played.push('\n');
-        if !line.is_empty() && !line.starts_with('#') {
-            let words: Vec<&str> = line.split_whitespace().collect();
-            let scene = scene.get_or_insert_with(|| Scene::new(&words[1..]));
-            played.push_str("----\n");
-            played.push_str(&scene.run(words[0], &words[1..]));
-            skipping = true;
-        }
-    }
-    played
+/// The first command of a script has the settings of its scene.
+fn run(scene: &mut Option<Scene>, line: &str) -> String {
+    let words: Vec<&str> = line.split_whitespace().collect();
+    scene.get_or_insert_with(|| Scene::new(&words[1..])).run(words[0], &words[1..])
 }
 
-#[expect(clippy::disallowed_methods, reason = "scripts are part of the source, not of a node's disk")]
-fn check(name: &str) {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/runtime/state/scripts").join(name);
-    let script = std::fs::read_to_string(&path).expect("the script is there");
-    let played = play(&script);
-    if std::env::var_os("OTTLA_REWRITE_SCRIPTS").is_some() {
-        std::fs::write(&path, played).expect("the script can be written");
-        return;
-    }
-    for (at, (expected, found)) in script.lines().zip(played.lines()).enumerate() {
-        assert_eq!(expected, found, "{name}:{}", at + 1);
-    }
-    assert_eq!(script, played, "{name}");
-}
-
-macro_rules! scripts {
-    ($($name:ident)*) => {$(
-        #[test]
-        fn $name() {
-            check(concat!(stringify!($name), ".txt"));
-        }
-    )*};
-}
-
-scripts! {
-    answers_wait_for_the_commit
-    answers_at_once
-    a_failed_append
-    a_refused_append
-    batches
-    commit_timeout
-    deadlines
-    deadlines_that_cannot_be_written
-    leader_lost
-    loading
-    reads
-    transactions
-    write_limits
+#[test]
+fn scripts_have_the_outcomes_that_they_state() {
+    ottla_sim::scripts!("runtime/state/scripts").check_all(|| None, run);
 }
