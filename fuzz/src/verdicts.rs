@@ -1,5 +1,6 @@
 //! Prints mutated batches with what the door says to each, for Kafka's own door to say the same (Verdicts.java).
 
+use data_encoding::HEXLOWER;
 use ottla_fuzz::Mutator;
 use ottla_wire::batch::{self, DoorRules, ValidBatch};
 use ottla_wire::ids::{LeaderEpoch, Offset};
@@ -9,10 +10,6 @@ use std::path::Path;
 
 /// A wall clock that stands still, in ms since 1970; Verdicts.java has the same.
 const NOW: i64 = 1_800_000_000_000;
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
-}
 
 /// Length and CRC put right most of the time, so that what lies behind them is reached.
 fn sealed(mut bytes: Vec<u8>, round: u64) -> Vec<u8> {
@@ -30,7 +27,7 @@ fn verdict(bytes: &[u8]) -> String {
     match ValidBatch::check(bytes, &DoorRules::default(), NOW) {
         Ok(batch) => {
             let stamp = batch.stamp(Offset(100), LeaderEpoch(7));
-            hex(&[stamp.bytes(), batch.rest_after(&stamp)].concat())
+            HEXLOWER.encode(&[stamp.bytes(), batch.rest_after(&stamp)].concat())
         }
         Err(error) => error.code().name().to_owned(),
     }
@@ -45,7 +42,7 @@ fn main() -> io::Result<()> {
     let seeds: Vec<Vec<u8>> = paths.iter().map(fs::read).collect::<Result<_, _>>()?;
     for round in 0..rounds {
         let bytes = sealed(Mutator::new(round).mutated(&seeds), round);
-        println!("{} {}", verdict(&bytes), hex(&bytes));
+        println!("{} {}", verdict(&bytes), HEXLOWER.encode(&bytes));
     }
     Ok(())
 }

@@ -17,5 +17,5 @@ pub(crate) fn placeholder_uuid(placeholder: &[u8]) -> String {
     let mut bytes: [u8; 16] = Md5::digest(placeholder).into();
     bytes[6] = bytes[6] & 0x0f | 0x30;
     bytes[8] = bytes[8] & 0x3f | 0x80;
-    [0..4, 4..6, 6..8, 8..10, 10..16].map(|part| String::from_iter(hex(&bytes[part]))).join("-")
+    [0..4, 4..6, 6..8, 8..10, 10..16].map(|part| hex(&bytes[part])).join("-")
 }

@@ -17,7 +17,7 @@ fn main() {
             let record = NewRecord { timestamp, key: Some(b"key"), value: Some(value), headers: &headers };
             builder.append(&record).expect("the records fit");
         }
-        let hex: String = builder.finish().iter().map(|byte| format!("{byte:02x}")).collect();
+        let hex = data_encoding::HEXLOWER.encode(&builder.finish());
         println!("{codec} {hex}");
     }
 }

@@ -68,5 +68,5 @@ pub(super) fn set_aside(host: &Host, dir: &LogDir, name: &PartitionName, dir_nam
 pub(super) fn unique(host: &Host) -> String {
     let mut bytes = [0; 16];
     host.chance.fill("directory name", &mut bytes);
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+    data_encoding::HEXLOWER.encode(&bytes)
 }

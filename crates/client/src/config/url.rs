@@ -59,18 +59,7 @@ pub(super) fn parse(url: &str) -> Result<Given, UrlError> {
 
 /// Replaces `%41` by the byte that it stands for.
 fn unescape(text: &str) -> Result<String, UrlError> {
-    let mut bytes = Vec::with_capacity(text.len());
-    let mut rest = text.bytes();
-    while let Some(byte) = rest.next() {
-        if byte != b'%' {
-            bytes.push(byte);
-            continue;
-        }
-        let mut digit = || rest.next().and_then(|digit| char::from(digit).to_digit(16)).ok_or(UrlError::Escape);
-        let value = digit()? * 16 + digit()?;
-        bytes.push(u8::try_from(value).expect("two hexadecimal digits are a byte"));
-    }
-    String::from_utf8(bytes).map_err(|_| UrlError::Escape)
+    ottla_net::http::unescape(text).and_then(|bytes| String::from_utf8(bytes).ok()).ok_or(UrlError::Escape)
 }
 
 #[cfg(test)]

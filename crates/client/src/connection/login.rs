@@ -8,7 +8,6 @@ use ottla_messages::sasl_handshake::SaslHandshakeRequest;
 use ottla_wire::ErrorCode;
 use ottla_wire::sasl::Mechanism;
 use ottla_wire::sasl::client::{Exchange, Login};
-use std::fmt::Write;
 use std::io;
 use std::time::Duration;
 
@@ -89,9 +88,6 @@ impl Connection {
     fn nonce(&self) -> String {
         let mut bytes = [0; NONCE_BYTES];
         self.host.chance.fill("sasl nonce", &mut bytes);
-        bytes.iter().fold(String::new(), |mut text, byte| {
-            let _ = write!(text, "{byte:02x}");
-            text
-        })
+        data_encoding::HEXLOWER.encode(&bytes)
     }
 }

@@ -1,11 +1,14 @@
 //! Numbers with their units, for markup and for sentences.
 
+use jiff::SignedDuration;
+use jiff::civil::DateTime;
 use maud::{Markup, Render, html};
 use ottla_host::WallClock;
 use std::fmt;
 
-const MONTHS: [&str; 12] = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
 const DAY_MS: i64 = 86_400_000;
+/// The calendar repeats every 400 years, so the timestamp of any record can be shifted into the range of jiff.
+const CYCLE_MS: i64 = 146_097 * DAY_MS;
 
 /// A quantity as text. In markup, its units are quieter than its digits.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -120,21 +123,16 @@ pub(crate) fn time(at: WallClock) -> Figure {
 
 /// Returns a time in UTC without its milliseconds.
 pub(crate) fn second(at: WallClock) -> Figure {
-    let ((_, month, day), seconds) = (date(at), at.0.rem_euclid(DAY_MS) / 1000);
-    let (hour, minute) = (seconds / 3600, seconds / 60 % 60);
-    Figure(format!("{day} {} {hour:02}:{minute:02}:{:02}", MONTHS[month - 1], seconds % 60))
+    Figure(within_cycle(at).strftime("%-d %b %H:%M:%S").to_string())
 }
 
-/// Returns year, month from 1, and day in UTC.
-pub(crate) fn date(at: WallClock) -> (i64, usize, i64) {
-    // Years begin in March here, so that a leap day is the last of its year. 400 years have 146,097 days.
-    let days = at.0.div_euclid(DAY_MS) + 719_468;
-    let (era, day_of_era) = (days.div_euclid(146_097), days.rem_euclid(146_097));
-    let year_of_era = (day_of_era - day_of_era / 1460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
-    let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-    let from_march = (5 * day_of_year + 2) / 153;
-    let month = (from_march + 2) % 12 + 1;
-    (era * 400 + year_of_era + i64::from(month <= 2), month as usize, day_of_year - (153 * from_march + 2) / 5 + 1)
+/// Returns the year in UTC.
+pub(crate) fn year(at: WallClock) -> i64 {
+    i64::from(within_cycle(at).year()) + at.0.div_euclid(CYCLE_MS) * 400
+}
+
+fn within_cycle(at: WallClock) -> DateTime {
+    jiff::civil::datetime(1970, 1, 1, 0, 0, 0, 0).saturating_add(SignedDuration::from_millis(at.0.rem_euclid(CYCLE_MS)))
 }
 
 /// Returns a count with its noun: `1 topic`, `10,000 topics`.
@@ -165,6 +163,7 @@ mod tests {
         ] {
             assert_eq!(figure.to_string(), text);
         }
+        assert_eq!([-1, i64::MAX].map(|ms| year(WallClock(ms))), [1969, 292_278_994]);
         assert_eq!(span_ms(65_000).render().0, "1 <i>min </i>05 <i>s</i>");
     }
 }

@@ -11,7 +11,7 @@ mod view;
 
 pub(crate) use config::Common;
 pub(crate) use config::choices::choices;
-pub(crate) use config::modes::{BinaryMode, DecimalMode, Modes, TimeMode, hex, semantic};
+pub(crate) use config::modes::{BinaryMode, DecimalMode, Modes, TimeMode, semantic};
 pub(crate) use config::patterns::{Filter, Patterns, split};
 pub(crate) use config::rows::OnFailure;
 pub(crate) use database::{

@@ -34,7 +34,7 @@ impl Dialect {
             Dialect::Postgres => sql.extend(["E'", &doubled.replace('\\', "\\\\"), "'"]),
             Dialect::MySql => {
                 sql.push_str("_utf8mb4 0x");
-                sql.extend(hex(text.as_bytes()));
+                sql.push_str(&hex(text.as_bytes()));
             }
         }
     }
@@ -42,17 +42,19 @@ impl Dialect {
     /// Appends a literal of bytes.
     pub(crate) fn push_bytes(self, sql: &mut String, bytes: &[u8]) {
         sql.push_str(if self == Dialect::Postgres { r"E'\\x" } else { "x'" });
-        sql.extend(hex(bytes));
+        sql.push_str(&hex(bytes));
         sql.push('\'');
     }
 }
 
-/// Returns two hexadecimal digits for each byte.
-pub(crate) fn hex(bytes: &[u8]) -> impl Iterator<Item = char> {
-    bytes
-        .iter()
-        .flat_map(|byte| [byte >> 4, byte & 15])
-        .map(|digit| char::from(b"0123456789abcdef"[usize::from(digit)]))
+/// Returns two small hexadecimal digits for each byte.
+pub(crate) fn hex(bytes: &[u8]) -> String {
+    data_encoding::HEXLOWER.encode(bytes)
+}
+
+/// Returns the bytes of pairs of hexadecimal digits in any case.
+pub(crate) fn unhex(digits: impl AsRef<[u8]>) -> Option<Vec<u8>> {
+    data_encoding::HEXLOWER_PERMISSIVE.decode(digits.as_ref()).ok()
 }
 
 #[cfg(test)]

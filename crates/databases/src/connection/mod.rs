@@ -12,7 +12,7 @@ mod tls;
 mod url;
 mod wait;
 
-pub(crate) use dialect::{Dialect, hex};
+pub(crate) use dialect::{Dialect, hex, unhex};
 pub(crate) use pool::Pool;
 pub(crate) use session::{Cause, Driver, Failure, Session, TextRow};
 pub(crate) use tls::{Identity, SslMode, Store, Tls};

@@ -1,7 +1,8 @@
 //! The settings that only Debezium's connector for PostgreSQL has.
 
-use super::types::{HstoreMode, IntervalMode, unhex};
+use super::types::{HstoreMode, IntervalMode};
 use crate::changes::choices;
+use crate::connection::unhex;
 use crate::connection::{Endpoint, Identity, Names, SslMode, Store, Tls};
 use ottla_connector::{Done, Fault, Kind, Setting, Valid, settings};
 use std::path::PathBuf;

@@ -113,7 +113,7 @@ impl Style {
             }
             Kind::Text | Kind::Enum => Value::String(String::from_utf8_lossy(bytes).into_owned()),
             Kind::Bytes => Value::Bytes(bytes.to_vec()),
-            Kind::HexBytes => Value::Bytes(unhex(bytes.strip_prefix(b"\\x")?)?),
+            Kind::HexBytes => Value::Bytes(crate::connection::unhex(bytes.strip_prefix(b"\\x")?)?),
             Kind::BitDigits => Value::Int8(u8::from_str_radix(text()?, 2).ok()?.cast_signed()),
             Kind::BitBytes(8) => Value::Int8(bytes.last()?.cast_signed()),
             Kind::BitBytes(_) => Value::Int64(bytes.iter().fold(0, |number, byte| (number << 8) | i64::from(*byte))),
@@ -178,11 +178,6 @@ fn money(text: &str) -> Option<f64> {
     let (whole, fraction) = parts.unwrap_or((text, ""));
     let sign = if text.contains(['-', '(']) { "-" } else { "" };
     format!("{sign}{}.{}", digits(whole), digits(fraction)).parse().ok()
-}
-
-fn unhex(digits: &[u8]) -> Option<Vec<u8>> {
-    let digit = |byte: u8| char::from(byte).to_digit(16);
-    digits.chunks_exact(2).map(|pair| Some((digit(pair[0])? * 16 + digit(pair[1])?) as u8)).collect()
 }
 
 /// Turns the rows of one query into structs.

@@ -23,7 +23,7 @@ impl Placeholder {
             format!("{{{json}:{json}}}"),
             BASE64_STANDARD.encode(&text),
             BASE64_URL_SAFE.encode(&text),
-            hex(text.as_bytes()).collect(),
+            hex(text.as_bytes()),
         ];
         Placeholder { uuid: placeholder_uuid(text.as_bytes()), encoded, text }
     }

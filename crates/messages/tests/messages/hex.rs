@@ -2,8 +2,8 @@
 
 use crate::entry::Entry;
 use crate::list::MESSAGES;
+use data_encoding::HEXLOWER;
 use ottla_wire::{ApiVersion, Encoder};
-use std::fmt::Write;
 
 /// The message that `name` names.
 pub(crate) fn entry(name: &str) -> &'static Entry {
@@ -12,16 +12,12 @@ pub(crate) fn entry(name: &str) -> &'static Entry {
 
 /// Bytes as hex digits.
 pub(crate) fn write(bytes: &[u8]) -> String {
-    bytes.iter().fold(String::new(), |mut out, byte| {
-        write!(out, "{byte:02x}").unwrap();
-        out
-    })
+    HEXLOWER.encode(bytes)
 }
 
 /// The bytes that hex digits say.
 pub(crate) fn read(digits: &str) -> Vec<u8> {
-    let pairs = digits.as_bytes().chunks(2);
-    pairs.map(|pair| u8::from_str_radix(str::from_utf8(pair).unwrap(), 16).unwrap()).collect()
+    HEXLOWER.decode(digits.as_bytes()).unwrap()
 }
 
 /// The version that `text` says.

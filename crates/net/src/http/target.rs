@@ -1,5 +1,10 @@
 //! Paths and queries of requests, with their percent escapes.
 
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
+
+/// All but the unreserved characters of RFC 3986.
+const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+
 /// Returns the decoded segments of a path, without empty ones. Returns None for a bad escape or bytes that are not UTF-8.
 #[must_use]
 pub fn segments(path: &str) -> Option<Vec<String>> {
@@ -9,30 +14,15 @@ pub fn segments(path: &str) -> Option<Vec<String>> {
 /// Returns the bytes of a text in which `%2F` stands for a slash, or None for a bad escape.
 #[must_use]
 pub fn unescape(text: &str) -> Option<Vec<u8>> {
-    let (mut bytes, mut rest) = (Vec::with_capacity(text.len()), text.bytes());
-    while let Some(byte) = rest.next() {
-        if byte == b'%' {
-            let mut digit = || char::from(rest.next()?).to_digit(16);
-            bytes.push(u8::try_from(digit()? * 16 + digit()?).ok()?);
-        } else {
-            bytes.push(byte);
-        }
-    }
-    Some(bytes)
+    // The library keeps a `%` that begins no escape.
+    let is_escape = |rest: &str| rest.bytes().take(2).filter(u8::is_ascii_hexdigit).count() == 2;
+    text.split('%').skip(1).all(is_escape).then(|| percent_decode_str(text).collect())
 }
 
 /// Escapes a text for use as a path segment or a query value.
 #[must_use]
 pub fn escape(text: &str) -> String {
-    let mut escaped = String::with_capacity(text.len());
-    for byte in text.bytes() {
-        if byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
-            escaped.push(char::from(byte));
-        } else {
-            escaped.push_str(&format!("%{byte:02X}"));
-        }
-    }
-    escaped
+    utf8_percent_encode(text, RESERVED).to_string()
 }
 
 /// The decoded parameters of a query, in their order.
@@ -40,16 +30,10 @@ pub fn escape(text: &str) -> String {
 pub struct Query(Vec<(String, String)>);
 
 impl Query {
-    /// Reads the text behind `?`. A plus stands for a space, and a part with a bad escape stays as it is.
+    /// Reads the text behind `?`. A plus stands for a space, and a bad escape stays as it is.
     #[must_use]
     pub fn parse(query: Option<&str>) -> Query {
-        let decode = |text: &str| {
-            let text = text.replace('+', " ");
-            unescape(&text).map_or(text, |bytes| String::from_utf8_lossy(&bytes).into_owned())
-        };
-        let parts = query.unwrap_or_default().split('&').filter(|part| !part.is_empty());
-        let pairs = parts.map(|part| part.split_once('=').unwrap_or((part, "")));
-        Query(pairs.map(|(name, value)| (decode(name), decode(value))).collect())
+        Query(form_urlencoded::parse(query.unwrap_or_default().as_bytes()).into_owned().collect())
     }
 
     /// Returns the first value of a parameter.

@@ -2,8 +2,8 @@
 //! rules are written.
 
 use super::encoding::wrapped;
+use data_encoding::HEXLOWER;
 use ottla_host::clock::WallClock;
-use std::fmt::Write;
 use x509_parser::prelude::{FromDer, X509Certificate};
 use x509_parser::x509::AttributeTypeAndValue;
 
@@ -47,11 +47,8 @@ fn attribute(attribute: &AttributeTypeAndValue<'_>) -> String {
         (Some(name), Ok(text)) => format!("{name}={}", escaped(text)),
         (name, _) => {
             let value = attribute.attr_value();
-            let mut text = format!("{}=#", name.unwrap_or(&number));
-            for byte in wrapped(u8::try_from(value.tag().0).unwrap_or_default(), value.as_bytes()) {
-                let _ = write!(text, "{byte:02x}");
-            }
-            text
+            let bytes = wrapped(u8::try_from(value.tag().0).unwrap_or_default(), value.as_bytes());
+            format!("{}=#{}", name.unwrap_or(&number), HEXLOWER.encode(&bytes))
         }
     }
 }

@@ -18,11 +18,10 @@ const TIME: i64 = 1_700_000_000_000;
 const PRODUCER: Producer = Producer { id: ProducerId(9), epoch: ProducerEpoch(3), base_sequence: 5 };
 
 fn vectors(text: &str) -> Vec<(&str, Vec<u8>)> {
-    let byte = |pair: &[u8]| u8::from_str_radix(std::str::from_utf8(pair).unwrap(), 16).unwrap();
     text.lines()
         .map(|line| {
             let (name, hex) = line.split_once(' ').unwrap();
-            (name, hex.as_bytes().chunks(2).map(byte).collect())
+            (name, data_encoding::HEXLOWER.decode(hex.as_bytes()).unwrap())
         })
         .collect()
 }

@@ -130,7 +130,7 @@ mod tests {
         // The exchange in section 3 of the RFC: the stored key of user "user" with password "pencil".
         let salt = [0x5b, 0x6d, 0x99, 0x68, 0x9d, 0x12, 0x35, 0x8e, 0xec, 0xa0, 0x4b, 0x14, 0x12, 0x36, 0xfa, 0x81];
         let salted = ScramMechanism::Sha256.salted("pencil", &salt, 4096);
-        let hex: String = salted.iter().map(|byte| format!("{byte:02x}")).collect();
+        let hex = data_encoding::HEXLOWER.encode(&salted);
         assert_eq!(hex, "c4a49510323ab4f952cac1fa99441939e78ea74d6be81ddf7096e87513dc615d");
     }
 }

@@ -94,7 +94,7 @@ impl Folder {
     fn found(&self, roster: &Roster) -> Result<(), Failure> {
         let mut bytes = [0; PASSWORD_BYTES];
         self.host.chance.fill("password", &mut bytes);
-        let password: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
+        let password = data_encoding::HEXLOWER.encode(&bytes);
         write(&self.dir.join("admin.properties"), &settings::admin(&self.dir, &password))?;
         let voter = |machine: &Machine| {
             format!("{}@{}:{}", machine.id, machine.address.controller(), random_uuid(&*self.host.chance))

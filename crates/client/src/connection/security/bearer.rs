@@ -74,7 +74,8 @@ impl Tokens {
         };
         let endpoint = HttpEndpoint::new(&url, &|name| option(name).or_else(|| given(name)));
         let scope = given("sasl.oauthbearer.scope").or_else(|| option("scope"));
-        let scope = scope.map(|scope| format!("&scope={}", encoded(&scope)));
+        let scope = scope
+            .map(|scope| format!("&scope={}", String::from_iter(form_urlencoded::byte_serialize(scope.as_bytes()))));
         Ok(Tokens::Provider(Box::new(Provider {
             endpoint: endpoint.map_err(|error| wrong(format!("cannot be used: {error}")))?,
             url,
@@ -136,28 +137,5 @@ fn may_pass(error: &HttpError) -> bool {
         HttpError::Refused { status, .. } => matches!(status, 408 | 429 | 500..),
         HttpError::Broken(_) | HttpError::TimedOut => true,
         HttpError::TooLong => false,
-    }
-}
-
-/// Text as a form has it.
-fn encoded(text: &str) -> String {
-    let mut out = String::new();
-    for byte in text.bytes() {
-        match byte {
-            b'A'..=b'Z' | b'a'..=b'z' | b'0'..=b'9' | b'-' | b'_' | b'.' | b'*' => out.push(char::from(byte)),
-            b' ' => out.push('+'),
-            _ => out.push_str(&format!("%{byte:02X}")),
-        }
-    }
-    out
-}
-
-#[cfg(test)]
-mod tests {
-    use super::encoded;
-
-    #[test]
-    fn scopes_are_written_as_forms_have_them() {
-        assert_eq!(encoded("kafka read:a/ü"), "kafka+read%3Aa%2F%C3%BC");
     }
 }

@@ -3,9 +3,9 @@
 use super::super::command::Producer;
 use super::super::record::{decode, encode};
 use super::super::state::{State, Transaction};
+use data_encoding::HEXLOWER;
 use ottla_wire::ids::{ProducerEpoch, ProducerId};
 use std::collections::BTreeSet;
-use std::fmt::Write;
 
 const KEY: &str = "0000000d6f72646572732d777269746572";
 
@@ -87,20 +87,17 @@ fn transaction(state: &str, level: i16) -> Transaction {
     }
 }
 
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().fold(String::new(), |mut text, byte| {
-        write!(text, "{byte:02x}").unwrap();
-        text
-    })
-}
-
 #[test]
 fn records_have_kafkas_bytes() {
     for (state, level, expected) in VALUES {
         let written = transaction(state, level);
         let (key, value) = encode("orders-writer", Some(&written), level).unwrap();
         let value = value.unwrap();
-        assert_eq!((hex(&key).as_str(), hex(&value).as_str()), (KEY, expected), "{state} at level {level}");
+        assert_eq!(
+            (HEXLOWER.encode(&key).as_str(), HEXLOWER.encode(&value).as_str()),
+            (KEY, expected),
+            "{state} at level {level}"
+        );
         let read = decode(&key, Some(&value)).unwrap();
         assert_eq!(read, Some(("orders-writer".into(), Some(written))), "{state} at level {level}");
     }

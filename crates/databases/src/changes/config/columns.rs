@@ -1,8 +1,8 @@
 //! The settings that truncate, mask or hash a column, or put its type into its schema.
 
-use super::modes::hex;
 use super::patterns::Patterns;
 use crate::changes::table::{Column, TableId};
+use crate::connection::hex;
 use ottla_connector::data::Type;
 use ottla_connector::{Done, Fault, Properties, Schema, Value};
 use sha2::Digest;

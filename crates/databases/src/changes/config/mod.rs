@@ -11,8 +11,9 @@ mod tests;
 
 use super::database::{Flavor, Origin};
 use super::table::{Table, TableId};
+use crate::connection::hex;
 use columns::Rules;
-use modes::{Modes, TimeMode, hex, semantic};
+use modes::{Modes, TimeMode, semantic};
 use ottla_connector::data::names::Naming;
 use ottla_connector::data::{Field, Type};
 use ottla_connector::{Data, Done, Fault, Properties, Schema, Settings, Value};

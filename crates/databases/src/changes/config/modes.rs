@@ -1,6 +1,7 @@
 //! How decimals, times and bytes appear in records. All schemas are required and have no default.
 
 use super::choices::choices;
+use crate::connection::hex;
 use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE, Engine};
 use ottla_connector::data::{Decimal, Field, Logical, Type};
 use ottla_connector::{Schema, Value};
@@ -37,12 +38,6 @@ enum Unit {
 /// Returns the schema of one of Debezium's semantic types.
 pub(crate) fn semantic(kind: Type, name: &str) -> Schema {
     Schema { version: Some(1), ..Schema::of(kind).named(name) }
-}
-
-/// Returns two small hexadecimal digits for each byte.
-pub(crate) fn hex(bytes: &[u8]) -> String {
-    let digit = |nibble: u8| char::from(b"0123456789abcdef"[usize::from(nibble)]);
-    bytes.iter().flat_map(|byte| [digit(byte >> 4), digit(byte & 15)]).collect()
 }
 
 impl DecimalMode {

@@ -1,6 +1,6 @@
 //! Fetches the names of collations, and the characters of legacy character sets, from the server.
 
-use crate::changes::hex;
+use crate::connection::{hex, unhex};
 use crate::mysql::server::{Link, ServerKind};
 use crate::mysql::types::{Charset, CharsetTable};
 use ottla_connector::{Done, Fault};
@@ -67,7 +67,7 @@ async fn characters(link: &mut Link, name: &str) -> Done<Vec<(Vec<u8>, char)>> {
             parts(ends)
         );
         for [code, text] in link.rows(&query).await? {
-            if let (Some(bytes), Ok(character)) = (bytes_of_hex(&code), text.parse::<char>())
+            if let (Some(bytes), Ok(character)) = (unhex(&code), text.parse::<char>())
                 && (character != '?' || bytes == b"?")
             {
                 characters.push((bytes, character));
@@ -88,8 +88,4 @@ fn parts(ranges: Bytes) -> String {
         .into_iter()
         .map(|part| format!("SELECT x'{}' AS part", hex(&part)));
     selects.collect::<Vec<_>>().join(" UNION ALL ")
-}
-
-pub(crate) fn bytes_of_hex(hex: &str) -> Option<Vec<u8>> {
-    (0..hex.len()).step_by(2).map(|at| u8::from_str_radix(hex.get(at..at + 2)?, 16).ok()).collect()
 }

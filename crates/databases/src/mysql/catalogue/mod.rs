@@ -9,7 +9,6 @@ use super::types::{Charset, ColumnDefinition, Family, Shape, TableDefinition};
 use crate::changes::TableId;
 use crate::connection::Dialect;
 use charsets::Charsets;
-pub(super) use charsets::bytes_of_hex;
 use ottla_connector::Done;
 use std::sync::Arc;
 
@@ -157,5 +156,5 @@ fn column(kind: ServerKind, row: [String; 8]) -> ColumnDefinition {
 
 /// Returns the text of a default such as `0x6162`. As in Debezium, other bytes make no default.
 fn unhex(default: &str) -> Option<String> {
-    String::from_utf8(bytes_of_hex(default.trim_start_matches("0x"))?).ok()
+    String::from_utf8(crate::connection::unhex(default.trim_start_matches("0x"))?).ok()
 }

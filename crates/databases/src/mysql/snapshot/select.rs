@@ -1,8 +1,9 @@
 //! The SELECT of a table, and the values of its rows.
 
-use crate::changes::{Query, Row, hex};
+use crate::changes::{Query, Row};
 use crate::connection::Dialect;
-use crate::mysql::catalogue::{bytes_of_hex, quoted};
+use crate::connection::{hex, unhex};
+use crate::mysql::catalogue::quoted;
 use crate::mysql::server::{Link, Server};
 use crate::mysql::types::{Cell, Civil, ColumnDefinition, Family, Shape};
 use mysql_async::prelude::Queryable;
@@ -137,7 +138,7 @@ fn parameter(column: &ColumnDefinition, text: &str) -> Option<(String, Value)> {
             text.parse().map(Value::Int).or_else(|_| text.parse().map(Value::UInt)).ok()?
         }
         Family::Float | Family::Double => Value::Double(text.parse().ok()?),
-        Family::Binary => return Some(("UNHEX(?)".into(), bytes_of_hex(text).map(|_| text.into())?)),
+        Family::Binary => return Some(("UNHEX(?)".into(), unhex(text).map(|_| text.into())?)),
         Family::Decimal => {
             return Some((format!("CAST(? AS DECIMAL(65, {}))", column.scale.unwrap_or(0)), text.into()));
         }

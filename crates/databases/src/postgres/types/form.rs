@@ -3,6 +3,7 @@
 use super::geometry::Figure;
 use super::{literals, time};
 use crate::changes::{BinaryMode, DecimalMode, Modes, choices, semantic};
+use crate::connection::unhex;
 use crate::marks::placeholder_uuid;
 use ottla_connector::data::{Decimal, Field, Type};
 use ottla_connector::{Schema, Value};
@@ -124,7 +125,7 @@ impl Form {
             Form::Numeric(size) => decimal.value(text, size.unzip().1)?,
             Form::Money => money(literals::money(text)?, styles)?,
             Form::Text | Form::Named(_) | Form::Enum(_) => Value::String(text.to_owned()),
-            Form::Bytes => binary.value(literals::unhex(text.strip_prefix("\\x")?)?),
+            Form::Bytes => binary.value(unhex(text.strip_prefix("\\x")?)?),
             Form::Unknown => binary.value(text.into()),
             Form::Bits(_) => Value::Bytes(literals::bits(text)),
             Form::Date => time.date(time::date(text)?),

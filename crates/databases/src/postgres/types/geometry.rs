@@ -1,7 +1,7 @@
 //! PostgreSQL's geometric types and those of PostGIS, as Debezium's structs with well-known binary (WKB).
 
-use super::literals::unhex;
 use crate::changes::semantic;
+use crate::connection::unhex;
 use ottla_connector::data::{Field, Type};
 use ottla_connector::{Schema, Value};
 

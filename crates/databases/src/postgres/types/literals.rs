@@ -1,6 +1,7 @@
 //! The text of arrays, `hstore`, bytes, bits and money.
 
 use ottla_connector::data::Decimal;
+use ottla_java::hash;
 use std::borrow::Cow;
 
 /// An item of an array, or a value of an `hstore`. None is NULL.
@@ -31,11 +32,7 @@ pub(super) fn hstore(mut rest: &str) -> Option<Vec<(Cow<'_, str>, Item<'_>)>> {
         pairs.push((key, item(&mut rest, ',')?));
         rest = rest.strip_prefix(", ").unwrap_or(rest);
     }
-    let buckets = (pairs.len() * 4).div_ceil(3).next_power_of_two().max(16);
-    pairs.sort_by_cached_key(|(key, _)| {
-        let hash = key.encode_utf16().fold(0_u32, |hash, unit| hash.wrapping_mul(31).wrapping_add(unit.into()));
-        (hash ^ hash >> 16) as usize % buckets
-    });
+    hash::sort_as_map(&mut pairs, hash::DEFAULT_CAPACITY, |(key, _)| key);
     Some(pairs)
 }
 
@@ -56,11 +53,6 @@ fn item<'a>(rest: &mut &'a str, delimiter: char) -> Option<Item<'a>> {
     }
     *rest = letters.as_str();
     Some(Some(text.into()))
-}
-
-pub(crate) fn unhex(text: &str) -> Option<Vec<u8>> {
-    let digit = |byte: u8| char::from(byte).to_digit(16).map(|digit| digit as u8);
-    text.as_bytes().chunks(2).map(|pair| Some(digit(pair[0])? << 4 | digit(*pair.get(1)?)?)).collect()
 }
 
 /// Returns the bits as a little-endian number without zeros at its end.

@@ -10,7 +10,7 @@ mod time;
 
 pub(super) use defaults::{default, zero};
 pub(super) use form::{Form, HstoreMode, IntervalMode, Styles};
-pub(super) use literals::{array, unhex};
+pub(super) use literals::array;
 
 use geometry::Figure;
 use std::collections::BTreeMap;

@@ -48,7 +48,7 @@ pub(in crate::sink) fn extension(geometry: &Data, name: &str) -> Option<String> 
 
 /// Returns the text that PostGIS reads.
 pub(super) fn postgis_text(geometry: &Data) -> Option<String> {
-    Some(format!("SRID={};{}", srid(geometry), String::from_iter(hex(&wkb(geometry)?))))
+    Some(format!("SRID={};{}", srid(geometry), hex(&wkb(geometry)?)))
 }
 
 /// MySQL stores a geometry as its SRID and its WKB, which must not hold the SRID again.

@@ -123,7 +123,7 @@ impl Literals<'_> {
                 Cell::Number(text) | Cell::Bits(text) => text,
                 Cell::Text(inner) if is_nested(value) => inner.into_owned(),
                 Cell::Text(text) => quoted(&text),
-                Cell::Bytes(bytes) => quoted(&format!("\\x{}", String::from_iter(hex(&bytes)))),
+                Cell::Bytes(bytes) => quoted(&format!("\\x{}", hex(&bytes))),
             });
         }
         let delimiter = if to.target.family == Family::Figure(Figure::Box) { ";" } else { "," };

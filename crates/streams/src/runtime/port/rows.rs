@@ -10,6 +10,7 @@ use crate::stores::{Bases, Row, Store, StoreKind, StoreSpec, session_rows, windo
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use ottla_client::partition_of_key;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
 use serde_json::{Value, json};
 use std::ops::Bound;
 use std::sync::Arc;
@@ -149,11 +150,8 @@ fn shown(bytes: &[u8]) -> Value {
 
 /// Returns bytes as a part of an address.
 fn escaped(bytes: &[u8]) -> String {
-    let part = |byte: &u8| match byte {
-        b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'-' | b'.' | b'_' => char::from(*byte).to_string(),
-        _ => format!("%{byte:02X}"),
-    };
-    bytes.iter().map(part).collect()
+    const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
+    percent_encode(bytes, RESERVED).to_string()
 }
 
 #[cfg(test)]

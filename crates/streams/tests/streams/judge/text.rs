@@ -1,6 +1,6 @@
 //! Bytes as words of a line: `-` is null, `0x00ff` are bytes, and all else is text, in quotes where it has to be.
 
-use std::fmt::Write;
+use data_encoding::HEXLOWER_PERMISSIVE;
 
 /// Splits a line at spaces outside of quotes.
 pub(crate) fn tokens(line: &str) -> Vec<String> {
@@ -30,8 +30,7 @@ pub(crate) fn bytes(token: &str) -> Option<Vec<u8>> {
         return None;
     }
     let Some(digits) = token.strip_prefix("0x") else { return Some(unquoted(token).as_bytes().to_vec()) };
-    let byte = |at: usize| u8::from_str_radix(&digits[at..at + 2], 16).expect("bytes have two digits each");
-    Some((0..digits.len()).step_by(2).map(byte).collect())
+    Some(HEXLOWER_PERMISSIVE.decode(digits.as_bytes()).expect("bytes have two digits each"))
 }
 
 /// Returns the word for bytes.
@@ -46,8 +45,5 @@ pub(crate) fn token(bytes: Option<&[u8]>) -> String {
     if bytes.iter().all(printable) {
         return format!("\"{text}\"");
     }
-    bytes.iter().fold("0x".to_owned(), |mut word, byte| {
-        let _ = write!(word, "{byte:02x}");
-        word
-    })
+    format!("0x{}", HEXLOWER_PERMISSIVE.encode(bytes))
 }

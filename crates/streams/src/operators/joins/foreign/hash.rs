@@ -59,7 +59,7 @@ mod tests {
 
     #[test]
     fn values_have_the_hashes_of_kafka_streams() {
-        let hex = |data: &[u8]| hash(data).iter().map(|byte| format!("{byte:02x}")).collect::<String>();
+        let hex = |data: &[u8]| data_encoding::HEXLOWER.encode(&hash(data));
         assert_eq!(hex(b"a1"), "353e0e4f3af5ce6b8fb80c06f3fdc584");
         assert_eq!(hex(b""), "9d2764a018e329428c3cf3b035938518");
     }
