@@ -179,8 +179,8 @@ mod tests {
             .filter(|case| !case.starts_with('#') && !case.ends_with("error"))
         {
             let [pattern, topic, _, java] = case.split('\t').collect::<Vec<_>>()[..] else { panic!("{case}") };
-            // A colon ends the pattern of a rule.
-            if !pattern.contains(':') {
+            // As in Kafka's tool, a colon ends the pattern, a comma means "or", and spaces are removed.
+            if !pattern.contains([':', ',', ' ']) {
                 assert_eq!(Rule::parse(pattern).unwrap().has(topic, 0).unwrap(), java.starts_with("true"), "{case}");
             }
         }
