@@ -54,7 +54,7 @@ fn offset_ms(zone: &str) -> Option<i64> {
     let digits = digits.replacen(':', "", 1);
     let (hours, minutes) = match digits.len() {
         2 => (digits.as_str(), "00"),
-        4 => digits.split_at(2),
+        4 => digits.split_at_checked(2)?,
         _ => return None,
     };
     let [hours] = numbers(hours, ':')?;
@@ -97,9 +97,15 @@ mod tests {
 
     #[test]
     fn a_time_that_does_not_exist_is_refused() {
-        for wrong in
-            ["gaga", "2026-02-29T00:00:00", "2026-13-01T00:00:00", "2026-01-01T24:00:00", "2026-01-01T00:00", "T"]
-        {
+        for wrong in [
+            "gaga",
+            "2026-02-29T00:00:00",
+            "2026-13-01T00:00:00",
+            "2026-01-01T24:00:00",
+            "2026-01-01T00:00",
+            "T",
+            "2026-01-01T00:00:00+1é1",
+        ] {
             assert!(datetime(wrong).is_err(), "{wrong}");
         }
     }
