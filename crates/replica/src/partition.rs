@@ -1,14 +1,13 @@
 //! One partition on one broker: batches in through a queue, slices out through the published view, waits in between.
 //!
-//! This file has what a partition is, and what it publishes of its state. `queue` writes, `role` decides, `waits` waits, and
-//! `follow` copies from a leader.
+//! This file has what a partition is, and what it publishes of its state. `queue` orders batches, `write` appends them,
+//! `role` decides, `durability` and `waits` wait, and `follow` copies from a leader.
 
 mod answers;
 mod aside;
 mod context;
-mod flush;
+mod durability;
 mod follow;
-mod gate;
 mod markers;
 mod queue;
 mod removed;
@@ -18,6 +17,7 @@ mod role;
 mod tests;
 mod waits;
 mod watch;
+mod write;
 
 pub use answers::{
     AppendError, CopyError, FetchError, NotFollower, Promise, Reading, Ticket, Unavailable, Upto, Written,
@@ -28,17 +28,16 @@ pub use markers::TransactionEnd;
 pub use watch::{Bell, Change, Watcher, Watching};
 
 use crate::state::Replica;
-use crate::submit::Submit;
+use durability::Durability;
 use ottla_host::{Clock, Host, Tasks};
 use ottla_log::{Log, LogConfig, Slice, View};
 use ottla_wire::Uuid;
 use ottla_wire::ids::{LeaderEpoch, Offset, PartitionIndex};
-use queue::{Entry, Writer};
+use queue::{WriteQueue, Writer};
 use reports::Reports;
 use role::Published;
-use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
+use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, Weak};
-use tokio::sync::Notify;
 use watch::Waiting;
 
 /// A replica of a partition.
@@ -54,28 +53,16 @@ pub struct Partition {
     view: Arc<View>,
     /// What the state says, for readers.
     published: Published,
-    /// Everything before it is on the device.
-    flushed: AtomicI64,
     /// It is compacted up to here; -1 if it is not.
     cleaned: AtomicI64,
     /// Log end when it was last asked whether the log is idle.
     seen_end: AtomicI64,
 
-    submit: Submit<Entry, Writer>,
-    /// Told when the queue has room again, when the journal holds more, and by [`Partition::ring`].
-    progress: Notify,
-    /// Whether a thread of the directory will write what waits.
-    handed_over: AtomicBool,
+    queue: WriteQueue,
+    durability: Durability,
     /// What the writer's holder is to tell the state.
     reports: Reports,
-    /// Journalled end that the state has been told of.
-    counted: AtomicI64,
-
     waiting: Waiting,
-    /// `flush.messages`: so many records may be in memory alone.
-    flush_messages: AtomicI64,
-    /// Whether a request syncs the log at the moment.
-    flushing: AtomicBool,
 }
 
 /// Which partition a [`Partition`] is.
@@ -104,7 +91,6 @@ impl Partition {
         // It may never move again, and transactions that ended before it are stable.
         log.watermark_moved(watermark);
         let replica = Replica::new(context.broker, watermark, context.lag_max);
-        let (flushed, flush_messages) = (log.recovery_point(), log.config().flush_messages);
         let cleaned = log.cleaned().map_or(-1, |offset| offset.0);
         let partition = Arc::new_cyclic(|this| Partition {
             identity,
@@ -114,23 +100,18 @@ impl Partition {
             this: this.clone(),
             view,
             published: Published::new(watermark),
-            flushed: AtomicI64::new(flushed.0),
             cleaned: AtomicI64::new(cleaned),
             seen_end: AtomicI64::new(-1),
-            submit: Submit::new(Writer { log, replica, appended: Vec::new(), effects: Vec::new() }),
-            progress: Notify::new(),
-            handed_over: AtomicBool::new(false),
+            durability: Durability::new(&log),
+            queue: WriteQueue::new(log, replica),
             reports: Reports::default(),
-            counted: AtomicI64::new(-1),
             waiting: Waiting::default(),
-            flush_messages: AtomicI64::new(flush_messages),
-            flushing: AtomicBool::new(false),
         });
         if context.durable {
             let weak = partition.this.clone();
             partition.view.on_journalled(Box::new(move || {
                 if let Some(partition) = weak.upgrade() {
-                    partition.journalled();
+                    durability::journalled(&partition);
                 }
             }));
         }
@@ -182,7 +163,7 @@ impl Partition {
     /// Everything before it is on the device: what the checkpoint of recovery points has to say.
     #[must_use]
     pub fn recovery_point(&self) -> Offset {
-        Offset(self.flushed.load(Ordering::SeqCst))
+        self.durability.flushed()
     }
 
     /// Offset up to which it is compacted, if it is.
@@ -224,12 +205,12 @@ impl Partition {
 
     /// Works on the log when no other thread does.
     pub async fn when_free<R>(&self, mut work: impl FnMut(&mut Log) -> R) -> R {
-        self.when_writer_free(|writer| self.on_log(writer, &mut work)).await
+        self.queue.when_free(self, |writer| self.on_log(writer, &mut work)).await
     }
 
     /// Works on the log when no other thread does; for threads of log directories, which may wait.
     pub fn on_thread<R>(&self, mut work: impl FnMut(&mut Log) -> R) -> R {
-        self.writer_on_thread(|writer| self.on_log(writer, &mut work))
+        self.queue.on_thread(self, |writer| self.on_log(writer, &mut work))
     }
 
     /// The work may have told the log of a sync, compacted it, or removed old records.
@@ -244,7 +225,7 @@ impl Partition {
     }
 
     fn publish_progress(&self, log: &Log) {
-        self.flushed.store(log.recovery_point().0, Ordering::SeqCst);
+        self.durability.set_flushed(log.recovery_point());
         self.cleaned.store(log.cleaned().map_or(-1, |offset| offset.0), Ordering::SeqCst);
     }
 
@@ -266,7 +247,7 @@ impl Partition {
     pub fn release_if_idle(&self) {
         let end = self.view.end().0;
         if self.seen_end.swap(end, Ordering::Relaxed) == end
-            && self.submit.with_writer(|writer| writer.log.release_files()).is_some()
+            && self.queue.try_writer(|writer| writer.log.release_files()).is_some()
         {
             self.drive();
         }
@@ -274,7 +255,7 @@ impl Partition {
 
     /// Puts other settings in force.
     pub async fn set_config(&self, config: &Arc<LogConfig>) {
-        self.flush_messages.store(config.flush_messages, Ordering::SeqCst);
+        self.durability.set_flush_messages(config.flush_messages);
         self.when_free(|log| log.set_config(config.clone())).await;
     }
 }

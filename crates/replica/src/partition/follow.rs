@@ -47,9 +47,11 @@ impl Partition {
         if self.view.log_dir().appends().take_long(|| self.clock.monotonic()) {
             // The thread of the caller has other leaders and requests to serve.
             let this = self.clone();
-            return self.on_lane(move || this.writer_on_thread(|writer| this.append_writer(writer, &fetched))).await;
+            return self
+                .on_lane(move || this.queue.on_thread(&this, |writer| this.append_writer(writer, &fetched)))
+                .await;
         }
-        self.when_writer_free(|writer| self.append_writer(writer, &fetched)).await
+        self.queue.when_free(self, |writer| self.append_writer(writer, &fetched)).await
     }
 
     fn append_writer(&self, writer: &mut Writer, fetched: &FetchedRecords) -> Result<(), CopyError> {
@@ -138,7 +140,7 @@ impl Partition {
         work: impl FnMut(&mut Writer) -> R + Send + 'static,
     ) -> R {
         let this = self.clone();
-        self.on_lane(move || this.writer_on_thread(work)).await
+        self.on_lane(move || this.queue.on_thread(&this, work)).await
     }
 
     fn restart_writer(&self, writer: &mut Writer, at: Offset) -> Result<(), CopyError> {
@@ -165,7 +167,7 @@ impl Partition {
             dir.fail("truncate a log", &error);
             return Err(error.into());
         }
-        self.counted.store(self.view.journalled_end().0, std::sync::atomic::Ordering::SeqCst);
+        self.durability.reset_counted(self.view.journalled_end());
         self.step(writer, Event::Truncated(self.view.end()));
         // A reader may wait for an offset that is gone.
         self.ring();

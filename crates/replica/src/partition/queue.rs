@@ -1,26 +1,25 @@
-//! The queue of batches, and whoever holds the writer: appends, and tells the state what has come meanwhile.
+//! The queue of batches in front of a partition's writer, and the gate that decides when and on which thread they are written.
 
 use super::Partition;
-use super::answers::{AppendError, Promise, Ticket, Unavailable, Written, outcome};
-use super::watch::Change;
-use crate::state::{Effect, Leader, Replica};
-use crate::submit::Weigh;
-use ottla_host::planted::{self, Bug};
-use ottla_log::{Append, Appended, Log, Origin};
+use super::answers::{AppendError, Promise, Written};
+use crate::state::{Effect, Replica};
+use crate::submit::{Submit, Weigh};
+use ottla_log::journal::Wake;
+use ottla_log::{Appended, Log, Origin};
 use ottla_wire::batch::SharedBatch;
 use ottla_wire::ids::LeaderEpoch;
-use std::collections::VecDeque;
-use std::sync::atomic::Ordering;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use tokio::sync::oneshot;
 
 /// A batch waiting for the writer.
 pub(super) struct Entry {
-    batch: SharedBatch,
-    origin: Origin,
-    promise: Promise,
+    pub(super) batch: SharedBatch,
+    pub(super) origin: Origin,
+    pub(super) promise: Promise,
     /// The only leader epoch in which it may be written; None for any.
-    epoch: Option<LeaderEpoch>,
-    done: oneshot::Sender<Result<Written, AppendError>>,
+    pub(super) epoch: Option<LeaderEpoch>,
+    pub(super) done: oneshot::Sender<Result<Written, AppendError>>,
 }
 
 impl Weigh for Entry {
@@ -37,169 +36,149 @@ pub(super) struct Writer {
     pub(super) effects: Vec<Effect>,
 }
 
-impl Partition {
-    /// Puts a batch into the queue, waiting for room; the ticket tells when it is written. The caller drives afterwards.
-    pub async fn submit(&self, batch: SharedBatch, origin: Origin, promise: Promise) -> Ticket {
-        let (done, ticket) = oneshot::channel();
-        let entry = Entry { batch, origin, promise, epoch: None, done };
-        if let Err(entry) = self.submit.submit(entry) {
-            Box::pin(self.enqueue(entry)).await;
-        }
-        ticket
+/// The only way to a partition's writer. Methods that may write take the partition that owns the queue.
+///
+/// # Why no batch is lost, reordered or acknowledged early
+///
+/// - Batches leave the queue in the order of their arrival, and only while the writer is locked.
+/// - [`Partition::write`] alone completes a ticket, with the result of the append or with a refusal. It checks the role and
+///   the leader epoch under the same lock, so a former leader appends nothing.
+/// - Each holder of the writer looks at the queue again after unlocking, so no batch stays behind (see `submit.rs`).
+/// - The gate only delays batches. If the directory is slow or the journal is full, it schedules the task that writes them.
+pub(super) struct WriteQueue {
+    submit: Submit<Entry, Writer>,
+    /// Whether a thread of the directory will write what waits.
+    handed_over: AtomicBool,
+}
+
+impl WriteQueue {
+    pub(super) fn new(log: Log, replica: Replica) -> WriteQueue {
+        let writer = Writer { log, replica, appended: Vec::new(), effects: Vec::new() };
+        WriteQueue { submit: Submit::new(writer), handed_over: AtomicBool::new(false) }
     }
 
-    /// The same for a batch that follows from what the log was in the leader epoch `epoch`: in a later one it is not written.
-    pub async fn submit_in_term(
-        &self,
-        batch: SharedBatch,
-        origin: Origin,
-        promise: Promise,
-        epoch: LeaderEpoch,
-    ) -> Ticket {
-        let (done, ticket) = oneshot::channel();
-        let entry = Entry { batch, origin, promise, epoch: Some(epoch), done };
-        if let Err(entry) = self.submit.submit(entry) {
-            Box::pin(self.enqueue(entry)).await;
-        }
-        ticket
+    /// Puts an entry into the queue, or gives it back if the queue is full.
+    pub(super) fn try_push(&self, entry: Entry) -> Result<(), Entry> {
+        self.submit.submit(entry)
     }
 
     /// Puts an entry into the queue once there is room.
-    async fn enqueue(&self, mut entry: Entry) {
+    pub(super) async fn push_when_room(&self, partition: &Partition, mut entry: Entry) {
         loop {
-            let room = self.progress.notified();
+            let room = partition.waiting.progress.notified();
             tokio::pin!(room);
             room.as_mut().enable();
-            self.drive();
-            entry = match self.submit.submit(entry) {
+            self.drive(partition);
+            entry = match self.try_push(entry) {
                 Ok(()) => return,
                 Err(entry) => entry,
             };
             room.await;
-            entry = match self.submit.submit(entry) {
+            entry = match self.try_push(entry) {
                 Ok(()) => return,
                 Err(entry) => entry,
             };
         }
     }
 
-    /// Writes what waits in the queue, and tells the state what the journal holds and what was reported, unless another
-    /// thread is at it: whoever has held the writer looks at all of it again after unlocking. Where appends to the directory
-    /// take long, another thread writes, and the caller has its own for others.
-    pub fn drive(&self) {
-        if self.view.log_dir().appends().take_long(|| self.clock.monotonic()) {
-            self.hand_over();
+    /// Writes what waits: on this thread, or on one of the directory if its appends take long.
+    pub(super) fn drive(&self, partition: &Partition) {
+        if partition.view.log_dir().appends().take_long(|| partition.clock.monotonic()) {
+            self.hand_over(partition);
         } else {
-            self.drive_here();
+            self.write_here(partition);
         }
     }
 
-    pub(super) fn drive_here(&self) {
+    fn write_here(&self, partition: &Partition) {
         loop {
             self.submit.drive(
-                |writer| self.has_room(writer),
+                |writer| has_room(partition, writer),
                 |writer, group| {
-                    self.write(writer, group);
-                    self.progress.notify_waiters();
+                    partition.write(writer, group);
+                    partition.waiting.progress.notify_waiters();
                 },
             );
-            if !self.take_news() {
+            if !partition.take_news() {
                 return;
             }
         }
     }
 
-    /// Tells the state what the journal holds by now, and what was reported; whether the writer was held for it.
-    fn take_news(&self) -> bool {
-        let is_behind = self.context.durable && self.counted.load(Ordering::SeqCst) < self.view.journalled_end().0;
-        if !is_behind && !self.reports.are_there() {
-            return false;
-        }
-        let told = self.submit.with_writer(|writer| {
-            if self.context.durable {
-                let end = self.view.journalled_end();
-                self.counted.fetch_max(end.0, Ordering::SeqCst);
-                self.count(writer, end);
-            }
-            self.take_reports(writer);
-        });
-        told.is_some()
-    }
-
-    fn write(&self, writer: &mut Writer, group: &mut VecDeque<Entry>) {
-        let Some(leader) = self.leads().ok().and_then(|()| writer.replica.leader()) else {
-            let why = self.leads().err().unwrap_or(Unavailable::NotLeader);
-            for entry in group.drain(..) {
-                let _ = entry.done.send(Err(why.into()));
-            }
+    /// Lets a thread of the directory write what waits. It looks at the queue after it has taken the mark back, so that one
+    /// call is enough for all that comes until then.
+    fn hand_over(&self, partition: &Partition) {
+        if self.handed_over.swap(true, Ordering::SeqCst) {
             return;
-        };
-        let epoch = leader.epoch();
-        refuse_some(leader, writer.replica.is_yielding(|| self.clock.monotonic()), group);
-        let batches = group.iter().map(|entry| Append { batch: entry.batch.get(), origin: entry.origin });
-        writer.appended.clear();
-        let end = self.view.end();
-        self.view.log_dir().appends().note(
-            || self.clock.monotonic(),
-            || {
-                writer.log.append(epoch, self.clock.wall(), batches, &mut writer.appended);
-            },
-        );
-        if self.view.end() > end {
-            self.waiting.tell(Change::Grown);
         }
-        if !self.context.durable || planted::active(Bug::EarlyWatermark) {
-            self.count(writer, self.view.end());
-        }
-        self.leave_aside(writer);
-        for (entry, appended) in group.drain(..).zip(&writer.appended) {
-            let outcome = outcome(*appended, epoch);
-            if let (Promise::Leader, Ok(written)) = (entry.promise, &outcome) {
-                writer.replica.acknowledge_alone(written.next_offset);
+        let this = partition.this.clone();
+        let tasks = partition.tasks.clone();
+        let thread = format!("{} appends", partition.view.log_dir().lane());
+        let write = move || {
+            if let Some(partition) = this.upgrade() {
+                partition.queue.handed_over.store(false, Ordering::SeqCst);
+                partition.queue.write_here(&partition);
             }
-            let _ = entry.done.send(outcome);
-        }
+        };
+        let task = async move { tasks.offload(&thread, Box::new(write)).await };
+        partition.tasks.spawn("append on a thread of the directory", Box::pin(task));
     }
 
-    pub(super) fn writer_on_thread<R>(&self, mut work: impl FnMut(&mut Writer) -> R) -> R {
+    /// Runs `work` if the writer is free. The caller then looks at the queue, because batches may have come meanwhile.
+    pub(super) fn try_writer<R>(&self, work: impl FnOnce(&mut Writer) -> R) -> Option<R> {
+        self.submit.with_writer(work)
+    }
+
+    /// Runs `work` once the writer is free; for threads of log directories, which may wait.
+    pub(super) fn on_thread<R>(&self, partition: &Partition, mut work: impl FnMut(&mut Writer) -> R) -> R {
         loop {
-            if let Some(done) = self.submit.with_writer(&mut work) {
-                self.drive();
+            if let Some(done) = self.try_writer(&mut work) {
+                self.drive(partition);
                 return done;
             }
             std::thread::yield_now();
         }
     }
 
-    pub(super) async fn when_writer_free<R>(&self, mut work: impl FnMut(&mut Writer) -> R) -> R {
+    /// Runs `work` once the writer is free.
+    pub(super) async fn when_free<R>(&self, partition: &Partition, mut work: impl FnMut(&mut Writer) -> R) -> R {
         loop {
-            if let Some(done) = self.submit.with_writer(&mut work) {
-                // Batches may have come while the writer was ours.
-                self.drive();
+            if let Some(done) = self.try_writer(&mut work) {
+                self.drive(partition);
                 return done;
             }
             // A write takes microseconds: another turn of the runtime is wait enough.
             tokio::task::yield_now().await;
         }
     }
+
+    pub(super) fn hold(&self) -> bool {
+        self.submit.hold()
+    }
+
+    pub(super) fn release(&self, partition: &Partition) -> bool {
+        let had_to_wait = self.submit.release();
+        self.drive(partition);
+        had_to_wait
+    }
 }
 
-/// Takes out of `group` what may not be written in this epoch or with these replicas, and tells so.
-fn refuse_some(leader: &Leader, is_yielding: bool, group: &mut VecDeque<Entry>) {
-    let refusal = |entry: &Entry| match entry.promise {
-        _ if entry.epoch.is_some_and(|epoch| epoch != leader.epoch()) => Some(Unavailable::NotLeader.into()),
-        Promise::InSync(least) if !leader.has_enough(least) => Some(AppendError::NotEnoughReplicas),
-        Promise::Leader if is_yielding => Some(Unavailable::NotLeader.into()),
-        Promise::InSync(_) | Promise::Leader | Promise::Nothing => None,
+/// Whether the journal takes more at the moment. Where it does not, what waits stays in the queue, and the queue's
+/// bound makes the connections wait, until a task of its own goes on.
+fn has_room(partition: &Partition, writer: &Writer) -> bool {
+    let wake = || -> Wake {
+        let this = partition.this.clone();
+        let tasks = partition.tasks.clone();
+        Box::new(move || {
+            // Not on the thread that writes the journal.
+            tasks.spawn("append after the journal", Box::pin(async move { this.upgrade().iter().for_each(unpark) }));
+        })
     };
-    let mut at = 0;
-    while let Some(entry) = group.get(at) {
-        match refusal(entry) {
-            None => at += 1,
-            Some(error) => {
-                let refused = group.remove(at).expect("it was just looked at");
-                let _ = refused.done.send(Err(error));
-            }
-        }
-    }
+    !partition.context.durable || writer.log.has_room_or_wakes(wake)
+}
+
+/// Writes what has waited for the journal.
+fn unpark(partition: &Arc<Partition>) {
+    partition.queue.submit.unpark();
+    partition.queue.drive(partition);
 }

@@ -93,19 +93,19 @@ impl Published {
 impl Partition {
     /// Takes a decision of the controller.
     pub async fn assign(&self, assignment: &Assignment) {
-        self.when_writer_free(|writer| self.assign_writer(writer, assignment)).await;
+        self.queue.when_free(self, |writer| self.assign_writer(writer, assignment)).await;
     }
 
     /// Takes a decision of the controller; for threads of log directories, which may wait.
     pub fn assign_on_thread(&self, assignment: &Assignment) {
-        self.writer_on_thread(|writer| self.assign_writer(writer, assignment));
+        self.queue.on_thread(self, |writer| self.assign_writer(writer, assignment));
     }
 
     fn assign_writer(&self, writer: &mut Writer, assignment: &Assignment) {
         let log = self.view.end();
         let counted = if self.context.durable { self.view.journalled_end() } else { log };
         // Between two epochs the log may have been truncated, and what was counted before is more than there is.
-        self.counted.store(counted.0, Ordering::SeqCst);
+        self.durability.reset_counted(counted);
         let event = Event::Assigned { assignment: assignment.clone(), ends: Ends { log, counted } };
         let moment = self.moment();
         writer.replica.step(&moment, event, &mut writer.effects);
@@ -182,7 +182,7 @@ impl Partition {
     /// # Errors
     /// Returns why this leader stays.
     pub async fn yield_to(&self, cut: &Cut) -> Result<(), Stays> {
-        self.when_writer_free(|writer| writer.replica.yield_to(&self.moment(), cut)).await
+        self.queue.when_free(self, |writer| writer.replica.yield_to(&self.moment(), cut)).await
     }
 
     /// Takes in what came of a proposal of a new ISR.

@@ -1,26 +1,25 @@
-//! Waiting for a partition: until a batch is committed, until what was copied is durable, until something changes.
+//! Waiting for a partition: until a batch is committed, until records are deleted, until something changes.
 //!
 //! # What an acknowledgement with acks=all stands on
 //!
 //! A producer is answered once the watermark of the leader that has written its batch has passed the batch. Then every
 //! member of the ISR holds it, the proposed ones included (`state/leader.rs` says why that is enough for every leader that is
 //! elected later). "Holds" means that the member has fetched from an offset behind it, and a follower names an offset only
-//! once everything before is as durable as its settings demand: see [`Partition::promised`].
+//! once everything before is as durable as its settings demand: see [`super::durability::Durability`].
 //!
 //! The watermark alone is no answer. If another broker has led meanwhile, the log may have been truncated, and another record
 //! may lie at the same offset. So [`Partition::is_committed`] looks at the watermark first, and then at whether this replica
 //! has led without a break since the batch was written. A new role is published before the watermark moves in it.
 
-use super::watch::{Bell, Change, Waiting, Watcher, Watching};
+use super::watch::{Bell, Change, Watcher, Watching};
 use super::{Partition, Unavailable, Written};
-use crate::fetch::Position;
 use ottla_wire::ids::{BrokerId, LeaderEpoch, Offset};
 use std::sync::Arc;
 
 impl Partition {
     /// Wakes everybody who waits, for a look at what has changed outside.
     pub fn ring(&self) {
-        self.progress.notify_waiters();
+        self.waiting.progress.notify_waiters();
         self.waiting.tell(Change::Other);
     }
 
@@ -34,10 +33,6 @@ impl Partition {
     #[must_use]
     pub fn watch(self: &Arc<Self>, watcher: Arc<dyn Watcher>, place: u32) -> Watching {
         Watching::new(self.clone(), watcher, place)
-    }
-
-    pub(crate) fn waiting(&self) -> &Waiting {
-        &self.waiting
     }
 
     /// Whether the watermark has reached `offset`, the end of a batch that was written in `epoch`; Err when it never will.
@@ -70,7 +65,7 @@ impl Partition {
 
     /// Which follower a consumer at `offset` reads from, of those that `is_near` names; None for this broker.
     pub async fn nearest(&self, offset: Offset, is_near: impl Fn(BrokerId) -> bool) -> Option<BrokerId> {
-        self.when_writer_free(|writer| writer.replica.leader()?.nearest(offset, &is_near)).await
+        self.queue.when_free(self, |writer| writer.replica.leader()?.nearest(offset, &is_near)).await
     }
 
     /// Whether the high watermark has reached the start of this leader's epoch. Until then a former leader may have committed
@@ -109,43 +104,6 @@ impl Partition {
                 return Ok(low);
             }
             bell.rung().await;
-        }
-    }
-
-    /// Where a follower's next fetch may begin. The offset in a fetch is a promise to the leader that everything before it
-    /// is kept, so this waits until the log is journalled (`ottla.durable.acks`) and synced (`flush.messages`) up to there.
-    ///
-    /// # Errors
-    /// Why nothing can be promised.
-    pub async fn promised(self: &Arc<Self>) -> Result<Position, Unavailable> {
-        let position = self.when_writer_free(|_| self.position()).await;
-        if self.context.durable {
-            self.until_journalled(position.end).await?;
-        }
-        self.flush_as_configured(position.end).await?;
-        self.is_readable()?;
-        Ok(position)
-    }
-
-    /// Waits until the journal has everything before `end`, or the log ends before: it was truncated.
-    async fn until_journalled(&self, end: Offset) -> Result<(), Unavailable> {
-        loop {
-            let progress = self.progress.notified();
-            tokio::pin!(progress);
-            progress.as_mut().enable();
-            self.is_readable()?;
-            if self.view.journalled_end() >= end.min(self.view.end()) {
-                return Ok(());
-            }
-            progress.await;
-        }
-    }
-
-    /// The journal holds more. A leader counts it; a follower waits for it before it fetches on.
-    pub(super) fn journalled(&self) {
-        self.drive();
-        if !self.published.leads() {
-            self.progress.notify_waiters();
         }
     }
 }

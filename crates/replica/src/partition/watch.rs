@@ -67,6 +67,8 @@ struct Entry {
 /// The watchers of a partition. `entries` comes before the locks of watchers in the lock order, and after all others.
 #[derive(Default)]
 pub(crate) struct Waiting {
+    /// Notified when the queue has room again, when the journal holds more, and by [`Partition::ring`].
+    pub(super) progress: Notify,
     any: AtomicBool,
     entries: Mutex<Vec<Entry>>,
 }
@@ -117,7 +119,7 @@ pub struct Watching {
 
 impl Watching {
     pub(crate) fn new(partition: Arc<Partition>, watcher: Arc<dyn Watcher>, place: u32) -> Watching {
-        partition.waiting().add(Entry { watcher: watcher.clone(), place });
+        partition.waiting.add(Entry { watcher: watcher.clone(), place });
         Watching { partition, watcher, place }
     }
 
@@ -130,6 +132,6 @@ impl Watching {
 
 impl Drop for Watching {
     fn drop(&mut self) {
-        self.partition.waiting().remove(&self.watcher, self.place);
+        self.partition.waiting.remove(&self.watcher, self.place);
     }
 }

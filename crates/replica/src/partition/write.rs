@@ -1,0 +1,133 @@
+//! What the holder of the writer does: it appends queued batches, and tells the state what has arrived meanwhile.
+
+use super::Partition;
+use super::answers::{AppendError, Promise, Ticket, Unavailable, outcome};
+use super::queue::{Entry, Writer};
+use super::watch::Change;
+use crate::state::Leader;
+use ottla_host::planted::{self, Bug};
+use ottla_log::{Append, Origin};
+use ottla_wire::batch::SharedBatch;
+use ottla_wire::ids::LeaderEpoch;
+use std::collections::VecDeque;
+use tokio::sync::oneshot;
+
+impl Partition {
+    /// Puts a batch into the queue, waiting for room; the ticket tells when it is written. The caller then calls
+    /// [`Partition::drive`].
+    pub async fn submit(&self, batch: SharedBatch, origin: Origin, promise: Promise) -> Ticket {
+        let (done, ticket) = oneshot::channel();
+        let entry = Entry { batch, origin, promise, epoch: None, done };
+        if let Err(entry) = self.queue.try_push(entry) {
+            Box::pin(self.queue.push_when_room(self, entry)).await;
+        }
+        ticket
+    }
+
+    /// The same for a batch that follows from what the log was in the leader epoch `epoch`: in a later one it is not written.
+    pub async fn submit_in_term(
+        &self,
+        batch: SharedBatch,
+        origin: Origin,
+        promise: Promise,
+        epoch: LeaderEpoch,
+    ) -> Ticket {
+        let (done, ticket) = oneshot::channel();
+        let entry = Entry { batch, origin, promise, epoch: Some(epoch), done };
+        if let Err(entry) = self.queue.try_push(entry) {
+            Box::pin(self.queue.push_when_room(self, entry)).await;
+        }
+        ticket
+    }
+
+    /// Writes what waits in the queue, and tells the state what the journal holds and what was reported, unless another
+    /// thread is at it: whoever has held the writer looks at all of it again after unlocking. Where appends to the directory
+    /// take long, another thread writes, and the caller has its own for others.
+    pub fn drive(&self) {
+        self.queue.drive(self);
+    }
+
+    /// Plays a thread that holds the writer until `release`; false if another has it. For simulations, in which all runs
+    /// in one thread and nobody is ever found with the lock. It has no effect in a build without planted bugs.
+    pub fn hold(&self) -> bool {
+        self.queue.hold()
+    }
+
+    /// Lets go of the writer and writes what has come meanwhile, as a thread does that has held it. Whether there was any.
+    pub fn release(&self) -> bool {
+        self.queue.release(self)
+    }
+
+    /// Tells the state what the journal holds by now, and what was reported; whether the writer was held for it.
+    pub(super) fn take_news(&self) -> bool {
+        let is_behind = self.context.durable && self.durability.counted() < self.view.journalled_end();
+        if !is_behind && !self.reports.are_there() {
+            return false;
+        }
+        let told = self.queue.try_writer(|writer| {
+            if self.context.durable {
+                let end = self.view.journalled_end();
+                self.durability.raise_counted(end);
+                self.count(writer, end);
+            }
+            self.take_reports(writer);
+        });
+        told.is_some()
+    }
+
+    /// Appends a group, and completes the ticket of each of its entries.
+    pub(super) fn write(&self, writer: &mut Writer, group: &mut VecDeque<Entry>) {
+        let Some(leader) = self.leads().ok().and_then(|()| writer.replica.leader()) else {
+            let why = self.leads().err().unwrap_or(Unavailable::NotLeader);
+            for entry in group.drain(..) {
+                let _ = entry.done.send(Err(why.into()));
+            }
+            return;
+        };
+        let epoch = leader.epoch();
+        refuse_some(leader, writer.replica.is_yielding(|| self.clock.monotonic()), group);
+        let batches = group.iter().map(|entry| Append { batch: entry.batch.get(), origin: entry.origin });
+        writer.appended.clear();
+        let end = self.view.end();
+        self.view.log_dir().appends().note(
+            || self.clock.monotonic(),
+            || {
+                writer.log.append(epoch, self.clock.wall(), batches, &mut writer.appended);
+            },
+        );
+        if self.view.end() > end {
+            self.waiting.tell(Change::Grown);
+        }
+        if !self.context.durable || planted::active(Bug::EarlyWatermark) {
+            self.count(writer, self.view.end());
+        }
+        self.leave_aside(writer);
+        for (entry, appended) in group.drain(..).zip(&writer.appended) {
+            let outcome = outcome(*appended, epoch);
+            if let (Promise::Leader, Ok(written)) = (entry.promise, &outcome) {
+                writer.replica.acknowledge_alone(written.next_offset);
+            }
+            let _ = entry.done.send(outcome);
+        }
+    }
+}
+
+/// Takes out of `group` what may not be written in this epoch or with these replicas, and tells so.
+fn refuse_some(leader: &Leader, is_yielding: bool, group: &mut VecDeque<Entry>) {
+    let refusal = |entry: &Entry| match entry.promise {
+        _ if entry.epoch.is_some_and(|epoch| epoch != leader.epoch()) => Some(Unavailable::NotLeader.into()),
+        Promise::InSync(least) if !leader.has_enough(least) => Some(AppendError::NotEnoughReplicas),
+        Promise::Leader if is_yielding => Some(Unavailable::NotLeader.into()),
+        Promise::InSync(_) | Promise::Leader | Promise::Nothing => None,
+    };
+    let mut at = 0;
+    while let Some(entry) = group.get(at) {
+        match refusal(entry) {
+            None => at += 1,
+            Some(error) => {
+                let refused = group.remove(at).expect("it was just looked at");
+                let _ = refused.done.send(Err(error));
+            }
+        }
+    }
+}
