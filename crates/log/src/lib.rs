@@ -15,7 +15,7 @@ mod view;
 
 pub use config::LogConfig;
 pub use dir::names::PartitionName;
-pub use dir::{Doomed, Flush, LogDir, SyncFailed};
+pub use dir::{Flush, LogDir, PendingDeletion, SyncFailed};
 pub use log::{Append, Appended, Log};
 pub use producers::{FirstBatch, Guard, Origin, Refusal};
 pub use segment::aborted::AbortedTransaction;

@@ -6,7 +6,7 @@ use ottla_host::disk::read_exact_at;
 use ottla_host::{BoxFuture, WallClock};
 use ottla_log::dir::names::DirKind;
 use ottla_log::log::{FollowError, OpenError, Opening, plan_retention};
-use ottla_log::{Append, Appended, Doomed, Flush, Log, LogConfig, LogDir, Origin, PartitionName, Refusal};
+use ottla_log::{Append, Appended, Flush, Log, LogConfig, LogDir, Origin, PartitionName, PendingDeletion, Refusal};
 use ottla_wire::batch::ValidBatch;
 use ottla_wire::ids::{LeaderEpoch, Offset, PartitionIndex, Uuid};
 use std::io;
@@ -26,7 +26,7 @@ pub struct DiskLog {
     /// Segments and epoch when the small files and the directory were last synced: only a change needs it again.
     settled: Option<(usize, Option<LeaderEpoch>)>,
     /// Removed segments whose files go a while later.
-    doomed: Vec<Doomed>,
+    doomed: Vec<PendingDeletion>,
 }
 
 /// `metadata.log.segment.bytes` and `metadata.log.segment.ms`.
@@ -101,7 +101,7 @@ impl DiskLog {
         }
     }
 
-    fn doom(&mut self, doomed: Doomed) {
+    fn doom(&mut self, doomed: PendingDeletion) {
         if !doomed.is_empty() {
             self.doomed.push(doomed);
         }

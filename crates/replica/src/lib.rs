@@ -8,8 +8,9 @@ mod submit;
 mod sync;
 
 pub use partition::{
-    AppendError, Bell, BrokerContext, Change, CopyError, FetchError, FetchedRecords, Identity, NotFollower, Partition,
-    Promise, Proposals, Reading, Ticket, TransactionEnd, Unavailable, Upto, Watcher, Watching, Written,
+    AppendError, BrokerContext, Change, ChangeSignal, CopyError, FetchError, FetchedRecords, Identity, NotFollower,
+    Partition, Proposals, ReadLimit, ReadOptions, RequiredAcks, Ticket, TransactionEnd, Unavailable, Watcher, Watching,
+    Written,
 };
 
 #[cfg(test)]

@@ -20,12 +20,12 @@ mod watch;
 mod write;
 
 pub use answers::{
-    AppendError, CopyError, FetchError, NotFollower, Promise, Reading, Ticket, Unavailable, Upto, Written,
+    AppendError, CopyError, FetchError, NotFollower, ReadLimit, ReadOptions, RequiredAcks, Ticket, Unavailable, Written,
 };
 pub use context::{BrokerContext, Proposals};
 pub use follow::FetchedRecords;
 pub use markers::TransactionEnd;
-pub use watch::{Bell, Change, Watcher, Watching};
+pub use watch::{Change, ChangeSignal, Watcher, Watching};
 
 use crate::state::Replica;
 use durability::Durability;
@@ -193,12 +193,12 @@ impl Partition {
 
     /// A slice of committed batches, or what a follower may have. The caller has checked whether it may read here: see
     /// [`Partition::leads`].
-    pub fn read(&self, reading: Reading) -> Result<Slice, FetchError> {
+    pub fn read(&self, reading: ReadOptions) -> Result<Slice, FetchError> {
         self.is_readable()?;
         let upto = match reading.upto {
-            Upto::Watermark => self.watermark(),
-            Upto::Stable => self.stable(),
-            Upto::End => self.view.end(),
+            ReadLimit::Watermark => self.watermark(),
+            ReadLimit::Stable => self.stable(),
+            ReadLimit::End => self.view.end(),
         };
         Ok(self.view.read(reading.from, upto, reading.max_bytes, reading.at_least_one)?)
     }
@@ -232,14 +232,14 @@ impl Partition {
     /// The topic is gone: everybody who waits is told.
     pub fn delete(&self) {
         self.published.delete();
-        self.drive();
+        self.write_queued();
         self.ring();
     }
 
     /// Another broker has the replica now: everybody who waits is told to look there.
     pub fn move_away(&self) {
         self.published.move_away();
-        self.drive();
+        self.write_queued();
         self.ring();
     }
 
@@ -249,7 +249,7 @@ impl Partition {
         if self.seen_end.swap(end, Ordering::Relaxed) == end
             && self.queue.try_writer(|writer| writer.log.release_files()).is_some()
         {
-            self.drive();
+            self.write_queued();
         }
     }
 

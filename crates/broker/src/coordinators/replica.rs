@@ -7,7 +7,9 @@ use ottla_coordinator::runtime::{Append, Content, Replica, ReplicaError, WriteLi
 use ottla_host::disk::read_exact_at;
 use ottla_host::{BoxFuture, Host};
 use ottla_log::{Origin, Refusal, Slice};
-use ottla_replica::{AppendError, Bell, FetchError, Partition, Promise, Reading, Unavailable, Upto, Watching};
+use ottla_replica::{
+    AppendError, ChangeSignal, FetchError, Partition, ReadLimit, ReadOptions, RequiredAcks, Unavailable, Watching,
+};
 use ottla_wire::batch::{SharedBatch, ValidBatch};
 use ottla_wire::ids::{LeaderEpoch, Offset};
 use std::sync::Arc;
@@ -20,15 +22,15 @@ pub(super) struct Led {
     /// Has the current settings of the topic.
     registry: Arc<Registry>,
     /// Notified when the high watermark moves or the partition is removed, while `_ringing` is alive.
-    bell: Arc<Bell>,
+    signal: Arc<ChangeSignal>,
     _ringing: Watching,
 }
 
 impl Led {
     pub(super) fn new(host: Host, partition: Arc<Partition>, epoch: LeaderEpoch, registry: Arc<Registry>) -> Led {
-        let bell = Bell::new();
-        let ringing = partition.ring_on_change(&bell);
-        Led { host, partition, epoch, registry, bell, _ringing: ringing }
+        let signal = ChangeSignal::new();
+        let ringing = partition.ring_on_change(&signal);
+        Led { host, partition, epoch, registry, signal, _ringing: ringing }
     }
 
     /// Checks that this broker still leads the partition in this leader epoch.
@@ -48,8 +50,8 @@ impl Led {
         let shared = SharedBatch::new(&bytes, &valid);
         // The runtime has checked the ISR before it replayed these records; a refusal now would force a reload. If the ISR has
         // shrunk since, nothing is acknowledged too early: the high watermark stands still below `min.insync.replicas`.
-        let ticket = self.partition.submit_in_term(shared, origin, Promise::Nothing, self.epoch).await;
-        self.partition.drive();
+        let ticket = self.partition.submit_in_term(shared, origin, RequiredAcks::Nothing, self.epoch).await;
+        self.partition.write_queued();
         match ticket.await {
             Ok(Ok(written)) if written.leader_epoch == self.epoch => Ok(written.next_offset),
             // The log has moved to another leader epoch.
@@ -68,7 +70,7 @@ impl Led {
     async fn slice(&self, from: Offset, bytes_max: usize) -> Result<Vec<u8>, ReplicaError> {
         self.check()?;
         let max_bytes = u32::try_from(bytes_max).unwrap_or(u32::MAX);
-        let reading = Reading { from, max_bytes, at_least_one: true, upto: Upto::End };
+        let reading = ReadOptions { from, max_bytes, at_least_one: true, upto: ReadLimit::End };
         let slice = self.partition.read(reading).map_err(|error| match error {
             FetchError::Unavailable(why) => unavailable(why),
             FetchError::Read(error) => ReplicaError::Failed(error.to_string()),
@@ -138,7 +140,7 @@ impl Replica for Led {
                 if watermark > seen {
                     return Ok(watermark);
                 }
-                self.bell.rung().await;
+                self.signal.rung().await;
             }
         })
     }

@@ -33,7 +33,7 @@ use ottla_log::LogDir;
 pub(crate) use ottla_log::{FirstBatch, Guard, Origin, ReadError, Refusal, Rest, Slice, TimestampOffset};
 use ottla_metadata::{BrokerConfig, Image};
 pub(crate) use ottla_replica::{
-    AppendError, FetchError, Partition, Promise, Reading, Ticket, Unavailable, Upto, Written,
+    AppendError, FetchError, Partition, ReadLimit, ReadOptions, RequiredAcks, Ticket, Unavailable, Written,
 };
 use ottla_wire::ids::{BrokerId, LeaderEpoch, PartitionIndex, ProducerId};
 use ottla_wire::{ErrorCode, Uuid};

@@ -1,6 +1,6 @@
 //! The timestamp of the record at an offset, from a replica on this broker or from the leader.
 
-use crate::cx::{Cx, Partition, Reading, Upto};
+use crate::cx::{Cx, Partition, ReadLimit, ReadOptions};
 use ottla_host::Monotonic;
 use ottla_host::disk::read_exact_at;
 use ottla_messages::fetch::{FetchPartition, FetchRequest, FetchTopic};
@@ -52,7 +52,7 @@ pub(super) async fn time_in_cluster(
 
 /// Returns the timestamp of the first record at or after `offset` in ms since 1970, or None if it cannot be read.
 pub(super) async fn time_at(cx: &Cx, partition: &Arc<Partition>, offset: Offset) -> Option<i64> {
-    let reading = Reading { from: offset, max_bytes: LOOK_BYTES, at_least_one: true, upto: Upto::Watermark };
+    let reading = ReadOptions { from: offset, max_bytes: LOOK_BYTES, at_least_one: true, upto: ReadLimit::Watermark };
     let slice = partition.read(reading).ok()?;
     cx.read_ahead(partition, &slice).await;
     let file = slice.file.as_ref().filter(|_| slice.length > 0)?;

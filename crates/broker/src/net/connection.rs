@@ -266,11 +266,11 @@ impl Connection {
     fn serve(&mut self, task: &mut Context<'_>) -> bool {
         let mut answered = false;
         loop {
-            self.peer.writes.drive();
+            self.peer.writes.write_queued();
             for flight in &mut self.flights {
                 flight.poll(task, &*self.server.host.clock);
             }
-            self.peer.writes.drive();
+            self.peer.writes.write_queued();
             answered |= self.queue_answers();
             if !self.begin_all(task) {
                 return answered;

@@ -9,7 +9,7 @@ use super::waiting::Waiting;
 use crate::partitions::read_ahead;
 use ottla_log::{Rest, Slice};
 use ottla_metadata::settings::config::shares::ShareSettings;
-use ottla_replica::{Reading, Upto};
+use ottla_replica::{ReadLimit, ReadOptions};
 use ottla_share::{Acquired, FetchLimits};
 use ottla_wire::ErrorCode;
 use std::sync::Arc;
@@ -103,7 +103,7 @@ impl Fetch<'_> {
         let max_bytes = u32::try_from(bytes_min).unwrap_or(u32::MAX);
         let available = |share: &Arc<LedShare>| {
             let Some(from) = share.next_offset(self.settings) else { return 0 };
-            match share.partition().read(Reading { from, max_bytes, at_least_one: true, upto: self.upto() }) {
+            match share.partition().read(ReadOptions { from, max_bytes, at_least_one: true, upto: self.upto() }) {
                 Ok(slice) if slice.rest == Rest::None => slice.length as usize,
                 // The attempt deals with an error.
                 Ok(_) | Err(_) => bytes_min,
@@ -112,8 +112,8 @@ impl Fetch<'_> {
         self.shares.iter().flatten().map(available).fold(0, usize::saturating_add) >= bytes_min
     }
 
-    fn upto(&self) -> Upto {
-        if self.settings.reads_committed { Upto::Stable } else { Upto::Watermark }
+    fn upto(&self) -> ReadLimit {
+        if self.settings.reads_committed { ReadLimit::Stable } else { ReadLimit::Watermark }
     }
 
     async fn attempt(&self, look: Look) -> Results {

@@ -3,7 +3,7 @@
 use crate::partitions::is_cold;
 use ottla_host::disk::read_exact_at;
 use ottla_log::{AbortedTransaction, ReadError, Slice};
-use ottla_replica::{FetchError, Partition, Reading, Upto};
+use ottla_replica::{FetchError, Partition, ReadLimit, ReadOptions};
 use ottla_share::{BatchFacts, RecordFacts, Source};
 use ottla_wire::batch::{HEADER_SIZE, INFLATED_BYTES_MAX, Record, StoredHeader, ValidBatch};
 use ottla_wire::ids::{Offset, ProducerId};
@@ -38,7 +38,7 @@ struct Batch {
 /// A position in the log of a partition, and the batches that were kept so far.
 pub(super) struct Reader<'a> {
     partition: &'a Partition,
-    upto: Upto,
+    upto: ReadLimit,
     /// The slice that begins at this offset was read ahead, so it is not checked again.
     warm: Option<Offset>,
     slice: Option<Slice>,
@@ -55,7 +55,7 @@ pub(super) struct Reader<'a> {
 }
 
 impl<'a> Reader<'a> {
-    pub(super) fn new(partition: &'a Partition, upto: Upto, warm: Option<Offset>) -> Reader<'a> {
+    pub(super) fn new(partition: &'a Partition, upto: ReadLimit, warm: Option<Offset>) -> Reader<'a> {
         Reader {
             partition,
             upto,
@@ -102,7 +102,7 @@ impl<'a> Reader<'a> {
 
     /// Looks up the slice that begins with the batch for `offset`. Returns its position.
     fn open(&mut self, offset: Offset) -> Option<u64> {
-        let reading = Reading { from: offset, max_bytes: SLICE_BYTES, at_least_one: true, upto: self.upto };
+        let reading = ReadOptions { from: offset, max_bytes: SLICE_BYTES, at_least_one: true, upto: self.upto };
         let slice = match self.partition.read(reading) {
             Ok(slice) => Some(slice).filter(|slice| !slice.is_empty())?,
             // The log start or the leader has changed just now. The next fetch sees that.
@@ -164,7 +164,7 @@ impl<'a> Reader<'a> {
         let is_control = header.is_control();
         let transaction = (header.is_transactional() && !is_control).then(|| header.producer_id());
         facts.is_void = header.record_count() == 0;
-        if let Some(producer) = transaction.filter(|_| self.upto == Upto::Stable && !facts.is_void) {
+        if let Some(producer) = transaction.filter(|_| self.upto == ReadLimit::Stable && !facts.is_void) {
             facts.is_void = self.is_aborted(producer, facts.offsets.start)?;
         }
         Some(Batch { facts, position, is_control, transaction })

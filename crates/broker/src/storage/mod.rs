@@ -26,7 +26,7 @@ use ottla_host::Host;
 use ottla_host::metric::Scrape;
 use ottla_log::dir::names::DirKind;
 use ottla_log::log::finish_moves;
-use ottla_log::{Doomed, LogConfig, LogDir, PartitionName};
+use ottla_log::{LogConfig, LogDir, PartitionName, PendingDeletion};
 use ottla_metadata::{BrokerConfig, ConfigResource, Image};
 use ottla_replica::state::Assignment;
 use ottla_replica::{BrokerContext, Partition, Proposals};
@@ -83,7 +83,7 @@ pub(crate) struct Storage {
     /// A log directory failed at startup, so a missing log may be in that directory.
     lacks_dirs: bool,
     /// Files and directories scheduled for deletion.
-    doomed: Mutex<Vec<(Arc<LogDir>, Doomed)>>,
+    doomed: Mutex<Vec<(Arc<LogDir>, PendingDeletion)>>,
     /// Settings that many topics share.
     default_config: Arc<LogConfig>,
     cleaner: Arc<Cleaner>,
@@ -154,7 +154,7 @@ impl Storage {
                     },
                     DirKind::Delete | DirKind::Future => {
                         let paths = vec![dir.path().join(partition.dir_name)];
-                        doomed.push((dir.clone(), Doomed { paths, due: host.clock.wall() }));
+                        doomed.push((dir.clone(), PendingDeletion { paths, due: host.clock.wall() }));
                         if partition.kind == DirKind::Future {
                             // The copy begins again.
                             moves.want(partition.name, dir);
@@ -288,14 +288,14 @@ impl Storage {
     }
 
     /// Schedules files for delayed deletion.
-    pub(crate) fn doom(&self, dir: &Arc<LogDir>, doomed: Doomed) {
+    pub(crate) fn doom(&self, dir: &Arc<LogDir>, doomed: PendingDeletion) {
         if !doomed.is_empty() {
             self.doomed.lock().push((dir.clone(), doomed));
         }
     }
 
     /// Takes the deletions that are due.
-    pub(crate) fn take_due(&self) -> Vec<(Arc<LogDir>, Doomed)> {
+    pub(crate) fn take_due(&self) -> Vec<(Arc<LogDir>, PendingDeletion)> {
         let now = self.host.clock.wall();
         self.doomed.lock().extract_if(.., |(_, doomed)| doomed.due <= now).collect()
     }

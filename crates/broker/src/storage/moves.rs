@@ -5,7 +5,7 @@ use super::Storage;
 use super::throttles::given;
 use ottla_host::Monotonic;
 use ottla_log::dir::names::DirKind;
-use ottla_log::{Doomed, LogDir, PartitionName};
+use ottla_log::{LogDir, PartitionName, PendingDeletion};
 use ottla_metadata::Image;
 use ottla_replica::Partition;
 use ottla_wire::ErrorCode;
@@ -161,7 +161,7 @@ impl Storage {
     }
 
     /// Completes a move: schedules the old directory for deletion and reports the new one to the controller.
-    pub(crate) fn has_moved(&self, partition: &Partition, from: &Arc<LogDir>, doomed: Doomed) {
+    pub(crate) fn has_moved(&self, partition: &Partition, from: &Arc<LogDir>, doomed: PendingDeletion) {
         let to = partition.view().log_dir();
         self.moves.forget(partition.view().name());
         self.doom(from, doomed);

@@ -15,7 +15,7 @@ mod room;
 mod sync;
 
 pub use appends::Appends;
-pub use removal::Doomed;
+pub use removal::PendingDeletion;
 pub use sync::{Flush, SyncFailed};
 
 use boot::{BOOT, Boot, LastEnd};

@@ -7,14 +7,14 @@ use std::path::PathBuf;
 /// Paths to remove at a given time: after `file.delete.delay.ms`, so that readers can finish.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 #[must_use]
-pub struct Doomed {
+pub struct PendingDeletion {
     /// Files and directories.
     pub paths: Vec<PathBuf>,
     /// When they may be removed.
     pub due: WallClock,
 }
 
-impl Doomed {
+impl PendingDeletion {
     /// Removes all paths and ignores missing ones. This may take long, so call it on the log directory's thread.
     pub fn remove(&self, disk: &dyn Disk) -> io::Result<()> {
         for path in &self.paths {

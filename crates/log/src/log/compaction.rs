@@ -6,7 +6,7 @@ use crate::compact::{
     CleanedSegment, Compaction, Group, LastOfProducer, Limits, LogSpan, Plan, SegmentSpan, Subject, aside, plan,
 };
 use crate::dir::names::{CLEANED, FileKind, SWAP};
-use crate::dir::{Doomed, Flush};
+use crate::dir::{Flush, PendingDeletion};
 use crate::segment::Segment;
 use ottla_host::WallClock;
 use ottla_host::planted::{self, Bug};
@@ -25,7 +25,7 @@ pub struct Swapped {
     /// The directory with the new file names, which must be synced before any original is removed.
     pub flush: Flush,
     /// The original files, which are removed after `file.delete.delay.ms`.
-    pub doomed: Doomed,
+    pub doomed: PendingDeletion,
 }
 
 impl Log {
@@ -137,7 +137,7 @@ impl Log {
         Ok(Some(Swapped { flush: Flush { through, files: Vec::new(), dirs, entries: None }, doomed }))
     }
 
-    fn rename_all(&self, group: &Group, now: WallClock) -> io::Result<Doomed> {
+    fn rename_all(&self, group: &Group, now: WallClock) -> io::Result<PendingDeletion> {
         let is_early = planted::active(Bug::EarlyRemoval);
         let early = if is_early { self.mark_originals(group)? } else { Vec::new() };
         // Rename from the last to the first segment: a start treats a `.swap` file as unfinished if there is a
@@ -149,7 +149,7 @@ impl Log {
         for segment in &group.segments {
             self.rename(segment, SWAP, "")?;
         }
-        Ok(Doomed { paths, due: WallClock(now.0.saturating_add(self.config.delete_delay_ms)) })
+        Ok(PendingDeletion { paths, due: WallClock(now.0.saturating_add(self.config.delete_delay_ms)) })
     }
 
     /// Renames the files of the original segments to `.deleted`, and returns their new paths.

@@ -16,7 +16,7 @@ use super::recover::damage::mark_name;
 use crate::dir::checkpoint::{CLEANER, HIGH_WATERMARK, LOG_START, RECOVERY_POINT};
 use crate::dir::journal::{Awaited, Change, Entry, JournalledFile, JournalledLog, Kind};
 use crate::dir::names::{DirKind, FileKind, LEADER_EPOCHS, MOVED, PARTITION_METADATA, PartitionName};
-use crate::dir::{Doomed, LogDir};
+use crate::dir::{LogDir, PendingDeletion};
 use crate::segment::Segment;
 use crate::view::View;
 use ottla_host::disk::{Open, write_all_at};
@@ -289,7 +289,7 @@ impl Log {
         relocation: &mut Relocation,
         (watermark, unique): (Offset, &str),
         now: WallClock,
-    ) -> Result<Option<Doomed>, MoveError> {
+    ) -> Result<Option<PendingDeletion>, MoveError> {
         let is_ready = relocation.settled.as_ref().is_none_or(Awaited::are_durable);
         if self.takes_nothing() || !is_ready || relocation.to.is_offline() {
             return Ok(None);
@@ -326,7 +326,7 @@ impl Log {
             Ok(()) => Ok(Some(self.leave(&original, unique, now))),
             Err(error) => {
                 relocation.to.sync_failed(&error);
-                Ok(Some(Doomed::default()))
+                Ok(Some(PendingDeletion::default()))
             }
         }
     }
@@ -359,17 +359,17 @@ impl Log {
     }
 
     /// Renames the original, and removes the note that told it from the copy.
-    fn leave(&self, (log_dir, path): &(Arc<LogDir>, Arc<PathBuf>), unique: &str, now: WallClock) -> Doomed {
+    fn leave(&self, (log_dir, path): &(Arc<LogDir>, Arc<PathBuf>), unique: &str, now: WallClock) -> PendingDeletion {
         let renamed = log_dir.path().join(self.view.name().dir_name(DirKind::Delete, unique));
         let disk = log_dir.disk();
         let left = disk.rename(path, &renamed).and_then(|()| disk.sync_dir(log_dir.path()));
         if let Err(error) = left {
             log_dir.fail("rename the directory of a moved partition", &error);
-            return Doomed::default();
+            return PendingDeletion::default();
         }
         if let Err(error) = self.home().disk().remove_file(&self.home().path().join(MOVED)) {
             tracing::warn!(partition = %self.view.name(), %error, "the note of a move stays until the next start");
         }
-        Doomed { paths: vec![renamed], due: WallClock(now.0.saturating_add(self.config.delete_delay_ms)) }
+        PendingDeletion { paths: vec![renamed], due: WallClock(now.0.saturating_add(self.config.delete_delay_ms)) }
     }
 }

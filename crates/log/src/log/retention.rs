@@ -2,7 +2,7 @@
 
 use super::Log;
 use crate::config::LogConfig;
-use crate::dir::Doomed;
+use crate::dir::PendingDeletion;
 use ottla_host::WallClock;
 use ottla_wire::ids::Offset;
 use std::io;
@@ -109,9 +109,9 @@ impl Log {
 
     /// Carries out a plan: removes the segments from the log and returns their files, which the caller removes when
     /// they are due. If the plan includes the active segment, it is closed first.
-    pub fn apply_retention(&mut self, plan: &DeletePlan, now: WallClock) -> io::Result<Doomed> {
+    pub fn apply_retention(&mut self, plan: &DeletePlan, now: WallClock) -> io::Result<PendingDeletion> {
         if plan.count == 0 || self.is_removed {
-            return Ok(Doomed::default());
+            return Ok(PendingDeletion::default());
         }
         if plan.count >= self.view.segment_count() {
             self.roll(now)?;

@@ -2,7 +2,7 @@
 
 use super::Log;
 use super::active::Active;
-use crate::dir::Doomed;
+use crate::dir::PendingDeletion;
 use crate::dir::names::FileKind;
 use crate::producers::snapshot;
 use crate::segment::Segment;
@@ -136,8 +136,8 @@ impl Log {
 
     /// Returns outdated snapshots, to be removed on the log directory's thread: a device that discards freed blocks
     /// needs milliseconds for each removal. The next start removes any that remain.
-    pub fn take_outdated(&mut self) -> Doomed {
-        Doomed { paths: std::mem::take(&mut self.outdated), due: WallClock(0) }
+    pub fn take_outdated(&mut self) -> PendingDeletion {
+        PendingDeletion { paths: std::mem::take(&mut self.outdated), due: WallClock(0) }
     }
 
     /// Writes a producer snapshot every `SNAPSHOT_INTERVAL` bytes, so that a start after a crash replays little of a

@@ -2,7 +2,7 @@
 
 use super::Log;
 use super::active::Active;
-use crate::dir::Doomed;
+use crate::dir::PendingDeletion;
 use crate::dir::journal::Kind;
 use crate::dir::names::{DELETED, FileKind};
 use crate::epochs::Epochs;
@@ -185,7 +185,7 @@ impl Log {
 
     /// Removes the first `count` segments from the log. Their files get the suffix `.deleted`, and the caller removes
     /// them after `file.delete.delay.ms`. The log start moves to the first remaining segment.
-    pub(super) fn drop_segments(&mut self, count: usize, now: WallClock) -> io::Result<Doomed> {
+    pub(super) fn drop_segments(&mut self, count: usize, now: WallClock) -> io::Result<PendingDeletion> {
         let segments = self.view.segments();
         let (dropped, kept) = segments.split_at(count.min(segments.len()));
         self.keep_producers_of(kept);
@@ -198,7 +198,7 @@ impl Log {
             self.journal_change(Kind::Gone, first.base(), 0);
         }
         let mut doomed =
-            Doomed { paths: Vec::new(), due: WallClock(now.0.saturating_add(self.config.delete_delay_ms)) };
+            PendingDeletion { paths: Vec::new(), due: WallClock(now.0.saturating_add(self.config.delete_delay_ms)) };
         for segment in dropped {
             segment.close_files();
             for kind in [FileKind::Log, FileKind::OffsetIndex, FileKind::TimeIndex, FileKind::TransactionIndex] {
@@ -238,7 +238,7 @@ impl Log {
     /// Renames the partition's directory so that a restart also removes it. Returns the directory to remove after
     /// `file.delete.delay.ms`. `unique` is 32 hexadecimal digits. Afterwards the log refuses appends and has nothing to
     /// flush or to delete.
-    pub fn delete(&mut self, unique: &str, now: WallClock) -> io::Result<Doomed> {
+    pub fn delete(&mut self, unique: &str, now: WallClock) -> io::Result<PendingDeletion> {
         use crate::dir::names::DirKind;
         let from = self.home().path();
         let to = self.home().log_dir().path().join(self.view.name().dir_name(DirKind::Delete, unique));
@@ -246,6 +246,6 @@ impl Log {
         self.is_removed = true;
         self.home().disk().rename(&from, &to)?;
         self.home().moved(to.clone());
-        Ok(Doomed { paths: vec![to], due: WallClock(now.0.saturating_add(self.config.delete_delay_ms)) })
+        Ok(PendingDeletion { paths: vec![to], due: WallClock(now.0.saturating_add(self.config.delete_delay_ms)) })
     }
 }

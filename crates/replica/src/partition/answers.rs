@@ -89,7 +89,7 @@ pub type Ticket = oneshot::Receiver<Result<Written, AppendError>>;
 
 /// Bounds on how many replicas must be in sync before a batch of a client is taken.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Promise {
+pub enum RequiredAcks {
     /// The append is not acknowledged: acks=0, or the writer waits for the high watermark by itself.
     Nothing,
     /// acks=1: the leader alone.
@@ -100,7 +100,7 @@ pub enum Promise {
 
 /// What a reader asks for.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Reading {
+pub struct ReadOptions {
     /// First offset wanted.
     pub from: Offset,
     /// Most bytes.
@@ -108,12 +108,12 @@ pub struct Reading {
     /// The first batch even if it is larger (KIP-74).
     pub at_least_one: bool,
     /// Where reading ends.
-    pub upto: Upto,
+    pub upto: ReadLimit,
 }
 
 /// Where reading ends.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Upto {
+pub enum ReadLimit {
     /// At the high watermark (read_uncommitted).
     Watermark,
     /// At the last stable offset (read_committed).

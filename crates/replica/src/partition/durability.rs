@@ -1,6 +1,6 @@
 //! The waits for durability: until the journal holds a batch (`ottla.durable.acks`), and until it is synced (`flush.messages`).
 
-use super::watch::Bell;
+use super::watch::ChangeSignal;
 use super::{Partition, Unavailable};
 use crate::fetch::Position;
 use ottla_log::Log;
@@ -70,11 +70,11 @@ impl Durability {
 
     /// One request syncs, and those that come meanwhile are served by the next sync together.
     async fn flush_to(&self, partition: &Arc<Partition>, offset: Offset) -> Result<(), Unavailable> {
-        let bell = Bell::new();
-        let _ringing = partition.ring_on_change(&bell);
+        let signal = ChangeSignal::new();
+        let _ringing = partition.ring_on_change(&signal);
         while self.flushed() < offset {
             if self.flushing.swap(true, Ordering::SeqCst) {
-                bell.rung().await;
+                signal.rung().await;
                 continue;
             }
             let _turn = Flushing(partition);
@@ -145,7 +145,7 @@ async fn until_journalled(partition: &Partition, end: Offset) -> Result<(), Unav
 
 /// The journal holds more. A leader counts it; a follower waits for it before it fetches on.
 pub(super) fn journalled(partition: &Partition) {
-    partition.drive();
+    partition.write_queued();
     if !partition.published.leads() {
         partition.waiting.progress.notify_waiters();
     }

@@ -1,6 +1,6 @@
 //! Ends transactions in a partition: a transaction coordinator has a control batch written here (KIP-98).
 
-use super::{AppendError, Partition, Promise, Unavailable, Written};
+use super::{AppendError, Partition, RequiredAcks, Unavailable, Written};
 use bytes::Bytes;
 use ottla_log::Origin;
 use ottla_wire::batch::{BatchBuilder, ControlKind, EndTxn, Producer, SharedBatch, ValidBatch};
@@ -53,8 +53,8 @@ impl Partition {
     /// Why the marker is not in the log.
     pub async fn append_end(&self, end: &TransactionEnd, min_insync: usize) -> Result<Written, AppendError> {
         let batch = end.batch(self.clock.wall().0);
-        let ticket = self.submit(batch, end.origin(), Promise::InSync(min_insync)).await;
-        self.drive();
+        let ticket = self.submit(batch, end.origin(), RequiredAcks::InSync(min_insync)).await;
+        self.write_queued();
         // The writer completes every ticket; one that is dropped died with its partition.
         ticket.await.unwrap_or(Err(Unavailable::NotLeader.into()))
     }

@@ -1,7 +1,7 @@
 //! The queue of batches in front of a partition's writer, and the gate that decides when and on which thread they are written.
 
 use super::Partition;
-use super::answers::{AppendError, Promise, Written};
+use super::answers::{AppendError, RequiredAcks, Written};
 use crate::state::{Effect, Replica};
 use crate::submit::{Submit, Weigh};
 use ottla_log::journal::Wake;
@@ -16,7 +16,7 @@ use tokio::sync::oneshot;
 pub(super) struct Entry {
     pub(super) batch: SharedBatch,
     pub(super) origin: Origin,
-    pub(super) promise: Promise,
+    pub(super) acks: RequiredAcks,
     /// The only leader epoch in which it may be written; None for any.
     pub(super) epoch: Option<LeaderEpoch>,
     pub(super) done: oneshot::Sender<Result<Written, AppendError>>,
@@ -68,7 +68,7 @@ impl WriteQueue {
             let room = partition.waiting.progress.notified();
             tokio::pin!(room);
             room.as_mut().enable();
-            self.drive(partition);
+            self.write_queued(partition);
             entry = match self.try_push(entry) {
                 Ok(()) => return,
                 Err(entry) => entry,
@@ -82,7 +82,7 @@ impl WriteQueue {
     }
 
     /// Writes what waits: on this thread, or on one of the directory if its appends take long.
-    pub(super) fn drive(&self, partition: &Partition) {
+    pub(super) fn write_queued(&self, partition: &Partition) {
         if partition.view.log_dir().appends().take_long(|| partition.clock.monotonic()) {
             self.hand_over(partition);
         } else {
@@ -133,7 +133,7 @@ impl WriteQueue {
     pub(super) fn on_thread<R>(&self, partition: &Partition, mut work: impl FnMut(&mut Writer) -> R) -> R {
         loop {
             if let Some(done) = self.try_writer(&mut work) {
-                self.drive(partition);
+                self.write_queued(partition);
                 return done;
             }
             std::thread::yield_now();
@@ -144,7 +144,7 @@ impl WriteQueue {
     pub(super) async fn when_free<R>(&self, partition: &Partition, mut work: impl FnMut(&mut Writer) -> R) -> R {
         loop {
             if let Some(done) = self.try_writer(&mut work) {
-                self.drive(partition);
+                self.write_queued(partition);
                 return done;
             }
             // A write takes microseconds: another turn of the runtime is wait enough.
@@ -158,7 +158,7 @@ impl WriteQueue {
 
     pub(super) fn release(&self, partition: &Partition) -> bool {
         let had_to_wait = self.submit.release();
-        self.drive(partition);
+        self.write_queued(partition);
         had_to_wait
     }
 }
@@ -180,5 +180,5 @@ fn has_room(partition: &Partition, writer: &Writer) -> bool {
 /// Writes what has waited for the journal.
 fn unpark(partition: &Arc<Partition>) {
     partition.queue.submit.unpark();
-    partition.queue.drive(partition);
+    partition.queue.write_queued(partition);
 }

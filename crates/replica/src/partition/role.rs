@@ -144,7 +144,8 @@ impl Partition {
     }
 
     /// Notes that a follower has fetched from the end of its log `at` in the leader epoch `epoch`, so that it holds everything
-    /// before. The fetch must have found that offset in the log, and no diverging epoch. The caller drives afterwards.
+    /// before. The fetch must have found that offset in the log, and no diverging epoch. The caller then calls
+    /// [`Partition::write_queued`].
     ///
     /// # Errors
     /// Why the fetch does not count, and must not be answered with records.
@@ -174,7 +175,7 @@ impl Partition {
     /// `replica.lag.time.max.ms`, and when brokers have come or gone.
     pub fn look(&self) {
         self.reports.look();
-        self.drive();
+        self.write_queued();
     }
 
     /// Decides whether the controller is asked for another leader: see [`crate::state::Replica::yield_to`].
@@ -188,7 +189,7 @@ impl Partition {
     /// Takes in what came of a proposal of a new ISR.
     pub fn isr_answered(&self, proposal: &Proposal, outcome: IsrOutcome) {
         self.reports.answered(proposal.leader_epoch, proposal.number, outcome);
-        self.drive();
+        self.write_queued();
     }
 
     pub(super) fn take_reports(&self, writer: &mut Writer) {

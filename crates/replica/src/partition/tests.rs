@@ -2,7 +2,7 @@
 
 mod following;
 
-use super::{AppendError, Identity, Partition, Promise, Ticket, TransactionEnd, Unavailable};
+use super::{AppendError, Identity, Partition, RequiredAcks, Ticket, TransactionEnd, Unavailable};
 use crate::partition::BrokerContext;
 use crate::state::Assignment;
 use bytes::Bytes;
@@ -58,8 +58,8 @@ fn batch() -> SharedBatch {
 async fn submit(partition: &Partition, count: usize) -> Vec<Ticket> {
     let mut tickets = Vec::new();
     for _ in 0..count {
-        tickets.push(partition.submit(batch(), Origin::Client, Promise::InSync(1)).await);
-        partition.drive();
+        tickets.push(partition.submit(batch(), Origin::Client, RequiredAcks::InSync(1)).await);
+        partition.write_queued();
     }
     tickets
 }
@@ -188,8 +188,8 @@ fn a_batch_of_one_term_is_not_written_in_another() {
         node.disk().stall_lane("journal", Duration::from_secs(1));
         let others = submit(&partition, 100).await;
         let epoch = partition.leader_epoch();
-        let ticket = partition.submit_in_term(batch(), Origin::Coordinator, Promise::InSync(1), epoch).await;
-        partition.drive();
+        let ticket = partition.submit_in_term(batch(), Origin::Coordinator, RequiredAcks::InSync(1), epoch).await;
+        partition.write_queued();
         partition.assign(&term(1, BrokerId(2))).await;
         partition.assign(&term(2, ME)).await;
         assert_eq!(ticket.await.expect("an answer"), Err(AppendError::Unavailable(Unavailable::NotLeader)));
@@ -198,8 +198,9 @@ fn a_batch_of_one_term_is_not_written_in_another() {
             written += i64::from(other.await.expect("an answer").is_ok());
         }
         assert_eq!(partition.view().end(), Offset(written), "nothing else is in the log");
-        let ticket = partition.submit_in_term(batch(), Origin::Coordinator, Promise::InSync(1), LeaderEpoch(2)).await;
-        partition.drive();
+        let ticket =
+            partition.submit_in_term(batch(), Origin::Coordinator, RequiredAcks::InSync(1), LeaderEpoch(2)).await;
+        partition.write_queued();
         assert!(ticket.await.expect("an answer").is_ok());
     });
 }
@@ -229,7 +230,7 @@ fn a_batch_that_is_written_while_another_is_synced_waits_for_its_own_sync() {
         partition.view().log_dir().sync(&mut [flush]).await.expect("a disk that works");
         partition.when_free(|log| log.flushed(through, sim.wall())).await;
         // In the queue, and written by whoever lets go of the writer next.
-        let ticket = partition.submit(batch(), Origin::Client, Promise::InSync(1)).await;
+        let ticket = partition.submit(batch(), Origin::Client, RequiredAcks::InSync(1)).await;
         partition.flush_as_configured(first.next_offset).await.expect("it is on the device");
         let nothing = partition.when_free(|log| log.flush(true)).await.expect("a disk that works");
         assert!(nothing.is_none() && through == first.next_offset);
@@ -275,8 +276,9 @@ fn records_of_a_transaction_are_stable_once_its_marker_is_committed() {
     Sim::run(7, async |sim: Sim| {
         let partition = leader(&sim.node("broker").host()).await;
         let producer = Producer { id: ProducerId(7), epoch: ProducerEpoch(3), base_sequence: 0 };
-        let ticket = partition.submit(data_of(producer), Origin::Verified(Guard::NOT_NEEDED), Promise::InSync(1)).await;
-        partition.drive();
+        let ticket =
+            partition.submit(data_of(producer), Origin::Verified(Guard::NOT_NEEDED), RequiredAcks::InSync(1)).await;
+        partition.write_queued();
         let written = ticket.await.expect("an answer").expect("it was written");
         partition.committed(&written).await.expect("the partition serves");
         assert_eq!((partition.watermark(), partition.stable()), (Offset(1), Offset(0)));

@@ -11,7 +11,7 @@
 //! may lie at the same offset. So [`Partition::is_committed`] looks at the watermark first, and then at whether this replica
 //! has led without a break since the batch was written. A new role is published before the watermark moves in it.
 
-use super::watch::{Bell, Change, Watcher, Watching};
+use super::watch::{Change, ChangeSignal, Watcher, Watching};
 use super::{Partition, Unavailable, Written};
 use ottla_wire::ids::{BrokerId, LeaderEpoch, Offset};
 use std::sync::Arc;
@@ -23,10 +23,10 @@ impl Partition {
         self.waiting.tell(Change::Other);
     }
 
-    /// Rings `bell` when the watermark moves or the partition goes away, until the guard is dropped.
+    /// Rings `signal` when the watermark moves or the partition goes away, until the guard is dropped.
     #[must_use]
-    pub fn ring_on_change(self: &Arc<Self>, bell: &Arc<Bell>) -> Watching {
-        self.watch(bell.clone(), 0)
+    pub fn ring_on_change(self: &Arc<Self>, signal: &Arc<ChangeSignal>) -> Watching {
+        self.watch(signal.clone(), 0)
     }
 
     /// Reports every change to `watcher`, which knows the partition as `place`, until the guard is dropped.
@@ -55,10 +55,10 @@ impl Partition {
         if self.is_committed(written.next_offset, written.leader_epoch)? {
             return Ok(());
         }
-        let bell = Bell::new();
-        let _ringing = self.ring_on_change(&bell);
+        let signal = ChangeSignal::new();
+        let _ringing = self.ring_on_change(&signal);
         while !self.is_committed(written.next_offset, written.leader_epoch)? {
-            bell.rung().await;
+            signal.rung().await;
         }
         Ok(())
     }
@@ -96,14 +96,14 @@ impl Partition {
     /// # Errors
     /// Why it never will be reached here.
     pub async fn deleted(self: &Arc<Self>, offset: Offset) -> Result<Offset, Unavailable> {
-        let bell = Bell::new();
-        let _ringing = self.ring_on_change(&bell);
+        let signal = ChangeSignal::new();
+        let _ringing = self.ring_on_change(&signal);
         loop {
             let low = self.low_watermark()?;
             if low >= offset {
                 return Ok(low);
             }
-            bell.rung().await;
+            signal.rung().await;
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Who hears of a partition's changes: waiting requests by a bell, fetch sessions in their list of ready partitions.
+//! Who hears of a partition's changes: waiting requests by a signal, fetch sessions in their list of ready partitions.
 //!
 //! An idle partition holds an empty list. A watcher registers first and looks at the partition then, so that no change is
 //! missed between the two.
@@ -31,16 +31,16 @@ pub trait Watcher: Send + Sync {
     fn changed(&self, place: u32, change: Change);
 }
 
-/// Wakes one waiting request; one that waits for several partitions registers the same bell at each.
+/// Wakes one waiting request; one that waits for several partitions registers the same signal at each.
 #[derive(Debug, Default)]
-pub struct Bell {
+pub struct ChangeSignal {
     notify: Notify,
 }
 
-impl Bell {
-    /// A bell that has not rung.
+impl ChangeSignal {
+    /// A signal that has not rung.
     #[must_use]
-    pub fn new() -> Arc<Bell> {
+    pub fn new() -> Arc<ChangeSignal> {
         Arc::default()
     }
 
@@ -50,7 +50,7 @@ impl Bell {
     }
 }
 
-impl Watcher for Bell {
+impl Watcher for ChangeSignal {
     fn changed(&self, _: u32, change: Change) {
         match change {
             Change::Committed | Change::FollowerTrimmed | Change::Other => self.notify.notify_one(),

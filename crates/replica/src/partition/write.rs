@@ -1,7 +1,7 @@
 //! What the holder of the writer does: it appends queued batches, and tells the state what has arrived meanwhile.
 
 use super::Partition;
-use super::answers::{AppendError, Promise, Ticket, Unavailable, outcome};
+use super::answers::{AppendError, RequiredAcks, Ticket, Unavailable, outcome};
 use super::queue::{Entry, Writer};
 use super::watch::Change;
 use crate::state::Leader;
@@ -14,10 +14,10 @@ use tokio::sync::oneshot;
 
 impl Partition {
     /// Puts a batch into the queue, waiting for room; the ticket tells when it is written. The caller then calls
-    /// [`Partition::drive`].
-    pub async fn submit(&self, batch: SharedBatch, origin: Origin, promise: Promise) -> Ticket {
+    /// [`Partition::write_queued`].
+    pub async fn submit(&self, batch: SharedBatch, origin: Origin, acks: RequiredAcks) -> Ticket {
         let (done, ticket) = oneshot::channel();
-        let entry = Entry { batch, origin, promise, epoch: None, done };
+        let entry = Entry { batch, origin, acks, epoch: None, done };
         if let Err(entry) = self.queue.try_push(entry) {
             Box::pin(self.queue.push_when_room(self, entry)).await;
         }
@@ -29,11 +29,11 @@ impl Partition {
         &self,
         batch: SharedBatch,
         origin: Origin,
-        promise: Promise,
+        acks: RequiredAcks,
         epoch: LeaderEpoch,
     ) -> Ticket {
         let (done, ticket) = oneshot::channel();
-        let entry = Entry { batch, origin, promise, epoch: Some(epoch), done };
+        let entry = Entry { batch, origin, acks, epoch: Some(epoch), done };
         if let Err(entry) = self.queue.try_push(entry) {
             Box::pin(self.queue.push_when_room(self, entry)).await;
         }
@@ -43,8 +43,8 @@ impl Partition {
     /// Writes what waits in the queue, and tells the state what the journal holds and what was reported, unless another
     /// thread is at it: whoever has held the writer looks at all of it again after unlocking. Where appends to the directory
     /// take long, another thread writes, and the caller has its own for others.
-    pub fn drive(&self) {
-        self.queue.drive(self);
+    pub fn write_queued(&self) {
+        self.queue.write_queued(self);
     }
 
     /// Plays a thread that holds the writer until `release`; false if another has it. For simulations, in which all runs
@@ -104,7 +104,7 @@ impl Partition {
         self.leave_aside(writer);
         for (entry, appended) in group.drain(..).zip(&writer.appended) {
             let outcome = outcome(*appended, epoch);
-            if let (Promise::Leader, Ok(written)) = (entry.promise, &outcome) {
+            if let (RequiredAcks::Leader, Ok(written)) = (entry.acks, &outcome) {
                 writer.replica.acknowledge_alone(written.next_offset);
             }
             let _ = entry.done.send(outcome);
@@ -114,11 +114,11 @@ impl Partition {
 
 /// Takes out of `group` what may not be written in this epoch or with these replicas, and tells so.
 fn refuse_some(leader: &Leader, is_yielding: bool, group: &mut VecDeque<Entry>) {
-    let refusal = |entry: &Entry| match entry.promise {
+    let refusal = |entry: &Entry| match entry.acks {
         _ if entry.epoch.is_some_and(|epoch| epoch != leader.epoch()) => Some(Unavailable::NotLeader.into()),
-        Promise::InSync(least) if !leader.has_enough(least) => Some(AppendError::NotEnoughReplicas),
-        Promise::Leader if is_yielding => Some(Unavailable::NotLeader.into()),
-        Promise::InSync(_) | Promise::Leader | Promise::Nothing => None,
+        RequiredAcks::InSync(least) if !leader.has_enough(least) => Some(AppendError::NotEnoughReplicas),
+        RequiredAcks::Leader if is_yielding => Some(Unavailable::NotLeader.into()),
+        RequiredAcks::InSync(_) | RequiredAcks::Leader | RequiredAcks::Nothing => None,
     };
     let mut at = 0;
     while let Some(entry) = group.get(at) {

@@ -26,7 +26,7 @@ pub(super) struct Answer {
 pub(super) enum Work {
     Effect(Effect, Answer),
     /// Keep what the log has by now, and go on.
-    Promise(LeaderEpoch),
+    RequiredAcks(LeaderEpoch),
 }
 
 /// A connection to another broker, over which partitions are copied that it leads.

@@ -583,7 +583,7 @@ impl World {
         let found = broker.sources.iter_mut().find_map(|(leader, source)| Some((*leader, source.work.take()?)));
         let Some((leader, work)) = found else { return };
         let epoch = match &work {
-            Work::Promise(epoch) => *epoch,
+            Work::RequiredAcks(epoch) => *epoch,
             Work::Effect(effect, _) => match effect {
                 FetchEffect::Append { epoch, .. }
                 | FetchEffect::TruncateFor { epoch, .. }
@@ -598,7 +598,7 @@ impl World {
         let next = match work {
             _ if !follows => None,
             Work::Effect(effect, answer) => self.carry_out_fetch(id, leader, effect, &answer),
-            Work::Promise(epoch) => {
+            Work::RequiredAcks(epoch) => {
                 let broker = self.broker(id);
                 broker.kept = broker.log.end();
                 Some(FetchEvent::Moved { epoch, at: broker.log.position() })
@@ -610,7 +610,7 @@ impl World {
             Some(event) => event,
             None if !follows => FetchEvent::Failed { epoch, at, code: ErrorCode::NOT_LEADER_OR_FOLLOWER },
             None => {
-                source.work = Some(Work::Promise(epoch));
+                source.work = Some(Work::RequiredAcks(epoch));
                 return;
             }
         };

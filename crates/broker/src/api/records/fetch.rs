@@ -13,7 +13,7 @@ use crate::api::records::topic;
 use crate::api::session::Stage;
 use crate::cx::rights::{Operation, Resource};
 use crate::cx::sessions::{Audience, Turn, Wanted};
-use crate::cx::{Cx, Hosted, Region, Upto, count};
+use crate::cx::{Cx, Hosted, ReadLimit, Region, count};
 use crate::timings::{FETCH_CONSUMER, FETCH_FOLLOWER};
 use look::{Follower, Look, Looked, Place, Replicas, look, note_progress, reading};
 use ottla_messages::fetch::{
@@ -26,7 +26,7 @@ use std::time::Duration;
 
 /// How far a request reads.
 struct Limits {
-    upto: Upto,
+    upto: ReadLimit,
     replicas: Replicas,
     max_bytes: usize,
     min_bytes: usize,
@@ -145,9 +145,9 @@ async fn look_or_wait(
     let is_consumer = follower.is_none();
     let limits = Limits {
         upto: match (follower, call.request.isolation_level) {
-            (Some(_), _) => Upto::End,
-            (None, 1) => Upto::Stable,
-            (None, _) => Upto::Watermark,
+            (Some(_), _) => ReadLimit::End,
+            (None, 1) => ReadLimit::Stable,
+            (None, _) => ReadLimit::Watermark,
         },
         replicas: if is_consumer && call.version.can(fetch::PREFERRED_READ_REPLICA) {
             Replicas::All
@@ -195,7 +195,7 @@ fn note_all(looked: &mut [Looked], follower: Follower) {
         }
     }
     for place in looked.iter().flat_map(|one| &one.place) {
-        place.partition.drive();
+        place.partition.write_queued();
     }
 }
 

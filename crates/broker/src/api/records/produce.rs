@@ -14,7 +14,7 @@ use crate::cx::quotas::Limited;
 use crate::cx::rights::{Operation, Resource};
 use crate::cx::transactions::{Producer, TopicPartition};
 use crate::cx::{
-    AppendError, Cx, FirstBatch, Hosted, Origin, Partition, Promise, Refusal, Ticket, Unavailable, Written, count,
+    AppendError, Cx, FirstBatch, Hosted, Origin, Partition, Refusal, RequiredAcks, Ticket, Unavailable, Written, count,
 };
 use bytes::Bytes;
 use ottla_messages::produce::{
@@ -53,7 +53,7 @@ enum Progress {
 pub(super) struct Opening {
     pub(super) partition: Arc<Partition>,
     batch: SharedBatch,
-    promise: Promise,
+    acks: RequiredAcks,
     /// Index among the batches of the request.
     at: usize,
 }
@@ -151,12 +151,12 @@ async fn submit_topic<'a>(
             Err(code) => Err(Rejected::Code(*code)),
         };
         let rejected = match admitted {
-            Ok(Admitted { partition, batch, promise }) => {
+            Ok(Admitted { partition, batch, acks }) => {
                 if batch.get().is_transactional() {
                     let (partition, batch, at) = (partition.clone(), batch.clone(), request.batches.len());
-                    request.openings.push(Opening { partition, batch, promise, at });
+                    request.openings.push(Opening { partition, batch, acks, at });
                 }
-                let ticket = partition.submit(batch, Origin::Client, promise).await;
+                let ticket = partition.submit(batch, Origin::Client, acks).await;
                 call.peer.writes.add(partition);
                 let (partition, progress) = (partition.clone(), Progress::Submitted(ticket));
                 request.batches.push(Batch { partition, progress, topic: place, at: answers.len() });
@@ -199,7 +199,7 @@ fn admit_topic(
 struct Admitted<'t> {
     partition: &'t Arc<Partition>,
     batch: SharedBatch,
-    promise: Promise,
+    acks: RequiredAcks,
 }
 
 /// Validates the batch for one partition, and counts it if it is rejected.
@@ -231,10 +231,10 @@ fn check<'t>(
     if batch.is_transactional() {
         check_transactional_id(cx, call).map_err(Rejected::Code)?;
     }
-    let promise = match call.request.acks {
-        -1 => Promise::InSync(topic.min_insync),
-        0 => Promise::Nothing,
-        _ => Promise::Leader,
+    let acks = match call.request.acks {
+        -1 => RequiredAcks::InSync(topic.min_insync),
+        0 => RequiredAcks::Nothing,
+        _ => RequiredAcks::Leader,
     };
     let shared = match topic.rules.recompression(batch.codec()) {
         None => SharedBatch::new(call.frame, &batch),
@@ -242,7 +242,7 @@ fn check<'t>(
     };
     count(&topic.meters.records_in, u64::from(batch.record_count().unsigned_abs()));
     count(&topic.meters.bytes_in, batch.size() as u64);
-    Ok(Admitted { partition, batch: shared, promise })
+    Ok(Admitted { partition, batch: shared, acks })
 }
 
 /// Checks that a transactional write has a transactional id that the caller is authorized for.
@@ -333,8 +333,8 @@ async fn open_transactions(
         answer.error_message = None;
         match confirmed {
             Ok(origin) => {
-                let ticket = partition.submit(opening.batch.clone(), origin, opening.promise).await;
-                partition.drive();
+                let ticket = partition.submit(opening.batch.clone(), origin, opening.acks).await;
+                partition.write_queued();
                 *progress = Progress::Submitted(ticket);
             }
             Err(rejected) => {

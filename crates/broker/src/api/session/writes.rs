@@ -23,11 +23,11 @@ impl PendingWrites {
     }
 
     /// Writes the partitions' queued batches.
-    pub(crate) fn drive(&self) {
+    pub(crate) fn write_queued(&self) {
         loop {
             let next = self.0.lock().pop();
             let Some(partition) = next else { return };
-            partition.drive();
+            partition.write_queued();
         }
     }
 }

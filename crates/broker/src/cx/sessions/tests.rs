@@ -6,7 +6,7 @@ use ottla_host::Monotonic;
 use ottla_log::{Log, LogConfig, LogDir, Origin, PartitionName};
 use ottla_messages::fetch::{FetchPartition, FetchRequest, FetchTopic, ForgottenTopic};
 use ottla_replica::state::Assignment;
-use ottla_replica::{BrokerContext, Identity, Partition, Promise};
+use ottla_replica::{BrokerContext, Identity, Partition, RequiredAcks};
 use ottla_sim::{Node, Sim};
 use ottla_wire::batch::{BatchBuilder, NewRecord, SharedBatch, ValidBatch};
 use ottla_wire::ids::{BrokerId, LeaderEpoch, Offset, PartitionIndex};
@@ -60,8 +60,8 @@ async fn append(partition: &Partition) {
     builder.append(&NewRecord { value: Some(b"news"), ..NewRecord::default() }).expect("a small record");
     let bytes = Bytes::from(builder.finish());
     let batch = SharedBatch::new(&bytes, &ValidBatch::trusted(&bytes).expect("a batch that was just built"));
-    let ticket = partition.submit(batch, Origin::Client, Promise::Leader).await;
-    partition.drive();
+    let ticket = partition.submit(batch, Origin::Client, RequiredAcks::Leader).await;
+    partition.write_queued();
     ticket.await.expect("an answer").expect("it is written");
 }
 

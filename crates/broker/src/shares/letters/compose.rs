@@ -4,7 +4,7 @@ use super::RECORDS_MAX;
 use crate::partitions::read_ahead;
 use crate::shares::reader::{Reader, Stop};
 use crate::shares::services::Services;
-use ottla_replica::{Partition, Upto};
+use ottla_replica::{Partition, ReadLimit};
 use ottla_share::{DeadLetters, Reason, Source};
 use ottla_wire::batch::{BatchBuilder, HEADER_SIZE, Header, NewRecord};
 use ottla_wire::ids::{LeaderEpoch, Offset};
@@ -119,10 +119,10 @@ impl Origin<'_> {
     async fn copy(&self, read: &mut Copies, offset: Offset) -> Option<Content> {
         if !read.offsets.contains(&offset) {
             let stable = self.partition.stable();
-            let mut reader = Reader::new(self.partition, Upto::Watermark, None);
+            let mut reader = Reader::new(self.partition, ReadLimit::Watermark, None);
             if let (None, Some(Stop::Cold(slice))) = (reader.seek(offset), reader.stop.take()) {
                 read_ahead(&self.services.host, self.partition, &slice).await;
-                reader = Reader::new(self.partition, Upto::Watermark, Some(slice.first_offset));
+                reader = Reader::new(self.partition, ReadLimit::Watermark, Some(slice.first_offset));
             }
             let end = reader.seek(offset)?.offsets.end.min(offset.plus(RECORDS_MAX as i64));
             let is_uncommitted = !reader.is_committed(stable)?;

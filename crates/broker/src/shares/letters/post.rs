@@ -7,7 +7,7 @@ use ottla_log::Origin;
 use ottla_messages::api::ApiKey;
 use ottla_messages::create_topics::{CreatableTopic, CreatableTopicConfig, CreateTopicsRequest};
 use ottla_messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
-use ottla_replica::Promise;
+use ottla_replica::RequiredAcks;
 use ottla_wire::batch::{SharedBatch, ValidBatch};
 use ottla_wire::ids::BrokerId;
 use ottla_wire::{ApiVersion, ErrorCode, Records, Uuid};
@@ -115,8 +115,8 @@ async fn produce_here(services: &Services, target: &Target, batch: Vec<u8>) -> R
             SharedBatch::new(&bytes, &ValidBatch::trusted(&bytes).map_err(|error| error.to_string())?)
         }
     };
-    let ticket = partition.submit(shared, Origin::Client, Promise::InSync(hosted.min_insync)).await;
-    partition.drive();
+    let ticket = partition.submit(shared, Origin::Client, RequiredAcks::InSync(hosted.min_insync)).await;
+    partition.write_queued();
     let written = ticket.await.map_err(|_| "its log was closed")?.map_err(|error| error.to_string())?;
     partition.flush_as_configured(written.next_offset).await.map_err(|error| error.to_string())?;
     partition.committed(&written).await.map_err(|error| error.to_string())

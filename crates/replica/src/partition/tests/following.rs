@@ -4,7 +4,8 @@ use super::{BATCH_BYTES, DATA, ME, batch, data_of, identity, submit};
 use crate::fetch::Position;
 use crate::partition::{BrokerContext, Proposals};
 use crate::partition::{
-    CopyError, FetchedRecords, NotFollower, Partition, Promise, Reading, TransactionEnd, Unavailable, Upto,
+    CopyError, FetchedRecords, NotFollower, Partition, ReadLimit, ReadOptions, RequiredAcks, TransactionEnd,
+    Unavailable,
 };
 use crate::state::{Assignment, Cut, IsrOutcome, Proposal};
 use bytes::Bytes;
@@ -61,7 +62,7 @@ async fn replica(host: &Host, broker: BrokerId, durable: bool, asked: &Arc<Asked
 
 /// What the leader answers to a follower that stands at `from`.
 fn answer(leader: &Partition, from: Offset) -> FetchedRecords {
-    let reading = Reading { from, max_bytes: 1 << 20, at_least_one: true, upto: Upto::End };
+    let reading = ReadOptions { from, max_bytes: 1 << 20, at_least_one: true, upto: ReadLimit::End };
     let slice = leader.read(reading).expect("the offset is in the log");
     let mut bytes = vec![0; slice.length as usize];
     if let Some(file) = &slice.file {
@@ -80,7 +81,7 @@ fn answer(leader: &Partition, from: Offset) -> FetchedRecords {
 async fn fetch(leader: &Partition, follower: &Arc<Partition>) {
     let at = follower.promised().await.expect("the follower is readable");
     leader.fetched(leader.leader_epoch(), (OTHER, 1), at).expect("it is a follower");
-    leader.drive();
+    leader.write_queued();
     follower.append_fetched(answer(leader, at.end)).await.expect("records of its leader");
 }
 
@@ -159,14 +160,14 @@ fn a_new_leader_knows_the_end_only_after_its_watermark_has_reached_its_epoch() {
         fetch(&leader, &follower).await;
         // The follower has both records, and has not heard that they are committed.
         leader.fetched(LeaderEpoch(1), (OTHER, 1), follower.position()).expect("it is a follower");
-        leader.drive();
+        leader.write_queued();
         assert_eq!((leader.watermark(), follower.watermark()), (Offset(2), Offset(0)));
         for partition in [&leader, &follower] {
             partition.assign(&assignment(OTHER, 2, &[ME, OTHER])).await;
         }
         assert!(!follower.knows_committed());
         follower.fetched(LeaderEpoch(2), (ME, 1), leader.position()).expect("it is a follower");
-        follower.drive();
+        follower.write_queued();
         assert!(follower.knows_committed());
     });
 }
@@ -183,7 +184,7 @@ fn a_leader_says_when_fewer_replicas_are_in_sync_than_the_topic_demands() {
         leader.assign(&fewer).await;
         assert!(leader.lacks_replicas());
         leader.fetched(LeaderEpoch(1), (OTHER, 1), leader.position()).expect("it is a follower");
-        leader.drive();
+        leader.write_queued();
         assert!(!leader.lacks_replicas(), "the follower may be in sync by now");
     });
 }
@@ -199,7 +200,7 @@ fn a_follower_that_has_caught_up_is_proposed_and_holds_back_the_watermark() {
         assert_eq!(leader.fetched(LeaderEpoch(1), (BrokerId(3), 1), at), Err(NotFollower::Unassigned));
         assert_eq!(leader.fetched(LeaderEpoch(1), (OTHER, 0), at), Err(NotFollower::Outdated));
         assert_eq!(leader.fetched(LeaderEpoch(1), (OTHER, 1), at), Ok(()));
-        leader.drive();
+        leader.write_queued();
         let proposal = asked.0.lock().remove(0);
         assert_eq!(proposal.isr, [(ME, 1), (OTHER, 1)]);
         submit(&leader, 1).await.remove(0).await.expect("an answer").expect("it was written");
@@ -273,8 +274,8 @@ fn a_new_leader_knows_producers_and_transactions_of_the_former_one() {
         }
         let producer = Producer { id: ProducerId(7), epoch: ProducerEpoch(3), base_sequence: 0 };
         let origin = Origin::Verified(Guard::NOT_NEEDED);
-        let ticket = leader.submit(data_of(producer), origin, Promise::InSync(1)).await;
-        leader.drive();
+        let ticket = leader.submit(data_of(producer), origin, RequiredAcks::InSync(1)).await;
+        leader.write_queued();
         let first = ticket.await.expect("an answer").expect("it was written");
         fetch_all(&leader, &follower).await;
         assert_eq!((follower.watermark(), follower.stable()), (Offset(1), Offset(0)), "the transaction is open");
@@ -282,8 +283,8 @@ fn a_new_leader_knows_producers_and_transactions_of_the_former_one() {
             partition.assign(&assignment(OTHER, 2, &[OTHER])).await;
         }
         assert!(leader.leads().is_err() && leader.is_readable().is_ok());
-        let ticket = follower.submit(data_of(producer), origin, Promise::InSync(1)).await;
-        follower.drive();
+        let ticket = follower.submit(data_of(producer), origin, RequiredAcks::InSync(1)).await;
+        follower.write_queued();
         let again = ticket.await.expect("an answer").expect("a duplicate is answered as the original");
         assert_eq!((again.base_offset, follower.view().end()), (first.base_offset, Offset(1)));
         let end = TransactionEnd {
@@ -367,9 +368,9 @@ fn an_empty_log_begins_with_the_batch_in_which_the_leaders_log_starts() {
             partition.assign(&assignment(ME, 1, &[ME])).await;
         }
         let three = batch_of(3);
-        leader.submit(three, Origin::Client, Promise::Leader).await;
-        leader.submit(batch(), Origin::Client, Promise::Leader).await;
-        leader.drive();
+        leader.submit(three, Origin::Client, RequiredAcks::Leader).await;
+        leader.submit(batch(), Origin::Client, RequiredAcks::Leader).await;
+        leader.write_queued();
         assert!(leader.when_free(|log| log.raise_start(Offset(1))).await);
         follower.restart_at(LeaderEpoch(1), Offset(1)).await.expect("a disk that works");
         follower.append_fetched(answer(&leader, Offset(1))).await.expect("records of its leader");
@@ -394,9 +395,9 @@ fn a_leader_that_hands_over_refuses_only_records_that_it_would_acknowledge_alone
         leader.assign(&assignment(ME, 1, &[ME, OTHER])).await;
         assert_eq!(leader.yield_to(&Cut { followers: [OTHER].into(), is_isolated: true }).await, Ok(()));
         let mut refusals = Vec::new();
-        for promise in [Promise::Leader, Promise::InSync(1), Promise::Nothing] {
+        for promise in [RequiredAcks::Leader, RequiredAcks::InSync(1), RequiredAcks::Nothing] {
             let ticket = leader.submit(batch(), Origin::Client, promise).await;
-            leader.drive();
+            leader.write_queued();
             refusals.push(ticket.await.expect("an answer").err());
         }
         assert_eq!(refusals, [Some(Unavailable::NotLeader.into()), None, None]);

@@ -14,7 +14,7 @@ use ottla_log::log::Opening;
 use ottla_log::{Log, LogConfig, LogDir, Origin, PartitionName, Refusal};
 use ottla_metadata::Image;
 use ottla_replica::state::Assignment;
-use ottla_replica::{AppendError, Bell, BrokerContext, Identity, Partition, Promise, Watching};
+use ottla_replica::{AppendError, BrokerContext, ChangeSignal, Identity, Partition, RequiredAcks, Watching};
 use ottla_wire::Uuid;
 use ottla_wire::batch::{SharedBatch, ValidBatch};
 use ottla_wire::ids::{BrokerId, LeaderEpoch, Offset, PartitionIndex};
@@ -160,15 +160,15 @@ fn open_log(host: &Host, setup: &Setup, dir: &Arc<LogDir>) -> Result<Log, String
 struct Led {
     partition: Arc<Partition>,
     epoch: LeaderEpoch,
-    bell: Arc<Bell>,
+    signal: Arc<ChangeSignal>,
     _ringing: Watching,
 }
 
 impl Led {
     fn new(partition: Arc<Partition>, epoch: LeaderEpoch) -> Led {
-        let bell = Bell::new();
-        let ringing = partition.ring_on_change(&bell);
-        Led { partition, epoch, bell, _ringing: ringing }
+        let signal = ChangeSignal::new();
+        let ringing = partition.ring_on_change(&signal);
+        Led { partition, epoch, signal, _ringing: ringing }
     }
 
     fn check(&self) -> Result<(), ReplicaError> {
@@ -191,9 +191,9 @@ impl Replica for Led {
                 Content::Records => Origin::Coordinator,
                 Content::Marker { is_strict } => Origin::Marker { strict: is_strict },
             };
-            let promise = Promise::InSync(1);
+            let promise = RequiredAcks::InSync(1);
             let ticket = self.partition.submit_in_term(batch, origin, promise, self.epoch).await;
-            self.partition.drive();
+            self.partition.write_queued();
             match ticket.await {
                 Ok(Ok(written)) if written.leader_epoch == self.epoch => Ok(written.next_offset),
                 Ok(Err(AppendError::Refused(Refusal::InvalidProducerEpoch { .. }))) => {
@@ -239,7 +239,7 @@ impl Replica for Led {
                 if watermark > seen {
                     return Ok(watermark);
                 }
-                self.bell.rung().await;
+                self.signal.rung().await;
             }
         })
     }

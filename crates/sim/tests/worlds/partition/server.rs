@@ -9,7 +9,7 @@ use ottla_log::dir::checkpoint::{HIGH_WATERMARK, RECOVERY_POINT};
 use ottla_log::log::Opening;
 use ottla_log::{Flush, Log, LogDir, Origin, PartitionName};
 use ottla_replica::state::Assignment;
-use ottla_replica::{AppendError, Bell, BrokerContext, Identity, Partition, Promise, Ticket, Written};
+use ottla_replica::{AppendError, BrokerContext, ChangeSignal, Identity, Partition, RequiredAcks, Ticket, Written};
 use ottla_sim::Random;
 use ottla_wire::Uuid;
 use ottla_wire::batch::{SharedBatch, ValidBatch};
@@ -104,11 +104,11 @@ impl Server {
                 let bytes = Bytes::from(bytes);
                 let batch = ValidBatch::trusted(&bytes).unwrap();
                 let batch = SharedBatch::new(&bytes, &batch);
-                let ticket = self.partition.submit(batch, Origin::Client, Promise::InSync(1)).await;
+                let ticket = self.partition.submit(batch, Origin::Client, RequiredAcks::InSync(1)).await;
                 let settled = settle(Arc::clone(&self.partition), ticket, answer);
                 self.host.tasks.spawn("answer", Box::pin(settled));
             }
-            self.partition.drive();
+            self.partition.write_queued();
         }
     }
 
@@ -217,12 +217,12 @@ async fn settle(partition: Arc<Partition>, ticket: Ticket, answer: oneshot::Send
 
 async fn commit(partition: &Arc<Partition>, written: Written) -> Result<Offset, Failure> {
     partition.flush_as_configured(written.next_offset).await.map_err(|_| Failure::Deposed)?;
-    let bell = Bell::new();
-    let _ringing = partition.ring_on_change(&bell);
+    let signal = ChangeSignal::new();
+    let _ringing = partition.ring_on_change(&signal);
     loop {
         match partition.is_committed(written.next_offset, written.leader_epoch) {
             Ok(true) => return Ok(written.base_offset),
-            Ok(false) => bell.rung().await,
+            Ok(false) => signal.rung().await,
             Err(_) => return Err(Failure::Deposed),
         }
     }

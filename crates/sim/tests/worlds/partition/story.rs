@@ -5,7 +5,7 @@ use crate::Totals;
 use crate::checker::Checker;
 use crate::log::{Durability, Plan};
 use crate::producer::{Current, Producer};
-use ottla_replica::{Reading, Upto};
+use ottla_replica::{ReadLimit, ReadOptions};
 use ottla_sim::{Crash, FaultRates, Node, Random, Sim};
 use ottla_wire::ids::Offset;
 use parking_lot::Mutex;
@@ -84,7 +84,7 @@ impl Story {
                 let (start, end) = (partition.view().start().0, partition.watermark().0);
                 let from = Offset(start + random.below((end - start).max(0) as u64) as i64);
                 let max_bytes = random.below(2000) as u32;
-                let reading = Reading { from, max_bytes, at_least_one: true, upto: Upto::Watermark };
+                let reading = ReadOptions { from, max_bytes, at_least_one: true, upto: ReadLimit::Watermark };
                 // A partition that does not serve at the moment shows nothing.
                 if let Ok(slice) = partition.read(reading) {
                     checker.lock().saw(&slice);

@@ -3,7 +3,7 @@
 use super::withheld::Withheld;
 use crate::api::records::outcome;
 use crate::cx::sessions::{Item, Seen, Spec, Told};
-use crate::cx::{Hosted, Partition, Reading, Rest, Slice, Upto};
+use crate::cx::{Hosted, Partition, ReadLimit, ReadOptions, Rest, Slice};
 use ottla_messages::fetch::{AbortedTransaction, EpochEndOffset};
 use ottla_replica::NotFollower;
 use ottla_replica::fetch::{Found, Position, leader_finds};
@@ -100,7 +100,7 @@ impl Look {
 pub(super) fn look(
     partition: &Partition,
     spec: &Spec,
-    reading: Reading,
+    reading: ReadOptions,
     (replicas, withheld): (Replicas, Option<Withheld>),
 ) -> Result<Look, ErrorCode> {
     let serves = match replicas {
@@ -124,8 +124,8 @@ pub(super) fn look(
     }
     let slice = partition.read(reading).map_err(|error| outcome::fetch(&error))?;
     let aborted = match reading.upto {
-        Upto::Stable => Some(aborted(partition, &slice)?),
-        Upto::Watermark | Upto::End => None,
+        ReadLimit::Stable => Some(aborted(partition, &slice)?),
+        ReadLimit::Watermark | ReadLimit::End => None,
     };
     Ok(Look { code: ErrorCode::NONE, told, stable, slice: Some(slice), aborted, diverging: None, preferred: None })
 }
@@ -196,8 +196,8 @@ fn aborted(partition: &Partition, slice: &Slice) -> Result<Vec<AbortedTransactio
 }
 
 /// Returns the read parameters for `spec`, limited to `left` bytes.
-pub(super) fn reading(spec: &Spec, upto: Upto, left: usize, at_least_one: bool) -> Reading {
+pub(super) fn reading(spec: &Spec, upto: ReadLimit, left: usize, at_least_one: bool) -> ReadOptions {
     let limit = usize::try_from(spec.max_bytes).unwrap_or(0).min(left);
     let max_bytes = u32::try_from(limit).unwrap_or(u32::MAX);
-    Reading { from: Offset(spec.offset), max_bytes, at_least_one, upto }
+    ReadOptions { from: Offset(spec.offset), max_bytes, at_least_one, upto }
 }
