@@ -2,6 +2,7 @@
 //!
 //! ```text
 //! log_start ≤ stable ≤ high watermark ≤ end        readers pass the high watermark or stable as `upto`
+//! log_start ≤ local_start ≤ end                    the records between both starts are in the tier
 //! ```
 
 mod timestamps;
@@ -39,6 +40,14 @@ pub enum ReadError {
         start: Offset,
         /// Offset after the last readable record.
         end: Offset,
+    },
+    /// The record is part of the log, but its segment is no longer on this disk (KIP-405).
+    #[error("offset {offset} is in remote storage; the local log starts at {local_start}")]
+    Tiered {
+        /// The requested offset.
+        offset: Offset,
+        /// First offset on this disk.
+        local_start: Offset,
     },
     /// The bytes in the file are not valid batches (KAFKA_STORAGE_ERROR); the partition should go offline.
     #[error("segment {segment} is damaged at byte {position}")]
@@ -129,6 +138,9 @@ pub struct View {
     segments: ArcSwap<Vec<Arc<Segment>>>,
     epochs: ArcSwap<Epochs>,
     log_start: AtomicI64,
+    /// Segments below it were dropped although the log start had not passed them; 0 if there are none. The base of the
+    /// first segment cannot tell that, because a follower of a compacted log may begin with a gap.
+    tiered_end: AtomicI64,
     end: AtomicI64,
     unstable: AtomicI64,
     journalled: AtomicI64,
@@ -154,6 +166,7 @@ impl View {
             segments: ArcSwap::from_pointee(segments),
             epochs: ArcSwap::from_pointee(epochs),
             log_start: AtomicI64::new(log_start),
+            tiered_end: AtomicI64::new(0),
             end: AtomicI64::new(end),
             unstable: AtomicI64::new(STABLE),
             journalled: AtomicI64::new(end),
@@ -261,7 +274,7 @@ impl View {
 
     /// Returns complete batches from the one that contains `from` up to `upto` (high watermark, last stable offset or
     /// log end). They have at most `max_bytes`. If `at_least_one` is true, the first batch is returned even if it is
-    /// larger. Decodes and copies nothing.
+    /// larger. Decodes and copies nothing. Records that only the tier has give [`ReadError::Tiered`].
     pub fn read(&self, from: Offset, upto: Offset, max_bytes: u32, at_least_one: bool) -> Result<Slice, ReadError> {
         let mut damage = (Offset(0), 0);
         for _ in 0..ATTEMPTS {
@@ -276,6 +289,7 @@ impl View {
             let read = Read { from: from.0, upto: upto.0, max_bytes, at_least_one };
             match self.read_segments(&read) {
                 Ok(Attempt::Done(slice)) => return Ok(slice),
+                Ok(Attempt::Tiered(local_start)) => return Err(ReadError::Tiered { offset: from, local_start }),
                 Ok(Attempt::Damaged(segment, position)) => {
                     damage = (Offset(segment.base()), position);
                     if segment.is_valid(u64::MAX) {
@@ -293,6 +307,11 @@ impl View {
 
     fn read_segments(&self, read: &Read) -> io::Result<Attempt> {
         let segments = self.segments.load();
+        // It is stored before the segments and loaded after them, so a reader never skips dropped records.
+        let tiered_end = self.tiered_end.load(Ordering::Acquire);
+        if read.from < tiered_end {
+            return Ok(Attempt::Tiered(Offset(tiered_end)));
+        }
         let first = segments.partition_point(|segment| segment.base() <= read.from).saturating_sub(1);
         for segment in &segments[first..] {
             if segment.base() >= read.upto {
@@ -394,6 +413,10 @@ impl View {
         self.log_start.store(start, Ordering::Release);
     }
 
+    pub(crate) fn set_tiered_end(&self, end: i64) {
+        self.tiered_end.store(end, Ordering::Release);
+    }
+
     pub(crate) fn set_end(&self, end: i64) {
         self.end.store(end, Ordering::Release);
     }
@@ -441,5 +464,7 @@ struct Read {
 /// Result of one attempt.
 enum Attempt {
     Done(Slice),
+    /// The local log starts at this offset, after the requested one.
+    Tiered(Offset),
     Damaged(Arc<Segment>, u64),
 }

@@ -107,7 +107,9 @@ impl<'a> Reader<'a> {
             Ok(slice) => Some(slice).filter(|slice| !slice.is_empty())?,
             // The log start or the leader has changed just now. The next fetch sees that.
             Err(FetchError::Unavailable(_) | FetchError::Read(ReadError::OutOfRange { .. })) => return None,
-            Err(FetchError::Read(error @ (ReadError::Damaged { .. } | ReadError::Io(_)))) => {
+            Err(FetchError::Read(
+                error @ (ReadError::Tiered { .. } | ReadError::Damaged { .. } | ReadError::Io(_)),
+            )) => {
                 self.stop = Some(Stop::Unreadable(error.to_string()));
                 return None;
             }

@@ -137,7 +137,9 @@ pub struct Compaction {
 fn of_read(error: ReadError) -> CompactError {
     match error {
         ReadError::Io(error) => CompactError::Io(error),
-        ReadError::OutOfRange { .. } | ReadError::Damaged { .. } => CompactError::Io(io::Error::other(error)),
+        ReadError::OutOfRange { .. } | ReadError::Tiered { .. } | ReadError::Damaged { .. } => {
+            CompactError::Io(io::Error::other(error))
+        }
     }
 }
 

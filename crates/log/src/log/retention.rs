@@ -108,7 +108,8 @@ impl Log {
     }
 
     /// Carries out a plan: removes the segments from the log and returns their files, which the caller removes when
-    /// they are due. If the plan includes the active segment, it is closed first.
+    /// they are due. The log start moves to the first remaining segment. If the plan includes the active segment, it is
+    /// closed first.
     pub fn apply_retention(&mut self, plan: &DeletePlan, now: WallClock) -> io::Result<PendingDeletion> {
         if plan.count == 0 || self.is_removed {
             return Ok(PendingDeletion::default());
@@ -123,6 +124,10 @@ impl Log {
         let count = plan.count.min(self.view.segment_count().saturating_sub(1));
         for (reason, count) in &plan.reasons {
             tracing::info!(partition = %self.view.name(), count, ?reason, "segments deleted");
+        }
+        if let Some(first_kept) = self.view.segments().get(count).map(|segment| Offset(segment.base())) {
+            self.keep_producers_from(first_kept);
+            self.raise_start(first_kept);
         }
         self.drop_segments(count, now)
     }

@@ -142,6 +142,7 @@ impl Log {
             segment.cut(0);
         }
         self.view.set_segments(Vec::new());
+        self.view.set_tiered_end(0);
         self.view.set_end(start.0);
         self.view.set_start(start.0);
         self.view.truncated(start.0);
@@ -184,13 +185,14 @@ impl Log {
     }
 
     /// Removes the first `count` segments from the log. Their files get the suffix `.deleted`, and the caller removes
-    /// them after `file.delete.delay.ms`. The log start moves to the first remaining segment.
+    /// them after `file.delete.delay.ms`. The log start stays: records between it and the first remaining segment are
+    /// in the tier. A caller that deletes them raises the log start first, and every caller has called
+    /// [`Log::keep_producers_from`].
     pub(super) fn drop_segments(&mut self, count: usize, now: WallClock) -> io::Result<PendingDeletion> {
         let segments = self.view.segments();
         let (dropped, kept) = segments.split_at(count.min(segments.len()));
-        self.keep_producers_of(kept);
-        if let Some(first) = kept.first() {
-            self.raise_start(Offset(first.base()));
+        if let Some(first) = kept.first().filter(|first| first.base() > self.view.start().0) {
+            self.view.set_tiered_end(first.base());
         }
         self.view.set_segments(kept.to_vec());
         self.entries.change();
@@ -210,12 +212,11 @@ impl Log {
         Ok(doomed)
     }
 
-    /// Writes a producer snapshot if there is none at or above the start of `kept`, because the producer state of
+    /// Writes a producer snapshot if there is none at or above `first_kept`, because the producer state of
     /// deleted segments cannot be replayed. Usually the snapshot exists; it can be missing in a log that was opened
     /// after a power loss.
-    fn keep_producers_of(&mut self, kept: &[Arc<Segment>]) {
-        let lacks = kept.first().is_some_and(|first| self.snapshot < first.base());
-        if lacks
+    pub(super) fn keep_producers_from(&mut self, first_kept: Offset) {
+        if self.snapshot < first_kept.0
             && (self.has_snapshot || self.producers.iter().len() > 0)
             && let Err(error) = self.write_snapshot(self.end())
         {

@@ -11,5 +11,6 @@ mod recall;
 mod recovery;
 mod relocation;
 mod removed;
+mod tier;
 mod truncation;
 mod world;
