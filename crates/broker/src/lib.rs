@@ -29,3 +29,6 @@ pub use broker::{Broker, StartError};
 pub use cluster::{HomeError, MetadataError};
 pub use outgoing::OutgoingError;
 pub use own_client::client_settings;
+
+#[cfg(test)]
+mod tests;

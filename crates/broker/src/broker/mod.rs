@@ -49,7 +49,7 @@ const PATIENCE: Duration = Duration::from_secs(15);
 
 /// Maximum time that startup waits for all partitions before it accepts connections. After a quick startup, clients
 /// therefore never see an unopened partition.
-const OPENING_MAX: Duration = Duration::from_millis(100);
+pub(crate) const OPENING_MAX: Duration = Duration::from_millis(100);
 
 /// Why a broker did not start.
 #[derive(Debug, thiserror::Error)]
@@ -98,10 +98,10 @@ impl From<BindError> for StartError {
 
 /// A running broker.
 pub struct Broker {
-    server: Arc<Server>,
-    storage: Arc<Storage>,
+    pub(crate) server: Arc<Server>,
+    pub(crate) storage: Arc<Storage>,
     tasks: Vec<Arc<dyn TaskHandle>>,
-    shown: Arc<Shown>,
+    pub(crate) shown: Arc<Shown>,
     http_address: Option<SocketAddr>,
     addresses: Vec<(Arc<str>, SocketAddr)>,
     following: Following,
@@ -437,18 +437,3 @@ impl Broker {
         tasks::close(&self.storage, epoch).await;
     }
 }
-
-#[cfg(test)]
-mod client;
-#[cfg(test)]
-mod crashes;
-#[cfg(test)]
-mod followers;
-#[cfg(test)]
-mod opening;
-#[cfg(test)]
-mod several;
-#[cfg(test)]
-mod stalled;
-#[cfg(test)]
-mod tests;

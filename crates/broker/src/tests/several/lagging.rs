@@ -2,7 +2,7 @@
 
 use super::SECOND;
 use super::separate::Cluster;
-use crate::broker::tests::produce_request;
+use crate::tests::records::produce_request;
 use ottla_messages::delete_records::{DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic};
 use ottla_messages::offset_commit::{OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use ottla_metadata::internal::OFFSETS;

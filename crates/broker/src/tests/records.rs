@@ -1,5 +1,6 @@
 //! Records through a broker whose image is set by hand.
 
+use super::raw::{Client, Fixture, open};
 use ottla_messages::api::ApiKey;
 use ottla_messages::fetch::{FetchPartition, FetchRequest, FetchResponse, FetchTopic};
 use ottla_messages::produce::{PartitionProduceData, ProduceRequest, ProduceResponse, TopicProduceData};
@@ -10,13 +11,8 @@ use ottla_metadata::image::partition::DIRECTORY_UNASSIGNED;
 use ottla_wire::batch::{BatchBuilder, NewRecord};
 use ottla_wire::ids::Offset;
 use ottla_wire::{Records, Uuid};
-use raw::{Client, Fixture, open};
 use std::collections::BTreeSet;
 use std::sync::Arc;
-
-#[allow(dead_code, unreachable_pub, reason = "each user takes a part of it")]
-#[path = "../../tests/raw/mod.rs"]
-pub(super) mod raw;
 
 pub(super) const TOPIC: Uuid = Uuid([7; 16]);
 
@@ -162,7 +158,7 @@ fn pipelined_batches_keep_their_order_and_acks_0_has_no_answer() {
     let mut all = Vec::new();
     for id in 0..50 {
         let request = produce_request(if id % 5 == 4 { 0 } else { 1 }, id % 2, &sent);
-        all.extend(raw::frame(ApiKey::Produce, 9, id, |out, version| request.encode(out, version)));
+        all.extend(super::raw::frame(ApiKey::Produce, 9, id, |out, version| request.encode(out, version)));
     }
     client.send_raw(&all);
     let mut next = [0, 0];

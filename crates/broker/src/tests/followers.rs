@@ -1,7 +1,7 @@
 //! A leader and its follower, as brokers whose images are set by hand.
 
-use super::tests::raw::{Client, Fixture, open};
-use super::tests::{TOPIC, batch, produce, produce_request, show, with_partitions};
+use super::raw::{Client, Fixture, open};
+use super::records::{TOPIC, batch, produce, produce_request, show, with_partitions};
 use ottla_messages::api::ApiKey;
 use ottla_messages::fetch::{FetchPartition, FetchRequest, FetchResponse, FetchTopic, ReplicaState};
 use ottla_messages::produce::ProduceResponse;

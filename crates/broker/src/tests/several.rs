@@ -21,7 +21,7 @@ mod separate;
 mod share_states;
 mod throttled;
 
-use super::Broker;
+use crate::Broker;
 use ottla_client::{Connection, Identity};
 use ottla_messages::create_topics::{CreatableTopic, CreateTopicsRequest};
 use ottla_messages::metadata::MetadataRequest;

@@ -1,6 +1,6 @@
 //! A client of the simulated world, for the topic `t`.
 
-use super::tests::raw::{frame, open};
+use super::raw::{frame, open};
 use bytes::BytesMut;
 use ottla_host::Host;
 use ottla_host::net::Stream;

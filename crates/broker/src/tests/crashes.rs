@@ -1,6 +1,6 @@
 //! Simulated crashes: acknowledged metadata survives, and no producer id is issued twice.
 
-use super::Broker;
+use crate::Broker;
 use ottla_metadata::BrokerConfig;
 use ottla_metadata::controller::{Answer, Command, NewTopic};
 use ottla_raft::format::{Plan, Quorum, format};

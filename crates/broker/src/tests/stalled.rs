@@ -1,8 +1,8 @@
 //! A simulated disk stalls. Requests that do not need the disk are unaffected.
 
-use super::Broker;
 use super::client::Client;
 use super::crashes::format_dirs;
+use crate::Broker;
 use ottla_metadata::BrokerConfig;
 use ottla_metadata::controller::{Command, NewTopic};
 use ottla_sim::{Node, Sim};

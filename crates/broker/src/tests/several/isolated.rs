@@ -3,7 +3,7 @@
 use super::replicated::{log_of, partitions, produce, producer_id};
 use super::separate::Cluster;
 use super::{SECOND, heard};
-use crate::broker::tests::produce_request;
+use crate::tests::records::produce_request;
 use ottla_messages::metadata::MetadataRequest;
 use ottla_sim::{Crash, Sim, seeds};
 use ottla_wire::ErrorCode;

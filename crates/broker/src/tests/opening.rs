@@ -3,7 +3,7 @@
 use super::client::Client;
 use super::crashes::format_dirs;
 use super::stalled::{FAST, SLOW, config};
-use super::{Broker, OPENING_MAX};
+use crate::broker::{Broker, OPENING_MAX};
 use ottla_log::PartitionName;
 use ottla_log::dir::boot::LastEnd;
 use ottla_log::dir::checkpoint::{HIGH_WATERMARK, LOG_START, Offsets, RECOVERY_POINT, read_offsets};
