@@ -4,23 +4,27 @@
 #[cfg(test)]
 extern crate self as ottla_broker;
 
+mod access;
 mod api;
 mod authentication;
 pub mod broker;
 mod brokers;
 mod cluster;
+mod context;
 mod coordinators;
-mod cx;
 mod markers;
 mod metrics;
 pub mod net;
 mod outgoing;
 mod own_client;
 mod partitions;
+mod random_id;
 mod replication;
+mod serving;
 mod shares;
 mod storage;
 mod tasks;
+mod threads;
 mod timings;
 mod watched;
 

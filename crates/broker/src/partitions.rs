@@ -13,7 +13,7 @@ use ottla_wire::codec::{Codec, Compression};
 use ottla_wire::ids::PartitionIndex;
 use ottla_wire::{ApiVersion, ErrorCode, Uuid};
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 /// Parts of the registry, each replaced as a whole when one of its topics changes.
@@ -91,7 +91,7 @@ pub(crate) fn log_config(config: &TopicConfig, broker: &BrokerConfig) -> LogConf
 }
 
 /// A topic with its local partitions.
-pub(crate) struct Hosted {
+pub(crate) struct TopicReplicas {
     pub(crate) name: Arc<str>,
     pub(crate) id: Uuid,
     /// Whether only brokers write to it.
@@ -104,7 +104,7 @@ pub(crate) struct Hosted {
     pub(crate) throttled: Throttled,
     pub(crate) meters: Arc<Meters>,
     /// Indexed by partition. A slot is empty while its local log is being opened, and is filled once.
-    pub(crate) slots: Box<[OnceLock<Held>]>,
+    pub(crate) slots: Box<[OnceLock<PartitionSlot>]>,
 }
 
 /// Replicas that are copied at a limited speed while they are out of sync.
@@ -117,7 +117,7 @@ pub(crate) struct Throttled {
 }
 
 /// Local state of a partition.
-pub(crate) enum Held {
+pub(crate) enum PartitionSlot {
     /// Only other brokers have replicas.
     Elsewhere,
     /// Its open log.
@@ -126,13 +126,13 @@ pub(crate) enum Held {
     Broken,
 }
 
-impl Hosted {
-    fn slot(&self, index: i32) -> Option<&OnceLock<Held>> {
+impl TopicReplicas {
+    fn slot(&self, index: i32) -> Option<&OnceLock<PartitionSlot>> {
         self.slots.get(usize::try_from(index).ok()?)
     }
 
     /// Returns a partition's local state, or None if the index is unknown or the log is still being opened.
-    pub(crate) fn held(&self, index: PartitionIndex) -> Option<&Held> {
+    pub(crate) fn held(&self, index: PartitionIndex) -> Option<&PartitionSlot> {
         self.slot(index.0)?.get()
     }
 
@@ -146,27 +146,27 @@ impl Hosted {
     pub(crate) fn find(&self, index: i32) -> Result<&Arc<Partition>, ErrorCode> {
         let slot = self.slot(index).ok_or(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)?;
         match slot.get() {
-            Some(Held::Open(partition)) => Ok(partition),
-            Some(Held::Broken) => Err(ErrorCode::KAFKA_STORAGE_ERROR),
-            Some(Held::Elsewhere) | None => Err(ErrorCode::NOT_LEADER_OR_FOLLOWER),
+            Some(PartitionSlot::Open(partition)) => Ok(partition),
+            Some(PartitionSlot::Broken) => Err(ErrorCode::KAFKA_STORAGE_ERROR),
+            Some(PartitionSlot::Elsewhere) | None => Err(ErrorCode::NOT_LEADER_OR_FOLLOWER),
         }
     }
 
     /// Returns the partitions whose logs are open.
     pub(crate) fn open(&self) -> impl Iterator<Item = &Arc<Partition>> {
         self.slots.iter().filter_map(|slot| match slot.get() {
-            Some(Held::Open(partition)) => Some(partition),
-            Some(Held::Elsewhere | Held::Broken) | None => None,
+            Some(PartitionSlot::Open(partition)) => Some(partition),
+            Some(PartitionSlot::Elsewhere | PartitionSlot::Broken) | None => None,
         })
     }
 
     /// Returns the number of partitions whose logs could not be opened.
     pub(crate) fn broken_count(&self) -> usize {
-        self.slots.iter().filter(|slot| matches!(slot.get(), Some(Held::Broken))).count()
+        self.slots.iter().filter(|slot| matches!(slot.get(), Some(PartitionSlot::Broken))).count()
     }
 
     /// Fills the slot of a partition whose log was being opened.
-    pub(crate) fn put(&self, index: PartitionIndex, held: Held) {
+    pub(crate) fn put(&self, index: PartitionIndex, held: PartitionSlot) {
         let is_first = self.slot(index.0).is_some_and(|slot| slot.set(held).is_ok());
         assert!(is_first, "a log is opened once, for the slot that waits for it");
     }
@@ -214,12 +214,13 @@ pub(crate) async fn read_ahead(host: &Host, partition: &Partition, slice: &Slice
     host.tasks.offload(partition.view().log_dir().lane(), Box::new(read)).await;
 }
 
-type Shard<K> = ArcSwap<BTreeMap<K, Arc<Hosted>>>;
+type Shard<K> = ArcSwap<BTreeMap<K, Arc<TopicReplicas>>>;
 
 /// All topics with a replica on this broker.
 pub(crate) struct Registry {
     by_name: [Shard<Arc<str>>; SHARDS],
     by_id: [Shard<Uuid>; SHARDS],
+    stopping: AtomicBool,
 }
 
 impl Registry {
@@ -227,26 +228,38 @@ impl Registry {
         Registry {
             by_name: std::array::from_fn(|_| ArcSwap::default()),
             by_id: std::array::from_fn(|_| ArcSwap::default()),
+            stopping: AtomicBool::new(false),
         }
     }
 
-    pub(crate) fn by_name(&self, name: &str) -> Option<Arc<Hosted>> {
+    /// Returns whether the broker is stopping, so that waiting requests must complete with the available data.
+    pub(crate) fn is_stopping(&self) -> bool {
+        self.stopping.load(Ordering::SeqCst)
+    }
+
+    /// Wakes waiting requests, so that they complete with the available data.
+    pub(crate) fn begin_stop(&self) {
+        self.stopping.store(true, Ordering::SeqCst);
+        self.each(|_, partition| partition.ring());
+    }
+
+    pub(crate) fn by_name(&self, name: &str) -> Option<Arc<TopicReplicas>> {
         self.by_name[spread(name.as_bytes())].load().get(name).cloned()
     }
 
-    pub(crate) fn by_id(&self, id: Uuid) -> Option<Arc<Hosted>> {
+    pub(crate) fn by_id(&self, id: Uuid) -> Option<Arc<TopicReplicas>> {
         self.by_id[spread(&id.0)].load().get(&id).cloned()
     }
 
     /// Visits every topic, one shard at a time.
-    pub(crate) fn each_topic(&self, mut visit: impl FnMut(&Arc<Hosted>)) {
+    pub(crate) fn each_topic(&self, mut visit: impl FnMut(&Arc<TopicReplicas>)) {
         for shard in &self.by_id {
             shard.load().values().for_each(&mut visit);
         }
     }
 
     /// Visits every partition whose log is open, one shard at a time.
-    pub(crate) fn each(&self, mut visit: impl FnMut(&Arc<Hosted>, &Arc<Partition>)) {
+    pub(crate) fn each(&self, mut visit: impl FnMut(&Arc<TopicReplicas>, &Arc<Partition>)) {
         for shard in &self.by_id {
             for hosted in shard.load().values() {
                 hosted.open().for_each(|partition| visit(hosted, partition));
@@ -255,15 +268,15 @@ impl Registry {
     }
 
     /// Publishes topics, replacing those with the same id. Only one thread changes the registry.
-    pub(crate) fn publish(&self, topics: Vec<Arc<Hosted>>) {
-        let mut by_shard: BTreeMap<usize, Vec<Arc<Hosted>>> = BTreeMap::new();
+    pub(crate) fn publish(&self, topics: Vec<Arc<TopicReplicas>>) {
+        let mut by_shard: BTreeMap<usize, Vec<Arc<TopicReplicas>>> = BTreeMap::new();
         for topic in &topics {
             by_shard.entry(spread(&topic.id.0)).or_default().push(topic.clone());
         }
         for (shard, topics) in by_shard {
             change(&self.by_id[shard], |map| map.extend(topics.into_iter().map(|topic| (topic.id, topic))));
         }
-        let mut by_shard: BTreeMap<usize, Vec<Arc<Hosted>>> = BTreeMap::new();
+        let mut by_shard: BTreeMap<usize, Vec<Arc<TopicReplicas>>> = BTreeMap::new();
         for topic in topics {
             by_shard.entry(spread(topic.name.as_bytes())).or_default().push(topic);
         }
@@ -273,7 +286,7 @@ impl Registry {
     }
 
     /// Removes a topic. Requests that already found it keep their reference.
-    pub(crate) fn withdraw(&self, id: Uuid) -> Option<Arc<Hosted>> {
+    pub(crate) fn withdraw(&self, id: Uuid) -> Option<Arc<TopicReplicas>> {
         let hosted = self.by_id(id)?;
         change(&self.by_id[spread(&id.0)], |map| drop(map.remove(&id)));
         change(&self.by_name[spread(hosted.name.as_bytes())], |map| {
@@ -286,7 +299,7 @@ impl Registry {
     }
 }
 
-fn change<K: Ord + Clone>(shard: &Shard<K>, work: impl FnOnce(&mut BTreeMap<K, Arc<Hosted>>)) {
+fn change<K: Ord + Clone>(shard: &Shard<K>, work: impl FnOnce(&mut BTreeMap<K, Arc<TopicReplicas>>)) {
     let mut map = BTreeMap::clone(&shard.load());
     work(&mut map);
     shard.store(Arc::new(map));

@@ -1,15 +1,16 @@
 //! The input of a request handler, and the encoding of its response.
 
-use crate::cx::rights::{Operation, Resource};
-use crate::cx::{Cx, Region};
+use crate::context::RequestContext;
+use crate::serving::Region;
+use ottla_metadata::acl::{Operation, Resource};
 
 use crate::api::session::{ClientSession, Stage};
 pub(crate) use crate::api::throttle::{self, Throttle};
-use crate::cx::quotas::Limited;
 use crate::timings::{Stopwatch, Timeline};
 use bytes::Bytes;
 use ottla_messages::api::{Api, ApiInfo, ApiKey, Request};
 use ottla_messages::header::{RequestHeader, ResponseHeader};
+use ottla_metadata::quota::Limited;
 use ottla_wire::encoder::Cut;
 use ottla_wire::{ApiVersion, Cursor, DecodeError, EncodeError, Encoder, ErrorCode};
 use parking_lot::Mutex;
@@ -88,26 +89,26 @@ impl<R> Call<'_, R> {
     }
 
     /// Counts the error of one partition in the response to `api`.
-    pub(crate) fn count_error(&self, cx: &Cx, api: &'static str, code: ErrorCode) {
-        cx.meters().count_error(api, code);
+    pub(crate) fn count_error(&self, cx: &RequestContext, api: &'static str, code: ErrorCode) {
+        cx.partitions.meters.count_error(api, code);
         self.note(|timeline| timeline.error = timeline.error.or(Some(code.name())));
     }
 
     /// Charges bytes sent or received to the client's quota.
-    pub(crate) fn charge(&self, cx: &Cx, limited: Limited, bytes: usize) {
-        if cx.has_quotas() {
-            self.throttle.add(cx.charge(self.peer, self.client_id, limited, bytes as f64));
+    pub(crate) fn charge(&self, cx: &RequestContext, limited: Limited, bytes: usize) {
+        if cx.access.quotas.exist() {
+            self.throttle.add(cx.access.quotas.charge(self.peer, self.client_id, limited, bytes as f64));
         }
     }
 
     /// Returns whether the caller is authorized for the API's operation on `resource`.
-    pub(crate) fn may(&self, cx: &Cx, resource: Resource<'_>) -> bool {
-        cx.allows(self.peer, self.operation, resource)
+    pub(crate) fn may(&self, cx: &RequestContext, resource: Resource<'_>) -> bool {
+        cx.access.allows(self.peer, self.operation, resource)
     }
 
     /// Like `may`, but for filtering listings, so a denial is not logged.
-    pub(crate) fn sees(&self, cx: &Cx, resource: Resource<'_>) -> bool {
-        cx.shows(self.peer, self.operation, resource)
+    pub(crate) fn sees(&self, cx: &RequestContext, resource: Resource<'_>) -> bool {
+        cx.access.shows(self.peer, self.operation, resource)
     }
 }
 
@@ -179,7 +180,7 @@ macro_rules! handled_by {
     (@ $request:ty, $cx:ident, $call:ident, $handled:expr) => {
         |work, row, version| {
             Box::pin(async move {
-                let $cx: &Cx = &work.peer.cx;
+                let $cx: &RequestContext = &work.peer.cx;
                 let info = row.key.info();
                 let mut opened = match $crate::api::call::open(&work.frame, info, version) {
                     Ok(opened) => opened,

@@ -9,7 +9,7 @@ use crate::api::session::ClientSession;
 use crate::api::table::Row;
 use crate::authentication::Identity;
 use crate::cluster::{Forwarded, Unforwarded};
-use crate::cx::Cx;
+use crate::context::RequestContext;
 use bytes::Bytes;
 use ottla_host::BoxFuture;
 use ottla_messages::api::{Api, ApiKey};
@@ -33,7 +33,7 @@ const SHOWN_MAX: Duration = Duration::from_millis(100);
 
 /// Serves a request of a client of this broker.
 pub(crate) fn serve(work: Work, row: &'static Row, version: ApiVersion) -> BoxFuture<'static, Outcome> {
-    if work.peer.cx.control().quorum().is_none() {
+    if work.peer.cx.cluster.control.quorum().is_none() {
         return row.serve(work, version);
     }
     Box::pin(async move {
@@ -46,7 +46,7 @@ pub(crate) fn serve(work: Work, row: &'static Row, version: ApiVersion) -> BoxFu
         };
         let concerns_brokers = config_changes::concern_brokers(&work.frame);
         let mut own = None;
-        if work.peer.cx.forwarding().is_here() || concerns_brokers {
+        if work.peer.cx.cluster.forwarding.is_here() || concerns_brokers {
             match row.serve(copy(), version).await {
                 Outcome::Answer(answer) if answer.is_misplaced => own = concerns_brokers.then_some(answer.bytes),
                 outcome => return outcome,
@@ -86,17 +86,14 @@ async fn forward(
     let cx = &peer.cx;
     let forwarded = Forwarded { frame, principal: principal(&peer.identity), address: peer.address.ip() };
     let timeout = if key == ApiKey::ListPartitionReassignments { FORWARD_LIST_MAX } else { FORWARD_MAX };
-    let response = cx.forwarding().forward(&forwarded, cx.monotonic() + timeout).await?;
+    let response = cx.cluster.forwarding.forward(&forwarded, cx.host.clock.monotonic() + timeout).await?;
     if let Some(wait) = throttle_time(key, version, &response) {
-        peer.pause.until(cx.monotonic() + wait);
+        peer.pause.until(cx.host.clock.monotonic() + wait);
     }
     let effects = effects(key, version, frame, &response);
     if !effects.is_empty() {
-        tokio::select! {
-            biased;
-            () = cx.control().until_shown(|| effects.iter().all(|effect| effect.is_shown(cx))) => {}
-            () = cx.sleep_until(cx.monotonic() + SHOWN_MAX) => {}
-        }
+        let is_shown = || effects.iter().all(|effect| effect.is_shown(cx));
+        cx.host.within(SHOWN_MAX, cx.cluster.control.until_shown(is_shown)).await;
     }
     Ok(response)
 }
@@ -140,8 +137,8 @@ enum Effect {
 }
 
 impl Effect {
-    fn is_shown(&self, cx: &Cx) -> bool {
-        let image = cx.image();
+    fn is_shown(&self, cx: &RequestContext) -> bool {
+        let image = cx.cluster.image();
         match self {
             Effect::Created { name } => image.topic(name).is_some(),
             Effect::Grown { name, partitions } => {

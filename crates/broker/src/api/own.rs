@@ -5,7 +5,7 @@ use crate::api::session::{ClientSession, ListenerKind};
 use crate::api::table;
 use crate::authentication::Identity;
 use crate::cluster::Handlers;
-use crate::cx::Cx;
+use crate::context::RequestContext;
 use bytes::Bytes;
 use ottla_host::BoxFuture;
 use ottla_wire::frame::PREFIX;
@@ -14,12 +14,12 @@ use std::sync::{Arc, Weak};
 
 /// Serves this node's requests to its own controller.
 pub(crate) struct Own {
-    /// Weak, because `Cx` owns the channels that own this value.
-    cx: Weak<Cx>,
+    /// Weak, because the context owns the channels that own this value.
+    cx: Weak<RequestContext>,
 }
 
 impl Own {
-    pub(crate) fn new(cx: &Arc<Cx>) -> Own {
+    pub(crate) fn new(cx: &Arc<RequestContext>) -> Own {
         Own { cx: Arc::downgrade(cx) }
     }
 }

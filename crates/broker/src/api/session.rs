@@ -4,9 +4,10 @@ mod pause;
 mod pipeline;
 mod writes;
 
+use crate::access::Caller;
 use crate::authentication::{Identity, Login};
-use crate::cx::Cx;
-use crate::cx::rights::{Caller, Principal};
+use crate::context::RequestContext;
+use ottla_metadata::acl::Principal;
 use ottla_wire::ids::BrokerId;
 use pause::Pause;
 pub(crate) use pipeline::{Pipeline, REQUESTS_MAX, Stage};
@@ -27,7 +28,7 @@ pub(crate) enum ListenerKind {
 /// The other end of a connection once it is authenticated, and the state that its requests share.
 pub(crate) struct ClientSession {
     /// The broker context. It is held here so that a request increments only its own connection's reference count.
-    pub(crate) cx: Arc<Cx>,
+    pub(crate) cx: Arc<RequestContext>,
     /// The authenticated identity. It never changes, because Kafka rejects a different principal at reauthentication.
     pub(crate) identity: Identity,
     /// Whether this is the node's internal session, without a connection.
@@ -72,10 +73,10 @@ impl Caller for ClientSession {
 
 impl Drop for ClientSession {
     fn drop(&mut self) {
-        self.cx.shares().disconnect(self.connection);
+        self.cx.shares.disconnect(self.connection);
         // The broker of this node has no connection that could end.
-        if let Some(broker) = self.reporter.get().filter(|broker| **broker != self.cx.config().node_id) {
-            self.cx.control().has_disconnected(*broker);
+        if let Some(broker) = self.reporter.get().filter(|broker| **broker != self.cx.config.node_id) {
+            self.cx.cluster.control.has_disconnected(*broker);
         }
     }
 }
@@ -83,14 +84,14 @@ impl Drop for ClientSession {
 impl ClientSession {
     /// Returns a session of `identity` between `local` and `address`, which came in by `listener`.
     pub(crate) fn new(
-        cx: Arc<Cx>,
+        cx: Arc<RequestContext>,
         identity: Identity,
         (address, local): (SocketAddr, SocketAddr),
         kind: ListenerKind,
         listener: Arc<str>,
     ) -> ClientSession {
         ClientSession {
-            connection: cx.number_connection(),
+            connection: cx.access.number_connection(),
             cx,
             identity,
             is_this_node: false,

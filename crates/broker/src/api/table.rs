@@ -5,10 +5,10 @@ use crate::api::cluster::api_versions;
 use crate::api::forwarded;
 use crate::api::meters::Meters;
 use crate::api::session::ListenerKind;
-use crate::cx::Cx;
-use crate::cx::rights::Operation;
+use crate::context::RequestContext;
 use ottla_host::BoxFuture;
 use ottla_messages::api::{Api, ApiKey, Request};
+use ottla_metadata::acl::Operation;
 use ottla_wire::ApiVersion;
 
 /// A supported API.

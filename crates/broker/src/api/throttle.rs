@@ -2,10 +2,10 @@
 //! then muted for that time (KIP-219).
 
 use crate::api::session::ClientSession;
-use crate::cx::Cx;
-use crate::cx::quotas::Limited;
-use crate::cx::rights::Operation;
+use crate::context::RequestContext;
 use ottla_messages::api::{Api, Request};
+use ottla_metadata::acl::Operation;
+use ottla_metadata::quota::Limited;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
@@ -31,21 +31,21 @@ impl Throttle {
 /// Charges the connection's thread time, and mutes the connection if its client is over a quota. Returns the throttle
 /// time in ms.
 pub(crate) fn settle(
-    cx: &Cx,
+    cx: &RequestContext,
     session: &ClientSession,
     (client, operation): (&str, Operation),
     throttle: &Throttle,
 ) -> i32 {
-    if session.is_this_node || !cx.has_quotas() {
+    if session.is_this_node || !cx.access.quotas.exist() {
         return 0;
     }
     let worked = session.pause.take_worked();
     if operation != Operation::ClusterAction && !throttle.is_exempt.load(Ordering::Relaxed) {
-        throttle.add(cx.charge(session, client, Limited::RequestTime, worked.as_secs_f64() * 100.0));
+        throttle.add(cx.access.quotas.charge(session, client, Limited::RequestTime, worked.as_secs_f64() * 100.0));
     }
     let wait_ms = throttle.wait_ms.load(Ordering::Relaxed);
     if wait_ms > 0 {
-        session.pause.until(cx.monotonic() + Duration::from_millis(wait_ms));
+        session.pause.until(cx.host.clock.monotonic() + Duration::from_millis(wait_ms));
     }
     i32::try_from(wait_ms).unwrap_or(i32::MAX)
 }

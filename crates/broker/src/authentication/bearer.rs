@@ -1,7 +1,7 @@
 //! Server side of OAUTHBEARER: validates an identity provider's tokens and extracts their subject (KIP-255, KIP-768).
 
 use super::error::SecurityError;
-use crate::cx::Cx;
+use crate::context::RequestContext;
 use ottla_client::identity::{self, Expected, KeySet, Pace, Provider, Signature};
 use ottla_net::http::HttpEndpoint;
 use ottla_wire::sasl::jaas::LoginModule;
@@ -99,22 +99,22 @@ impl Validator {
     ///
     /// # Errors
     /// Why the token is invalid, for the log.
-    pub(super) fn check(&self, cx: &Cx, token: &Secret) -> Result<Bearer, String> {
+    pub(super) fn check(&self, cx: &RequestContext, token: &Secret) -> Result<Bearer, String> {
         let keys = match &self.keys {
             Keys::None => Arc::default(),
             Keys::File(file) => {
-                let bytes = cx.disk().read(file, KEYS_BYTES_MAX).map_err(|error| error.to_string());
+                let bytes = cx.host.disk.read(file, KEYS_BYTES_MAX).map_err(|error| error.to_string());
                 let bytes = bytes.and_then(|bytes| bytes.ok_or_else(|| "there is no such file".to_owned()));
                 let keys = bytes.and_then(|bytes| KeySet::parse(&bytes));
                 Arc::new(keys.map_err(|error| format!("the keys in {} cannot be read: {error}", file.display()))?)
             }
             Keys::Provider(provider) => provider.keys()?,
         };
-        let checked = identity::check(token.reveal(), &keys, &self.expected, cx.wall());
+        let checked = identity::check(token.reveal(), &keys, &self.expected, cx.host.clock.wall());
         if let (Err(_), Keys::Provider(provider)) = (&checked, &self.keys)
             && identity::key_id(token.reveal()).is_some_and(|id| !keys.has(&id))
         {
-            provider.look_for_new(cx.monotonic());
+            provider.look_for_new(cx.host.clock.monotonic());
         }
         checked.map_err(|reason| reason.chars().take(REASON_CHARS_MAX).collect())
     }

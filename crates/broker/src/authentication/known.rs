@@ -1,8 +1,9 @@
 //! The users that a broker knows: those of its settings and those of the metadata.
 
 use super::settings::SaslSettings;
-use crate::cx::Cx;
-use crate::cx::rights::Principal;
+use crate::context::RequestContext;
+use crate::random_id::fresh_uuid_text;
+use ottla_metadata::acl::Principal;
 use ottla_metadata::controller::has_expired;
 use ottla_wire::sasl::Secret;
 use ottla_wire::sasl::scram::{Credential, ScramMechanism};
@@ -11,7 +12,7 @@ use std::sync::OnceLock;
 
 /// The users that can log in at a listener.
 pub(super) struct Known<'a> {
-    pub(super) cx: &'a Cx,
+    pub(super) cx: &'a RequestContext,
     pub(super) settings: &'a SaslSettings,
     /// Receives the reason why an OAuth token is refused.
     pub(super) refused_token: &'a OnceLock<String>,
@@ -23,15 +24,15 @@ impl Directory for Known<'_> {
     }
 
     fn credential(&self, mechanism: ScramMechanism, user: &str) -> Option<Credential> {
-        self.cx.image().scram_credential(mechanism, user)
+        self.cx.cluster.image().scram_credential(mechanism, user)
     }
 
     fn token(&self, mechanism: ScramMechanism, id: &str) -> Option<Delegated> {
-        let key = self.cx.config().tokens.key.as_ref()?;
-        let image = self.cx.image();
-        let token = image.token(id).filter(|token| !has_expired(token, self.cx.wall()))?;
+        let key = self.cx.config.tokens.key.as_ref()?;
+        let image = self.cx.cluster.image();
+        let token = image.token(id).filter(|token| !has_expired(token, self.cx.host.clock.wall()))?;
         Some(Delegated {
-            credential: key.credential(mechanism, id, self.cx.fresh_uuid_text().as_bytes()),
+            credential: key.credential(mechanism, id, fresh_uuid_text(&self.cx.host).as_bytes()),
             owner: Principal::parse(&token.owner)?.name().to_owned(),
             expires_ms: token.expiration_timestamp.min(token.max_timestamp),
         })

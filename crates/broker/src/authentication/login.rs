@@ -3,7 +3,8 @@
 use super::Identity;
 use super::known::Known;
 use super::settings::SaslSettings;
-use crate::cx::Cx;
+use crate::context::RequestContext;
+use crate::random_id::fresh_uuid_text;
 use ottla_host::Monotonic;
 use ottla_messages::api::ApiKey;
 use ottla_wire::sasl::Mechanism;
@@ -137,22 +138,22 @@ impl Login {
     }
 
     /// Waits after a failure, so that passwords cannot be tried quickly (`connection.failed.authentication.delay.ms`).
-    pub(crate) async fn pause(&self, cx: &Cx) {
-        cx.sleep_until(cx.monotonic() + self.settings.failure_delay).await;
+    pub(crate) async fn pause(&self, cx: &RequestContext) {
+        cx.host.sleep(self.settings.failure_delay).await;
     }
 
     /// Processes a token from the client.
     ///
     /// # Errors
     /// The text that the client gets. It has failed to log in, and its connection ends.
-    pub(crate) fn step(&self, cx: &Cx, token: &[u8]) -> Result<Answer, String> {
+    pub(crate) fn step(&self, cx: &RequestContext, token: &[u8]) -> Result<Answer, String> {
         self.try_step(cx, token).map_err(|Refusal { told, logged }| {
             self.fail(logged);
             told
         })
     }
 
-    fn try_step(&self, cx: &Cx, token: &[u8]) -> Result<Answer, Refusal> {
+    fn try_step(&self, cx: &RequestContext, token: &[u8]) -> Result<Answer, Refusal> {
         let mut state = self.state.lock();
         let during = if state.known.is_some() { "re-authentication" } else { "authentication" };
         let Some(mut exchange) = state.exchange.take() else {
@@ -167,7 +168,7 @@ impl Login {
             )));
         }
         let known = Known { cx, settings: &self.settings, refused_token: &self.refused_token };
-        match exchange.step(token, &known, &cx.fresh_uuid_text()) {
+        match exchange.step(token, &known, &fresh_uuid_text(&cx.host)) {
             Ok(Step::Challenge(token)) => {
                 state.exchange = Some(exchange);
                 Ok(Answer { token, lifetime: Duration::ZERO })
@@ -188,7 +189,13 @@ impl Login {
         }
     }
 
-    fn accept(&self, cx: &Cx, state: &mut State, mechanism: Mechanism, proven: Proven) -> Result<Duration, Refusal> {
+    fn accept(
+        &self,
+        cx: &RequestContext,
+        state: &mut State,
+        mechanism: Mechanism,
+        proven: Proven,
+    ) -> Result<Duration, Refusal> {
         let Proven { user, is_by_token, expires_ms } = proven;
         let identity = Identity::user(&user, is_by_token);
         if let Some((_, former)) = state.known.as_ref().filter(|(_, former)| former.principal != identity.principal) {
@@ -202,10 +209,10 @@ impl Login {
             )));
         }
         state.known = Some((mechanism, identity));
-        let left = |at: i64| Duration::from_millis(u64::try_from(at - cx.wall().0).unwrap_or(0));
+        let left = |at: i64| Duration::from_millis(u64::try_from(at - cx.host.clock.wall().0).unwrap_or(0));
         let limits = [expires_ms.map(left), self.settings.reauthentication(mechanism)];
         let lifetime = limits.into_iter().flatten().min();
-        let expires = lifetime.map_or(u64::MAX, |lifetime| (cx.monotonic() + lifetime).0);
+        let expires = lifetime.map_or(u64::MAX, |lifetime| (cx.host.clock.monotonic() + lifetime).0);
         self.expires.store(expires, Ordering::Relaxed);
         Ok(lifetime.unwrap_or_default())
     }

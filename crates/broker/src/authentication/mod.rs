@@ -9,11 +9,11 @@ mod login;
 mod names;
 mod settings;
 
-use crate::cx::rights::Principal;
 pub(crate) use encryption::{Encryption, check_changed};
 pub use error::SecurityError;
 pub(crate) use java::add_system_properties;
 pub(crate) use login::{Answer, Login};
+use ottla_metadata::acl::Principal;
 pub(crate) use settings::Demand;
 
 /// The authenticated identity of a peer.

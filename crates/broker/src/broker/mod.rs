@@ -12,17 +12,16 @@ use crate::cluster::voters::Joining;
 use crate::cluster::{
     self, Followers, Following, Home, HomeError, HostOrder, Introduction, MetadataError, Previous, Registration,
 };
-use crate::cx::Cx;
+use crate::context::RequestContext;
 use crate::net::bind::{BindError, bind_all, told};
 use crate::net::http::Shown;
 use crate::net::limits::Limits;
 use crate::net::server::Server;
 use crate::outgoing::{self, OutgoingError};
-use crate::own_client;
 use crate::replication::Replicator;
 use crate::storage::Storage;
-use crate::tasks;
 use crate::timings::traces::Collector;
+use crate::{own_client, tasks};
 use arc_swap::ArcSwap;
 use dirs::Opened;
 use ottla_host::Host;
@@ -129,25 +128,25 @@ impl Broker {
         let addresses: Vec<_> = sockets.iter().map(|bound| (bound.name.clone(), bound.address)).collect();
         let bounds = bounds::at_start(&host, &config).await?;
         let storage = Arc::new(Storage::new(host.clone(), config.clone(), (dirs, has_failed))?);
-        let cx = Arc::new(Cx::new(host.clone(), config.clone(), storage.clone()));
-        let (seams, outgoing) = (host.clone(), cx.control().outgoing().clone());
+        let cx = Arc::new(RequestContext::new(host.clone(), config.clone(), storage.clone()));
+        let (seams, outgoing) = (host.clone(), cx.cluster.control.outgoing().clone());
         storage.follow_settings(Box::new(move |config| outgoing.change(&seams, config)));
-        cx.controller().serve_here_with(Arc::new(Own::new(&cx)));
-        let to_controller = (cx.control(), cx.controller().another("isr"));
-        let measured = (storage.throttles(), cx.timings());
-        let replicator = Replicator::start(&host, &config, cx.image_cell(), to_controller, measured);
-        replicator.report_directories(&storage, cx.controller().another("directories"));
-        replicator.watch_followers(&storage, cx.controller().another("followers"));
+        cx.cluster.controller.serve_here_with(Arc::new(Own::new(&cx)));
+        let to_controller = (&cx.cluster.control, cx.cluster.controller.another("isr"));
+        let measured = (storage.throttles(), &cx.timings);
+        let replicator = Replicator::start(&host, &config, &cx.cluster.image_cell, to_controller, measured);
+        replicator.report_directories(&storage, cx.cluster.controller.another("directories"));
+        replicator.watch_followers(&storage, cx.cluster.controller.another("followers"));
         storage.replicate_with(replicator);
         let controllers = told(&config, &addresses, ListenerKind::Controller);
-        let opened = cluster::open(&host, (&config, cx.control()), (&home, &metadata_dir), controllers).await?;
-        cx.control().connect(opened.0.clone(), home.cluster_id.clone());
+        let opened = cluster::open(&host, (&config, &cx.cluster.control), (&home, &metadata_dir), controllers).await?;
+        cx.cluster.control.connect(opened.0.clone(), home.cluster_id.clone());
         let followers = Followers {
-            shown: cx.image_cell().clone(),
+            shown: cx.cluster.image_cell.clone(),
             storage: storage.clone(),
-            coordinators: cx.coordinators().clone(),
+            coordinators: cx.coordinators.clone(),
         };
-        let (following, hosting) = cluster::follow(&host, (cx.control(), config.node_id), followers, opened);
+        let (following, hosting) = cluster::follow(&host, (&cx.cluster.control, config.node_id), followers, opened);
         let server = Arc::new(Server::new(host, cx, Limits::new(bounds)));
         bounds::follow(&server.host, &storage, &server.limits);
         let tasks = if config.roles.broker { tasks::start(&server.host, &config, &storage) } else { Vec::new() };
@@ -192,7 +191,7 @@ impl Broker {
                 led = following.until_led() => return led,
                 () = host.tasks.sleep_until(host.clock.monotonic() + PATIENCE) => {}
             }
-            let control = self.server.cx.control();
+            let control = &self.server.cx.cluster.control;
             if control.is_astray() {
                 continue;
             }
@@ -209,12 +208,16 @@ impl Broker {
     /// Joins the cluster in the configured roles. Afterwards the node is ready for clients.
     async fn join(&self, home: Home, hosting: HostOrder) -> Result<(), MetadataError> {
         let (host, cx) = (&self.server.host, &self.server.cx);
-        let config = cx.config();
+        let config = &cx.config;
         self.until_led().await?;
-        if let Some(quorum) = cx.control().quorum().filter(|_| config.roles.controller) {
+        if let Some(quorum) = cx.cluster.control.quorum().filter(|_| config.roles.controller) {
             let endpoints = told(config, &self.addresses, ListenerKind::Controller);
-            let introduced =
-                cluster::introduce(host.clone(), config.node_id, cx.controller().another("controller"), endpoints);
+            let introduced = cluster::introduce(
+                host.clone(),
+                config.node_id,
+                cx.cluster.controller.another("controller"),
+                endpoints,
+            );
             // A sole controller has no other controller to register with, until one joins.
             let has_others = quorum.until_others(config.node_id);
             let registration = async move {
@@ -232,7 +235,7 @@ impl Broker {
             return Ok(());
         }
         let storage = self.storage.clone();
-        let (cordoning, image) = (storage.clone(), cx.image_cell().clone());
+        let (cordoning, image) = (storage.clone(), cx.cluster.image_cell.clone());
         let own = Introduction {
             endpoints: told(config, &self.addresses, ListenerKind::Broker),
             directories: home.directories.clone(),
@@ -240,7 +243,7 @@ impl Broker {
             failed_directories: Box::new(move || storage.failed_directories()),
             cordoned_directories: Box::new(move || cordoning.cordoned_directories(&image.load())),
         };
-        let controller = (cx.control(), cx.controller().another("heartbeat"));
+        let controller = (&cx.cluster.control, cx.cluster.controller.another("heartbeat"));
         let registration = self.registration.get_or_init(|| Registration::begin(host, config, controller, own)).clone();
         let timeout = config.quorum.registration_timeout_ms;
         let late = host.tasks.sleep_until(host.clock.monotonic() + Duration::from_millis(timeout));
@@ -251,8 +254,8 @@ impl Broker {
         };
         self.note_epoch(epoch, &home).await;
         let is_shown = |image: &Image| image.broker(config.node_id).is_some_and(|own| own.epoch >= epoch);
-        cx.control().until_shown(|| is_shown(&cx.image())).await;
-        if cx.is_alone() {
+        cx.cluster.control.until_shown(|| is_shown(&cx.cluster.image())).await;
+        if cx.cluster.is_alone() {
             // No other broker leads the partitions meanwhile.
             self.serve(&registration).await;
             hosting.give().await?;
@@ -271,7 +274,7 @@ impl Broker {
         match previous {
             Previous::Stopped(epoch) => epoch,
             // A sole broker leads in any case, and new leader epochs are the careful choice.
-            Previous::Killed(epoch) if !self.server.cx.control().leads_one_broker() => {
+            Previous::Killed(epoch) if !self.server.cx.cluster.control.leads_one_broker() => {
                 tracing::info!("this broker was killed but has lost no records, so it stays eligible to lead");
                 epoch
             }
@@ -291,11 +294,11 @@ impl Broker {
     /// Starts the task that keeps this node's controller in the voter set.
     fn join_quorum(&self, home: &Home) {
         let (host, cx) = (&self.server.host, &self.server.cx);
-        let config = cx.config();
+        let config = &cx.config;
         let joining = Joining {
             host: host.clone(),
-            control: cx.control().clone(),
-            controller: cx.controller().another("vote"),
+            control: cx.cluster.control.clone(),
+            controller: cx.cluster.controller.another("vote"),
             key: ReplicaKey::new(config.node_id, home.metadata_directory),
             endpoints: told(config, &self.addresses, ListenerKind::Controller),
             interval: Duration::from_millis(2 * config.quorum.fetch_timeout_ms),
@@ -308,8 +311,8 @@ impl Broker {
         let cx = &self.server.cx;
         registration.set_ready();
         registration.until(Phase::Running).await;
-        let is_unfenced = |image: &Image| image.broker(cx.config().node_id).is_some_and(|own| !own.fenced);
-        cx.control().until_shown(|| is_unfenced(&cx.image())).await;
+        let is_unfenced = |image: &Image| image.broker(cx.config.node_id).is_some_and(|own| !own.fenced);
+        cx.cluster.control.until_shown(|| is_unfenced(&cx.cluster.image())).await;
     }
 
     /// Waits until every partition is open or has failed to open.
@@ -332,7 +335,7 @@ impl Broker {
     /// Waits for a fatal error and returns it. The process must then exit.
     pub async fn failed(&self) -> MetadataError {
         let following = self.following.clone();
-        let Some(quorum) = self.server.cx.control().quorum() else { return following.failed().await };
+        let Some(quorum) = self.server.cx.cluster.control.quorum() else { return following.failed().await };
         let cut_off = async {
             match self.registration.get() {
                 Some(registration) => registration.cut_off().await,
@@ -350,13 +353,13 @@ impl Broker {
     /// Returns the id of the cluster.
     #[must_use]
     pub fn cluster_id(&self) -> &str {
-        self.server.cx.control().cluster_id()
+        self.server.cx.cluster.control.cluster_id()
     }
 
     /// Returns the cluster's metadata as clients of this broker see it. It is replaced whenever it changes.
     #[must_use]
     pub fn metadata(&self) -> Arc<ArcSwap<Image>> {
-        self.server.cx.image_cell().clone()
+        self.server.cx.cluster.image_cell.clone()
     }
 
     /// Applies a newer image to the partitions, then publishes it to clients.
@@ -364,8 +367,8 @@ impl Broker {
     pub(crate) async fn apply(&self, image: Image, delta: &Delta) {
         self.storage.apply(&image, delta).await.expect("a test applies while the broker runs");
         let image = Arc::new(image);
-        self.server.cx.coordinators().apply(&image);
-        self.server.cx.image_cell().store(image);
+        self.server.cx.coordinators.apply(&image);
+        self.server.cx.cluster.image_cell.store(image);
     }
 
     /// Returns the address of the HTTP port, if it is open.
@@ -377,7 +380,7 @@ impl Broker {
     /// Returns whether this node is the whole cluster.
     #[must_use]
     pub fn is_alone(&self) -> bool {
-        self.server.cx.is_alone()
+        self.server.cx.cluster.is_alone()
     }
 
     /// Returns the names and addresses of the listeners.
@@ -389,7 +392,7 @@ impl Broker {
     /// Returns [`own_client::client_settings`] with the port that the listener really has, for clients in this process.
     #[must_use]
     pub fn own_client_settings(&self) -> Option<BTreeMap<String, String>> {
-        let config = self.server.cx.config();
+        let config = &self.server.cx.config;
         let endpoints = told(config, &self.addresses, ListenerKind::Broker);
         let own = endpoints.iter().find(|endpoint| endpoint.listener == config.inter_broker_listener)?;
         let host = if own.host.is_empty() { "localhost" } else { &own.host };
@@ -399,7 +402,7 @@ impl Broker {
     /// Hands over this broker's leaderships, if there are other brokers and a controller.
     async fn leave(&self) {
         let Some(registration) = self.registration.get() else { return };
-        if !self.server.cx.is_alone() && !registration.leave().await {
+        if !self.server.cx.cluster.is_alone() && !registration.leave().await {
             tracing::warn!("no controller lets this broker go: it stops, and others lead once it is missed");
         }
         registration.end();
@@ -412,8 +415,8 @@ impl Broker {
         self.shown.accepting.store(false, Ordering::SeqCst);
         self.storage.abandon_opening();
         server.begin_stop();
-        server.cx.begin_stop();
-        server.cx.coordinators().finish().await;
+        server.cx.partitions.storage.registry().begin_stop();
+        server.cx.coordinators.finish().await;
         let deadline = server.host.tasks.sleep_until(server.host.clock.monotonic() + STOP_MAX);
         tokio::select! {
             biased;
@@ -423,7 +426,7 @@ impl Broker {
         for task in &self.tasks {
             task.abort();
         }
-        let control = server.cx.control();
+        let control = &server.cx.cluster.control;
         if let Some(quorum) = control.quorum() {
             quorum.stop().await;
         }

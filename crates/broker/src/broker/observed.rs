@@ -96,9 +96,9 @@ impl Broker {
     pub(super) fn trace_to(&mut self, collector: Option<Collector>) {
         let Some(collector) = collector else { return };
         let (host, cx) = (&self.server.host, &self.server.cx);
-        let traces = Arc::new(Traces::new(cx.config()));
-        cx.timings().trace_to(traces.clone());
-        let origin = Origin { node: cx.config().node_id, cluster_id: self.cluster_id().to_owned() };
+        let traces = Arc::new(Traces::new(&cx.config));
+        cx.timings.trace_to(traces.clone());
+        let origin = Origin { node: cx.config.node_id, cluster_id: self.cluster_id().to_owned() };
         self.tasks.push(host.tasks.spawn("traces", Box::pin(collector.run(host.clone(), traces, origin))));
     }
 }

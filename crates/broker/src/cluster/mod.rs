@@ -3,8 +3,10 @@
 mod channel;
 mod control;
 mod controller;
+mod create;
 mod duties;
 mod forward;
+mod internal;
 mod introduction;
 mod metadata;
 mod meters;
@@ -16,24 +18,89 @@ mod producer_ids;
 mod registration;
 pub(crate) mod voters;
 
+use arc_swap::ArcSwap;
+use internal::Creating;
 use news::Newsstand;
 use ottla_host::Host;
-use ottla_metadata::{Image, ImageFault, concerns};
+use ottla_metadata::{BrokerConfig, Image, ImageFault, concerns};
 use ottla_raft::{Feed, Quorum};
-use ottla_wire::ids::{BrokerId, Offset};
+use ottla_wire::ids::{BrokerId, LeaderEpoch, Offset, PartitionIndex, ProducerId};
+use ottla_wire::{ErrorCode, Uuid};
+use producer_ids::ProducerIds;
 use std::sync::Arc;
 use tokio::sync::watch;
 
 pub(crate) use channel::{ActiveController, Handlers};
 pub(crate) use control::Control;
+pub(crate) use create::Asking;
 pub(crate) use forward::{Forwarded, Unforwarded};
 pub(crate) use introduction::introduce;
 pub(crate) use metadata::{Followers, HostOrder};
 pub use open::HomeError;
 pub(crate) use open::{Home, find, open};
 pub(crate) use previous::Previous;
-pub(crate) use producer_ids::ProducerIds;
 pub(crate) use registration::{Introduction, Registration};
+
+/// The handle to the cluster: what this node knows of it, and how this node changes it.
+pub(crate) struct Cluster {
+    pub(crate) host: Host,
+    pub(crate) config: Arc<BrokerConfig>,
+    /// The cell in which new images are published.
+    pub(crate) image_cell: Arc<ArcSwap<Image>>,
+    /// The controller of this node.
+    pub(crate) control: Arc<Control>,
+    /// The controller channel for this node's own requests.
+    pub(crate) controller: ActiveController,
+    /// The controller channel for forwarded client requests.
+    pub(crate) forwarding: ActiveController,
+    producer_ids: ProducerIds,
+    creating: Creating,
+}
+
+impl Cluster {
+    pub(crate) fn new(host: &Host, config: &Arc<BrokerConfig>) -> Cluster {
+        let control = Arc::new(Control::new(host.clone(), config));
+        let controller = ActiveController::new(host.clone(), config, control.clone(), "changes");
+        Cluster {
+            host: host.clone(),
+            config: config.clone(),
+            image_cell: Arc::default(),
+            control,
+            forwarding: controller.another("forwarding"),
+            controller,
+            producer_ids: ProducerIds::default(),
+            creating: Creating::default(),
+        }
+    }
+
+    /// Returns the latest committed metadata image.
+    pub(crate) fn image(&self) -> arc_swap::Guard<Arc<Image>> {
+        self.image_cell.load()
+    }
+
+    /// Returns an unused producer id.
+    ///
+    /// # Errors
+    /// No producer id is currently available.
+    pub(crate) async fn producer_id(&self) -> Result<ProducerId, ErrorCode> {
+        let broker = (self.config.node_id, self.control.broker_epoch());
+        self.producer_ids.next(&self.host, &self.controller, broker).await
+    }
+
+    /// Returns a partition's leader and leader epoch from the image.
+    pub(crate) fn leader_of(&self, name: &str, id: Uuid, index: i32) -> Option<(BrokerId, LeaderEpoch)> {
+        let image = self.image();
+        let topic = if id.is_zero() { image.topic(name) } else { image.topic_by_id(&id) }?;
+        let partition = topic.partitions.get(&PartitionIndex(index))?;
+        Some((partition.leader, partition.leader_epoch))
+    }
+
+    /// Returns whether this node is the only voter and the only broker.
+    pub(crate) fn is_alone(&self) -> bool {
+        let voters = self.control.quorum().map_or(0, |quorum| quorum.status().voters.len());
+        voters == 1 && self.image().brokers().count() == 1
+    }
+}
 
 /// Why the metadata of this node cannot be used.
 #[derive(Debug, thiserror::Error)]

@@ -1,5 +1,7 @@
 //! Runtime setup of the group coordinators: their topic, settings and metadata updates.
 
+mod commands;
+
 use super::shards::Kind;
 use ottla_coordinator::group::settings::{ConsumerSettings, Migration, OffsetSettings, Range};
 use ottla_coordinator::group::{Command, GroupSettings, Groups};

@@ -1,5 +1,6 @@
 //! The coordinators of this broker: state machines backed by the records of an internal topic.
 
+pub(crate) mod end_offsets;
 mod groups;
 mod markers;
 mod replica;
@@ -15,7 +16,8 @@ pub(crate) use share_states::{NOTICE, StateClient};
 use crate::brokers::Brokers;
 use crate::markers::{TransactionEnd, Unmarked};
 use crate::outgoing::Outgoing;
-use crate::partitions::Registry;
+use crate::storage::Storage;
+use arc_swap::ArcSwap;
 use markers::MarkerWriter;
 use ottla_coordinator::group::Groups;
 use ottla_coordinator::transaction::Transactions;
@@ -30,16 +32,20 @@ use std::time::Duration;
 pub(crate) struct Coordinators {
     pub(crate) groups: Arc<Shards<Groups>>,
     pub(crate) transactions: Shards<Transactions>,
-    share_states: Arc<StateClient>,
+    /// The client of the share coordinators, on this broker and on others.
+    pub(crate) share_states: Arc<StateClient>,
     /// The time between two checkpoints of a share coordinator. A checkpoint also snapshots idle share partitions.
     prune_interval: Duration,
-    registry: Arc<Registry>,
     host: Host,
+    config: Arc<BrokerConfig>,
+    storage: Arc<Storage>,
+    /// The image that clients see. Commands are routed by it.
+    image: Arc<ArcSwap<Image>>,
     markers: Arc<MarkerWriter>,
     /// Connections for requests that must not wait behind markers.
     brokers: Brokers,
     /// Connections for the offsets and records that tell a lag. A quota may mute them, which must not hold up transactions.
-    lookups: Brokers,
+    pub(crate) lookups: Brokers,
 }
 
 impl Coordinators {
@@ -47,8 +53,10 @@ impl Coordinators {
         host: &Host,
         config: &Arc<BrokerConfig>,
         outgoing: &Outgoing,
-        registry: &Arc<Registry>,
+        storage: &Arc<Storage>,
+        image: &Arc<ArcSwap<Image>>,
     ) -> Coordinators {
+        let registry = storage.registry();
         let groups = Arc::new(Shards::new(host.clone(), config, registry.clone()));
         let markers = MarkerWriter::new(host, config, outgoing, registry.clone(), groups.clone());
         let shards = Shards::new(host.clone(), config, registry.clone());
@@ -59,28 +67,15 @@ impl Coordinators {
             groups,
             share_states: Arc::new(share_states),
             prune_interval: timing.prune_interval.max(timing.cold_snapshot_interval),
-            registry: registry.clone(),
+            config: config.clone(),
+            storage: storage.clone(),
+            image: image.clone(),
             transactions: Shards::new(host.clone(), config, registry.clone()),
             host: host.clone(),
             markers: Arc::new(markers),
             brokers: Brokers::new(host, config, outgoing, "transactions"),
             lookups: Brokers::new(host, config, outgoing, "metrics"),
         }
-    }
-
-    /// Returns the connections to coordinators on other brokers.
-    pub(crate) fn brokers(&self) -> &Brokers {
-        &self.brokers
-    }
-
-    /// Returns the connections on which a lag is looked up.
-    pub(crate) fn lookups(&self) -> &Brokers {
-        &self.lookups
-    }
-
-    /// Returns the client of the share coordinators, on this broker and on others.
-    pub(crate) fn share_states(&self) -> &Arc<StateClient> {
-        &self.share_states
     }
 
     /// Applies a newer image, whose partitions are already open. Coordinators start and stop with this broker's
@@ -95,7 +90,7 @@ impl Coordinators {
         }
         self.share_states.follow(image);
         for (index, shard) in self.share_states.shards.apply(image) {
-            let hosted = self.registry.by_name(SHARES.name);
+            let hosted = self.storage.registry().by_name(SHARES.name);
             if let Some(partition) = hosted.as_ref().and_then(|hosted| hosted.partition(index)) {
                 let task = share_states::prune(self.host.clone(), (shard, partition.clone()), self.prune_interval);
                 self.host.tasks.spawn("share state pruning", Box::pin(task));

@@ -1,7 +1,7 @@
 //! The coordinators of one kind: a state machine for each partition of their topic that this broker leads.
 
 use super::replica::Led;
-use crate::partitions::{Hosted, Registry};
+use crate::partitions::{Registry, TopicReplicas};
 use arc_swap::ArcSwap;
 use ottla_coordinator::Machine;
 use ottla_coordinator::runtime::{Order, Plan, RuntimeSettings, Shard, run};
@@ -151,7 +151,7 @@ impl<M: Kind> Shards<M> {
 
     fn begin(
         &self,
-        hosted: &Hosted,
+        hosted: &TopicReplicas,
         index: PartitionIndex,
         fact: &Partition,
         first: &M::Command,

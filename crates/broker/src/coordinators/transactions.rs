@@ -1,5 +1,8 @@
 //! Runtime setup of the transaction coordinators: their topic, settings and metadata updates.
 
+mod commands;
+mod elsewhere;
+
 use super::shards::Kind;
 use ottla_coordinator::runtime::RuntimeSettings;
 use ottla_coordinator::transaction::{Command, TransactionSettings, Transactions};

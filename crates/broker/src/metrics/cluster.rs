@@ -1,6 +1,6 @@
 //! The state of the cluster: the ISRs of the partitions that this broker leads, the brokers, and the metadata quorum.
 
-use crate::cx::Cx;
+use crate::context::RequestContext;
 use ottla_host::metric::{Metric, Scrape, Unit};
 use ottla_metadata::image::NO_LEADER;
 use ottla_raft::QuorumStatus;
@@ -95,17 +95,17 @@ const BYTES_OUT: Metric =
 const BYTES_IN: Metric = total("kafka_server_raftchannelmetrics_incoming_byte_total", "Bytes of quorum responses");
 
 /// Exports the state of the cluster as this node knows it.
-pub(super) fn collect(cx: &Cx, scrape: &mut Scrape<'_>) {
+pub(super) fn collect(cx: &RequestContext, scrape: &mut Scrape<'_>) {
     collect_led(cx, scrape);
     collect_image(cx, scrape);
-    collect_quorum(cx, &cx.control().quorum().map(|quorum| quorum.status()).unwrap_or_default(), scrape);
+    collect_quorum(cx, &cx.cluster.control.quorum().map(|quorum| quorum.status()).unwrap_or_default(), scrape);
 }
 
 /// Only its leader has series of a partition, where Kafka's followers report zeros.
-fn collect_led(cx: &Cx, scrape: &mut Scrape<'_>) {
-    let (image, own) = (cx.image(), cx.config().node_id);
+fn collect_led(cx: &RequestContext, scrape: &mut Scrape<'_>) {
+    let (image, own) = (cx.cluster.image(), cx.config.node_id);
     let (mut counts, mut reassigning) = ([0_u32; STATES.len()], 0_u32);
-    cx.registry().each(|topic, partition| {
+    cx.partitions.storage.registry().each(|topic, partition| {
         let Some(fact) = image.partition(&topic.name, partition.index()).filter(|fact| fact.leader == own) else {
             return;
         };
@@ -128,8 +128,8 @@ fn collect_led(cx: &Cx, scrape: &mut Scrape<'_>) {
     scrape.put(&REASSIGNING, &[], f64::from(reassigning));
 }
 
-fn collect_image(cx: &Cx, scrape: &mut Scrape<'_>) {
-    let image = cx.image();
+fn collect_image(cx: &RequestContext, scrape: &mut Scrape<'_>) {
+    let image = cx.cluster.image();
     let (mut without_leader, mut imbalance) = (0_u32, 0_u32);
     for partition in image.topics().flat_map(|topic| topic.partitions.values()) {
         without_leader += u32::from(partition.leader == NO_LEADER);
@@ -145,8 +145,8 @@ fn collect_image(cx: &Cx, scrape: &mut Scrape<'_>) {
     scrape.put(&LEAVING, &[], serving().filter(|broker| broker.in_controlled_shutdown).count() as f64);
 }
 
-fn collect_quorum(cx: &Cx, status: &QuorumStatus, scrape: &mut Scrape<'_>) {
-    scrape.put(&IS_ACTIVE, &[], f64::from(u8::from(status.leader == Some(cx.config().node_id))));
+fn collect_quorum(cx: &RequestContext, status: &QuorumStatus, scrape: &mut Scrape<'_>) {
+    scrape.put(&IS_ACTIVE, &[], f64::from(u8::from(status.leader == Some(cx.config.node_id))));
     scrape.put(&ROLE, &[status.role], 1.0);
     scrape.put(&LEADER, &[], status.leader.map_or(-1, |id| id.0).into());
     scrape.put(&VOTE, &[], status.voted.map_or(-1, |id| id.0).into());
@@ -154,7 +154,7 @@ fn collect_quorum(cx: &Cx, status: &QuorumStatus, scrape: &mut Scrape<'_>) {
     scrape.put(&VOTERS, &[], status.voters.len() as f64);
     scrape.put(&WATERMARK, &[], status.high_watermark.map_or(-1, |offset| offset.0) as f64);
     scrape.put(&END, &[], status.end.0 as f64);
-    let meters = &cx.control().meters;
+    let meters = &cx.cluster.control.meters;
     scrape.put(&UNCLEAN, &[], meters.unclean_elections.get() as f64);
     scrape.put_summary(&DECISIONS, &[], &meters.decisions, 1000.0);
     scrape.put(&REQUESTS, &[], meters.requests.get() as f64);

@@ -1,6 +1,6 @@
 //! The state and the free space of the log directories.
 
-use crate::cx::Cx;
+use crate::context::RequestContext;
 use ottla_host::disk::Space;
 use ottla_host::metric::{Metric, Scrape, Unit};
 use parking_lot::Mutex;
@@ -29,19 +29,16 @@ pub(crate) struct Dirs {
 
 impl Dirs {
     /// Asks the file systems. On timeout, the previous values are kept.
-    pub(crate) async fn refresh(&self, cx: &Cx) {
-        let reports = tokio::select! {
-            biased;
-            reports = cx.report_log_dirs(|_, _| false) => reports,
-            () = cx.sleep_until(cx.monotonic() + REFRESH_TIME_MAX) => return,
-        };
+    pub(crate) async fn refresh(&self, cx: &RequestContext) {
+        let reports = cx.partitions.storage.report_log_dirs(&cx.cluster.image_cell, |_, _| false);
+        let Some(reports) = cx.host.within(REFRESH_TIME_MAX, reports).await else { return };
         *self.spaces.lock() = reports.into_iter().filter_map(|dir| Some((dir.path, dir.content?.space))).collect();
     }
 
     /// Exports the current state of the directories, and their space at the last refresh.
-    pub(crate) fn collect(&self, cx: &Cx, scrape: &mut Scrape<'_>) {
-        let (open, mut offline) = (cx.storage().dirs(), 0_u32);
-        for configured in &cx.config().log_dirs {
+    pub(crate) fn collect(&self, cx: &RequestContext, scrape: &mut Scrape<'_>) {
+        let (open, mut offline) = (cx.partitions.storage.dirs(), 0_u32);
+        for configured in &cx.config.log_dirs {
             let has_failed = !open.iter().any(|dir| *dir.path() == **configured && !dir.is_offline());
             offline += u32::from(has_failed);
             let path = std::path::absolute(configured).unwrap_or_else(|_| configured.into());

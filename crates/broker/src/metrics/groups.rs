@@ -1,7 +1,7 @@
 //! How many groups this broker coordinates, by protocol and state.
 
-use crate::cx::Cx;
-use crate::cx::groups::{Answer, Command};
+use crate::context::RequestContext;
+use crate::context::groups::{Answer, Command};
 use ottla_host::metric::{Metric, Scrape, Unit};
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
@@ -74,12 +74,9 @@ pub(crate) struct GroupCounts {
 
 impl GroupCounts {
     /// Counts the groups. On timeout, the previous values are kept.
-    pub(crate) async fn refresh(&self, cx: &Cx) {
-        let answers = tokio::select! {
-            biased;
-            answers = cx.all_groups(|| Command::List { states: BTreeSet::new(), types: BTreeSet::new() }) => answers,
-            () = cx.sleep_until(cx.monotonic() + REFRESH_TIME_MAX) => return,
-        };
+    pub(crate) async fn refresh(&self, cx: &RequestContext) {
+        let listed = cx.coordinators.all_groups(|| Command::List { states: BTreeSet::new(), types: BTreeSet::new() });
+        let Some(answers) = cx.host.within(REFRESH_TIME_MAX, listed).await else { return };
         let mut found = BTreeMap::new();
         for answer in answers {
             // A coordinator that is loading or has moved is skipped in this scrape.

@@ -4,9 +4,9 @@
 //! Only the coordinator reports a group, so that sums over brokers are correct.
 
 use super::times::time_in_cluster;
-use crate::cx::Cx;
-use crate::cx::end_offsets::End;
-use crate::cx::groups::{Answer, Command, Surveyed};
+use crate::context::RequestContext;
+use crate::context::groups::{Answer, Command, Surveyed};
+use crate::coordinators::end_offsets::End;
 use ottla_host::metric::{Metric, Scrape, Unit};
 use ottla_wire::Uuid;
 use ottla_wire::ids::Offset;
@@ -87,35 +87,31 @@ struct Behind {
 
 impl Lags {
     /// Recomputes consumer lag. On timeout, the previous values are kept.
-    pub(crate) async fn refresh(&self, cx: &Cx) {
-        tokio::select! {
-            biased;
-            () = self.find(cx) => {}
-            () = cx.sleep_until(cx.monotonic() + REFRESH_TIME_MAX) => {
-                tracing::warn!("the lag of groups is not known in time: the metrics show it as it was");
-            }
+    pub(crate) async fn refresh(&self, cx: &RequestContext) {
+        if cx.host.within(REFRESH_TIME_MAX, self.find(cx)).await.is_none() {
+            tracing::warn!("the lag of groups is not known in time: the metrics show it as it was");
         }
     }
 
-    async fn find(&self, cx: &Cx) {
+    async fn find(&self, cx: &RequestContext) {
         let before = self.found.lock().clone();
         let mut found = Found { groups: survey(cx).await, times: BTreeMap::new() };
         measure(cx, &mut found.groups).await;
-        let deadline = cx.monotonic() + LOOKS_TIME_MAX;
-        let now = cx.wall().0;
+        let deadline = cx.host.clock.monotonic() + LOOKS_TIME_MAX;
+        let now = cx.host.clock.wall().0;
         let mut looks = LOOKS_MAX;
         for behind in found.groups.iter_mut().flat_map(|group| &mut group.offsets) {
             let Some(unread) = behind.unread else { continue };
             let key = (behind.place.clone(), unread);
             let known = found.times.get(&key).or_else(|| before.times.get(&key)).copied();
             let time = match known {
-                None if looks > 0 && cx.monotonic() < deadline => {
+                None if looks > 0 && cx.host.clock.monotonic() < deadline => {
                     looks -= 1;
                     time_in_cluster(
                         cx,
                         (&behind.place.0, behind.place.1),
                         Offset(unread),
-                        cx.monotonic() + LEADER_TIME_MAX,
+                        cx.host.clock.monotonic() + LEADER_TIME_MAX,
                     )
                     .await
                 }
@@ -162,30 +158,32 @@ impl Lags {
 }
 
 /// Compares each offset with the ends of its partition.
-async fn measure(cx: &Cx, groups: &mut [Group]) {
-    let image = cx.image().clone();
+async fn measure(cx: &RequestContext, groups: &mut [Group]) {
+    let image = cx.cluster.image().clone();
     let mut offsets: Vec<((Uuid, i32), &mut Behind)> = (groups.iter_mut().flat_map(|group| &mut group.offsets))
         .filter_map(|behind| Some(((image.topic(&behind.place.0)?.id, behind.place.1), behind)))
         .collect();
     let all: BTreeSet<_> = offsets.iter().map(|(partition, _)| *partition).collect();
-    let (ends, mut lagging) =
-        (cx.end_offsets(&all, End::HighWatermark, cx.monotonic() + LEADER_TIME_MAX).await, BTreeSet::new());
+    let (ends, mut lagging) = (
+        cx.coordinators.end_offsets(&all, End::HighWatermark, cx.host.clock.monotonic() + LEADER_TIME_MAX).await,
+        BTreeSet::new(),
+    );
     for (partition, behind) in &mut offsets {
         behind.lag = ends.get(partition).and_then(|end| end.ok()).map(|end| (end - behind.offset).max(0));
         behind.lag_ms = behind.lag.filter(|lag| *lag == 0);
         lagging.extend((behind.lag > Some(0)).then_some(*partition));
     }
-    let starts = cx.end_offsets(&lagging, End::Start, cx.monotonic() + LEADER_TIME_MAX).await;
+    let starts = cx.coordinators.end_offsets(&lagging, End::Start, cx.host.clock.monotonic() + LEADER_TIME_MAX).await;
     for (partition, behind) in offsets.into_iter().filter(|(_, behind)| behind.lag > Some(0)) {
         behind.unread = starts.get(&partition).and_then(|start| start.ok()).map(|start| start.max(behind.offset));
     }
 }
 
 /// Collects the committed offsets of locally coordinated groups, page by page.
-async fn survey(cx: &Cx) -> Vec<Group> {
+async fn survey(cx: &RequestContext) -> Vec<Group> {
     let mut groups = Vec::new();
     let mut left = OFFSETS_MAX;
-    for (_, shard) in cx.coordinators().groups.all() {
+    for (_, shard) in cx.coordinators.groups.all() {
         let mut after = None;
         // A coordinator that is loading or has moved is skipped in this scrape.
         while let Ok(Answer::Surveyed(page)) = shard.ask(Command::Survey(after.take())).await {

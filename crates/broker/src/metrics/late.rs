@@ -1,7 +1,7 @@
 //! Transactions open for longer than any coordinator allows. They hang and block `read_committed` consumers (KIP-664).
 //! `ottla transactions find-hanging` lists their details, and `abort` ends them.
 
-use crate::cx::Cx;
+use crate::context::RequestContext;
 use ottla_host::metric::{Metric, Scrape, Unit};
 use parking_lot::Mutex;
 use std::sync::Arc;
@@ -38,14 +38,14 @@ pub(crate) struct Late {
 
 impl Late {
     /// Looks for late transactions in the partitions that have open ones.
-    pub(crate) async fn refresh(&self, cx: &Cx) {
+    pub(crate) async fn refresh(&self, cx: &RequestContext) {
         let mut open = Vec::new();
-        cx.registry().each(|_, partition| {
+        cx.partitions.storage.registry().each(|_, partition| {
             if partition.leads().is_ok() && partition.stable() < partition.watermark() {
                 open.push(partition.clone());
             }
         });
-        let since = cx.wall().0 - i64::from(cx.config().transactions.timeout_ms_max) - MARGIN_MS;
+        let since = cx.host.clock.wall().0 - i64::from(cx.config.transactions.timeout_ms_max) - MARGIN_MS;
         let mut found = Vec::new();
         for partition in open {
             let late = partition.when_free(|log| {

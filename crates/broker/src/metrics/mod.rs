@@ -12,7 +12,7 @@ pub(crate) mod shares;
 mod times;
 mod topics;
 
-use crate::cx::Cx;
+use crate::context::RequestContext;
 use crate::partitions::Meters;
 use ottla_host::metric::{Metric, Scrape, Unit};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -148,8 +148,8 @@ pub(crate) enum State {
 }
 
 impl State {
-    pub(crate) fn of(cx: &Cx, is_open: bool) -> State {
-        match (cx.is_stopping(), is_open) {
+    pub(crate) fn of(cx: &RequestContext, is_open: bool) -> State {
+        match (cx.partitions.is_stopping(), is_open) {
             (true, _) => State::Stopping,
             (false, true) => State::Running,
             (false, false) => State::Recovery,
@@ -158,9 +158,9 @@ impl State {
 }
 
 /// Exports the metrics of the broker and its partitions.
-pub(crate) fn collect(cx: &Cx, state: State, scrape: &mut Scrape<'_>) {
+pub(crate) fn collect(cx: &RequestContext, state: State, scrape: &mut Scrape<'_>) {
     let mut sums = [0_u64; TOPIC.len()];
-    cx.registry().each_topic(|topic| {
+    cx.partitions.storage.registry().each_topic(|topic| {
         for ((metric, read), sum) in TOPIC.iter().zip(&mut sums) {
             let value = read(&topic.meters).load(Ordering::Relaxed);
             *sum += value;
@@ -177,20 +177,20 @@ pub(crate) fn collect(cx: &Cx, state: State, scrape: &mut Scrape<'_>) {
     requests::collect(cx, scrape);
     topics::collect(cx, scrape);
     share_states::collect(cx, scrape);
-    let settings = cx.storage().settings();
+    let settings = cx.partitions.storage.settings();
     scrape.put(
         &CORDONED,
         &[],
         settings.log_dirs.iter().filter(|dir| settings.is_cordoned(dir.as_ref())).count() as f64,
     );
     scrape.put(&STATE, &[], f64::from(state as u8));
-    scrape.put(&SESSIONS, &[], cx.sessions().count().0 as f64);
-    scrape.put(&SESSIONS_EVICTED, &[], cx.sessions().evicted() as f64);
+    scrape.put(&SESSIONS, &[], cx.partitions.sessions.count().0 as f64);
+    scrape.put(&SESSIONS_EVICTED, &[], cx.partitions.sessions.evicted() as f64);
 }
 
-fn collect_partitions(cx: &Cx, scrape: &mut Scrape<'_>) {
+fn collect_partitions(cx: &RequestContext, scrape: &mut Scrape<'_>) {
     let (mut all, mut led, mut offline) = (0_u64, 0_u64, 0_u64);
-    cx.registry().each(|topic, partition| {
+    cx.partitions.storage.registry().each(|topic, partition| {
         let view = partition.view();
         all += 1;
         led += u64::from(partition.leads().is_ok());
@@ -207,7 +207,7 @@ fn collect_partitions(cx: &Cx, scrape: &mut Scrape<'_>) {
             scrape.put(&OLDEST, &labels, view.start().0 as f64);
         }
     });
-    cx.registry().each_topic(|topic| offline += topic.broken_count() as u64);
+    cx.partitions.storage.registry().each_topic(|topic| offline += topic.broken_count() as u64);
     scrape.put(&PARTITIONS, &[], all as f64);
     scrape.put(&LEADERS, &[], led as f64);
     scrape.put(&OFFLINE, &[], offline as f64);

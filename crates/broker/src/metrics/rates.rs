@@ -1,6 +1,6 @@
 //! Metrics that Kafka exports as rates and averages. They cover the time since a scrape that is at least 30 s old.
 
-use crate::cx::Cx;
+use crate::context::RequestContext;
 use ottla_host::metric::{Metric, Scrape, Unit};
 use ottla_host::{Host, Monotonic};
 use parking_lot::Mutex;
@@ -64,12 +64,12 @@ pub(crate) struct Rates {
 }
 
 impl Rates {
-    pub(crate) fn new(host: &Host, cx: &Cx) -> Rates {
+    pub(crate) fn new(host: &Host, cx: &RequestContext) -> Rates {
         Rates { host: host.clone(), earlier: Mutex::new([totals(host, cx); 2]), idle: Mutex::default() }
     }
 
     /// Exports the rates. The arguments count the connections that were ever `created`, and those that are `open`.
-    pub(crate) fn collect(&self, cx: &Cx, (created, open): (u64, u64), scrape: &mut Scrape<'_>) {
+    pub(crate) fn collect(&self, cx: &RequestContext, (created, open): (u64, u64), scrape: &mut Scrape<'_>) {
         let now = Totals { created, closed: created.saturating_sub(open), ..totals(&self.host, cx) };
         let before = turn(&mut self.earlier.lock(), now);
         let seconds = now.at.since(before.at).as_secs_f64().max(1e-3);
@@ -82,7 +82,7 @@ impl Rates {
         scrape.put(&IDLE_TIME, &[], idle_time.as_nanos() as f64);
         scrape.put(&CREATED, &[], growth(|totals| totals.created) / seconds);
         scrape.put(&CLOSED, &[], growth(|totals| totals.closed) / seconds);
-        let leads = cx.control().quorum().is_some_and(|quorum| quorum.status().leader == Some(cx.config().node_id));
+        let leads = cx.cluster.control.quorum().is_some_and(|quorum| quorum.status().leader == Some(cx.config.node_id));
         let records = growth(|totals| totals.metadata_end) / seconds;
         scrape.put(&APPENDED, &[], if leads { records } else { 0.0 });
         scrape.put(&FETCHED, &[], if leads { 0.0 } else { records });
@@ -92,8 +92,8 @@ impl Rates {
 }
 
 /// Returns the counters apart from those of connections.
-fn totals(host: &Host, cx: &Cx) -> Totals {
-    let control = cx.control();
+fn totals(host: &Host, cx: &RequestContext) -> Totals {
+    let control = &cx.cluster.control;
     Totals {
         at: host.clock.monotonic(),
         busy: host.tasks.busy_time().unwrap_or_default(),

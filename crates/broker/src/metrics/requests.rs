@@ -1,10 +1,10 @@
 //! The stages of requests, the waits for followers, and the usage of quotas.
 
 use crate::api::meters::{REQUESTS, TOTAL_TIME};
-use crate::cx::Cx;
-use crate::cx::quotas::Limited;
+use crate::context::RequestContext;
 use crate::timings::{FETCH_CONSUMER, FETCH_FOLLOWER, Timings};
 use ottla_host::metric::{Metric, Scrape, Unit};
+use ottla_metadata::quota::Limited;
 
 const fn stage(name: &'static str, doc: &'static str) -> Metric {
     Metric::summary(name, Unit::Millis, doc).with_labels(&["request"])
@@ -70,10 +70,10 @@ const REQUEST_QUOTA: [Metric; 2] = [
 ];
 
 /// Exports the metrics of requests that the connections do not count themselves.
-pub(super) fn collect(cx: &Cx, scrape: &mut Scrape<'_>) {
-    collect_timings(cx.timings(), scrape);
-    cx.meters().collect(scrape);
-    for ((limited, user, client), per_second, throttled) in cx.quota_usage() {
+pub(super) fn collect(cx: &RequestContext, scrape: &mut Scrape<'_>) {
+    collect_timings(&cx.timings, scrape);
+    cx.partitions.meters.collect(scrape);
+    for ((limited, user, client), per_second, throttled) in cx.access.quotas.usage() {
         let [rate, throttle] = match limited {
             Limited::Produce => &PRODUCE_QUOTA,
             Limited::Fetch => &FETCH_QUOTA,

@@ -1,6 +1,6 @@
 //! Metrics of the share coordinators on this broker.
 
-use crate::cx::Cx;
+use crate::context::RequestContext;
 use ottla_host::metric::{Metric, Scrape, Unit};
 use ottla_metadata::internal::SHARES;
 
@@ -19,11 +19,15 @@ const PRUNED: Metric = Metric::gauge(
 .with_labels(&["topic", "partition"]);
 
 /// Exports the writes, and the log start of each partition of the state topic that this broker leads.
-pub(super) fn collect(cx: &Cx, scrape: &mut Scrape<'_>) {
-    let times = &cx.share_states().write_times;
+pub(super) fn collect(cx: &RequestContext, scrape: &mut Scrape<'_>) {
+    let times = &cx.coordinators.share_states.write_times;
     scrape.put(&WRITES, &[], times.count() as f64);
     scrape.put_summary(&WRITE_TIME, &[], times, 1000.0);
-    let (Some(hosted), Some(topic)) = (cx.topic(SHARES.name), cx.image().topic(SHARES.name).cloned()) else { return };
+    let (Some(hosted), Some(topic)) =
+        (cx.partitions.topic(SHARES.name), cx.cluster.image().topic(SHARES.name).cloned())
+    else {
+        return;
+    };
     let partitions = topic.partitions.keys().filter_map(|index| hosted.partition(index.0));
     for partition in partitions.filter(|partition| partition.leads().is_ok()) {
         scrape.put(&PRUNED, &[SHARES.name, &partition.index().to_string()], partition.view().start().0 as f64);

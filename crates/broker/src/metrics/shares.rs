@@ -4,7 +4,7 @@
 //! since it began to lead, also after their last member has gone.
 
 use super::times::time_at;
-use crate::cx::{Cx, Partition};
+use crate::context::{Partition, RequestContext};
 use futures_util::future::join_all;
 use ottla_coordinator::share::ShareKey;
 use ottla_host::metric::{Metric, Scrape, Unit};
@@ -111,18 +111,15 @@ struct Behind {
 
 impl ShareLags {
     /// Recomputes the lag. On timeout, the previous values are kept.
-    pub(crate) async fn refresh(&self, cx: &Cx) {
-        tokio::select! {
-            biased;
-            found = find(cx) => *self.found.lock() = Arc::new(found),
-            () = cx.sleep_until(cx.monotonic() + REFRESH_TIME_MAX) => {
-                tracing::warn!("the lag of share groups is not known in time: the metrics show it as it was");
-            }
+    pub(crate) async fn refresh(&self, cx: &RequestContext) {
+        match cx.host.within(REFRESH_TIME_MAX, find(cx)).await {
+            Some(found) => *self.found.lock() = Arc::new(found),
+            None => tracing::warn!("the lag of share groups is not known in time: the metrics show it as it was"),
         }
     }
 
     /// Exports the counters, and the results of the last refresh.
-    pub(crate) fn collect(&self, cx: &Cx, scrape: &mut Scrape<'_>) {
+    pub(crate) fn collect(&self, cx: &RequestContext, scrape: &mut Scrape<'_>) {
         let found = self.found.lock().clone();
         scrape.put(&SESSIONS, &[], found.sessions as f64);
         scrape.put(&SESSION_PARTITIONS, &[], found.session_partitions as f64);
@@ -142,8 +139,8 @@ impl ShareLags {
     }
 }
 
-fn collect_counters(cx: &Cx, scrape: &mut Scrape<'_>) {
-    let meters = cx.shares().meters();
+fn collect_counters(cx: &RequestContext, scrape: &mut Scrape<'_>) {
+    let meters = cx.shares.meters();
     scrape.put(&EVICTIONS, &[], meters.evictions.get() as f64);
     scrape.put_summary(&LOAD_TIME, &[], &meters.load_time, 1.0);
     // Kafka does not show gaps, which are type 0.
@@ -167,28 +164,29 @@ struct Position {
     progress: Option<Progress>,
 }
 
-async fn find(cx: &Cx) -> Found {
-    let survey = cx.shares().survey().await;
+async fn find(cx: &RequestContext) -> Found {
+    let survey = cx.shares.survey().await;
     let mut positions: Vec<_> =
         survey.loaded.into_iter().filter_map(|(key, progress)| loaded(cx, key, progress)).collect();
     let rested = join_all(survey.resting.into_iter().map(|(key, epoch)| resting(cx, key, epoch))).await;
     positions.extend(rested.into_iter().flatten());
-    cx.shares().forget_counters();
-    let deadline = cx.monotonic() + LOOKS_TIME_MAX;
+    cx.shares.forget_counters();
+    let deadline = cx.host.clock.monotonic() + LOOKS_TIME_MAX;
     let mut shares = Vec::with_capacity(positions.len());
     for Position { key, partition, first, lag, progress } in positions {
         let first = first.max(partition.view().start());
         let lag = lag.min(partition.watermark().0 - first.0).max(0);
-        let time = if lag > 0 && cx.monotonic() < deadline { time_at(cx, &partition, first).await } else { None };
+        let time =
+            if lag > 0 && cx.host.clock.monotonic() < deadline { time_at(cx, &partition, first).await } else { None };
         // A record may have no timestamp, as in format 0.
-        let age = time.filter(|time| *time >= 0).map(|time| (cx.wall().0 - time).max(0));
+        let age = time.filter(|time| *time >= 0).map(|time| (cx.host.clock.wall().0 - time).max(0));
         let labels = [key.group.to_string(), partition.topic().to_string(), key.partition.to_string()];
         shares.push(Behind { labels, lag, lag_ms: if lag == 0 { Some(0) } else { age }, progress });
     }
     Found { sessions: survey.sessions, session_partitions: survey.session_partitions, shares }
 }
 
-fn loaded(cx: &Cx, key: ShareKey, progress: Progress) -> Option<Position> {
+fn loaded(cx: &RequestContext, key: ShareKey, progress: Progress) -> Option<Position> {
     let partition = led(cx, &key)?;
     let unread = (partition.watermark().0 - progress.window.end.0).max(0);
     let lag = unread.saturating_add_unsigned(progress.unfinished);
@@ -197,16 +195,16 @@ fn loaded(cx: &Cx, key: ShareKey, progress: Progress) -> Option<Position> {
 
 /// Without members, the group's offsets may be changed or deleted, so the share coordinator is asked. The stored start
 /// is one write behind, so the finished records after it are skipped as far as they have no hole.
-async fn resting(cx: &Cx, key: ShareKey, epoch: LeaderEpoch) -> Option<Position> {
+async fn resting(cx: &RequestContext, key: ShareKey, epoch: LeaderEpoch) -> Option<Position> {
     // Only a load may read in a new leader epoch, because it compares the state with the log first.
     let Some(partition) = led(cx, &key).filter(|partition| partition.leader_epoch() == epoch) else {
-        cx.shares().forget(&key);
+        cx.shares.forget(&key);
         return None;
     };
     // The code means that the state was deleted.
-    let stored = cx.share_states().read(&key, epoch.0).await;
+    let stored = cx.coordinators.share_states.read(&key, epoch.0).await;
     if stored.as_ref().is_err_and(|error| error.code == ErrorCode::INVALID_REQUEST) {
-        cx.shares().forget(&key);
+        cx.shares.forget(&key);
     }
     let stored = stored.ok().filter(|stored| stored.start >= 0)?;
     let (mut first, mut finished) = (stored.start, 0);
@@ -224,6 +222,10 @@ async fn resting(cx: &Cx, key: ShareKey, epoch: LeaderEpoch) -> Option<Position>
 const ACKNOWLEDGED_STATE: i8 = 2;
 const ARCHIVED_STATE: i8 = 4;
 
-fn led(cx: &Cx, key: &ShareKey) -> Option<Arc<Partition>> {
-    cx.topic_by_id(key.topic)?.partition(key.partition).filter(|partition| partition.leads().is_ok()).cloned()
+fn led(cx: &RequestContext, key: &ShareKey) -> Option<Arc<Partition>> {
+    cx.partitions
+        .topic_by_id(key.topic)?
+        .partition(key.partition)
+        .filter(|partition| partition.leads().is_ok())
+        .cloned()
 }

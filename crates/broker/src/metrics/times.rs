@@ -1,6 +1,7 @@
 //! The timestamp of the record at an offset, from a replica on this broker or from the leader.
 
-use crate::cx::{Cx, Partition, ReadLimit, ReadOptions};
+use crate::context::{Partition, ReadLimit, ReadOptions, RequestContext};
+use crate::partitions::read_ahead;
 use ottla_host::Monotonic;
 use ottla_host::disk::read_exact_at;
 use ottla_messages::fetch::{FetchPartition, FetchRequest, FetchTopic};
@@ -18,20 +19,20 @@ const FETCH_BY_NAME: ApiVersion = ApiVersion(12);
 
 /// Like [`time_at`], for any partition of the cluster. If no replica here has the record, the leader has until `deadline`.
 pub(super) async fn time_in_cluster(
-    cx: &Cx,
+    cx: &RequestContext,
     (topic, index): (&str, i32),
     offset: Offset,
     deadline: Monotonic,
 ) -> Option<i64> {
-    let hosted = cx.topic(topic);
+    let hosted = cx.partitions.topic(topic);
     if let Some(partition) = hosted.as_ref().and_then(|hosted| hosted.partition(index))
         && partition.is_readable().is_ok()
         && (partition.view().start()..partition.watermark()).contains(&offset)
     {
         return time_at(cx, partition, offset).await;
     }
-    let leader = cx.image().topic(topic)?.partitions.get(&PartitionIndex(index))?.leader;
-    if leader == cx.config().node_id {
+    let leader = cx.cluster.image().topic(topic)?.partitions.get(&PartitionIndex(index))?.leader;
+    if leader == cx.config.node_id {
         return None;
     }
     let bytes_max = LOOK_BYTES.cast_signed();
@@ -43,7 +44,7 @@ pub(super) async fn time_in_cluster(
     };
     let topics = vec![FetchTopic { topic: topic.into(), partitions: vec![wanted], ..FetchTopic::default() }];
     let request = FetchRequest { max_bytes: bytes_max, topics, ..FetchRequest::default() };
-    let connection = cx.coordinators().lookups().connection_until(leader, deadline).await?;
+    let connection = cx.coordinators.lookups.connection_until(leader, deadline).await?;
     let reply = connection.call(&request, Some(FETCH_BY_NAME), deadline).await.ok()?;
     let response = reply.body().ok()?;
     let Records::Bytes(bytes) = response.responses.first()?.partitions.first()?.records? else { return None };
@@ -51,10 +52,10 @@ pub(super) async fn time_in_cluster(
 }
 
 /// Returns the timestamp of the first record at or after `offset` in ms since 1970, or None if it cannot be read.
-pub(super) async fn time_at(cx: &Cx, partition: &Arc<Partition>, offset: Offset) -> Option<i64> {
+pub(super) async fn time_at(cx: &RequestContext, partition: &Arc<Partition>, offset: Offset) -> Option<i64> {
     let reading = ReadOptions { from: offset, max_bytes: LOOK_BYTES, at_least_one: true, upto: ReadLimit::Watermark };
     let slice = partition.read(reading).ok()?;
-    cx.read_ahead(partition, &slice).await;
+    read_ahead(&cx.host, partition, &slice).await;
     let file = slice.file.as_ref().filter(|_| slice.length > 0)?;
     let mut bytes = vec![0; slice.length as usize];
     read_exact_at(&**file, &mut bytes, slice.position).ok()?;

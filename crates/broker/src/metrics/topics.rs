@@ -3,7 +3,7 @@
 //! Only the leader reports a partition, or the first replica if there is no leader, so that sums over brokers are
 //! correct.
 
-use crate::cx::Cx;
+use crate::context::RequestContext;
 use ottla_host::metric::{Metric, Scrape, Unit};
 use ottla_metadata::Image;
 use ottla_metadata::image::{NO_LEADER, Partition};
@@ -27,8 +27,8 @@ const UNDER_REPLICATED: Metric =
     of_partition("kafka_topic_partition_under_replicated_partition", "1 if a replica is not in sync");
 
 /// Exports this broker's share of the cluster metrics.
-pub(super) fn collect(cx: &Cx, scrape: &mut Scrape<'_>) {
-    let (image, own) = (cx.image(), cx.config().node_id);
+pub(super) fn collect(cx: &RequestContext, scrape: &mut Scrape<'_>) {
+    let (image, own) = (cx.cluster.image(), cx.config.node_id);
     scrape.put(&BROKERS, &[], image.brokers().filter(|broker| !broker.fenced).count() as f64);
     collect_self(cx, &image, scrape);
     for topic in image.topics() {
@@ -49,8 +49,8 @@ pub(super) fn collect(cx: &Cx, scrape: &mut Scrape<'_>) {
     }
 }
 
-fn collect_self(cx: &Cx, image: &Image, scrape: &mut Scrape<'_>) {
-    let config = cx.config();
+fn collect_self(cx: &RequestContext, image: &Image, scrape: &mut Scrape<'_>) {
+    let config = &cx.config;
     let Some(broker) = image.broker(config.node_id) else { return };
     let Some(endpoint) = broker.endpoint(&config.inter_broker_listener) else { return };
     let address = format!("{}:{}", endpoint.host, endpoint.port);

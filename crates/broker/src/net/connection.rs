@@ -230,7 +230,7 @@ impl Connection {
 
     /// Runs a turn and charges its time to the client's quota, if there are quotas.
     fn counted_turn(&mut self, task: &mut Context<'_>) -> Turn {
-        let begin = self.peer.cx.has_quotas().then(|| self.server.host.clock.monotonic());
+        let begin = self.peer.cx.access.quotas.exist().then(|| self.server.host.clock.monotonic());
         let turn = self.turn(task);
         if let Some(begin) = begin {
             self.peer.pause.has_worked(self.server.host.clock.monotonic().since(begin));

@@ -57,7 +57,9 @@ async fn start(server: &Arc<Server>, endpoint: &Endpoint, stream: Box<dyn Stream
     if !wait.is_zero() {
         pause(server, wait).await;
     }
-    if let Some(wait) = stream.peer_addr().ok().and_then(|address| server.cx.hold_connection(address.ip())) {
+    if let Some(wait) =
+        stream.peer_addr().ok().and_then(|address| server.cx.access.quotas.hold_connection(address.ip()))
+    {
         server.run(close_after(server.clone(), wait, stream));
         return;
     }

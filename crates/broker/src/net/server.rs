@@ -1,7 +1,7 @@
 //! State shared by all connections of a broker, and their shutdown signal.
 
 use crate::api::meters::Meters;
-use crate::cx::Cx;
+use crate::context::RequestContext;
 use crate::net::end::End;
 use crate::net::inbox::Pool;
 use crate::net::limits::Limits;
@@ -18,7 +18,7 @@ use tokio::sync::Notify;
 /// State shared by all connections of a broker.
 pub(crate) struct Server {
     pub(crate) host: Host,
-    pub(crate) cx: Arc<Cx>,
+    pub(crate) cx: Arc<RequestContext>,
     pub(crate) limits: Arc<Limits>,
     pub(crate) buffers: Pool,
     pub(crate) meters: Meters,
@@ -35,7 +35,7 @@ pub(crate) struct Server {
 }
 
 impl Server {
-    pub(crate) fn new(host: Host, cx: Arc<Cx>, limits: Limits) -> Server {
+    pub(crate) fn new(host: Host, cx: Arc<RequestContext>, limits: Limits) -> Server {
         Server {
             host,
             cx,

@@ -13,21 +13,19 @@ use ottla_replica::{ReadLimit, ReadOptions};
 use ottla_share::{Acquired, FetchLimits};
 use ottla_wire::ErrorCode;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::sync::Notify;
 
 /// Pause of a fetch that has skipped many records and found none, so that it does not hold its thread.
 const SKIPPING_PAUSE: Duration = Duration::from_millis(1);
 
-/// How long a fetch waits.
-pub(crate) struct Wait<'a> {
+/// How long a fetch waits, unless the broker stops.
+#[derive(Clone, Copy)]
+pub(crate) struct Wait {
     /// `MaxWaitMs`.
     pub(crate) time_max: Duration,
     /// `MinBytes`.
     pub(crate) bytes_min: usize,
-    /// Set when the broker stops. The partitions then wake their fetches.
-    pub(crate) is_stopping: &'a AtomicBool,
 }
 
 /// What a member has acquired of one partition.
@@ -59,7 +57,7 @@ enum Look {
 
 impl Fetch<'_> {
     /// Returns as soon as records are acquired, all partitions have failed, or the time is over.
-    pub(super) async fn run(self, wait: Wait<'_>) -> Results {
+    pub(super) async fn run(self, wait: Wait) -> Results {
         let takes_any = wait.bytes_min <= 1;
         let is_ready = || takes_any || self.has_bytes(wait.bytes_min);
         if wait.time_max.is_zero() || is_ready() {
@@ -74,7 +72,7 @@ impl Fetch<'_> {
         let bell = Arc::new(Notify::new());
         let enter = if takes_any { Waiting::join } else { Waiting::watch };
         let _places: Vec<_> = self.shares.iter().flatten().map(|share| enter(&share.waiting, &bell)).collect();
-        while !wait.is_stopping.load(Ordering::SeqCst) && !self.member.is_closed() && !self.has_ended() {
+        while !self.services.storage.registry().is_stopping() && !self.member.is_closed() && !self.has_ended() {
             tokio::select! {
                 biased;
                 () = &mut timer => break,

@@ -3,8 +3,6 @@
 mod compose;
 mod post;
 
-pub(super) use post::Post;
-
 use super::services::{Services, Warning};
 use compose::Composed;
 use ottla_coordinator::share::ShareKey;
@@ -80,17 +78,17 @@ impl<'a> Sender<'a> {
             return Err(Fault::Forbidden("the group has no errors.deadletterqueue.topic.name any more".to_owned()));
         };
         self.check_name(topic)?;
-        if services.image.load().topic(topic).is_none() {
-            services.post.create_topic(services, topic).await.map_err(Fault::Failed)?;
+        if services.cluster.image().topic(topic).is_none() {
+            post::create_topic(services, topic).await.map_err(Fault::Failed)?;
         }
         let target = self.target(topic)?;
-        let _permit = services.post.permit().await;
+        let _permit = services.letters_in_flight.acquire().await.expect("the semaphore is never closed");
         let origin = compose::Origin { services, group: &self.key.group, partition: self.source };
         let Composed { batch, count, covered } = origin
             .compose(pending, settings.copies_dead_letters, target.batch_bytes_max)
             .await
             .map_err(Fault::Failed)?;
-        let written = services.post.produce(services, &target, batch).await;
+        let written = post::produce(services, &target, batch).await;
         services.meters.count_letters(&self.key.group, written.is_ok().then_some(count));
         written.map(|()| covered).map_err(Fault::Failed)
     }
@@ -102,7 +100,7 @@ impl<'a> Sender<'a> {
             format!("{topic} is the name of an internal topic; change errors.deadletterqueue.topic.name")
         } else if !topic.starts_with(prefix) {
             format!("{topic} lacks the prefix {prefix}; change errors.deadletterqueue.topic.name")
-        } else if !config.creates_dead_letter_topics && self.services.image.load().topic(topic).is_none() {
+        } else if !config.creates_dead_letter_topics && self.services.cluster.image().topic(topic).is_none() {
             format!("the topic {topic} does not exist; create it with errors.deadletterqueue.group.enable=true")
         } else {
             return Ok(());
@@ -112,7 +110,7 @@ impl<'a> Sender<'a> {
 
     /// The partition of a letter is that of its record, modulo the number of partitions.
     fn target(&self, name: &str) -> Result<Target, Fault> {
-        let image = self.services.image.load();
+        let image = self.services.cluster.image();
         let unknown = || Fault::Failed("this broker does not know its partitions yet".to_owned());
         let topic = image.topic(name).ok_or_else(unknown)?;
         let config = self.services.storage.topic_config(&image, topic);

@@ -5,6 +5,7 @@
 
 mod error;
 mod fetch;
+mod groups;
 mod led;
 mod letters;
 mod load;
@@ -18,8 +19,10 @@ pub(crate) use error::ShareError;
 pub(crate) use fetch::{Fetched, Wait};
 pub(crate) use led::Confirmation;
 pub(crate) use member::Member;
-pub(crate) use services::Services;
 
+use crate::cluster::Cluster;
+use crate::coordinators::Coordinators;
+use crate::storage::Storage;
 use futures_util::future::join_all;
 use led::{LedShare, Owner};
 use ottla_coordinator::share::ShareKey;
@@ -30,6 +33,7 @@ use ottla_share::{Acknowledgement, Departure, FetchLimits, Holder, Progress};
 use ottla_wire::ids::LeaderEpoch;
 use ottla_wire::{ErrorCode, Uuid};
 use parking_lot::Mutex;
+use services::Services;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
@@ -37,6 +41,7 @@ use std::sync::{Arc, Weak};
 const RESTING_MAX: usize = 10_000;
 
 /// The share sessions and share partitions of this broker.
+#[derive(Clone)]
 pub(crate) struct Shares {
     services: Arc<Services>,
     /// Lock order: before the lock of a share partition.
@@ -71,7 +76,8 @@ pub(crate) struct Readable {
 }
 
 impl Shares {
-    pub(crate) fn new(services: Services) -> Shares {
+    pub(crate) fn new(cluster: &Arc<Cluster>, storage: &Arc<Storage>, coordinators: &Arc<Coordinators>) -> Shares {
+        let services = Services::new(cluster, storage, coordinators);
         let sessions = Sessions::new(services.config.shares.sessions_max);
         let table = Table { sessions, loaded: BTreeMap::new(), resting: BTreeMap::new(), last_holder: 0 };
         Shares { services: Arc::new(services), table: Arc::new(Mutex::new(table)) }
@@ -80,6 +86,11 @@ impl Shares {
     /// Returns the effective settings of a group.
     pub(crate) fn settings(&self, group: &str) -> ShareSettings {
         self.services.settings(group)
+    }
+
+    /// Returns the finalized `share.version`: 1 enables share groups, and 2 adds dead letters.
+    pub(crate) fn version(&self) -> i16 {
+        self.services.cluster.image().feature("share.version")
     }
 
     pub(crate) fn meters(&self) -> &meters::ShareMeters {
@@ -112,7 +123,7 @@ impl Shares {
         (member, settings): (&Member, &ShareSettings),
         partitions: &[Readable],
         limits: FetchLimits,
-        wait: Wait<'_>,
+        wait: Wait,
     ) -> Vec<Result<Fetched, ShareError>> {
         let mut shares: Vec<_> = partitions.iter().map(|one| self.load(member, &one.partition)).collect();
         let mut rechecks = Vec::new();

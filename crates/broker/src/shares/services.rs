@@ -1,39 +1,43 @@
 //! What the share partitions of a broker have in common.
 
-use super::letters::Post;
 use super::meters::ShareMeters;
 use crate::brokers::Brokers;
-use crate::cluster::{ActiveController, Control};
-use crate::coordinators::StateClient;
+use crate::cluster::{ActiveController, Cluster};
+use crate::coordinators::{Coordinators, StateClient};
 use crate::storage::Storage;
-use arc_swap::ArcSwap;
 use ottla_client::Connection;
 use ottla_host::{Host, Monotonic};
+use ottla_metadata::BrokerConfig;
 use ottla_metadata::settings::config::shares::ShareSettings;
-use ottla_metadata::{BrokerConfig, Image};
 use ottla_share::Context;
 use ottla_wire::ids::BrokerId;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::Semaphore;
 
 /// The level of `share.version` that enables dead letters (KIP-1191).
 const DEAD_LETTERS_LEVEL: i16 = 2;
+/// Batches of dead letters in flight on a broker. With the size of a batch, this bounds the letters in memory.
+const LETTER_BATCHES_MAX: usize = 8;
 /// Time between two warnings of one kind about one group.
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 /// Maximum warnings in that time.
 const WARNINGS_MAX: usize = 1000;
 
 /// The parts of the broker that share partitions use.
-pub(crate) struct Services {
+pub(super) struct Services {
     pub(super) host: Host,
     pub(super) config: Arc<BrokerConfig>,
-    pub(super) image: Arc<ArcSwap<Image>>,
-    pub(super) control: Arc<Control>,
+    pub(super) cluster: Arc<Cluster>,
+    pub(super) coordinators: Arc<Coordinators>,
     pub(super) storage: Arc<Storage>,
     pub(super) states: Arc<StateClient>,
-    pub(super) post: Post,
+    /// The channel that creates dead letter topics.
+    pub(super) letters_controller: ActiveController,
+    /// Permits to build and send a batch of dead letters.
+    pub(super) letters_in_flight: Semaphore,
     pub(super) meters: ShareMeters,
     brokers: Brokers,
     /// When a warning was last logged. Lock order: a leaf.
@@ -52,23 +56,17 @@ pub(super) enum Warning {
 }
 
 impl Services {
-    /// `controller` is the channel that creates dead letter topics.
-    pub(crate) fn new(
-        (host, config): (&Host, &Arc<BrokerConfig>),
-        image: &Arc<ArcSwap<Image>>,
-        storage: &Arc<Storage>,
-        states: &Arc<StateClient>,
-        (control, controller): (&Arc<Control>, ActiveController),
-    ) -> Services {
+    pub(super) fn new(cluster: &Arc<Cluster>, storage: &Arc<Storage>, coordinators: &Arc<Coordinators>) -> Services {
         Services {
-            host: host.clone(),
-            config: config.clone(),
-            image: image.clone(),
-            control: control.clone(),
+            host: cluster.host.clone(),
+            config: cluster.config.clone(),
+            cluster: cluster.clone(),
+            coordinators: coordinators.clone(),
             storage: storage.clone(),
-            states: states.clone(),
-            post: Post::new(controller),
-            brokers: Brokers::new(host, config, control.outgoing(), "share-partitions"),
+            states: coordinators.share_states.clone(),
+            letters_controller: cluster.controller.another("dead letters"),
+            letters_in_flight: Semaphore::new(LETTER_BATCHES_MAX),
+            brokers: Brokers::new(&cluster.host, &cluster.config, cluster.control.outgoing(), "share-partitions"),
             meters: ShareMeters::default(),
             warned: Mutex::default(),
         }
@@ -76,7 +74,7 @@ impl Services {
 
     /// Returns the effective settings of a group.
     pub(super) fn settings(&self, group: &str) -> ShareSettings {
-        let image = self.image.load();
+        let image = self.cluster.image();
         let mut settings = self.config.shares.of_group(image.group_configs(group));
         settings.dead_letter_topic.take_if(|_| image.feature("share.version") < DEAD_LETTERS_LEVEL);
         settings
@@ -84,7 +82,7 @@ impl Services {
 
     /// Returns a connection to another broker, or why there is none.
     pub(super) async fn connection(&self, broker: BrokerId) -> Result<Arc<Connection>, String> {
-        self.brokers.follow(&self.image.load_full());
+        self.brokers.follow(&self.cluster.image_cell.load_full());
         self.brokers.connection(broker).await
     }
 

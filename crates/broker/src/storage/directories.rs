@@ -2,7 +2,7 @@
 //! broker reports it to the controller.
 
 use super::Storage;
-use crate::partitions::Held;
+use crate::partitions::PartitionSlot;
 use ottla_log::{LogDir, PartitionName};
 use ottla_metadata::image::Partition as Fact;
 use ottla_metadata::image::partition::{DIRECTORY_LOST, DIRECTORY_MIGRATING, DIRECTORY_UNASSIGNED};
@@ -38,17 +38,17 @@ pub(super) struct Misplaced {
 
 impl Storage {
     /// Returns where to open or create a partition's log, or the partition's state if it gets no log.
-    pub(super) fn place(&self, topic: &Topic, index: PartitionIndex, fact: &Fact) -> Result<Place, Held> {
+    pub(super) fn place(&self, topic: &Topic, index: PartitionIndex, fact: &Fact) -> Result<Place, PartitionSlot> {
         let name = PartitionName::new(&topic.name, index);
         if self.broken.lock().contains(&name) {
-            return Err(Held::Broken);
+            return Err(PartitionSlot::Broken);
         }
         let found = self.found.lock().get_mut(&name).map(|log| {
             log.is_wanted = true;
             Place { at: log.at, dir_name: Some(log.dir_name.clone()) }
         });
         let place = found.or_else(|| Some(Place { at: self.choose_dir(&name, fact)?, dir_name: None }));
-        let place = place.ok_or(Held::Broken)?;
+        let place = place.ok_or(PartitionSlot::Broken)?;
         self.dirs.lock()[place.at].partitions += 1;
         Ok(place)
     }

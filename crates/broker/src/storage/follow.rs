@@ -5,7 +5,7 @@ use super::directories::Place;
 use super::lanes::{ByDir, Lanes};
 use super::open::{Pending, unique};
 use super::phase::Abandoned;
-use crate::partitions::{Held, Hosted, Rules, Throttled, log_config};
+use crate::partitions::{PartitionSlot, Rules, Throttled, TopicReplicas, log_config};
 use ottla_log::LogConfig;
 use ottla_metadata::image::{NO_LEADER, Partition as Fact};
 use ottla_metadata::internal::is_internal_topic;
@@ -108,10 +108,12 @@ impl Storage {
             let Some(fact) = topic.partitions.get(index) else { return false };
             let is_here = fact.replicas.contains(self.config.node_id);
             match hosted.as_ref().map(|hosted| hosted.held(*index)) {
-                Some(Some(Held::Open(partition))) if is_here => changed.push((partition.clone(), fact)),
-                Some(Some(Held::Broken)) if is_here => {}
-                Some(Some(Held::Elsewhere)) | None if !is_here => {}
-                Some(Some(Held::Open(_) | Held::Broken | Held::Elsewhere) | None) | None => return false,
+                Some(Some(PartitionSlot::Open(partition))) if is_here => changed.push((partition.clone(), fact)),
+                Some(Some(PartitionSlot::Broken)) if is_here => {}
+                Some(Some(PartitionSlot::Elsewhere)) | None if !is_here => {}
+                Some(Some(PartitionSlot::Open(_) | PartitionSlot::Broken | PartitionSlot::Elsewhere) | None) | None => {
+                    return false;
+                }
             }
         }
         let min_insync = hosted.as_ref().map_or(1, |hosted| hosted.min_insync);
@@ -136,12 +138,12 @@ impl Storage {
         topic: &Topic,
         concern: &Concern,
         pending: &mut ByDir,
-    ) -> Option<Arc<Hosted>> {
+    ) -> Option<Arc<TopicReplicas>> {
         let former = self.registry.by_id(topic.id);
         let settings = self.topic_config(image, topic);
         let (config, min_insync) = (self.log_config_of(&settings), min_insync(&settings));
         let count = topic.partitions.keys().next_back().map_or(0, |last| usize::try_from(last.0 + 1).unwrap_or(0));
-        let mut slots: Vec<_> = (0..count).map(|_| OnceLock::from(Held::Elsewhere)).collect();
+        let mut slots: Vec<_> = (0..count).map(|_| OnceLock::from(PartitionSlot::Elsewhere)).collect();
         let mut places = Vec::new();
         for (index, fact) in &topic.partitions {
             let slot = slots.get_mut(usize::try_from(index.0).ok()?)?;
@@ -153,7 +155,7 @@ impl Storage {
                     partition.set_config(&config).await;
                     self.assign(partition, fact, min_insync).await;
                 }
-                *slot = Held::Open(partition.clone()).into();
+                *slot = PartitionSlot::Open(partition.clone()).into();
                 continue;
             }
             match self.place(topic, *index, fact) {
@@ -164,7 +166,7 @@ impl Storage {
                 Err(held) => *slot = held.into(),
             }
         }
-        if slots.iter().all(|slot| matches!(slot.get(), Some(Held::Elsewhere))) {
+        if slots.iter().all(|slot| matches!(slot.get(), Some(PartitionSlot::Elsewhere))) {
             return None;
         }
         let hosted = Arc::new(hosted(&settings, topic, former.as_deref(), slots));
@@ -247,7 +249,7 @@ fn concerns(image: &Image, delta: &Delta) -> BTreeMap<Uuid, Concern> {
 }
 
 /// Returns the open partitions that the image no longer assigns to this broker.
-fn gone(former: &Hosted, topic: &Topic, node: BrokerId) -> Vec<Arc<Partition>> {
+fn gone(former: &TopicReplicas, topic: &Topic, node: BrokerId) -> Vec<Arc<Partition>> {
     let is_gone = |partition: &&Arc<Partition>| {
         topic.partitions.get(&partition.index()).is_none_or(|fact| !fact.replicas.contains(node))
     };
@@ -258,8 +260,13 @@ fn min_insync(settings: &TopicConfig) -> usize {
     usize::try_from(settings.min_insync_replicas).unwrap_or(1)
 }
 
-fn hosted(settings: &TopicConfig, topic: &Topic, former: Option<&Hosted>, slots: Vec<OnceLock<Held>>) -> Hosted {
-    Hosted {
+fn hosted(
+    settings: &TopicConfig,
+    topic: &Topic,
+    former: Option<&TopicReplicas>,
+    slots: Vec<OnceLock<PartitionSlot>>,
+) -> TopicReplicas {
+    TopicReplicas {
         name: topic.name.clone(),
         id: topic.id,
         is_internal: is_internal_topic(&topic.name),

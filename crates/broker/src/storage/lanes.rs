@@ -2,7 +2,7 @@
 
 use super::open::{Pending, open_log};
 use super::{LogDir, Storage};
-use crate::partitions::Held;
+use crate::partitions::PartitionSlot;
 use ottla_replica::{Identity, Partition};
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, VecDeque};
@@ -71,7 +71,7 @@ impl Storage {
             Err(error) => {
                 tracing::error!(partition = %name, error, "the partition is offline");
                 self.broken.lock().insert(name);
-                pending.hosted.put(pending.index, Held::Broken);
+                pending.hosted.put(pending.index, PartitionSlot::Broken);
                 return;
             }
         };
@@ -80,7 +80,7 @@ impl Storage {
             Identity { topic: pending.hosted.name.clone(), topic_id: pending.hosted.id, index: pending.index };
         let partition = Partition::new(identity, &self.context, &self.host, log, watermark);
         partition.assign_on_thread(&pending.assignment);
-        pending.hosted.put(pending.index, Held::Open(partition.clone()));
+        pending.hosted.put(pending.index, PartitionSlot::Open(partition.clone()));
         self.tell_assigned(&partition, &pending.assignment);
         self.compare_directory(&partition, pending.told);
         // Remove the entry only after the slot is filled. A checkpoint then has either the open log's offset or the one

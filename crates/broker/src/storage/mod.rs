@@ -10,6 +10,7 @@ mod lanes;
 pub(crate) mod moves;
 mod open;
 mod phase;
+pub(crate) mod report;
 mod room;
 mod settings;
 mod start;

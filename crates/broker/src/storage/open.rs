@@ -1,6 +1,6 @@
 //! Opens one log, or marks a log as stray if no partition of the cluster owns it.
 
-use crate::partitions::Hosted;
+use crate::partitions::TopicReplicas;
 use ottla_host::Host;
 use ottla_log::dir::names::DirKind;
 use ottla_log::log::Opening;
@@ -14,7 +14,7 @@ use std::sync::Arc;
 /// Parameters of a log that is yet to be opened or created.
 pub(crate) struct Pending {
     /// The topic, with an empty slot for the partition.
-    pub(super) hosted: Arc<Hosted>,
+    pub(super) hosted: Arc<TopicReplicas>,
     pub(super) index: PartitionIndex,
     /// The directory of an existing log.
     pub(super) dir_name: Option<String>,

@@ -2,7 +2,7 @@
 //! In-sync replicas are never throttled, because they would leave the ISR.
 
 use super::Storage;
-use crate::partitions::{Hosted, Registry};
+use crate::partitions::{Registry, TopicReplicas};
 use ottla_host::Monotonic;
 use ottla_metadata::quota::Rate;
 use ottla_metadata::settings::config::Windows;
@@ -67,14 +67,14 @@ impl Throttles {
     }
 
     /// Returns whether a follower that is out of sync gets no records of this partition at the moment.
-    pub(crate) fn holds_back(&self, hosted: &Hosted, index: i32, now: Monotonic) -> bool {
+    pub(crate) fn holds_back(&self, hosted: &TopicReplicas, index: i32, now: Monotonic) -> bool {
         self.leader.limit().is_some()
             && hosted.throttled.as_leader.has(index, self.node)
             && self.leader.record(now, 0) > Duration::ZERO
     }
 
     /// Records bytes of a partition sent to followers.
-    pub(crate) fn sent(&self, hosted: &Hosted, index: i32, now: Monotonic, bytes: usize) {
+    pub(crate) fn sent(&self, hosted: &TopicReplicas, index: i32, now: Monotonic, bytes: usize) {
         if hosted.throttled.as_leader.has(index, self.node) {
             self.leader.record(now, bytes);
         }

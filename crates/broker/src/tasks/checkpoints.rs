@@ -8,8 +8,8 @@
 //! entries.
 
 use super::facts::{InDir, in_dir};
-use crate::cx::on_lane;
 use crate::storage::Storage;
+use crate::threads::on_directory_thread;
 use ottla_log::dir::checkpoint::{CLEANER, HIGH_WATERMARK, LOG_START, Offsets, RECOVERY_POINT};
 use ottla_log::{LogDir, PartitionName};
 use ottla_replica::Partition;
@@ -66,7 +66,7 @@ pub(super) async fn write(storage: &Arc<Storage>, dir: &Arc<LogDir>, checkpoint:
         }
         dir.write_checkpoint(checkpoint.file, &offsets)
     };
-    let written = on_lane(storage.host(), dir.lane(), write).await;
+    let written = on_directory_thread(storage.host(), dir, write).await;
     if let Err(error) = written {
         dir.fail_unless_full("write a checkpoint", &error);
     }

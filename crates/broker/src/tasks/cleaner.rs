@@ -4,9 +4,9 @@
 use super::checkpoints::{self, CLEANED, RECOVERY_POINTS};
 use super::facts::{InDir, by_dir};
 use super::retention;
-use crate::cx::on_lane;
 use crate::storage::Storage;
 use crate::storage::cleaner::{Look, Taken};
+use crate::threads::on_thread;
 use ottla_host::Host;
 use ottla_log::compact::{CompactError, Compaction, Group, Limits, Plan, Progress};
 use ottla_log::log::Swapped;
@@ -137,7 +137,7 @@ impl Worker {
                 let closed = partitions.into_iter().filter(|partition| partition.view().segment_count() > 1);
                 closed.map(plan).collect::<Vec<(_, io::Result<_>)>>()
             };
-            for (partition, planned) in on_lane(&self.host, &self.lane(&of_dir.dir), plans).await {
+            for (partition, planned) in on_thread(&self.host, &self.lane(&of_dir.dir), plans).await {
                 match planned {
                     Ok(Some((plan, is_due))) => {
                         look.note(&plan);
@@ -175,7 +175,7 @@ impl Worker {
         let mut may_go_on = self.host.clock.monotonic();
         let ended = loop {
             let (before, begun) = (bytes_of(&compaction), self.host.clock.monotonic());
-            let (same, progress) = on_lane(&self.host, &lane, move || turn(compaction, turn_bytes)).await;
+            let (same, progress) = on_thread(&self.host, &lane, move || turn(compaction, turn_bytes)).await;
             compaction = same;
             if partition.is_readable().is_err() {
                 break Err(Ended::Changed);
@@ -199,7 +199,7 @@ impl Worker {
                 self.host.tasks.sleep_until(may_go_on).await;
             }
         };
-        let given_up = on_lane(&self.host, &lane, move || compaction.give_up()).await;
+        let given_up = on_thread(&self.host, &lane, move || compaction.give_up()).await;
         if let Err(error) =
             given_up.or_else(|error| if error.kind() == io::ErrorKind::NotFound { Ok(()) } else { Err(error) })
         {
@@ -228,7 +228,7 @@ impl Worker {
             own.sync_now(&flush).map_err(io::Error::other)?;
             Ok(Some(doomed))
         };
-        let doomed = on_lane(&self.host, &self.lane(&dir), work).await?.ok_or(Ended::Changed)?;
+        let doomed = on_thread(&self.host, &self.lane(&dir), work).await?.ok_or(Ended::Changed)?;
         self.storage.doom(&dir, doomed);
         Ok(())
     }

@@ -3,8 +3,8 @@
 use super::checkpoints::{self, CLEANED, LOG_STARTS, RECOVERY_POINTS, WATERMARKS};
 use super::facts::{InDir, by_dir};
 use super::{SYNC_GROUP, mover, sync_flushes};
-use crate::cx::on_lane;
 use crate::storage::Storage;
+use crate::threads::on_directory_thread;
 use ottla_host::Host;
 use ottla_log::LogDir;
 use ottla_log::dir::boot::LastEnd;
@@ -95,7 +95,7 @@ async fn close_together(host: &Host, dir: &Arc<LogDir>, partitions: Vec<Arc<Part
             closed.iter().for_each(|(partition, through)| partition.on_thread(|log| log.flushed(*through, now)));
         }
     };
-    on_lane(host, dir.lane(), work).await;
+    on_directory_thread(host, dir, work).await;
 }
 
 async fn close_group(host: &Host, dir: &Arc<LogDir>, group: &[Arc<Partition>]) {
@@ -111,6 +111,6 @@ async fn close_group(host: &Host, dir: &Arc<LogDir>, group: &[Arc<Partition>]) {
         }
         flushes
     };
-    let flushes = on_lane(host, dir.lane(), work).await;
+    let flushes = on_directory_thread(host, dir, work).await;
     sync_flushes(host, dir, flushes).await;
 }

@@ -11,8 +11,8 @@ mod retention;
 
 pub(crate) use close::close;
 
-use crate::cx::on_lane;
 use crate::storage::Storage;
+use crate::threads::{on_directory_thread, on_thread};
 use checkpoints::{LOG_STARTS, RECOVERY_POINTS, WATERMARKS};
 use facts::{InDir, by_dir};
 use ottla_host::Host;
@@ -127,7 +127,7 @@ async fn remove_doomed(storage: &Storage) {
                 dir.fail("remove deleted files", &error);
             }
         };
-        on_lane(&host, &lane, work).await;
+        on_thread(&host, &lane, work).await;
     }
 }
 
@@ -162,7 +162,7 @@ async fn sync(host: &Host, dir: &Arc<LogDir>, group: &[(Arc<Partition>, bool)]) 
         }
         flushes
     };
-    let flushes = on_lane(host, dir.lane(), prepare).await;
+    let flushes = on_directory_thread(host, dir, prepare).await;
     sync_flushes(host, dir, flushes).await;
 }
 

@@ -1,9 +1,9 @@
 //! Moves replicas between this broker's log directories, one at a time. The log is copied while in use, and then
 //! switches to the copy.
 
-use crate::cx::on_lane;
 use crate::storage::Storage;
 use crate::storage::moves::{Copied, Wanted};
+use crate::threads::{on_directory_thread, on_thread};
 use ottla_host::{Host, Monotonic};
 use ottla_log::LogDir;
 use ottla_log::log::{MoveError, Relocation};
@@ -49,9 +49,9 @@ pub(super) async fn work(storage: Arc<Storage>) {
 pub(super) async fn stop(storage: &Storage) {
     let dirs = storage.dirs();
     for dir in dirs.iter().filter(|_| dirs.len() > 1) {
-        on_lane(storage.host(), &lane(dir), || ()).await;
+        on_thread(storage.host(), &lane(dir), || ()).await;
         let own = dir.clone();
-        if let Err(error) = on_lane(storage.host(), dir.lane(), move || own.empty_copies()).await {
+        if let Err(error) = on_directory_thread(storage.host(), dir, move || own.empty_copies()).await {
             dir.fail_unless_full("remove an unfinished copy", &error);
         }
     }
@@ -116,7 +116,7 @@ impl Mover {
     async fn copy(&self, partition: &Arc<Partition>, to: &Arc<LogDir>) -> Result<bool, MoveError> {
         let (name, lane) = (partition.view().name(), lane(to));
         let (view, dir, unique) = (partition.view().clone(), to.clone(), self.storage.unique());
-        let mut relocation = on_lane(&self.host, &lane, move || Relocation::begin(&view, &dir, &unique)).await?;
+        let mut relocation = on_thread(&self.host, &lane, move || Relocation::begin(&view, &dir, &unique)).await?;
         let mut may_go_on = self.host.clock.monotonic();
         let ended = loop {
             let copied = Copied { bytes: relocation.copied(), end: relocation.end() };
@@ -132,7 +132,7 @@ impl Mover {
             let bytes = limit.map_or(TURN_BYTES, |limit| TURN_BYTES.min(limit / TURNS_A_SECOND).max(1));
             let begun = self.host.clock.monotonic();
             let done;
-            (relocation, done) = on_lane(&self.host, &lane, move || {
+            (relocation, done) = on_thread(&self.host, &lane, move || {
                 let done = relocation.copy(bytes);
                 (relocation, done)
             })
@@ -147,7 +147,7 @@ impl Mover {
             }
         };
         if !matches!(ended, Ok(true))
-            && let Err(error) = on_lane(&self.host, &lane, move || relocation.abandon()).await
+            && let Err(error) = on_thread(&self.host, &lane, move || relocation.abandon()).await
         {
             tracing::warn!(partition = %name, %error, "an unfinished copy is left until the next start");
         }
@@ -161,7 +161,7 @@ impl Mover {
         relocation: Relocation,
         lane: &str,
     ) -> (Relocation, Result<bool, MoveError>) {
-        let (relocation, synced) = on_lane(&self.host, lane, move || {
+        let (relocation, synced) = on_thread(&self.host, lane, move || {
             let synced = relocation.sync_newest();
             (relocation, synced)
         })
@@ -172,7 +172,7 @@ impl Mover {
         let (to, from) = (relocation.to().clone(), partition.view().log_dir().clone());
         let (unique, now, own) = (self.storage.unique(), self.host.clock.wall(), partition.clone());
         let mut relocation = relocation;
-        let (relocation, moved) = on_lane(&self.host, to.lane(), move || {
+        let (relocation, moved) = on_directory_thread(&self.host, &to, move || {
             let moved = own.on_thread(|log| log.relocate(&mut relocation, (own.watermark(), &unique), now));
             (relocation, moved)
         })

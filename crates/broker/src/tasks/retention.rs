@@ -1,8 +1,8 @@
 //! Deletion of old segments. As in Kafka, the workers of compaction do it for compacted logs, and a task for all others.
 
 use super::facts::{InDir, by_dir};
-use crate::cx::on_lane;
 use crate::storage::Storage;
+use crate::threads::on_thread;
 use ottla_log::log::plan_retention;
 use ottla_log::{Log, removed};
 use ottla_replica::Partition;
@@ -35,7 +35,7 @@ pub(super) async fn expire_copies(storage: &Storage) {
                 tracing::warn!(dir = %dir.path().display(), %error, "old copies of removed records stay; delete them");
             }
         };
-        on_lane(storage.host(), &lane, work).await;
+        on_thread(storage.host(), &lane, work).await;
     }
 }
 
@@ -71,5 +71,5 @@ async fn delete(
             }
         }
     };
-    on_lane(storage.host(), lane, work).await;
+    on_thread(storage.host(), lane, work).await;
 }

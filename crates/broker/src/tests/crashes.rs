@@ -69,17 +69,17 @@ async fn live(node: Node, answered: Arc<Mutex<Answered>>, round: usize) {
     let broker = Broker::start(node.host(), config())
         .await
         .expect("a start after a crash succeeds whatever the crash left behind");
-    let control = broker.server.cx.control();
+    let control = &broker.server.cx.cluster.control;
     {
         let mut answered = answered.lock();
         answered.starts += 1;
-        let image = broker.server.cx.image();
+        let image = broker.server.cx.cluster.image();
         for (name, id) in &answered.topics {
             let topic = image.topic(name).unwrap_or_else(|| panic!("{name} was answered and is gone"));
             assert_eq!(topic.id, *id);
             let partition = topic.partitions.values().next().expect("a topic is answered together with its partitions");
             assert_eq!(partition.leader, BrokerId(1), "{name} is not served");
-            assert!(broker.server.cx.topic(name).is_some(), "{name} is not open");
+            assert!(broker.server.cx.partitions.topic(name).is_some(), "{name} is not open");
         }
     }
     for number in 0.. {
@@ -91,7 +91,7 @@ async fn live(node: Node, answered: Arc<Mutex<Answered>>, round: usize) {
         {
             answered.lock().topics.insert(name, created.id);
         }
-        if let Ok(id) = broker.server.cx.producer_id().await {
+        if let Ok(id) = broker.server.cx.cluster.producer_id().await {
             answered.lock().producer_ids.push(id);
         }
     }

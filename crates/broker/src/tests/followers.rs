@@ -150,7 +150,8 @@ fn a_follower_copies_every_byte_and_lets_the_leader_commit() {
     assert!(log_of(&brokers[0]) == log_of(&brokers[1]), "what is committed is the same on both");
     let (runtime, follower) = (brokers[1].runtime.as_ref(), brokers[1].broker.as_ref().expect("running"));
     let host = runtime.expect("running").host();
-    let partition = follower.server.cx.topic("t").expect("it is here").partition(0).expect("it is open").clone();
+    let partition =
+        follower.server.cx.partitions.topic("t").expect("it is here").partition(0).expect("it is open").clone();
     let watermarks = std::iter::repeat_with(|| {
         let later = host.clock.monotonic() + Duration::from_millis(20);
         runtime.expect("running").block_on(host.tasks.sleep_until(later));

@@ -48,10 +48,10 @@ impl World {
         for name in ["__consumer_offsets", "t"] {
             let topic = NewTopic { name: name.into(), partitions: 2, replication_factor: 1, ..NewTopic::default() };
             let command = Command::CreateTopics { topics: vec![topic], validate_only: false };
-            let answer = broker.server.cx.control().submit(&command).await.expect("it takes commands");
+            let answer = broker.server.cx.cluster.control.submit(&command).await.expect("it takes commands");
             assert!(matches!(answer, Answer::CreatedTopics(made) if made[0].1.is_ok()), "{name}");
         }
-        let topic = broker.server.cx.topic("t").expect("the topic was made");
+        let topic = broker.server.cx.partitions.topic("t").expect("the topic was made");
         let dir_of = |index| topic.partition(index).expect("the partition is here").view().log_dir().path().to_owned();
         world.slow = (0..2).find(|index| dir_of(*index) == Path::new(SLOW)).expect("a partition in each directory");
         let mut client = world.connect().await;
@@ -178,13 +178,13 @@ fn what_concerns_no_topic_is_followed_while_logs_are_being_opened() {
         let world = World::prepare(sim).await;
         world.node.disk().stall_lane(OPENING_LANES, STALL);
         let broker = world.start().await;
-        assert!(broker.server.cx.producer_id().await.is_ok());
+        assert!(broker.server.cx.cluster.producer_id().await.is_ok());
         assert!(!broker.shown.is_ready());
         let topic = NewTopic { name: "u".into(), partitions: 1, replication_factor: 1, ..NewTopic::default() };
         let command = Command::CreateTopics { topics: vec![topic], validate_only: false };
-        broker.server.cx.control().submit(&command).await.expect("it is made once all is open");
+        broker.server.cx.cluster.control.submit(&command).await.expect("it is made once all is open");
         assert!(broker.shown.is_ready());
-        assert!(broker.server.cx.topic("u").is_some_and(|topic| topic.partition(0).is_some()));
+        assert!(broker.server.cx.partitions.topic("u").is_some_and(|topic| topic.partition(0).is_some()));
     });
 }
 

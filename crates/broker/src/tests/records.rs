@@ -128,7 +128,8 @@ fn a_topic_deleted_under_a_waiting_fetch_is_told() {
     let mut client = Client::connect(fixture.address);
     let sent = batch(&[b"x"]);
     let broker = fixture.broker.as_ref().expect("running");
-    let partition = broker.server.cx.topic("t").expect("it is here").partition(0).expect("it is open").clone();
+    let partition =
+        broker.server.cx.partitions.topic("t").expect("it is here").partition(0).expect("it is open").clone();
     let holders = Arc::strong_count(&partition);
     let request = fetch_request(0, 600_000);
     reader.send(ApiKey::Fetch, 11, 1, |out, version| request.encode(out, version));
@@ -230,13 +231,13 @@ fn the_controller_learns_in_which_directory_each_replica_is() {
     let topic = NewTopic { name: "t".to_owned(), partitions: 4, replication_factor: 1, ..NewTopic::default() };
     let command = Command::CreateTopics { topics: vec![topic], validate_only: false };
     let directories = || -> BTreeSet<Uuid> {
-        let image = cx.image();
+        let image = cx.cluster.image();
         let topic = image.topic("t").expect("created");
         topic.partitions.values().flat_map(|one| one.directories.as_slice().to_vec()).collect()
     };
     fixture.runtime.as_ref().expect("running").block_on(async {
-        cx.control().submit(&command).await.expect("it can be created");
-        cx.control().until_shown(|| !directories().contains(&DIRECTORY_UNASSIGNED)).await;
+        cx.cluster.control.submit(&command).await.expect("it can be created");
+        cx.cluster.control.until_shown(|| !directories().contains(&DIRECTORY_UNASSIGNED)).await;
     });
     assert_eq!(directories().len(), 2, "the partitions are spread over both directories");
 }

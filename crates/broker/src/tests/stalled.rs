@@ -71,8 +71,8 @@ async fn start(sim: &Sim, node: &Node, durable: bool) -> i32 {
         let broker = Broker::start(host, config(durable)).await.expect("the broker starts");
         let topic = NewTopic { name: "t".into(), partitions: 2, replication_factor: 1, ..NewTopic::default() };
         let command = Command::CreateTopics { topics: vec![topic], validate_only: false };
-        broker.server.cx.control().submit(&command).await.expect("it takes commands");
-        let topic = broker.server.cx.topic("t").expect("the topic was made");
+        broker.server.cx.cluster.control.submit(&command).await.expect("it takes commands");
+        let topic = broker.server.cx.partitions.topic("t").expect("the topic was made");
         let is_slow = |index: &i32| {
             let partition = topic.partition(*index).expect("both partitions are here");
             partition.view().log_dir().path() == Path::new(SLOW)

@@ -26,7 +26,7 @@ impl Partition {
     }
 
     /// Does work that waits for the device on the directory's thread, and waits for it.
-    pub(super) async fn on_lane<R: Send + 'static>(&self, work: impl FnOnce() -> R + Send + 'static) -> R {
+    pub(super) async fn on_directory_thread<R: Send + 'static>(&self, work: impl FnOnce() -> R + Send + 'static) -> R {
         let (done, result) = oneshot::channel();
         let work = move || drop(done.send(work()));
         self.tasks.offload(self.view.log_dir().lane(), Box::new(work)).await;

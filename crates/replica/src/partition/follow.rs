@@ -48,7 +48,7 @@ impl Partition {
             // The thread of the caller has other leaders and requests to serve.
             let this = self.clone();
             return self
-                .on_lane(move || this.queue.on_thread(&this, |writer| this.append_writer(writer, &fetched)))
+                .on_directory_thread(move || this.queue.on_thread(&this, |writer| this.append_writer(writer, &fetched)))
                 .await;
         }
         self.queue.when_free(self, |writer| self.append_writer(writer, &fetched)).await
@@ -119,7 +119,7 @@ impl Partition {
             this.keep_removed(to);
             this.truncate_writer(writer, |log, now| log.truncate_to(to, now).map(drop))
         };
-        self.on_writer_lane(work).await
+        self.write_on_directory_thread(work).await
     }
 
     /// Removes all records; the log goes on at `at`, where the leader's starts.
@@ -132,15 +132,15 @@ impl Partition {
             this.check_follows(writer, epoch)?;
             this.restart_writer(writer, at)
         };
-        self.on_writer_lane(work).await
+        self.write_on_directory_thread(work).await
     }
 
-    async fn on_writer_lane<R: Send + 'static>(
+    async fn write_on_directory_thread<R: Send + 'static>(
         self: &Arc<Self>,
         work: impl FnMut(&mut Writer) -> R + Send + 'static,
     ) -> R {
         let this = self.clone();
-        self.on_lane(move || this.queue.on_thread(&this, work)).await
+        self.on_directory_thread(move || this.queue.on_thread(&this, work)).await
     }
 
     fn restart_writer(&self, writer: &mut Writer, at: Offset) -> Result<(), CopyError> {

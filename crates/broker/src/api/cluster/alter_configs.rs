@@ -3,7 +3,7 @@
 use super::config_changes::{Outcomes, check_own, check_right, submit, told};
 use crate::api::call::Call;
 use crate::api::session::ListenerKind;
-use crate::cx::Cx;
+use crate::context::RequestContext;
 use ottla_messages::alter_configs::{
     AlterConfigsRequest, AlterConfigsResource, AlterConfigsResourceResponse, AlterConfigsResponse,
 };
@@ -12,7 +12,10 @@ use ottla_metadata::controller::{ConfigChange, ConfigOperation, Refusal};
 use ottla_wire::ErrorCode;
 
 /// Returns one result per resource, in the order of the request.
-pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, AlterConfigsRequest<'a>>) -> AlterConfigsResponse<'a> {
+pub(crate) async fn handle<'a>(
+    cx: &RequestContext,
+    call: Call<'a, AlterConfigsRequest<'a>>,
+) -> AlterConfigsResponse<'a> {
     let asked = &call.request.resources;
     let (mut changes, mut outcomes) = (Vec::new(), Outcomes::new());
     for resource in asked {
@@ -40,7 +43,11 @@ fn key(resource: &AlterConfigsResource<'_>) -> ConfigResource {
     ConfigResource { kind: resource.resource_type, name: resource.resource_name.as_ref().into() }
 }
 
-fn change(cx: &Cx, kind: ListenerKind, resource: &AlterConfigsResource<'_>) -> Result<ConfigChange, Refusal> {
+fn change(
+    cx: &RequestContext,
+    kind: ListenerKind,
+    resource: &AlterConfigsResource<'_>,
+) -> Result<ConfigChange, Refusal> {
     let key = key(resource);
     // Log levels are not stored, so there is no set of values to replace.
     if key.kind == ConfigResource::LOGGER {

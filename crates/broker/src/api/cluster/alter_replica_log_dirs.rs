@@ -1,18 +1,18 @@
 //! AlterReplicaLogDirs: moves replicas between this broker's log directories (KIP-113).
 
 use crate::api::call::Call;
-use crate::cx::Cx;
-use crate::cx::rights::Resource;
+use crate::context::RequestContext;
 use ottla_messages::alter_replica_log_dirs::{
     AlterReplicaLogDirPartitionResult, AlterReplicaLogDirTopicResult, AlterReplicaLogDirsRequest,
     AlterReplicaLogDirsResponse,
 };
+use ottla_metadata::acl::Resource;
 use ottla_wire::ErrorCode;
 use std::collections::BTreeMap;
 
 /// Records the target directories. Replicas move after the response, and DescribeLogDirs reports the progress.
 pub(crate) async fn handle<'a>(
-    cx: &Cx,
+    cx: &RequestContext,
     call: Call<'a, AlterReplicaLogDirsRequest<'a>>,
 ) -> AlterReplicaLogDirsResponse<'a> {
     // If a partition is listed under several directories, the last one wins.
@@ -23,9 +23,9 @@ pub(crate) async fn handle<'a>(
             partitions.extend(topic.partitions.iter().map(|index| (*index, &*dir.path)));
         }
     }
-    let (may, image) = (call.may(cx, Resource::Cluster), cx.image());
+    let (may, image) = (call.may(cx, Resource::Cluster), cx.cluster.image());
     let place = |topic: &str, index: i32, path: &str| match may {
-        true => cx.storage().place_in(&image, (topic, index), path).err().unwrap_or(ErrorCode::NONE),
+        true => cx.partitions.storage.place_in(&image, (topic, index), path).err().unwrap_or(ErrorCode::NONE),
         false => ErrorCode::CLUSTER_AUTHORIZATION_FAILED,
     };
     let results = asked.into_iter().map(|(topic, partitions)| {

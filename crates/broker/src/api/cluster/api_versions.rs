@@ -3,7 +3,7 @@
 use crate::api::call::{Answer, Call, Opened, Outcome, Work, answer};
 use crate::api::session::ListenerKind;
 use crate::api::table::TABLE;
-use crate::cx::Cx;
+use crate::context::RequestContext;
 use ottla_messages::api::{ApiKey, VersionRange};
 use ottla_messages::api_versions::{
     self, ApiVersion as Served, ApiVersionsRequest, ApiVersionsResponse, FinalizedFeatureKey, SupportedFeatureKey,
@@ -13,7 +13,7 @@ use ottla_metadata::features;
 use ottla_wire::{ApiVersion, Cursor, ErrorCode};
 
 /// Returns the APIs served on the listener.
-pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, ApiVersionsRequest<'a>>) -> ApiVersionsResponse<'a> {
+pub(crate) async fn handle<'a>(cx: &RequestContext, call: Call<'a, ApiVersionsRequest<'a>>) -> ApiVersionsResponse<'a> {
     if call.peer.login.as_ref().is_some_and(|login| login.interrupt()) {
         return ApiVersionsResponse {
             error_code: ErrorCode::ILLEGAL_SASL_STATE.code(),
@@ -38,13 +38,13 @@ pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, ApiVersionsRequest<'a>>) 
 }
 
 /// Returns whether the client expected a different cluster or node (KIP-1242).
-fn is_meant_for_another(cx: &Cx, request: &ApiVersionsRequest<'_>) -> bool {
-    let own = cx.control().cluster_id();
-    request.cluster_id.as_deref().is_some_and(|id| id != own || request.node_id != cx.config().node_id.0)
+fn is_meant_for_another(cx: &RequestContext, request: &ApiVersionsRequest<'_>) -> bool {
+    let own = cx.cluster.control.cluster_id();
+    request.cluster_id.as_deref().is_some_and(|id| id != own || request.node_id != cx.config.node_id.0)
 }
 
 /// Adds the features that this program implements and those that the cluster has finalized (KIP-584).
-fn describe_features(cx: &Cx, version: ApiVersion, response: &mut ApiVersionsResponse<'_>) {
+fn describe_features(cx: &RequestContext, version: ApiVersion, response: &mut ApiVersionsResponse<'_>) {
     // Clients of older versions refuse a range that begins at 0 (KAFKA-17011).
     let from_zero = version.can(api_versions::FEATURES_FROM_ZERO);
     let supported = features::advertised().filter(|feature| feature.min > 0 || from_zero);
@@ -55,9 +55,9 @@ fn describe_features(cx: &Cx, version: ApiVersion, response: &mut ApiVersionsRes
             max_version: feature.max,
         })
         .collect();
-    let image = cx.image();
+    let image = cx.cluster.image();
     // The quorum keeps its own feature, and level 0 of it is not stated.
-    let of_quorum = Some((features::KRAFT_VERSION, cx.control().kraft_version())).filter(|(_, level)| *level > 0);
+    let of_quorum = Some((features::KRAFT_VERSION, cx.cluster.control.kraft_version())).filter(|(_, level)| *level > 0);
     let finalized = image.features().iter().map(|(name, level)| (name.as_str(), *level)).chain(of_quorum);
     response.finalized_features = finalized
         .map(|(name, level)| FinalizedFeatureKey {
@@ -67,7 +67,7 @@ fn describe_features(cx: &Cx, version: ApiVersion, response: &mut ApiVersionsRes
         })
         .collect();
     if !response.finalized_features.is_empty() {
-        response.finalized_features_epoch = cx.control().followed().0;
+        response.finalized_features_epoch = cx.cluster.control.followed().0;
     }
 }
 
@@ -82,7 +82,7 @@ fn is_client_name(name: &str) -> bool {
         && bytes.iter().all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'-'))
 }
 
-fn served(cx: &Cx, kind: ListenerKind) -> ApiVersionsResponse<'static> {
+fn served(cx: &RequestContext, kind: ListenerKind) -> ApiVersionsResponse<'static> {
     let rows = TABLE.iter().filter(|row| row.is_on(kind));
     let api_keys = rows.filter_map(|row| {
         let info = row.key.info();
@@ -94,8 +94,8 @@ fn served(cx: &Cx, kind: ListenerKind) -> ApiVersionsResponse<'static> {
 }
 
 /// Returns the versions of a forwarded API that the active controller serves too, as far as that is known.
-fn decidable(cx: &Cx, key: ApiKey, own: VersionRange) -> Option<VersionRange> {
-    cx.forwarding().versions(key).unwrap_or(Some(own))
+fn decidable(cx: &RequestContext, key: ApiKey, own: VersionRange) -> Option<VersionRange> {
+    cx.cluster.forwarding.versions(key).unwrap_or(Some(own))
 }
 
 /// Responds to an unsupported version in the layout of version 0, listing the supported versions (KIP-511).

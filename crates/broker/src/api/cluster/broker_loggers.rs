@@ -1,7 +1,7 @@
 //! This broker's log levels as logger settings (KIP-412). Changes are not stored, and are lost at restart.
 
 use super::config_changes::Refused;
-use crate::cx::Cx;
+use crate::context::RequestContext;
 use ottla_host::loggers::{LogLevel, ROOT};
 use ottla_metadata::controller::{ConfigOperation, Refusal};
 use ottla_wire::ErrorCode;
@@ -11,12 +11,12 @@ fn invalid(text: impl Into<String>) -> Refusal {
 }
 
 /// Returns every logger with its level.
-pub(super) fn describe(cx: &Cx, name: &str) -> Result<Vec<(String, LogLevel)>, Refused> {
-    let own = cx.config().node_id.0;
+pub(super) fn describe(cx: &RequestContext, name: &str) -> Result<Vec<(String, LogLevel)>, Refused> {
+    let own = cx.config.node_id.0;
     let wrong = |text: String| Err((ErrorCode::INVALID_REQUEST, Some(text)));
     match name.parse::<i32>() {
         _ if name.is_empty() => wrong("Broker id must not be empty".to_owned()),
-        Ok(id) if id == own => Ok(cx.loggers().levels()),
+        Ok(id) if id == own => Ok(cx.host.loggers.levels()),
         Ok(_) => wrong(format!("Unexpected broker id, expected {own} but received {name}")),
         Err(_) => wrong(format!("Broker id must be an integer, but it is: {name}")),
     }
@@ -26,21 +26,26 @@ pub(super) fn describe(cx: &Cx, name: &str) -> Result<Vec<(String, LogLevel)>, R
 pub(super) type Change<'a> = (&'a str, i8, Option<&'a str>);
 
 /// Changes levels, all or none.
-pub(super) fn alter(cx: &Cx, name: &str, changes: &[Change<'_>], validate_only: bool) -> Result<(), Refusal> {
-    let own = cx.config().node_id.0;
+pub(super) fn alter(
+    cx: &RequestContext,
+    name: &str,
+    changes: &[Change<'_>],
+    validate_only: bool,
+) -> Result<(), Refusal> {
+    let own = cx.config.node_id.0;
     match name.parse::<i32>() {
         Ok(id) if id == own => {}
         Ok(id) => return Err(invalid(format!("Unexpected node id. Expected {own}, but received {id}"))),
         Err(_) => return Err(invalid(format!("Node id must be an integer, but it is: {name}"))),
     }
-    let known = cx.loggers().levels();
+    let known = cx.host.loggers.levels();
     let checked = changes.iter().map(|(logger, operation, level)| {
         let exists = known.iter().any(|(known, _)| known == logger);
         Ok((*logger, checked(logger, exists, (*operation, *level))?))
     });
     let checked = checked.collect::<Result<Vec<_>, Refusal>>()?;
     if !validate_only {
-        checked.into_iter().for_each(|(logger, level)| cx.loggers().set(logger, level));
+        checked.into_iter().for_each(|(logger, level)| cx.host.loggers.set(logger, level));
     }
     Ok(())
 }

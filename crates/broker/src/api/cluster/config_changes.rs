@@ -4,14 +4,14 @@
 use crate::api::call::Call;
 use crate::api::session::ListenerKind;
 use crate::authentication::check_changed;
-use crate::cx::Cx;
-use crate::cx::rights::Resource;
+use crate::context::RequestContext;
 use ottla_host::setting::Fault;
 use ottla_messages::alter_configs::AlterConfigsRequest;
 use ottla_messages::api::ApiKey;
 use ottla_messages::frame::Head;
 use ottla_messages::incremental_alter_configs::IncrementalAlterConfigsRequest;
 use ottla_metadata::ConfigResource;
+use ottla_metadata::acl::Resource;
 use ottla_metadata::controller::{Answer, Command, ConfigChange, Refusal};
 use ottla_metadata::settings::dynamic;
 use ottla_wire::ErrorCode;
@@ -24,7 +24,11 @@ pub(super) type Outcomes = BTreeMap<ConfigResource, Result<(), Refusal>>;
 pub(super) type Refused = (ErrorCode, Option<String>);
 
 /// Checks the caller's right. A kind of resource that Kafka does not have is left to the controller, which refuses it.
-pub(super) fn check_right<R>(cx: &Cx, call: &Call<'_, R>, resource: &ConfigResource) -> Result<(), Refusal> {
+pub(super) fn check_right<R>(
+    cx: &RequestContext,
+    call: &Call<'_, R>,
+    resource: &ConfigResource,
+) -> Result<(), Refusal> {
     let (asked, denied) = match resource.kind {
         ConfigResource::TOPIC => (Resource::Topic(&resource.name), ErrorCode::TOPIC_AUTHORIZATION_FAILED),
         ConfigResource::GROUP => (Resource::Group(&resource.name), ErrorCode::GROUP_AUTHORIZATION_FAILED),
@@ -35,20 +39,20 @@ pub(super) fn check_right<R>(cx: &Cx, call: &Call<'_, R>, resource: &ConfigResou
 
 /// Checks that a per-node change targets this node, and that the node could run with the result. A broker checks before
 /// forwarding, because the controller has neither its configuration file nor its certificates.
-pub(super) fn check_own(cx: &Cx, kind: ListenerKind, change: &ConfigChange) -> Result<(), Refusal> {
+pub(super) fn check_own(cx: &RequestContext, kind: ListenerKind, change: &ConfigChange) -> Result<(), Refusal> {
     check_own_id(cx, kind, &change.resource)?;
-    let (cluster, own) = (ConfigResource::all_brokers(), ConfigResource::broker(cx.config().node_id));
+    let (cluster, own) = (ConfigResource::all_brokers(), ConfigResource::broker(cx.config.node_id));
     let is_cluster = change.resource == cluster && kind == ListenerKind::Broker;
     if !is_cluster && change.resource != own {
         return Ok(());
     }
-    let image = cx.image();
+    let image = cx.cluster.image();
     let stored = |resource| image.configs(resource).map(|configs| &**configs);
     let before = stored(&change.resource).cloned().unwrap_or_default();
     let after = change.applied_to(&before)?;
     let running = |changed| match is_cluster {
-        true => cx.storage().settings_with(Some(changed), stored(&own)),
-        false => cx.storage().settings_with(stored(&cluster), Some(changed)),
+        true => cx.partitions.storage.settings_with(Some(changed), stored(&own)),
+        false => cx.partitions.storage.settings_with(stored(&cluster), Some(changed)),
     };
     let wrong = |Fault(text)| Refusal::new(ErrorCode::INVALID_REQUEST, text);
     dynamic::check(&dynamic::changed(&before, &after), is_cluster).map_err(wrong)?;
@@ -56,7 +60,7 @@ pub(super) fn check_own(cx: &Cx, kind: ListenerKind, change: &ConfigChange) -> R
     let Ok(present) = running(&before) else { return Ok(()) };
     let wanted = running(&after).map_err(wrong)?;
     dynamic::check_step(&present, &wanted).map_err(wrong)?;
-    check_changed(cx.disk(), &present, &wanted).map_err(|error| wrong(Fault(error.to_string())))
+    check_changed(&*cx.host.disk, &present, &wanted).map_err(|error| wrong(Fault(error.to_string())))
 }
 
 /// Returns whether a request changes log levels, or settings of brokers. This broker serves it before the controller does.
@@ -72,8 +76,8 @@ pub(crate) fn concern_brokers(frame: &[u8]) -> bool {
     }
 }
 
-fn check_own_id(cx: &Cx, kind: ListenerKind, resource: &ConfigResource) -> Result<(), Refusal> {
-    let (own, name) = (cx.config().node_id.0, &resource.name);
+fn check_own_id(cx: &RequestContext, kind: ListenerKind, resource: &ConfigResource) -> Result<(), Refusal> {
+    let (own, name) = (cx.config.node_id.0, &resource.name);
     if kind == ListenerKind::Controller || resource.kind != ConfigResource::BROKER || name.is_empty() {
         return Ok(());
     }
@@ -86,13 +90,13 @@ fn check_own_id(cx: &Cx, kind: ListenerKind, resource: &ConfigResource) -> Resul
 }
 
 /// Submits the changes to the controller, and waits until this broker has applied them.
-pub(super) async fn submit(cx: &Cx, changes: Vec<ConfigChange>, validate_only: bool) -> Outcomes {
+pub(super) async fn submit(cx: &RequestContext, changes: Vec<ConfigChange>, validate_only: bool) -> Outcomes {
     if changes.is_empty() {
         return Outcomes::new();
     }
     let resources: Vec<_> = changes.iter().map(|change| change.resource.clone()).collect();
     let command = Command::AlterConfigs { changes, validate_only };
-    match cx.control().submit(&command).await {
+    match cx.cluster.control.submit(&command).await {
         Ok(Answer::Configs(decided)) => decided.into_iter().collect(),
         Ok(_) => Outcomes::new(),
         Err(refusal) => resources.into_iter().map(|resource| (resource, Err(refusal.clone()))).collect(),

@@ -1,11 +1,11 @@
 //! DescribeClientQuotas: the quotas that the cluster stores (KIP-546).
 
 use crate::api::call::Call;
-use crate::cx::Cx;
-use crate::cx::rights::Resource;
+use crate::context::RequestContext;
 use ottla_messages::describe_client_quotas::{
     ComponentData, DescribeClientQuotasRequest, DescribeClientQuotasResponse, EntityData, EntryData, ValueData,
 };
+use ottla_metadata::acl::Resource;
 use ottla_metadata::controller::Refusal;
 use ottla_metadata::image::QuotaEntity;
 use ottla_wire::ErrorCode;
@@ -24,7 +24,7 @@ type Filter<'a> = BTreeMap<&'a str, Match<'a>>;
 
 /// Returns the entities that match the filter, with their quotas.
 pub(crate) async fn handle<'a>(
-    cx: &Cx,
+    cx: &RequestContext,
     call: Call<'a, DescribeClientQuotasRequest<'a>>,
 ) -> DescribeClientQuotasResponse<'a> {
     let filter = if call.may(cx, Resource::Cluster) {
@@ -43,7 +43,7 @@ pub(crate) async fn handle<'a>(
             };
         }
     };
-    let image = cx.image();
+    let image = cx.cluster.image();
     let mut entries: Vec<(&QuotaEntity, Vec<ValueData<'a>>)> = Vec::new();
     for (entity, key, value) in image.quotas().filter(|(entity, ..)| passes(&filter, entity, call.request.strict)) {
         let value = ValueData { key: key.to_owned().into(), value };

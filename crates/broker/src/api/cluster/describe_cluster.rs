@@ -4,16 +4,19 @@
 use crate::api::call::Call;
 use crate::api::cluster::{nodes, rights};
 use crate::api::session::ListenerKind;
-use crate::cx::Cx;
-use crate::cx::rights::{Operation, Resource};
+use crate::context::RequestContext;
 use ottla_messages::describe_cluster::{self, DescribeClusterBroker, DescribeClusterRequest, DescribeClusterResponse};
+use ottla_metadata::acl::{Operation, Resource};
 use ottla_wire::ErrorCode;
 
 const BROKERS: i8 = 1;
 const CONTROLLERS: i8 = 2;
 
 /// Returns the nodes of the kind that the listener is for.
-pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, DescribeClusterRequest>) -> DescribeClusterResponse<'a> {
+pub(crate) async fn handle<'a>(
+    cx: &RequestContext,
+    call: Call<'a, DescribeClusterRequest>,
+) -> DescribeClusterResponse<'a> {
     let kind = match call.peer.kind {
         ListenerKind::Broker => BROKERS,
         ListenerKind::Controller => CONTROLLERS,
@@ -21,7 +24,7 @@ pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, DescribeClusterRequest>) 
     if call.request.endpoint_type != kind {
         return mismatch(&call, kind);
     }
-    if kind == CONTROLLERS && !cx.allows(call.peer, Operation::Alter, Resource::Cluster) {
+    if kind == CONTROLLERS && !cx.access.allows(call.peer, Operation::Alter, Resource::Cluster) {
         let error_code = ErrorCode::CLUSTER_AUTHORIZATION_FAILED.code();
         return DescribeClusterResponse { error_code, ..DescribeClusterResponse::default() };
     }
@@ -29,13 +32,13 @@ pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, DescribeClusterRequest>) 
     let wanted = if kind == BROKERS {
         nodes.iter().find(|node| !node.is_fenced).map_or(-1, |node| node.broker_id)
     } else {
-        cx.control().quorum().and_then(|quorum| quorum.status().leader).map_or(-1, |leader| leader.0)
+        cx.cluster.control.quorum().and_then(|quorum| quorum.status().leader).map_or(-1, |leader| leader.0)
     };
     let is_listed = nodes.iter().any(|node| node.broker_id == wanted);
     let asked = call.request.include_cluster_authorized_operations;
     DescribeClusterResponse {
         endpoint_type: kind,
-        cluster_id: cx.control().cluster_id().to_owned().into(),
+        cluster_id: cx.cluster.control.cluster_id().to_owned().into(),
         controller_id: if is_listed { wanted } else { -1 },
         brokers: nodes,
         cluster_authorized_operations: if asked { rights::on_cluster(cx, call.peer) } else { rights::NOT_ASKED },
@@ -65,8 +68,8 @@ fn mismatch<'a>(call: &Call<'_, DescribeClusterRequest>, kind: i8) -> DescribeCl
     }
 }
 
-fn brokers<'a>(cx: &Cx, call: &Call<'_, DescribeClusterRequest>) -> Vec<DescribeClusterBroker<'a>> {
-    let image = cx.image();
+fn brokers<'a>(cx: &RequestContext, call: &Call<'_, DescribeClusterRequest>) -> Vec<DescribeClusterBroker<'a>> {
+    let image = cx.cluster.image();
     let mut nodes = Vec::new();
     for broker in image.brokers() {
         if broker.fenced && !call.request.include_fenced_brokers {
@@ -84,9 +87,9 @@ fn brokers<'a>(cx: &Cx, call: &Call<'_, DescribeClusterRequest>) -> Vec<Describe
     nodes
 }
 
-fn controllers<'a>(cx: &Cx, call: &Call<'_, DescribeClusterRequest>) -> Vec<DescribeClusterBroker<'a>> {
-    let own = cx.config().node_id;
-    let image = cx.image();
+fn controllers<'a>(cx: &RequestContext, call: &Call<'_, DescribeClusterRequest>) -> Vec<DescribeClusterBroker<'a>> {
+    let own = cx.config.node_id;
+    let image = cx.cluster.image();
     let mut nodes = Vec::new();
     for controller in image.controllers().filter(|controller| controller.id != own) {
         let endpoint = controller.endpoints.iter().find(|endpoint| *endpoint.listener == *call.peer.listener);

@@ -4,8 +4,7 @@
 use super::broker_loggers;
 use super::config_changes::Refused;
 use crate::api::call::Call;
-use crate::cx::Cx;
-use crate::cx::rights::{Operation, Resource};
+use crate::context::RequestContext;
 use ottla_client::admin::Timings;
 use ottla_host::loggers::LogLevel;
 use ottla_host::setting::Kind;
@@ -14,6 +13,7 @@ use ottla_messages::describe_configs::{
     DescribeConfigsResult, DescribeConfigsSynonym,
 };
 use ottla_metadata::ConfigResource;
+use ottla_metadata::acl::{Operation, Resource};
 use ottla_metadata::controller::check_topic_name;
 use ottla_metadata::settings::{Described, Layers, Source, broker, client_metrics, group, topic};
 use ottla_wire::ErrorCode;
@@ -28,7 +28,10 @@ struct Wishes {
 }
 
 /// Returns one result per resource.
-pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, DescribeConfigsRequest<'a>>) -> DescribeConfigsResponse<'a> {
+pub(crate) async fn handle<'a>(
+    cx: &RequestContext,
+    call: Call<'a, DescribeConfigsRequest<'a>>,
+) -> DescribeConfigsResponse<'a> {
     let request = &call.request;
     let wishes = Wishes { synonyms: request.include_synonyms, documentation: request.include_documentation };
     let results = request.resources.iter().map(|resource| {
@@ -53,26 +56,26 @@ pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, DescribeConfigsRequest<'a
 }
 
 fn describe(
-    cx: &Cx,
+    cx: &RequestContext,
     call: &Call<'_, DescribeConfigsRequest<'_>>,
     resource: &DescribeConfigsResource<'_>,
 ) -> Result<Vec<Described>, Refused> {
     let name = resource.resource_name.as_ref();
     match resource.resource_type {
         ConfigResource::TOPIC => {
-            if !cx.allows(call.peer, Operation::DescribeConfigs, Resource::Topic(name)) {
+            if !cx.access.allows(call.peer, Operation::DescribeConfigs, Resource::Topic(name)) {
                 return Err((ErrorCode::TOPIC_AUTHORIZATION_FAILED, Some("Topic authorization failed.".to_owned())));
             }
             describe_topic(cx, name)
         }
         ConfigResource::GROUP => {
-            if !cx.allows(call.peer, Operation::DescribeConfigs, Resource::Group(name)) {
+            if !cx.access.allows(call.peer, Operation::DescribeConfigs, Resource::Group(name)) {
                 return Err((ErrorCode::GROUP_AUTHORIZATION_FAILED, Some("Group authorization failed.".to_owned())));
             }
             describe_group(cx, name)
         }
         kind @ (ConfigResource::BROKER | ConfigResource::LOGGER | ConfigResource::CLIENT_METRICS) => {
-            if !cx.allows(call.peer, Operation::DescribeConfigs, Resource::Cluster) {
+            if !cx.access.allows(call.peer, Operation::DescribeConfigs, Resource::Cluster) {
                 return Err((
                     ErrorCode::CLUSTER_AUTHORIZATION_FAILED,
                     Some("Cluster authorization failed.".to_owned()),
@@ -98,14 +101,14 @@ fn unsupported() -> Refused {
     (ErrorCode::INVALID_REQUEST, Some(ErrorCode::INVALID_REQUEST.text().to_owned()))
 }
 
-fn describe_topic(cx: &Cx, name: &str) -> Result<Vec<Described>, Refused> {
+fn describe_topic(cx: &RequestContext, name: &str) -> Result<Vec<Described>, Refused> {
     check_topic_name(name).map_err(|text| (ErrorCode::INVALID_TOPIC_EXCEPTION, Some(text)))?;
-    let image = cx.image();
+    let image = cx.cluster.image();
     if image.topic(name).is_none() {
         return Err((ErrorCode::UNKNOWN_TOPIC_OR_PARTITION, None));
     }
     let own = image.topic_configs(name);
-    let layers = Layers { topic: own.map(|configs| &**configs), ..cx.control().rules().layers(&image) };
+    let layers = Layers { topic: own.map(|configs| &**configs), ..cx.cluster.control.rules().layers(&image) };
     let rows = topic::ROWS.iter().filter(|row| !row.setting.internal);
     Ok(rows.map(|row| layers.describe_topic(row)).collect())
 }
@@ -124,11 +127,11 @@ fn logger((name, level): (String, LogLevel)) -> Described {
 }
 
 /// Returns this broker's timings as a read-only value. It is no setting, so lists of settings do not have it.
-fn timings(cx: &Cx) -> Described {
+fn timings(cx: &RequestContext) -> Described {
     Described {
         name: Timings::KEY.into(),
         kind: Some(Kind::String),
-        value: Some(cx.timings().describe().to_string()),
+        value: Some(cx.timings.describe().to_string()),
         source: Source::Default,
         synonyms: Vec::new(),
         read_only: true,
@@ -137,22 +140,22 @@ fn timings(cx: &Cx) -> Described {
     }
 }
 
-fn describe_client_metrics(cx: &Cx, name: &str) -> Result<Vec<Described>, Refused> {
+fn describe_client_metrics(cx: &RequestContext, name: &str) -> Result<Vec<Described>, Refused> {
     if name.is_empty() {
         let text = "Client metrics subscription name must not be empty";
         return Err((ErrorCode::INVALID_REQUEST, Some(text.to_owned())));
     }
     let resource = ConfigResource { kind: ConfigResource::CLIENT_METRICS, name: name.into() };
-    Ok(client_metrics::describe(cx.image().configs(&resource).map(|configs| &**configs)))
+    Ok(client_metrics::describe(cx.cluster.image().configs(&resource).map(|configs| &**configs)))
 }
 
 /// Groups have settings whether they have members or not.
-fn describe_group(cx: &Cx, name: &str) -> Result<Vec<Described>, Refused> {
+fn describe_group(cx: &RequestContext, name: &str) -> Result<Vec<Described>, Refused> {
     if name.is_empty() {
         return Err((ErrorCode::INVALID_REQUEST, Some("Group name must not be empty".to_owned())));
     }
-    let image = cx.image();
-    let layers = cx.control().rules().layers(&image);
+    let image = cx.cluster.image();
+    let layers = cx.cluster.control.rules().layers(&image);
     let own = image.group_configs(name);
     // Kafka lists internal settings only if they are set explicitly. Ours are treated alike: a tool that copies a group's
     // settings to Apache Kafka would be refused for their names.
@@ -163,10 +166,10 @@ fn describe_group(cx: &Cx, name: &str) -> Result<Vec<Described>, Refused> {
 }
 
 /// Describes this broker by its id, or the cluster-wide dynamic defaults for the empty name.
-fn describe_broker(cx: &Cx, name: &str) -> Result<Vec<Described>, Refused> {
-    let image = cx.image();
-    let layers = cx.control().rules().layers(&image);
-    let own = cx.config().node_id.0;
+fn describe_broker(cx: &RequestContext, name: &str) -> Result<Vec<Described>, Refused> {
+    let image = cx.cluster.image();
+    let layers = cx.cluster.control.rules().layers(&image);
+    let own = cx.config.node_id.0;
     if name.is_empty() {
         let changed = layers.cluster.into_iter().flat_map(|configs| configs.keys());
         let described = changed.map(|name| match broker::find(name) {

@@ -1,18 +1,21 @@
 //! DescribeLogDirs: the replicas and disk space of each log directory of this broker (KIP-113, KIP-827).
 
 use crate::api::call::Call;
-use crate::cx::Cx;
-use crate::cx::log_dirs::{DirReport, ReplicaReport};
-use crate::cx::rights::Resource;
+use crate::context::RequestContext;
+use crate::storage::report::{DirReport, ReplicaReport};
 use ottla_messages::describe_log_dirs::{
     DescribeLogDirsPartition, DescribeLogDirsRequest, DescribeLogDirsResponse, DescribeLogDirsResult,
     DescribeLogDirsTopic,
 };
+use ottla_metadata::acl::Resource;
 use ottla_wire::ErrorCode;
 use std::collections::BTreeSet;
 
 /// Returns one result per directory, the failed ones included.
-pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, DescribeLogDirsRequest<'a>>) -> DescribeLogDirsResponse<'a> {
+pub(crate) async fn handle<'a>(
+    cx: &RequestContext,
+    call: Call<'a, DescribeLogDirsRequest<'a>>,
+) -> DescribeLogDirsResponse<'a> {
     if !call.may(cx, Resource::Cluster) {
         let error_code = ErrorCode::CLUSTER_AUTHORIZATION_FAILED.code();
         return DescribeLogDirsResponse { error_code, ..DescribeLogDirsResponse::default() };
@@ -22,7 +25,7 @@ pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, DescribeLogDirsRequest<'a
         topics.iter().flat_map(|topic| topic.partitions.iter().map(|index| (&*topic.topic, *index))).collect()
     });
     let is_asked = |topic: &str, index: i32| asked.as_ref().is_none_or(|asked| asked.contains(&(topic, index)));
-    let reports = cx.report_log_dirs(is_asked).await;
+    let reports = cx.partitions.storage.report_log_dirs(&cx.cluster.image_cell, is_asked).await;
     DescribeLogDirsResponse { results: reports.into_iter().map(shown).collect(), ..DescribeLogDirsResponse::default() }
 }
 

@@ -5,7 +5,7 @@ use super::broker_loggers;
 use super::config_changes::{Outcomes, check_own, check_right, submit, told};
 use crate::api::call::Call;
 use crate::api::session::ListenerKind;
-use crate::cx::Cx;
+use crate::context::RequestContext;
 use ottla_messages::incremental_alter_configs::{
     AlterConfigsResource, AlterConfigsResourceResponse, IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
 };
@@ -15,7 +15,7 @@ use ottla_wire::ErrorCode;
 
 /// Returns one result per resource, in the order of the request.
 pub(crate) async fn handle<'a>(
-    cx: &Cx,
+    cx: &RequestContext,
     call: Call<'a, IncrementalAlterConfigsRequest<'a>>,
 ) -> IncrementalAlterConfigsResponse<'a> {
     let asked = &call.request.resources;
@@ -55,7 +55,7 @@ fn key(resource: &AlterConfigsResource<'_>) -> ConfigResource {
 
 /// Changes log levels locally, without the controller.
 fn alter_loggers(
-    cx: &Cx,
+    cx: &RequestContext,
     call: &Call<'_, IncrementalAlterConfigsRequest<'_>>,
     resource: &AlterConfigsResource<'_>,
 ) -> Result<(), Refusal> {
@@ -67,7 +67,11 @@ fn alter_loggers(
     broker_loggers::alter(cx, &resource.resource_name, &changes, call.request.validate_only)
 }
 
-fn change(cx: &Cx, kind: ListenerKind, resource: &AlterConfigsResource<'_>) -> Result<ConfigChange, Refusal> {
+fn change(
+    cx: &RequestContext,
+    kind: ListenerKind,
+    resource: &AlterConfigsResource<'_>,
+) -> Result<ConfigChange, Refusal> {
     let operations = resource.configs.iter().map(|config| {
         let value = config.value.clone().map(Into::into);
         let unknown =

@@ -2,11 +2,11 @@
 //! own settings.
 
 use crate::api::call::Call;
-use crate::cx::Cx;
-use crate::cx::rights::Resource;
+use crate::context::RequestContext;
 use ottla_messages::list_config_resources::{
     self, ConfigResource as Shown, ListConfigResourcesRequest, ListConfigResourcesResponse,
 };
+use ottla_metadata::acl::Resource;
 use ottla_metadata::{ConfigResource, Image};
 use ottla_wire::ErrorCode;
 
@@ -20,7 +20,10 @@ const KINDS: [i8; 5] = [
 ];
 
 /// Returns the resource names of each type.
-pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, ListConfigResourcesRequest>) -> ListConfigResourcesResponse<'a> {
+pub(crate) async fn handle<'a>(
+    cx: &RequestContext,
+    call: Call<'a, ListConfigResourcesRequest>,
+) -> ListConfigResourcesResponse<'a> {
     let refused = |code: ErrorCode| ListConfigResourcesResponse {
         error_code: code.code(),
         ..ListConfigResourcesResponse::default()
@@ -37,7 +40,7 @@ pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, ListConfigResourcesReques
     if !asked.iter().all(|kind| known.contains(kind)) {
         return refused(ErrorCode::UNSUPPORTED_VERSION);
     }
-    let image = cx.image();
+    let image = cx.cluster.image();
     let kinds = known.iter().filter(|kind| asked.is_empty() || asked.contains(kind));
     let config_resources = kinds.flat_map(|kind| {
         let shown = |name: String| Shown { resource_name: name.into(), resource_type: *kind };

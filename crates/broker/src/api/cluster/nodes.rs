@@ -1,7 +1,7 @@
 //! Broker addresses as advertised to the clients of a listener.
 
 use crate::api::session::ClientSession;
-use crate::cx::Cx;
+use crate::context::RequestContext;
 use ottla_metadata::Image;
 use ottla_metadata::controller::is_online;
 use ottla_metadata::image::{Broker, Partition};
@@ -14,9 +14,9 @@ pub(crate) struct Address {
 }
 
 /// Returns the address of `broker` on `peer`'s listener, or None if the broker has no such listener.
-pub(crate) fn address(cx: &Cx, peer: &ClientSession, broker: &Broker) -> Option<Address> {
+pub(crate) fn address(cx: &RequestContext, peer: &ClientSession, broker: &Broker) -> Option<Address> {
     let endpoint = broker.endpoint(&peer.listener)?;
-    if broker.id == cx.config().node_id {
+    if broker.id == cx.config.node_id {
         return Some(own_address(cx, peer));
     }
     Some(Address { host: endpoint.host.clone(), port: endpoint.port })
@@ -24,8 +24,8 @@ pub(crate) fn address(cx: &Cx, peer: &ClientSession, broker: &Broker) -> Option<
 
 /// Returns the advertised address of `peer`'s listener. Without a configured host, returns the address that the client
 /// connected to, which similar clients can reach too.
-pub(crate) fn own_address(cx: &Cx, peer: &ClientSession) -> Address {
-    let own = cx.config().listeners.iter().find(|listener| *listener.name == *peer.listener);
+pub(crate) fn own_address(cx: &RequestContext, peer: &ClientSession) -> Address {
+    let own = cx.config.listeners.iter().find(|listener| *listener.name == *peer.listener);
     match own.and_then(|listener| listener.advertised.as_ref()) {
         Some(named) => {
             Address { host: named.host.clone(), port: if named.port == 0 { peer.local.port() } else { named.port } }

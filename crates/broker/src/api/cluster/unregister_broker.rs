@@ -1,19 +1,22 @@
 //! UnregisterBroker: removes the registration of a decommissioned broker.
 
 use crate::api::call::Call;
-use crate::cx::Cx;
-use crate::cx::rights::Resource;
+use crate::context::RequestContext;
 use ottla_messages::unregister_broker::{UnregisterBrokerRequest, UnregisterBrokerResponse};
+use ottla_metadata::acl::Resource;
 use ottla_metadata::controller::{Command, Refusal};
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::BrokerId;
 
 /// Responds once this broker has applied the removal.
-pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, UnregisterBrokerRequest>) -> UnregisterBrokerResponse<'a> {
+pub(crate) async fn handle<'a>(
+    cx: &RequestContext,
+    call: Call<'a, UnregisterBrokerRequest>,
+) -> UnregisterBrokerResponse<'a> {
     let outcome = if call.may(cx, Resource::Cluster) {
         let id = BrokerId(call.request.broker_id);
-        let unregistered = cx.control().submit(&Command::UnregisterBroker(id)).await;
-        if unregistered.is_ok() && id == cx.config().node_id {
+        let unregistered = cx.cluster.control.submit(&Command::UnregisterBroker(id)).await;
+        if unregistered.is_ok() && id == cx.config.node_id {
             tracing::warn!(
                 broker = id.0,
                 "this broker was unregistered on request: it serves nobody until it is restarted"

@@ -2,17 +2,20 @@
 
 use crate::api::call::Call;
 use crate::cluster::voters;
-use crate::cx::Cx;
-use crate::cx::rights::Resource;
+use crate::context::RequestContext;
 use ottla_messages::update_features::{
     FeatureUpdateKey, UpdatableFeatureResult, UpdateFeaturesRequest, UpdateFeaturesResponse,
 };
+use ottla_metadata::acl::Resource;
 use ottla_metadata::controller::{Command, FeatureStep, FeatureUpdate, Refusal};
 use ottla_metadata::features::KRAFT_VERSION;
 use ottla_wire::ErrorCode;
 
 /// Responds once this broker has applied the new levels.
-pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, UpdateFeaturesRequest<'a>>) -> UpdateFeaturesResponse<'a> {
+pub(crate) async fn handle<'a>(
+    cx: &RequestContext,
+    call: Call<'a, UpdateFeaturesRequest<'a>>,
+) -> UpdateFeaturesResponse<'a> {
     let request = &call.request;
     let outcome = if call.may(cx, Resource::Cluster) {
         change(cx, request.feature_updates.iter().map(update).collect(), request.validate_only).await
@@ -35,8 +38,8 @@ pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, UpdateFeaturesRequest<'a>
 
 /// Applies the updates. The quorum stores `kraft.version` itself, and raises it only if the other updates are valid.
 /// Those updates are written only if the raise succeeds.
-async fn change(cx: &Cx, updates: Vec<FeatureUpdate>, validate_only: bool) -> Result<(), Refusal> {
-    let control = cx.control();
+async fn change(cx: &RequestContext, updates: Vec<FeatureUpdate>, validate_only: bool) -> Result<(), Refusal> {
+    let control = &cx.cluster.control;
     let level = control.kraft_version();
     if updates.iter().any(|update| update.name == KRAFT_VERSION && update.level > level) {
         control.submit(&Command::UpdateFeatures { updates: updates.clone(), validate_only: true }).await?;

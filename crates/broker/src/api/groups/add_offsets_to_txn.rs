@@ -2,10 +2,11 @@
 //! TxnOffsetCommit (KIP-890).
 
 use crate::api::call::Call;
-use crate::cx::rights::{Operation, Resource};
-use crate::cx::transactions::{Add, Command, Producer};
-use crate::cx::{Cx, partition_of};
+use crate::context::RequestContext;
+use crate::context::transactions::{Add, Command, Producer};
+use crate::coordinators::partition_of;
 use ottla_messages::add_offsets_to_txn::{self, AddOffsetsToTxnRequest, AddOffsetsToTxnResponse};
+use ottla_metadata::acl::{Operation, Resource};
 use ottla_metadata::internal::OFFSETS;
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::{ProducerEpoch, ProducerId};
@@ -14,7 +15,7 @@ use std::sync::Arc;
 type Asking<'a> = Call<'a, AddOffsetsToTxnRequest<'a>>;
 
 /// Adds the group's partition of `__consumer_offsets` to the transaction.
-pub(crate) async fn handle(cx: &Cx, call: Asking<'_>) -> AddOffsetsToTxnResponse {
+pub(crate) async fn handle(cx: &RequestContext, call: Asking<'_>) -> AddOffsetsToTxnResponse {
     let code = match add(cx, &call).await {
         // Clients older than KIP-588 know only INVALID_PRODUCER_EPOCH.
         Err(ErrorCode::PRODUCER_FENCED) if !call.version.can(add_offsets_to_txn::PRODUCER_FENCED) => {
@@ -26,17 +27,18 @@ pub(crate) async fn handle(cx: &Cx, call: Asking<'_>) -> AddOffsetsToTxnResponse
     AddOffsetsToTxnResponse { error_code: code.code(), ..AddOffsetsToTxnResponse::default() }
 }
 
-async fn add(cx: &Cx, call: &Asking<'_>) -> Result<(), ErrorCode> {
+async fn add(cx: &RequestContext, call: &Asking<'_>) -> Result<(), ErrorCode> {
     let request = &call.request;
     if !call.may(cx, Resource::TransactionalId(&request.transactional_id)) {
         return Err(ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED);
     }
-    if !cx.allows(call.peer, Operation::Read, Resource::Group(&request.group_id)) {
+    if !cx.access.allows(call.peer, Operation::Read, Resource::Group(&request.group_id)) {
         return Err(ErrorCode::GROUP_AUTHORIZATION_FAILED);
     }
     // A consumer that is in no group has not looked for the group's coordinator yet.
-    cx.make_internal_topic(&OFFSETS).await;
-    let index = partition_of(&cx.image(), &OFFSETS, &request.group_id).ok_or(ErrorCode::COORDINATOR_NOT_AVAILABLE)?;
+    cx.cluster.make_internal_topic(&OFFSETS).await;
+    let index =
+        partition_of(&cx.cluster.image(), &OFFSETS, &request.group_id).ok_or(ErrorCode::COORDINATOR_NOT_AVAILABLE)?;
     let command = Command::Add(Add {
         transactional_id: Arc::from(&*request.transactional_id),
         producer: Producer { id: ProducerId(request.producer_id), epoch: ProducerEpoch(request.producer_epoch) },
@@ -44,5 +46,5 @@ async fn add(cx: &Cx, call: &Asking<'_>) -> Result<(), ErrorCode> {
         client_version: 0,
         connection: call.peer.connection,
     });
-    cx.transaction(&request.transactional_id, command).await.map(drop).map_err(|fault| fault.code())
+    cx.coordinators.transaction(&request.transactional_id, command).await.map(drop).map_err(|fault| fault.code())
 }

@@ -1,17 +1,17 @@
 //! Authorization and member identity, shared by the requests of group members.
 
 use crate::api::call::Call;
-use crate::cx::Cx;
-use crate::cx::groups::classic::Identity;
-use crate::cx::groups::command::Client;
-use crate::cx::rights::Resource;
+use crate::context::RequestContext;
+use crate::context::groups::classic::Identity;
+use crate::context::groups::command::Client;
+use ottla_metadata::acl::Resource;
 use ottla_wire::ErrorCode;
 use std::fmt::Write;
 use std::net::IpAddr;
 use std::sync::Arc;
 
 /// Checks that the caller is authorized for the group `id`, and that the id is not empty.
-pub(crate) fn admit<R>(cx: &Cx, call: &Call<'_, R>, id: &str) -> Result<(), ErrorCode> {
+pub(crate) fn admit<R>(cx: &RequestContext, call: &Call<'_, R>, id: &str) -> Result<(), ErrorCode> {
     if !call.may(cx, Resource::Group(id)) {
         return Err(ErrorCode::GROUP_AUTHORIZATION_FAILED);
     }

@@ -1,11 +1,11 @@
 //! Code shared by OffsetCommit and TxnOffsetCommit: validation of topics and partitions, and their error codes.
 
 use crate::api::session::ClientSession;
-use crate::cx::Cx;
-use crate::cx::groups::offsets::{Answer, CommitPartition, CommitTopic};
-use crate::cx::groups::{self, Fault};
-use crate::cx::rights::{Operation, Resource};
+use crate::context::RequestContext;
+use crate::context::groups::offsets::{Answer, CommitPartition, CommitTopic};
+use crate::context::groups::{self, Fault};
 use ottla_metadata::Image;
+use ottla_metadata::acl::{Operation, Resource};
 use ottla_wire::ids::PartitionIndex;
 use ottla_wire::{ErrorCode, Uuid};
 use std::sync::Arc;
@@ -31,7 +31,7 @@ impl Commits {
     /// Adds a topic of the request with its partitions.
     pub(super) fn add(
         &mut self,
-        (cx, peer, image): (&Cx, &ClientSession, &Image),
+        (cx, peer, image): (&RequestContext, &ClientSession, &Image),
         topic: &Named<'_>,
         partitions: impl ExactSizeIterator<Item = CommitPartition>,
     ) {
@@ -84,7 +84,12 @@ impl Commits {
 }
 
 /// Returns the topic, if it exists and the caller may read it.
-fn find(cx: &Cx, peer: &ClientSession, image: &Image, topic: &Named<'_>) -> Result<(Arc<str>, Uuid), ErrorCode> {
+fn find(
+    cx: &RequestContext,
+    peer: &ClientSession,
+    image: &Image,
+    topic: &Named<'_>,
+) -> Result<(Arc<str>, Uuid), ErrorCode> {
     let (found, name) = match topic {
         Named::Id(id) => {
             let found = image.topic_by_id(id).ok_or(ErrorCode::UNKNOWN_TOPIC_ID)?;
@@ -92,7 +97,7 @@ fn find(cx: &Cx, peer: &ClientSession, image: &Image, topic: &Named<'_>) -> Resu
         }
         Named::Name(name) => (image.topic(name), *name),
     };
-    if !cx.allows(peer, Operation::Read, Resource::Topic(name)) {
+    if !cx.access.allows(peer, Operation::Read, Resource::Topic(name)) {
         return Err(ErrorCode::TOPIC_AUTHORIZATION_FAILED);
     }
     found.map(|found| (found.name.clone(), found.id)).ok_or(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)

@@ -3,14 +3,14 @@
 use super::consumer_group_heartbeat::is_served;
 use crate::api::call::Call;
 use crate::api::cluster::rights;
-use crate::cx::Cx;
-use crate::cx::groups::consumer::{Description, MemberDescription, Partitions};
-use crate::cx::groups::{Answer, Command};
-use crate::cx::rights::{Operation, Resource};
+use crate::context::RequestContext;
+use crate::context::groups::consumer::{Description, MemberDescription, Partitions};
+use crate::context::groups::{Answer, Command};
 use ottla_messages::consumer_group_describe::{
     Assignment, ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, DescribedGroup, Member, TopicPartitions,
 };
 use ottla_metadata::Image;
+use ottla_metadata::acl::{Operation, Resource};
 use ottla_wire::ErrorCode;
 use std::sync::Arc;
 
@@ -20,7 +20,7 @@ const CONSUMER: i8 = 1;
 
 /// Returns one result per group, with unauthorized groups first.
 pub(crate) async fn handle<'a>(
-    cx: &Cx,
+    cx: &RequestContext,
     call: Call<'a, ConsumerGroupDescribeRequest<'a>>,
 ) -> ConsumerGroupDescribeResponse<'a> {
     let mut groups = Vec::with_capacity(call.request.group_ids.len());
@@ -36,8 +36,8 @@ pub(crate) async fn handle<'a>(
             allowed.push(Arc::from(&**group_id));
         }
     }
-    let image = cx.image().clone();
-    for (group_ids, answer) in cx.groups(allowed, Command::DescribeConsumer).await {
+    let image = cx.cluster.image().clone();
+    for (group_ids, answer) in cx.coordinators.groups(allowed, Command::DescribeConsumer).await {
         match answer {
             Ok(Answer::DescribedConsumer(descriptions)) => {
                 groups.extend(descriptions.iter().map(|description| described(cx, &call, &image, description)));
@@ -50,7 +50,7 @@ pub(crate) async fn handle<'a>(
 }
 
 fn described<'a>(
-    cx: &Cx,
+    cx: &RequestContext,
     call: &Call<'_, ConsumerGroupDescribeRequest<'_>>,
     image: &Image,
     description: &Description,
@@ -85,12 +85,12 @@ fn described<'a>(
 
 /// Clients see no topics that they may not describe.
 fn may_see_all(
-    cx: &Cx,
+    cx: &RequestContext,
     call: &Call<'_, ConsumerGroupDescribeRequest<'_>>,
     image: &Image,
     description: &Description,
 ) -> bool {
-    let may_see = |topic: &str| cx.allows(call.peer, Operation::Describe, Resource::Topic(topic));
+    let may_see = |topic: &str| cx.access.allows(call.peer, Operation::Describe, Resource::Topic(topic));
     let mut topics = description.members.iter().flat_map(|member| member.has.iter().chain(member.target.iter()));
     topics.all(|(id, _)| image.topic_by_id(id).is_none_or(|topic| may_see(&topic.name)))
 }

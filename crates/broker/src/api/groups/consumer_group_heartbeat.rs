@@ -3,13 +3,15 @@
 
 use super::admission::client;
 use crate::api::call::Call;
-use crate::cx::Cx;
-use crate::cx::groups::consumer::{self, Beat, Heartbeat, Looked, Unresolved, patterns};
-use crate::cx::groups::{Answer, Command, Fault, Refused};
-use crate::cx::rights::{Operation, Resource};
+use crate::context::RequestContext;
+use crate::context::groups::consumer::{self, Beat, Heartbeat, Looked, Unresolved, patterns};
+use crate::context::groups::{Answer, Command, Fault, Refused};
+use crate::random_id::fresh_uuid_text;
+use crate::threads::on_thread;
 use ottla_messages::consumer_group_heartbeat::{
     self, Assignment, ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, ResponseTopicPartitions,
 };
+use ottla_metadata::acl::{Operation, Resource};
 use ottla_wire::ErrorCode;
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -18,13 +20,13 @@ use std::sync::Arc;
 const FEATURE: &str = "group.version";
 
 /// Returns whether the cluster has finalized KIP-848, and this broker's settings leave it on.
-pub(crate) fn is_served(cx: &Cx) -> bool {
-    cx.config().groups.consumer_protocol && cx.image().feature(FEATURE) > 0
+pub(crate) fn is_served(cx: &RequestContext) -> bool {
+    cx.config.groups.consumer_protocol && cx.cluster.image().feature(FEATURE) > 0
 }
 
 /// Returns the member's epoch, and its partitions where they have changed.
 pub(crate) async fn handle<'a>(
-    cx: &Cx,
+    cx: &RequestContext,
     call: Call<'a, ConsumerGroupHeartbeatRequest<'a>>,
 ) -> ConsumerGroupHeartbeatResponse<'a> {
     if !is_served(cx) {
@@ -35,7 +37,7 @@ pub(crate) async fn handle<'a>(
         return refused(ErrorCode::GROUP_AUTHORIZATION_FAILED, None);
     }
     let names = call.request.subscribed_topic_names.iter().flatten();
-    let may_see = |topic: &str| cx.allows(call.peer, Operation::Describe, Resource::Topic(topic));
+    let may_see = |topic: &str| cx.access.allows(call.peer, Operation::Describe, Resource::Topic(topic));
     if !names.map(Cow::as_ref).all(may_see) {
         return refused(ErrorCode::TOPIC_AUTHORIZATION_FAILED, None);
     }
@@ -45,12 +47,16 @@ pub(crate) async fn handle<'a>(
     }
 }
 
-async fn beat(cx: &Cx, call: &Call<'_, ConsumerGroupHeartbeatRequest<'_>>, group: &Arc<str>) -> Result<Beat, Fault> {
+async fn beat(
+    cx: &RequestContext,
+    call: &Call<'_, ConsumerGroupHeartbeatRequest<'_>>,
+    group: &Arc<str>,
+) -> Result<Beat, Fault> {
     let heartbeat = heartbeat(cx, call, group);
     let brings_id = call.version.can(consumer_group_heartbeat::ID_OF_CLIENT);
     heartbeat.check(brings_id)?;
     let command = Command::Consumer(consumer::Command::Heartbeat(Box::new(heartbeat)));
-    let mut beat = match cx.group(group, command).await? {
+    let mut beat = match cx.coordinators.group(group, command).await? {
         Answer::Consumer(consumer::Answer::Heartbeat(beat)) => *beat,
         _ => return Err(Refused::Unavailable.into()),
     };
@@ -63,32 +69,31 @@ async fn beat(cx: &Cx, call: &Call<'_, ConsumerGroupHeartbeatRequest<'_>>, group
 /// Resolves patterns against the topics that the caller may see. The result applies from the next heartbeat. Matching
 /// can be expensive, so it runs off the async workers.
 async fn look_up(
-    cx: &Cx,
+    cx: &RequestContext,
     call: &Call<'_, ConsumerGroupHeartbeatRequest<'_>>,
     group: &Arc<str>,
     unresolved: Unresolved,
 ) {
-    let (peer, timestamp) = (Arc::clone(call.peer), cx.wall().0);
-    let topics = cx
-        .aside(move || {
-            let may_see = |topic: &str| peer.cx.shows(&peer, Operation::Describe, Resource::Topic(topic));
-            let Unresolved { patterns, image } = unresolved;
-            patterns::resolve(patterns, image.topics().map(|topic| &topic.name), may_see)
-        })
-        .await;
+    let (peer, timestamp) = (Arc::clone(call.peer), cx.host.clock.wall().0);
+    let topics = on_thread(&cx.host, "aside", move || {
+        let may_see = |topic: &str| peer.cx.access.shows(&peer, Operation::Describe, Resource::Topic(topic));
+        let Unresolved { patterns, image } = unresolved;
+        patterns::resolve(patterns, image.topics().map(|topic| &topic.name), may_see)
+    })
+    .await;
     // Kafka uses the version to identify the image that was searched; 0 is older than any image.
     let looked = Looked { group: Arc::clone(group), topics, version: 0, timestamp };
     // If this result is lost, the next heartbeat triggers another lookup.
-    let _ = cx.group(group, Command::Consumer(consumer::Command::Resolved(Box::new(looked)))).await;
+    let _ = cx.coordinators.group(group, Command::Consumer(consumer::Command::Resolved(Box::new(looked)))).await;
 }
 
-fn heartbeat(cx: &Cx, call: &Call<'_, ConsumerGroupHeartbeatRequest<'_>>, group: &Arc<str>) -> Heartbeat {
+fn heartbeat(cx: &RequestContext, call: &Call<'_, ConsumerGroupHeartbeatRequest<'_>>, group: &Arc<str>) -> Heartbeat {
     let request = &call.request;
     let shared = |text: &Option<Cow<'_, str>>| text.as_deref().map(Arc::from);
     Heartbeat {
         group: Arc::clone(group),
         member: Arc::from(&*request.member_id),
-        fresh_id: if request.member_id.is_empty() { cx.fresh_uuid_text().into() } else { Arc::default() },
+        fresh_id: if request.member_id.is_empty() { fresh_uuid_text(&cx.host).into() } else { Arc::default() },
         epoch: request.member_epoch,
         instance: shared(&request.instance_id),
         rack: shared(&request.rack_id),

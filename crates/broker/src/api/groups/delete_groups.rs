@@ -1,10 +1,10 @@
 //! DeleteGroups: deletes empty groups and their offsets or share state (KIP-229, KIP-932).
 
 use crate::api::call::Call;
-use crate::cx::Cx;
-use crate::cx::groups::{Answer, Command, share};
-use crate::cx::rights::Resource;
+use crate::context::RequestContext;
+use crate::context::groups::{Answer, Command, share};
 use ottla_messages::delete_groups::{DeletableGroupResult, DeleteGroupsRequest, DeleteGroupsResponse};
+use ottla_metadata::acl::Resource;
 use ottla_wire::ErrorCode;
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -14,7 +14,10 @@ use std::sync::Arc;
 const ATTEMPTS_MAX: usize = 3;
 
 /// Returns one result per distinct group, with unauthorized groups last.
-pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, DeleteGroupsRequest<'a>>) -> DeleteGroupsResponse<'a> {
+pub(crate) async fn handle<'a>(
+    cx: &RequestContext,
+    call: Call<'a, DeleteGroupsRequest<'a>>,
+) -> DeleteGroupsResponse<'a> {
     let mut seen = BTreeSet::new();
     let names = call.request.groups_names.iter().filter(|name| seen.insert(&***name));
     let (allowed, refused): (Vec<_>, Vec<_>) = names.partition(|name| call.may(cx, Resource::Group(name)));
@@ -29,11 +32,12 @@ pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, DeleteGroupsRequest<'a>>)
 }
 
 /// Deletes a group. For a share group the coordinator first returns a plan that deletes its state.
-async fn delete(cx: &Cx, group: &Arc<str>) -> Result<(), ErrorCode> {
+async fn delete(cx: &RequestContext, group: &Arc<str>) -> Result<(), ErrorCode> {
     for _ in 0..ATTEMPTS_MAX {
-        let answer = cx.group(group, Command::Delete(group.clone())).await.map_err(|fault| fault.code())?;
+        let answer =
+            cx.coordinators.group(group, Command::Delete(group.clone())).await.map_err(|fault| fault.code())?;
         let Answer::Share(share::Answer::Planned(plan)) = answer else { return Ok(()) };
-        let failures = cx.carry_out(group, plan).await.map_err(|fault| fault.code())?;
+        let failures = cx.shares.carry_out(group, plan).await.map_err(|fault| fault.code())?;
         if let Some(error) = failures.values().next() {
             return Err(error.code);
         }

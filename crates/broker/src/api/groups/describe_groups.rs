@@ -2,13 +2,13 @@
 
 use crate::api::call::Call;
 use crate::api::cluster::rights;
-use crate::cx::Cx;
-use crate::cx::groups::classic::{Description, MemberDescription};
-use crate::cx::groups::{Answer, Command, Fault};
-use crate::cx::rights::Resource;
+use crate::context::RequestContext;
+use crate::context::groups::classic::{Description, MemberDescription};
+use crate::context::groups::{Answer, Command, Fault};
 use ottla_messages::describe_groups::{
     self, DescribeGroupsRequest, DescribeGroupsResponse, DescribedGroup, DescribedGroupMember,
 };
+use ottla_metadata::acl::Resource;
 use ottla_wire::ErrorCode;
 use std::sync::Arc;
 
@@ -16,7 +16,10 @@ use std::sync::Arc;
 const DEAD: &str = "Dead";
 
 /// Returns one result per group, with unauthorized groups first.
-pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, DescribeGroupsRequest<'a>>) -> DescribeGroupsResponse<'a> {
+pub(crate) async fn handle<'a>(
+    cx: &RequestContext,
+    call: Call<'a, DescribeGroupsRequest<'a>>,
+) -> DescribeGroupsResponse<'a> {
     let mut groups = Vec::with_capacity(call.request.groups.len());
     let mut allowed: Vec<Arc<str>> = Vec::new();
     for group_id in &call.request.groups {
@@ -26,7 +29,7 @@ pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, DescribeGroupsRequest<'a>
             groups.push(failed(group_id, ErrorCode::GROUP_AUTHORIZATION_FAILED));
         }
     }
-    for (group_ids, answer) in cx.groups(allowed, Command::DescribeClassic).await {
+    for (group_ids, answer) in cx.coordinators.groups(allowed, Command::DescribeClassic).await {
         match answer {
             Ok(Answer::DescribedClassic(descriptions)) => {
                 let pairs = group_ids.iter().zip(descriptions);
@@ -40,7 +43,7 @@ pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, DescribeGroupsRequest<'a>
 }
 
 fn described<'a>(
-    cx: &Cx,
+    cx: &RequestContext,
     call: &Call<'_, DescribeGroupsRequest<'_>>,
     group_id: &Arc<str>,
     description: Result<Description, Fault>,

@@ -3,11 +3,11 @@
 
 use crate::api::call::Call;
 use crate::api::cluster::nodes;
-use crate::cx::Cx;
-use crate::cx::partition_of;
-use crate::cx::rights::{Operation, Resource};
-use crate::cx::share_states::ShareKey;
+use crate::context::RequestContext;
+use crate::context::share_states::ShareKey;
+use crate::coordinators::partition_of;
 use ottla_messages::find_coordinator::{self, Coordinator, FindCoordinatorRequest, FindCoordinatorResponse};
+use ottla_metadata::acl::{Operation, Resource};
 use ottla_metadata::internal::{InternalTopic, OFFSETS, SHARES, TRANSACTIONS};
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::PartitionIndex;
@@ -26,7 +26,7 @@ type Asking<'a> = Call<'a, FindCoordinatorRequest<'a>>;
 type Place = (i32, String, i32);
 
 /// Returns one result per key.
-pub(crate) async fn handle<'a>(cx: &Cx, mut call: Asking<'a>) -> FindCoordinatorResponse<'a> {
+pub(crate) async fn handle<'a>(cx: &RequestContext, mut call: Asking<'a>) -> FindCoordinatorResponse<'a> {
     if call.version.can(find_coordinator::BATCHED) {
         let keys = std::mem::take(&mut call.request.coordinator_keys);
         let mut coordinators = Vec::with_capacity(keys.len());
@@ -53,7 +53,7 @@ pub(crate) async fn handle<'a>(cx: &Cx, mut call: Asking<'a>) -> FindCoordinator
     }
 }
 
-async fn find(cx: &Cx, call: &Asking<'_>, key: &str) -> Result<Place, ErrorCode> {
+async fn find(cx: &RequestContext, call: &Asking<'_>, key: &str) -> Result<Place, ErrorCode> {
     match call.request.key_type {
         GROUP if !call.may(cx, Resource::Group(key)) => Err(ErrorCode::GROUP_AUTHORIZATION_FAILED),
         GROUP => leader(cx, call, &OFFSETS, key).await,
@@ -62,7 +62,7 @@ async fn find(cx: &Cx, call: &Asking<'_>, key: &str) -> Result<Place, ErrorCode>
         }
         TRANSACTION => leader(cx, call, &TRANSACTIONS, key).await,
         SHARE if !call.version.can(find_coordinator::SHARE_GROUPS) => Err(ErrorCode::INVALID_REQUEST),
-        SHARE if !cx.allows(call.peer, Operation::ClusterAction, Resource::Cluster) => {
+        SHARE if !cx.access.allows(call.peer, Operation::ClusterAction, Resource::Cluster) => {
             Err(ErrorCode::CLUSTER_AUTHORIZATION_FAILED)
         }
         SHARE => {
@@ -74,9 +74,14 @@ async fn find(cx: &Cx, call: &Asking<'_>, key: &str) -> Result<Place, ErrorCode>
 }
 
 /// Returns the leader of the partition of `topic` that `key` belongs to. The topic is created if it does not exist.
-async fn leader(cx: &Cx, call: &Asking<'_>, topic: &'static InternalTopic, key: &str) -> Result<Place, ErrorCode> {
-    cx.make_internal_topic(topic).await;
-    let image = cx.image();
+async fn leader(
+    cx: &RequestContext,
+    call: &Asking<'_>,
+    topic: &'static InternalTopic,
+    key: &str,
+) -> Result<Place, ErrorCode> {
+    cx.cluster.make_internal_topic(topic).await;
+    let image = cx.cluster.image();
     let partition = partition_of(&image, topic, key).and_then(|at| image.partition(topic.name, PartitionIndex(at)));
     let leader = partition.and_then(|partition| image.broker(partition.leader)).filter(|broker| !broker.fenced);
     let address = leader.and_then(|broker| Some((broker.id.0, nodes::address(cx, call.peer, broker)?)));

@@ -2,14 +2,14 @@
 
 use super::admission::{admit, identity};
 use crate::api::call::Call;
-use crate::cx::Cx;
-use crate::cx::groups::{Command, classic};
+use crate::context::RequestContext;
+use crate::context::groups::{Command, classic};
 use ottla_messages::heartbeat::{HeartbeatRequest, HeartbeatResponse};
 use ottla_wire::ErrorCode;
 use std::sync::Arc;
 
 /// Returns REBALANCE_IN_PROGRESS while members join.
-pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, HeartbeatRequest<'a>>) -> HeartbeatResponse {
+pub(crate) async fn handle<'a>(cx: &RequestContext, call: Call<'a, HeartbeatRequest<'a>>) -> HeartbeatResponse {
     let code = match heard(cx, &call).await {
         // The sessions of a group that is being loaded have not begun.
         Ok(()) | Err(ErrorCode::COORDINATOR_LOAD_IN_PROGRESS) => ErrorCode::NONE,
@@ -18,7 +18,7 @@ pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, HeartbeatRequest<'a>>) ->
     HeartbeatResponse { error_code: code.code(), ..HeartbeatResponse::default() }
 }
 
-async fn heard(cx: &Cx, call: &Call<'_, HeartbeatRequest<'_>>) -> Result<(), ErrorCode> {
+async fn heard(cx: &RequestContext, call: &Call<'_, HeartbeatRequest<'_>>) -> Result<(), ErrorCode> {
     let request = &call.request;
     admit(cx, call, &request.group_id)?;
     let heartbeat = classic::Heartbeat {
@@ -27,5 +27,5 @@ async fn heard(cx: &Cx, call: &Call<'_, HeartbeatRequest<'_>>) -> Result<(), Err
         generation: request.generation_id,
     };
     let command = Command::Classic(classic::Command::Heartbeat(heartbeat));
-    cx.group(&request.group_id, command).await.map(|_| ()).map_err(|fault| fault.code())
+    cx.coordinators.group(&request.group_id, command).await.map(|_| ()).map_err(|fault| fault.code())
 }

@@ -3,9 +3,10 @@
 
 use super::admission::{admit, client, identity};
 use crate::api::call::Call;
-use crate::cx::Cx;
-use crate::cx::groups::classic::{self, Abilities, Join, Joined, Protocol};
-use crate::cx::groups::{Answer, Command, Fault};
+use crate::context::RequestContext;
+use crate::context::groups::classic::{self, Abilities, Join, Joined, Protocol};
+use crate::context::groups::{Answer, Command, Fault};
+use crate::random_id::fresh_uuid_text;
 use ottla_messages::join_group::{
     self, JoinGroupRequest, JoinGroupRequestProtocol, JoinGroupResponse, JoinGroupResponseMember,
 };
@@ -17,12 +18,12 @@ use std::sync::Arc;
 const NO_REASON: &str = "not provided";
 
 /// Returns the join result. The group leader's response lists all members.
-pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, JoinGroupRequest<'a>>) -> JoinGroupResponse<'a> {
+pub(crate) async fn handle<'a>(cx: &RequestContext, call: Call<'a, JoinGroupRequest<'a>>) -> JoinGroupResponse<'a> {
     let mut response = match admit(cx, &call, &call.request.group_id) {
         Err(code) => refused(call.request.member_id.clone(), code),
         Ok(()) => {
             let command = Command::Classic(classic::Command::Join(Box::new(join(cx, &call))));
-            match cx.group(&call.request.group_id, command).await {
+            match cx.coordinators.group(&call.request.group_id, command).await {
                 Ok(Answer::Classic(classic::Answer::Joined(joined))) => shown(&joined),
                 Ok(_) => refused(call.request.member_id.clone(), ErrorCode::UNKNOWN_SERVER_ERROR),
                 Err(fault) => refused_by(&call, &fault),
@@ -35,7 +36,7 @@ pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, JoinGroupRequest<'a>>) ->
     response
 }
 
-fn join(cx: &Cx, call: &Call<'_, JoinGroupRequest<'_>>) -> Join {
+fn join(cx: &RequestContext, call: &Call<'_, JoinGroupRequest<'_>>) -> Join {
     let request = &call.request;
     let instance_id = request.group_instance_id.as_deref();
     let rebalance = request.rebalance_timeout_ms;
@@ -43,7 +44,7 @@ fn join(cx: &Cx, call: &Call<'_, JoinGroupRequest<'_>>) -> Join {
         group: Arc::from(&*request.group_id),
         who: identity(&request.member_id, instance_id),
         fresh_id: if request.member_id.is_empty() {
-            format!("{}-{}", instance_id.unwrap_or(call.client_id), cx.fresh_uuid_text()).into()
+            format!("{}-{}", instance_id.unwrap_or(call.client_id), fresh_uuid_text(&cx.host)).into()
         } else {
             Arc::default()
         },

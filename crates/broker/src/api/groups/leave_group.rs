@@ -2,15 +2,15 @@
 
 use super::admission::{admit, identity};
 use crate::api::call::Call;
-use crate::cx::Cx;
-use crate::cx::groups::classic::{self, Leave, LeftMember};
-use crate::cx::groups::{Answer, Command};
+use crate::context::RequestContext;
+use crate::context::groups::classic::{self, Leave, LeftMember};
+use crate::context::groups::{Answer, Command};
 use ottla_messages::leave_group::{self, LeaveGroupRequest, LeaveGroupResponse, MemberResponse};
 use ottla_wire::ErrorCode;
 use std::sync::Arc;
 
 /// Returns one result per member, or a single result in versions without batching.
-pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, LeaveGroupRequest<'a>>) -> LeaveGroupResponse<'a> {
+pub(crate) async fn handle<'a>(cx: &RequestContext, call: Call<'a, LeaveGroupRequest<'a>>) -> LeaveGroupResponse<'a> {
     match left(cx, &call).await {
         Ok(members) if call.version.can(leave_group::BATCHED) => {
             LeaveGroupResponse { members: members.into_iter().map(shown).collect(), ..LeaveGroupResponse::default() }
@@ -23,7 +23,7 @@ pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, LeaveGroupRequest<'a>>) -
     }
 }
 
-async fn left(cx: &Cx, call: &Call<'_, LeaveGroupRequest<'_>>) -> Result<Vec<LeftMember>, ErrorCode> {
+async fn left(cx: &RequestContext, call: &Call<'_, LeaveGroupRequest<'_>>) -> Result<Vec<LeftMember>, ErrorCode> {
     let request = &call.request;
     admit(cx, call, &request.group_id)?;
     let members = if call.version.can(leave_group::BATCHED) {
@@ -37,7 +37,7 @@ async fn left(cx: &Cx, call: &Call<'_, LeaveGroupRequest<'_>>) -> Result<Vec<Lef
         vec![(identity(&request.member_id, None), Arc::from("not provided"))]
     };
     let leave = Leave { group: Arc::from(&*request.group_id), members };
-    match cx.group(&request.group_id, Command::Classic(classic::Command::Leave(leave))).await {
+    match cx.coordinators.group(&request.group_id, Command::Classic(classic::Command::Leave(leave))).await {
         Ok(Answer::Classic(classic::Answer::Left(left))) => Ok(left.members),
         Ok(_) => Err(ErrorCode::UNKNOWN_SERVER_ERROR),
         Err(fault) => Err(fault.code()),

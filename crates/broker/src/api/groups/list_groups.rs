@@ -1,23 +1,23 @@
 //! ListGroups: groups of every type that this broker coordinates, by state and type (KIP-518, KIP-848).
 
 use crate::api::call::Call;
-use crate::cx::Cx;
-use crate::cx::groups::command::Listing;
-use crate::cx::groups::{Answer, Command, Fault, Refused};
-use crate::cx::rights::{Operation, Resource};
+use crate::context::RequestContext;
+use crate::context::groups::command::Listing;
+use crate::context::groups::{Answer, Command, Fault, Refused};
 use ottla_messages::list_groups::{ListGroupsRequest, ListGroupsResponse, ListedGroup};
+use ottla_metadata::acl::{Operation, Resource};
 use ottla_wire::ErrorCode;
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 
 /// Returns the groups that the caller may describe, or all groups if it may describe the cluster.
-pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, ListGroupsRequest<'a>>) -> ListGroupsResponse<'a> {
+pub(crate) async fn handle<'a>(cx: &RequestContext, call: Call<'a, ListGroupsRequest<'a>>) -> ListGroupsResponse<'a> {
     let states = lower_case(&call.request.states_filter);
     let types = lower_case(&call.request.types_filter);
     let command = || Command::List { states: states.clone(), types: types.clone() };
-    let sees_all = cx.shows(call.peer, Operation::Describe, Resource::Cluster);
+    let sees_all = cx.access.shows(call.peer, Operation::Describe, Resource::Cluster);
     let mut groups = Vec::new();
-    for answer in cx.all_groups(command).await {
+    for answer in cx.coordinators.all_groups(command).await {
         match answer {
             Ok(Answer::Listed(listings)) => {
                 let seen = listings.iter().filter(|one| sees_all || call.sees(cx, Resource::Group(&one.group)));

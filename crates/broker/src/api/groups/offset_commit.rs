@@ -3,21 +3,21 @@
 use super::admission::identity;
 use super::commits::{Codes, Commits, Named};
 use crate::api::call::Call;
-use crate::cx::Cx;
-use crate::cx::groups::Command;
-use crate::cx::groups::offsets::{self, Commit, CommitPartition};
-use crate::cx::rights::Resource;
+use crate::context::RequestContext;
+use crate::context::groups::Command;
+use crate::context::groups::offsets::{self, Commit, CommitPartition};
 use ottla_messages::offset_commit::{
     self, OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitResponse, OffsetCommitResponsePartition,
     OffsetCommitResponseTopic,
 };
+use ottla_metadata::acl::Resource;
 use ottla_wire::ErrorCode;
 use std::sync::Arc;
 
 type Asking<'a> = Call<'a, OffsetCommitRequest<'a>>;
 
 /// Returns one result per partition. A request-level error is repeated for each.
-pub(crate) async fn handle<'a>(cx: &Cx, mut call: Asking<'a>) -> OffsetCommitResponse<'a> {
+pub(crate) async fn handle<'a>(cx: &RequestContext, mut call: Asking<'a>) -> OffsetCommitResponse<'a> {
     let codes = commit(cx, &call).await;
     let topics = std::mem::take(&mut call.request.topics);
     let shown = topics.into_iter().zip(codes).map(|(topic, codes)| {
@@ -31,7 +31,7 @@ pub(crate) async fn handle<'a>(cx: &Cx, mut call: Asking<'a>) -> OffsetCommitRes
     OffsetCommitResponse { topics: shown.collect(), ..OffsetCommitResponse::default() }
 }
 
-async fn commit(cx: &Cx, call: &Asking<'_>) -> Codes {
+async fn commit(cx: &RequestContext, call: &Asking<'_>) -> Codes {
     let request = &call.request;
     if !call.may(cx, Resource::Group(&request.group_id)) {
         let denied = |count: usize| vec![ErrorCode::GROUP_AUTHORIZATION_FAILED; count];
@@ -39,7 +39,7 @@ async fn commit(cx: &Cx, call: &Asking<'_>) -> Codes {
     }
     let mut commits = Commits::default();
     {
-        let image = cx.image();
+        let image = cx.cluster.image();
         for topic in &request.topics {
             let by_id = call.version.can(offset_commit::TOPIC_IDS);
             let named = if by_id { Named::Id(topic.topic_id) } else { Named::Name(&topic.name) };
@@ -59,7 +59,7 @@ async fn commit(cx: &Cx, call: &Asking<'_>) -> Codes {
         topics: std::mem::take(&mut commits.topics),
     };
     let command = Command::Offsets(offsets::Command::Commit(Box::new(command)));
-    commits.codes(cx.group(&request.group_id, command).await)
+    commits.codes(cx.coordinators.group(&request.group_id, command).await)
 }
 
 fn partition(partition: &OffsetCommitRequestPartition<'_>) -> CommitPartition {

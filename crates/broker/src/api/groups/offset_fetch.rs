@@ -1,14 +1,14 @@
 //! OffsetFetch: committed offsets of groups, batched since KIP-709 (KIP-88, KIP-447, KIP-848).
 
 use crate::api::call::Call;
-use crate::cx::Cx;
-use crate::cx::groups::offsets::{self, Fetch, FetchTopic, Fetched, FetchedTopic};
-use crate::cx::groups::{Answer, Command, Fault};
-use crate::cx::rights::{Operation, Resource};
+use crate::context::RequestContext;
+use crate::context::groups::offsets::{self, Fetch, FetchTopic, Fetched, FetchedTopic};
+use crate::context::groups::{Answer, Command, Fault};
 use ottla_messages::offset_fetch::{
     self, OffsetFetchRequest, OffsetFetchResponse, OffsetFetchResponseGroup, OffsetFetchResponsePartition,
     OffsetFetchResponsePartitions, OffsetFetchResponseTopic, OffsetFetchResponseTopics,
 };
+use ottla_metadata::acl::{Operation, Resource};
 use ottla_wire::{ErrorCode, Uuid};
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -26,7 +26,7 @@ struct Wanted {
 type Told = (Arc<str>, Uuid, Vec<(Fetched, ErrorCode)>);
 
 /// Returns one result per group.
-pub(crate) async fn handle<'a>(cx: &Cx, call: Asking<'a>) -> OffsetFetchResponse<'a> {
+pub(crate) async fn handle<'a>(cx: &RequestContext, call: Asking<'a>) -> OffsetFetchResponse<'a> {
     if !call.version.can(offset_fetch::BATCHED) {
         return one(cx, &call).await;
     }
@@ -53,7 +53,7 @@ pub(crate) async fn handle<'a>(cx: &Cx, call: Asking<'a>) -> OffsetFetchResponse
 }
 
 /// Handles the older versions, which have a single group.
-async fn one<'a>(cx: &Cx, call: &Asking<'a>) -> OffsetFetchResponse<'a> {
+async fn one<'a>(cx: &RequestContext, call: &Asking<'a>) -> OffsetFetchResponse<'a> {
     let request = &call.request;
     let topics = request.topics.as_ref().map(|topics| {
         let topic = |topic: &offset_fetch::OffsetFetchRequestTopic<'_>| {
@@ -83,17 +83,28 @@ async fn one<'a>(cx: &Cx, call: &Asking<'a>) -> OffsetFetchResponse<'a> {
 }
 
 /// Resolves a topic, and returns it with an error code if it cannot be served.
-fn named(cx: &Cx, call: &Asking<'_>, name: &str, id: Uuid, partitions: &[i32]) -> (FetchTopic, Option<ErrorCode>) {
+fn named(
+    cx: &RequestContext,
+    call: &Asking<'_>,
+    name: &str,
+    id: Uuid,
+    partitions: &[i32],
+) -> (FetchTopic, Option<ErrorCode>) {
     let by_id = call.version.can(offset_fetch::TOPIC_IDS);
-    let found = if by_id { cx.image().topic_by_id(&id).map(|topic| topic.name.clone()) } else { None };
+    let found = if by_id { cx.cluster.image().topic_by_id(&id).map(|topic| topic.name.clone()) } else { None };
     let code = if by_id && found.is_none() { Some(ErrorCode::UNKNOWN_TOPIC_ID) } else { None };
     let name = found.unwrap_or_else(|| Arc::from(name));
-    let may = || cx.allows(call.peer, Operation::Describe, Resource::Topic(&name));
+    let may = || cx.access.allows(call.peer, Operation::Describe, Resource::Topic(&name));
     let code = code.or_else(|| (!may()).then_some(ErrorCode::TOPIC_AUTHORIZATION_FAILED));
     (FetchTopic { name, id, partitions: partitions.to_vec() }, code)
 }
 
-fn wanted(cx: &Cx, call: &Asking<'_>, group: &str, topics: Option<Vec<(FetchTopic, Option<ErrorCode>)>>) -> Wanted {
+fn wanted(
+    cx: &RequestContext,
+    call: &Asking<'_>,
+    group: &str,
+    topics: Option<Vec<(FetchTopic, Option<ErrorCode>)>>,
+) -> Wanted {
     let mut refused = Vec::new();
     // A caller that may not describe the group learns nothing about its topics.
     let topics = topics.filter(|_| call.may(cx, Resource::Group(group))).map(|topics| {
@@ -110,7 +121,7 @@ fn wanted(cx: &Cx, call: &Asking<'_>, group: &str, topics: Option<Vec<(FetchTopi
     Wanted { fetch: Fetch { group: group.into(), member: None, epoch: -1, topics, require_stable }, refused }
 }
 
-async fn told(cx: &Cx, call: &Asking<'_>, wanted: Wanted) -> Result<Vec<Told>, ErrorCode> {
+async fn told(cx: &RequestContext, call: &Asking<'_>, wanted: Wanted) -> Result<Vec<Told>, ErrorCode> {
     let Wanted { fetch, refused } = wanted;
     let group = fetch.group.clone();
     if !call.may(cx, Resource::Group(&group)) {
@@ -118,7 +129,7 @@ async fn told(cx: &Cx, call: &Asking<'_>, wanted: Wanted) -> Result<Vec<Told>, E
     }
     let all = fetch.topics.is_none();
     let command = Command::Offsets(offsets::Command::Fetch(Box::new(fetch)));
-    let fetched = match cx.group(&group, command).await {
+    let fetched = match cx.coordinators.group(&group, command).await {
         Ok(Answer::Offsets(offsets::Answer::Fetched(fetched))) => fetched,
         Ok(_) => return Err(ErrorCode::UNKNOWN_SERVER_ERROR),
         Err(fault) => return Err(code_of(&fault)),
@@ -142,14 +153,14 @@ fn code_of(fault: &Fault) -> ErrorCode {
 
 /// Returns a topic's result. Returns None if all topics were requested and this one is unauthorized, or if it lacks a
 /// required id.
-fn of_topic(cx: &Cx, call: &Asking<'_>, topic: FetchedTopic, all: bool) -> Option<Told> {
+fn of_topic(cx: &RequestContext, call: &Asking<'_>, topic: FetchedTopic, all: bool) -> Option<Told> {
     let FetchedTopic { name, mut id, partitions } = topic;
     if all {
-        if !cx.shows(call.peer, Operation::Describe, Resource::Topic(&name)) {
+        if !cx.access.shows(call.peer, Operation::Describe, Resource::Topic(&name)) {
             return None;
         }
         if call.version.can(offset_fetch::TOPIC_IDS) {
-            id = cx.image().topic(&name)?.id;
+            id = cx.cluster.image().topic(&name)?.id;
         }
     }
     let with_code = |fetched: Fetched| {
@@ -195,7 +206,7 @@ fn shown_old<'a>((name, _, partitions): Told) -> OffsetFetchResponseTopic<'a> {
 #[cfg(test)]
 mod tests {
     use super::code_of;
-    use crate::cx::groups::{Fault, Refused};
+    use crate::context::groups::{Fault, Refused};
     use ottla_wire::ErrorCode;
 
     #[test]

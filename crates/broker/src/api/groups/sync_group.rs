@@ -2,22 +2,22 @@
 
 use super::admission::{admit, identity};
 use crate::api::call::Call;
-use crate::cx::Cx;
-use crate::cx::groups::classic::{self, Sync, Synced};
-use crate::cx::groups::{Answer, Command};
+use crate::context::RequestContext;
+use crate::context::groups::classic::{self, Sync, Synced};
+use crate::context::groups::{Answer, Command};
 use ottla_messages::sync_group::{self, SyncGroupRequest, SyncGroupResponse};
 use ottla_wire::ErrorCode;
 use std::sync::Arc;
 
 /// Responds once the leader has assigned.
-pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, SyncGroupRequest<'a>>) -> SyncGroupResponse<'a> {
+pub(crate) async fn handle<'a>(cx: &RequestContext, call: Call<'a, SyncGroupRequest<'a>>) -> SyncGroupResponse<'a> {
     match assignment(cx, &call).await {
         Ok(synced) => shown(&synced),
         Err(code) => SyncGroupResponse { error_code: code.code(), ..SyncGroupResponse::default() },
     }
 }
 
-async fn assignment(cx: &Cx, call: &Call<'_, SyncGroupRequest<'_>>) -> Result<Synced, ErrorCode> {
+async fn assignment(cx: &RequestContext, call: &Call<'_, SyncGroupRequest<'_>>) -> Result<Synced, ErrorCode> {
     let request = &call.request;
     let names_protocol = request.protocol_type.is_some() && request.protocol_name.is_some();
     if call.version.can(sync_group::PROTOCOL) && !names_protocol {
@@ -25,7 +25,7 @@ async fn assignment(cx: &Cx, call: &Call<'_, SyncGroupRequest<'_>>) -> Result<Sy
     }
     admit(cx, call, &request.group_id)?;
     let command = Command::Classic(classic::Command::Sync(Box::new(sync(request))));
-    match cx.group(&request.group_id, command).await {
+    match cx.coordinators.group(&request.group_id, command).await {
         Ok(Answer::Classic(classic::Answer::Synced(synced))) => Ok(synced),
         Ok(_) => Err(ErrorCode::UNKNOWN_SERVER_ERROR),
         Err(fault) => Err(fault.code()),

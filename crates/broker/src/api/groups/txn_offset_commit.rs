@@ -3,15 +3,16 @@
 use super::admission::identity;
 use super::commits::{Codes, Commits, Named};
 use crate::api::call::Call;
-use crate::cx::groups::offsets::{self, Commit, CommitPartition, CommitTopic, Transaction};
-use crate::cx::groups::{Answer, Command, Fault, Refused};
-use crate::cx::rights::{Operation, Resource};
-use crate::cx::transactions::{Add, Fault as TransactionFault, Producer};
-use crate::cx::{Cx, partition_of};
+use crate::context::RequestContext;
+use crate::context::groups::offsets::{self, Commit, CommitPartition, CommitTopic, Transaction};
+use crate::context::groups::{Answer, Command, Fault, Refused};
+use crate::context::transactions::{Add, Fault as TransactionFault, Producer};
+use crate::coordinators::partition_of;
 use ottla_messages::txn_offset_commit::{
     self, TxnOffsetCommitRequest, TxnOffsetCommitRequestPartition, TxnOffsetCommitResponse,
     TxnOffsetCommitResponsePartition, TxnOffsetCommitResponseTopic,
 };
+use ottla_metadata::acl::{Operation, Resource};
 use ottla_metadata::internal::OFFSETS;
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::{ProducerEpoch, ProducerId};
@@ -20,7 +21,7 @@ use std::sync::Arc;
 type Asking<'a> = Call<'a, TxnOffsetCommitRequest<'a>>;
 
 /// Returns one result per partition. A request-level error is repeated for each.
-pub(crate) async fn handle<'a>(cx: &Cx, mut call: Asking<'a>) -> TxnOffsetCommitResponse<'a> {
+pub(crate) async fn handle<'a>(cx: &RequestContext, mut call: Asking<'a>) -> TxnOffsetCommitResponse<'a> {
     let codes = commit(cx, &call).await;
     let topics = std::mem::take(&mut call.request.topics);
     let shown = topics.into_iter().zip(codes).map(|(topic, codes)| {
@@ -34,18 +35,18 @@ pub(crate) async fn handle<'a>(cx: &Cx, mut call: Asking<'a>) -> TxnOffsetCommit
     TxnOffsetCommitResponse { topics: shown.collect(), ..TxnOffsetCommitResponse::default() }
 }
 
-async fn commit(cx: &Cx, call: &Asking<'_>) -> Codes {
+async fn commit(cx: &RequestContext, call: &Asking<'_>) -> Codes {
     let request = &call.request;
     let all = |code: ErrorCode| request.topics.iter().map(|topic| vec![code; topic.partitions.len()]).collect();
     if !call.may(cx, Resource::TransactionalId(&request.transactional_id)) {
         return all(ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED);
     }
-    if !cx.allows(call.peer, Operation::Read, Resource::Group(&request.group_id)) {
+    if !cx.access.allows(call.peer, Operation::Read, Resource::Group(&request.group_id)) {
         return all(ErrorCode::GROUP_AUTHORIZATION_FAILED);
     }
     let mut commits = Commits::default();
     {
-        let image = cx.image();
+        let image = cx.cluster.image();
         for topic in &request.topics {
             let by_id = call.version.can(txn_offset_commit::TOPIC_IDS);
             let named = if by_id { Named::Id(topic.topic_id) } else { Named::Name(&topic.name) };
@@ -68,17 +69,17 @@ async fn commit(cx: &Cx, call: &Asking<'_>) -> Codes {
 /// Writes the offsets through the group coordinator, once the transaction coordinator has confirmed that the group's
 /// partition is in the ongoing transaction. Otherwise no marker would ever complete these offsets (KIP-890).
 async fn commit_in_transaction(
-    cx: &Cx,
+    cx: &RequestContext,
     call: &Asking<'_>,
     topics: Vec<CommitTopic>,
 ) -> Result<Result<Answer, Fault>, ErrorCode> {
     let request = &call.request;
     let group = Arc::<str>::from(&*request.group_id);
-    let index = partition_of(&cx.image(), &OFFSETS, &group).ok_or(ErrorCode::NOT_COORDINATOR)?;
+    let index = partition_of(&cx.cluster.image(), &OFFSETS, &group).ok_or(ErrorCode::NOT_COORDINATOR)?;
     let producer = Producer { id: ProducerId(request.producer_id), epoch: ProducerEpoch(request.producer_epoch) };
     // Take the claim before the confirmation. If the transaction ends in between, the coordinator rejects the commit.
     let command = offsets::Command::Claim(group.clone(), producer.id);
-    let claim = match cx.group(&group, Command::Offsets(command)).await {
+    let claim = match cx.coordinators.group(&group, Command::Offsets(command)).await {
         Ok(Answer::Offsets(offsets::Answer::Claimed(claim))) => claim,
         Ok(_) => return Err(ErrorCode::UNKNOWN_SERVER_ERROR),
         Err(fault) => return Err(fault.code()),
@@ -90,7 +91,7 @@ async fn commit_in_transaction(
         client_version: if call.version.can(txn_offset_commit::TRANSACTION_V2) { 2 } else { 0 },
         connection: 0,
     };
-    cx.confirm_in_transaction(add).await.map_err(|fault| code_of(call, fault))?;
+    cx.coordinators.confirm_in_transaction(add).await.map_err(|fault| code_of(call, fault))?;
     let (producer_id, producer_epoch, connection) = (producer.id, producer.epoch, call.peer.connection);
     let transaction = Transaction { producer_id, producer_epoch, claim, connection };
     let command = Commit {
@@ -102,7 +103,7 @@ async fn commit_in_transaction(
         transaction: Some(transaction),
         topics,
     };
-    Ok(cx.group(&group, Command::Offsets(offsets::Command::Commit(Box::new(command)))).await)
+    Ok(cx.coordinators.group(&group, Command::Offsets(offsets::Command::Commit(Box::new(command)))).await)
 }
 
 fn partition(partition: &TxnOffsetCommitRequestPartition<'_>) -> CommitPartition {

@@ -2,17 +2,20 @@
 
 use crate::api::call::Call;
 use crate::cluster::voters;
-use crate::cx::Cx;
-use crate::cx::rights::Resource;
+use crate::context::RequestContext;
 use ottla_messages::add_raft_voter::{AddRaftVoterRequest, AddRaftVoterResponse};
+use ottla_metadata::acl::Resource;
 use ottla_metadata::controller::Refusal;
 
 /// Responds once the change is committed, or once it is written if the request specifies that.
-pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, AddRaftVoterRequest<'a>>) -> AddRaftVoterResponse<'a> {
+pub(crate) async fn handle<'a>(
+    cx: &RequestContext,
+    call: Call<'a, AddRaftVoterRequest<'a>>,
+) -> AddRaftVoterResponse<'a> {
     let outcome = if call.may(cx, Resource::Cluster) {
-        voters::add((cx.storage().host(), cx.control()), cx.config(), &call.request).await
+        voters::add((cx.partitions.storage.host(), &cx.cluster.control), &cx.config, &call.request).await
     } else {
-        Err(Refusal::new(cx.cluster_denial(), "Cluster authorization failed."))
+        Err(Refusal::new(cx.access.cluster_denial(), "Cluster authorization failed."))
     };
     match outcome {
         Ok(()) => AddRaftVoterResponse::default(),

@@ -1,21 +1,21 @@
 //! AlterPartition: leaders propose ISR changes (KIP-497).
 
 use crate::api::call::Call;
-use crate::cx::Cx;
-use crate::cx::rights::Resource;
+use crate::context::RequestContext;
 use ottla_messages::alter_partition::{
     AlterPartitionRequest, AlterPartitionResponse, RequestPartitionData, ResponsePartitionData, ResponseTopicData,
 };
+use ottla_metadata::acl::Resource;
 use ottla_metadata::controller::{AcceptedIsr, Answer, Command, Proposal};
 use ottla_wire::ids::{BrokerId, LeaderEpoch, PartitionIndex};
 use ottla_wire::{ErrorCode, Uuid};
 
 /// Responds once the accepted proposals are committed.
-pub(crate) async fn handle(cx: &Cx, call: Call<'_, AlterPartitionRequest>) -> AlterPartitionResponse {
+pub(crate) async fn handle(cx: &RequestContext, call: Call<'_, AlterPartitionRequest>) -> AlterPartitionResponse {
     let refused =
         |code: ErrorCode| AlterPartitionResponse { error_code: code.code(), ..AlterPartitionResponse::default() };
     if !call.may(cx, Resource::Cluster) {
-        return refused(cx.cluster_denial());
+        return refused(cx.access.cluster_denial());
     }
     let request = &call.request;
     let proposals = request
@@ -27,7 +27,7 @@ pub(crate) async fn handle(cx: &Cx, call: Call<'_, AlterPartitionRequest>) -> Al
         epoch: request.broker_epoch,
         proposals: proposals.collect(),
     };
-    let outcomes = match cx.control().commit(&command).await {
+    let outcomes = match cx.cluster.control.commit(&command).await {
         Ok(Answer::AlteredPartitions(outcomes)) => outcomes,
         Ok(_) => return refused(ErrorCode::UNKNOWN_SERVER_ERROR),
         Err(refusal) => return refused(refusal.code),

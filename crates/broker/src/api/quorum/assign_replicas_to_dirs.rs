@@ -1,24 +1,27 @@
 //! AssignReplicasToDirs: a broker reports the log directories of its replicas (KIP-858).
 
 use crate::api::call::Call;
-use crate::cx::Cx;
-use crate::cx::rights::Resource;
+use crate::context::RequestContext;
 use ottla_messages::assign_replicas_to_dirs::{
     AssignReplicasToDirsRequest, AssignReplicasToDirsResponse, ResponseDirectoryData, ResponsePartitionData,
     ResponseTopicData,
 };
+use ottla_metadata::acl::Resource;
 use ottla_metadata::controller::{Answer, Command};
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::{BrokerId, PartitionIndex};
 
 /// Responds once the assignments are committed.
-pub(crate) async fn handle(cx: &Cx, call: Call<'_, AssignReplicasToDirsRequest>) -> AssignReplicasToDirsResponse {
+pub(crate) async fn handle(
+    cx: &RequestContext,
+    call: Call<'_, AssignReplicasToDirsRequest>,
+) -> AssignReplicasToDirsResponse {
     let refused = |code: ErrorCode| AssignReplicasToDirsResponse {
         error_code: code.code(),
         ..AssignReplicasToDirsResponse::default()
     };
     if !call.may(cx, Resource::Cluster) {
-        return refused(cx.cluster_denial());
+        return refused(cx.access.cluster_denial());
     }
     let request = &call.request;
     let mut replicas = Vec::new();
@@ -29,7 +32,7 @@ pub(crate) async fn handle(cx: &Cx, call: Call<'_, AssignReplicasToDirsRequest>)
         }
     }
     let command = Command::AssignDirectories { id: BrokerId(request.broker_id), epoch: request.broker_epoch, replicas };
-    match cx.control().commit(&command).await {
+    match cx.cluster.control.commit(&command).await {
         Ok(Answer::AssignedDirectories(outcomes)) => answer(request, outcomes),
         Ok(_) => refused(ErrorCode::UNKNOWN_SERVER_ERROR),
         Err(refusal) => refused(refusal.code),

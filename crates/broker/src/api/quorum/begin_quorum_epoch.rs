@@ -2,11 +2,14 @@
 
 use crate::api::call::Call;
 use crate::cluster::peers::begin_quorum_epoch;
-use crate::cx::Cx;
+use crate::context::RequestContext;
 use ottla_messages::begin_quorum_epoch::{BeginQuorumEpochRequest, BeginQuorumEpochResponse};
 
 /// Passes the request to the local quorum and returns its response.
-pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, BeginQuorumEpochRequest<'a>>) -> BeginQuorumEpochResponse<'a> {
+pub(crate) async fn handle<'a>(
+    cx: &RequestContext,
+    call: Call<'a, BeginQuorumEpochRequest<'a>>,
+) -> BeginQuorumEpochResponse<'a> {
     let request = begin_quorum_epoch::asked(&call.request);
     match super::ask(cx, &call, call.request.cluster_id.as_deref(), request).await {
         Ok(reply) => begin_quorum_epoch::answer(&reply.answer, &call.peer.listener, call.version),

@@ -2,18 +2,18 @@
 //! KIP-1066).
 
 use crate::api::call::Call;
-use crate::cx::Cx;
-use crate::cx::rights::Resource;
+use crate::context::RequestContext;
 use ottla_messages::broker_heartbeat::{BrokerHeartbeatRequest, BrokerHeartbeatResponse};
+use ottla_metadata::acl::Resource;
 use ottla_metadata::controller::{Answer, Command, Heartbeat};
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::BrokerId;
 
 /// Responds once the heartbeat's changes are committed.
-pub(crate) async fn handle(cx: &Cx, call: Call<'_, BrokerHeartbeatRequest>) -> BrokerHeartbeatResponse {
+pub(crate) async fn handle(cx: &RequestContext, call: Call<'_, BrokerHeartbeatRequest>) -> BrokerHeartbeatResponse {
     let refused = |code: ErrorCode| BrokerHeartbeatResponse { error_code: code.code(), ..Default::default() };
     if !call.may(cx, Resource::Cluster) {
-        return refused(cx.cluster_denial());
+        return refused(cx.access.cluster_denial());
     }
     let request = call.request;
     call.peer.set_reporter(BrokerId(request.broker_id));
@@ -26,7 +26,7 @@ pub(crate) async fn handle(cx: &Cx, call: Call<'_, BrokerHeartbeatRequest>) -> B
         offline: request.offline_log_dirs,
         cordoned: request.cordoned_log_dirs,
     };
-    match cx.control().commit(&Command::Heartbeat(heartbeat)).await {
+    match cx.cluster.control.commit(&Command::Heartbeat(heartbeat)).await {
         Ok(Answer::Heartbeat(permission)) => BrokerHeartbeatResponse {
             is_caught_up: permission.is_caught_up,
             is_fenced: permission.is_fenced,

@@ -2,15 +2,18 @@
 
 use super::{endpoint, levels};
 use crate::api::call::Call;
-use crate::cx::Cx;
-use crate::cx::rights::Resource;
+use crate::context::RequestContext;
 use ottla_messages::broker_registration::{BrokerRegistrationRequest, BrokerRegistrationResponse};
+use ottla_metadata::acl::Resource;
 use ottla_metadata::controller::{Answer, Command, Refusal, Registration};
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::BrokerId;
 
 /// Returns the epoch of the registration once it is committed.
-pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, BrokerRegistrationRequest<'a>>) -> BrokerRegistrationResponse {
+pub(crate) async fn handle<'a>(
+    cx: &RequestContext,
+    call: Call<'a, BrokerRegistrationRequest<'a>>,
+) -> BrokerRegistrationResponse {
     match register(cx, &call).await {
         Ok(broker_epoch) => BrokerRegistrationResponse { broker_epoch, ..BrokerRegistrationResponse::default() },
         Err(refusal) => {
@@ -23,9 +26,9 @@ pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, BrokerRegistrationRequest
     }
 }
 
-async fn register(cx: &Cx, call: &Call<'_, BrokerRegistrationRequest<'_>>) -> Result<i64, Refusal> {
+async fn register(cx: &RequestContext, call: &Call<'_, BrokerRegistrationRequest<'_>>) -> Result<i64, Refusal> {
     if !call.may(cx, Resource::Cluster) {
-        return Err(cx.cluster_denial().into());
+        return Err(cx.access.cluster_denial().into());
     }
     let request = &call.request;
     let features = request.features.iter();
@@ -43,9 +46,9 @@ async fn register(cx: &Cx, call: &Call<'_, BrokerRegistrationRequest<'_>>) -> Re
         directories: request.log_dirs.clone(),
         previous_epoch: request.previous_broker_epoch,
         is_migrating: request.is_migrating_zk_broker,
-        is_own_process: cx.control().is_own(request.incarnation_id),
+        is_own_process: cx.cluster.control.is_own(request.incarnation_id),
     };
-    match cx.control().commit(&Command::RegisterBroker(registration)).await? {
+    match cx.cluster.control.commit(&Command::RegisterBroker(registration)).await? {
         Answer::Registered { epoch } => Ok(epoch),
         _ => Err(ErrorCode::UNKNOWN_SERVER_ERROR.into()),
     }

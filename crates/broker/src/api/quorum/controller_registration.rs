@@ -2,15 +2,15 @@
 
 use super::{endpoint, levels};
 use crate::api::call::Call;
-use crate::cx::Cx;
-use crate::cx::rights::Resource;
+use crate::context::RequestContext;
 use ottla_messages::controller_registration::{ControllerRegistrationRequest, ControllerRegistrationResponse};
+use ottla_metadata::acl::Resource;
 use ottla_metadata::controller::{Command, ControllerRegistration, Refusal};
 use ottla_wire::ids::BrokerId;
 
 /// Responds once the registration is committed.
 pub(crate) async fn handle<'a>(
-    cx: &Cx,
+    cx: &RequestContext,
     call: Call<'a, ControllerRegistrationRequest<'a>>,
 ) -> ControllerRegistrationResponse<'a> {
     let outcome = if call.may(cx, Resource::Cluster) {
@@ -24,9 +24,9 @@ pub(crate) async fn handle<'a>(
                 .map(|one| levels(&one.name, one.min_supported_version, one.max_supported_version))
                 .collect(),
         };
-        cx.control().commit(&Command::RegisterController(registration)).await.map(drop)
+        cx.cluster.control.commit(&Command::RegisterController(registration)).await.map(drop)
     } else {
-        Err(Refusal::new(cx.cluster_denial(), "Cluster authorization failed."))
+        Err(Refusal::new(cx.access.cluster_denial(), "Cluster authorization failed."))
     };
     match outcome {
         Ok(()) => ControllerRegistrationResponse::default(),

@@ -2,19 +2,22 @@
 
 use crate::api::call::Call;
 use crate::cluster::peers::{Description, ReplicaStatus, TOPIC};
-use crate::cx::Cx;
-use crate::cx::rights::Resource;
+use crate::context::RequestContext;
 use ottla_messages::describe_quorum::{
     self, DescribeQuorumRequest, DescribeQuorumResponse, Listener, Node, ReplicaState, ResponsePartitionData,
     ResponseTopicData,
 };
+use ottla_metadata::acl::Resource;
 use ottla_wire::{ErrorCode, Uuid};
 
 /// Describes the quorum of the metadata log, the only one that this broker hosts.
-pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, DescribeQuorumRequest<'a>>) -> DescribeQuorumResponse<'a> {
+pub(crate) async fn handle<'a>(
+    cx: &RequestContext,
+    call: Call<'a, DescribeQuorumRequest<'a>>,
+) -> DescribeQuorumResponse<'a> {
     if !call.may(cx, Resource::Cluster) {
         return DescribeQuorumResponse {
-            error_code: cx.cluster_denial().code(),
+            error_code: cx.access.cluster_denial().code(),
             error_message: Some("Cluster authorization failed.".into()),
             ..DescribeQuorumResponse::default()
         };
@@ -26,11 +29,11 @@ pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, DescribeQuorumRequest<'a>
     if !is_metadata {
         return unknown(&call.request);
     }
-    let described = match cx.control().quorum() {
+    let described = match cx.cluster.control.quorum() {
         Some(quorum) => quorum.describe().await.ok(),
         None => None,
     };
-    match described.filter(|quorum| quorum.status.leader == Some(cx.config().node_id)) {
+    match described.filter(|quorum| quorum.status.leader == Some(cx.config.node_id)) {
         Some(quorum) => describe(&quorum, call.version.can(describe_quorum::DIRECTORIES)),
         None => {
             let text = "For requests intended only for the leader, this error indicates that the broker is not the current \

@@ -5,18 +5,18 @@ use crate::api::own::{self, Served};
 use crate::api::session::{ClientSession, ListenerKind};
 use crate::api::table::TABLE;
 use crate::authentication::Identity;
-use crate::cx::Cx;
-use crate::cx::rights::{Principal, Resource};
+use crate::context::RequestContext;
 use bytes::Bytes;
 use ottla_messages::api::ApiKey;
 use ottla_messages::envelope::{EnvelopeRequest, EnvelopeResponse};
 use ottla_messages::records::security::DefaultPrincipalData;
+use ottla_metadata::acl::{Principal, Resource};
 use ottla_wire::{ApiVersion, Cursor, ErrorCode};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 
 /// Returns the response to the enclosed request, or the reason why the envelope is rejected.
-pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, EnvelopeRequest<'a>>) -> EnvelopeResponse<'a> {
+pub(crate) async fn handle<'a>(cx: &RequestContext, call: Call<'a, EnvelopeRequest<'a>>) -> EnvelopeResponse<'a> {
     match open(cx, &call).await {
         Ok(response) => {
             EnvelopeResponse { response_data: Some(response.to_vec().into()), ..EnvelopeResponse::default() }
@@ -25,9 +25,9 @@ pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, EnvelopeRequest<'a>>) -> 
     }
 }
 
-async fn open(cx: &Cx, call: &Call<'_, EnvelopeRequest<'_>>) -> Result<Bytes, ErrorCode> {
+async fn open(cx: &RequestContext, call: &Call<'_, EnvelopeRequest<'_>>) -> Result<Bytes, ErrorCode> {
     if !call.may(cx, Resource::Cluster) {
-        return Err(cx.cluster_denial());
+        return Err(cx.access.cluster_denial());
     }
     let request = &call.request;
     let identity = request.request_principal.as_deref().and_then(identity);

@@ -2,15 +2,15 @@
 
 use crate::api::call::Call;
 use crate::cluster::peers::{Request, fetch};
-use crate::cx::Cx;
+use crate::context::RequestContext;
 use ottla_messages::fetch::{self as messages, FetchRequest, FetchResponse, FetchableTopicResponse, PartitionData};
 use ottla_wire::ErrorCode;
 
 /// Passes the request to the local quorum and returns its response.
-pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, FetchRequest<'a>>) -> FetchResponse<'a> {
+pub(crate) async fn handle<'a>(cx: &RequestContext, call: Call<'a, FetchRequest<'a>>) -> FetchResponse<'a> {
     let request = fetch::asked(&call.request, call.version);
     if let Ok(Request::Fetch { replica, .. }) = &request {
-        cx.control().has_fetched(replica.id);
+        cx.cluster.control.has_fetched(replica.id);
     }
     match super::ask(cx, &call, call.request.cluster_id.as_deref(), request).await {
         Ok(reply) => {

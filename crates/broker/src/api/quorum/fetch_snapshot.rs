@@ -2,11 +2,14 @@
 
 use crate::api::call::Call;
 use crate::cluster::peers::fetch_snapshot;
-use crate::cx::Cx;
+use crate::context::RequestContext;
 use ottla_messages::fetch_snapshot::{FetchSnapshotRequest, FetchSnapshotResponse};
 
 /// Passes the request to the local quorum and returns its response.
-pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, FetchSnapshotRequest<'a>>) -> FetchSnapshotResponse<'a> {
+pub(crate) async fn handle<'a>(
+    cx: &RequestContext,
+    call: Call<'a, FetchSnapshotRequest<'a>>,
+) -> FetchSnapshotResponse<'a> {
     let request = fetch_snapshot::asked(&call.request);
     match super::ask(cx, &call, call.request.cluster_id.as_deref(), request).await {
         Ok(reply) => {

@@ -20,9 +20,10 @@ pub(crate) mod vote;
 use crate::api::call::Call;
 use crate::api::session::Stage;
 use crate::cluster::peers::{Reply, Request};
-use crate::cx::rights::Resource;
-use crate::cx::{Cx, Region};
+use crate::context::RequestContext;
+use crate::serving::Region;
 use bytes::Bytes;
+use ottla_metadata::acl::Resource;
 use ottla_metadata::features::SupportedLevels;
 use ottla_metadata::image::NodeEndpoint;
 use ottla_wire::{ErrorCode, Records};
@@ -30,16 +31,16 @@ use ottla_wire::{ErrorCode, Records};
 /// Passes another replica's request to the local quorum. As in Kafka, a wrong cluster id is rejected and a missing one
 /// is accepted.
 async fn ask<R>(
-    cx: &Cx,
+    cx: &RequestContext,
     call: &Call<'_, R>,
     cluster_id: Option<&str>,
     request: Result<Request, ErrorCode>,
 ) -> Result<Reply, ErrorCode> {
     if !call.may(cx, Resource::Cluster) {
-        return Err(cx.cluster_denial());
+        return Err(cx.access.cluster_denial());
     }
-    let own = cx.control().cluster_id();
-    let quorum = cx.control().quorum().ok_or(ErrorCode::BROKER_NOT_AVAILABLE)?;
+    let own = cx.cluster.control.cluster_id();
+    let quorum = cx.cluster.control.quorum().ok_or(ErrorCode::BROKER_NOT_AVAILABLE)?;
     if let Some(foreign) = cluster_id.filter(|id| *id != own) {
         if call.peer.is_first_warning() {
             tracing::warn!(

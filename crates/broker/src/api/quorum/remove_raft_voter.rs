@@ -2,17 +2,20 @@
 
 use crate::api::call::Call;
 use crate::cluster::voters;
-use crate::cx::Cx;
-use crate::cx::rights::Resource;
+use crate::context::RequestContext;
 use ottla_messages::remove_raft_voter::{RemoveRaftVoterRequest, RemoveRaftVoterResponse};
+use ottla_metadata::acl::Resource;
 use ottla_metadata::controller::Refusal;
 
 /// Responds once the change is committed.
-pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, RemoveRaftVoterRequest<'a>>) -> RemoveRaftVoterResponse<'a> {
+pub(crate) async fn handle<'a>(
+    cx: &RequestContext,
+    call: Call<'a, RemoveRaftVoterRequest<'a>>,
+) -> RemoveRaftVoterResponse<'a> {
     let outcome = if call.may(cx, Resource::Cluster) {
-        voters::remove(cx.control(), &call.request).await
+        voters::remove(&cx.cluster.control, &call.request).await
     } else {
-        Err(Refusal::new(cx.cluster_denial(), "Cluster authorization failed."))
+        Err(Refusal::new(cx.access.cluster_denial(), "Cluster authorization failed."))
     };
     match outcome {
         Ok(()) => RemoveRaftVoterResponse::default(),

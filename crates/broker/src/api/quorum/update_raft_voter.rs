@@ -2,11 +2,14 @@
 
 use crate::api::call::Call;
 use crate::cluster::peers::update_raft_voter;
-use crate::cx::Cx;
+use crate::context::RequestContext;
 use ottla_messages::update_raft_voter::{UpdateRaftVoterRequest, UpdateRaftVoterResponse};
 
 /// Passes the request to the local quorum and returns its response.
-pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, UpdateRaftVoterRequest<'a>>) -> UpdateRaftVoterResponse<'a> {
+pub(crate) async fn handle<'a>(
+    cx: &RequestContext,
+    call: Call<'a, UpdateRaftVoterRequest<'a>>,
+) -> UpdateRaftVoterResponse<'a> {
     let request = update_raft_voter::asked(&call.request);
     match super::ask(cx, &call, call.request.cluster_id.as_deref(), request).await {
         Ok(reply) => update_raft_voter::answer(&reply.answer, &call.peer.listener),

@@ -2,11 +2,11 @@
 
 use crate::api::call::Call;
 use crate::cluster::peers::vote;
-use crate::cx::Cx;
+use crate::context::RequestContext;
 use ottla_messages::vote::{VoteRequest, VoteResponse};
 
 /// Passes the request to the local quorum and returns its response.
-pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, VoteRequest<'a>>) -> VoteResponse<'a> {
+pub(crate) async fn handle<'a>(cx: &RequestContext, call: Call<'a, VoteRequest<'a>>) -> VoteResponse<'a> {
     let request = vote::asked(&call.request);
     match super::ask(cx, &call, call.request.cluster_id.as_deref(), request).await {
         Ok(reply) => vote::answer(&reply.answer, &call.peer.listener, call.version),

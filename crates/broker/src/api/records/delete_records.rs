@@ -5,13 +5,14 @@
 
 use crate::api::call::Call;
 use crate::api::records::{led, outcome};
-use crate::cx::rights::Resource;
-use crate::cx::{Cx, Hosted, Partition};
+use crate::context::{Partition, RequestContext};
+use crate::partitions::TopicReplicas;
 use ottla_host::Monotonic;
 use ottla_messages::delete_records::{
     DeleteRecordsPartition, DeleteRecordsPartitionResult, DeleteRecordsRequest, DeleteRecordsResponse,
     DeleteRecordsTopicResult,
 };
+use ottla_metadata::acl::Resource;
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::Offset;
 use std::sync::Arc;
@@ -30,9 +31,13 @@ struct Raised {
 }
 
 /// Returns one result per partition. The followers of all partitions delete their records concurrently.
-pub(crate) async fn handle<'a>(cx: &Cx, mut call: Call<'a, DeleteRecordsRequest<'a>>) -> DeleteRecordsResponse<'a> {
+pub(crate) async fn handle<'a>(
+    cx: &RequestContext,
+    mut call: Call<'a, DeleteRecordsRequest<'a>>,
+) -> DeleteRecordsResponse<'a> {
     let topics = std::mem::take(&mut call.request.topics);
-    let deadline = cx.monotonic() + Duration::from_millis(u64::try_from(call.request.timeout_ms).unwrap_or(0));
+    let deadline =
+        cx.host.clock.monotonic() + Duration::from_millis(u64::try_from(call.request.timeout_ms).unwrap_or(0));
     let mut response = DeleteRecordsResponse::default();
     let mut raised = Vec::new();
     for topic in topics {
@@ -68,11 +73,15 @@ pub(crate) async fn handle<'a>(cx: &Cx, mut call: Call<'a, DeleteRecordsRequest<
     response
 }
 
-fn admit(cx: &Cx, call: &Call<'_, DeleteRecordsRequest<'_>>, name: &str) -> Result<Option<Arc<Hosted>>, ErrorCode> {
+fn admit(
+    cx: &RequestContext,
+    call: &Call<'_, DeleteRecordsRequest<'_>>,
+    name: &str,
+) -> Result<Option<Arc<TopicReplicas>>, ErrorCode> {
     if !call.may(cx, Resource::Topic(name)) {
         return Err(ErrorCode::TOPIC_AUTHORIZATION_FAILED);
     }
-    let hosted = cx.topic(name);
+    let hosted = cx.partitions.topic(name);
     if hosted.as_ref().is_some_and(|hosted| hosted.is_internal) {
         return Err(ErrorCode::INVALID_TOPIC_EXCEPTION);
     }
@@ -81,8 +90,8 @@ fn admit(cx: &Cx, call: &Call<'_, DeleteRecordsRequest<'_>>, name: &str) -> Resu
 
 /// Raises the log start of the leader. Returns the partition, and the offset that all replicas have to reach.
 async fn raise(
-    cx: &Cx,
-    hosted: Option<&Hosted>,
+    cx: &RequestContext,
+    hosted: Option<&TopicReplicas>,
     name: &str,
     asked: &DeleteRecordsPartition,
 ) -> Result<(Arc<Partition>, Offset), ErrorCode> {
@@ -102,7 +111,7 @@ async fn raise(
 
 /// Waits until the low watermark has reached `to`, and returns it.
 async fn until_deleted(
-    cx: &Cx,
+    cx: &RequestContext,
     partition: &Arc<Partition>,
     to: Offset,
     deadline: Monotonic,
@@ -110,6 +119,6 @@ async fn until_deleted(
     tokio::select! {
         biased;
         low = partition.deleted(to) => low.map_err(outcome::unavailable),
-        () = cx.sleep_until(deadline) => Err(ErrorCode::REQUEST_TIMED_OUT),
+        () = cx.host.tasks.sleep_until(deadline) => Err(ErrorCode::REQUEST_TIMED_OUT),
     }
 }

@@ -11,14 +11,16 @@ use crate::api::call::Call;
 use crate::api::records::leaders::{Leaders, Node};
 use crate::api::records::topic;
 use crate::api::session::Stage;
-use crate::cx::rights::{Operation, Resource};
-use crate::cx::sessions::{Audience, Turn, Wanted};
-use crate::cx::{Cx, Hosted, ReadLimit, Region, count};
+use crate::context::{ReadLimit, RequestContext};
+use crate::partitions::{TopicReplicas, count, read_ahead};
+use crate::serving::Region;
+use crate::serving::sessions::{Audience, Turn, Wanted, fresh_id};
 use crate::timings::{FETCH_CONSUMER, FETCH_FOLLOWER};
 use look::{Follower, Look, Looked, Place, Replicas, look, note_progress, reading};
 use ottla_messages::fetch::{
     self, FetchRequest, FetchResponse, FetchableTopicResponse, LeaderIdAndEpoch, NodeEndpoint, PartitionData,
 };
+use ottla_metadata::acl::{Operation, Resource};
 use ottla_wire::ids::BrokerId;
 use ottla_wire::{ErrorCode, Records};
 use std::sync::Arc;
@@ -33,23 +35,23 @@ struct Limits {
 }
 
 /// Reads the partitions, waiting for enough data if necessary, and returns the response.
-pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, FetchRequest<'a>>) -> FetchResponse<'a> {
+pub(crate) async fn handle<'a>(cx: &RequestContext, call: Call<'a, FetchRequest<'a>>) -> FetchResponse<'a> {
     let follower = follower(&call.request);
     let audience = if follower.is_some() { Audience::Followers } else { Audience::Consumers };
     call.note(|timeline| timeline.request = if follower.is_some() { FETCH_FOLLOWER } else { FETCH_CONSUMER });
     if let Some(follower) = follower
-        && cx.shows(call.peer, Operation::ClusterAction, Resource::Cluster)
+        && cx.access.shows(call.peer, Operation::ClusterAction, Resource::Cluster)
     {
-        cx.storage().note_fetch(follower.id);
+        cx.partitions.storage.note_fetch(follower.id);
     }
     let kind = (call.version.can(fetch::TOPIC_IDS), audience);
-    let mut turn = match cx.sessions().begin(&call.request, kind, cx.monotonic()) {
+    let mut turn = match cx.partitions.sessions.begin(&call.request, kind, cx.host.clock.monotonic()) {
         Ok(begun) => begun,
         Err(code) => return FetchResponse { error_code: code.code(), ..FetchResponse::default() },
     };
     call.set_stage(Stage::Settled);
     let mut looked = look_or_wait(cx, &call, &turn, follower).await;
-    call.note(|timeline| timeline.resumed = Some(cx.monotonic()));
+    call.note(|timeline| timeline.resumed = Some(cx.host.clock.monotonic()));
     if audience == Audience::Consumers
         && let Some(wait) = hold(cx, &call, &looked)
     {
@@ -57,7 +59,7 @@ pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, FetchRequest<'a>>) -> Fet
         turn.rest(&looked, Looked::seen);
         return FetchResponse { session_id: turn.id(), ..FetchResponse::default() };
     }
-    cx.sessions().keep(&mut turn, || cx.fresh_session_id(), kind, cx.monotonic());
+    cx.partitions.sessions.keep(&mut turn, || fresh_id(&cx.host), kind, cx.host.clock.monotonic());
     turn.settle(&mut looked, Looked::seen);
     read_cold_ahead(cx, &looked).await;
     if audience == Audience::Followers {
@@ -68,23 +70,23 @@ pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, FetchRequest<'a>>) -> Fet
 }
 
 /// Records the bytes sent to followers for throttled partitions.
-fn note_sent(cx: &Cx, looked: &[Looked]) {
+fn note_sent(cx: &RequestContext, looked: &[Looked]) {
     for one in looked.iter().filter(|one| one.look.size() > 0) {
         if let Ok(place) = &one.place {
             let index = place.partition.index().0;
-            cx.storage().throttles().sent(&place.hosted, index, cx.monotonic(), one.look.size());
+            cx.partitions.storage.throttles().sent(&place.hosted, index, cx.host.clock.monotonic(), one.look.size());
         }
     }
 }
 
 /// Returns the throttle time if the data exceeds the client's quota. The client then gets an empty response and retries
 /// (KIP-219).
-fn hold(cx: &Cx, call: &Call<'_, FetchRequest<'_>>, looked: &[Looked]) -> Option<Duration> {
-    if !cx.has_quotas() {
+fn hold(cx: &RequestContext, call: &Call<'_, FetchRequest<'_>>, looked: &[Looked]) -> Option<Duration> {
+    if !cx.access.quotas.exist() {
         return None;
     }
     let bytes: usize = looked.iter().map(|one| one.look.size()).sum();
-    if bytes == 0 { None } else { cx.hold_fetch(call.peer, call.client_id, bytes) }
+    if bytes == 0 { None } else { cx.access.quotas.hold_fetch(call.peer, call.client_id, bytes) }
 }
 
 /// Returns the broker that fetches as a follower, if one does.
@@ -96,10 +98,10 @@ fn follower(request: &FetchRequest<'_>) -> Option<Follower> {
 }
 
 /// Finds the partitions that the request must read.
-async fn take(cx: &Cx, call: &Call<'_, FetchRequest<'_>>, turn: &Turn) -> Vec<Looked> {
+async fn take(cx: &RequestContext, call: &Call<'_, FetchRequest<'_>>, turn: &Turn) -> Vec<Looked> {
     let items = turn.take();
     let mut looked: Vec<Looked> = Vec::with_capacity(items.len());
-    let mut last: Option<(Wanted, Result<Arc<Hosted>, ErrorCode>)> = None;
+    let mut last: Option<(Wanted, Result<Arc<TopicReplicas>, ErrorCode>)> = None;
     for item in items {
         let hosted = match last.take() {
             Some((other, hosted)) if item.wanted.is_of_topic(&other) => hosted,
@@ -116,7 +118,11 @@ async fn take(cx: &Cx, call: &Call<'_, FetchRequest<'_>>, turn: &Turn) -> Vec<Lo
     looked
 }
 
-fn locate(cx: &Cx, call: &Call<'_, FetchRequest<'_>>, wanted: &Wanted) -> Result<Arc<Hosted>, ErrorCode> {
+fn locate(
+    cx: &RequestContext,
+    call: &Call<'_, FetchRequest<'_>>,
+    wanted: &Wanted,
+) -> Result<Arc<TopicReplicas>, ErrorCode> {
     if wanted.topic_id.is_zero() && call.version.can(fetch::TOPIC_IDS) {
         return Err(ErrorCode::UNKNOWN_TOPIC_ID);
     }
@@ -124,23 +130,23 @@ fn locate(cx: &Cx, call: &Call<'_, FetchRequest<'_>>, wanted: &Wanted) -> Result
 }
 
 /// Returns whether the caller may read a topic; brokers may read all.
-fn may_read(cx: &Cx, call: &Call<'_, FetchRequest<'_>>, topic: &str) -> bool {
+fn may_read(cx: &RequestContext, call: &Call<'_, FetchRequest<'_>>, topic: &str) -> bool {
     match follower(&call.request) {
-        Some(_) => cx.allows(call.peer, Operation::ClusterAction, Resource::Cluster),
+        Some(_) => cx.access.allows(call.peer, Operation::ClusterAction, Resource::Cluster),
         None => call.may(cx, Resource::Topic(topic)),
     }
 }
 
 /// Reads partitions until there is enough data or the client's maximum wait has passed.
 async fn look_or_wait(
-    cx: &Cx,
+    cx: &RequestContext,
     call: &Call<'_, FetchRequest<'_>>,
     turn: &Turn,
     follower: Option<Follower>,
 ) -> Vec<Looked> {
-    let mut max_bytes = usize::try_from(call.request.max_bytes.min(cx.fetch_bytes_max())).unwrap_or(0);
+    let mut max_bytes = usize::try_from(call.request.max_bytes.min(cx.config.network.fetch_bytes_max)).unwrap_or(0);
     if follower.is_none() {
-        max_bytes = max_bytes.min(cx.fetch_bytes_within_quota(call.peer, call.client_id));
+        max_bytes = max_bytes.min(cx.access.quotas.fetch_bytes_max(call.peer, call.client_id));
     }
     let is_consumer = follower.is_none();
     let limits = Limits {
@@ -163,10 +169,10 @@ async fn look_or_wait(
         note_all(&mut looked, follower);
     }
     look_all(&limits, &mut looked);
-    if max_wait.is_zero() || turn.is_empty() || is_enough(&limits, &looked) || cx.is_stopping() {
+    if max_wait.is_zero() || turn.is_empty() || is_enough(&limits, &looked) || cx.partitions.is_stopping() {
         return looked;
     }
-    let mut timer = cx.sleep_until(cx.monotonic() + max_wait);
+    let mut timer = cx.host.tasks.sleep_until(cx.host.clock.monotonic() + max_wait);
     loop {
         // A newly watched partition may have changed before the watch began.
         let is_late = !turn.rest(&looked, Looked::seen)
@@ -179,7 +185,7 @@ async fn look_or_wait(
             looked = take(cx, call, turn).await;
         }
         look_all(&limits, &mut looked);
-        if is_late || is_enough(&limits, &looked) || cx.is_stopping() {
+        if is_late || is_enough(&limits, &looked) || cx.partitions.is_stopping() {
             return looked;
         }
     }
@@ -220,15 +226,20 @@ fn look_all(limits: &Limits, looked: &mut [Looked]) {
 }
 
 /// Loads uncached data on the directory's thread, so that sending never waits for the disk.
-async fn read_cold_ahead(cx: &Cx, looked: &[Looked]) {
+async fn read_cold_ahead(cx: &RequestContext, looked: &[Looked]) {
     for one in looked {
         if let (Ok(place), Some(slice)) = (&one.place, &one.look.slice) {
-            cx.read_ahead(&place.partition, slice).await;
+            read_ahead(&cx.host, &place.partition, slice).await;
         }
     }
 }
 
-fn respond<'a>(cx: &Cx, call: &Call<'a, FetchRequest<'a>>, session_id: i32, looked: Vec<Looked>) -> FetchResponse<'a> {
+fn respond<'a>(
+    cx: &RequestContext,
+    call: &Call<'a, FetchRequest<'a>>,
+    session_id: i32,
+    looked: Vec<Looked>,
+) -> FetchResponse<'a> {
     let mut response = FetchResponse { session_id, ..FetchResponse::default() };
     let mut regions = call.regions.lock();
     let mut leaders = Leaders::new(cx, call.peer);
@@ -247,7 +258,7 @@ fn respond<'a>(cx: &Cx, call: &Call<'a, FetchRequest<'a>>, session_id: i32, look
     response
 }
 
-fn count_fetched(cx: &Cx, call: &Call<'_, FetchRequest<'_>>, one: &Looked) {
+fn count_fetched(cx: &RequestContext, call: &Call<'_, FetchRequest<'_>>, one: &Looked) {
     if one.look.code != ErrorCode::NONE {
         call.count_error(cx, "Fetch", one.look.code);
     }
@@ -255,7 +266,7 @@ fn count_fetched(cx: &Cx, call: &Call<'_, FetchRequest<'_>>, one: &Looked) {
     let meters = &place.hosted.meters;
     count(&meters.fetch_requests, 1);
     if follower(&call.request).is_some() {
-        cx.meters().replicated_bytes.add(one.look.size() as u64);
+        cx.partitions.meters.replicated_bytes.add(one.look.size() as u64);
     } else if one.look.size() > 0 {
         count(&meters.bytes_out, one.look.size() as u64);
         call.note(|timeline| timeline.topic = timeline.topic.take().or_else(|| Some(place.hosted.name.clone())));

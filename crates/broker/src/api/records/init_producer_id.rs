@@ -3,16 +3,19 @@
 
 use crate::api::call::Call;
 use crate::api::transactions::fresh_id;
-use crate::cx::Cx;
-use crate::cx::rights::{Operation, Resource};
-use crate::cx::transactions::{Command, Init, Producer};
+use crate::context::RequestContext;
+use crate::context::transactions::{Command, Init, Producer};
 use ottla_messages::init_producer_id::{self, InitProducerIdRequest, InitProducerIdResponse};
+use ottla_metadata::acl::{Operation, Resource};
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::{ProducerEpoch, ProducerId};
 use std::sync::Arc;
 
 /// Gives the producer its id and epoch.
-pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, InitProducerIdRequest<'a>>) -> InitProducerIdResponse {
+pub(crate) async fn handle<'a>(
+    cx: &RequestContext,
+    call: Call<'a, InitProducerIdRequest<'a>>,
+) -> InitProducerIdResponse {
     let given = match &call.request.transactional_id {
         Some(id) => transactional(cx, &call, id).await,
         None => idempotent(cx, &call).await,
@@ -38,18 +41,22 @@ fn refused(code: ErrorCode) -> InitProducerIdResponse {
     }
 }
 
-async fn idempotent(cx: &Cx, call: &Call<'_, InitProducerIdRequest<'_>>) -> Result<Producer, ErrorCode> {
-    let may = cx.may_write_some_topic(call.peer) || call.may(cx, Resource::Cluster);
+async fn idempotent(cx: &RequestContext, call: &Call<'_, InitProducerIdRequest<'_>>) -> Result<Producer, ErrorCode> {
+    let may = cx.access.may_write_some_topic(call.peer) || call.may(cx, Resource::Cluster);
     if !may {
         return Err(ErrorCode::CLUSTER_AUTHORIZATION_FAILED);
     }
     // A client that bumps its epoch gets another id instead, which serves it as well.
     expected(&call.request)?;
-    Ok(Producer { id: cx.producer_id().await?, epoch: ProducerEpoch(0) })
+    Ok(Producer { id: cx.cluster.producer_id().await?, epoch: ProducerEpoch(0) })
 }
 
-async fn transactional(cx: &Cx, call: &Call<'_, InitProducerIdRequest<'_>>, id: &str) -> Result<Producer, ErrorCode> {
-    if !cx.allows(call.peer, Operation::Write, Resource::TransactionalId(id)) {
+async fn transactional(
+    cx: &RequestContext,
+    call: &Call<'_, InitProducerIdRequest<'_>>,
+    id: &str,
+) -> Result<Producer, ErrorCode> {
+    if !cx.access.allows(call.peer, Operation::Write, Resource::TransactionalId(id)) {
         return Err(ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED);
     }
     let expected = expected(&call.request)?;

@@ -3,12 +3,14 @@
 
 use crate::api::call::Call;
 use crate::api::records::{fetch, led, outcome, replica};
-use crate::cx::rights::Resource;
-use crate::cx::{Cx, Hosted, Partition, TimestampOffset};
+use crate::context::{Partition, RequestContext, TimestampOffset};
+use crate::partitions::TopicReplicas;
+use crate::threads::on_directory_thread;
 use ottla_messages::list_offsets::{
     self, ListOffsetsPartition, ListOffsetsPartitionResponse, ListOffsetsRequest, ListOffsetsResponse,
     ListOffsetsTopicResponse,
 };
+use ottla_metadata::acl::Resource;
 use ottla_wire::ids::{LeaderEpoch, Offset};
 use ottla_wire::version::Capability;
 use ottla_wire::{ApiVersion, ErrorCode};
@@ -48,14 +50,17 @@ impl Mark {
 }
 
 /// Returns one result per partition.
-pub(crate) async fn handle<'a>(cx: &Cx, mut call: Call<'a, ListOffsetsRequest<'a>>) -> ListOffsetsResponse<'a> {
+pub(crate) async fn handle<'a>(
+    cx: &RequestContext,
+    mut call: Call<'a, ListOffsetsRequest<'a>>,
+) -> ListOffsetsResponse<'a> {
     let topics = std::mem::take(&mut call.request.topics);
     let mut response =
         ListOffsetsResponse { topics: Vec::with_capacity(topics.len()), ..ListOffsetsResponse::default() };
     let mut seen = BTreeSet::new();
     for topic in topics {
         let may = call.may(cx, Resource::Topic(&topic.name));
-        let hosted = cx.topic(&topic.name);
+        let hosted = cx.partitions.topic(&topic.name);
         let mut partitions = Vec::with_capacity(topic.partitions.len());
         for asked in &topic.partitions {
             let mut answer = ListOffsetsPartitionResponse {
@@ -88,10 +93,10 @@ pub(crate) async fn handle<'a>(cx: &Cx, mut call: Call<'a, ListOffsetsRequest<'a
 }
 
 async fn look(
-    cx: &Cx,
+    cx: &RequestContext,
     call: &Call<'_, ListOffsetsRequest<'_>>,
     name: &str,
-    hosted: Option<&Hosted>,
+    hosted: Option<&TopicReplicas>,
     asked: &ListOffsetsPartition,
 ) -> Result<Option<TimestampOffset>, ErrorCode> {
     let mark = Mark::of(asked.timestamp, call.version).ok_or(ErrorCode::UNSUPPORTED_VERSION)?;
@@ -144,7 +149,7 @@ fn is_end_known(call: &Call<'_, ListOffsetsRequest<'_>>, partition: &Partition) 
 }
 
 /// Looks a time up on the thread of the directory: index and batch may have to come from the disk.
-async fn search(cx: &Cx, partition: &Partition, mark: Mark) -> Result<Option<TimestampOffset>, ErrorCode> {
+async fn search(cx: &RequestContext, partition: &Partition, mark: Mark) -> Result<Option<TimestampOffset>, ErrorCode> {
     let view = partition.view().clone();
     let dir = view.log_dir().clone();
     let search = move || match mark {
@@ -152,5 +157,5 @@ async fn search(cx: &Cx, partition: &Partition, mark: Mark) -> Result<Option<Tim
         Mark::MaxTimestamp => view.offset_of_max_timestamp(),
         Mark::Latest | Mark::Earliest | Mark::EarliestLocal | Mark::Tiered => Ok(None),
     };
-    cx.on_lane(&dir, search).await.map_err(|error| outcome::read(&error))
+    on_directory_thread(&cx.host, &dir, search).await.map_err(|error| outcome::read(&error))
 }

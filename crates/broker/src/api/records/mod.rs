@@ -10,27 +10,33 @@ pub(crate) mod open_transaction;
 pub(crate) mod outcome;
 pub(crate) mod produce;
 
-use crate::cx::{Cx, Hosted, Partition};
+use crate::context::{Partition, RequestContext};
+use crate::partitions::TopicReplicas;
 use ottla_wire::{ErrorCode, Uuid};
 use std::sync::Arc;
 
 /// Returns the requested topic if `may` authorizes the caller. An unauthorized caller cannot learn whether a name
 /// exists. A topic may exist without a replica on this broker.
-pub(crate) fn topic(cx: &Cx, name: &str, id: Uuid, may: impl Fn(&str) -> bool) -> Result<Arc<Hosted>, ErrorCode> {
+pub(crate) fn topic(
+    cx: &RequestContext,
+    name: &str,
+    id: Uuid,
+    may: impl Fn(&str) -> bool,
+) -> Result<Arc<TopicReplicas>, ErrorCode> {
     if id.is_zero() {
         if !may(name) {
             return Err(ErrorCode::TOPIC_AUTHORIZATION_FAILED);
         }
-        let absent = || match cx.image().topic(name) {
+        let absent = || match cx.cluster.image().topic(name) {
             Some(_) => ErrorCode::NOT_LEADER_OR_FOLLOWER,
             None => ErrorCode::UNKNOWN_TOPIC_OR_PARTITION,
         };
-        return cx.topic(name).ok_or_else(absent);
+        return cx.partitions.topic(name).ok_or_else(absent);
     }
-    if let Some(hosted) = cx.topic_by_id(id) {
+    if let Some(hosted) = cx.partitions.topic_by_id(id) {
         return if may(&hosted.name) { Ok(hosted) } else { Err(ErrorCode::TOPIC_AUTHORIZATION_FAILED) };
     }
-    Err(match cx.image().topic_by_id(&id) {
+    Err(match cx.cluster.image().topic_by_id(&id) {
         Some(topic) if may(&topic.name) => ErrorCode::NOT_LEADER_OR_FOLLOWER,
         Some(_) => ErrorCode::TOPIC_AUTHORIZATION_FAILED,
         None => ErrorCode::UNKNOWN_TOPIC_ID,
@@ -39,8 +45,8 @@ pub(crate) fn topic(cx: &Cx, name: &str, id: Uuid, may: impl Fn(&str) -> bool) -
 
 /// Returns partition `index` of an authorized topic, if this broker leads it in leader epoch `epoch` (-1 for any).
 pub(crate) fn led(
-    cx: &Cx,
-    hosted: Option<&Hosted>,
+    cx: &RequestContext,
+    hosted: Option<&TopicReplicas>,
     name: &str,
     index: i32,
     epoch: i32,
@@ -53,13 +59,13 @@ pub(crate) fn led(
 
 /// Returns this broker's replica of the partition `index`, whether it leads or follows.
 pub(crate) fn replica<'a>(
-    cx: &Cx,
-    hosted: Option<&'a Hosted>,
+    cx: &RequestContext,
+    hosted: Option<&'a TopicReplicas>,
     name: &str,
     index: i32,
 ) -> Result<&'a Arc<Partition>, ErrorCode> {
     let found = hosted.map_or(Err(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION), |hosted| hosted.find(index));
-    found.map_err(|code| match cx.leader_of(name, Uuid::ZERO, index) {
+    found.map_err(|code| match cx.cluster.leader_of(name, Uuid::ZERO, index) {
         Some(_) if code == ErrorCode::UNKNOWN_TOPIC_OR_PARTITION => ErrorCode::NOT_LEADER_OR_FOLLOWER,
         Some(_) | None => code,
     })

@@ -2,25 +2,25 @@
 
 use crate::api::call::Call;
 use crate::api::records::led;
-use crate::cx::Cx;
-use crate::cx::rights::{Operation, Resource};
+use crate::context::RequestContext;
 use ottla_messages::offset_for_leader_epoch::{
     EpochEndOffset, OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse, OffsetForLeaderTopicResult,
 };
+use ottla_metadata::acl::{Operation, Resource};
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::LeaderEpoch;
 
 /// Returns one result per partition.
 pub(crate) async fn handle<'a>(
-    cx: &Cx,
+    cx: &RequestContext,
     mut call: Call<'a, OffsetForLeaderEpochRequest<'a>>,
 ) -> OffsetForLeaderEpochResponse<'a> {
     let topics = std::mem::take(&mut call.request.topics);
     // Both followers and consumers send this request (KIP-320).
-    let is_broker = cx.shows(call.peer, Operation::ClusterAction, Resource::Cluster);
+    let is_broker = cx.access.shows(call.peer, Operation::ClusterAction, Resource::Cluster);
     let answered = topics.into_iter().map(|topic| {
         let may = is_broker || call.may(cx, Resource::Topic(&topic.topic));
-        let hosted = cx.topic(&topic.topic);
+        let hosted = cx.partitions.topic(&topic.topic);
         let partitions = topic.partitions.iter().map(|asked| {
             let mut answer = EpochEndOffset { partition: asked.partition, ..EpochEndOffset::default() };
             let partition = match may {

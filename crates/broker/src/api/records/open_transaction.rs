@@ -7,8 +7,8 @@
 
 use super::produce::{Opening, Rejected};
 use crate::api::call::Call;
-use crate::cx::transactions::{Add, Fault};
-use crate::cx::{Cx, Guard, Origin};
+use crate::context::transactions::{Add, Fault};
+use crate::context::{Guard, Origin, RequestContext};
 use ottla_messages::produce::{self, ProduceRequest};
 use ottla_wire::ErrorCode;
 use std::collections::BTreeSet;
@@ -18,14 +18,19 @@ use std::sync::Arc;
 type Confirmed = Vec<Result<Origin, Rejected>>;
 
 /// Verifies with the coordinator that these batches may open a transaction in their partitions.
-pub(super) async fn confirm(cx: &Cx, call: &Call<'_, ProduceRequest<'_>>, openings: &[&Opening]) -> Confirmed {
-    if !call.version.can(produce::TRANSACTION_V2) && !cx.storage().settings().transactions.verifies_partitions {
+pub(super) async fn confirm(
+    cx: &RequestContext,
+    call: &Call<'_, ProduceRequest<'_>>,
+    openings: &[&Opening],
+) -> Confirmed {
+    if !call.version.can(produce::TRANSACTION_V2) && !cx.partitions.storage.settings().transactions.verifies_partitions
+    {
         return openings.iter().map(|_| Ok(Origin::Verified(Guard::NOT_NEEDED))).collect();
     }
     // Create the guards before the confirmation, so that a marker written in between invalidates them.
     let mut confirmed = begin_all(cx, call, openings).await;
     let Some(add) = question(call, openings, &confirmed) else { return confirmed };
-    if let Err(fault) = cx.confirm_in_transaction(add).await {
+    if let Err(fault) = cx.coordinators.confirm_in_transaction(add).await {
         for outcome in confirmed.iter_mut().filter(|outcome| matches!(outcome, Ok(Origin::Verified(_)))) {
             *outcome = Err(rejected(fault, call));
         }
@@ -34,7 +39,7 @@ pub(super) async fn confirm(cx: &Cx, call: &Call<'_, ProduceRequest<'_>>, openin
 }
 
 /// Begins the verification in each partition whose transaction is still not open.
-async fn begin_all(cx: &Cx, call: &Call<'_, ProduceRequest<'_>>, openings: &[&Opening]) -> Confirmed {
+async fn begin_all(cx: &RequestContext, call: &Call<'_, ProduceRequest<'_>>, openings: &[&Opening]) -> Confirmed {
     let producer = openings.first().map(|opening| opening.producer());
     let mut confirmed = Vec::with_capacity(openings.len());
     for opening in openings {
@@ -44,7 +49,7 @@ async fn begin_all(cx: &Cx, call: &Call<'_, ProduceRequest<'_>>, openings: &[&Op
             continue;
         }
         let first = opening.first_batch(call.version.can(produce::TRANSACTION_V2));
-        let now = cx.wall();
+        let now = cx.host.clock.wall();
         let begun = opening.partition.when_free(|log| log.begin_verification(&first, now)).await;
         confirmed.push(match begun {
             Ok(Some(guard)) => Ok(Origin::Verified(guard)),

@@ -1,6 +1,6 @@
 //! The only mapping from partition errors to Kafka's error codes.
 
-use crate::cx::{AppendError, FetchError, ReadError, Refusal, Unavailable, Uncommitted};
+use crate::context::{AppendError, FetchError, ReadError, Refusal, Unavailable};
 use ottla_wire::ErrorCode;
 
 /// Returns the code of a partition that does not serve.
@@ -9,14 +9,6 @@ pub(crate) fn unavailable(why: Unavailable) -> ErrorCode {
         Unavailable::NotLeader => ErrorCode::NOT_LEADER_OR_FOLLOWER,
         Unavailable::Deleted => ErrorCode::UNKNOWN_TOPIC_OR_PARTITION,
         Unavailable::Offline => ErrorCode::KAFKA_STORAGE_ERROR,
-    }
-}
-
-/// Returns the code of a batch that was not committed.
-pub(crate) fn uncommitted(why: Uncommitted) -> ErrorCode {
-    match why {
-        Uncommitted::Unavailable(why) => unavailable(why),
-        Uncommitted::TimedOut => ErrorCode::REQUEST_TIMED_OUT,
     }
 }
 

@@ -10,17 +10,18 @@ use crate::api::call::{Call, Outcome};
 use crate::api::records::leaders::{Leaders, Node};
 use crate::api::records::{self, open_transaction, outcome};
 use crate::api::session::Stage;
-use crate::cx::quotas::Limited;
-use crate::cx::rights::{Operation, Resource};
-use crate::cx::transactions::{Producer, TopicPartition};
-use crate::cx::{
-    AppendError, Cx, FirstBatch, Hosted, Origin, Partition, Refusal, RequiredAcks, Ticket, Unavailable, Written, count,
+use crate::context::transactions::{Producer, TopicPartition};
+use crate::context::{
+    AppendError, FirstBatch, Origin, Partition, Refusal, RequestContext, RequiredAcks, Ticket, Unavailable, Written,
 };
+use crate::partitions::{TopicReplicas, count};
 use bytes::Bytes;
 use ottla_messages::produce::{
     self, BatchIndexAndErrorMessage, LeaderIdAndEpoch, NodeEndpoint, PartitionProduceData, PartitionProduceResponse,
     ProduceRequest, ProduceResponse, TopicProduceData, TopicProduceResponse,
 };
+use ottla_metadata::acl::{Operation, Resource};
+use ottla_metadata::quota::Limited;
 use ottla_wire::ErrorCode;
 use ottla_wire::batch::{BatchError, DoorRules, SharedBatch, ValidBatch};
 use ottla_wire::codec::Compression;
@@ -91,7 +92,10 @@ pub(super) enum Rejected {
 }
 
 /// Appends the batches, waits according to `acks`, and responds. There is no response for `acks=0`.
-pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, ProduceRequest<'a>>) -> Result<ProduceResponse<'a>, Outcome> {
+pub(crate) async fn handle<'a>(
+    cx: &RequestContext,
+    call: Call<'a, ProduceRequest<'a>>,
+) -> Result<ProduceResponse<'a>, Outcome> {
     let acks = call.request.acks;
     let topics = call.request.topic_data.len();
     let response = ProduceResponse { responses: Vec::with_capacity(topics), ..ProduceResponse::default() };
@@ -110,11 +114,11 @@ pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, ProduceRequest<'a>>) -> R
     call.set_stage(Stage::Settled);
     await_flushes(&mut response, &batches).await;
     call.note(|timeline| {
-        timeline.waits = Some(cx.monotonic());
+        timeline.waits = Some(cx.host.clock.monotonic());
         timeline.topic = batches.first().map(|batch| batch.partition.topic().clone());
     });
     // In durable mode no acknowledgement comes before the journal holds the batch.
-    if acks == -1 || (acks == 1 && cx.config().durable_acks) {
+    if acks == -1 || (acks == 1 && cx.config.durable_acks) {
         await_commits(cx, &call, &mut response, &batches).await;
     }
     for partition in response.responses.iter().flat_map(|topic| &topic.partition_responses) {
@@ -137,7 +141,7 @@ fn silence(response: &ProduceResponse<'_>) -> Outcome {
 }
 
 async fn submit_topic<'a>(
-    cx: &Cx,
+    cx: &RequestContext,
     call: &Call<'a, ProduceRequest<'a>>,
     topic: &TopicProduceData<'a>,
     request: &mut Request<'a>,
@@ -180,10 +184,10 @@ async fn submit_topic<'a>(
 
 /// Returns the topic if the caller may write to it. An unauthorized caller cannot learn whether it exists.
 fn admit_topic(
-    cx: &Cx,
+    cx: &RequestContext,
     call: &Call<'_, ProduceRequest<'_>>,
     topic: &TopicProduceData<'_>,
-) -> Result<Arc<Hosted>, ErrorCode> {
+) -> Result<Arc<TopicReplicas>, ErrorCode> {
     let found = records::topic(cx, &topic.name, topic.topic_id, |name| call.may(cx, Resource::Topic(name)))?;
     if found.is_internal && call.client_id != "__admin_client" {
         return Err(ErrorCode::INVALID_TOPIC_EXCEPTION);
@@ -204,9 +208,9 @@ struct Admitted<'t> {
 
 /// Validates the batch for one partition, and counts it if it is rejected.
 fn admit<'t>(
-    cx: &Cx,
+    cx: &RequestContext,
     call: &Call<'_, ProduceRequest<'_>>,
-    topic: &'t Hosted,
+    topic: &'t TopicReplicas,
     data: &PartitionProduceData<'_>,
 ) -> Result<Admitted<'t>, Rejected> {
     let checked = check(cx, call, topic, data);
@@ -218,16 +222,16 @@ fn admit<'t>(
 }
 
 fn check<'t>(
-    cx: &Cx,
+    cx: &RequestContext,
     call: &Call<'_, ProduceRequest<'_>>,
-    topic: &'t Hosted,
+    topic: &'t TopicReplicas,
     data: &PartitionProduceData<'_>,
 ) -> Result<Admitted<'t>, Rejected> {
     let partition = topic.find(data.index).map_err(Rejected::Code)?;
     partition.leads().map_err(|why| Rejected::Code(outcome::unavailable(why)))?;
     let records = data.records.map(|records| records.bytes()).unwrap_or_default();
     let rules = topic.rules.for_version(call.version);
-    let batch = ValidBatch::check(records, &rules, cx.wall().0).map_err(Rejected::Batch)?;
+    let batch = ValidBatch::check(records, &rules, cx.host.clock.wall().0).map_err(Rejected::Batch)?;
     if batch.is_transactional() {
         check_transactional_id(cx, call).map_err(Rejected::Code)?;
     }
@@ -246,9 +250,9 @@ fn check<'t>(
 }
 
 /// Checks that a transactional write has a transactional id that the caller is authorized for.
-fn check_transactional_id(cx: &Cx, call: &Call<'_, ProduceRequest<'_>>) -> Result<(), ErrorCode> {
+fn check_transactional_id(cx: &RequestContext, call: &Call<'_, ProduceRequest<'_>>) -> Result<(), ErrorCode> {
     let id = call.request.transactional_id.as_deref();
-    let may = |id: &str| cx.allows(call.peer, Operation::Write, Resource::TransactionalId(id));
+    let may = |id: &str| cx.access.allows(call.peer, Operation::Write, Resource::TransactionalId(id));
     if id.is_some_and(may) { Ok(()) } else { Err(ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED) }
 }
 
@@ -314,7 +318,7 @@ async fn await_appends(response: &mut ProduceResponse<'_>, batches: &mut [Batch]
 
 /// Submits batches again that the log has refused as unverified, once their coordinator has confirmed them.
 async fn open_transactions(
-    cx: &Cx,
+    cx: &RequestContext,
     call: &Call<'_, ProduceRequest<'_>>,
     response: &mut ProduceResponse<'_>,
     batches: &mut [Batch],
@@ -347,7 +351,7 @@ async fn open_transactions(
 }
 
 /// Adds the current leaders to the response, so that clients need no metadata request (KIP-951).
-fn add_leaders(cx: &Cx, call: &Call<'_, ProduceRequest<'_>>, response: &mut ProduceResponse<'_>) {
+fn add_leaders(cx: &RequestContext, call: &Call<'_, ProduceRequest<'_>>, response: &mut ProduceResponse<'_>) {
     if !call.version.can(produce::NEW_LEADER_HINT) {
         return;
     }

@@ -1,23 +1,26 @@
 //! AlterClientQuotas: quotas of users, client ids and addresses are set and removed (KIP-546).
 
 use crate::api::call::Call;
-use crate::cx::Cx;
-use crate::cx::rights::Resource;
+use crate::context::RequestContext;
 use ottla_messages::alter_client_quotas::{
     AlterClientQuotasRequest, AlterClientQuotasResponse, OpData, RequestEntityData, RequestEntryData,
     ResponseEntityData, ResponseEntryData,
 };
+use ottla_metadata::acl::Resource;
 use ottla_metadata::controller::{Answer, Command, QuotaChange, Refusal};
 use ottla_wire::ErrorCode;
 
 /// Returns one result per entity, in the order of the request.
-pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, AlterClientQuotasRequest<'a>>) -> AlterClientQuotasResponse<'a> {
+pub(crate) async fn handle<'a>(
+    cx: &RequestContext,
+    call: Call<'a, AlterClientQuotasRequest<'a>>,
+) -> AlterClientQuotasResponse<'a> {
     let entries = &call.request.entries;
     let outcomes = if call.may(cx, Resource::Cluster) {
         let (changes, validate_only) = (entries.iter().map(change).collect(), call.request.validate_only);
-        cx.control().submit(&Command::AlterQuotas { changes, validate_only }).await
+        cx.cluster.control.submit(&Command::AlterQuotas { changes, validate_only }).await
     } else {
-        Err(Refusal::new(cx.cluster_denial(), "Cluster authorization failed."))
+        Err(Refusal::new(cx.access.cluster_denial(), "Cluster authorization failed."))
     };
     let outcomes = match outcomes {
         Ok(Answer::Quotas(outcomes)) => outcomes,

@@ -1,12 +1,12 @@
 //! AlterUserScramCredentials: passwords of users are set and deleted, as salted hashes (KIP-554).
 
 use crate::api::call::Call;
-use crate::cx::Cx;
-use crate::cx::rights::Resource;
+use crate::context::RequestContext;
 use ottla_messages::alter_user_scram_credentials::{
     AlterUserScramCredentialsRequest, AlterUserScramCredentialsResponse, AlterUserScramCredentialsResult,
     ScramCredentialUpsertion,
 };
+use ottla_metadata::acl::Resource;
 use ottla_metadata::controller::{Answer, Command, CredentialChange, Refusal};
 use ottla_wire::ErrorCode;
 use ottla_wire::sasl::scram::{Credential, ScramMechanism};
@@ -14,12 +14,12 @@ use std::collections::BTreeSet;
 
 /// Returns one result per user.
 pub(crate) async fn handle<'a>(
-    cx: &Cx,
+    cx: &RequestContext,
     call: Call<'a, AlterUserScramCredentialsRequest<'a>>,
 ) -> AlterUserScramCredentialsResponse<'a> {
     let changes = changes(&call.request);
     let outcomes = if call.may(cx, Resource::Cluster) {
-        match cx.control().submit(&Command::AlterCredentials(changes.clone())).await {
+        match cx.cluster.control.submit(&Command::AlterCredentials(changes.clone())).await {
             Ok(Answer::Users(outcomes)) => outcomes,
             Ok(_) => Vec::new(),
             Err(refusal) => refused(changes, &refusal),

@@ -2,15 +2,15 @@
 
 use super::{NO_AUTHORIZER, UNKNOWN};
 use crate::api::call::{Call, Outcome};
-use crate::cx::Cx;
-use crate::cx::rights::Resource;
+use crate::context::RequestContext;
 use ottla_messages::create_acls::{AclCreation, AclCreationResult, CreateAclsRequest, CreateAclsResponse};
+use ottla_metadata::acl::Resource;
 use ottla_metadata::controller::{Answer, Command, NewAcl, Refusal};
 use ottla_wire::ErrorCode;
 
 /// Returns one result per ACL, in the order of the request.
 pub(crate) async fn handle<'a>(
-    cx: &Cx,
+    cx: &RequestContext,
     call: Call<'a, CreateAclsRequest<'a>>,
 ) -> Result<CreateAclsResponse<'a>, Outcome> {
     let wanted = &call.request.creations;
@@ -21,11 +21,11 @@ pub(crate) async fn handle<'a>(
         return Err(Outcome::Close("CreateAcls has an element of an unknown kind".to_owned()));
     }
     let outcomes = if !call.may(cx, Resource::Cluster) {
-        Err(Refusal::new(cx.cluster_denial(), "Cluster authorization failed."))
-    } else if cx.config().authorizer.is_none() {
+        Err(Refusal::new(cx.access.cluster_denial(), "Cluster authorization failed."))
+    } else if cx.config.authorizer.is_none() {
         Err(Refusal::new(ErrorCode::SECURITY_DISABLED, NO_AUTHORIZER))
     } else {
-        cx.control().submit(&Command::CreateAcls(wanted.iter().map(new_acl).collect())).await
+        cx.cluster.control.submit(&Command::CreateAcls(wanted.iter().map(new_acl).collect())).await
     };
     let results = match outcomes {
         Ok(Answer::CreatedAcls(outcomes)) => outcomes.into_iter().map(|outcome| result(outcome.err())).collect(),

@@ -2,17 +2,17 @@
 
 use super::token_requests::{NO_TIME, REQUESTERS, are_allowed};
 use crate::api::call::Call;
-use crate::cx::Cx;
-use crate::cx::rights::{Principal, Resource};
+use crate::context::RequestContext;
 use ottla_messages::create_delegation_token::{CreateDelegationTokenRequest, CreateDelegationTokenResponse};
 use ottla_messages::records::metadata::DelegationTokenRecord;
+use ottla_metadata::acl::{Principal, Resource};
 use ottla_metadata::controller::{Answer, Command, NewToken, Refusal};
 use ottla_wire::ErrorCode;
 use ottla_wire::sasl::token::TokenHmac;
 
 /// Returns the token and its HMAC, by which clients log in.
 pub(crate) async fn handle<'a>(
-    cx: &Cx,
+    cx: &RequestContext,
     call: Call<'a, CreateDelegationTokenRequest<'a>>,
 ) -> CreateDelegationTokenResponse<'a> {
     let requester = call.peer.identity.principal.clone();
@@ -51,7 +51,7 @@ fn owner(request: &CreateDelegationTokenRequest<'_>) -> Option<Principal> {
 }
 
 async fn create(
-    cx: &Cx,
+    cx: &RequestContext,
     call: &Call<'_, CreateDelegationTokenRequest<'_>>,
     (owner, requester): (Principal, Principal),
 ) -> Result<(DelegationTokenRecord<'static>, TokenHmac), Refusal> {
@@ -64,9 +64,9 @@ async fn create(
     let renewers = call.request.renewers.iter();
     let renewers = renewers.map(|renewer| Principal::new(&renewer.principal_type, &renewer.principal_name)).collect();
     let lifetime_ms = call.request.max_lifetime_ms;
-    let wanted = NewToken { owner, requester, renewers, lifetime_ms, now: cx.wall() };
-    let answer = cx.control().submit(&Command::CreateToken(wanted)).await?;
-    match (answer, &cx.config().tokens.key) {
+    let wanted = NewToken { owner, requester, renewers, lifetime_ms, now: cx.host.clock.wall() };
+    let answer = cx.cluster.control.submit(&Command::CreateToken(wanted)).await?;
+    match (answer, &cx.config.tokens.key) {
         (Answer::Token(token), Some(key)) => {
             let hmac = key.sign(&token.token_id);
             Ok((*token, hmac))

@@ -2,18 +2,17 @@
 
 use super::{NO_AUTHORIZER, UNKNOWN};
 use crate::api::call::{Call, Outcome};
-use crate::cx::Cx;
-use crate::cx::rights::Resource;
+use crate::context::RequestContext;
 use ottla_messages::delete_acls::{
     DeleteAclsFilter, DeleteAclsFilterResult, DeleteAclsMatchingAcl, DeleteAclsRequest, DeleteAclsResponse,
 };
-use ottla_metadata::acl::{Acl, Filter, FilterFault};
+use ottla_metadata::acl::{Acl, Filter, FilterFault, Resource};
 use ottla_metadata::controller::{Answer, Command, Refusal};
 use ottla_wire::ErrorCode;
 
 /// Returns one result per filter, in the order of the request, with the ACLs that each has removed.
 pub(crate) async fn handle<'a>(
-    cx: &Cx,
+    cx: &RequestContext,
     call: Call<'a, DeleteAclsRequest<'a>>,
 ) -> Result<DeleteAclsResponse<'a>, Outcome> {
     let filters = &call.request.filters;
@@ -24,11 +23,11 @@ pub(crate) async fn handle<'a>(
         return Err(Outcome::Close("DeleteAcls has an element of an unknown kind".to_owned()));
     }
     let outcomes = if !call.may(cx, Resource::Cluster) {
-        Err(Refusal::new(cx.cluster_denial(), "Cluster authorization failed."))
-    } else if cx.config().authorizer.is_none() {
+        Err(Refusal::new(cx.access.cluster_denial(), "Cluster authorization failed."))
+    } else if cx.config.authorizer.is_none() {
         Err(Refusal::new(ErrorCode::SECURITY_DISABLED, NO_AUTHORIZER))
     } else {
-        cx.control().submit(&Command::DeleteAcls(filters.iter().map(filter).collect())).await
+        cx.cluster.control.submit(&Command::DeleteAcls(filters.iter().map(filter).collect())).await
     };
     let filter_results = match outcomes {
         Ok(Answer::DeletedAcls(outcomes)) => outcomes.into_iter().map(result).collect(),

@@ -2,16 +2,15 @@
 
 use super::UNKNOWN;
 use crate::api::call::{Call, Outcome};
-use crate::cx::Cx;
-use crate::cx::rights::Resource;
+use crate::context::RequestContext;
 use ottla_messages::describe_acls::{AclDescription, DescribeAclsRequest, DescribeAclsResource, DescribeAclsResponse};
-use ottla_metadata::acl::{Acl, Filter};
+use ottla_metadata::acl::{Acl, Filter, Resource};
 use ottla_wire::ErrorCode;
 use std::collections::BTreeMap;
 
 /// Returns the ACLs grouped by resource.
 pub(crate) async fn handle<'a>(
-    cx: &Cx,
+    cx: &RequestContext,
     call: Call<'a, DescribeAclsRequest<'a>>,
 ) -> Result<DescribeAclsResponse<'a>, Outcome> {
     let request = &call.request;
@@ -21,15 +20,15 @@ pub(crate) async fn handle<'a>(
         return Err(Outcome::Close("DescribeAcls has an element of an unknown kind".to_owned()));
     }
     if !call.may(cx, Resource::Cluster) {
-        return Ok(refused(cx.cluster_denial(), "Cluster authorization failed."));
+        return Ok(refused(cx.access.cluster_denial(), "Cluster authorization failed."));
     }
-    if cx.config().authorizer.is_none() {
+    if cx.config.authorizer.is_none() {
         return Ok(refused(ErrorCode::SECURITY_DISABLED, "No Authorizer is configured on the broker"));
     }
     let texts = [&request.resource_name_filter, &request.principal_filter, &request.host_filter];
     // A filter with an enum value unknown to this release matches no ACL.
     let filter = Filter::new(numbers, texts.map(|text| text.as_deref())).ok();
-    let image = cx.image();
+    let image = cx.cluster.image();
     let mut by_resource: BTreeMap<_, Vec<AclDescription<'a>>> = BTreeMap::new();
     for (_, acl) in image.acls().iter().filter(|(_, acl)| filter.as_ref().is_some_and(|filter| filter.matches(acl))) {
         by_resource.entry((acl.resource_type, &acl.name, acl.pattern_type)).or_default().push(description(acl));

@@ -2,33 +2,33 @@
 
 use super::token_requests::{REQUESTERS, are_allowed};
 use crate::api::call::Call;
-use crate::cx::Cx;
-use crate::cx::rights::{Operation, Principal, Resource};
+use crate::context::RequestContext;
 use ottla_messages::describe_delegation_token::{
     DescribeDelegationTokenRequest, DescribeDelegationTokenResponse, DescribedDelegationToken,
     DescribedDelegationTokenRenewer,
 };
 use ottla_messages::records::metadata::DelegationTokenRecord;
+use ottla_metadata::acl::{Operation, Principal, Resource};
 use ottla_metadata::controller::has_expired;
 use ottla_wire::sasl::token::TokenKey;
 use ottla_wire::{ApiVersion, ErrorCode};
 
 /// Returns the tokens of the named owners, or of all if none are named.
 pub(crate) async fn handle<'a>(
-    cx: &Cx,
+    cx: &RequestContext,
     call: Call<'a, DescribeDelegationTokenRequest<'a>>,
 ) -> DescribeDelegationTokenResponse<'a> {
     let refused = |code: ErrorCode| DescribeDelegationTokenResponse { error_code: code.code(), ..Default::default() };
     if !are_allowed(&call) {
         return refused(ErrorCode::DELEGATION_TOKEN_REQUEST_NOT_ALLOWED);
     }
-    let Some(key) = &cx.config().tokens.key else { return refused(ErrorCode::DELEGATION_TOKEN_AUTH_DISABLED) };
+    let Some(key) = &cx.config.tokens.key else { return refused(ErrorCode::DELEGATION_TOKEN_AUTH_DISABLED) };
     let owners = call.request.owners.as_ref().map(|owners| {
         let owners = owners.iter().map(|owner| Principal::new(&owner.principal_type, &owner.principal_name));
         owners.collect::<Vec<_>>()
     });
-    let image = cx.image();
-    let tokens = image.tokens().filter(|token| !has_expired(token, cx.wall()));
+    let image = cx.cluster.image();
+    let tokens = image.tokens().filter(|token| !has_expired(token, cx.host.clock.wall()));
     let tokens = tokens.filter(|token| is_shown(cx, &call, (token, owners.as_deref())));
     DescribeDelegationTokenResponse {
         tokens: tokens.map(|token| described(token, key, call.version)).collect(),
@@ -37,7 +37,7 @@ pub(crate) async fn handle<'a>(
 }
 
 fn is_shown(
-    cx: &Cx,
+    cx: &RequestContext,
     call: &Call<'_, DescribeDelegationTokenRequest<'_>>,
     (token, owners): (&DelegationTokenRecord<'_>, Option<&[Principal]>),
 ) -> bool {
@@ -49,7 +49,7 @@ fn is_shown(
         return false;
     }
     is_of(&call.peer.identity.principal)
-        || cx.shows(call.peer, Operation::Describe, Resource::DelegationToken(&token.token_id))
+        || cx.access.shows(call.peer, Operation::Describe, Resource::DelegationToken(&token.token_id))
         || call.sees(cx, Resource::User(&token.owner))
 }
 

@@ -1,18 +1,18 @@
 //! DescribeUserScramCredentials: which users have passwords, and by which mechanisms (KIP-554); never the passwords.
 
 use crate::api::call::Call;
-use crate::cx::Cx;
-use crate::cx::rights::Resource;
+use crate::context::RequestContext;
 use ottla_messages::describe_user_scram_credentials::{
     CredentialInfo, DescribeUserScramCredentialsRequest, DescribeUserScramCredentialsResponse,
     DescribeUserScramCredentialsResult,
 };
+use ottla_metadata::acl::Resource;
 use ottla_wire::ErrorCode;
 use std::collections::BTreeMap;
 
 /// Returns one result per user, for all users if none is named.
 pub(crate) async fn handle<'a>(
-    cx: &Cx,
+    cx: &RequestContext,
     call: Call<'a, DescribeUserScramCredentialsRequest<'a>>,
 ) -> DescribeUserScramCredentialsResponse<'a> {
     if !call.may(cx, Resource::Cluster) {
@@ -22,7 +22,7 @@ pub(crate) async fn handle<'a>(
             ..DescribeUserScramCredentialsResponse::default()
         };
     }
-    let image = cx.image();
+    let image = cx.cluster.image();
     let mut stored: BTreeMap<&str, Vec<CredentialInfo>> = BTreeMap::new();
     for (user, mechanism, iterations) in image.scram_credentials() {
         stored.entry(user).or_default().push(CredentialInfo { mechanism, iterations });

@@ -2,13 +2,13 @@
 
 use super::token_requests::change;
 use crate::api::call::Call;
-use crate::cx::Cx;
+use crate::context::RequestContext;
 use ottla_messages::expire_delegation_token::{ExpireDelegationTokenRequest, ExpireDelegationTokenResponse};
 use ottla_metadata::controller::TokenEnd;
 
 /// Returns the token's new expiry time.
 pub(crate) async fn handle<'a>(
-    cx: &Cx,
+    cx: &RequestContext,
     call: Call<'a, ExpireDelegationTokenRequest<'a>>,
 ) -> ExpireDelegationTokenResponse {
     let end = TokenEnd::After(call.request.expiry_time_period_ms);

@@ -2,13 +2,13 @@
 
 use super::token_requests::change;
 use crate::api::call::Call;
-use crate::cx::Cx;
+use crate::context::RequestContext;
 use ottla_messages::renew_delegation_token::{RenewDelegationTokenRequest, RenewDelegationTokenResponse};
 use ottla_metadata::controller::TokenEnd;
 
 /// Returns the token's new expiry time.
 pub(crate) async fn handle<'a>(
-    cx: &Cx,
+    cx: &RequestContext,
     call: Call<'a, RenewDelegationTokenRequest<'a>>,
 ) -> RenewDelegationTokenResponse {
     let end = TokenEnd::Renewed(call.request.renew_period_ms);

@@ -2,13 +2,16 @@
 
 use crate::api::call::Call;
 use crate::authentication::Answer;
-use crate::cx::Cx;
+use crate::context::RequestContext;
 use ottla_messages::sasl_authenticate::{SaslAuthenticateRequest, SaslAuthenticateResponse};
 use ottla_wire::ErrorCode;
 
 /// Responds to a token with the next one. After an invalid token, sends the reason with a delay and closes the
 /// connection.
-pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, SaslAuthenticateRequest<'a>>) -> SaslAuthenticateResponse<'a> {
+pub(crate) async fn handle<'a>(
+    cx: &RequestContext,
+    call: Call<'a, SaslAuthenticateRequest<'a>>,
+) -> SaslAuthenticateResponse<'a> {
     let refused = |code: ErrorCode, text: String| SaslAuthenticateResponse {
         error_code: code.code(),
         error_message: Some(text.into()),

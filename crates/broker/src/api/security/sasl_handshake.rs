@@ -1,12 +1,15 @@
 //! SaslHandshake: a client chooses the mechanism by which it logs in (KIP-43, KIP-152).
 
 use crate::api::call::Call;
-use crate::cx::Cx;
+use crate::context::RequestContext;
 use ottla_messages::sasl_handshake::{AUTHENTICATE_REQUEST, SaslHandshakeRequest, SaslHandshakeResponse};
 use ottla_wire::ErrorCode;
 
 /// Begins a login, also on a connection that has logged in before (KIP-368).
-pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, SaslHandshakeRequest<'a>>) -> SaslHandshakeResponse<'a> {
+pub(crate) async fn handle<'a>(
+    cx: &RequestContext,
+    call: Call<'a, SaslHandshakeRequest<'a>>,
+) -> SaslHandshakeResponse<'a> {
     let Some(login) = &call.peer.login else {
         return SaslHandshakeResponse { error_code: ErrorCode::ILLEGAL_SASL_STATE.code(), mechanisms: Vec::new() };
     };

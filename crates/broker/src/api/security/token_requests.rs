@@ -1,7 +1,7 @@
 //! Code shared by the delegation token requests.
 
 use crate::api::call::Call;
-use crate::cx::Cx;
+use crate::context::RequestContext;
 use ottla_metadata::controller::{Answer, Command, TokenChange, TokenEnd};
 use ottla_wire::ErrorCode;
 use ottla_wire::sasl::token::TokenHmac;
@@ -16,17 +16,21 @@ pub(super) const NO_TIME: i64 = -1;
 /// must not create more tokens.
 pub(super) fn are_allowed<R>(call: &Call<'_, R>) -> bool {
     let identity = &call.peer.identity;
-    !identity.is_by_token && identity.principal != crate::cx::rights::Principal::ANONYMOUS
+    !identity.is_by_token && identity.principal != ottla_metadata::acl::Principal::ANONYMOUS
 }
 
 /// Changes a token's expiry time. Returns the error code and the new expiry time.
-pub(super) async fn change<R: Sync>(cx: &Cx, call: &Call<'_, R>, (hmac, end): (&[u8], TokenEnd)) -> (ErrorCode, i64) {
+pub(super) async fn change<R: Sync>(
+    cx: &RequestContext,
+    call: &Call<'_, R>,
+    (hmac, end): (&[u8], TokenEnd),
+) -> (ErrorCode, i64) {
     if !are_allowed(call) {
         return (ErrorCode::DELEGATION_TOKEN_REQUEST_NOT_ALLOWED, NO_TIME);
     }
     let requester = call.peer.identity.principal.clone();
-    let change = TokenChange { hmac: TokenHmac::new(hmac), requester, end, now: cx.wall() };
-    match cx.control().submit(&Command::ChangeToken(change)).await {
+    let change = TokenChange { hmac: TokenHmac::new(hmac), requester, end, now: cx.host.clock.wall() };
+    match cx.cluster.control.submit(&Command::ChangeToken(change)).await {
         Ok(Answer::TokenEnd(end)) => (ErrorCode::NONE, end),
         Ok(_) => (ErrorCode::UNKNOWN_SERVER_ERROR, NO_TIME),
         Err(refusal) => (refusal.code, NO_TIME),

@@ -1,9 +1,10 @@
 //! What ShareFetch and ShareAcknowledge have in common: the checks of the member, and acknowledgements.
 
 use crate::api::call::Call;
-use crate::cx::rights::Resource;
-use crate::cx::shares::{Confirmation, Member, ShareError};
-use crate::cx::{Cx, count};
+use crate::context::RequestContext;
+use crate::partitions::count;
+use crate::shares::{Confirmation, Member, ShareError};
+use ottla_metadata::acl::Resource;
 use ottla_metadata::settings::config::shares::ShareSettings;
 use ottla_share::session::{PartitionId, SessionId};
 use ottla_share::{AcknowledgeType, Acknowledgement};
@@ -26,12 +27,12 @@ pub(super) type Outcomes = BTreeMap<PartitionId, Result<(), ShareError>>;
 
 /// Checks the feature, the right to read the group, and the member id, in Kafka's order.
 pub(super) fn admit<'r, R>(
-    cx: &Cx,
+    cx: &RequestContext,
     call: &Call<'_, R>,
     group: Option<&'r str>,
     member: Option<&'r str>,
 ) -> Result<SessionId<'r>, ErrorCode> {
-    if cx.share_version() < 1 {
+    if cx.shares.version() < 1 {
         return Err(ErrorCode::UNSUPPORTED_VERSION);
     }
     let group = group.ok_or(ErrorCode::INVALID_REQUEST)?;
@@ -48,8 +49,12 @@ pub(super) fn check_count(sizes: impl Iterator<Item = usize>) -> Result<(), Erro
 }
 
 /// Checks that a partition exists, and that the caller may read its topic.
-pub(super) fn check_partition<R>(cx: &Cx, call: &Call<'_, R>, (topic, index): PartitionId) -> Result<(), ErrorCode> {
-    let image = cx.image();
+pub(super) fn check_partition<R>(
+    cx: &RequestContext,
+    call: &Call<'_, R>,
+    (topic, index): PartitionId,
+) -> Result<(), ErrorCode> {
+    let image = cx.cluster.image();
     let topic = image.topic_by_id(&topic).ok_or(ErrorCode::UNKNOWN_TOPIC_ID)?;
     if !call.may(cx, Resource::Topic(&topic.name)) {
         return Err(ErrorCode::TOPIC_AUTHORIZATION_FAILED);
@@ -78,7 +83,7 @@ pub(super) struct Submitted {
 impl Submitted {
     /// Applies the acknowledgements of each partition. `renews` is `IsRenewAck`.
     pub(super) fn new<'r, R, B: Iterator<Item = Batch<'r>>>(
-        cx: &Cx,
+        cx: &RequestContext,
         call: &Call<'_, R>,
         member: (&Member, &ShareSettings),
         renews: bool,
@@ -95,7 +100,7 @@ impl Submitted {
                 Err(code) => drop(submitted.refused.insert(partition, Err(ShareError::bare(code)))),
                 Ok(acknowledgements) if acknowledgements.is_empty() => submitted.empty.push(partition),
                 Ok(acknowledgements) => {
-                    let confirmation = cx.shares().acknowledge(member, partition, &acknowledgements);
+                    let confirmation = cx.shares.acknowledge(member, partition, &acknowledgements);
                     submitted.waiting.push((partition, acknowledgements, confirmation));
                 }
             }
@@ -104,7 +109,7 @@ impl Submitted {
     }
 
     /// Waits until all acknowledgements are stored or refused.
-    pub(super) async fn outcomes(self, cx: &Cx) -> Outcomes {
+    pub(super) async fn outcomes(self, cx: &RequestContext) -> Outcomes {
         let mut outcomes = self.refused;
         if !self.waiting.is_empty() {
             outcomes.extend(self.empty.into_iter().map(|partition| (partition, Ok(()))));
@@ -119,7 +124,7 @@ impl Submitted {
             }
             outcomes.insert(partition, result);
         }
-        for hosted in topics.into_iter().filter_map(|topic| cx.topic_by_id(topic)) {
+        for hosted in topics.into_iter().filter_map(|topic| cx.partitions.topic_by_id(topic)) {
             count(&hosted.meters.share_acknowledge_requests, 1);
             count(&hosted.meters.share_acknowledge_failures, u64::from(failed.contains(&hosted.id)));
         }
@@ -127,9 +132,9 @@ impl Submitted {
     }
 }
 
-fn count_records(cx: &Cx, acknowledgements: &[Acknowledgement]) {
+fn count_records(cx: &RequestContext, acknowledgements: &[Acknowledgement]) {
     for Acknowledgement { offsets, kind } in acknowledgements {
-        cx.shares().meters().acknowledged[*kind as usize].add(offsets.end.0.abs_diff(offsets.start.0));
+        cx.shares.meters().acknowledged[*kind as usize].add(offsets.end.0.abs_diff(offsets.start.0));
     }
 }
 

@@ -5,7 +5,7 @@ use super::acknowledgements::{self, Outcomes, Submitted};
 use crate::api::call::Call;
 use crate::api::records::leaders::{Leaders, Node};
 use crate::api::session::Stage;
-use crate::cx::Cx;
+use crate::context::RequestContext;
 use ottla_messages::share_acknowledge::{
     LeaderIdAndEpoch, NodeEndpoint, PartitionData, ShareAcknowledgeRequest, ShareAcknowledgeResponse,
     ShareAcknowledgeTopicResponse,
@@ -14,20 +14,23 @@ use ottla_share::session::FINAL_EPOCH;
 use ottla_wire::ErrorCode;
 
 /// Returns the response when the acknowledgements are stored.
-pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, ShareAcknowledgeRequest<'a>>) -> ShareAcknowledgeResponse<'a> {
+pub(crate) async fn handle<'a>(
+    cx: &RequestContext,
+    call: Call<'a, ShareAcknowledgeRequest<'a>>,
+) -> ShareAcknowledgeResponse<'a> {
     let refusal = |code: ErrorCode| ShareAcknowledgeResponse { error_code: code.code(), ..Default::default() };
     acknowledge(cx, &call).await.unwrap_or_else(refusal)
 }
 
 async fn acknowledge<'a>(
-    cx: &Cx,
+    cx: &RequestContext,
     call: &Call<'a, ShareAcknowledgeRequest<'a>>,
 ) -> Result<ShareAcknowledgeResponse<'a>, ErrorCode> {
     let request = &call.request;
     let id = acknowledgements::admit(cx, call, request.group_id.as_deref(), request.member_id.as_deref())?;
     acknowledgements::check_count(request.topics.iter().map(|topic| topic.partitions.len()))?;
-    let member = cx.shares().begin_acknowledge(id, request.share_session_epoch)?;
-    let settings = cx.shares().settings(id.group);
+    let member = cx.shares.begin_acknowledge(id, request.share_session_epoch)?;
+    let settings = cx.shares.settings(id.group);
     let submitted = {
         let partitions = request.topics.iter().flat_map(|topic| {
             topic.partitions.iter().map(|partition| {
@@ -39,7 +42,7 @@ async fn acknowledge<'a>(
         Submitted::new(cx, call, (&member, &settings), request.is_renew_ack, partitions)
     };
     if request.share_session_epoch == FINAL_EPOCH {
-        cx.shares().close(id);
+        cx.shares.close(id);
     }
     call.set_stage(Stage::Settled);
     let response = respond(cx, call, submitted.outcomes(cx).await);
@@ -50,7 +53,7 @@ async fn acknowledge<'a>(
 }
 
 fn respond<'a>(
-    cx: &Cx,
+    cx: &RequestContext,
     call: &Call<'a, ShareAcknowledgeRequest<'a>>,
     outcomes: Outcomes,
 ) -> ShareAcknowledgeResponse<'a> {

@@ -6,13 +6,15 @@ use crate::api::call::Call;
 use crate::api::records::leaders::{Leaders, Node};
 use crate::api::records::outcome;
 use crate::api::session::Stage;
-use crate::cx::quotas::Limited;
-use crate::cx::shares::{Fetched, Member, Readable};
-use crate::cx::{Cx, Partition, Region, count};
+use crate::context::{Partition, RequestContext};
+use crate::partitions::count;
+use crate::serving::Region;
+use crate::shares::{Fetched, Member, Readable, Wait};
 use ottla_messages::share_fetch::{
     AcquiredRecords, LeaderIdAndEpoch, NodeEndpoint, PartitionData, ShareFetchRequest, ShareFetchResponse,
     ShareFetchableTopicResponse,
 };
+use ottla_metadata::quota::Limited;
 use ottla_metadata::settings::config::shares::ShareSettings;
 use ottla_share::session::{FINAL_EPOCH, PartitionId, SessionId, SessionRequest, Wanted};
 use ottla_share::{AcquiredRange, FetchLimits, RecordLimit};
@@ -27,12 +29,12 @@ type FetchCall<'a> = Call<'a, ShareFetchRequest<'a>>;
 type Results = BTreeMap<PartitionId, Result<Fetched, ErrorCode>>;
 
 /// Returns the response when records are acquired or the wait is over, and the acknowledgements are stored.
-pub(crate) async fn handle<'a>(cx: &Cx, call: FetchCall<'a>) -> ShareFetchResponse<'a> {
+pub(crate) async fn handle<'a>(cx: &RequestContext, call: FetchCall<'a>) -> ShareFetchResponse<'a> {
     let refusal = |code: ErrorCode| ShareFetchResponse { error_code: code.code(), ..Default::default() };
     serve(cx, &call).await.unwrap_or_else(refusal)
 }
 
-async fn serve<'a>(cx: &Cx, call: &FetchCall<'a>) -> Result<ShareFetchResponse<'a>, ErrorCode> {
+async fn serve<'a>(cx: &RequestContext, call: &FetchCall<'a>) -> Result<ShareFetchResponse<'a>, ErrorCode> {
     let request = &call.request;
     let id = acknowledgements::admit(cx, call, request.group_id.as_deref(), request.member_id.as_deref())?;
     let forgotten = request.forgotten_topics_data.iter().map(|topic| topic.partitions.len());
@@ -43,15 +45,15 @@ async fn serve<'a>(cx: &Cx, call: &FetchCall<'a>) -> Result<ShareFetchResponse<'
         Err(code) => {
             // The client waits as if there were no records, so that it does not spin.
             if code == ErrorCode::SHARE_SESSION_LIMIT_REACHED {
-                cx.sleep_until(cx.monotonic() + max_wait(request)).await;
+                cx.host.sleep(max_wait(request)).await;
             }
             return Err(code);
         }
     };
-    let settings = cx.shares().settings(id.group);
+    let settings = cx.shares.settings(id.group);
     let submitted = acknowledge(cx, call, (&member, &settings));
     if request.share_session_epoch == FINAL_EPOCH {
-        cx.shares().close(id);
+        cx.shares.close(id);
     }
     call.set_stage(Stage::Settled);
     let results = match request.is_renew_ack || is_throttled(cx, call) {
@@ -59,7 +61,7 @@ async fn serve<'a>(cx: &Cx, call: &FetchCall<'a>) -> Result<ShareFetchResponse<'
         false => fetch(cx, call, (&member, &settings), &wanted, limits).await,
     };
     for (partition, _) in results.iter().filter(|(_, result)| result.is_err()) {
-        cx.shares().note_error(id, *partition);
+        cx.shares.note_error(id, *partition);
     }
     let response = respond(cx, call, results, submitted.outcomes(cx).await);
     Ok(ShareFetchResponse { acquisition_lock_timeout_ms: acknowledgements::lock_timeout_ms(&settings), ..response })
@@ -74,7 +76,7 @@ fn acknowledges(request: &ShareFetchRequest<'_>) -> bool {
 }
 
 /// Returns the limits of the request. One that renews locks must not ask for records.
-fn limits(cx: &Cx, call: &FetchCall<'_>) -> Result<FetchLimits, ErrorCode> {
+fn limits(cx: &RequestContext, call: &FetchCall<'_>) -> Result<FetchLimits, ErrorCode> {
     let request = &call.request;
     if request.is_renew_ack
         && [request.max_bytes, request.min_bytes, request.max_records, request.max_wait_ms] != [0; 4]
@@ -86,12 +88,16 @@ fn limits(cx: &Cx, call: &FetchCall<'_>) -> Result<FetchLimits, ErrorCode> {
         1 => RecordLimit::Exact,
         _ => return Err(ErrorCode::INVALID_REQUEST),
     };
-    let bytes = usize::try_from(request.max_bytes.min(cx.fetch_bytes_max())).unwrap_or(0);
-    let bytes = bytes.min(cx.fetch_bytes_within_quota(call.peer, call.client_id).max(1));
+    let bytes = usize::try_from(request.max_bytes.min(cx.config.network.fetch_bytes_max)).unwrap_or(0);
+    let bytes = bytes.min(cx.access.quotas.fetch_bytes_max(call.peer, call.client_id).max(1));
     Ok(FetchLimits { records: u64::try_from(request.max_records).unwrap_or(0), mode, bytes, at_least_one: true })
 }
 
-fn begin(cx: &Cx, call: &FetchCall<'_>, id: SessionId<'_>) -> Result<(Arc<Member>, Vec<Wanted>), ErrorCode> {
+fn begin(
+    cx: &RequestContext,
+    call: &FetchCall<'_>,
+    id: SessionId<'_>,
+) -> Result<(Arc<Member>, Vec<Wanted>), ErrorCode> {
     let request = &call.request;
     let (mut added, mut forgotten) = (Vec::new(), Vec::new());
     for topic in &request.topics {
@@ -100,18 +106,18 @@ fn begin(cx: &Cx, call: &FetchCall<'_>, id: SessionId<'_>) -> Result<(Arc<Member
     for topic in &request.forgotten_topics_data {
         forgotten.extend(topic.partitions.iter().map(|index| (topic.topic_id, *index)));
     }
-    cx.shares().begin_fetch(&SessionRequest {
+    cx.shares.begin_fetch(&SessionRequest {
         id,
         epoch: request.share_session_epoch,
         connection: call.peer.connection,
         added: &added,
         forgotten: &forgotten,
         acknowledges: acknowledges(request),
-        existing: cx.image().partition_count(),
+        existing: cx.cluster.image().partition_count(),
     })
 }
 
-fn acknowledge(cx: &Cx, call: &FetchCall<'_>, member: (&Member, &ShareSettings)) -> Submitted {
+fn acknowledge(cx: &RequestContext, call: &FetchCall<'_>, member: (&Member, &ShareSettings)) -> Submitted {
     if !acknowledges(&call.request) {
         return Submitted::default();
     }
@@ -126,13 +132,13 @@ fn acknowledge(cx: &Cx, call: &FetchCall<'_>, member: (&Member, &ShareSettings))
 }
 
 /// The quota is checked before anything is acquired, so that no record is locked for a client that does not get it.
-fn is_throttled(cx: &Cx, call: &FetchCall<'_>) -> bool {
-    let wait = if cx.has_quotas() { cx.hold_fetch(call.peer, call.client_id, 0) } else { None };
+fn is_throttled(cx: &RequestContext, call: &FetchCall<'_>) -> bool {
+    let wait = if cx.access.quotas.exist() { cx.access.quotas.hold_fetch(call.peer, call.client_id, 0) } else { None };
     wait.inspect(|wait| call.throttle.add(*wait)).is_some()
 }
 
 async fn fetch(
-    cx: &Cx,
+    cx: &RequestContext,
     call: &FetchCall<'_>,
     member: (&Member, &ShareSettings),
     wanted: &[Wanted],
@@ -152,8 +158,8 @@ async fn fetch(
         return results;
     }
     let bytes_min = usize::try_from(call.request.min_bytes).unwrap_or(0).min(limits.bytes);
-    let wait = cx.share_wait(max_wait(&call.request), bytes_min);
-    let fetched = cx.shares().fetch(member, &partitions, limits, wait).await;
+    let wait = Wait { time_max: max_wait(&call.request), bytes_min };
+    let fetched = cx.shares.fetch(member, &partitions, limits, wait).await;
     // For each topic: the bytes that are sent, and whether a partition has failed.
     let mut topics: BTreeMap<Uuid, (usize, bool)> = BTreeMap::new();
     for (one, result) in readable.into_iter().zip(fetched) {
@@ -169,18 +175,18 @@ async fn fetch(
 }
 
 /// Only leaders serve share fetches.
-fn led(cx: &Cx, (topic, index): PartitionId) -> Result<Arc<Partition>, ErrorCode> {
-    let hosted = cx.topic_by_id(topic).ok_or(ErrorCode::NOT_LEADER_OR_FOLLOWER)?;
+fn led(cx: &RequestContext, (topic, index): PartitionId) -> Result<Arc<Partition>, ErrorCode> {
+    let hosted = cx.partitions.topic_by_id(topic).ok_or(ErrorCode::NOT_LEADER_OR_FOLLOWER)?;
     let partition = hosted.find(index)?;
     partition.leads().map_err(outcome::unavailable)?;
     Ok(partition.clone())
 }
 
 /// Charges the bytes to the client's quota, and counts them for metrics.
-fn account(cx: &Cx, call: &FetchCall<'_>, topics: &BTreeMap<Uuid, (usize, bool)>) {
+fn account(cx: &RequestContext, call: &FetchCall<'_>, topics: &BTreeMap<Uuid, (usize, bool)>) {
     call.charge(cx, Limited::Fetch, topics.values().map(|(bytes, _)| bytes).sum());
     for (topic, (bytes, has_failed)) in topics {
-        if let Some(hosted) = cx.topic_by_id(*topic) {
+        if let Some(hosted) = cx.partitions.topic_by_id(*topic) {
             count(&hosted.meters.share_fetch_requests, 1);
             count(&hosted.meters.share_fetch_failures, u64::from(*has_failed));
             count(&hosted.meters.bytes_out, *bytes as u64);
@@ -188,7 +194,12 @@ fn account(cx: &Cx, call: &FetchCall<'_>, topics: &BTreeMap<Uuid, (usize, bool)>
     }
 }
 
-fn respond<'a>(cx: &Cx, call: &FetchCall<'a>, mut results: Results, mut outcomes: Outcomes) -> ShareFetchResponse<'a> {
+fn respond<'a>(
+    cx: &RequestContext,
+    call: &FetchCall<'a>,
+    mut results: Results,
+    mut outcomes: Outcomes,
+) -> ShareFetchResponse<'a> {
     for partition in outcomes.keys() {
         results.entry(*partition).or_insert_with(|| Ok(Fetched::default()));
     }

@@ -2,14 +2,14 @@
 
 use super::refusal::{Refusal, admit};
 use crate::api::call::Call;
-use crate::cx::Cx;
-use crate::cx::groups::share::Command;
-use crate::cx::rights::Resource;
+use crate::context::RequestContext;
+use crate::context::groups::share::Command;
 use ottla_messages::alter_share_group_offsets::{
     AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsRequestPartition as AskedPartition,
     AlterShareGroupOffsetsRequestTopic as AskedTopic, AlterShareGroupOffsetsResponse,
     AlterShareGroupOffsetsResponsePartition as Partition, AlterShareGroupOffsetsResponseTopic as Topic,
 };
+use ottla_metadata::acl::Resource;
 use ottla_wire::ids::PartitionIndex;
 use ottla_wire::{ErrorCode, Uuid};
 use std::collections::BTreeMap;
@@ -17,7 +17,7 @@ use std::collections::BTreeMap;
 type Altering<'a> = Call<'a, AlterShareGroupOffsetsRequest<'a>>;
 
 /// Returns one result per partition, with unauthorized and unknown topics first.
-pub(crate) async fn handle<'a>(cx: &Cx, call: Altering<'a>) -> AlterShareGroupOffsetsResponse<'a> {
+pub(crate) async fn handle<'a>(cx: &RequestContext, call: Altering<'a>) -> AlterShareGroupOffsetsResponse<'a> {
     let (responses, Refusal { error_code, error_message }) = match alter(cx, &call).await {
         Ok(responses) => (responses, Refusal::NONE),
         Err(refusal) => (Vec::new(), refusal),
@@ -25,12 +25,12 @@ pub(crate) async fn handle<'a>(cx: &Cx, call: Altering<'a>) -> AlterShareGroupOf
     AlterShareGroupOffsetsResponse { responses, error_code, error_message, ..AlterShareGroupOffsetsResponse::default() }
 }
 
-async fn alter<'a>(cx: &Cx, call: &Altering<'a>) -> Result<Vec<Topic<'a>>, Refusal> {
+async fn alter<'a>(cx: &RequestContext, call: &Altering<'a>) -> Result<Vec<Topic<'a>>, Refusal> {
     admit(cx, call, &call.request.group_id)?;
     if call.request.group_id.is_empty() {
         return Err(ErrorCode::INVALID_GROUP_ID.into());
     }
-    let image = cx.image().clone();
+    let image = cx.cluster.image().clone();
     let (mut responses, mut known, mut starts) = (Vec::new(), Vec::new(), BTreeMap::new());
     for asked in &call.request.topics {
         let may = call.may(cx, Resource::Topic(&asked.topic_name));
@@ -47,9 +47,9 @@ async fn alter<'a>(cx: &Cx, call: &Altering<'a>) -> Result<Vec<Topic<'a>>, Refus
         known.push((asked, topic.id));
     }
     let group = (*call.request.group_id).into();
-    let summaries = cx.share_summaries(&group, &starts.keys().copied().collect::<Vec<_>>()).await;
+    let summaries = cx.shares.summaries(&group, &starts.keys().copied().collect::<Vec<_>>()).await;
     let stored_epoch = summaries.iter().flatten().map(|summary| summary.state_epoch).max().unwrap_or(0);
-    let (planned, failures) = cx.change_share_state(&group, Command::Alter { starts, stored_epoch }).await?;
+    let (planned, failures) = cx.shares.change_state(&group, Command::Alter { starts, stored_epoch }).await?;
     for (asked, id) in known {
         responses.push(result(asked, id, |one| match failures.get(&(id, one.partition_index)) {
             _ if one.start_offset < 0 => {

@@ -2,16 +2,16 @@
 
 use super::refusal::{Refusal, admit};
 use crate::api::call::Call;
-use crate::cx::Cx;
-use crate::cx::end_offsets::End;
-use crate::cx::groups::share::{Answer, Command};
-use crate::cx::rights::Resource;
-use crate::cx::share_states::{StateError, Summary};
+use crate::context::RequestContext;
+use crate::context::groups::share::{Answer, Command};
+use crate::context::share_states::{StateError, Summary};
+use crate::coordinators::end_offsets::End;
 use ottla_messages::describe_share_group_offsets::{
     DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsRequestTopic as AskedTopic,
     DescribeShareGroupOffsetsResponse, DescribeShareGroupOffsetsResponseGroup as Group,
     DescribeShareGroupOffsetsResponsePartition as Partition, DescribeShareGroupOffsetsResponseTopic as Topic,
 };
+use ottla_metadata::acl::Resource;
 use ottla_wire::{ErrorCode, Uuid};
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -26,7 +26,7 @@ type Describing<'a> = Call<'a, DescribeShareGroupOffsetsRequest<'a>>;
 type Known<'a> = (Cow<'a, str>, Uuid, Vec<i32>);
 
 /// Returns one result per group. A partition without state has the start offset -1.
-pub(crate) async fn handle<'a>(cx: &Cx, mut call: Describing<'a>) -> DescribeShareGroupOffsetsResponse<'a> {
+pub(crate) async fn handle<'a>(cx: &RequestContext, mut call: Describing<'a>) -> DescribeShareGroupOffsetsResponse<'a> {
     let mut groups = Vec::new();
     for asked in std::mem::take(&mut call.request.groups) {
         let id: Arc<str> = (*asked.group_id).into();
@@ -42,11 +42,15 @@ pub(crate) async fn handle<'a>(cx: &Cx, mut call: Describing<'a>) -> DescribeSha
     DescribeShareGroupOffsetsResponse { groups, ..DescribeShareGroupOffsetsResponse::default() }
 }
 
-async fn describe_all<'a>(cx: &Cx, call: &Describing<'_>, group: &Arc<str>) -> Result<Vec<Topic<'a>>, Refusal> {
-    let Answer::Partitions(partitions) = cx.share_group(group, Command::ListPartitions).await? else {
+async fn describe_all<'a>(
+    cx: &RequestContext,
+    call: &Describing<'_>,
+    group: &Arc<str>,
+) -> Result<Vec<Topic<'a>>, Refusal> {
+    let Answer::Partitions(partitions) = cx.shares.ask_group(group, Command::ListPartitions).await? else {
         return Err(ErrorCode::UNKNOWN_SERVER_ERROR.into());
     };
-    let image = cx.image().clone();
+    let image = cx.cluster.image().clone();
     let mut known = Vec::new();
     for (id, list) in partitions.iter() {
         if let Some(topic) = image.topic_by_id(id).filter(|topic| call.sees(cx, Resource::Topic(&topic.name))) {
@@ -58,14 +62,14 @@ async fn describe_all<'a>(cx: &Cx, call: &Describing<'_>, group: &Arc<str>) -> R
 
 /// Returns the topics that exist, then the unknown ones, then the unauthorized ones.
 async fn describe_named<'a>(
-    cx: &Cx,
+    cx: &RequestContext,
     call: &Describing<'_>,
     group: &Arc<str>,
     topics: Vec<AskedTopic<'a>>,
 ) -> Vec<Topic<'a>> {
     let (mut known, mut unknown, mut denied) = (Vec::new(), Vec::new(), Vec::new());
     for topic in topics {
-        let id = cx.image().topic(&topic.topic_name).map(|topic| topic.id);
+        let id = cx.cluster.image().topic(&topic.topic_name).map(|topic| topic.id);
         match id {
             _ if !call.may(cx, Resource::Topic(&topic.topic_name)) => {
                 denied.push(without_state(topic, || ErrorCode::TOPIC_AUTHORIZATION_FAILED.into()));
@@ -87,14 +91,15 @@ fn refused<'a>(partition_index: i32, Refusal { error_code, error_message }: Refu
 }
 
 /// Reads the summaries first and the end offsets afterwards, so that no lag is negative.
-async fn look_up<'a>(cx: &Cx, group: &Arc<str>, topics: Vec<Known<'a>>) -> Vec<Topic<'a>> {
+async fn look_up<'a>(cx: &RequestContext, group: &Arc<str>, topics: Vec<Known<'a>>) -> Vec<Topic<'a>> {
     let partitions: Vec<(Uuid, i32)> =
         topics.iter().flat_map(|(_, id, list)| list.iter().map(|index| (*id, *index))).collect();
-    let summaries = cx.share_summaries(group, &partitions).await;
+    let summaries = cx.shares.summaries(group, &partitions).await;
     let has_lag = |summary: &Summary| summary.start >= 0 && summary.complete_count >= 0;
     let lagging = partitions.iter().zip(&summaries).filter(|(_, summary)| summary.as_ref().is_ok_and(has_lag));
     let lagging = lagging.map(|(partition, _)| *partition).collect();
-    let ends = cx.end_offsets(&lagging, End::HighWatermark, cx.monotonic() + LEADER_TIME_MAX).await;
+    let ends =
+        cx.coordinators.end_offsets(&lagging, End::HighWatermark, cx.host.clock.monotonic() + LEADER_TIME_MAX).await;
     let mut shown =
         partitions.iter().zip(summaries).map(|(one, summary)| shown(one.1, summary, ends.get(one).copied()));
     let topic = |(topic_name, topic_id, list): Known<'a>| Topic {

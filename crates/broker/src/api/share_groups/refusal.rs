@@ -1,15 +1,15 @@
 //! The checks and error texts that the APIs of share groups have in common.
 
 use crate::api::call::Call;
-use crate::cx::Cx;
-use crate::cx::groups::Fault;
-use crate::cx::rights::Resource;
+use crate::context::RequestContext;
+use crate::context::groups::Fault;
+use ottla_metadata::acl::Resource;
 use ottla_wire::ErrorCode;
 use std::borrow::Cow;
 
 /// Checks that share groups are enabled, and that the caller is authorized for `group`.
-pub(super) fn admit<R>(cx: &Cx, call: &Call<'_, R>, group: &str) -> Result<(), ErrorCode> {
-    if cx.share_version() == 0 {
+pub(super) fn admit<R>(cx: &RequestContext, call: &Call<'_, R>, group: &str) -> Result<(), ErrorCode> {
+    if cx.shares.version() == 0 {
         return Err(ErrorCode::UNSUPPORTED_VERSION);
     }
     if call.may(cx, Resource::Group(group)) { Ok(()) } else { Err(ErrorCode::GROUP_AUTHORIZATION_FAILED) }

@@ -3,20 +3,20 @@
 use super::refusal::{Refusal, admit};
 use crate::api::call::Call;
 use crate::api::cluster::rights;
-use crate::cx::Cx;
-use crate::cx::groups::share::{self, Answer, Command, Description};
-use crate::cx::rights::{Operation, Resource};
+use crate::context::RequestContext;
+use crate::context::groups::share::{self, Answer, Command, Description};
 use ottla_messages::share_group_describe::{
     Assignment, DescribedGroup, Member, ShareGroupDescribeRequest, ShareGroupDescribeResponse, TopicPartitions,
 };
 use ottla_metadata::Image;
+use ottla_metadata::acl::{Operation, Resource};
 use ottla_wire::ErrorCode;
 use std::sync::Arc;
 
 type Describing<'a> = Call<'a, ShareGroupDescribeRequest<'a>>;
 
 /// Returns one result per group, with unauthorized groups first.
-pub(crate) async fn handle<'a>(cx: &Cx, call: Describing<'a>) -> ShareGroupDescribeResponse<'a> {
+pub(crate) async fn handle<'a>(cx: &RequestContext, call: Describing<'a>) -> ShareGroupDescribeResponse<'a> {
     let (mut groups, mut allowed) = (Vec::new(), Vec::new());
     for group_id in call.request.group_ids.iter().cloned() {
         match admit(cx, &call, &group_id) {
@@ -39,16 +39,20 @@ pub(crate) async fn handle<'a>(cx: &Cx, call: Describing<'a>) -> ShareGroupDescr
     ShareGroupDescribeResponse { groups, ..ShareGroupDescribeResponse::default() }
 }
 
-async fn describe<'a>(cx: &Cx, call: &Describing<'_>, group: &Arc<str>) -> Result<DescribedGroup<'a>, Refusal> {
+async fn describe<'a>(
+    cx: &RequestContext,
+    call: &Describing<'_>,
+    group: &Arc<str>,
+) -> Result<DescribedGroup<'a>, Refusal> {
     let Answer::Described(Description { state, epoch, target_epoch, members }) =
-        cx.share_group(group, Command::Describe).await?
+        cx.shares.ask_group(group, Command::Describe).await?
     else {
         return Err(ErrorCode::UNKNOWN_SERVER_ERROR.into());
     };
-    let image = cx.image();
+    let image = cx.cluster.image();
     let members: Vec<Member<'a>> = members.iter().map(|member| shown(&image, member)).collect();
     let mut topics = members.iter().flat_map(|member| &member.assignment.topic_partitions);
-    if !topics.all(|topic| cx.allows(call.peer, Operation::Describe, Resource::Topic(&topic.topic_name))) {
+    if !topics.all(|topic| cx.access.allows(call.peer, Operation::Describe, Resource::Topic(&topic.topic_name))) {
         let text = "The group has described topic(s) that the client is not authorized to describe.";
         return Err(Refusal::new(ErrorCode::TOPIC_AUTHORIZATION_FAILED, text));
     }

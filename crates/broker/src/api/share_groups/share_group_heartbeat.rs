@@ -3,13 +3,13 @@
 use super::refusal::admit;
 use crate::api::call::Call;
 use crate::api::groups::admission::client;
-use crate::cx::Cx;
-use crate::cx::groups::share::{Answer, Beat, Command, Heartbeat};
-use crate::cx::groups::{Fault, Refused};
-use crate::cx::rights::{Operation, Resource};
+use crate::context::RequestContext;
+use crate::context::groups::share::{Answer, Beat, Command, Heartbeat};
+use crate::context::groups::{Fault, Refused};
 use ottla_messages::share_group_heartbeat::{
     Assignment, ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse, TopicPartitions,
 };
+use ottla_metadata::acl::{Operation, Resource};
 use ottla_wire::ErrorCode;
 use std::sync::Arc;
 
@@ -19,7 +19,7 @@ const MEMBER_ID_MAX: usize = 36;
 type Beating<'a> = Call<'a, ShareGroupHeartbeatRequest<'a>>;
 
 /// Returns the member's epoch, and its partitions where they have changed.
-pub(crate) async fn handle<'a>(cx: &Cx, call: Beating<'a>) -> ShareGroupHeartbeatResponse<'a> {
+pub(crate) async fn handle<'a>(cx: &RequestContext, call: Beating<'a>) -> ShareGroupHeartbeatResponse<'a> {
     if let Err(code) = check(cx, &call) {
         return ShareGroupHeartbeatResponse { error_code: code.code(), ..ShareGroupHeartbeatResponse::default() };
     }
@@ -33,17 +33,17 @@ pub(crate) async fn handle<'a>(cx: &Cx, call: Beating<'a>) -> ShareGroupHeartbea
     }
 }
 
-fn check(cx: &Cx, call: &Beating<'_>) -> Result<(), ErrorCode> {
+fn check(cx: &RequestContext, call: &Beating<'_>) -> Result<(), ErrorCode> {
     admit(cx, call, &call.request.group_id)?;
     if !(1..=MEMBER_ID_MAX).contains(&call.request.member_id.encode_utf16().count()) {
         return Err(ErrorCode::INVALID_REQUEST);
     }
     let mut topics = call.request.subscribed_topic_names.iter().flatten();
-    let may_see_all = topics.all(|topic| cx.allows(call.peer, Operation::Describe, Resource::Topic(topic)));
+    let may_see_all = topics.all(|topic| cx.access.allows(call.peer, Operation::Describe, Resource::Topic(topic)));
     if may_see_all { Ok(()) } else { Err(ErrorCode::TOPIC_AUTHORIZATION_FAILED) }
 }
 
-async fn beat(cx: &Cx, call: &Beating<'_>) -> Result<Box<Beat>, Fault> {
+async fn beat(cx: &RequestContext, call: &Beating<'_>) -> Result<Box<Beat>, Fault> {
     let request = &call.request;
     let group: Arc<str> = (*request.group_id).into();
     let topics = request.subscribed_topic_names.as_ref();
@@ -55,11 +55,12 @@ async fn beat(cx: &Cx, call: &Beating<'_>) -> Result<Box<Beat>, Fault> {
         client: client(call),
     };
     heartbeat.check(&group)?;
-    let Answer::Heartbeat(mut beat) = cx.share_group(&group, Command::Heartbeat(Box::new(heartbeat))).await? else {
+    let Answer::Heartbeat(mut beat) = cx.shares.ask_group(&group, Command::Heartbeat(Box::new(heartbeat))).await?
+    else {
         return Err(Refused::Unavailable.into());
     };
     if let Some(plan) = beat.plan.take() {
-        call.peer.cx.initialize_in_background(group, plan);
+        call.peer.cx.shares.initialize_in_background(group, plan);
     }
     Ok(beat)
 }

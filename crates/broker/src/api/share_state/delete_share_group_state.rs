@@ -2,15 +2,15 @@
 
 use super::operations::{self, Applied};
 use crate::api::call::Call;
-use crate::cx::Cx;
-use crate::cx::share_states::Operation;
+use crate::context::RequestContext;
+use crate::context::share_states::Operation;
 use ottla_messages::delete_share_group_state::{
     DeleteShareGroupStateRequest, DeleteShareGroupStateResponse, DeleteStateResult, PartitionData, PartitionResult,
 };
 
 /// Returns one result per partition.
 pub(crate) async fn handle<'a>(
-    cx: &Cx,
+    cx: &RequestContext,
     call: Call<'a, DeleteShareGroupStateRequest<'a>>,
 ) -> DeleteShareGroupStateResponse<'a> {
     let topics =

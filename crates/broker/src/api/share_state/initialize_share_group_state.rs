@@ -2,8 +2,8 @@
 
 use super::operations::{self, Applied};
 use crate::api::call::Call;
-use crate::cx::Cx;
-use crate::cx::share_states::Operation;
+use crate::context::RequestContext;
+use crate::context::share_states::Operation;
 use ottla_messages::initialize_share_group_state::{
     InitializeShareGroupStateRequest, InitializeShareGroupStateResponse, InitializeStateResult, PartitionData,
     PartitionResult,
@@ -11,7 +11,7 @@ use ottla_messages::initialize_share_group_state::{
 
 /// Returns one result per partition.
 pub(crate) async fn handle<'a>(
-    cx: &Cx,
+    cx: &RequestContext,
     call: Call<'a, InitializeShareGroupStateRequest<'a>>,
 ) -> InitializeShareGroupStateResponse<'a> {
     let topics =

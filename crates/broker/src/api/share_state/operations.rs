@@ -2,10 +2,11 @@
 
 use crate::api::call::Call;
 use crate::api::session::Stage;
-use crate::cx::Cx;
-use crate::cx::rights::Resource;
-use crate::cx::share_states::{Answer, NOTICE, Operation, ShareKey, StateError};
+use crate::context::RequestContext;
+use crate::context::share_states::{Answer, Operation, ShareKey, StateError};
+use crate::coordinators::NOTICE;
 use futures_util::future::join_all;
+use ottla_metadata::acl::Resource;
 use ottla_wire::{ErrorCode, Uuid};
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -27,7 +28,7 @@ pub(super) struct Applied {
 
 /// Applies the operations on this broker's coordinators. Returns the results in the order of the request.
 pub(super) async fn apply<R>(
-    cx: &Cx,
+    cx: &RequestContext,
     call: &Call<'_, R>,
     group: &str,
     topics: Vec<Topic>,
@@ -50,7 +51,7 @@ pub(super) async fn apply<R>(
     sizes.into_iter().map(|(topic, size)| (topic, results.by_ref().take(size).collect())).collect()
 }
 
-async fn apply_all(cx: &Cx, operations: Vec<(ShareKey, Operation)>) -> Vec<Applied> {
+async fn apply_all(cx: &RequestContext, operations: Vec<(ShareKey, Operation)>) -> Vec<Applied> {
     let mut results = Vec::with_capacity(operations.len());
     let mut operations = operations.into_iter();
     while operations.len() > 0 {
@@ -60,11 +61,11 @@ async fn apply_all(cx: &Cx, operations: Vec<(ShareKey, Operation)>) -> Vec<Appli
     results
 }
 
-async fn apply_one(cx: &Cx, key: ShareKey, operation: Operation) -> Applied {
+async fn apply_one(cx: &RequestContext, key: ShareKey, operation: Operation) -> Applied {
     if operation == NOTICE {
-        cx.shares().discard(&key);
+        cx.shares.discard(&key);
     }
-    applied(key.partition, cx.share_states().apply_here(key, operation).await)
+    applied(key.partition, cx.coordinators.share_states.apply_here(key, operation).await)
 }
 
 fn denied(operations: &[(ShareKey, Operation)]) -> Vec<Applied> {

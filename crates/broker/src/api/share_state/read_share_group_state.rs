@@ -2,8 +2,8 @@
 
 use super::operations::{self, Applied};
 use crate::api::call::Call;
-use crate::cx::Cx;
-use crate::cx::share_states::{Answer, Operation};
+use crate::context::RequestContext;
+use crate::context::share_states::{Answer, Operation};
 use ottla_messages::read_share_group_state::{
     PartitionData, PartitionResult, ReadShareGroupStateRequest, ReadShareGroupStateResponse, ReadStateResult,
     StateBatch,
@@ -11,7 +11,7 @@ use ottla_messages::read_share_group_state::{
 
 /// Returns one result per partition.
 pub(crate) async fn handle<'a>(
-    cx: &Cx,
+    cx: &RequestContext,
     call: Call<'a, ReadShareGroupStateRequest<'a>>,
 ) -> ReadShareGroupStateResponse<'a> {
     let topics =

@@ -2,8 +2,8 @@
 
 use super::operations::{self, Applied};
 use crate::api::call::Call;
-use crate::cx::Cx;
-use crate::cx::share_states::{Answer, Operation};
+use crate::context::RequestContext;
+use crate::context::share_states::{Answer, Operation};
 use ottla_messages::read_share_group_state_summary::{
     PartitionData, PartitionResult, ReadShareGroupStateSummaryRequest, ReadShareGroupStateSummaryResponse,
     ReadStateSummaryResult,
@@ -11,7 +11,7 @@ use ottla_messages::read_share_group_state_summary::{
 
 /// Returns one result per partition.
 pub(crate) async fn handle<'a>(
-    cx: &Cx,
+    cx: &RequestContext,
     call: Call<'a, ReadShareGroupStateSummaryRequest<'a>>,
 ) -> ReadShareGroupStateSummaryResponse<'a> {
     let topics =

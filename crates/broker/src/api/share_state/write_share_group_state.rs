@@ -2,15 +2,15 @@
 
 use super::operations::{self, Applied};
 use crate::api::call::Call;
-use crate::cx::Cx;
-use crate::cx::share_states::{Operation, StateBatch, StateWrite};
+use crate::context::RequestContext;
+use crate::context::share_states::{Operation, StateBatch, StateWrite};
 use ottla_messages::write_share_group_state::{
     PartitionData, PartitionResult, WriteShareGroupStateRequest, WriteShareGroupStateResponse, WriteStateResult,
 };
 
 /// Returns one result per partition.
 pub(crate) async fn handle<'a>(
-    cx: &Cx,
+    cx: &RequestContext,
     call: Call<'a, WriteShareGroupStateRequest<'a>>,
 ) -> WriteShareGroupStateResponse<'a> {
     let topics =

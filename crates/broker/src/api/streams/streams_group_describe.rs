@@ -2,17 +2,17 @@
 
 use crate::api::call::Call;
 use crate::api::cluster::rights;
-use crate::cx::Cx;
-use crate::cx::groups::streams::{
+use crate::context::RequestContext;
+use crate::context::groups::streams::{
     self, Description, Layout, MemberDescription, Role, TaskOffsets, Tasks, by_subtopology,
 };
-use crate::cx::groups::{Answer, Command, Fault};
-use crate::cx::rights::{Operation, Resource};
+use crate::context::groups::{Answer, Command, Fault};
 use ottla_messages::records::group::streams_group_topology as stored;
 use ottla_messages::streams_group_describe::{
     Assignment, DescribedGroup, Endpoint, KeyValue, Member, StreamsGroupDescribeRequest, StreamsGroupDescribeResponse,
     Subtopology, TaskIds, TaskOffset, TopicInfo, Topology,
 };
+use ottla_metadata::acl::{Operation, Resource};
 use ottla_wire::ErrorCode;
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -23,7 +23,7 @@ const NOT_STORED: i8 = 1;
 type Request<'a> = StreamsGroupDescribeRequest<'a>;
 
 /// Returns one result per group, with unauthorized groups first.
-pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, Request<'a>>) -> StreamsGroupDescribeResponse<'a> {
+pub(crate) async fn handle<'a>(cx: &RequestContext, call: Call<'a, Request<'a>>) -> StreamsGroupDescribeResponse<'a> {
     let mut groups = Vec::with_capacity(call.request.group_ids.len());
     let mut allowed: Vec<Arc<str>> = Vec::new();
     for id in &call.request.group_ids {
@@ -37,7 +37,7 @@ pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, Request<'a>>) -> StreamsG
             allowed.push(Arc::from(&**id));
         }
     }
-    for (ids, answer) in cx.groups(allowed, Command::DescribeStreams).await {
+    for (ids, answer) in cx.coordinators.groups(allowed, Command::DescribeStreams).await {
         match answer {
             Ok(Answer::DescribedStreams(all)) => {
                 groups.extend(ids.iter().zip(all).map(|(id, description)| described(cx, &call, id, description)));
@@ -50,7 +50,7 @@ pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, Request<'a>>) -> StreamsG
 }
 
 fn described<'a>(
-    cx: &Cx,
+    cx: &RequestContext,
     call: &Call<'_, Request<'_>>,
     id: &str,
     found: Result<Description, Fault>,
@@ -62,7 +62,7 @@ fn described<'a>(
         }
     };
     let topology = group.topology.as_deref().map(|one| topology(one, &group.layout));
-    let may_see = |topic: &Cow<'_, str>| cx.allows(call.peer, Operation::Describe, Resource::Topic(topic));
+    let may_see = |topic: &Cow<'_, str>| cx.access.allows(call.peer, Operation::Describe, Resource::Topic(topic));
     let may_see_all = topology.iter().flat_map(|one| one.subtopologies.iter().flatten()).all(|one| {
         let internal = one.repartition_source_topics.iter().chain(&one.state_changelog_topics).map(|topic| &topic.name);
         one.source_topics.iter().chain(&one.repartition_sink_topics).chain(internal).all(may_see)

@@ -4,16 +4,17 @@
 use crate::api::call::Call;
 use crate::api::forwarded::principal;
 use crate::api::groups::admission::client;
-use crate::cx::groups::streams::{
+use crate::cluster::Asking;
+use crate::context::RequestContext;
+use crate::context::groups::streams::{
     self, Beat, Endpoint, Heartbeat, Hosted, Progress, Role, StatusCode, TaskId, TaskOffsets, Tasks, by_subtopology,
 };
-use crate::cx::groups::{Answer, Command, Fault, Refused};
-use crate::cx::rights::{Operation, Resource};
-use crate::cx::{Cx, create};
+use crate::context::groups::{Answer, Command, Fault, Refused};
 use ottla_messages::streams_group_heartbeat::{
     self, EndpointToPartitions, ResponseEndpoint, ResponseTaskIds, Status, StreamsGroupHeartbeatRequest,
     StreamsGroupHeartbeatResponse, TaskOffset, TopicPartition,
 };
+use ottla_metadata::acl::{Operation, Resource};
 use ottla_metadata::controller::NewTopic;
 use ottla_wire::ErrorCode;
 use std::borrow::Cow;
@@ -28,7 +29,7 @@ const FAILURES_MAX: usize = 3;
 type Request<'a> = StreamsGroupHeartbeatRequest<'a>;
 
 /// Returns the member's epoch, and its tasks if they have changed.
-pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, Request<'a>>) -> StreamsGroupHeartbeatResponse<'a> {
+pub(crate) async fn handle<'a>(cx: &RequestContext, call: Call<'a, Request<'a>>) -> StreamsGroupHeartbeatResponse<'a> {
     if !super::is_served(cx) {
         return refused(ErrorCode::UNSUPPORTED_VERSION, None);
     }
@@ -40,7 +41,7 @@ pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, Request<'a>>) -> StreamsG
         if let Err(fault) = super::topology::check_names(&topics) {
             return refused(fault.code(), Some(fault.to_string()));
         }
-        if !topics.iter().all(|topic| cx.allows(call.peer, Operation::Describe, Resource::Topic(topic))) {
+        if !topics.iter().all(|topic| cx.access.allows(call.peer, Operation::Describe, Resource::Topic(topic))) {
             return refused(ErrorCode::TOPIC_AUTHORIZATION_FAILED, None);
         }
     }
@@ -50,10 +51,12 @@ pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, Request<'a>>) -> StreamsG
     }
 }
 
-async fn beat(cx: &Cx, call: &Call<'_, Request<'_>>) -> Result<Beat, Fault> {
+async fn beat(cx: &RequestContext, call: &Call<'_, Request<'_>>) -> Result<Beat, Fault> {
     let heartbeat = heartbeat(call)?;
     heartbeat.check()?;
-    let Answer::Streams(beat) = cx.group(&call.request.group_id, Command::Streams(Box::new(heartbeat))).await? else {
+    let Answer::Streams(beat) =
+        cx.coordinators.group(&call.request.group_id, Command::Streams(Box::new(heartbeat))).await?
+    else {
         return Err(Refused::Unavailable.into());
     };
     let mut beat = *beat;
@@ -66,19 +69,19 @@ async fn beat(cx: &Cx, call: &Call<'_, Request<'_>>) -> Result<Beat, Fault> {
 }
 
 /// Creates internal topics with the member's rights. The next heartbeat finds them, or tries again.
-async fn create_topics(cx: &Cx, call: &Call<'_, Request<'_>>, topics: &[NewTopic]) -> Result<(), String> {
-    if !cx.shows(call.peer, Operation::Create, Resource::Cluster) {
+async fn create_topics(cx: &RequestContext, call: &Call<'_, Request<'_>>, topics: &[NewTopic]) -> Result<(), String> {
+    if !cx.access.shows(call.peer, Operation::Create, Resource::Cluster) {
         let names = topics.iter().map(|topic| topic.name.as_str());
         let denied: Vec<_> =
-            names.filter(|name| !cx.allows(call.peer, Operation::Create, Resource::Topic(name))).collect();
+            names.filter(|name| !cx.access.allows(call.peer, Operation::Create, Resource::Topic(name))).collect();
         if !denied.is_empty() {
             return Err(format!("Unauthorized to CREATE on topics {}", denied.join(", ")));
         }
     }
     let address = call.peer.address.ip();
-    let client = create::Asking { principal: principal(&call.peer.identity), address, client_id: call.client_id };
+    let client = Asking { principal: principal(&call.peer.identity), address, client_id: call.client_id };
     let mut failures = Vec::new();
-    for (topic, outcome) in cx.create_topics_for(client, topics, CREATION_MAX).await.unwrap_or_default() {
+    for (topic, outcome) in cx.cluster.create_topics_for(client, topics, CREATION_MAX).await.unwrap_or_default() {
         match outcome {
             Ok(()) => {
                 tracing::info!(topic, group = &*call.request.group_id, "internal topic of a streams group created")

@@ -2,15 +2,15 @@
 //! of a broker without one.
 
 use crate::api::call::Call;
-use crate::cx::Cx;
-use crate::cx::rights::Resource;
+use crate::context::RequestContext;
 use ottla_messages::streams_group_topology_description_update::{
     StreamsGroupTopologyDescriptionUpdateRequest as Request, StreamsGroupTopologyDescriptionUpdateResponse as Response,
 };
+use ottla_metadata::acl::Resource;
 use ottla_wire::ErrorCode;
 
 /// Refuses the description.
-pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, Request<'a>>) -> Response<'a> {
+pub(crate) async fn handle<'a>(cx: &RequestContext, call: Call<'a, Request<'a>>) -> Response<'a> {
     let (code, message) = if !super::is_served(cx) {
         (ErrorCode::UNSUPPORTED_VERSION, None)
     } else if call.may(cx, Resource::Group(&call.request.group_id)) {

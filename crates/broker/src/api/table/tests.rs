@@ -8,7 +8,8 @@ use crate::api::call::{Outcome, Work};
 use crate::api::meters::Meters;
 use crate::api::session::{ClientSession, ListenerKind};
 use crate::authentication::Identity;
-use crate::cx::{Cx, Storage};
+use crate::context::RequestContext;
+use crate::storage::Storage;
 use ottla_host::Runtime;
 use ottla_messages::api::ApiKey;
 use ottla_messages::records::metadata::{FeatureLevelRecord, MetadataRecord, PartitionRecord, TopicRecord};
@@ -105,7 +106,7 @@ fn about(key: ApiKey, version: ApiVersion, name: &'static str, id: Uuid) -> Ques
 }
 
 /// Sends a request to a listener as an anonymous client.
-fn answer(runtime: &Runtime, cx: &Arc<Cx>, row: &Row, question: &Question) -> Result<Vec<u8>, String> {
+fn answer(runtime: &Runtime, cx: &Arc<RequestContext>, row: &Row, question: &Question) -> Result<Vec<u8>, String> {
     let kind = if row.on == On::Controller { ListenerKind::Controller } else { ListenerKind::Broker };
     let address = "127.0.0.1:9".parse().expect("an address");
     let peer =
@@ -124,7 +125,7 @@ fn contains(bytes: &[u8], what: &[u8]) -> bool {
 }
 
 /// Returns a broker without directories and quorum, whose ACLs are those of its image.
-pub(in crate::api) fn cx(runtime: &Runtime) -> Arc<Cx> {
+pub(in crate::api) fn cx(runtime: &Runtime) -> Arc<RequestContext> {
     let texts = [
         ("process.roles", "broker,controller"),
         ("node.id", "1"),
@@ -137,7 +138,7 @@ pub(in crate::api) fn cx(runtime: &Runtime) -> Arc<Cx> {
     let config = BrokerConfig::parse(&texts).expect("valid settings");
     let config = Arc::new(config);
     let storage = Storage::new(runtime.host(), config.clone(), (Vec::new(), false)).expect("no directory is read");
-    Arc::new(Cx::new(runtime.host(), config, Arc::new(storage)))
+    Arc::new(RequestContext::new(runtime.host(), config, Arc::new(storage)))
 }
 
 #[test]
@@ -153,7 +154,7 @@ fn every_version_of_every_api_refuses_who_has_no_rights_and_tells_nothing() {
         let feature = FeatureLevelRecord { name: name.into(), feature_level };
         image.apply(&[MetadataRecord::FeatureLevel(feature)]).expect("the feature is known");
     }
-    cx.image_cell().store(Arc::new(image));
+    cx.cluster.image_cell.store(Arc::new(image));
     let mut faults = Vec::new();
     for row in TABLE {
         let versions = row.key.info().versions;

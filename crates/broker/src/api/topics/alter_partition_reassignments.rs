@@ -2,18 +2,18 @@
 
 use super::within;
 use crate::api::call::Call;
-use crate::cx::Cx;
-use crate::cx::rights::Resource;
+use crate::context::RequestContext;
 use ottla_messages::alter_partition_reassignments::{
     AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse, ReassignablePartitionResponse,
     ReassignableTopic, ReassignableTopicResponse,
 };
+use ottla_metadata::acl::Resource;
 use ottla_metadata::controller::{Answer, Command, Refusal, TopicOutcomes, TopicReassignment};
 use ottla_wire::ErrorCode;
 
 /// Returns one result per partition, once the reassignments have begun.
 pub(crate) async fn handle<'a>(
-    cx: &Cx,
+    cx: &RequestContext,
     call: Call<'a, AlterPartitionReassignmentsRequest<'a>>,
 ) -> AlterPartitionReassignmentsResponse<'a> {
     let request = &call.request;

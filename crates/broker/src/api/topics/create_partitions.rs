@@ -2,16 +2,19 @@
 
 use super::within;
 use crate::api::call::Call;
-use crate::cx::Cx;
-use crate::cx::rights::Resource;
+use crate::context::RequestContext;
 use ottla_messages::create_partitions::{
     self, CreatePartitionsRequest, CreatePartitionsResponse, CreatePartitionsTopic, CreatePartitionsTopicResult,
 };
+use ottla_metadata::acl::Resource;
 use ottla_metadata::controller::{Answer, Command, MorePartitions, Refusal};
 use ottla_wire::ErrorCode;
 
 /// Returns one result per topic.
-pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, CreatePartitionsRequest<'a>>) -> CreatePartitionsResponse<'a> {
+pub(crate) async fn handle<'a>(
+    cx: &RequestContext,
+    call: Call<'a, CreatePartitionsRequest<'a>>,
+) -> CreatePartitionsResponse<'a> {
     let request = &call.request;
     let (allowed, refused): (Vec<_>, Vec<_>) =
         request.topics.iter().partition(|topic| call.may(cx, Resource::Topic(&topic.name)));

@@ -4,18 +4,21 @@
 use super::within;
 use crate::api::call::Call;
 use crate::api::cluster::describe_configs::source_number;
-use crate::cx::Cx;
-use crate::cx::rights::{Operation, Resource};
+use crate::context::RequestContext;
 use ottla_messages::create_topics::{
     self, CreatableTopic, CreatableTopicConfigs, CreatableTopicResult, CreateTopicsRequest, CreateTopicsResponse,
 };
+use ottla_metadata::acl::{Operation, Resource};
 use ottla_metadata::controller::{Answer, Command, CreatedTopic, NewTopic, Refusal};
 use ottla_metadata::settings::{Layers, topic};
 use ottla_wire::ErrorCode;
 use std::collections::BTreeSet;
 
 /// Returns one result per topic.
-pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, CreateTopicsRequest<'a>>) -> CreateTopicsResponse<'a> {
+pub(crate) async fn handle<'a>(
+    cx: &RequestContext,
+    call: Call<'a, CreateTopicsRequest<'a>>,
+) -> CreateTopicsResponse<'a> {
     let request = &call.request;
     let (allowed, refused): (Vec<_>, Vec<_>) =
         request.topics.iter().partition(|topic| may_create(cx, &call, &topic.name));
@@ -40,8 +43,8 @@ pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, CreateTopicsRequest<'a>>)
     CreateTopicsResponse { topics: results, ..CreateTopicsResponse::default() }
 }
 
-fn may_create(cx: &Cx, call: &Call<'_, CreateTopicsRequest<'_>>, name: &str) -> bool {
-    cx.shows(call.peer, Operation::Create, Resource::Cluster) || call.may(cx, Resource::Topic(name))
+fn may_create(cx: &RequestContext, call: &Call<'_, CreateTopicsRequest<'_>>, name: &str) -> bool {
+    cx.access.shows(call.peer, Operation::Create, Resource::Cluster) || call.may(cx, Resource::Topic(name))
 }
 
 fn new_topic(topic: &CreatableTopic<'_>) -> NewTopic {
@@ -68,7 +71,7 @@ fn failed<'a>(name: String, refusal: &Refusal) -> CreatableTopicResult<'a> {
 }
 
 fn result<'a>(
-    cx: &Cx,
+    cx: &RequestContext,
     call: &Call<'_, CreateTopicsRequest<'_>>,
     name: String,
     outcome: Result<CreatedTopic, Refusal>,
@@ -81,7 +84,7 @@ fn result<'a>(
     if !call.version.can(create_topics::CONFIGS) {
         return CreatableTopicResult { name: name.into(), ..base };
     }
-    if !cx.shows(call.peer, Operation::DescribeConfigs, Resource::Topic(&name)) {
+    if !cx.access.shows(call.peer, Operation::DescribeConfigs, Resource::Topic(&name)) {
         let topic_config_error_code = ErrorCode::TOPIC_AUTHORIZATION_FAILED.code();
         return CreatableTopicResult { name: name.into(), topic_config_error_code, ..base };
     }
@@ -95,9 +98,9 @@ fn result<'a>(
 }
 
 /// Returns every setting that the new topic has, by name.
-fn configs<'a>(cx: &Cx, created: &CreatedTopic) -> Vec<CreatableTopicConfigs<'a>> {
-    let image = cx.image();
-    let layers = Layers { topic: Some(&created.configs), ..cx.control().rules().layers(&image) };
+fn configs<'a>(cx: &RequestContext, created: &CreatedTopic) -> Vec<CreatableTopicConfigs<'a>> {
+    let image = cx.cluster.image();
+    let layers = Layers { topic: Some(&created.configs), ..cx.cluster.control.rules().layers(&image) };
     let rows = topic::ROWS.iter().filter(|row| !row.setting.internal);
     let mut configs: Vec<_> = rows
         .map(|row| layers.describe_topic(row))

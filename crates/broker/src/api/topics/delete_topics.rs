@@ -2,14 +2,17 @@
 
 use super::within;
 use crate::api::call::Call;
-use crate::cx::Cx;
-use crate::cx::rights::{Operation, Resource};
+use crate::context::RequestContext;
 use ottla_messages::delete_topics::{self, DeletableTopicResult, DeleteTopicsRequest, DeleteTopicsResponse};
+use ottla_metadata::acl::{Operation, Resource};
 use ottla_metadata::controller::{Answer, Command, DeletedTopic, Refusal, TopicChoice};
 use ottla_wire::{ErrorCode, Uuid};
 
 /// Returns one result per topic.
-pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, DeleteTopicsRequest<'a>>) -> DeleteTopicsResponse<'a> {
+pub(crate) async fn handle<'a>(
+    cx: &RequestContext,
+    call: Call<'a, DeleteTopicsRequest<'a>>,
+) -> DeleteTopicsResponse<'a> {
     let request = &call.request;
     let by_name = request.topic_names.iter().map(|name| (Some(name.clone().into_owned()), Uuid::ZERO));
     let by_either = request.topics.iter().map(|one| (one.name.clone().map(Into::into), one.topic_id));
@@ -36,12 +39,16 @@ pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, DeleteTopicsRequest<'a>>)
 
 /// Returns the topic as `Ok` if the caller may delete it, else as `Err`. The controller reveals whether a topic exists,
 /// so a caller that may not describe the name is rejected here.
-fn admit(cx: &Cx, call: &Call<'_, DeleteTopicsRequest<'_>>, choice: TopicChoice) -> Result<TopicChoice, TopicChoice> {
-    if cx.shows(call.peer, Operation::Delete, Resource::Cluster) {
+fn admit(
+    cx: &RequestContext,
+    call: &Call<'_, DeleteTopicsRequest<'_>>,
+    choice: TopicChoice,
+) -> Result<TopicChoice, TopicChoice> {
+    if cx.access.shows(call.peer, Operation::Delete, Resource::Cluster) {
         return Ok(choice);
     }
-    let image = cx.image();
-    let sees = |name: &str| cx.shows(call.peer, Operation::Describe, Resource::Topic(name));
+    let image = cx.cluster.image();
+    let sees = |name: &str| cx.access.shows(call.peer, Operation::Describe, Resource::Topic(name));
     match (choice.name.as_deref(), image.topic_by_id(&choice.id)) {
         (Some(name), _) if image.topic(name).is_none() && sees(name) => Ok(choice),
         (Some(name), _) if call.may(cx, Resource::Topic(name)) => Ok(choice),

@@ -3,12 +3,12 @@
 use crate::api::call::Call;
 use crate::api::cluster::nodes::Serving;
 use crate::api::cluster::rights;
-use crate::cx::Cx;
-use crate::cx::rights::Resource;
+use crate::context::RequestContext;
 use ottla_messages::describe_topic_partitions::{
     DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse, DescribeTopicPartitionsResponsePartition,
     DescribeTopicPartitionsResponseTopic, ResponseCursor,
 };
+use ottla_metadata::acl::Resource;
 use ottla_metadata::controller::check_topic_name;
 use ottla_metadata::image::{NO_LEADER, Partition};
 use ottla_metadata::internal::is_internal_topic;
@@ -22,8 +22,8 @@ type Response<'a> = DescribeTopicPartitionsResponse<'a>;
 type ResponseTopic<'a> = DescribeTopicPartitionsResponseTopic<'a>;
 
 /// Returns topics in the order of their names, from the cursor on, as many partitions as fit.
-pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, Request<'a>>) -> Response<'a> {
-    let image = cx.image();
+pub(crate) async fn handle<'a>(cx: &RequestContext, call: Call<'a, Request<'a>>) -> Response<'a> {
+    let image = cx.cluster.image();
     let request = &call.request;
     let cursor = request.cursor.as_ref();
     let from = cursor.map_or("", |cursor| cursor.topic_name.as_ref());
@@ -44,7 +44,7 @@ pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, Request<'a>>) -> Response
         cx,
         call: &call,
         image: &image,
-        room: cx.config().network.describe_partitions_max.min(limit).max(1),
+        room: cx.config.network.describe_partitions_max.min(limit).max(1),
         response: Response::default(),
     };
     let mut hidden = Vec::new();
@@ -84,7 +84,7 @@ fn error_topic<'a>(name: &str, code: ErrorCode) -> ResponseTopic<'a> {
 }
 
 struct Page<'a, 'b> {
-    cx: &'b Cx,
+    cx: &'b RequestContext,
     call: &'b Call<'a, Request<'a>>,
     image: &'b Image,
     /// Partitions that still fit.

@@ -2,16 +2,19 @@
 
 use super::within;
 use crate::api::call::Call;
-use crate::cx::Cx;
-use crate::cx::rights::Resource;
+use crate::context::RequestContext;
 use ottla_messages::elect_leaders::{
     self, ElectLeadersRequest, ElectLeadersResponse, PartitionResult, ReplicaElectionResult, TopicPartitions,
 };
+use ottla_metadata::acl::Resource;
 use ottla_metadata::controller::{Answer, Command, ElectionKind, PartitionChoice, Refusal, TopicOutcomes};
 use ottla_wire::ErrorCode;
 
 /// Returns one result per partition.
-pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, ElectLeadersRequest<'a>>) -> ElectLeadersResponse<'a> {
+pub(crate) async fn handle<'a>(
+    cx: &RequestContext,
+    call: Call<'a, ElectLeadersRequest<'a>>,
+) -> ElectLeadersResponse<'a> {
     let request = &call.request;
     let chosen = request.topic_partitions.as_ref();
     let partitions: Option<PartitionChoice> =

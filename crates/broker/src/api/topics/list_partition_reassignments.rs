@@ -1,20 +1,20 @@
 //! ListPartitionReassignments: reassignments in progress (KIP-455).
 
 use crate::api::call::Call;
-use crate::cx::Cx;
-use crate::cx::rights::Resource;
+use crate::context::RequestContext;
 use ottla_messages::list_partition_reassignments::{
     ListPartitionReassignmentsRequest, ListPartitionReassignmentsResponse, OngoingPartitionReassignment,
     OngoingTopicReassignment,
 };
 use ottla_metadata::Topic;
+use ottla_metadata::acl::Resource;
 use ottla_metadata::image::Partition;
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::PartitionIndex;
 
 /// Returns the topics with reassignments in progress.
 pub(crate) async fn handle<'a>(
-    cx: &Cx,
+    cx: &RequestContext,
     call: Call<'a, ListPartitionReassignmentsRequest<'a>>,
 ) -> ListPartitionReassignmentsResponse<'a> {
     if !call.may(cx, Resource::Cluster) {
@@ -24,7 +24,7 @@ pub(crate) async fn handle<'a>(
             ..ListPartitionReassignmentsResponse::default()
         };
     }
-    let image = cx.image();
+    let image = cx.cluster.image();
     let topics: Vec<_> = match &call.request.topics {
         None => image.topics().filter_map(|topic| moving(topic, topic.partitions.iter())).collect(),
         Some(asked) => {

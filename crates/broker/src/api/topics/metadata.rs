@@ -5,12 +5,12 @@ use crate::api::call::Call;
 use crate::api::cluster::nodes::{self, Serving};
 use crate::api::cluster::rights;
 use crate::api::forwarded::principal;
-use crate::cx::Cx;
-use crate::cx::create;
-use crate::cx::rights::{Operation, Resource};
+use crate::cluster;
+use crate::context::RequestContext;
 use ottla_messages::metadata::{
     self, MetadataRequest, MetadataResponse, MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic,
 };
+use ottla_metadata::acl::{Operation, Resource};
 use ottla_metadata::controller::{NewTopic, check_topic_name};
 use ottla_metadata::image::{NO_LEADER, Partition};
 use ottla_metadata::internal::{self, is_internal_topic};
@@ -28,7 +28,7 @@ type Asking<'a> = Call<'a, MetadataRequest<'a>>;
 type ResponseTopic<'a> = MetadataResponseTopic<'a>;
 
 /// Returns the topics asked for, or all.
-pub(crate) async fn handle<'a>(cx: &Cx, call: Asking<'a>) -> MetadataResponse<'a> {
+pub(crate) async fn handle<'a>(cx: &RequestContext, call: Asking<'a>) -> MetadataResponse<'a> {
     let request = &call.request;
     let topics = match wanted(&call) {
         Wanted::Invalid(code) => return invalid(request, code),
@@ -36,13 +36,13 @@ pub(crate) async fn handle<'a>(cx: &Cx, call: Asking<'a>) -> MetadataResponse<'a
         Wanted::Named(names) => named(cx, &call, &names).await,
         Wanted::Identified(ids) => identified(cx, &call, &ids),
     };
-    let image = cx.image();
+    let image = cx.cluster.image();
     let brokers = brokers(cx, &call, &image);
     let asked = request.include_cluster_authorized_operations;
     MetadataResponse {
         controller_id: brokers.first().map_or(-1, |broker| broker.node_id),
         brokers,
-        cluster_id: Some(cx.control().cluster_id().to_owned().into())
+        cluster_id: Some(cx.cluster.control.cluster_id().to_owned().into())
             .filter(|id: &std::borrow::Cow<'_, str>| !id.is_empty()),
         topics,
         cluster_authorized_operations: if asked { rights::on_cluster(cx, call.peer) } else { rights::NOT_ASKED },
@@ -85,14 +85,14 @@ fn invalid<'a>(request: &MetadataRequest<'_>, code: ErrorCode) -> MetadataRespon
 }
 
 /// Topics that the caller may not see are left out.
-fn all<'a>(cx: &Cx, call: &Asking<'_>) -> Vec<ResponseTopic<'a>> {
-    let image = cx.image();
+fn all<'a>(cx: &RequestContext, call: &Asking<'_>) -> Vec<ResponseTopic<'a>> {
+    let image = cx.cluster.image();
     let seen = image.topics().filter(|topic| call.sees(cx, Resource::Topic(&topic.name)));
     seen.map(|topic| shown(cx, call, &image, topic)).collect()
 }
 
-fn identified<'a>(cx: &Cx, call: &Asking<'_>, ids: &BTreeSet<Uuid>) -> Vec<ResponseTopic<'a>> {
-    let image = cx.image();
+fn identified<'a>(cx: &RequestContext, call: &Asking<'_>, ids: &BTreeSet<Uuid>) -> Vec<ResponseTopic<'a>> {
+    let image = cx.cluster.image();
     let answer = |id: &Uuid| match image.topic_by_id(id) {
         Some(topic) if call.may(cx, Resource::Topic(&topic.name)) => shown(cx, call, &image, topic),
         Some(_) => by_id(*id, ErrorCode::TOPIC_AUTHORIZATION_FAILED),
@@ -105,14 +105,14 @@ fn by_id<'a>(id: Uuid, code: ErrorCode) -> ResponseTopic<'a> {
     ResponseTopic { error_code: code.code(), name: None, topic_id: id, ..ResponseTopic::default() }
 }
 
-async fn named<'a>(cx: &Cx, call: &Asking<'_>, names: &BTreeSet<&str>) -> Vec<ResponseTopic<'a>> {
+async fn named<'a>(cx: &RequestContext, call: &Asking<'_>, names: &BTreeSet<&str>) -> Vec<ResponseTopic<'a>> {
     let may_see = |name: &&&str| call.may(cx, Resource::Topic(name));
     let missing: Vec<&str> = {
-        let image = cx.image();
+        let image = cx.cluster.image();
         names.iter().filter(may_see).filter(|name| image.topic(name).is_none()).copied().collect()
     };
     let refused = if missing.is_empty() { BTreeMap::new() } else { create(cx, call, &missing).await };
-    let image: Arc<Image> = cx.image().clone();
+    let image: Arc<Image> = cx.cluster.image().clone();
     let mut topics = Vec::with_capacity(names.len());
     for name in names {
         if !may_see(&name) {
@@ -135,33 +135,33 @@ fn why_missing(name: &str) -> ErrorCode {
 }
 
 /// Creates missing topics if client and broker allow it. Returns the errors of topics that were not created.
-async fn create(cx: &Cx, call: &Asking<'_>, missing: &[&str]) -> BTreeMap<String, ErrorCode> {
+async fn create(cx: &RequestContext, call: &Asking<'_>, missing: &[&str]) -> BTreeMap<String, ErrorCode> {
     let mut refused = BTreeMap::new();
     // Versions without the flag always allow creation.
-    if !cx.config().topics.auto_create || !call.request.allow_auto_topic_creation {
+    if !cx.config.topics.auto_create || !call.request.allow_auto_topic_creation {
         return refused;
     }
     let mut topics = Vec::new();
     for name in missing {
-        let may_create = cx.shows(call.peer, Operation::Create, Resource::Cluster)
-            || cx.allows(call.peer, Operation::Create, Resource::Topic(name));
+        let may_create = cx.access.shows(call.peer, Operation::Create, Resource::Cluster)
+            || cx.access.allows(call.peer, Operation::Create, Resource::Topic(name));
         if !may_create {
             refused.insert((*name).to_owned(), ErrorCode::TOPIC_AUTHORIZATION_FAILED);
         } else if let Some(topic) = internal::find(name) {
-            cx.make_internal_topic(topic).await;
+            cx.cluster.make_internal_topic(topic).await;
         } else if check_topic_name(name).is_ok() {
-            topics.push(on_demand(cx.config(), name));
+            topics.push(on_demand(&cx.config, name));
         }
     }
     if topics.is_empty() {
         return refused;
     }
-    let client = create::Asking {
+    let client = cluster::Asking {
         principal: principal(&call.peer.identity),
         address: call.peer.address.ip(),
         client_id: call.client_id,
     };
-    let Ok(outcomes) = cx.create_topics_for(client, &topics, AUTO_CREATE_MAX).await else { return refused };
+    let Ok(outcomes) = cx.cluster.create_topics_for(client, &topics, AUTO_CREATE_MAX).await else { return refused };
     for (name, outcome) in outcomes {
         match outcome {
             Ok(_) => tracing::info!(topic = name, "topic created since a client asked for it"),
@@ -201,7 +201,7 @@ fn error<'a>(name: &str, code: ErrorCode) -> ResponseTopic<'a> {
 
 /// Returns the brokers that serve, or else this one. A response without brokers makes librdkafka forget all addresses,
 /// and it then never connects again.
-fn brokers<'a>(cx: &Cx, call: &Asking<'_>, image: &Image) -> Vec<MetadataResponseBroker<'a>> {
+fn brokers<'a>(cx: &RequestContext, call: &Asking<'_>, image: &Image) -> Vec<MetadataResponseBroker<'a>> {
     let mut brokers = Vec::new();
     for broker in image.brokers().filter(|broker| !broker.fenced) {
         let Some(address) = nodes::address(cx, call.peer, broker) else { continue };
@@ -215,16 +215,16 @@ fn brokers<'a>(cx: &Cx, call: &Asking<'_>, image: &Image) -> Vec<MetadataRespons
     if brokers.is_empty() {
         let address = nodes::own_address(cx, call.peer);
         brokers.push(MetadataResponseBroker {
-            node_id: cx.config().node_id.0,
+            node_id: cx.config.node_id.0,
             host: address.host.into(),
             port: address.port.into(),
-            rack: cx.config().rack.clone().map(Into::into),
+            rack: cx.config.rack.clone().map(Into::into),
         });
     }
     brokers
 }
 
-fn shown<'a>(cx: &Cx, call: &Asking<'_>, image: &Image, topic: &Topic) -> ResponseTopic<'a> {
+fn shown<'a>(cx: &RequestContext, call: &Asking<'_>, image: &Image, topic: &Topic) -> ResponseTopic<'a> {
     let serving = Serving::new(image, &call.peer.listener);
     let partitions =
         topic.partitions.iter().map(|(index, partition)| shown_partition(call, &serving, *index, partition));

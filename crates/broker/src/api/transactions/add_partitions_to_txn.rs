@@ -3,14 +3,13 @@
 
 use crate::api::call::Call;
 use crate::api::session::Stage;
-use crate::cx::Cx;
-use crate::cx::rights::{Operation, Resource};
-use crate::cx::transactions::Fault;
-use crate::cx::transactions::{Add, Answer, Command, Producer, TopicPartition};
+use crate::context::RequestContext;
+use crate::context::transactions::{Add, Answer, Command, Fault, Producer, TopicPartition};
 use ottla_messages::add_partitions_to_txn::{
     self, AddPartitionsToTxnPartitionResult, AddPartitionsToTxnRequest, AddPartitionsToTxnResponse,
     AddPartitionsToTxnResult, AddPartitionsToTxnTopic, AddPartitionsToTxnTopicResult,
 };
+use ottla_metadata::acl::{Operation, Resource};
 use ottla_metadata::internal::is_internal_topic;
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::{PartitionIndex, ProducerEpoch, ProducerId};
@@ -21,7 +20,7 @@ type Codes = BTreeMap<TopicPartition, ErrorCode>;
 
 /// Adds or verifies transaction by transaction.
 pub(crate) async fn handle<'a>(
-    cx: &Cx,
+    cx: &RequestContext,
     call: Call<'a, AddPartitionsToTxnRequest<'a>>,
 ) -> AddPartitionsToTxnResponse<'a> {
     if !call.version.can(add_partitions_to_txn::BATCHED) {
@@ -30,7 +29,7 @@ pub(crate) async fn handle<'a>(
             ..AddPartitionsToTxnResponse::default()
         };
     }
-    if !cx.allows(call.peer, Operation::ClusterAction, Resource::Cluster) {
+    if !cx.access.allows(call.peer, Operation::ClusterAction, Resource::Cluster) {
         let error_code = ErrorCode::CLUSTER_AUTHORIZATION_FAILED.code();
         return AddPartitionsToTxnResponse { error_code, ..AddPartitionsToTxnResponse::default() };
     }
@@ -63,7 +62,7 @@ pub(crate) async fn handle<'a>(
 
 /// Adds the partitions of a producer, or none if one of them cannot be added.
 async fn of_client<'a>(
-    cx: &Cx,
+    cx: &RequestContext,
     call: &Call<'a, AddPartitionsToTxnRequest<'a>>,
 ) -> Vec<AddPartitionsToTxnTopicResult<'a>> {
     let request = &call.request;
@@ -107,21 +106,21 @@ fn partitions<'r>(topics: &'r [AddPartitionsToTxnTopic<'_>]) -> impl Iterator<It
 }
 
 /// Returns the codes if the client may not write to some of the topics; only brokers write to internal ones.
-fn forbidden(cx: &Cx, call: &Call<'_, AddPartitionsToTxnRequest<'_>>, add: &Add) -> Option<Codes> {
+fn forbidden(cx: &RequestContext, call: &Call<'_, AddPartitionsToTxnRequest<'_>>, add: &Add) -> Option<Codes> {
     let may = |(topic, _): &TopicPartition| {
-        !is_internal_topic(topic) && cx.allows(call.peer, Operation::Write, Resource::Topic(topic))
+        !is_internal_topic(topic) && cx.access.allows(call.peer, Operation::Write, Resource::Topic(topic))
     };
     failed(cx, add, may)
 }
 
 /// Returns the codes if some of the partitions do not exist.
-fn missing(cx: &Cx, add: &Add) -> Option<Codes> {
+fn missing(cx: &RequestContext, add: &Add) -> Option<Codes> {
     failed(cx, add, |_| true)
 }
 
 /// One partition that fails keeps the others from being added.
-fn failed(cx: &Cx, add: &Add, may: impl Fn(&TopicPartition) -> bool) -> Option<Codes> {
-    let image = cx.image();
+fn failed(cx: &RequestContext, add: &Add, may: impl Fn(&TopicPartition) -> bool) -> Option<Codes> {
+    let image = cx.cluster.image();
     let exists = |(topic, index): &TopicPartition| {
         image.topic(topic).is_some_and(|topic| topic.partitions.contains_key(&PartitionIndex(*index)))
     };
@@ -138,15 +137,15 @@ fn all(add: &Add, code: ErrorCode) -> Codes {
     add.partitions.iter().map(|partition| (partition.clone(), code)).collect()
 }
 
-async fn add_all(cx: &Cx, add: Add) -> Codes {
+async fn add_all(cx: &RequestContext, add: Add) -> Codes {
     let id = add.transactional_id.clone();
-    let added = cx.transaction(&id, Command::Add(add.clone())).await;
+    let added = cx.coordinators.transaction(&id, Command::Add(add.clone())).await;
     all(&add, added.map_or_else(|fault| fault.code(), |_| ErrorCode::NONE))
 }
 
-async fn verify(cx: &Cx, add: Add) -> Codes {
+async fn verify(cx: &RequestContext, add: Add) -> Codes {
     let id = add.transactional_id.clone();
-    match cx.transaction(&id, Command::Verify(add.clone())).await {
+    match cx.coordinators.transaction(&id, Command::Verify(add.clone())).await {
         Ok(Answer::Verified(verified)) => {
             let code = |found: Result<(), Fault>| found.map_or_else(|fault| fault.code(), |()| ErrorCode::NONE);
             verified.into_iter().map(|(partition, found)| (partition, code(found))).collect()

@@ -2,16 +2,19 @@
 
 use crate::api::call::Call;
 use crate::api::records::{outcome, replica};
-use crate::cx::Cx;
-use crate::cx::rights::Resource;
+use crate::context::RequestContext;
 use ottla_messages::describe_producers::{
     DescribeProducersRequest, DescribeProducersResponse, PartitionResponse, ProducerState, TopicResponse,
 };
+use ottla_metadata::acl::Resource;
 use ottla_metadata::controller::check_topic_name;
 use ottla_wire::ErrorCode;
 
 /// Describes partition by partition. Followers respond too, so that operators can compare replicas.
-pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, DescribeProducersRequest<'a>>) -> DescribeProducersResponse<'a> {
+pub(crate) async fn handle<'a>(
+    cx: &RequestContext,
+    call: Call<'a, DescribeProducersRequest<'a>>,
+) -> DescribeProducersResponse<'a> {
     let mut response = DescribeProducersResponse::default();
     for topic in &call.request.topics {
         let invalid = check_topic_name(&topic.name).err();
@@ -39,8 +42,8 @@ pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, DescribeProducersRequest<
     response
 }
 
-async fn describe(cx: &Cx, topic: &str, index: i32) -> Result<Vec<ProducerState>, ErrorCode> {
-    let hosted = cx.topic(topic);
+async fn describe(cx: &RequestContext, topic: &str, index: i32) -> Result<Vec<ProducerState>, ErrorCode> {
+    let hosted = cx.partitions.topic(topic);
     let partition = replica(cx, hosted.as_deref(), topic, index)?;
     partition.is_readable().map_err(outcome::unavailable)?;
     let producers = partition.when_free(|log| log.producers().collect::<Vec<_>>()).await;

@@ -1,19 +1,19 @@
 //! DescribeTransactions: the transactions of transactional ids that this broker coordinates (KIP-664).
 
 use crate::api::call::Call;
-use crate::cx::Cx;
-use crate::cx::rights::{Operation, Resource};
-use crate::cx::transactions::{Answer, Command, Description};
+use crate::context::RequestContext;
+use crate::context::transactions::{Answer, Command, Description};
 use ottla_messages::describe_transactions::{
     DescribeTransactionsRequest, DescribeTransactionsResponse, TopicData, TransactionState,
 };
+use ottla_metadata::acl::{Operation, Resource};
 use ottla_wire::ErrorCode;
 use std::borrow::Cow;
 use std::sync::Arc;
 
 /// Describes one transactional id after the other.
 pub(crate) async fn handle<'a>(
-    cx: &Cx,
+    cx: &RequestContext,
     call: Call<'a, DescribeTransactionsRequest<'a>>,
 ) -> DescribeTransactionsResponse<'a> {
     let mut response = DescribeTransactionsResponse::default();
@@ -34,8 +34,8 @@ pub(crate) async fn handle<'a>(
     response
 }
 
-async fn describe(cx: &Cx, id: &str) -> Result<Description, ErrorCode> {
-    match cx.transaction(id, Command::Describe(Arc::from(id))).await {
+async fn describe(cx: &RequestContext, id: &str) -> Result<Description, ErrorCode> {
+    match cx.coordinators.transaction(id, Command::Describe(Arc::from(id))).await {
         Ok(Answer::Described(description)) => Ok(description),
         Ok(_) => Err(ErrorCode::UNKNOWN_SERVER_ERROR),
         Err(fault) => Err(fault.code()),
@@ -44,7 +44,7 @@ async fn describe(cx: &Cx, id: &str) -> Result<Description, ErrorCode> {
 
 /// Returns the description with only the topics that the caller may see.
 fn shown<'a>(
-    cx: &Cx,
+    cx: &RequestContext,
     call: &Call<'a, DescribeTransactionsRequest<'a>>,
     id: Cow<'a, str>,
     description: &Description,
@@ -56,7 +56,7 @@ fn shown<'a>(
             None => topics.push(TopicData { topic: topic.to_string().into(), partitions: vec![*index] }),
         }
     }
-    topics.retain(|topic| cx.shows(call.peer, Operation::Describe, Resource::Topic(&topic.topic)));
+    topics.retain(|topic| cx.access.shows(call.peer, Operation::Describe, Resource::Topic(&topic.topic)));
     TransactionState {
         error_code: ErrorCode::NONE.code(),
         transactional_id: id,

@@ -3,16 +3,16 @@
 
 use super::fresh_id;
 use crate::api::call::Call;
-use crate::cx::Cx;
-use crate::cx::rights::Resource;
-use crate::cx::transactions::{Command, End, Producer};
+use crate::context::RequestContext;
+use crate::context::transactions::{Command, End, Producer};
 use ottla_messages::end_txn::{self, EndTxnRequest, EndTxnResponse};
+use ottla_metadata::acl::Resource;
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::{ProducerEpoch, ProducerId};
 use std::sync::Arc;
 
 /// Passes the commit or abort to the coordinator. The markers are written after the response.
-pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, EndTxnRequest<'a>>) -> EndTxnResponse {
+pub(crate) async fn handle<'a>(cx: &RequestContext, call: Call<'a, EndTxnRequest<'a>>) -> EndTxnResponse {
     let refused = |code: ErrorCode| EndTxnResponse { error_code: code.code(), ..EndTxnResponse::default() };
     let request = &call.request;
     if !call.may(cx, Resource::TransactionalId(&request.transactional_id)) {

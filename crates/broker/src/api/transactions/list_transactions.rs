@@ -2,11 +2,10 @@
 //! (KIP-664, KIP-994, KIP-1152).
 
 use crate::api::call::Call;
-use crate::cx::Cx;
-use crate::cx::rights::Resource;
-use crate::cx::transactions::{Answer, Command, Filter};
-use crate::cx::transactions::{Fault, Refused};
+use crate::context::RequestContext;
+use crate::context::transactions::{Answer, Command, Fault, Filter, Refused};
 use ottla_messages::list_transactions::{ListTransactionsRequest, ListTransactionsResponse, TransactionState};
+use ottla_metadata::acl::Resource;
 use ottla_wire::ErrorCode;
 use regex::{Regex, RegexBuilder};
 
@@ -25,7 +24,10 @@ const STATES: [&str; 8] = [
 const PATTERN_BYTES_MAX: usize = 1 << 20;
 
 /// Lists the transactional ids that the caller may see.
-pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, ListTransactionsRequest<'a>>) -> ListTransactionsResponse<'a> {
+pub(crate) async fn handle<'a>(
+    cx: &RequestContext,
+    call: Call<'a, ListTransactionsRequest<'a>>,
+) -> ListTransactionsResponse<'a> {
     let request = &call.request;
     let pattern = match request.transactional_id_pattern.as_deref().filter(|pattern| !pattern.is_empty()) {
         Some(pattern) => match compile(pattern) {
@@ -40,7 +42,7 @@ pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, ListTransactionsRequest<'
         duration_ms: request.duration_filter,
     };
     let mut transaction_states = Vec::new();
-    for answer in cx.all_transactions(&Command::List(filter)).await {
+    for answer in cx.coordinators.all_transactions(&Command::List(filter)).await {
         match answer {
             Ok(Answer::Listed(listings)) => {
                 let is_seen = |id: &str| {

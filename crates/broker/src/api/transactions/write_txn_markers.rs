@@ -4,13 +4,14 @@
 use crate::api::call::Call;
 use crate::api::records::outcome;
 use crate::api::session::Stage;
-use crate::cx::rights::{Operation, Resource};
-use crate::cx::{Cx, TransactionEnd, Unmarked};
+use crate::context::RequestContext;
+use crate::markers::{TransactionEnd, Unmarked};
 use futures_util::future::join_all;
 use ottla_messages::write_txn_markers::{
     WritableTxnMarker, WritableTxnMarkerPartitionResult, WritableTxnMarkerResult, WritableTxnMarkerTopicResult,
     WriteTxnMarkersRequest, WriteTxnMarkersResponse,
 };
+use ottla_metadata::acl::{Operation, Resource};
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::{ProducerEpoch, ProducerId};
 use std::sync::Arc;
@@ -19,10 +20,13 @@ use std::sync::Arc;
 const CONCURRENT_MAX: usize = 10_000;
 
 /// Appends the markers of all transactions without waiting for each other's commits. Each partition has an error code of its own.
-pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, WriteTxnMarkersRequest<'a>>) -> WriteTxnMarkersResponse<'a> {
+pub(crate) async fn handle<'a>(
+    cx: &RequestContext,
+    call: Call<'a, WriteTxnMarkersRequest<'a>>,
+) -> WriteTxnMarkersResponse<'a> {
     // A transaction must not wait for the markers of another one sent earlier on the same connection.
     call.set_stage(Stage::Settled);
-    let may = cx.shows(call.peer, Operation::Alter, Resource::Cluster) || call.may(cx, Resource::Cluster);
+    let may = cx.access.shows(call.peer, Operation::Alter, Resource::Cluster) || call.may(cx, Resource::Cluster);
     let mut response = WriteTxnMarkersResponse::default();
     for markers in call.request.markers.chunks(CONCURRENT_MAX) {
         let codes = match may {
@@ -40,7 +44,7 @@ fn denied(marker: &WritableTxnMarker<'_>) -> Vec<ErrorCode> {
 }
 
 /// Writes the markers of one transaction; the codes are in the order of its partitions.
-async fn write(cx: &Cx, marker: &WritableTxnMarker<'_>) -> Vec<ErrorCode> {
+async fn write(cx: &RequestContext, marker: &WritableTxnMarker<'_>) -> Vec<ErrorCode> {
     let end = TransactionEnd {
         producer_id: ProducerId(marker.producer_id),
         producer_epoch: ProducerEpoch(marker.producer_epoch),
@@ -51,7 +55,7 @@ async fn write(cx: &Cx, marker: &WritableTxnMarker<'_>) -> Vec<ErrorCode> {
     let topics = marker.topics.iter().map(|topic| (Arc::<str>::from(&*topic.name), &topic.partition_indexes));
     let partitions: Vec<_> =
         topics.flat_map(|(name, indexes)| indexes.iter().map(move |index| (name.clone(), *index))).collect();
-    let outcomes = cx.write_markers(&end, &partitions).await;
+    let outcomes = cx.coordinators.write_markers(&end, &partitions).await;
     let code = |outcome: Result<(), Unmarked>| match outcome {
         Ok(()) => ErrorCode::NONE,
         Err(Unmarked::NotHere(code) | Unmarked::Group(code) | Unmarked::Elsewhere(code)) => code,

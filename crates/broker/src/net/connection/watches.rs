@@ -32,12 +32,12 @@ impl Watches {
         if peer.kind == ListenerKind::Controller {
             return None;
         }
-        let timings = peer.cx.timings();
+        let timings = &peer.cx.timings;
         let weight = timings.choose(&mut self.dice, arrived)?;
         let request = ApiKey::try_from(i16::from_be_bytes(*frame.first_chunk()?)).ok()?.info().name;
         let sender =
             timings.traces().map(|_| Sender { address: peer.address, client_id: client_id(frame), bytes: frame.len() });
-        let begun = peer.cx.monotonic();
+        let begun = peer.cx.host.clock.monotonic();
         let timeline = Timeline { request, weight, first_read, arrived, begun, sender, ..Timeline::default() };
         Some(Arc::new(Stopwatch::new(timeline)))
     }
@@ -51,8 +51,8 @@ impl Watches {
     /// Hands in the stopwatches of the first `responses`, which are sent.
     pub(super) fn sent(&mut self, peer: &ClientSession, responses: u64) {
         while let Some((_, stopwatch)) = self.sending.front().filter(|(number, _)| *number <= responses) {
-            let timeline = Timeline { sent: peer.cx.monotonic(), ..std::mem::take(&mut *stopwatch.lock()) };
-            peer.cx.timings().record(&timeline);
+            let timeline = Timeline { sent: peer.cx.host.clock.monotonic(), ..std::mem::take(&mut *stopwatch.lock()) };
+            peer.cx.timings.record(&timeline);
             self.sending.pop_front();
         }
     }

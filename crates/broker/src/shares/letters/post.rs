@@ -1,6 +1,5 @@
 //! Writes a batch to a dead letter topic with acks=all, here or on another broker, and creates such a topic.
 
-use crate::cluster::ActiveController;
 use crate::shares::services::Services;
 use bytes::Bytes;
 use ottla_log::Origin;
@@ -13,10 +12,7 @@ use ottla_wire::ids::BrokerId;
 use ottla_wire::{ApiVersion, ErrorCode, Records, Uuid};
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::{Semaphore, SemaphorePermit};
 
-/// Batches in flight on a broker. With the size of a batch, this bounds the letters in memory.
-const BATCHES_MAX: usize = 8;
 /// Maximum time of one attempt.
 const ATTEMPT_MAX: Duration = Duration::from_secs(15);
 const ATTEMPT_MAX_MS: i32 = ATTEMPT_MAX.as_millis() as i32;
@@ -33,72 +29,55 @@ pub(super) struct Target {
     pub(super) batch_bytes_max: usize,
 }
 
-/// The way of dead letters out of this broker.
-pub(in crate::shares) struct Post {
-    controller: ActiveController,
-    in_flight: Semaphore,
+/// Creates a dead letter topic with the cluster's default size.
+pub(super) async fn create_topic(services: &Services, name: &str) -> Result<(), String> {
+    let config = |(name, value): (&'static str, &'static str)| CreatableTopicConfig {
+        name: name.into(),
+        value: Some(value.into()),
+    };
+    let configs = [("errors.deadletterqueue.group.enable", "true"), ("message.timestamp.type", "CreateTime")];
+    let topic = CreatableTopic {
+        name: name.into(),
+        num_partitions: -1,
+        replication_factor: -1,
+        assignments: Vec::new(),
+        configs: configs.map(config).into(),
+    };
+    let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: ATTEMPT_MAX_MS, validate_only: false };
+    let reply = services.letters_controller.call(&request, services.host.clock.monotonic() + ATTEMPT_MAX).await;
+    let reply = reply.map_err(|error| error.to_string())?;
+    let code = reply.body().map_err(|error| error.to_string())?.topics.first().map(|topic| topic.error_code);
+    if code != Some(ErrorCode::TOPIC_ALREADY_EXISTS.code()) {
+        check(code).map_err(|reason| format!("it cannot be created: {reason}"))?;
+    }
+    let is_shown = || services.cluster.image().topic(name).is_some();
+    services.host.within(SHOWN_MAX, services.cluster.control.until_shown(is_shown)).await;
+    Ok(())
 }
 
-impl Post {
-    pub(in crate::shares) fn new(controller: ActiveController) -> Post {
-        Post { controller, in_flight: Semaphore::new(BATCHES_MAX) }
+/// Returns when the batch is committed.
+///
+/// Only the listener between brokers knows the principal of this broker's own login. So with an authorizer, the batch
+/// takes that way even if this broker is the leader.
+pub(super) async fn produce(services: &Services, target: &Target, batch: Vec<u8>) -> Result<(), String> {
+    if target.leader != services.config.node_id || services.config.authorizer.is_some() {
+        return produce_by_request(services, target, &batch).await;
     }
+    let written = services.host.within(ATTEMPT_MAX, produce_here(services, target, batch)).await;
+    written.unwrap_or_else(|| Err("its replicas have not confirmed the batch in time".to_owned()))
+}
 
-    /// Waits until another batch may be built and sent.
-    pub(super) async fn permit(&self) -> SemaphorePermit<'_> {
-        self.in_flight.acquire().await.expect("the semaphore is never closed")
-    }
-
-    /// Creates a dead letter topic with the cluster's default size.
-    pub(super) async fn create_topic(&self, services: &Services, name: &str) -> Result<(), String> {
-        let config = |(name, value): (&'static str, &'static str)| CreatableTopicConfig {
-            name: name.into(),
-            value: Some(value.into()),
-        };
-        let configs = [("errors.deadletterqueue.group.enable", "true"), ("message.timestamp.type", "CreateTime")];
-        let topic = CreatableTopic {
-            name: name.into(),
-            num_partitions: -1,
-            replication_factor: -1,
-            assignments: Vec::new(),
-            configs: configs.map(config).into(),
-        };
-        let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: ATTEMPT_MAX_MS, validate_only: false };
-        let reply = self.controller.call(&request, services.host.clock.monotonic() + ATTEMPT_MAX).await;
-        let reply = reply.map_err(|error| error.to_string())?;
-        let code = reply.body().map_err(|error| error.to_string())?.topics.first().map(|topic| topic.error_code);
-        if code != Some(ErrorCode::TOPIC_ALREADY_EXISTS.code()) {
-            check(code).map_err(|reason| format!("it cannot be created: {reason}"))?;
-        }
-        let is_shown = || services.image.load().topic(name).is_some();
-        services.host.within(SHOWN_MAX, services.control.until_shown(is_shown)).await;
-        Ok(())
-    }
-
-    /// Returns when the batch is committed.
-    ///
-    /// Only the listener between brokers knows the principal of this broker's own login. So with an authorizer, the batch
-    /// takes that way even if this broker is the leader.
-    pub(super) async fn produce(&self, services: &Services, target: &Target, batch: Vec<u8>) -> Result<(), String> {
-        if target.leader != services.config.node_id || services.config.authorizer.is_some() {
-            return self.produce_by_request(services, target, &batch).await;
-        }
-        let written = services.host.within(ATTEMPT_MAX, produce_here(services, target, batch)).await;
-        written.unwrap_or_else(|| Err("its replicas have not confirmed the batch in time".to_owned()))
-    }
-
-    async fn produce_by_request(&self, services: &Services, target: &Target, batch: &[u8]) -> Result<(), String> {
-        let connection = services.connection(target.leader).await;
-        let connection =
-            connection.map_err(|reason| format!("its leader {} cannot be reached: {reason}", target.leader))?;
-        let partition_data = vec![PartitionProduceData { index: target.index, records: Some(Records::Bytes(batch)) }];
-        let topic_data = vec![TopicProduceData { name: (&*target.name).into(), topic_id: target.id, partition_data }];
-        let request = ProduceRequest { transactional_id: None, acks: -1, timeout_ms: ATTEMPT_MAX_MS, topic_data };
-        let reply = connection.call(&request, None, services.host.clock.monotonic() + ATTEMPT_MAX * 2).await;
-        let reply = reply.map_err(|error| error.to_string())?;
-        let response = reply.body().map_err(|error| error.to_string())?;
-        check(response.responses.iter().flat_map(|topic| &topic.partition_responses).map(|one| one.error_code).next())
-    }
+async fn produce_by_request(services: &Services, target: &Target, batch: &[u8]) -> Result<(), String> {
+    let connection = services.connection(target.leader).await;
+    let connection =
+        connection.map_err(|reason| format!("its leader {} cannot be reached: {reason}", target.leader))?;
+    let partition_data = vec![PartitionProduceData { index: target.index, records: Some(Records::Bytes(batch)) }];
+    let topic_data = vec![TopicProduceData { name: (&*target.name).into(), topic_id: target.id, partition_data }];
+    let request = ProduceRequest { transactional_id: None, acks: -1, timeout_ms: ATTEMPT_MAX_MS, topic_data };
+    let reply = connection.call(&request, None, services.host.clock.monotonic() + ATTEMPT_MAX * 2).await;
+    let reply = reply.map_err(|error| error.to_string())?;
+    let response = reply.body().map_err(|error| error.to_string())?;
+    check(response.responses.iter().flat_map(|topic| &topic.partition_responses).map(|one| one.error_code).next())
 }
 
 /// Applies the rules of the topic, as for a batch of any producer.

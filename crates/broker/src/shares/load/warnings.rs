@@ -24,7 +24,7 @@ pub(super) fn check(services: &Arc<Services>, key: &ShareKey, settings: &ShareSe
 }
 
 fn warn_of_retention(services: &Services, key: &ShareKey, settings: &ShareSettings) {
-    let image = services.image.load();
+    let image = services.cluster.image();
     let (Some(delay), Some(topic)) = (settings.delay, image.topic_by_id(&key.topic)) else { return };
     let config = services.storage.topic_config(&image, topic);
     let is_deleted_first = u128::try_from(config.retention_ms).is_ok_and(|retention| retention <= delay.as_millis());
@@ -41,7 +41,7 @@ fn warn_of_retention(services: &Services, key: &ShareKey, settings: &ShareSettin
 }
 
 async fn warn_of_kafka(services: Arc<Services>, group: Arc<str>) {
-    let image = services.image.load_full();
+    let image = services.cluster.image_cell.load_full();
     let others = image.brokers().filter(|broker| !broker.fenced && broker.id != services.config.node_id);
     for broker in others.map(|broker| broker.id).collect::<Vec<_>>() {
         if is_apache_kafka(&services, broker).await == Some(true) {

@@ -24,12 +24,12 @@ async fn voters(sim: &Sim) -> Vec<(Node, Broker)> {
     let client = sim.node("client");
     create(sim, &client).await;
     until_whole(sim, &client).await;
-    voters.sort_by_key(|(_, broker)| !broker.server.cx.controller().is_here());
+    voters.sort_by_key(|(_, broker)| !broker.server.cx.cluster.controller.is_here());
     voters
 }
 
 async fn stop((node, broker): (Node, Broker)) -> BrokerId {
-    let (id, (stopped, has_stopped)) = (broker.server.cx.config().node_id, oneshot::channel());
+    let (id, (stopped, has_stopped)) = (broker.server.cx.config.node_id, oneshot::channel());
     node.spawn("stop", async move {
         broker.stop().await;
         stopped.send(id).expect("the test waits");

@@ -5,7 +5,7 @@ use crate::api::session::{ClientSession, ListenerKind};
 use crate::api::table::tests::cx;
 use crate::authentication::Identity;
 use crate::cluster::Forwarded;
-use crate::cx::Cx;
+use crate::context::RequestContext;
 use bytes::Bytes;
 use ottla_host::Runtime;
 use ottla_messages::api::{Api, ApiKey};
@@ -65,7 +65,7 @@ fn create_topics() -> Vec<u8> {
 }
 
 /// Sends an envelope to a controller.
-fn opened(runtime: &Runtime, cx: &Arc<Cx>, envelope: &EnvelopeRequest<'_>) -> EnvelopeResponse<'static> {
+fn opened(runtime: &Runtime, cx: &Arc<RequestContext>, envelope: &EnvelopeRequest<'_>) -> EnvelopeResponse<'static> {
     let version = ApiVersion(0);
     let head = Head { api: ApiKey::Envelope, version, correlation_id: 7, client_id: None };
     let frame = frame(&head, |out| envelope.encode(out, version).expect("a body can be written"));
@@ -87,7 +87,7 @@ fn opened(runtime: &Runtime, cx: &Arc<Cx>, envelope: &EnvelopeRequest<'_>) -> En
 fn forwarded_describe_quorum_is_refused_by_a_node_that_does_not_lead() {
     let runtime = Runtime::start(1).expect("threads");
     let cx = cx(&runtime);
-    cx.image_cell().store(Arc::new(rules()));
+    cx.cluster.image_cell.store(Arc::new(rules()));
     let partitions = vec![RequestPartitionData::default()];
     let topics = vec![RequestTopicData { topic_name: "__cluster_metadata".into(), partitions }];
     let head = Head { api: ApiKey::DescribeQuorum, version: ApiVersion(2), correlation_id: 42, client_id: None };
@@ -102,7 +102,7 @@ fn forwarded_describe_quorum_is_refused_by_a_node_that_does_not_lead() {
 fn request_in_an_envelope_runs_with_the_rights_of_its_client() {
     let runtime = Runtime::start(1).expect("threads");
     let cx = cx(&runtime);
-    cx.image_cell().store(Arc::new(rules()));
+    cx.cluster.image_cell.store(Arc::new(rules()));
     let request = create_topics();
     let send = |name: &'static str, address: &str| {
         let principal = DefaultPrincipalData { type_: "User".into(), name: name.into(), token_authenticated: false };
@@ -128,7 +128,7 @@ fn request_in_an_envelope_runs_with_the_rights_of_its_client() {
 fn envelopes_with_wrong_content_are_refused() {
     let runtime = Runtime::start(1).expect("threads");
     let cx = cx(&runtime);
-    cx.image_cell().store(Arc::new(rules()));
+    cx.cluster.image_cell.store(Arc::new(rules()));
     let request = create_topics();
     let with_start = |start: [u8; 4]| [&start[..], &request[4..]].concat();
     let principal = DefaultPrincipalData { type_: "User".into(), name: "a".into(), token_authenticated: false };

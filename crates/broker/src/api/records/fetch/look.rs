@@ -2,8 +2,9 @@
 
 use super::withheld::Withheld;
 use crate::api::records::outcome;
-use crate::cx::sessions::{Item, Seen, Spec, Told};
-use crate::cx::{Hosted, Partition, ReadLimit, ReadOptions, Rest, Slice};
+use crate::context::{Partition, ReadLimit, ReadOptions, Rest, Slice};
+use crate::partitions::TopicReplicas;
+use crate::serving::sessions::{Item, Seen, Spec, Told};
 use ottla_messages::fetch::{AbortedTransaction, EpochEndOffset};
 use ottla_replica::NotFollower;
 use ottla_replica::fetch::{Found, Position, leader_finds};
@@ -30,7 +31,7 @@ pub(super) enum Replicas {
 
 /// A partition that is here, and its topic.
 pub(super) struct Place {
-    pub(super) hosted: Arc<Hosted>,
+    pub(super) hosted: Arc<TopicReplicas>,
     pub(super) partition: Arc<Partition>,
 }
 

@@ -3,7 +3,7 @@
 use super::follower;
 use super::look::{Follower, Looked};
 use crate::api::call::Call;
-use crate::cx::Cx;
+use crate::context::RequestContext;
 use ottla_messages::fetch::FetchRequest;
 use ottla_metadata::image::Broker;
 use ottla_wire::ids::{BrokerId, Offset};
@@ -20,23 +20,23 @@ pub(super) enum Withheld {
 }
 
 /// Marks the partitions whose records are withheld from the caller.
-pub(super) async fn find(cx: &Cx, call: &Call<'_, FetchRequest<'_>>, looked: &mut [Looked]) {
+pub(super) async fn find(cx: &RequestContext, call: &Call<'_, FetchRequest<'_>>, looked: &mut [Looked]) {
     match follower(&call.request) {
         Some(follower) => hold_back(cx, follower, looked),
-        None if cx.config().reads_by_rack && !call.request.rack_id.is_empty() => {
+        None if cx.config.reads_by_rack && !call.request.rack_id.is_empty() => {
             Box::pin(find_nearest(cx, call, looked)).await;
         }
         None => {}
     }
 }
 
-fn hold_back(cx: &Cx, follower: Follower, looked: &mut [Looked]) {
-    let (throttles, now) = (cx.storage().throttles(), cx.monotonic());
+fn hold_back(cx: &RequestContext, follower: Follower, looked: &mut [Looked]) {
+    let (throttles, now) = (cx.partitions.storage.throttles(), cx.host.clock.monotonic());
     for one in looked {
         let Ok(place) = &one.place else { continue };
         let index = place.partition.index();
         if throttles.holds_back(&place.hosted, index.0, now) {
-            let image = cx.image();
+            let image = cx.cluster.image();
             let fact = image.partition(&place.hosted.name, index);
             let is_in_sync = fact.is_some_and(|fact| fact.isr.contains(follower.id));
             one.withheld = (!is_in_sync).then_some(Withheld::Throttled);
@@ -45,15 +45,15 @@ fn hold_back(cx: &Cx, follower: Follower, looked: &mut [Looked]) {
 }
 
 /// Looks for replicas in the consumer's rack, unless this broker is there itself.
-async fn find_nearest(cx: &Cx, call: &Call<'_, FetchRequest<'_>>, looked: &mut [Looked]) {
+async fn find_nearest(cx: &RequestContext, call: &Call<'_, FetchRequest<'_>>, looked: &mut [Looked]) {
     let rack = Some(&*call.request.rack_id);
-    if cx.config().rack.as_deref() == rack {
+    if cx.config.rack.as_deref() == rack {
         return;
     }
     let is_near = |broker: &&Arc<Broker>| {
         broker.rack.as_deref() == rack && !broker.fenced && broker.endpoint(&call.peer.listener).is_some()
     };
-    let near: BTreeSet<BrokerId> = cx.image().brokers().filter(is_near).map(|broker| broker.id).collect();
+    let near: BTreeSet<BrokerId> = cx.cluster.image().brokers().filter(is_near).map(|broker| broker.id).collect();
     if near.is_empty() {
         return;
     }

@@ -3,12 +3,13 @@
 use super::{Batch, Progress};
 use crate::api::call::Call;
 use crate::api::records::outcome;
-use crate::cx::Cx;
+use crate::context::{Partition, RequestContext, Written};
 use crate::timings::Timeline;
 use ottla_host::Monotonic;
 use ottla_messages::produce::{ProduceRequest, ProduceResponse};
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::BrokerId;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// The longest wait of a timed request for one partition.
@@ -35,7 +36,7 @@ pub(super) async fn await_flushes(response: &mut ProduceResponse<'_>, batches: &
 
 /// Waits until every batch is committed, at most for the request's timeout in all.
 pub(super) async fn await_commits(
-    cx: &Cx,
+    cx: &RequestContext,
     call: &Call<'_, ProduceRequest<'_>>,
     response: &mut ProduceResponse<'_>,
     batches: &[Batch],
@@ -45,10 +46,12 @@ pub(super) async fn await_commits(
     let mut longest = Longest::default();
     for Batch { partition, progress, topic, at } in batches {
         let Progress::Written(written) = progress else { continue };
-        let committed = cx.committed(partition, written, &mut deadline, timeout).await;
-        call.note(|timeline| longest.note(timeline, cx.monotonic(), committed.ok().and(partition.committed_by())));
+        let committed = committed(cx, partition, written, &mut deadline, timeout).await;
+        call.note(|timeline| {
+            longest.note(timeline, cx.host.clock.monotonic(), committed.ok().and(partition.committed_by()))
+        });
         let failed = match committed {
-            Err(why) => outcome::uncommitted(why),
+            Err(code) => code,
             // Every in-sync replica has the batch, but the ISR has shrunk below `min.insync.replicas`.
             Ok(()) if call.request.acks == -1 && partition.lacks_replicas() => {
                 ErrorCode::NOT_ENOUGH_REPLICAS_AFTER_APPEND
@@ -60,13 +63,35 @@ pub(super) async fn await_commits(
         answer.base_offset = -1;
     }
     call.note(|timeline| {
-        if longest.by == Some(cx.config().node_id) {
+        if longest.by == Some(cx.config.node_id) {
             // The wait for this broker's own journal is part of the append.
             timeline.waits = None;
         } else {
             timeline.follower = longest.by;
         }
     });
+}
+
+/// Waits until a batch is committed, at most `timeout` from the first wait with the same `deadline`.
+async fn committed(
+    cx: &RequestContext,
+    partition: &Arc<Partition>,
+    written: &Written,
+    deadline: &mut Option<Monotonic>,
+    timeout: Duration,
+) -> Result<(), ErrorCode> {
+    if partition.is_committed(written.next_offset, written.leader_epoch).map_err(outcome::unavailable)? {
+        return Ok(());
+    }
+    let deadline = *deadline.get_or_insert_with(|| cx.host.clock.monotonic() + timeout);
+    Box::pin(async move {
+        tokio::select! {
+            biased;
+            committed = partition.committed(written) => committed.map_err(outcome::unavailable),
+            () = cx.host.tasks.sleep_until(deadline) => Err(ErrorCode::REQUEST_TIMED_OUT),
+        }
+    })
+    .await
 }
 
 impl Longest {

@@ -1,16 +1,17 @@
-//! Authorization of requests.
+//! What clients may do: the authorization of their requests, and their quotas.
 
 mod denials;
+pub(crate) mod quotas;
 
-use crate::cx::Cx;
+use crate::cluster::Cluster;
 use denials::Denials;
-use ottla_metadata::acl::{Acl, Asker, Authorizer, ResourceType, Verdict};
-pub(crate) use ottla_metadata::acl::{Operation, Principal, Resource};
+use ottla_metadata::acl::{Acl, Asker, Authorizer, Operation, Principal, Resource, ResourceType, Verdict};
 use ottla_wire::ErrorCode;
 use parking_lot::Mutex;
+use quotas::Quotas;
 use std::net::IpAddr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 /// The sender of a request.
 pub(crate) trait Caller {
@@ -39,20 +40,38 @@ impl<T: Caller> Caller for Arc<T> {
     }
 }
 
-/// State of the authorization checks.
-#[derive(Default)]
-pub(super) struct Rights {
+/// The handle to the rights and quotas of clients.
+pub(crate) struct Access {
+    cluster: Arc<Cluster>,
+    pub(crate) quotas: Quotas,
+    /// Connections accepted so far.
+    connections: AtomicU64,
     /// Whether this node has seen all ACLs that there were when it joined. Never false again.
     is_loaded: AtomicBool,
     /// Lock order: a leaf.
     denials: Mutex<Denials>,
 }
 
-impl Cx {
+impl Access {
+    pub(crate) fn new(cluster: &Arc<Cluster>) -> Access {
+        Access {
+            cluster: cluster.clone(),
+            quotas: Quotas::new(cluster.clone()),
+            connections: AtomicU64::new(0),
+            is_loaded: AtomicBool::new(false),
+            denials: Mutex::default(),
+        }
+    }
+
+    /// Returns the number of a connection that is accepted now: higher than that of any before, and never 0.
+    pub(crate) fn number_connection(&self) -> u64 {
+        self.connections.fetch_add(1, Ordering::Relaxed) + 1
+    }
+
     /// Returns whether `caller` may do `operation` on `resource`; all may where no authorizer is configured. A denial
     /// is logged.
     pub(crate) fn allows(&self, caller: &impl Caller, operation: Operation, resource: Resource<'_>) -> bool {
-        let Some(authorizer) = &self.config.authorizer else { return true };
+        let Some(authorizer) = &self.cluster.config.authorizer else { return true };
         let denial = self.check(authorizer, caller, operation, resource);
         if let Err(reason) = &denial {
             self.log_denial(caller, operation, resource, reason);
@@ -60,21 +79,21 @@ impl Cx {
         denial.is_ok()
     }
 
-    /// Like [`Cx::allows`], but does not log a denial. Use it to filter listings, or when one of several permissions is
+    /// Like [`Access::allows`], but does not log a denial. Use it to filter listings, or when one of several permissions is
     /// enough.
     pub(crate) fn shows(&self, caller: &impl Caller, operation: Operation, resource: Resource<'_>) -> bool {
-        let Some(authorizer) = &self.config.authorizer else { return true };
+        let Some(authorizer) = &self.cluster.config.authorizer else { return true };
         self.check(authorizer, caller, operation, resource).is_ok()
     }
 
     /// Returns whether `caller` may write to any topic, existing or not (KIP-679).
     pub(crate) fn may_write_some_topic(&self, caller: &impl Caller) -> bool {
-        let Some(authorizer) = &self.config.authorizer else { return true };
+        let Some(authorizer) = &self.cluster.config.authorizer else { return true };
         let asker = asker(caller);
         caller.is_this_node()
             || authorizer.is_super(&asker)
             || (self.has_loaded_acls()
-                && authorizer.allows_some(self.image().acls(), &asker, Operation::Write, ResourceType::Topic))
+                && authorizer.allows_some(self.cluster.image().acls(), &asker, Operation::Write, ResourceType::Topic))
     }
 
     /// Returns the error code for a denied cluster request. Until the ACLs are loaded the decision is unknown, so
@@ -100,7 +119,7 @@ impl Cx {
         if !self.has_loaded_acls() {
             return Err(Reason::NotLoaded);
         }
-        let image = self.image();
+        let image = self.cluster.image();
         match authorizer.decide(image.acls(), &asker, operation, resource) {
             Verdict::SuperUser | Verdict::Allowed(_) | Verdict::Default(true) => Ok(()),
             Verdict::Denied(acl) => Err(Reason::Acl(acl.clone())),
@@ -110,8 +129,8 @@ impl Cx {
 
     /// Returns whether the ACLs are known. Listeners for clients open later, those for other controllers earlier.
     fn has_loaded_acls(&self) -> bool {
-        let is_loaded = &self.rights.is_loaded;
-        if !is_loaded.load(Ordering::Relaxed) && self.control.has_caught_up() {
+        let is_loaded = &self.is_loaded;
+        if !is_loaded.load(Ordering::Relaxed) && self.cluster.control.has_caught_up() {
             is_loaded.store(true, Ordering::Relaxed);
         }
         is_loaded.load(Ordering::Relaxed)
@@ -123,7 +142,7 @@ impl Cx {
         // Names come from the client: quotes show where one ends, and escapes keep it on its line.
         let denied =
             format!("{principal:?} from {host} may not {operation} {kind} {name:?}", principal = principal.as_str());
-        if self.rights.denials.lock().is_news(self.monotonic(), &denied) {
+        if self.denials.lock().is_news(self.cluster.host.clock.monotonic(), &denied) {
             tracing::info!("denied: {denied}: {reason}");
         }
     }

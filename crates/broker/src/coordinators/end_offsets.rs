@@ -1,6 +1,6 @@
 //! The start offsets and high watermarks of partitions, from whichever brokers lead them.
 
-use super::Cx;
+use super::Coordinators;
 use futures_util::future::join_all;
 use ottla_host::Monotonic;
 use ottla_messages::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
@@ -23,10 +23,10 @@ pub(crate) enum End {
     HighWatermark = -1,
 }
 
-impl Cx {
+impl Coordinators {
     /// Returns this end of each partition, or the error of ListOffsets. Leaders have until `deadline`.
     pub(crate) async fn end_offsets(&self, partitions: &BTreeSet<Partition>, end: End, deadline: Monotonic) -> Ends {
-        let image = self.image().clone();
+        let image = self.image.load().clone();
         let mut by_leader = BTreeMap::<BrokerId, Vec<Partition>>::new();
         for (topic, index) in partitions {
             let fact = image.topic_by_id(topic).and_then(|topic| topic.partitions.get(&PartitionIndex(*index)));
@@ -60,7 +60,7 @@ impl Cx {
     }
 
     fn end_here(&self, (topic, index): Partition, end: End) -> Result<i64, ErrorCode> {
-        let hosted = self.topic_by_id(topic);
+        let hosted = self.storage.registry().by_id(topic);
         let partition = hosted.as_ref().and_then(|hosted| hosted.partition(index));
         let partition = partition.filter(|one| one.leads().is_ok()).ok_or(ErrorCode::NOT_LEADER_OR_FOLLOWER)?;
         match end {
@@ -78,7 +78,7 @@ impl Cx {
         request: &ListOffsetsRequest<'_>,
         deadline: Monotonic,
     ) -> Option<Ends> {
-        let connection = self.coordinators.lookups().connection_until(leader, deadline).await?;
+        let connection = self.lookups.connection_until(leader, deadline).await?;
         let reply = connection.call(request, None, deadline).await.ok()?;
         let mut ends = Ends::new();
         for topic in reply.body().ok()?.topics {

@@ -1,11 +1,12 @@
 //! Carries out the plans of share groups: the requests that their coordinator needs sent to share coordinators.
 
-use super::Cx;
-use super::groups::consumer::Partitions;
-use super::groups::share::{self, Outcome, Plan, Work};
-use super::groups::{Answer, Command, Fault, Refused};
-use super::share_states::{ShareKey, StateError, Summary};
+use super::Shares;
 use futures_util::future::join_all;
+use ottla_coordinator::group::consumer::Partitions;
+use ottla_coordinator::group::share::{self, Outcome, Plan, Work};
+use ottla_coordinator::group::{Answer, Command, Fault};
+use ottla_coordinator::machine::Refused;
+use ottla_coordinator::share::{ShareKey, StateError, Summary};
 use ottla_metadata::image::NO_LEADER;
 use ottla_metadata::internal::SHARES;
 use ottla_wire::ids::PartitionIndex;
@@ -22,13 +23,13 @@ const NOTICE_MAX: Duration = Duration::from_secs(2);
 /// The error of each partition whose request has failed.
 pub(crate) type Failures = BTreeMap<(Uuid, i32), StateError>;
 
-impl Cx {
+impl Shares {
     /// Sends a command to the share group `group`.
     ///
     /// # Errors
     /// The coordinator's refusal; NOT_COORDINATOR where another broker coordinates the group.
-    pub(crate) async fn share_group(&self, group: &Arc<str>, command: share::Command) -> Result<share::Answer, Fault> {
-        match self.group(group, Command::Share(group.clone(), command)).await? {
+    pub(crate) async fn ask_group(&self, group: &Arc<str>, command: share::Command) -> Result<share::Answer, Fault> {
+        match self.services.coordinators.group(group, Command::Share(group.clone(), command)).await? {
             Answer::Share(answer) => Ok(answer),
             _ => Err(Refused::Unavailable.into()),
         }
@@ -38,12 +39,12 @@ impl Cx {
     ///
     /// # Errors
     /// The coordinator's refusal, before or after the plan.
-    pub(crate) async fn change_share_state(
+    pub(crate) async fn change_state(
         &self,
         group: &Arc<str>,
         command: share::Command,
     ) -> Result<(Partitions, Failures), Fault> {
-        let share::Answer::Planned(plan) = self.share_group(group, command).await? else {
+        let share::Answer::Planned(plan) = self.ask_group(group, command).await? else {
             return Err(Refused::Unavailable.into());
         };
         Ok((plan.work.partitions(), self.carry_out(group, plan).await?))
@@ -63,11 +64,12 @@ impl Cx {
     }
 
     /// Carries out the plan of a heartbeat in a task of its own. After a failure a later heartbeat plans it again.
-    pub(crate) fn initialize_in_background(self: &Arc<Cx>, group: Arc<str>, plan: Plan) {
-        let cx = self.clone();
+    pub(crate) fn initialize_in_background(&self, group: Arc<str>, plan: Plan) {
+        let shares = self.clone();
         let task = async move {
-            let failures = cx.send_work(&group, &plan.work).await;
-            if let Some(error) = failures.values().next().filter(|_| !cx.is_stopping()) {
+            let failures = shares.send_work(&group, &plan.work).await;
+            if let Some(error) = failures.values().next().filter(|_| !shares.services.storage.registry().is_stopping())
+            {
                 tracing::warn!(
                     group = &*group,
                     %error,
@@ -80,15 +82,15 @@ impl Cx {
             let has_failed = |topic: &Uuid| failures.keys().any(|(failed, _)| failed == topic);
             let failed = partitions.iter().filter(|(topic, _)| has_failed(topic));
             let failed = failed.map(|(topic, list)| (*topic, list.to_vec())).collect();
-            if let Err(fault) = cx.report(&group, Outcome { plan, failed }).await {
+            if let Err(fault) = shares.report(&group, Outcome { plan, failed }).await {
                 tracing::debug!(group = &*group, %fault, "an initialization is not recorded; it is repeated");
             }
         };
-        self.host.tasks.spawn("share state initialization", Box::pin(task));
+        self.services.host.tasks.spawn("share state initialization", Box::pin(task));
     }
 
     /// Returns the summary of each partition, in the order of `partitions`.
-    pub(crate) async fn share_summaries(
+    pub(crate) async fn summaries(
         &self,
         group: &Arc<str>,
         partitions: &[(Uuid, i32)],
@@ -99,39 +101,43 @@ impl Cx {
         let mut summaries = Vec::with_capacity(partitions.len());
         for some in partitions.chunks(CONCURRENT_MAX) {
             let keys: Vec<ShareKey> = some.iter().map(|partition| key(group, *partition)).collect();
-            summaries.extend(join_all(keys.iter().map(|key| self.share_states().summary(key))).await);
+            summaries.extend(join_all(keys.iter().map(|key| self.services.states.summary(key))).await);
         }
         summaries
     }
 
     /// A leader that misses its notice finds the change by itself, and cannot write until then.
     async fn notify_leaders(&self, group: &Arc<str>, partitions: &Partitions) {
-        let image = self.image().clone();
+        let image = self.services.cluster.image().clone();
         let mut notices = Vec::new();
         for (topic, index) in partitions.pairs() {
             let found = image.topic_by_id(&topic).and_then(|topic| topic.partitions.get(&PartitionIndex(index)));
             let key = key(group, (topic, index));
             match found.map_or(NO_LEADER, |partition| partition.leader) {
                 NO_LEADER => {}
-                leader if leader == self.config.node_id => self.shares().discard(&key),
-                leader => notices.push(async move { self.share_states().notify(leader, &key).await }),
+                leader if leader == self.services.config.node_id => self.discard(&key),
+                leader => notices.push(async move { self.services.states.notify(leader, &key).await }),
             }
         }
-        self.host.within(NOTICE_MAX, join_all(notices)).await;
+        self.services.host.within(NOTICE_MAX, join_all(notices)).await;
     }
 
     fn has_share_states(&self) -> bool {
-        self.image().topic(SHARES.name).is_some()
+        self.services.cluster.image().topic(SHARES.name).is_some()
     }
 
     async fn report(&self, group: &Arc<str>, outcome: Outcome) -> Result<(), Fault> {
-        self.group(group, Command::Share(group.clone(), share::Command::Finish(outcome))).await.map(drop)
+        self.services
+            .coordinators
+            .group(group, Command::Share(group.clone(), share::Command::Finish(outcome)))
+            .await
+            .map(drop)
     }
 
     async fn send_work(&self, group: &Arc<str>, work: &Work) -> Failures {
         let partitions: Vec<(Uuid, i32)> = work.partitions().pairs().collect();
         if matches!(work, Work::Initialize { .. }) && !partitions.is_empty() {
-            self.make_internal_topic(&SHARES).await;
+            self.services.cluster.make_internal_topic(&SHARES).await;
         }
         let mut failures = Failures::new();
         for some in partitions.chunks(CONCURRENT_MAX) {
@@ -146,13 +152,13 @@ impl Cx {
         let key = key(group, partition);
         match work {
             Work::Initialize { state_epoch, starts } => {
-                self.share_states().initialize(&key, *state_epoch, starts[&partition]).await
+                self.services.states.initialize(&key, *state_epoch, starts[&partition]).await
             }
             Work::Delete(_) if !self.has_share_states() => Ok(()),
-            Work::Delete(_) => match self.share_states().delete(&key).await {
+            Work::Delete(_) => match self.services.states.delete(&key).await {
                 // The topic was deleted meanwhile, and its state with it.
                 Err(error) if error.code == ErrorCode::UNKNOWN_TOPIC_OR_PARTITION => {
-                    if self.image().topic_by_id(&key.topic).is_none() { Ok(()) } else { Err(error) }
+                    if self.services.cluster.image().topic_by_id(&key.topic).is_none() { Ok(()) } else { Err(error) }
                 }
                 deleted => deleted,
             },

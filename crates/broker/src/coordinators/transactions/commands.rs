@@ -1,12 +1,10 @@
 //! Routes commands by transactional id to the coordinator of the id's partition.
 
-mod elsewhere;
-
-use super::Cx;
-use crate::coordinators::partition_of;
-pub(crate) use ottla_coordinator::machine::Refused;
-pub(crate) use ottla_coordinator::transaction::Fault;
-pub(crate) use ottla_coordinator::transaction::command::*;
+use super::elsewhere;
+use crate::coordinators::{Coordinators, partition_of};
+use ottla_coordinator::machine::Refused;
+use ottla_coordinator::transaction::Fault;
+use ottla_coordinator::transaction::command::{Add, Answer, Command};
 use ottla_coordinator::transaction::state::EPOCH_BUMP;
 use ottla_metadata::image::NO_LEADER;
 use ottla_metadata::internal::TRANSACTIONS;
@@ -16,14 +14,14 @@ use std::time::Duration;
 /// Initial backoff while the coordinator completes the previous transaction. Writing markers takes about this long.
 const FIRST_PAUSE: Duration = Duration::from_millis(1);
 
-impl Cx {
+impl Coordinators {
     /// Sends a command to the coordinator of a transactional id and waits for its response.
     ///
     /// # Errors
     /// The coordinator's refusal; NOT_COORDINATOR where another broker coordinates the transactional id.
     pub(crate) async fn transaction(&self, transactional_id: &str, command: Command) -> Result<Answer, Fault> {
-        let index = partition_of(&self.image(), &TRANSACTIONS, transactional_id);
-        match index.and_then(|index| self.coordinators.transactions.shard(index)) {
+        let index = partition_of(&self.image.load(), &TRANSACTIONS, transactional_id);
+        match index.and_then(|index| self.transactions.shard(index)) {
             Some(shard) => shard.ask(command).await,
             None => Err(Refused::NotCoordinator.into()),
         }
@@ -38,17 +36,17 @@ impl Cx {
     pub(crate) async fn confirm_in_transaction(&self, add: Add) -> Result<(), Fault> {
         let settings = &self.config.transactions;
         if add.client_version < EPOCH_BUMP {
-            let verifies = self.storage().settings().transactions.verifies_partitions;
+            let verifies = self.storage.settings().transactions.verifies_partitions;
             return if verifies { self.verify_in_transaction(add).await } else { Ok(()) };
         }
         // The previous transaction may lack its last markers. Its client already has the EndTxn response, so this
         // request waits for them.
-        let deadline = self.monotonic() + settings.add_backoff_max;
+        let deadline = self.host.clock.monotonic() + settings.add_backoff_max;
         let mut pause = FIRST_PAUSE.min(settings.add_backoff);
         loop {
             match self.add_to_transaction(&add).await {
-                Err(Fault::ConcurrentTransactions) if self.monotonic() < deadline => {
-                    self.sleep_until(self.monotonic() + pause).await;
+                Err(Fault::ConcurrentTransactions) if self.host.clock.monotonic() < deadline => {
+                    self.host.sleep(pause).await;
                     pause = (pause * 2).min(settings.add_backoff);
                 }
                 added => return added,
@@ -76,7 +74,7 @@ impl Cx {
 
     /// Returns the broker that coordinates a transactional id, if it is another one.
     fn coordinator_elsewhere(&self, transactional_id: &str) -> Option<BrokerId> {
-        let image = self.image();
+        let image = self.image.load();
         let index = partition_of(&image, &TRANSACTIONS, transactional_id)?;
         let leader = image.partition(TRANSACTIONS.name, PartitionIndex(index))?.leader;
         (leader != self.config.node_id && leader != NO_LEADER).then_some(leader)
@@ -85,7 +83,7 @@ impl Cx {
     /// Sends a command to every transaction coordinator on this broker.
     pub(crate) async fn all_transactions(&self, command: &Command) -> Vec<Result<Answer, Fault>> {
         let mut answers = Vec::new();
-        for (_, shard) in self.coordinators.transactions.all() {
+        for (_, shard) in self.transactions.all() {
             answers.push(shard.ask(command.clone()).await);
         }
         answers

@@ -1,6 +1,6 @@
 //! Topics of the cluster itself, created when they are first needed.
 
-use super::Cx;
+use super::Cluster;
 use ottla_host::Monotonic;
 use ottla_metadata::controller::Refusal;
 use ottla_metadata::internal::{Creation, InternalTopic};
@@ -23,7 +23,7 @@ pub(super) struct Creating {
     warned: Mutex<BTreeMap<&'static str, Monotonic>>,
 }
 
-impl Cx {
+impl Cluster {
     /// Creates an internal topic unless it exists. Returns when this broker knows the topic, or when it cannot be created.
     pub(crate) async fn make_internal_topic(&self, topic: &'static InternalTopic) {
         if self.image().topic(topic.name).is_some() {
@@ -35,15 +35,11 @@ impl Cx {
                 self.create_internal(topic).await;
             }
         };
-        tokio::select! {
-            biased;
-            () = created => {}
-            () = self.sleep_until(self.monotonic() + CREATE_MAX) => {}
-        }
+        self.host.within(CREATE_MAX, created).await;
     }
 
     async fn create_internal(&self, topic: &'static InternalTopic) {
-        let Creation { topic: wanted, lowered } = topic.creation(self.config(), self.is_alone());
+        let Creation { topic: wanted, lowered } = topic.creation(&self.config, self.is_alone());
         let (partitions, replicas) = (wanted.partitions, wanted.replication_factor);
         let created = self.create_topics(&[wanted], CREATE_MAX).await;
         let created = created.and_then(|outcomes| outcomes.into_iter().try_for_each(|(_, made)| made));
@@ -62,14 +58,8 @@ impl Cx {
         }
     }
 
-    /// Returns whether this node is the only voter and the only broker.
-    pub(crate) fn is_alone(&self) -> bool {
-        let voters = self.control().quorum().map_or(0, |quorum| quorum.status().voters.len());
-        voters == 1 && self.image().brokers().count() == 1
-    }
-
     fn warn_of(&self, topic: &'static InternalTopic, refusal: &Refusal) {
-        let now = self.monotonic();
+        let now = self.host.clock.monotonic();
         let mut warned = self.creating.warned.lock();
         if warned.get(topic.name).is_some_and(|last| now.since(*last) < WARNING_INTERVAL) {
             return;
@@ -81,7 +71,7 @@ impl Cx {
             ErrorCode::INVALID_CONFIG => topic.segment_bytes,
             _ => topic.partitions,
         };
-        let (value, reason) = (self.config().number(setting), refusal.message.as_deref().unwrap_or_default());
+        let (value, reason) = (self.config.number(setting), refusal.message.as_deref().unwrap_or_default());
         tracing::warn!(
             topic = topic.name,
             code = refusal.code.name(),

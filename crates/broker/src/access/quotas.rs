@@ -1,12 +1,12 @@
 //! Tracks recent quota usage of clients.
 
-use crate::cx::Cx;
-use crate::cx::rights::Caller;
-pub(crate) use ottla_metadata::quota::Limited;
-use ottla_metadata::quota::{Bucket, Limit, Rate, connection_rate, find};
+use super::Caller;
+use crate::cluster::Cluster;
+use ottla_metadata::quota::{Bucket, Limit, Limited, Rate, connection_rate, find};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// Maximum number of tracked clients. Clients choose their ids, and must not be able to exhaust memory.
@@ -16,8 +16,8 @@ const SHARERS_MAX: usize = 10_000;
 type Sharer = (Limited, Option<Box<str>>, Option<Box<str>>);
 
 /// Usage by quota key. Lock order: each is a leaf.
-#[derive(Default)]
-pub(super) struct Quotas {
+pub(crate) struct Quotas {
+    cluster: Arc<Cluster>,
     rates: Mutex<BTreeMap<Sharer, Usage>>,
     mutations: Mutex<BTreeMap<Sharer, Bucket>>,
     connections: Mutex<BTreeMap<IpAddr, Rate>>,
@@ -39,17 +39,21 @@ pub(crate) enum Mutation {
     Refused(Duration),
 }
 
-impl Cx {
+impl Quotas {
+    pub(super) fn new(cluster: Arc<Cluster>) -> Quotas {
+        Quotas { cluster, rates: Mutex::default(), mutations: Mutex::default(), connections: Mutex::default() }
+    }
+
     /// Returns whether any client may have a quota.
-    pub(crate) fn has_quotas(&self) -> bool {
-        self.image().quota_count() > 0
+    pub(crate) fn exist(&self) -> bool {
+        self.cluster.image().quota_count() > 0
     }
 
     /// Adds `amount` to the client's usage, and returns the throttle time.
     pub(crate) fn charge(&self, caller: &impl Caller, client: &str, limited: Limited, amount: f64) -> Duration {
         let Some((limit, sharer)) = self.limit(caller, client, limited) else { return Duration::ZERO };
-        let (windows, now) = (self.config.quota_windows, self.monotonic());
-        let mut rates = self.quotas.rates.lock();
+        let (windows, now) = (self.cluster.config.quota_windows, self.cluster.host.clock.monotonic());
+        let mut rates = self.rates.lock();
         let usage = slot(&mut rates, sharer, |usage| usage.rate.is_idle(windows, now));
         let wait = usage.rate.record(windows, now, (amount, limit.per_second));
         // Kafka caps the throttle time of the request quota at one sample window.
@@ -61,8 +65,8 @@ impl Cx {
     /// fetch them now.
     pub(crate) fn hold_fetch(&self, caller: &impl Caller, client: &str, bytes: usize) -> Option<Duration> {
         let (limit, sharer) = self.limit(caller, client, Limited::Fetch)?;
-        let (windows, now) = (self.config.quota_windows, self.monotonic());
-        let mut rates = self.quotas.rates.lock();
+        let (windows, now) = (self.cluster.config.quota_windows, self.cluster.host.clock.monotonic());
+        let mut rates = self.rates.lock();
         let usage = slot(&mut rates, sharer, |usage| usage.rate.is_idle(windows, now));
         let wait = usage.rate.hold(windows, now, (bytes as f64, limit.per_second));
         usage.throttled = wait.unwrap_or_default();
@@ -70,10 +74,10 @@ impl Cx {
     }
 
     /// Returns the quota keys that were used recently, each with its rate and its latest throttle time.
-    pub(crate) fn quota_usage(&self) -> Vec<(Sharer, f64, Duration)> {
-        let (windows, now) = (self.config.quota_windows, self.monotonic());
+    pub(crate) fn usage(&self) -> Vec<(Sharer, f64, Duration)> {
+        let (windows, now) = (self.cluster.config.quota_windows, self.cluster.host.clock.monotonic());
         let mut found = Vec::new();
-        for (sharer, usage) in self.quotas.rates.lock().iter_mut() {
+        for (sharer, usage) in self.rates.lock().iter_mut() {
             if !usage.rate.is_idle(windows, now) {
                 found.push((sharer.clone(), usage.rate.per_second(windows, now), usage.throttled));
             }
@@ -82,11 +86,11 @@ impl Cx {
     }
 
     /// Returns the most bytes that the caller's client can ever get at once.
-    pub(crate) fn fetch_bytes_within_quota(&self, caller: &impl Caller, client: &str) -> usize {
-        if !self.has_quotas() {
+    pub(crate) fn fetch_bytes_max(&self, caller: &impl Caller, client: &str) -> usize {
+        if !self.exist() {
             return usize::MAX;
         }
-        let windows = self.config.quota_windows;
+        let windows = self.cluster.config.quota_windows;
         let seconds = (windows.length * (windows.count - 1).max(1)).as_secs_f64();
         self.limit(caller, client, Limited::Fetch)
             .map_or(usize::MAX, |(limit, _)| (limit.per_second * seconds) as usize)
@@ -103,8 +107,8 @@ impl Cx {
         let Some((limit, sharer)) = self.limit(caller, client, Limited::Mutations) else {
             return Mutation::Allowed(Duration::ZERO);
         };
-        let (windows, now) = (self.config.mutation_windows, self.monotonic());
-        let mut buckets = self.quotas.mutations.lock();
+        let (windows, now) = (self.cluster.config.mutation_windows, self.cluster.host.clock.monotonic());
+        let mut buckets = self.mutations.lock();
         let bucket = slot(&mut buckets, sharer, |bucket| bucket.is_full(now));
         let amount = (partitions as f64, limit.per_second);
         if !is_strict {
@@ -119,12 +123,12 @@ impl Cx {
     /// Counts a connection from an address. If the address has opened too many recently, returns how long it stays
     /// unserved before it is closed (KIP-612).
     pub(crate) fn hold_connection(&self, address: IpAddr) -> Option<Duration> {
-        if !self.has_quotas() {
+        if !self.exist() {
             return None;
         }
-        let per_second = connection_rate(&self.image(), address)?;
-        let (windows, now) = (self.config.quota_windows, self.monotonic());
-        let mut rates = self.quotas.connections.lock();
+        let per_second = connection_rate(&self.cluster.image(), address)?;
+        let (windows, now) = (self.cluster.config.quota_windows, self.cluster.host.clock.monotonic());
+        let mut rates = self.connections.lock();
         let rate = slot(&mut rates, address, |rate| rate.is_idle(windows, now));
         Some(rate.hold(windows, now, (1.0, per_second))?.min(windows.length))
     }
@@ -132,7 +136,7 @@ impl Cx {
     /// Returns the client's limit and its quota key.
     fn limit(&self, caller: &impl Caller, client: &str, limited: Limited) -> Option<(Limit, Sharer)> {
         let user = caller.principal().name();
-        let limit = find(&self.image(), limited, user, client)?;
+        let limit = find(&self.cluster.image(), limited, user, client)?;
         let sharer = (limited, limit.is_per_user.then(|| user.into()), limit.is_per_client.then(|| client.into()));
         Some((limit, sharer))
     }

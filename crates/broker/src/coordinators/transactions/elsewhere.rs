@@ -1,7 +1,8 @@
 //! Adds partitions to a transaction through a coordinator on another broker (AddPartitionsToTxn, KIP-890).
 
-use super::{Add, Fault, Refused};
-use crate::cx::Cx;
+use crate::coordinators::Coordinators;
+use ottla_coordinator::machine::Refused;
+use ottla_coordinator::transaction::{Fault, command::Add};
 use ottla_messages::add_partitions_to_txn::{
     AddPartitionsToTxnRequest, AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction,
 };
@@ -13,8 +14,8 @@ use std::time::Duration;
 const ANSWER_MAX: Duration = Duration::from_secs(30);
 
 /// Adds the partitions to the ongoing transaction, or only verifies that they belong to it.
-pub(super) async fn add(cx: &Cx, coordinator: BrokerId, add: &Add, verify_only: bool) -> Result<(), Fault> {
-    let code = match ask(cx, coordinator, &request(add, verify_only)).await {
+pub(super) async fn add(own: &Coordinators, coordinator: BrokerId, add: &Add, verify_only: bool) -> Result<(), Fault> {
+    let code = match ask(own, coordinator, &request(add, verify_only)).await {
         Ok(code) => code,
         Err(reason) => {
             tracing::debug!(%coordinator, reason, "a transaction coordinator cannot be asked");
@@ -25,9 +26,13 @@ pub(super) async fn add(cx: &Cx, coordinator: BrokerId, add: &Add, verify_only: 
 }
 
 /// Returns the first error of the response, if there is one.
-async fn ask(cx: &Cx, coordinator: BrokerId, request: &AddPartitionsToTxnRequest<'_>) -> Result<ErrorCode, String> {
-    let connection = cx.coordinators().brokers().connection(coordinator).await?;
-    let answer = connection.call(request, None, cx.monotonic() + ANSWER_MAX).await;
+async fn ask(
+    own: &Coordinators,
+    coordinator: BrokerId,
+    request: &AddPartitionsToTxnRequest<'_>,
+) -> Result<ErrorCode, String> {
+    let connection = own.brokers.connection(coordinator).await?;
+    let answer = connection.call(request, None, own.host.clock.monotonic() + ANSWER_MAX).await;
     let reply = answer.map_err(|error| error.to_string())?;
     let response = reply.body().map_err(|error| error.to_string())?;
     if response.error_code != 0 {

@@ -1,8 +1,11 @@
 //! Reports the contents of this broker's log directories (KIP-113, KIP-827).
 
-use super::Cx;
+use super::Storage;
+use crate::threads::on_directory_thread;
+use arc_swap::ArcSwap;
 use ottla_host::disk::Space;
 use ottla_log::LogDir;
+use ottla_metadata::Image;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -36,12 +39,16 @@ pub(crate) struct ReplicaReport {
     pub(crate) is_copy: bool,
 }
 
-impl Cx {
+impl Storage {
     /// Describes every directory of `log.dirs`, with the replicas that are asked for.
-    pub(crate) async fn report_log_dirs(&self, is_asked: impl Fn(&str, i32) -> bool) -> Vec<DirReport> {
+    pub(crate) async fn report_log_dirs(
+        &self,
+        image: &ArcSwap<Image>,
+        is_asked: impl Fn(&str, i32) -> bool,
+    ) -> Vec<DirReport> {
         let mut reports: Vec<DirReport> = Vec::new();
-        let dirs = self.storage().dirs();
-        for configured in &self.config().log_dirs {
+        let dirs = self.dirs();
+        for configured in &self.config.log_dirs {
             let path = std::path::absolute(configured).map_or_else(|_| configured.clone(), |path| text(&path));
             if reports.iter().any(|report| report.path == path) {
                 continue;
@@ -51,15 +58,15 @@ impl Cx {
                 Some(dir) => {
                     let (disk, place) = (dir.host().disk.clone(), dir.path().to_owned());
                     // A stalled file system blocks only its own thread.
-                    self.on_lane(dir, move || disk.space(&place)).await.map_err(|error| {
+                    on_directory_thread(&self.host, dir, move || disk.space(&place)).await.map_err(|error| {
                         tracing::warn!(dir = path, %error, "the file system does not tell how much room there is");
                     })
                 }
                 None => Err(()),
             };
             let content = space.ok().map(|space| DirContent { space, topics: BTreeMap::new() });
-            let is_cordoned = self.image().metadata_version().has_cordoned_directories()
-                && self.storage().settings().is_cordoned(configured.as_ref());
+            let is_cordoned = image.load().metadata_version().has_cordoned_directories()
+                && self.settings().is_cordoned(configured.as_ref());
             reports.push(DirReport { path, is_cordoned, content });
         }
         let mut add = |dir: &LogDir, topic: &Arc<str>, replica: ReplicaReport| {
@@ -77,7 +84,7 @@ impl Cx {
             let end = view.end().0;
             let lag = (partition.watermark().0 - end).max(0);
             add(view.log_dir(), &topic.name, ReplicaReport { index, size: view.size(), lag, is_copy: false });
-            let wanted = self.storage().moves().of(view.name());
+            let wanted = self.moves().of(view.name());
             if let Some((to, copy)) = wanted.and_then(|wanted| Some((wanted.to, wanted.copy?))) {
                 let lag = (end - copy.end.0).max(0);
                 add(&to, &topic.name, ReplicaReport { index, size: copy.bytes, lag, is_copy: true });

@@ -7,7 +7,7 @@ mod session;
 pub(crate) use ready::Audience;
 pub(crate) use session::{Item, Seen, Turn};
 
-use ottla_host::Monotonic;
+use ottla_host::{Host, Monotonic};
 use ottla_messages::fetch::{FetchPartition, FetchRequest};
 use ottla_wire::{ErrorCode, Uuid};
 use parking_lot::Mutex;
@@ -25,6 +25,11 @@ const FINAL: i32 = -1;
 pub(crate) const NO_SESSION: i32 = 0;
 /// Any session may evict one that has been idle this long. A larger session may evict one that is older than this.
 const EVICT_AFTER: Duration = Duration::from_secs(120);
+
+/// Returns a random id for a new session.
+pub(crate) fn fresh_id(host: &Host) -> i32 {
+    i32::try_from(host.chance.below("fetch session", i32::MAX as u64 - 1) + 1).unwrap_or(1)
+}
 
 /// A partition that a client fetches.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

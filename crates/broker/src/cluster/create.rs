@@ -1,7 +1,7 @@
 //! Creates topics that this broker's clients need, by sending CreateTopics to the active controller.
 
-use super::Cx;
-use crate::cluster::Forwarded;
+use super::Cluster;
+use super::forward::Forwarded;
 use ottla_host::Monotonic;
 use ottla_messages::api::ApiKey;
 use ottla_messages::create_topics::{CreatableTopic, CreatableTopicConfig, CreateTopicsRequest, CreateTopicsResponse};
@@ -30,30 +30,30 @@ pub(crate) struct Asking<'a> {
     pub(crate) client_id: &'a str,
 }
 
-impl Cx {
+impl Cluster {
     /// Creates topics and waits until they are in this broker's image. Returns the outcome for each topic.
     ///
     /// # Errors
     /// No controller responded in time.
-    pub(crate) async fn create_topics(&self, topics: &[NewTopic], timeout: Duration) -> Result<Vec<Created>, Refusal> {
-        let deadline = self.monotonic() + timeout;
+    pub(super) async fn create_topics(&self, topics: &[NewTopic], timeout: Duration) -> Result<Vec<Created>, Refusal> {
+        let deadline = self.host.clock.monotonic() + timeout;
         let request = request(topics, timeout);
-        let reply = self.controller().call(&request, deadline).await.map_err(|error| unanswered(&error))?;
+        let reply = self.controller.call(&request, deadline).await.map_err(|error| unanswered(&error))?;
         let response = reply.body().map_err(|error| unanswered(&error))?;
         Ok(self.created(response, deadline).await)
     }
 
-    /// Like [`Cx::create_topics`], for a client: the partitions are taken from its quota for changes of partitions (KIP-599).
+    /// Like [`Cluster::create_topics`], for a client: the partitions are taken from its quota for changes of partitions (KIP-599).
     ///
     /// # Errors
-    /// As [`Cx::create_topics`].
+    /// As [`Cluster::create_topics`].
     pub(crate) async fn create_topics_for(
         &self,
         client: Asking<'_>,
         topics: &[NewTopic],
         timeout: Duration,
     ) -> Result<Vec<Created>, Refusal> {
-        let deadline = self.monotonic() + timeout;
+        let deadline = self.host.clock.monotonic() + timeout;
         let request = request(topics, timeout);
         let (api, version) = (ApiKey::CreateTopics, ApiVersion(ApiKey::CreateTopics.info().versions.max));
         let head = Head { api, version, correlation_id: 0, client_id: Some(client.client_id.into()) };
@@ -61,7 +61,7 @@ impl Cx {
         head.write(&mut frame, |out, version| request.encode(out, version)).map_err(|error| unanswered(&error))?;
         let frame = frame.into_parts().0;
         let forwarded = Forwarded { frame: &frame[PREFIX..], principal: client.principal, address: client.address };
-        let response = self.forwarding().forward(&forwarded, deadline).await.map_err(|error| unanswered(&error))?;
+        let response = self.forwarding.forward(&forwarded, deadline).await.map_err(|error| unanswered(&error))?;
         let (_, mut body) = read_response(&response, api, version).map_err(|error| unanswered(&error))?;
         let response = CreateTopicsResponse::decode(&mut body, version).map_err(|error| unanswered(&error))?;
         Ok(self.created(response, deadline).await)
@@ -81,17 +81,17 @@ impl Cx {
             };
             outcomes.push((topic.name.into_owned(), outcome));
         }
-        self.until_shown(&ids, deadline.min(self.monotonic() + SHOWN_MAX)).await;
+        self.until_shown(&ids, deadline.min(self.host.clock.monotonic() + SHOWN_MAX)).await;
         outcomes
     }
 
     /// Waits until the topics are in this broker's image, or until `deadline`.
-    pub(crate) async fn until_shown(&self, ids: &[Uuid], deadline: Monotonic) {
+    async fn until_shown(&self, ids: &[Uuid], deadline: Monotonic) {
         let is_shown = || ids.iter().all(|id| self.image().topic_by_id(id).is_some());
         tokio::select! {
             biased;
             () = self.control.until_shown(is_shown) => {}
-            () = self.sleep_until(deadline) => {}
+            () = self.host.tasks.sleep_until(deadline) => {}
         }
     }
 }
