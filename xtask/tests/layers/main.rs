@@ -1,6 +1,7 @@
 //! The layers of the house, held as data and checked against the tree: who imports whom, what is pure, who never sees what.
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
+mod broker;
 mod features;
 mod sources;
 

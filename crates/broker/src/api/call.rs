@@ -169,13 +169,16 @@ pub(crate) fn answer(
 
 /// The function of a table row: decodes a request of module `$api`, calls `$handler`, encodes what it returns.
 ///
-/// With `or_outcome`, the handler may return another outcome than a response.
+/// With `or_outcome`, the handler may return another outcome than a response. With `with_table`, it also gets `TABLE`.
 macro_rules! handled_by {
     ($request:ty, $handler:path) => {
         handled_by!(@ $request, cx, call, Ok::<_, Outcome>($handler(cx, call).await))
     };
     ($request:ty, $handler:path, or_outcome) => {
         handled_by!(@ $request, cx, call, $handler(cx, call).await)
+    };
+    ($request:ty, $handler:path, with_table) => {
+        handled_by!(@ $request, cx, call, Ok::<_, Outcome>($handler(cx, call, TABLE).await))
     };
     (@ $request:ty, $cx:ident, $call:ident, $handled:expr) => {
         |work, row, version| {

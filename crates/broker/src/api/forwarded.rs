@@ -5,8 +5,8 @@ mod settings;
 
 use crate::api::call::{Answer, Outcome, Work};
 use crate::api::cluster::config_changes;
+use crate::api::row::Row;
 use crate::api::session::ClientSession;
-use crate::api::table::Row;
 use crate::authentication::Identity;
 use crate::cluster::{Forwarded, Unforwarded};
 use crate::context::RequestContext;

@@ -1,6 +1,6 @@
 //! Connection and request metrics (kafka.network, socket-server-metrics).
 
-use crate::api::table::TABLE;
+use crate::api::row::Table;
 use ottla_host::metric::{Histogram, Metric, Scrape, SharedCounter, Unit};
 use ottla_wire::ApiVersion;
 
@@ -41,6 +41,7 @@ struct OfApi {
 
 /// Counters shared by all connections.
 pub(crate) struct Meters {
+    table: Table,
     /// In the order of the table.
     apis: Vec<OfApi>,
     pub(crate) bytes_in: SharedCounter,
@@ -50,13 +51,14 @@ pub(crate) struct Meters {
 }
 
 impl Meters {
-    pub(crate) fn new() -> Meters {
-        let of_api = TABLE.iter().map(|row| {
+    pub(crate) fn new(table: Table) -> Meters {
+        let of_api = table.iter().map(|row| {
             let versions = row.key.info().versions;
             let requests = (versions.min..=versions.max).map(|_| SharedCounter::new()).collect();
             OfApi { requests, micros: Histogram::new() }
         });
         Meters {
+            table,
             apis: of_api.collect(),
             bytes_in: SharedCounter::new(),
             bytes_out: SharedCounter::new(),
@@ -67,7 +69,7 @@ impl Meters {
 
     /// Counts a request of the table's row `at`.
     pub(crate) fn begun(&self, at: usize, version: ApiVersion) {
-        let least = TABLE[at].key.info().versions.min;
+        let least = self.table[at].key.info().versions.min;
         if let Some(counter) = self.apis[at].requests.get(usize::try_from(version.0 - least).unwrap_or(usize::MAX)) {
             counter.add(1);
         }
@@ -80,7 +82,7 @@ impl Meters {
 
     /// Exports the counters, the number of open connections and the bytes of requests in flight.
     pub(crate) fn put(&self, connections: usize, in_flight_bytes: usize, scrape: &mut Scrape<'_>) {
-        for (row, api) in TABLE.iter().zip(&self.apis) {
+        for (row, api) in self.table.iter().zip(&self.apis) {
             let info = row.key.info();
             for (version, counter) in (info.versions.min..).zip(&api.requests) {
                 if counter.get() > 0 {

@@ -8,6 +8,7 @@ pub(crate) mod meters;
 pub(crate) mod own;
 mod quorum;
 pub(crate) mod records;
+mod row;
 mod security;
 pub(crate) mod session;
 mod share;

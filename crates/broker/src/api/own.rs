@@ -1,8 +1,8 @@
 //! Requests without a connection of their own: from this node to its own controller, or inside an envelope.
 
 use crate::api::call::{Outcome, Work};
+use crate::api::row::{Table, route};
 use crate::api::session::{ClientSession, ListenerKind};
-use crate::api::table;
 use crate::authentication::Identity;
 use crate::cluster::Handlers;
 use crate::context::RequestContext;
@@ -16,17 +16,19 @@ use std::sync::{Arc, Weak};
 pub(crate) struct Own {
     /// Weak, because the context owns the channels that own this value.
     cx: Weak<RequestContext>,
+    table: Table,
 }
 
 impl Own {
-    pub(crate) fn new(cx: &Arc<RequestContext>) -> Own {
-        Own { cx: Arc::downgrade(cx) }
+    pub(crate) fn new(cx: &Arc<RequestContext>, table: Table) -> Own {
+        Own { cx: Arc::downgrade(cx), table }
     }
 }
 
 impl Handlers for Own {
     fn serve(&self, frame: Bytes) -> BoxFuture<'static, Option<Bytes>> {
         let cx = self.cx.upgrade();
+        let table = self.table;
         Box::pin(async move {
             let here = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
             let mut peer = ClientSession::new(
@@ -37,7 +39,7 @@ impl Handlers for Own {
                 "this node".into(),
             );
             peer.is_this_node = true;
-            match serve(Arc::new(peer), frame).await {
+            match serve(table, Arc::new(peer), frame).await {
                 Ok(Served { response, .. }) => Some(response),
                 Err(reason) => {
                     tracing::warn!(%reason, "the controller of this node does not take a request");
@@ -57,9 +59,9 @@ pub(crate) struct Served {
 }
 
 /// Serves a frame without its length prefix, or returns why the connection of `peer` would be closed.
-pub(crate) async fn serve(peer: Arc<ClientSession>, frame: Bytes) -> Result<Served, String> {
+pub(crate) async fn serve(table: Table, peer: Arc<ClientSession>, frame: Bytes) -> Result<Served, String> {
     let work = Work { peer, slot: 0, frame, buffer: Vec::new(), stopwatch: None };
-    let (_, row, version) = table::route(&work)?;
+    let (_, row, version) = route(table, &work)?;
     if !row.key.info().versions.contains(version) {
         return Err(format!("{} is not served in version {}", row.key, version.0));
     }

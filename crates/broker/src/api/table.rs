@@ -4,75 +4,28 @@ use crate::api::call::{Call, Outcome, Work, handled_by};
 use crate::api::cluster::api_versions;
 use crate::api::forwarded;
 use crate::api::meters::Meters;
+use crate::api::row::{On, Row, Table, route};
 use crate::api::session::ListenerKind;
 use crate::context::RequestContext;
 use ottla_host::BoxFuture;
 use ottla_messages::api::{Api, ApiKey, Request};
 use ottla_metadata::acl::Operation;
-use ottla_wire::ApiVersion;
-
-/// A supported API.
-pub(crate) struct Row {
-    /// Key; versions and layout come from its definition.
-    pub(crate) key: ApiKey,
-    /// The listeners that serve the API.
-    pub(crate) on: On,
-    /// The ACL operation required on each resource in a request.
-    pub(crate) operation: Operation,
-    /// Decodes, handles, encodes.
-    serve: fn(Work, &'static Row, ApiVersion) -> BoxFuture<'static, Outcome>,
-}
-
-/// Listeners that serve an API.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum On {
-    /// Broker listeners.
-    Broker,
-    /// Controller listeners.
-    Controller,
-    /// Broker and controller listeners.
-    Both,
-    /// Broker and controller listeners. Brokers forward the request, because only the active controller can decide it.
-    Decided,
-}
-
-impl Row {
-    /// Returns whether brokers forward it to the active controller.
-    pub(crate) fn is_forwarded(&self) -> bool {
-        self.on == On::Decided
-    }
-
-    /// Serves a request here.
-    pub(crate) fn serve(&'static self, work: Work, version: ApiVersion) -> BoxFuture<'static, Outcome> {
-        (self.serve)(work, self, version)
-    }
-
-    /// Returns whether a listener of `kind` serves it.
-    pub(crate) fn is_on(&self, kind: ListenerKind) -> bool {
-        match (self.on, kind) {
-            (On::Both | On::Decided, _)
-            | (On::Broker, ListenerKind::Broker)
-            | (On::Controller, ListenerKind::Controller) => true,
-            (On::Broker, ListenerKind::Controller) | (On::Controller, ListenerKind::Broker) => false,
-        }
-    }
-}
 
 /// Declares a row in each line: listeners, ACL operation, and the handler's module with its request. That module has the
 /// name of the request's module in `ottla_messages`.
 macro_rules! rows {
-    ($($on:ident $operation:ident $folder:ident::$api:ident($request:ident) $($or_outcome:ident)?;)*) => {
+    ($($on:ident $operation:ident $folder:ident::$api:ident($request:ident) $($option:ident)?;)*) => {
         &[$(Row {
             key: <<ottla_messages::$api::$request as Request>::Api as Api>::KEY,
             on: On::$on,
             operation: Operation::$operation,
-            serve: handled_by!(ottla_messages::$api::$request, crate::api::$folder::$api::handle $(, $or_outcome)?),
+            serve: handled_by!(ottla_messages::$api::$request, crate::api::$folder::$api::handle $(, $option)?),
         }),*]
     };
 }
 
 /// Sorted by key. An API has two rows if each kind of listener serves it in its own way.
-pub(crate) static TABLE: &[Row] = rows! {
+pub(crate) static TABLE: Table = rows! {
     Broker     Write           records::produce(ProduceRequest) or_outcome;
     Broker     Read            records::fetch(FetchRequest);
     Controller ClusterAction   quorum::fetch(FetchRequest);
@@ -88,7 +41,7 @@ pub(crate) static TABLE: &[Row] = rows! {
     Broker     Describe        groups::describe_groups(DescribeGroupsRequest);
     Broker     Describe        groups::list_groups(ListGroupsRequest);
     Both       Describe        security::sasl_handshake(SaslHandshakeRequest);
-    Both       Describe        cluster::api_versions(ApiVersionsRequest);
+    Both       Describe        cluster::api_versions(ApiVersionsRequest) with_table;
     Decided    Create          topics::create_topics(CreateTopicsRequest);
     Decided    Delete          topics::delete_topics(DeleteTopicsRequest);
     Broker     Delete          records::delete_records(DeleteRecordsRequest);
@@ -128,7 +81,7 @@ pub(crate) static TABLE: &[Row] = rows! {
     Decided    Describe        quorum::describe_quorum(DescribeQuorumRequest);
     Controller ClusterAction   quorum::alter_partition(AlterPartitionRequest);
     Decided    Alter           cluster::update_features(UpdateFeaturesRequest);
-    Controller ClusterAction   quorum::envelope(EnvelopeRequest);
+    Controller ClusterAction   quorum::envelope(EnvelopeRequest) with_table;
     Controller ClusterAction   quorum::fetch_snapshot(FetchSnapshotRequest);
     Both       Describe        cluster::describe_cluster(DescribeClusterRequest);
     Broker     Read            transactions::describe_producers(DescribeProducersRequest);
@@ -170,14 +123,6 @@ pub(crate) fn is_produce(key: i16) -> bool {
     key == i16::from(ApiKey::Produce)
 }
 
-/// Returns the API's row for listeners of `kind`, and the index of the API's first row, under which all its requests
-/// are counted.
-fn find(key: i16, kind: ListenerKind) -> Option<(usize, &'static Row)> {
-    let first = TABLE.partition_point(|row| i16::from(row.key) < key);
-    let of_key = TABLE.iter().skip(first).take_while(|row| i16::from(row.key) == key);
-    Some((first, of_key.into_iter().find(|row| row.is_on(kind))?))
-}
-
 /// A request that has begun, and its row of the table.
 pub(crate) struct Begun {
     pub(crate) future: BoxFuture<'static, Outcome>,
@@ -186,7 +131,7 @@ pub(crate) struct Begun {
 
 /// Starts a request, or returns why its connection must be closed.
 pub(crate) fn serve(work: Work, meters: &Meters) -> Result<Begun, String> {
-    let (at, row, version) = route(&work)?;
+    let (at, row, version) = route(TABLE, &work)?;
     if !row.key.info().versions.contains(version) {
         if row.key == ApiKey::ApiVersions {
             return Ok(Begun { future: Box::pin(async move { api_versions::refuse_version(&work) }), row: at });
@@ -197,22 +142,6 @@ pub(crate) fn serve(work: Work, meters: &Meters) -> Result<Begun, String> {
     let is_forwarded = row.is_forwarded() && work.peer.kind == ListenerKind::Broker;
     let future = if is_forwarded { forwarded::serve(work, row, version) } else { row.serve(work, version) };
     Ok(Begun { future, row: at })
-}
-
-/// Finds the row of a request, its place, and the version.
-pub(crate) fn route(work: &Work) -> Result<(usize, &'static Row, ApiVersion), String> {
-    let Some((key, rest)) = work.frame.split_first_chunk::<2>() else {
-        return Err("a request is too short for its header".to_owned());
-    };
-    let Some((version, _)) = rest.split_first_chunk::<2>() else {
-        return Err("a request is too short for its header".to_owned());
-    };
-    let key = i16::from_be_bytes(*key);
-    let Some((at, row)) = find(key, work.peer.kind) else {
-        let name = ApiKey::try_from(key).map_or("an unknown API", |key| key.info().name);
-        return Err(format!("API {key} ({name}) is not served by listener {}", work.peer.listener));
-    };
-    Ok((at, row, ApiVersion(i16::from_be_bytes(*version))))
 }
 
 #[cfg(test)]

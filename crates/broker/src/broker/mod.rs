@@ -7,6 +7,7 @@ mod observed;
 
 use crate::api::own::Own;
 use crate::api::session::ListenerKind;
+use crate::api::table::TABLE;
 use crate::authentication::{Demand, SecurityError, add_system_properties};
 use crate::cluster::voters::Joining;
 use crate::cluster::{
@@ -131,7 +132,7 @@ impl Broker {
         let cx = Arc::new(RequestContext::new(host.clone(), config.clone(), storage.clone()));
         let (seams, outgoing) = (host.clone(), cx.cluster.control.outgoing().clone());
         storage.follow_settings(Box::new(move |config| outgoing.change(&seams, config)));
-        cx.cluster.controller.serve_here_with(Arc::new(Own::new(&cx)));
+        cx.cluster.controller.serve_here_with(Arc::new(Own::new(&cx, TABLE)));
         let to_controller = (&cx.cluster.control, cx.cluster.controller.another("isr"));
         let measured = (storage.throttles(), &cx.timings);
         let replicator = Replicator::start(&host, &config, &cx.cluster.image_cell, to_controller, measured);

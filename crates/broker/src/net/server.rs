@@ -1,6 +1,7 @@
 //! State shared by all connections of a broker, and their shutdown signal.
 
 use crate::api::meters::Meters;
+use crate::api::table::TABLE;
 use crate::context::RequestContext;
 use crate::net::end::End;
 use crate::net::inbox::Pool;
@@ -41,7 +42,7 @@ impl Server {
             cx,
             limits: Arc::new(limits),
             buffers: Pool::default(),
-            meters: Meters::new(),
+            meters: Meters::new(TABLE),
             stopping: AtomicBool::new(false),
             stop: Arc::default(),
             ended: Notify::new(),

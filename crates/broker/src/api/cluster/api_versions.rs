@@ -1,8 +1,8 @@
 //! ApiVersions: the APIs in the table, and the features (KIP-35, KIP-511, KIP-584, KIP-1242).
 
 use crate::api::call::{Answer, Call, Opened, Outcome, Work, answer};
+use crate::api::row::Table;
 use crate::api::session::ListenerKind;
-use crate::api::table::TABLE;
 use crate::context::RequestContext;
 use ottla_messages::api::{ApiKey, VersionRange};
 use ottla_messages::api_versions::{
@@ -13,7 +13,11 @@ use ottla_metadata::features;
 use ottla_wire::{ApiVersion, Cursor, ErrorCode};
 
 /// Returns the APIs served on the listener.
-pub(crate) async fn handle<'a>(cx: &RequestContext, call: Call<'a, ApiVersionsRequest<'a>>) -> ApiVersionsResponse<'a> {
+pub(crate) async fn handle<'a>(
+    cx: &RequestContext,
+    call: Call<'a, ApiVersionsRequest<'a>>,
+    table: Table,
+) -> ApiVersionsResponse<'a> {
     if call.peer.login.as_ref().is_some_and(|login| login.interrupt()) {
         return ApiVersionsResponse {
             error_code: ErrorCode::ILLEGAL_SASL_STATE.code(),
@@ -29,10 +33,10 @@ pub(crate) async fn handle<'a>(cx: &RequestContext, call: Call<'a, ApiVersionsRe
     if is_meant_for_another(cx, request) {
         return ApiVersionsResponse {
             error_code: ErrorCode::REBOOTSTRAP_REQUIRED.code(),
-            ..served(cx, call.peer.kind)
+            ..served(cx, table, call.peer.kind)
         };
     }
-    let mut response = served(cx, call.peer.kind);
+    let mut response = served(cx, table, call.peer.kind);
     describe_features(cx, call.version, &mut response);
     response
 }
@@ -82,8 +86,8 @@ fn is_client_name(name: &str) -> bool {
         && bytes.iter().all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'-'))
 }
 
-fn served(cx: &RequestContext, kind: ListenerKind) -> ApiVersionsResponse<'static> {
-    let rows = TABLE.iter().filter(|row| row.is_on(kind));
+fn served(cx: &RequestContext, table: Table, kind: ListenerKind) -> ApiVersionsResponse<'static> {
+    let rows = table.iter().filter(|row| row.is_on(kind));
     let api_keys = rows.filter_map(|row| {
         let info = row.key.info();
         let own = VersionRange { min: info.advertised_min, max: info.versions.max };

@@ -2,8 +2,8 @@
 
 use crate::api::call::Call;
 use crate::api::own::{self, Served};
+use crate::api::row::Table;
 use crate::api::session::{ClientSession, ListenerKind};
-use crate::api::table::TABLE;
 use crate::authentication::Identity;
 use crate::context::RequestContext;
 use bytes::Bytes;
@@ -16,8 +16,12 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 
 /// Returns the response to the enclosed request, or the reason why the envelope is rejected.
-pub(crate) async fn handle<'a>(cx: &RequestContext, call: Call<'a, EnvelopeRequest<'a>>) -> EnvelopeResponse<'a> {
-    match open(cx, &call).await {
+pub(crate) async fn handle<'a>(
+    cx: &RequestContext,
+    call: Call<'a, EnvelopeRequest<'a>>,
+    table: Table,
+) -> EnvelopeResponse<'a> {
+    match open(cx, &call, table).await {
         Ok(response) => {
             EnvelopeResponse { response_data: Some(response.to_vec().into()), ..EnvelopeResponse::default() }
         }
@@ -25,7 +29,7 @@ pub(crate) async fn handle<'a>(cx: &RequestContext, call: Call<'a, EnvelopeReque
     }
 }
 
-async fn open(cx: &RequestContext, call: &Call<'_, EnvelopeRequest<'_>>) -> Result<Bytes, ErrorCode> {
+async fn open(cx: &RequestContext, call: &Call<'_, EnvelopeRequest<'_>>, table: Table) -> Result<Bytes, ErrorCode> {
     if !call.may(cx, Resource::Cluster) {
         return Err(cx.access.cluster_denial());
     }
@@ -33,12 +37,12 @@ async fn open(cx: &RequestContext, call: &Call<'_, EnvelopeRequest<'_>>) -> Resu
     let identity = request.request_principal.as_deref().and_then(identity);
     let identity = identity.ok_or(ErrorCode::PRINCIPAL_DESERIALIZATION_FAILURE)?;
     let ip = address(&request.client_host_address).ok_or(ErrorCode::INVALID_REQUEST)?;
-    check(&request.request_data)?;
+    check(table, &request.request_data)?;
     let addresses = (SocketAddr::new(ip, 0), call.peer.local);
     let (cx, listener) = (call.peer.cx.clone(), call.peer.listener.clone());
     let peer = ClientSession::new(cx, identity, addresses, ListenerKind::Controller, listener);
     let frame = Bytes::copy_from_slice(&request.request_data);
-    match own::serve(Arc::new(peer), frame).await {
+    match own::serve(table, Arc::new(peer), frame).await {
         Ok(Served { is_misplaced: true, .. }) => Err(ErrorCode::NOT_CONTROLLER),
         Ok(Served { response, .. }) => Ok(response),
         Err(reason) => {
@@ -49,11 +53,11 @@ async fn open(cx: &RequestContext, call: &Call<'_, EnvelopeRequest<'_>>) -> Resu
 }
 
 /// Checks that the request in the envelope is one that brokers forward, in a version that is served here.
-fn check(frame: &[u8]) -> Result<(), ErrorCode> {
+fn check(table: Table, frame: &[u8]) -> Result<(), ErrorCode> {
     let mut start = Cursor::new(frame);
     let (Ok(key), Ok(version)) = (start.i16(), start.i16()) else { return Err(ErrorCode::INVALID_REQUEST) };
     let key = ApiKey::try_from(key).map_err(|_| ErrorCode::INVALID_REQUEST)?;
-    if !TABLE.iter().any(|row| row.key == key && row.is_forwarded()) {
+    if !table.iter().any(|row| row.key == key && row.is_forwarded()) {
         return Err(ErrorCode::INVALID_REQUEST);
     }
     let is_served = key.info().versions.contains(ApiVersion(version));

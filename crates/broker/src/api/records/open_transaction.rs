@@ -5,14 +5,41 @@
 //! unverified. Only then is the coordinator contacted, once per transaction and partition. Clients of
 //! `transaction.version` 2 never add partitions themselves, so this request adds them.
 
-use super::produce::{Opening, Rejected};
+use super::outcome::Rejected;
 use crate::api::call::Call;
-use crate::context::transactions::{Add, Fault};
-use crate::context::{Guard, Origin, RequestContext};
+use crate::context::transactions::{Add, Fault, Producer, TopicPartition};
+use crate::context::{FirstBatch, Guard, Origin, Partition, RequestContext, RequiredAcks};
 use ottla_messages::produce::{self, ProduceRequest};
 use ottla_wire::ErrorCode;
+use ottla_wire::batch::SharedBatch;
 use std::collections::BTreeSet;
 use std::sync::Arc;
+
+/// A transactional batch, kept until it is in the log: it may have to be submitted again.
+pub(super) struct Opening {
+    pub(super) partition: Arc<Partition>,
+    pub(super) batch: SharedBatch,
+    pub(super) acks: RequiredAcks,
+    /// Index among the batches of the request.
+    pub(super) at: usize,
+}
+
+impl Opening {
+    fn producer(&self) -> Producer {
+        let batch = self.batch.get();
+        Producer { id: batch.producer_id(), epoch: batch.producer_epoch() }
+    }
+
+    fn place(&self) -> TopicPartition {
+        (self.partition.topic().clone(), self.partition.index().0)
+    }
+
+    fn first_batch(&self, has_own_epoch: bool) -> FirstBatch {
+        let Producer { id, epoch } = self.producer();
+        let sequence = self.batch.get().base_sequence();
+        FirstBatch { producer_id: id.0, epoch: epoch.0, sequence, has_own_epoch }
+    }
+}
 
 /// For each batch, how it may be appended, or why the log or the coordinator rejected it.
 type Confirmed = Vec<Result<Origin, Rejected>>;

@@ -2,6 +2,16 @@
 
 use crate::context::{AppendError, FetchError, ReadError, Refusal, Unavailable};
 use ottla_wire::ErrorCode;
+use ottla_wire::batch::BatchError;
+use std::borrow::Cow;
+
+/// Why a partition's batch does not get to the log.
+pub(super) enum Rejected {
+    Code(ErrorCode),
+    Text(ErrorCode, Cow<'static, str>),
+    Batch(BatchError),
+    Refused(AppendError),
+}
 
 /// Returns the code of a partition that does not serve.
 pub(crate) fn unavailable(why: Unavailable) -> ErrorCode {

@@ -7,12 +7,13 @@
 mod waits;
 
 use crate::api::call::{Call, Outcome};
+use crate::api::records;
 use crate::api::records::leaders::{Leaders, Node};
-use crate::api::records::{self, open_transaction, outcome};
+use crate::api::records::open_transaction::{self, Opening};
+use crate::api::records::outcome::{self, Rejected};
 use crate::api::session::Stage;
-use crate::context::transactions::{Producer, TopicPartition};
 use crate::context::{
-    AppendError, FirstBatch, Origin, Partition, Refusal, RequestContext, RequiredAcks, Ticket, Unavailable, Written,
+    AppendError, Origin, Partition, Refusal, RequestContext, RequiredAcks, Ticket, Unavailable, Written,
 };
 use crate::partitions::{TopicReplicas, count};
 use bytes::Bytes;
@@ -25,7 +26,6 @@ use ottla_metadata::quota::Limited;
 use ottla_wire::ErrorCode;
 use ottla_wire::batch::{BatchError, DoorRules, SharedBatch, ValidBatch};
 use ottla_wire::codec::Compression;
-use std::borrow::Cow;
 use std::sync::Arc;
 use waits::{await_commits, await_flushes};
 
@@ -50,45 +50,11 @@ enum Progress {
     Refused,
 }
 
-/// A transactional batch, kept until it is in the log: it may have to be submitted again.
-pub(super) struct Opening {
-    pub(super) partition: Arc<Partition>,
-    batch: SharedBatch,
-    acks: RequiredAcks,
-    /// Index among the batches of the request.
-    at: usize,
-}
-
-impl Opening {
-    pub(super) fn producer(&self) -> Producer {
-        let batch = self.batch.get();
-        Producer { id: batch.producer_id(), epoch: batch.producer_epoch() }
-    }
-
-    pub(super) fn place(&self) -> TopicPartition {
-        (self.partition.topic().clone(), self.partition.index().0)
-    }
-
-    pub(super) fn first_batch(&self, has_own_epoch: bool) -> FirstBatch {
-        let Producer { id, epoch } = self.producer();
-        let sequence = self.batch.get().base_sequence();
-        FirstBatch { producer_id: id.0, epoch: epoch.0, sequence, has_own_epoch }
-    }
-}
-
 /// State of a produce request in progress.
 struct Request<'a> {
     response: ProduceResponse<'a>,
     batches: Vec<Batch>,
     openings: Vec<Opening>,
-}
-
-/// Why a partition's batch does not get to the log.
-pub(super) enum Rejected {
-    Code(ErrorCode),
-    Text(ErrorCode, Cow<'static, str>),
-    Batch(BatchError),
-    Refused(AppendError),
 }
 
 /// Appends the batches, waits according to `acks`, and responds. There is no response for `acks=0`.

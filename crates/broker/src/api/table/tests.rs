@@ -112,7 +112,7 @@ fn answer(runtime: &Runtime, cx: &Arc<RequestContext>, row: &Row, question: &Que
     let peer =
         Arc::new(ClientSession::new(cx.clone(), Identity::ANONYMOUS, (address, address), kind, "PLAINTEXT".into()));
     let work = Work { peer, slot: 0, frame: question.frame.clone(), buffer: Vec::new(), stopwatch: None };
-    let Begun { future, .. } = serve(work, &Meters::new()).expect("the row serves it");
+    let Begun { future, .. } = serve(work, &Meters::new(TABLE)).expect("the row serves it");
     match runtime.block_on(future) {
         Outcome::Answer(answer) => Ok(answer.bytes),
         Outcome::Silence => Err("no answer".to_owned()),

@@ -9,9 +9,6 @@ mod network;
 pub(crate) mod update_raft_voter;
 pub(crate) mod vote;
 
-#[cfg(test)]
-mod tests;
-
 pub(crate) use network::Network;
 pub(crate) use ottla_raft::state::event::Request;
 use ottla_raft::state::event::{Answer, Body, Refusal};
@@ -137,3 +134,6 @@ fn no_error(code: i16) -> Result<(), Unheard> {
 fn only<T>(list: &[T]) -> Option<&T> {
     if let [one] = list { Some(one) } else { None }
 }
+
+#[cfg(test)]
+mod tests;

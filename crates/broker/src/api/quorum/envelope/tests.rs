@@ -2,7 +2,7 @@
 
 use crate::api::own;
 use crate::api::session::{ClientSession, ListenerKind};
-use crate::api::table::tests::cx;
+use crate::api::table::{TABLE, tests::cx};
 use crate::authentication::Identity;
 use crate::cluster::Forwarded;
 use crate::context::RequestContext;
@@ -77,7 +77,7 @@ fn opened(runtime: &Runtime, cx: &Arc<RequestContext>, envelope: &EnvelopeReques
         ListenerKind::Controller,
         "CONTROLLER".into(),
     ));
-    let served = runtime.block_on(own::serve(peer, Bytes::from(frame))).expect("it is answered");
+    let served = runtime.block_on(own::serve(TABLE, peer, Bytes::from(frame))).expect("it is answered");
     let (id, mut body) = read_response(&served.response, ApiKey::Envelope, version).expect("a header");
     assert_eq!(id, 7);
     EnvelopeApi::decode(&mut body, version).expect("a response").into_owned()

@@ -1,6 +1,5 @@
 //! Reads one partition for a fetch, and tracks a follower's position.
 
-use super::withheld::Withheld;
 use crate::api::records::outcome;
 use crate::context::{Partition, ReadLimit, ReadOptions, Rest, Slice};
 use crate::partitions::TopicReplicas;
@@ -27,6 +26,15 @@ pub(super) enum Replicas {
     Leader,
     /// Any replica, up to its own high watermark (KIP-392).
     All,
+}
+
+/// Why a reader gets no records.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Withheld {
+    /// This replica is in the consumer's rack (KIP-392).
+    Nearer(BrokerId),
+    /// The follower is out of sync, and the replication quota for such followers is exceeded (KIP-73).
+    Throttled,
 }
 
 /// A partition that is here, and its topic.

@@ -1,7 +1,7 @@
 //! Readers that get no records of a partition here, although there may be some.
 
 use super::follower;
-use super::look::{Follower, Looked};
+use super::look::{Follower, Looked, Withheld};
 use crate::api::call::Call;
 use crate::context::RequestContext;
 use ottla_messages::fetch::FetchRequest;
@@ -9,15 +9,6 @@ use ottla_metadata::image::Broker;
 use ottla_wire::ids::{BrokerId, Offset};
 use std::collections::BTreeSet;
 use std::sync::Arc;
-
-/// Why a reader gets no records.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Withheld {
-    /// This replica is in the consumer's rack (KIP-392).
-    Nearer(BrokerId),
-    /// The follower is out of sync, and the replication quota for such followers is exceeded (KIP-73).
-    Throttled,
-}
 
 /// Marks the partitions whose records are withheld from the caller.
 pub(super) async fn find(cx: &RequestContext, call: &Call<'_, FetchRequest<'_>>, looked: &mut [Looked]) {
