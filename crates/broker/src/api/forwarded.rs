@@ -93,7 +93,7 @@ async fn forward(
     let effects = effects(key, version, frame, &response);
     if !effects.is_empty() {
         let is_shown = || effects.iter().all(|effect| effect.is_shown(cx));
-        cx.host.within(SHOWN_MAX, cx.cluster.control.until_shown(is_shown)).await;
+        cx.host.within(SHOWN_MAX, cx.cluster.control.membership.until_shown(is_shown)).await;
     }
     Ok(response)
 }

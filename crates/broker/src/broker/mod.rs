@@ -193,7 +193,7 @@ impl Broker {
                 () = host.tasks.sleep_until(host.clock.monotonic() + PATIENCE) => {}
             }
             let control = &self.server.cx.cluster.control;
-            if control.is_astray() {
+            if control.membership.is_astray() {
                 continue;
             }
             let status = control.quorum().map(|quorum| quorum.status()).unwrap_or_default();
@@ -255,7 +255,7 @@ impl Broker {
         };
         self.note_epoch(epoch, &home).await;
         let is_shown = |image: &Image| image.broker(config.node_id).is_some_and(|own| own.epoch >= epoch);
-        cx.cluster.control.until_shown(|| is_shown(&cx.cluster.image())).await;
+        cx.cluster.control.membership.until_shown(|| is_shown(&cx.cluster.image())).await;
         if cx.cluster.is_alone() {
             // No other broker leads the partitions meanwhile.
             self.serve(&registration).await;
@@ -313,7 +313,7 @@ impl Broker {
         registration.set_ready();
         registration.until(Phase::Running).await;
         let is_unfenced = |image: &Image| image.broker(cx.config.node_id).is_some_and(|own| !own.fenced);
-        cx.cluster.control.until_shown(|| is_unfenced(&cx.cluster.image())).await;
+        cx.cluster.control.membership.until_shown(|| is_unfenced(&cx.cluster.image())).await;
     }
 
     /// Waits until every partition is open or has failed to open.
@@ -431,7 +431,7 @@ impl Broker {
         if let Some(quorum) = control.quorum() {
             quorum.stop().await;
         }
-        let epoch = control.broker_epoch().unwrap_or(-1);
+        let epoch = control.membership.broker_epoch().unwrap_or(-1);
         if let Some(dir) = &self.metadata_dir {
             if let Err(error) = dir.mark_clean(epoch) {
                 tracing::error!(dir = %dir.path().display(), %error, "cannot mark the log directory clean");

@@ -1,15 +1,17 @@
 //! The controller of this node. While it leads the quorum, it decides and commits commands in sequence. It responds
 //! once the local broker has applied the change.
 
+pub(super) mod duties;
 mod inquiry;
 mod unclean;
 
+use super::membership::Membership;
 use super::meters::Meters;
 use crate::outgoing::Outgoing;
 use crate::watched::Watched;
 use inquiry::Inquiry;
 use ottla_host::{Host, Monotonic};
-use ottla_messages::records::metadata::{AbortTransactionRecord, MetadataRecord, NoOpRecord};
+use ottla_messages::records::metadata::{AbortTransactionRecord, MetadataRecord};
 use ottla_metadata::controller::{
     Answer, Budget, Command, Controller, Moment, Patience, RECORDS_PER_BATCH_MAX, Refusal, Sessions,
 };
@@ -17,21 +19,15 @@ use ottla_metadata::duties::Duties;
 use ottla_metadata::{BrokerConfig, Image};
 use ottla_raft::state::event::Leadership;
 use ottla_raft::{AppendError, Quorum, VersionedRecord};
+use ottla_wire::ErrorCode;
 use ottla_wire::ids::{BrokerId, LeaderEpoch, Offset};
-use ottla_wire::{ErrorCode, Uuid};
 use parking_lot::Mutex;
-use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::sync::{Notify, watch};
 
-/// Sentinel above every offset, set when the broker stops applying metadata.
-const ENDED: Offset = Offset(i64::MAX);
-
 /// Maximum time that a response waits for this broker to apply the change, if there are other brokers.
 const SHOWN_MAX: Duration = Duration::from_millis(100);
-/// Maximum interval between checks for periodic work.
-const IDLE_MAX: Duration = Duration::from_secs(3_600);
 
 /// Controller state of this node.
 enum Draft {
@@ -106,24 +102,15 @@ pub(crate) struct Control {
     /// Periodic tasks for each epoch in which this node leads.
     chores: Duties,
     cluster_id: OnceLock<String>,
-    /// The last controller to respond belongs to another cluster.
-    is_astray: AtomicBool,
     /// Node that leads the quorum.
     leader: Watched<Option<BrokerId>>,
-    /// Incarnation id of the broker in this process.
-    incarnation: OnceLock<Uuid>,
-    /// Epoch of this broker's registration; -1 before it has one.
-    broker_epoch: AtomicI64,
     committed: Watched<Committed>,
-    /// Last metadata offset that this broker has applied.
-    followed: Watched<Offset>,
-    /// Triggers a heartbeat. A stopping broker waits until this broker has reported that it saw the shutdown.
-    report: Notify,
-    /// Signals that work is due earlier than the time returned by [`Control::next_duty`].
+    /// Signals that work is due earlier than the task in `duties` expects.
     duties: Notify,
     /// Signals that the image of the active controller has changed.
     drafted: Notify,
     inquiry: Inquiry,
+    pub(crate) membership: Membership,
     pub(crate) meters: Meters,
 }
 
@@ -144,15 +131,11 @@ impl Control {
             idle_interval: Duration::from_millis(config.quorum.idle_interval_ms),
             chores: Duties::begin(config, Monotonic::default()),
             cluster_id: OnceLock::new(),
-            is_astray: AtomicBool::new(false),
             leader: Watched::new(None),
-            incarnation: OnceLock::new(),
-            broker_epoch: AtomicI64::new(-1),
             committed: Watched::new(Committed { epoch: None, last: Offset(-1) }),
-            followed: Watched::new(Offset(-1)),
-            report: Notify::new(),
             duties: Notify::new(),
             drafted: Notify::new(),
+            membership: Membership::new(),
             meters: Meters::default(),
         }
     }
@@ -166,15 +149,6 @@ impl Control {
     /// Returns the id of the cluster; empty before the quorum has started.
     pub(crate) fn cluster_id(&self) -> &str {
         self.cluster_id.get().map_or("", String::as_str)
-    }
-
-    /// Returns whether the contacted controllers belong to another cluster. If so, the mismatch has been logged.
-    pub(crate) fn is_astray(&self) -> bool {
-        self.is_astray.load(Ordering::Relaxed)
-    }
-
-    pub(super) fn set_astray(&self, is_astray: bool) {
-        self.is_astray.store(is_astray, Ordering::Relaxed);
     }
 
     /// Returns the quorum, once it has started.
@@ -234,13 +208,13 @@ impl Control {
     pub(crate) async fn submit_within(&self, command: &Command, budget: Budget<'_>) -> Result<Answer, Refusal> {
         let Decided { answer, last, is_alone } = self.decide(command, budget).await?;
         if is_alone {
-            self.until_followed(last).await?;
+            self.membership.until_followed(last).await?;
             return Ok(answer);
         }
         let late = self.host.tasks.sleep_until(self.host.clock.monotonic() + SHOWN_MAX);
         tokio::select! {
             biased;
-            followed = self.until_followed(last) => followed?,
+            followed = self.membership.until_followed(last) => followed?,
             () = late => {}
         }
         Ok(answer)
@@ -362,69 +336,16 @@ impl Control {
         Refusal::new(code, error.to_string())
     }
 
-    /// Returns the last metadata offset that this broker has applied, or -1.
-    pub(crate) fn followed(&self) -> Offset {
-        self.followed.get()
-    }
-
     /// Returns whether this broker has applied all committed metadata. Returns true without a quorum.
     pub(crate) fn has_caught_up(&self) -> bool {
         let Some(quorum) = self.quorum() else { return true };
         let status = quorum.status();
-        status.leader.is_some() && status.high_watermark.is_some_and(|end| self.followed().plus(1) >= end)
-    }
-
-    /// Waits until `is_shown` is true for this broker's published image, or until metadata updates end.
-    pub(crate) async fn until_shown(&self, is_shown: impl Fn() -> bool) {
-        self.followed.until(|now| now == ENDED || is_shown()).await;
-    }
-
-    /// Waits until this broker has applied the record at `offset`.
-    ///
-    /// # Errors
-    /// The broker has stopped applying metadata.
-    async fn until_followed(&self, offset: Offset) -> Result<(), Refusal> {
-        if self.followed.until(|reached| reached >= offset).await == ENDED {
-            let text = "committed, but this broker cannot follow the metadata any more";
-            return Err(Refusal::new(ErrorCode::UNKNOWN_SERVER_ERROR, text));
-        }
-        Ok(())
-    }
-
-    /// Returns the epoch of this broker's registration; None before it has one.
-    pub(crate) fn broker_epoch(&self) -> Option<i64> {
-        Some(self.broker_epoch.load(Ordering::SeqCst)).filter(|epoch| *epoch >= 0)
-    }
-
-    /// Returns whether the broker in this process has this incarnation id.
-    pub(crate) fn is_own(&self, incarnation: Uuid) -> bool {
-        self.incarnation.get() == Some(&incarnation)
-    }
-
-    /// Stores the incarnation id of the broker in this process. Call it only once.
-    pub(super) fn set_incarnation(&self, incarnation: Uuid) {
-        let is_first = self.incarnation.set(incarnation).is_ok();
-        debug_assert!(is_first, "a process has one broker");
-    }
-
-    /// Waits until the controller needs a heartbeat with this broker's metadata offset.
-    pub(super) async fn report_wanted(&self) {
-        self.report.notified().await;
-    }
-
-    /// Triggers an immediate heartbeat.
-    pub(super) fn want_report(&self) {
-        self.report.notify_one();
-    }
-
-    /// Stores the broker epoch of this broker's registration.
-    pub(super) fn take_seat(&self, epoch: i64) {
-        self.broker_epoch.store(epoch, Ordering::SeqCst);
+        status.leader.is_some() && status.high_watermark.is_some_and(|end| self.membership.followed().plus(1) >= end)
     }
 
     /// Records that this broker has stopped applying metadata, and wakes all waiters.
     pub(super) fn end_following(&self) {
-        self.followed.change(|_| ENDED);
+        self.membership.end_following();
         self.duties.notify_one();
         self.drafted.notify_one();
     }
@@ -481,46 +402,6 @@ impl Control {
         self.committed.change(|committed| Committed { last, ..committed });
     }
 
-    /// Records that this broker has applied all records up to `last`.
-    pub(super) fn has_followed(&self, last: Offset) {
-        self.followed.change(|reached| reached.max(last));
-    }
-
-    /// Returns when the next periodic task is due; None unless this node is the active controller.
-    pub(super) fn next_duty(&self) -> Option<Monotonic> {
-        let Draft::Leader(leader) = &*self.draft.lock() else { return None };
-        let sign = leader.sign_of_life(self.idle_interval);
-        // An idle controller with one broker still checks periodically.
-        let later = self.host.clock.monotonic() + IDLE_MAX;
-        // A single broker needs no rebalancing.
-        let chore = (leader.image.brokers().count() > 1).then(|| leader.chores.next());
-        Some([leader.sessions.next_end(), sign, chore].into_iter().flatten().fold(later, Monotonic::min))
-    }
-
-    /// Returns whether this broker has stopped applying metadata.
-    pub(super) fn has_ended(&self) -> bool {
-        self.followed.get() == ENDED
-    }
-
-    /// Waits until [`Control::next_duty`] may have changed.
-    pub(super) async fn duties_changed(&self) {
-        self.duties.notified().await;
-    }
-
-    /// Returns a broker whose session has expired, as [`Sessions::expire`] does. A sole broker is never returned,
-    /// because no other broker could take over.
-    pub(super) fn next_silent(&self) -> Option<(BrokerId, i64)> {
-        let Draft::Leader(leader) = &mut *self.draft.lock() else { return None };
-        let silent = leader.sessions.expire(self.host.clock.monotonic());
-        silent.filter(|_| leader.image.brokers().count() > 1)
-    }
-
-    /// Returns the next periodic command that is due.
-    pub(super) fn next_chore(&self) -> Option<Command> {
-        let Draft::Leader(leader) = &mut *self.draft.lock() else { return None };
-        leader.chores.due(&leader.image, self.host.clock.monotonic(), &*self.host.chance)
-    }
-
     /// Records that a node has fetched metadata, which proves that its process is running.
     pub(crate) fn has_fetched(&self, node: BrokerId) {
         if let Draft::Leader(leader) = &mut *self.draft.lock() {
@@ -536,26 +417,5 @@ impl Control {
             leader.sessions.disconnected(broker, epoch);
             self.duties.notify_one();
         }
-    }
-
-    /// Appends a no-op record if the log has been idle and other nodes need to measure how fresh their metadata is.
-    pub(super) fn give_sign_of_life(&self) {
-        let now = self.host.clock.monotonic();
-        let mut draft = self.draft.lock();
-        let (Draft::Leader(leader), Some(quorum)) = (&mut *draft, self.quorum.get()) else { return };
-        if leader.sign_of_life(self.idle_interval).is_some_and(|due| due <= now) {
-            leader.wrote_at = now;
-            leader.next_offset = leader.next_offset.plus(1);
-            let record = VersionedRecord::new(MetadataRecord::NoOp(NoOpRecord {}), 0);
-            // If this append fails, later appends fail too, and their results are checked.
-            drop(quorum.append(leader.epoch, vec![record]));
-        }
-    }
-}
-
-impl Leader {
-    fn sign_of_life(&self, interval: Duration) -> Option<Monotonic> {
-        let has_others = self.image.brokers().count().max(self.image.controllers().count()) > 1;
-        (has_others && !interval.is_zero()).then(|| self.wrote_at + interval)
     }
 }

@@ -90,7 +90,7 @@ impl Cluster {
         let is_shown = || ids.iter().all(|id| self.image().topic_by_id(id).is_some());
         tokio::select! {
             biased;
-            () = self.control.until_shown(is_shown) => {}
+            () = self.control.membership.until_shown(is_shown) => {}
             () = self.host.tasks.sleep_until(deadline) => {}
         }
     }

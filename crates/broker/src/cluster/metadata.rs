@@ -140,12 +140,12 @@ impl Follower {
                 self.followers.shown.store(Arc::new(self.image.clone()));
             }
         }
-        self.control.has_followed(last);
+        self.control.membership.has_followed(last);
         let leaves = |id: &BrokerId| self.image.broker(*id).is_some_and(|broker| broker.in_controlled_shutdown);
         // The heartbeat carries `cordoned.log.dirs`.
         let changes_settings = delta.configs.iter().any(|resource| resource.kind == ConfigResource::BROKER);
         if changes_settings || delta.brokers.iter().any(leaves) {
-            self.control.want_report();
+            self.control.membership.want_report();
         }
         Ok(())
     }

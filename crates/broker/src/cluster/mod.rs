@@ -4,10 +4,10 @@ mod channel;
 mod control;
 mod controller;
 mod create;
-mod duties;
 mod forward;
 mod internal;
 mod introduction;
+mod membership;
 mod metadata;
 mod meters;
 mod news;
@@ -83,7 +83,7 @@ impl Cluster {
     /// # Errors
     /// No producer id is currently available.
     pub(crate) async fn producer_id(&self) -> Result<ProducerId, ErrorCode> {
-        let broker = (self.config.node_id, self.control.broker_epoch());
+        let broker = (self.config.node_id, self.control.membership.broker_epoch());
         self.producer_ids.next(&self.host, &self.controller, broker).await
     }
 
@@ -164,7 +164,7 @@ pub(crate) fn follow(
     opened: (Quorum, Feed),
 ) -> (Following, HostOrder) {
     let newsstand = Arc::new(Newsstand::default());
-    host.tasks.spawn("controller duties", Box::pin(duties::see_to(host.clone(), control.clone())));
+    host.tasks.spawn("controller duties", Box::pin(control::duties::see_to(host.clone(), control.clone())));
     host.tasks.spawn("unclean elections", Box::pin(control.clone().elect_unclean()));
     host.tasks.spawn("quorum leadership", Box::pin(control.clone().watch_leadership(opened.0.leadership())));
     let following = controller::read(host, (control, node), newsstand.clone(), opened);

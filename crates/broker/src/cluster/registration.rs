@@ -80,7 +80,7 @@ impl Registration {
         let mut incarnation = [0; 16];
         host.chance.fill("broker incarnation", &mut incarnation);
         let incarnation = Uuid::from_chance(incarnation);
-        control.set_incarnation(incarnation);
+        control.membership.set_incarnation(incarnation);
         let interval = Duration::from_millis(config.quorum.heartbeat_interval_ms);
         let registration = Arc::new(Registration {
             host: host.clone(),
@@ -176,14 +176,14 @@ impl Registration {
                     tokio::select! {
                         biased;
                         () = self.wished.notified() => {}
-                        () = self.control.report_wanted() => self.lifecycle.lock().report(),
+                        () = self.control.membership.report_wanted() => self.lifecycle.lock().report(),
                         () = self.host.tasks.sleep_until(due) => {}
                     }
                 }
                 Next::End => {}
             }
             let phase = self.lifecycle.lock().phase();
-            let epoch = self.control.broker_epoch().unwrap_or(-1);
+            let epoch = self.control.membership.broker_epoch().unwrap_or(-1);
             self.standing.change(|_| (phase, epoch));
             if phase == Phase::Gone {
                 return;
@@ -210,7 +210,7 @@ impl Registration {
         let now = self.host.clock.monotonic();
         match answer {
             Ok((ErrorCode::NONE, epoch)) => {
-                self.control.take_seat(epoch);
+                self.control.membership.take_seat(epoch);
                 self.lifecycle.lock().registered(now, epoch, self.term());
                 *self.trouble.lock() = None;
             }
@@ -280,7 +280,7 @@ impl Registration {
         let request = BrokerHeartbeatRequest {
             broker_id: self.config.node_id.0,
             broker_epoch: beat.epoch,
-            current_metadata_offset: self.control.followed().0,
+            current_metadata_offset: self.control.membership.followed().0,
             want_fence: beat.wants_fence,
             want_shut_down: beat.wants_to_leave,
             offline_log_dirs: failed_directories.clone(),

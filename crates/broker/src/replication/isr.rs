@@ -4,7 +4,7 @@
 //! nothing is kept here once a response was passed on.
 
 use super::Around;
-use super::fetcher::id_of;
+use super::operations::id_of;
 use crate::cluster::ActiveController;
 use ottla_messages::alter_partition::{
     AlterPartitionRequest, AlterPartitionResponse, BrokerState, RequestPartitionData, RequestTopicData,

@@ -5,6 +5,7 @@ mod fetcher;
 mod isolation;
 mod isr;
 mod metrics;
+mod operations;
 mod request;
 mod works;
 
@@ -15,9 +16,10 @@ use crate::storage::throttles::Throttles;
 use crate::storage::{Replication, Storage};
 use crate::timings::Timings;
 use arc_swap::ArcSwap;
-use fetcher::{Fetcher, Inbox, Order, id_of};
+use fetcher::{Fetcher, Inbox, Order};
 use isolation::Isolation;
 use isr::IsrChanges;
+use operations::id_of;
 use ottla_client::Identity;
 use ottla_host::Host;
 use ottla_host::metric::{Scrape, SharedCounter};
@@ -90,7 +92,7 @@ struct Around {
 impl Around {
     /// Returns the epoch of this broker's registration.
     fn epoch(&self) -> i64 {
-        self.control.broker_epoch().unwrap_or(-1)
+        self.control.membership.broker_epoch().unwrap_or(-1)
     }
 
     /// Returns another broker's epoch, which changes with each restart.

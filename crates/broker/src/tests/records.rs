@@ -237,7 +237,7 @@ fn the_controller_learns_in_which_directory_each_replica_is() {
     };
     fixture.runtime.as_ref().expect("running").block_on(async {
         cx.cluster.control.submit(&command).await.expect("it can be created");
-        cx.cluster.control.until_shown(|| !directories().contains(&DIRECTORY_UNASSIGNED)).await;
+        cx.cluster.control.membership.until_shown(|| !directories().contains(&DIRECTORY_UNASSIGNED)).await;
     });
     assert_eq!(directories().len(), 2, "the partitions are spread over both directories");
 }

@@ -71,7 +71,7 @@ fn describe_features(cx: &RequestContext, version: ApiVersion, response: &mut Ap
         })
         .collect();
     if !response.finalized_features.is_empty() {
-        response.finalized_features_epoch = cx.cluster.control.followed().0;
+        response.finalized_features_epoch = cx.cluster.control.membership.followed().0;
     }
 }
 

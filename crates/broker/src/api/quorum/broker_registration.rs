@@ -46,7 +46,7 @@ async fn register(cx: &RequestContext, call: &Call<'_, BrokerRegistrationRequest
         directories: request.log_dirs.clone(),
         previous_epoch: request.previous_broker_epoch,
         is_migrating: request.is_migrating_zk_broker,
-        is_own_process: cx.cluster.control.is_own(request.incarnation_id),
+        is_own_process: cx.cluster.control.membership.is_own(request.incarnation_id),
     };
     match cx.cluster.control.commit(&Command::RegisterBroker(registration)).await? {
         Answer::Registered { epoch } => Ok(epoch),

@@ -66,9 +66,9 @@ impl Control {
 
     /// Holds the unclean elections that need no request, until the node stops.
     pub(in crate::cluster) async fn elect_unclean(self: Arc<Self>) {
-        while !self.has_ended() {
+        while !self.membership.has_ended() {
             let mut campaign = Campaign::new(Surveys::automatic());
-            while !self.has_ended() && self.advance(&mut campaign).await {
+            while !self.membership.has_ended() && self.advance(&mut campaign).await {
                 self.elect_winners(&mut campaign).await;
                 campaign.log_awaited();
                 self.host.tasks.sleep_until(self.host.clock.monotonic() + PAUSE).await;

@@ -240,7 +240,7 @@ impl Shared {
     }
 
     fn reached(&self, to: &Destination) {
-        self.control.set_astray(false);
+        self.control.membership.set_astray(false);
         let mut line = self.state(to.id);
         (line.failing, line.is_foreign) = (None, false);
         if std::mem::take(&mut line.is_told) {
@@ -252,7 +252,7 @@ impl Shared {
         let now = self.host.clock.monotonic();
         let is_foreign = matches!(failure, Failure::OtherCluster);
         if is_foreign {
-            self.control.set_astray(true);
+            self.control.membership.set_astray(true);
         }
         let mut lines = self.lines.lock();
         // All controllers of the other cluster return the same error, so one log line is enough.

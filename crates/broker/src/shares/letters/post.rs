@@ -51,7 +51,7 @@ pub(super) async fn create_topic(services: &Services, name: &str) -> Result<(), 
         check(code).map_err(|reason| format!("it cannot be created: {reason}"))?;
     }
     let is_shown = || services.cluster.image().topic(name).is_some();
-    services.host.within(SHOWN_MAX, services.cluster.control.until_shown(is_shown)).await;
+    services.host.within(SHOWN_MAX, services.cluster.control.membership.until_shown(is_shown)).await;
     Ok(())
 }
 

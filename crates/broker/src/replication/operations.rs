@@ -1,0 +1,118 @@
+//! What a fetcher does to one partition: it appends, truncates, or asks the leader for its offsets.
+
+use super::Around;
+use super::request::{self, EARLIEST, LATEST};
+use ottla_client::Connection;
+use ottla_replica::fetch::{Effect, Event, PartitionId};
+use ottla_replica::{CopyError, FetchedRecords, Partition};
+use ottla_wire::ErrorCode;
+use ottla_wire::ids::{LeaderEpoch, Offset};
+use std::sync::Arc;
+
+/// Result of a partition operation in a leader epoch.
+#[derive(Clone, Copy)]
+pub(super) struct Done {
+    pub(super) id: PartitionId,
+    pub(super) epoch: LeaderEpoch,
+    pub(super) event: Event,
+}
+
+pub(super) fn id_of(partition: &Partition) -> PartitionId {
+    PartitionId { topic: partition.topic_id(), index: partition.index() }
+}
+
+/// Reads the log position of a partition that becomes a follower.
+pub(super) async fn follow(partition: Arc<Partition>, epoch: LeaderEpoch) -> Done {
+    let id = id_of(&partition);
+    let event = match partition.promised().await {
+        Ok(at) => Event::Follow { epoch, at, watermark: partition.watermark() },
+        // Its directory has failed, or its topic was deleted.
+        Err(_) => Event::Leave,
+    };
+    Done { id, epoch, event }
+}
+
+/// Applies the effect of a leader's response to a partition.
+pub(super) async fn carry_out(
+    around: Arc<Around>,
+    partition: Arc<Partition>,
+    epoch: LeaderEpoch,
+    effect: Effect,
+    fetched: Option<FetchedRecords>,
+) -> Done {
+    let id = id_of(&partition);
+    let now = || around.host.clock.monotonic();
+    // When an append of records began, plus the time for which it was throttled.
+    let mut began = None;
+    let done = match (effect, fetched) {
+        (Effect::Append { .. }, Some(fetched)) => {
+            let bytes = fetched.batches.len();
+            let before = (bytes > 0).then(now);
+            let appended = partition.append_fetched(fetched).await;
+            if let Some(before) = before {
+                around.copied_bytes.add(bytes as u64);
+                began = Some(before + around.throttle(&partition, bytes).await);
+            }
+            appended
+        }
+        (Effect::TruncateFor { epoch, leader }, _) => partition.truncate_for(epoch, leader).await,
+        (Effect::Truncate { epoch, to }, _) => partition.truncate_to(epoch, to).await,
+        (Effect::Restart { epoch, at }, _) => partition.restart_at(epoch, at).await,
+        // Querying the leader's offsets needs a connection. Without one, the partition starts over.
+        (Effect::Append { .. } | Effect::AskBounds { .. } | Effect::Stop, _) => Err(CopyError::Changed),
+    };
+    let event = match (done, partition.promised().await) {
+        (_, Err(_)) => Event::Leave,
+        (Ok(()), Ok(at)) => Event::Moved { epoch, at },
+        (Err(error), Ok(at)) => {
+            if !matches!(error, CopyError::Changed) {
+                tracing::warn!(partition = %partition.view().name(), %error, "copying from the leader fails; it is tried again");
+            }
+            Event::Failed { epoch, at, code: ErrorCode::UNKNOWN_SERVER_ERROR }
+        }
+    };
+    if let Some(began) = began {
+        around.timings.record_copy(now().since(began));
+    }
+    Done { id, epoch, event }
+}
+
+/// Queries the leader's log start and end offsets.
+pub(super) async fn ask_bounds(
+    around: Arc<Around>,
+    connection: Arc<Connection>,
+    partition: Arc<Partition>,
+    epoch: LeaderEpoch,
+) -> Done {
+    let id = id_of(&partition);
+    let bounds = async {
+        let end = ask_offset(&around, &connection, &partition, (epoch, LATEST)).await?;
+        let start = ask_offset(&around, &connection, &partition, (epoch, EARLIEST)).await?;
+        Ok::<_, ErrorCode>((start, end))
+    };
+    let event = match bounds.await {
+        Ok((start, end)) => Event::Bounds { epoch, start, end },
+        Err(code) => Event::Failed { epoch, at: partition.position(), code },
+    };
+    Done { id, epoch, event }
+}
+
+async fn ask_offset(
+    around: &Around,
+    connection: &Connection,
+    partition: &Partition,
+    (epoch, timestamp): (LeaderEpoch, i64),
+) -> Result<Offset, ErrorCode> {
+    let message = request::list_offsets(around, partition, epoch, timestamp);
+    let version = around.image.load().metadata_version().list_offsets_version();
+    let deadline = around.host.clock.monotonic() + around.settings.timeout;
+    let lost = |_| ErrorCode::NETWORK_EXCEPTION;
+    let reply = connection.call(&message, Some(version), deadline).await.map_err(lost)?;
+    let response = reply.body().map_err(|_| ErrorCode::UNKNOWN_SERVER_ERROR)?;
+    let found = response.topics.iter().flat_map(|topic| &topic.partitions).next();
+    let found = found.ok_or(ErrorCode::UNKNOWN_SERVER_ERROR)?;
+    match found.error_code {
+        0 => Ok(Offset(found.offset)),
+        code => Err(ErrorCode::from_code(code)),
+    }
+}
