@@ -4,23 +4,27 @@
 #[cfg(test)]
 extern crate self as ottla_broker;
 
+mod access;
 mod api;
 mod authentication;
 pub mod broker;
 mod brokers;
 mod cluster;
+mod context;
 mod coordinators;
-mod cx;
 mod markers;
 mod metrics;
 pub mod net;
 mod outgoing;
 mod own_client;
 mod partitions;
+mod random_id;
 mod replication;
+mod serving;
 mod shares;
 mod storage;
 mod tasks;
+mod threads;
 mod timings;
 mod watched;
 
@@ -29,3 +33,6 @@ pub use broker::{Broker, StartError};
 pub use cluster::{HomeError, MetadataError};
 pub use outgoing::OutgoingError;
 pub use own_client::client_settings;
+
+#[cfg(test)]
+mod tests;

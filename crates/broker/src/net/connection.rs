@@ -230,7 +230,7 @@ impl Connection {
 
     /// Runs a turn and charges its time to the client's quota, if there are quotas.
     fn counted_turn(&mut self, task: &mut Context<'_>) -> Turn {
-        let begin = self.peer.cx.has_quotas().then(|| self.server.host.clock.monotonic());
+        let begin = self.peer.cx.access.quotas.exist().then(|| self.server.host.clock.monotonic());
         let turn = self.turn(task);
         if let Some(begin) = begin {
             self.peer.pause.has_worked(self.server.host.clock.monotonic().since(begin));
@@ -266,11 +266,11 @@ impl Connection {
     fn serve(&mut self, task: &mut Context<'_>) -> bool {
         let mut answered = false;
         loop {
-            self.peer.writes.drive();
+            self.peer.writes.write_queued();
             for flight in &mut self.flights {
                 flight.poll(task, &*self.server.host.clock);
             }
-            self.peer.writes.drive();
+            self.peer.writes.write_queued();
             answered |= self.queue_answers();
             if !self.begin_all(task) {
                 return answered;

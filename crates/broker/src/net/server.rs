@@ -1,7 +1,8 @@
 //! State shared by all connections of a broker, and their shutdown signal.
 
 use crate::api::meters::Meters;
-use crate::cx::Cx;
+use crate::api::table::TABLE;
+use crate::context::RequestContext;
 use crate::net::end::End;
 use crate::net::inbox::Pool;
 use crate::net::limits::Limits;
@@ -18,7 +19,7 @@ use tokio::sync::Notify;
 /// State shared by all connections of a broker.
 pub(crate) struct Server {
     pub(crate) host: Host,
-    pub(crate) cx: Arc<Cx>,
+    pub(crate) cx: Arc<RequestContext>,
     pub(crate) limits: Arc<Limits>,
     pub(crate) buffers: Pool,
     pub(crate) meters: Meters,
@@ -35,13 +36,13 @@ pub(crate) struct Server {
 }
 
 impl Server {
-    pub(crate) fn new(host: Host, cx: Arc<Cx>, limits: Limits) -> Server {
+    pub(crate) fn new(host: Host, cx: Arc<RequestContext>, limits: Limits) -> Server {
         Server {
             host,
             cx,
             limits: Arc::new(limits),
             buffers: Pool::default(),
-            meters: Meters::new(),
+            meters: Meters::new(TABLE),
             stopping: AtomicBool::new(false),
             stop: Arc::default(),
             ended: Notify::new(),

@@ -93,19 +93,19 @@ impl Published {
 impl Partition {
     /// Takes a decision of the controller.
     pub async fn assign(&self, assignment: &Assignment) {
-        self.when_writer_free(|writer| self.assign_writer(writer, assignment)).await;
+        self.queue.when_free(self, |writer| self.assign_writer(writer, assignment)).await;
     }
 
     /// Takes a decision of the controller; for threads of log directories, which may wait.
     pub fn assign_on_thread(&self, assignment: &Assignment) {
-        self.writer_on_thread(|writer| self.assign_writer(writer, assignment));
+        self.queue.on_thread(self, |writer| self.assign_writer(writer, assignment));
     }
 
     fn assign_writer(&self, writer: &mut Writer, assignment: &Assignment) {
         let log = self.view.end();
         let counted = if self.context.durable { self.view.journalled_end() } else { log };
         // Between two epochs the log may have been truncated, and what was counted before is more than there is.
-        self.counted.store(counted.0, Ordering::SeqCst);
+        self.durability.reset_counted(counted);
         let event = Event::Assigned { assignment: assignment.clone(), ends: Ends { log, counted } };
         let moment = self.moment();
         writer.replica.step(&moment, event, &mut writer.effects);
@@ -144,7 +144,8 @@ impl Partition {
     }
 
     /// Notes that a follower has fetched from the end of its log `at` in the leader epoch `epoch`, so that it holds everything
-    /// before. The fetch must have found that offset in the log, and no diverging epoch. The caller drives afterwards.
+    /// before. The fetch must have found that offset in the log, and no diverging epoch. The caller then calls
+    /// [`Partition::write_queued`].
     ///
     /// # Errors
     /// Why the fetch does not count, and must not be answered with records.
@@ -174,7 +175,7 @@ impl Partition {
     /// `replica.lag.time.max.ms`, and when brokers have come or gone.
     pub fn look(&self) {
         self.reports.look();
-        self.drive();
+        self.write_queued();
     }
 
     /// Decides whether the controller is asked for another leader: see [`crate::state::Replica::yield_to`].
@@ -182,13 +183,13 @@ impl Partition {
     /// # Errors
     /// Returns why this leader stays.
     pub async fn yield_to(&self, cut: &Cut) -> Result<(), Stays> {
-        self.when_writer_free(|writer| writer.replica.yield_to(&self.moment(), cut)).await
+        self.queue.when_free(self, |writer| writer.replica.yield_to(&self.moment(), cut)).await
     }
 
     /// Takes in what came of a proposal of a new ISR.
     pub fn isr_answered(&self, proposal: &Proposal, outcome: IsrOutcome) {
         self.reports.answered(proposal.leader_epoch, proposal.number, outcome);
-        self.drive();
+        self.write_queued();
     }
 
     pub(super) fn take_reports(&self, writer: &mut Writer) {

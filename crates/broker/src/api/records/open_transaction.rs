@@ -5,27 +5,59 @@
 //! unverified. Only then is the coordinator contacted, once per transaction and partition. Clients of
 //! `transaction.version` 2 never add partitions themselves, so this request adds them.
 
-use super::produce::{Opening, Rejected};
+use super::outcome::Rejected;
 use crate::api::call::Call;
-use crate::cx::transactions::{Add, Fault};
-use crate::cx::{Cx, Guard, Origin};
+use crate::context::transactions::{Add, Fault, Producer, TopicPartition};
+use crate::context::{FirstBatch, Guard, Origin, Partition, RequestContext, RequiredAcks};
 use ottla_messages::produce::{self, ProduceRequest};
 use ottla_wire::ErrorCode;
+use ottla_wire::batch::SharedBatch;
 use std::collections::BTreeSet;
 use std::sync::Arc;
+
+/// A transactional batch, kept until it is in the log: it may have to be submitted again.
+pub(super) struct Opening {
+    pub(super) partition: Arc<Partition>,
+    pub(super) batch: SharedBatch,
+    pub(super) acks: RequiredAcks,
+    /// Index among the batches of the request.
+    pub(super) at: usize,
+}
+
+impl Opening {
+    fn producer(&self) -> Producer {
+        let batch = self.batch.get();
+        Producer { id: batch.producer_id(), epoch: batch.producer_epoch() }
+    }
+
+    fn place(&self) -> TopicPartition {
+        (self.partition.topic().clone(), self.partition.index().0)
+    }
+
+    fn first_batch(&self, has_own_epoch: bool) -> FirstBatch {
+        let Producer { id, epoch } = self.producer();
+        let sequence = self.batch.get().base_sequence();
+        FirstBatch { producer_id: id.0, epoch: epoch.0, sequence, has_own_epoch }
+    }
+}
 
 /// For each batch, how it may be appended, or why the log or the coordinator rejected it.
 type Confirmed = Vec<Result<Origin, Rejected>>;
 
 /// Verifies with the coordinator that these batches may open a transaction in their partitions.
-pub(super) async fn confirm(cx: &Cx, call: &Call<'_, ProduceRequest<'_>>, openings: &[&Opening]) -> Confirmed {
-    if !call.version.can(produce::TRANSACTION_V2) && !cx.storage().settings().transactions.verifies_partitions {
+pub(super) async fn confirm(
+    cx: &RequestContext,
+    call: &Call<'_, ProduceRequest<'_>>,
+    openings: &[&Opening],
+) -> Confirmed {
+    if !call.version.can(produce::TRANSACTION_V2) && !cx.partitions.storage.settings().transactions.verifies_partitions
+    {
         return openings.iter().map(|_| Ok(Origin::Verified(Guard::NOT_NEEDED))).collect();
     }
     // Create the guards before the confirmation, so that a marker written in between invalidates them.
     let mut confirmed = begin_all(cx, call, openings).await;
     let Some(add) = question(call, openings, &confirmed) else { return confirmed };
-    if let Err(fault) = cx.confirm_in_transaction(add).await {
+    if let Err(fault) = cx.coordinators.confirm_in_transaction(add).await {
         for outcome in confirmed.iter_mut().filter(|outcome| matches!(outcome, Ok(Origin::Verified(_)))) {
             *outcome = Err(rejected(fault, call));
         }
@@ -34,7 +66,7 @@ pub(super) async fn confirm(cx: &Cx, call: &Call<'_, ProduceRequest<'_>>, openin
 }
 
 /// Begins the verification in each partition whose transaction is still not open.
-async fn begin_all(cx: &Cx, call: &Call<'_, ProduceRequest<'_>>, openings: &[&Opening]) -> Confirmed {
+async fn begin_all(cx: &RequestContext, call: &Call<'_, ProduceRequest<'_>>, openings: &[&Opening]) -> Confirmed {
     let producer = openings.first().map(|opening| opening.producer());
     let mut confirmed = Vec::with_capacity(openings.len());
     for opening in openings {
@@ -44,7 +76,7 @@ async fn begin_all(cx: &Cx, call: &Call<'_, ProduceRequest<'_>>, openings: &[&Op
             continue;
         }
         let first = opening.first_batch(call.version.can(produce::TRANSACTION_V2));
-        let now = cx.wall();
+        let now = cx.host.clock.wall();
         let begun = opening.partition.when_free(|log| log.begin_verification(&first, now)).await;
         confirmed.push(match begun {
             Ok(Some(guard)) => Ok(Origin::Verified(guard)),

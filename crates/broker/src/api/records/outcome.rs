@@ -1,7 +1,17 @@
 //! The only mapping from partition errors to Kafka's error codes.
 
-use crate::cx::{AppendError, FetchError, ReadError, Refusal, Unavailable, Uncommitted};
+use crate::context::{AppendError, FetchError, ReadError, Refusal, Unavailable};
 use ottla_wire::ErrorCode;
+use ottla_wire::batch::BatchError;
+use std::borrow::Cow;
+
+/// Why a partition's batch does not get to the log.
+pub(super) enum Rejected {
+    Code(ErrorCode),
+    Text(ErrorCode, Cow<'static, str>),
+    Batch(BatchError),
+    Refused(AppendError),
+}
 
 /// Returns the code of a partition that does not serve.
 pub(crate) fn unavailable(why: Unavailable) -> ErrorCode {
@@ -9,14 +19,6 @@ pub(crate) fn unavailable(why: Unavailable) -> ErrorCode {
         Unavailable::NotLeader => ErrorCode::NOT_LEADER_OR_FOLLOWER,
         Unavailable::Deleted => ErrorCode::UNKNOWN_TOPIC_OR_PARTITION,
         Unavailable::Offline => ErrorCode::KAFKA_STORAGE_ERROR,
-    }
-}
-
-/// Returns the code of a batch that was not committed.
-pub(crate) fn uncommitted(why: Uncommitted) -> ErrorCode {
-    match why {
-        Uncommitted::Unavailable(why) => unavailable(why),
-        Uncommitted::TimedOut => ErrorCode::REQUEST_TIMED_OUT,
     }
 }
 
@@ -55,6 +57,7 @@ pub(crate) fn fetch(error: &FetchError) -> ErrorCode {
 pub(crate) fn read(error: &ReadError) -> ErrorCode {
     match error {
         ReadError::OutOfRange { .. } => ErrorCode::OFFSET_OUT_OF_RANGE,
-        ReadError::Damaged { .. } | ReadError::Io(_) => ErrorCode::KAFKA_STORAGE_ERROR,
+        // No tier is read here. The code is retriable, so a consumer does not reset its position.
+        ReadError::Tiered { .. } | ReadError::Damaged { .. } | ReadError::Io(_) => ErrorCode::KAFKA_STORAGE_ERROR,
     }
 }

@@ -7,24 +7,25 @@
 mod waits;
 
 use crate::api::call::{Call, Outcome};
+use crate::api::records;
 use crate::api::records::leaders::{Leaders, Node};
-use crate::api::records::{self, open_transaction, outcome};
+use crate::api::records::open_transaction::{self, Opening};
+use crate::api::records::outcome::{self, Rejected};
 use crate::api::session::Stage;
-use crate::cx::quotas::Limited;
-use crate::cx::rights::{Operation, Resource};
-use crate::cx::transactions::{Producer, TopicPartition};
-use crate::cx::{
-    AppendError, Cx, FirstBatch, Hosted, Origin, Partition, Promise, Refusal, Ticket, Unavailable, Written, count,
+use crate::context::{
+    AppendError, Origin, Partition, Refusal, RequestContext, RequiredAcks, Ticket, Unavailable, Written,
 };
+use crate::partitions::{TopicReplicas, count};
 use bytes::Bytes;
 use ottla_messages::produce::{
     self, BatchIndexAndErrorMessage, LeaderIdAndEpoch, NodeEndpoint, PartitionProduceData, PartitionProduceResponse,
     ProduceRequest, ProduceResponse, TopicProduceData, TopicProduceResponse,
 };
+use ottla_metadata::acl::{Operation, Resource};
+use ottla_metadata::quota::Limited;
 use ottla_wire::ErrorCode;
 use ottla_wire::batch::{BatchError, DoorRules, SharedBatch, ValidBatch};
 use ottla_wire::codec::Compression;
-use std::borrow::Cow;
 use std::sync::Arc;
 use waits::{await_commits, await_flushes};
 
@@ -49,32 +50,6 @@ enum Progress {
     Refused,
 }
 
-/// A transactional batch, kept until it is in the log: it may have to be submitted again.
-pub(super) struct Opening {
-    pub(super) partition: Arc<Partition>,
-    batch: SharedBatch,
-    promise: Promise,
-    /// Index among the batches of the request.
-    at: usize,
-}
-
-impl Opening {
-    pub(super) fn producer(&self) -> Producer {
-        let batch = self.batch.get();
-        Producer { id: batch.producer_id(), epoch: batch.producer_epoch() }
-    }
-
-    pub(super) fn place(&self) -> TopicPartition {
-        (self.partition.topic().clone(), self.partition.index().0)
-    }
-
-    pub(super) fn first_batch(&self, has_own_epoch: bool) -> FirstBatch {
-        let Producer { id, epoch } = self.producer();
-        let sequence = self.batch.get().base_sequence();
-        FirstBatch { producer_id: id.0, epoch: epoch.0, sequence, has_own_epoch }
-    }
-}
-
 /// State of a produce request in progress.
 struct Request<'a> {
     response: ProduceResponse<'a>,
@@ -82,16 +57,11 @@ struct Request<'a> {
     openings: Vec<Opening>,
 }
 
-/// Why a partition's batch does not get to the log.
-pub(super) enum Rejected {
-    Code(ErrorCode),
-    Text(ErrorCode, Cow<'static, str>),
-    Batch(BatchError),
-    Refused(AppendError),
-}
-
 /// Appends the batches, waits according to `acks`, and responds. There is no response for `acks=0`.
-pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, ProduceRequest<'a>>) -> Result<ProduceResponse<'a>, Outcome> {
+pub(crate) async fn handle<'a>(
+    cx: &RequestContext,
+    call: Call<'a, ProduceRequest<'a>>,
+) -> Result<ProduceResponse<'a>, Outcome> {
     let acks = call.request.acks;
     let topics = call.request.topic_data.len();
     let response = ProduceResponse { responses: Vec::with_capacity(topics), ..ProduceResponse::default() };
@@ -110,11 +80,11 @@ pub(crate) async fn handle<'a>(cx: &Cx, call: Call<'a, ProduceRequest<'a>>) -> R
     call.set_stage(Stage::Settled);
     await_flushes(&mut response, &batches).await;
     call.note(|timeline| {
-        timeline.waits = Some(cx.monotonic());
+        timeline.waits = Some(cx.host.clock.monotonic());
         timeline.topic = batches.first().map(|batch| batch.partition.topic().clone());
     });
     // In durable mode no acknowledgement comes before the journal holds the batch.
-    if acks == -1 || (acks == 1 && cx.config().durable_acks) {
+    if acks == -1 || (acks == 1 && cx.config.durable_acks) {
         await_commits(cx, &call, &mut response, &batches).await;
     }
     for partition in response.responses.iter().flat_map(|topic| &topic.partition_responses) {
@@ -137,7 +107,7 @@ fn silence(response: &ProduceResponse<'_>) -> Outcome {
 }
 
 async fn submit_topic<'a>(
-    cx: &Cx,
+    cx: &RequestContext,
     call: &Call<'a, ProduceRequest<'a>>,
     topic: &TopicProduceData<'a>,
     request: &mut Request<'a>,
@@ -151,12 +121,12 @@ async fn submit_topic<'a>(
             Err(code) => Err(Rejected::Code(*code)),
         };
         let rejected = match admitted {
-            Ok(Admitted { partition, batch, promise }) => {
+            Ok(Admitted { partition, batch, acks }) => {
                 if batch.get().is_transactional() {
                     let (partition, batch, at) = (partition.clone(), batch.clone(), request.batches.len());
-                    request.openings.push(Opening { partition, batch, promise, at });
+                    request.openings.push(Opening { partition, batch, acks, at });
                 }
-                let ticket = partition.submit(batch, Origin::Client, promise).await;
+                let ticket = partition.submit(batch, Origin::Client, acks).await;
                 call.peer.writes.add(partition);
                 let (partition, progress) = (partition.clone(), Progress::Submitted(ticket));
                 request.batches.push(Batch { partition, progress, topic: place, at: answers.len() });
@@ -180,10 +150,10 @@ async fn submit_topic<'a>(
 
 /// Returns the topic if the caller may write to it. An unauthorized caller cannot learn whether it exists.
 fn admit_topic(
-    cx: &Cx,
+    cx: &RequestContext,
     call: &Call<'_, ProduceRequest<'_>>,
     topic: &TopicProduceData<'_>,
-) -> Result<Arc<Hosted>, ErrorCode> {
+) -> Result<Arc<TopicReplicas>, ErrorCode> {
     let found = records::topic(cx, &topic.name, topic.topic_id, |name| call.may(cx, Resource::Topic(name)))?;
     if found.is_internal && call.client_id != "__admin_client" {
         return Err(ErrorCode::INVALID_TOPIC_EXCEPTION);
@@ -199,14 +169,14 @@ fn admit_topic(
 struct Admitted<'t> {
     partition: &'t Arc<Partition>,
     batch: SharedBatch,
-    promise: Promise,
+    acks: RequiredAcks,
 }
 
 /// Validates the batch for one partition, and counts it if it is rejected.
 fn admit<'t>(
-    cx: &Cx,
+    cx: &RequestContext,
     call: &Call<'_, ProduceRequest<'_>>,
-    topic: &'t Hosted,
+    topic: &'t TopicReplicas,
     data: &PartitionProduceData<'_>,
 ) -> Result<Admitted<'t>, Rejected> {
     let checked = check(cx, call, topic, data);
@@ -218,23 +188,23 @@ fn admit<'t>(
 }
 
 fn check<'t>(
-    cx: &Cx,
+    cx: &RequestContext,
     call: &Call<'_, ProduceRequest<'_>>,
-    topic: &'t Hosted,
+    topic: &'t TopicReplicas,
     data: &PartitionProduceData<'_>,
 ) -> Result<Admitted<'t>, Rejected> {
     let partition = topic.find(data.index).map_err(Rejected::Code)?;
     partition.leads().map_err(|why| Rejected::Code(outcome::unavailable(why)))?;
     let records = data.records.map(|records| records.bytes()).unwrap_or_default();
     let rules = topic.rules.for_version(call.version);
-    let batch = ValidBatch::check(records, &rules, cx.wall().0).map_err(Rejected::Batch)?;
+    let batch = ValidBatch::check(records, &rules, cx.host.clock.wall().0).map_err(Rejected::Batch)?;
     if batch.is_transactional() {
         check_transactional_id(cx, call).map_err(Rejected::Code)?;
     }
-    let promise = match call.request.acks {
-        -1 => Promise::InSync(topic.min_insync),
-        0 => Promise::Nothing,
-        _ => Promise::Leader,
+    let acks = match call.request.acks {
+        -1 => RequiredAcks::InSync(topic.min_insync),
+        0 => RequiredAcks::Nothing,
+        _ => RequiredAcks::Leader,
     };
     let shared = match topic.rules.recompression(batch.codec()) {
         None => SharedBatch::new(call.frame, &batch),
@@ -242,13 +212,13 @@ fn check<'t>(
     };
     count(&topic.meters.records_in, u64::from(batch.record_count().unsigned_abs()));
     count(&topic.meters.bytes_in, batch.size() as u64);
-    Ok(Admitted { partition, batch: shared, promise })
+    Ok(Admitted { partition, batch: shared, acks })
 }
 
 /// Checks that a transactional write has a transactional id that the caller is authorized for.
-fn check_transactional_id(cx: &Cx, call: &Call<'_, ProduceRequest<'_>>) -> Result<(), ErrorCode> {
+fn check_transactional_id(cx: &RequestContext, call: &Call<'_, ProduceRequest<'_>>) -> Result<(), ErrorCode> {
     let id = call.request.transactional_id.as_deref();
-    let may = |id: &str| cx.allows(call.peer, Operation::Write, Resource::TransactionalId(id));
+    let may = |id: &str| cx.access.allows(call.peer, Operation::Write, Resource::TransactionalId(id));
     if id.is_some_and(may) { Ok(()) } else { Err(ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED) }
 }
 
@@ -314,7 +284,7 @@ async fn await_appends(response: &mut ProduceResponse<'_>, batches: &mut [Batch]
 
 /// Submits batches again that the log has refused as unverified, once their coordinator has confirmed them.
 async fn open_transactions(
-    cx: &Cx,
+    cx: &RequestContext,
     call: &Call<'_, ProduceRequest<'_>>,
     response: &mut ProduceResponse<'_>,
     batches: &mut [Batch],
@@ -333,8 +303,8 @@ async fn open_transactions(
         answer.error_message = None;
         match confirmed {
             Ok(origin) => {
-                let ticket = partition.submit(opening.batch.clone(), origin, opening.promise).await;
-                partition.drive();
+                let ticket = partition.submit(opening.batch.clone(), origin, opening.acks).await;
+                partition.write_queued();
                 *progress = Progress::Submitted(ticket);
             }
             Err(rejected) => {
@@ -347,7 +317,7 @@ async fn open_transactions(
 }
 
 /// Adds the current leaders to the response, so that clients need no metadata request (KIP-951).
-fn add_leaders(cx: &Cx, call: &Call<'_, ProduceRequest<'_>>, response: &mut ProduceResponse<'_>) {
+fn add_leaders(cx: &RequestContext, call: &Call<'_, ProduceRequest<'_>>, response: &mut ProduceResponse<'_>) {
     if !call.version.can(produce::NEW_LEADER_HINT) {
         return;
     }

@@ -1,6 +1,6 @@
 //! The partitions that requests of a connection have given batches to.
 
-use crate::cx::Partition;
+use crate::context::Partition;
 use parking_lot::Mutex;
 use std::sync::Arc;
 
@@ -23,11 +23,11 @@ impl PendingWrites {
     }
 
     /// Writes the partitions' queued batches.
-    pub(crate) fn drive(&self) {
+    pub(crate) fn write_queued(&self) {
         loop {
             let next = self.0.lock().pop();
             let Some(partition) = next else { return };
-            partition.drive();
+            partition.write_queued();
         }
     }
 }

@@ -1,0 +1,83 @@
+//! Topics of the cluster itself, created when they are first needed.
+
+use super::Cluster;
+use ottla_host::Monotonic;
+use ottla_metadata::controller::Refusal;
+use ottla_metadata::internal::{Creation, InternalTopic};
+use ottla_wire::ErrorCode;
+use parking_lot::Mutex;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// Maximum time that a request waits for a topic to be created.
+const CREATE_MAX: Duration = Duration::from_secs(5);
+/// Time between two warnings that the same topic cannot be created.
+const WARNING_INTERVAL: Duration = Duration::from_secs(60);
+
+/// State of internal topic creation.
+#[derive(Default)]
+pub(super) struct Creating {
+    /// Held while a topic is created: other requests that need it wait and then find it.
+    turn: tokio::sync::Mutex<()>,
+    /// When the last warning about a topic was written. Lock order: a leaf.
+    warned: Mutex<BTreeMap<&'static str, Monotonic>>,
+}
+
+impl Cluster {
+    /// Creates an internal topic unless it exists. Returns when this broker knows the topic, or when it cannot be created.
+    pub(crate) async fn make_internal_topic(&self, topic: &'static InternalTopic) {
+        if self.image().topic(topic.name).is_some() {
+            return;
+        }
+        let created = async {
+            let _turn = self.creating.turn.lock().await;
+            if self.image().topic(topic.name).is_none() {
+                self.create_internal(topic).await;
+            }
+        };
+        self.host.within(CREATE_MAX, created).await;
+    }
+
+    async fn create_internal(&self, topic: &'static InternalTopic) {
+        let Creation { topic: wanted, lowered } = topic.creation(&self.config, self.is_alone());
+        let (partitions, replicas) = (wanted.partitions, wanted.replication_factor);
+        let created = self.create_topics(&[wanted], CREATE_MAX).await;
+        let created = created.and_then(|outcomes| outcomes.into_iter().try_for_each(|(_, made)| made));
+        match created {
+            Ok(()) if lowered.is_empty() => tracing::info!(topic = topic.name, partitions, replicas, "topic created"),
+            Ok(()) => tracing::info!(
+                topic = topic.name,
+                partitions,
+                "topic created with one replica, because this node is the whole cluster and the configuration does not \
+                 give {}",
+                lowered.join(" and ")
+            ),
+            // Another request created the topic first.
+            Err(refusal) if refusal.code == ErrorCode::TOPIC_ALREADY_EXISTS => {}
+            Err(refusal) => self.warn_of(topic, &refusal),
+        }
+    }
+
+    fn warn_of(&self, topic: &'static InternalTopic, refusal: &Refusal) {
+        let now = self.host.clock.monotonic();
+        let mut warned = self.creating.warned.lock();
+        if warned.get(topic.name).is_some_and(|last| now.since(*last) < WARNING_INTERVAL) {
+            return;
+        }
+        warned.insert(topic.name, now);
+        let setting = match refusal.code {
+            ErrorCode::INVALID_REPLICATION_FACTOR => topic.replication_factor,
+            // The other settings of the topic are constants, or have the same bounds as the broker's.
+            ErrorCode::INVALID_CONFIG => topic.segment_bytes,
+            _ => topic.partitions,
+        };
+        let (value, reason) = (self.config.number(setting), refusal.message.as_deref().unwrap_or_default());
+        tracing::warn!(
+            topic = topic.name,
+            code = refusal.code.name(),
+            reason,
+            "topic cannot be created with {setting}={value}: change the setting{}",
+            if refusal.code == ErrorCode::INVALID_REPLICATION_FACTOR { " or start more brokers" } else { "" }
+        );
+    }
+}

@@ -1,0 +1,236 @@
+//! Fetch sessions (KIP-227) cache a client's partitions, so that it sends only changes. Partitions notify their
+//! sessions, so the cost of a fetch depends on the changes and not on the session's size.
+
+mod ready;
+mod session;
+
+pub(crate) use ready::Audience;
+pub(crate) use session::{Item, Seen, Turn};
+
+use ottla_host::{Host, Monotonic};
+use ottla_messages::fetch::{FetchPartition, FetchRequest};
+use ottla_wire::{ErrorCode, Uuid};
+use parking_lot::Mutex;
+use session::Session;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+/// Session epoch of a request that opens a session or replaces one.
+const INITIAL: i32 = 0;
+/// Session epoch of a request without a session, or that ends one.
+const FINAL: i32 = -1;
+/// No session.
+pub(crate) const NO_SESSION: i32 = 0;
+/// Any session may evict one that has been idle this long. A larger session may evict one that is older than this.
+const EVICT_AFTER: Duration = Duration::from_secs(120);
+
+/// Returns a random id for a new session.
+pub(crate) fn fresh_id(host: &Host) -> i32 {
+    i32::try_from(host.chance.below("fetch session", i32::MAX as u64 - 1) + 1).unwrap_or(1)
+}
+
+/// A partition that a client fetches.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) struct Spec {
+    pub(crate) index: i32,
+    pub(crate) offset: i64,
+    /// Start of a follower's log.
+    pub(crate) log_start: i64,
+    pub(crate) max_bytes: i32,
+    pub(crate) current_leader_epoch: i32,
+    pub(crate) last_fetched_epoch: i32,
+}
+
+impl Spec {
+    fn of(partition: &FetchPartition) -> Spec {
+        Spec {
+            index: partition.partition,
+            offset: partition.fetch_offset,
+            log_start: partition.log_start_offset,
+            max_bytes: partition.partition_max_bytes,
+            current_leader_epoch: partition.current_leader_epoch,
+            last_fetched_epoch: partition.last_fetched_epoch,
+        }
+    }
+}
+
+/// A partition to read, and the topic as the client names it.
+#[derive(Clone, Debug)]
+pub(crate) struct Wanted {
+    /// None if the client names topics by id.
+    pub(crate) topic: Option<Arc<str>>,
+    pub(crate) topic_id: Uuid,
+    pub(crate) spec: Spec,
+}
+
+impl Wanted {
+    /// Returns the name of the topic, empty where the client names topics by id.
+    pub(crate) fn name(&self) -> &str {
+        self.topic.as_deref().unwrap_or_default()
+    }
+
+    /// Returns whether both are of one topic.
+    pub(crate) fn is_of_topic(&self, other: &Wanted) -> bool {
+        self.topic_id == other.topic_id && self.topic == other.topic
+    }
+}
+
+/// Offsets of a partition last sent to the client.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub(crate) struct Told {
+    pub(crate) watermark: i64,
+    pub(crate) log_start: i64,
+}
+
+/// A session in its slot.
+struct Open {
+    session: Arc<Session>,
+    epoch: i32,
+    by_id: bool,
+    audience: Audience,
+    created: Monotonic,
+    used: Monotonic,
+}
+
+/// Eviction priority: follower sessions rank above consumer sessions, then by partition count.
+type Worth = (bool, usize);
+
+impl Open {
+    fn worth(&self) -> Worth {
+        worth(self.audience, &self.session)
+    }
+}
+
+fn worth(audience: Audience, session: &Session) -> Worth {
+    (audience == Audience::Followers, session.len())
+}
+
+/// The sessions of a broker, at most as many as slots (`max.incremental.fetch.session.cache.slots`).
+pub(crate) struct Sessions {
+    slots: usize,
+    /// Lock order: a leaf, held for a few instructions.
+    open: Mutex<BTreeMap<i32, Open>>,
+    evicted: AtomicU64,
+}
+
+impl Sessions {
+    pub(crate) fn new(slots: usize) -> Sessions {
+        Sessions { slots, open: Mutex::default(), evicted: AtomicU64::new(0) }
+    }
+
+    /// Returns the numbers of open sessions and of their partitions.
+    pub(crate) fn count(&self) -> (usize, usize) {
+        let open = self.open.lock();
+        (open.len(), open.values().map(|open| open.session.len()).sum())
+    }
+
+    /// Returns the number of evicted sessions.
+    pub(crate) fn evicted(&self) -> u64 {
+        self.evicted.load(Ordering::Relaxed)
+    }
+
+    /// Starts a request in its session.
+    pub(crate) fn begin(
+        &self,
+        request: &FetchRequest<'_>,
+        (by_id, audience): (bool, Audience),
+        now: Monotonic,
+    ) -> Result<Turn, ErrorCode> {
+        let epoch = request.session_epoch;
+        if epoch == INITIAL || epoch == FINAL {
+            self.close(request.session_id);
+            let session = Arc::new(Session::new(request, audience));
+            return Ok(Turn { session, id: NO_SESSION, is_full: true, opens: epoch == INITIAL });
+        }
+        let session = {
+            let mut open = self.open.lock();
+            let open = open.get_mut(&request.session_id).ok_or(ErrorCode::FETCH_SESSION_ID_NOT_FOUND)?;
+            if open.epoch != epoch {
+                return Err(ErrorCode::INVALID_FETCH_SESSION_EPOCH);
+            }
+            if open.by_id != by_id {
+                return Err(ErrorCode::FETCH_SESSION_TOPIC_ID_ERROR);
+            }
+            open.epoch = next_epoch(epoch);
+            open.used = now;
+            open.session.clone()
+        };
+        session.take_in(request);
+        Ok(Turn { session, id: request.session_id, is_full: false, opens: false })
+    }
+
+    fn close(&self, id: i32) {
+        let closed = self.open.lock().remove(&id);
+        // Dropping the session unregisters it from its partitions, so the lock is released first.
+        drop(closed);
+    }
+
+    /// Caches the request's partitions in a new session, if the client wants one and a slot is available.
+    pub(crate) fn keep(
+        &self,
+        turn: &mut Turn,
+        fresh_id: impl Fn() -> i32,
+        (by_id, audience): (bool, Audience),
+        now: Monotonic,
+    ) {
+        if !turn.opens || turn.is_empty() {
+            return;
+        }
+        let mut open = self.open.lock();
+        let mut evicted = None;
+        if open.len() >= self.slots {
+            let Some(victim) = victim(&open, worth(audience, &turn.session), now) else { return };
+            evicted = open.remove(&victim);
+            self.evicted.fetch_add(1, Ordering::Relaxed);
+        }
+        let id = loop {
+            let id = fresh_id();
+            if id != NO_SESSION && !open.contains_key(&id) {
+                break id;
+            }
+        };
+        let (session, epoch) = (turn.session.clone(), next_epoch(INITIAL));
+        open.insert(id, Open { session, epoch, by_id, audience, created: now, used: now });
+        drop(open);
+        drop(evicted);
+        turn.session.index();
+        turn.id = id;
+    }
+}
+
+/// Returns the session to evict, by Kafka's rules (`FetchSessionCacheShard#tryEvict`). An idle session goes first, else
+/// the lowest-ranked one if it ranks below the new session. A follower evicts a consumer session of any age; other
+/// sessions must be old.
+fn victim(open: &BTreeMap<i32, Open>, newcomer: Worth, now: Monotonic) -> Option<i32> {
+    let (id, oldest) = open.iter().min_by_key(|(_, open)| open.used)?;
+    if now.since(oldest.used) > EVICT_AFTER {
+        return Some(*id);
+    }
+    let gives_way = |open: &Open| {
+        let is_old = now.since(open.created) > EVICT_AFTER;
+        is_old || (newcomer.0 && open.audience == Audience::Consumers)
+    };
+    let candidates = open.iter().filter(|(_, open)| gives_way(open));
+    let (id, least) = candidates.min_by_key(|(_, open)| open.worth())?;
+    (least.worth() < newcomer).then_some(*id)
+}
+
+/// Returns the epoch after `epoch`; it never comes back to the initial one.
+fn next_epoch(epoch: i32) -> i32 {
+    if epoch == i32::MAX { 1 } else { epoch + 1 }
+}
+
+/// Returns the partitions that a request names, in its order.
+fn listed(request: &FetchRequest<'_>) -> impl Iterator<Item = Wanted> {
+    request.topics.iter().flat_map(|topic| {
+        let name: Option<Arc<str>> = (!topic.topic.is_empty()).then(|| Arc::from(&*topic.topic));
+        let topic_id = topic.topic_id;
+        let specs = topic.partitions.iter().map(Spec::of);
+        specs.map(move |spec| Wanted { topic: name.clone(), topic_id, spec })
+    })
+}
+
+#[cfg(test)]
+mod tests;
