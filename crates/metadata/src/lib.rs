@@ -10,10 +10,12 @@ pub mod image;
 pub mod internal;
 pub mod lifecycle;
 pub mod quota;
+mod random;
 pub mod settings;
 pub mod survey;
 
 pub use controller::{Answer, Budget, Command, Controller, Decision, Moment, Refusal};
 pub use features::MetadataVersion;
 pub use image::{ConfigResource, Delta, Image, ImageFault, Topic};
+pub use random::random_uuid;
 pub use settings::{BrokerConfig, TopicConfig};

@@ -9,8 +9,8 @@ use crate::state::ids::{Endpoint, KraftVersion, OffsetAndEpoch, ReplicaKey, Vote
 use ottla_host::{Chance, Disk, WallClock};
 use ottla_log::dir::meta::{META_PROPERTIES, MetaError, MetaProperties};
 use ottla_messages::records::metadata::{FeatureLevelRecord, MetadataRecord};
-use ottla_metadata::MetadataVersion;
 use ottla_metadata::features::{KRAFT_VERSION, METADATA_VERSION};
+use ottla_metadata::{MetadataVersion, random_uuid};
 use ottla_wire::ids::{BrokerId, Uuid};
 use std::collections::BTreeMap;
 use std::io;
@@ -149,19 +149,6 @@ pub fn info(disk: &dyn Disk, dirs: &[PathBuf]) -> Vec<DirInfo> {
         DirInfo { path: path.clone(), meta }
     };
     dirs.iter().map(look).collect()
-}
-
-/// An id for a cluster, directory or topic; never one that a command line would take for an option.
-#[must_use]
-pub fn random_uuid(chance: &dyn Chance) -> Uuid {
-    loop {
-        let mut bytes = [0; 16];
-        chance.fill("uuid", &mut bytes);
-        let id = Uuid::from_chance(bytes);
-        if !id.to_string().starts_with('-') {
-            return id;
-        }
-    }
 }
 
 /// Formats the directories of a node. Each is complete on the device before its `meta.properties` says so, so that a

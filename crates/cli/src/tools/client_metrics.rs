@@ -6,7 +6,7 @@ use crate::output;
 use ottla_client::admin::{ConfigKind, ConfigResources, Configs};
 use ottla_client::{Admin, Wait};
 use ottla_host::real::Runtime;
-use ottla_raft::format::random_uuid;
+use ottla_metadata::random_uuid;
 
 /// List, describe, alter and delete subscriptions to the metrics of clients.
 #[derive(clap::Args, Debug)]

@@ -1,4 +1,4 @@
-use super::{FormatError, Plan, Quorum, Report, format, info, random_uuid};
+use super::{FormatError, Plan, Quorum, Report, format, info};
 use crate::format::FeatureError;
 use crate::records::{Batch, Content};
 use crate::state::ids::{Endpoint, OffsetAndEpoch};
@@ -143,15 +143,4 @@ fn release_version_picks_levels_and_impossible_ones_are_refused() {
     assert!(matches!(with("3.8", &[], standalone()), Err(FeatureError::Needs { .. })));
     assert!(matches!(with("", &[("kraft.version", 0)], standalone()), Err(FeatureError::KraftZero)));
     assert!(matches!(with("", &[("kraft.version", 1)], Quorum::Static), Err(FeatureError::KraftOne(1))));
-}
-
-#[test]
-fn random_ids_never_look_like_an_option() {
-    struct Dashes(AtomicU8);
-    impl Chance for Dashes {
-        fn fill(&self, _: &'static str, bytes: &mut [u8]) {
-            bytes.fill(if self.0.fetch_add(1, Ordering::Relaxed) == 0 { 0xfb } else { 1 });
-        }
-    }
-    assert!(!random_uuid(&Dashes(AtomicU8::new(0))).to_string().starts_with('-'));
 }

@@ -3,7 +3,8 @@
 use super::plan::{CONTROLLER, Node};
 use crate::failure::{Failure, While};
 use ottla_host::Host;
-use ottla_raft::format::{self, Plan, Quorum, random_uuid};
+use ottla_metadata::random_uuid;
+use ottla_raft::format::{self, Plan, Quorum};
 use ottla_raft::state::ids::{Endpoint, ReplicaKey, Voter, VoterSet};
 use ottla_wire::ids::BrokerId;
 use std::collections::BTreeMap;

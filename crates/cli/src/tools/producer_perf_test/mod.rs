@@ -13,7 +13,7 @@ use crate::properties;
 use crate::records::{Producer, Settings, Written};
 use crate::when::now_ms;
 use ottla_host::Runtime;
-use ottla_raft::format::random_uuid;
+use ottla_metadata::random_uuid;
 use ottla_wire::batch::NewRecord;
 use payload::{Keys, Values};
 use stats::Stats;

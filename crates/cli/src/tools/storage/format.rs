@@ -67,7 +67,7 @@ pub(crate) fn format_if_empty(host: &Host, config: &BrokerConfig) -> Result<bool
                     with the same --cluster-id";
         return Err(Failure::new(text));
     }
-    let mut plan = plan(config, format::random_uuid(&*host.chance).to_string());
+    let mut plan = plan(config, ottla_metadata::random_uuid(&*host.chance).to_string());
     plan.quorum = match config.quorum.voters.is_empty() {
         true => Quorum::Standalone(endpoints(config)),
         false => Quorum::Static,

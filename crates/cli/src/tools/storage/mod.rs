@@ -12,8 +12,8 @@ use crate::configuration;
 use crate::failure::{Failure, While};
 use crate::output;
 use ottla_host::real::Runtime;
+use ottla_metadata::random_uuid;
 use ottla_metadata::settings::BrokerConfig;
-use ottla_raft::format::random_uuid;
 use std::path::PathBuf;
 
 /// Format and inspect storage directories.
