@@ -7,15 +7,10 @@ pub(crate) mod shell;
 use crate::output;
 use crate::server::console::ConsoleArguments;
 use crate::server::{QuickStart, ServerArguments, ServiceArguments, StopArguments, connect};
-use crate::tools::{
-    acls, broker_api_versions, client_metrics, cluster, configs, console_consumer, console_producer, consumer_groups,
-    consumer_perf_test, delegation_tokens, delete_records, dump_log, e2e_latency, features, get_offsets, groups,
-    leader_election, log_dirs, metadata_quorum, producer_perf_test, reassign_partitions, safe_to_stop, secure, share,
-    storage, streams_application_reset, streams_groups, topics, transactions, verifiable_consumer, verifiable_producer,
-    why_slow,
-};
+use crate::tools::{safe_to_stop, secure, storage};
 use clap::error::ErrorKind;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
+use ottla_tools::Tool;
 use std::ffi::OsString;
 use std::path::Path;
 use std::process::ExitCode;
@@ -112,78 +107,11 @@ pub(crate) enum Command {
     Completions(shell::CompletionArguments),
     /// Format and inspect storage directories.
     Storage(storage::Arguments),
-    /// Create, list, describe, alter and delete topics.
-    Topics(topics::Arguments),
-    /// Analyze transactions, and recover from those that hang.
-    Transactions(transactions::Arguments),
-    /// Send lines from standard input to a topic.
-    ConsoleProducer(console_producer::Arguments),
-    /// Print the records of a topic.
-    ConsoleConsumer(console_consumer::Arguments),
-    /// List, describe and delete consumer groups, and move their offsets.
-    ConsumerGroups(consumer_groups::Arguments),
-    /// List, describe, inspect and delete share groups, move their offsets, and send their dead letters back.
-    ShareGroups(share::groups::Arguments),
-    /// Print the records of a topic as a member of a share group.
-    ConsoleShareConsumer(share::console::Arguments),
-    /// Measure how fast a share group reads records.
-    ShareConsumerPerfTest(share::perf_test::Arguments),
-    /// Read as a member of a share group and print what happens as lines of JSON.
-    VerifiableShareConsumer(share::verifiable::Arguments),
-    /// List groups of every type.
-    Groups(groups::Arguments),
-    /// Print the offsets of partitions at a time.
-    GetOffsets(get_offsets::Arguments),
-    /// Print log segments, indexes, snapshots and metadata.
-    DumpLog(dump_log::Arguments),
-    /// Add, remove and list access control lists.
-    Acls(acls::Arguments),
-    /// Print which versions of each API the brokers serve.
-    BrokerApiVersions(broker_api_versions::Arguments),
-    /// List, describe, alter and delete subscriptions to the metrics of clients.
-    ClientMetrics(client_metrics::Arguments),
-    /// Print the id, nodes and versions of a cluster, and unregister nodes.
-    Cluster(cluster::Arguments),
-    /// Describe and alter the settings of topics, brokers, users, clients and groups.
-    Configs(configs::Arguments),
-    /// Create, renew, expire and describe delegation tokens.
-    DelegationTokens(delegation_tokens::Arguments),
-    /// Delete the records of partitions below an offset.
-    DeleteRecords(delete_records::Arguments),
-    /// Describe, upgrade, downgrade and disable features.
-    Features(features::Arguments),
-    /// Elect new leaders for partitions.
-    LeaderElection(leader_election::Arguments),
-    /// Print the size of each replica in the log directories of brokers.
-    LogDirs(log_dirs::Arguments),
-    /// Describe the quorum of controllers, and add and remove its voters.
-    MetadataQuorum(metadata_quorum::Arguments),
-    /// Move replicas between brokers and log directories.
-    ReassignPartitions(reassign_partitions::Arguments),
-    /// Set a Streams application back, so that it reads its input again.
-    StreamsApplicationReset(streams_application_reset::Arguments),
-    /// List, describe and delete streams groups, and move their offsets.
-    StreamsGroups(streams_groups::Arguments),
-    /// Plan and make moves that even out replicas, disk use, leaders and traffic between brokers.
-    Balance(crate::tools::balance::Arguments),
-    /// Move all leaders and replicas off a broker, so that it can be switched off.
-    Drain(crate::tools::balance::drain::Arguments),
-    /// Say why a partition is under-replicated, offline or moving, and what to do.
-    Explain(crate::tools::balance::explain::Arguments),
     /// Say whether a broker may be stopped while clients go on.
     SafeToStop(safe_to_stop::Arguments),
-    /// Say where the time of requests goes, and what to do about it.
-    WhySlow(why_slow::Arguments),
-    /// Measure how fast records are read.
-    ConsumerPerfTest(consumer_perf_test::Arguments),
-    /// Measure how long records take from a producer to a consumer.
-    E2eLatency(e2e_latency::Arguments),
-    /// Measure how fast records are taken.
-    ProducerPerfTest(producer_perf_test::Arguments),
-    /// Read as a member of a group and print what happens as lines of JSON.
-    VerifiableConsumer(verifiable_consumer::Arguments),
-    /// Send increasing numbers and print which were acknowledged, as lines of JSON.
-    VerifiableProducer(verifiable_producer::Arguments),
+    /// The tools that are only clients of a cluster.
+    #[command(flatten)]
+    Tool(Tool),
 }
 
 /// Why there is nothing to run.
@@ -254,7 +182,7 @@ fn by_script_name(mut arguments: Vec<OsString>) -> Result<Vec<OsString>, Unparse
 
 #[cfg(test)]
 mod tests {
-    use super::{Arguments, Command, Unparsed, parse};
+    use super::{Arguments, Command, Tool, Unparsed, parse};
     use clap::CommandFactory;
     use std::ffi::OsString;
 
@@ -274,7 +202,7 @@ mod tests {
     #[test]
     fn the_names_of_kafkas_scripts_choose_the_tool() {
         let topics = parsed("/opt/kafka/bin/kafka-topics.sh --list --bootstrap-server localhost:9092");
-        assert!(matches!(topics.command, Some(Command::Topics(_))));
+        assert!(matches!(topics.command, Some(Command::Tool(Tool::Topics(_)))));
         assert!(matches!(parsed("kafka-server-start server.properties").command, Some(Command::Server(_))));
         assert!(matches!(parsed("kafka-server-start.sh -daemon server.properties").command, Some(Command::Server(_))));
         assert!(matches!(parsed("kafka-server-stop.sh --node-id=1").command, Some(Command::ServerStop(_))));

@@ -2,20 +2,14 @@
 
 mod arguments;
 mod configuration;
-mod connection;
 mod container;
-mod failure;
-mod output;
-mod properties;
-mod records;
 mod server;
-mod text;
 mod tools;
-mod when;
 
 use arguments::{Arguments, Command};
 use failure::Failure;
 use ottla_host::real::{refuse_huge_pages, refuse_name_plugins};
+use ottla_tools::{connection, failure, output, properties, text, when};
 use server::{QuickStart, Started};
 use std::ffi::OsString;
 use std::process::ExitCode;
@@ -61,42 +55,8 @@ fn run(arguments: Arguments) -> Result<(), Failure> {
             Ok(())
         }
         Some(Command::Storage(storage)) => tools::storage::run(&storage),
-        Some(Command::Topics(topics)) => tools::topics::run(&topics),
-        Some(Command::Transactions(transactions)) => tools::transactions::run(&transactions),
-        Some(Command::ConsoleProducer(producer)) => tools::console_producer::run(&producer),
-        Some(Command::ConsoleConsumer(consumer)) => tools::console_consumer::run(&consumer),
-        Some(Command::StreamsGroups(groups)) => tools::streams_groups::run(&groups),
-        Some(Command::ConsumerGroups(groups)) => tools::consumer_groups::run(&groups),
-        Some(Command::ShareGroups(arguments)) => tools::share::groups::run(&arguments),
-        Some(Command::ConsoleShareConsumer(arguments)) => tools::share::console::run(&arguments),
-        Some(Command::ShareConsumerPerfTest(arguments)) => tools::share::perf_test::run(&arguments),
-        Some(Command::VerifiableShareConsumer(arguments)) => tools::share::verifiable::run(&arguments),
-        Some(Command::Groups(groups)) => tools::groups::run(&groups),
-        Some(Command::GetOffsets(offsets)) => tools::get_offsets::run(&offsets),
-        Some(Command::DumpLog(dump)) => tools::dump_log::run(&dump),
-        Some(Command::Acls(arguments)) => tools::acls::run(&arguments),
-        Some(Command::BrokerApiVersions(arguments)) => tools::broker_api_versions::run(&arguments),
-        Some(Command::ClientMetrics(arguments)) => tools::client_metrics::run(&arguments),
-        Some(Command::Cluster(arguments)) => tools::cluster::run(&arguments),
-        Some(Command::Configs(arguments)) => tools::configs::run(&arguments),
-        Some(Command::DelegationTokens(arguments)) => tools::delegation_tokens::run(&arguments),
-        Some(Command::DeleteRecords(arguments)) => tools::delete_records::run(&arguments),
-        Some(Command::Features(arguments)) => tools::features::run(&arguments),
-        Some(Command::LeaderElection(arguments)) => tools::leader_election::run(&arguments),
-        Some(Command::LogDirs(arguments)) => tools::log_dirs::run(&arguments),
-        Some(Command::MetadataQuorum(arguments)) => tools::metadata_quorum::run(&arguments),
-        Some(Command::ReassignPartitions(arguments)) => tools::reassign_partitions::run(&arguments),
-        Some(Command::StreamsApplicationReset(arguments)) => tools::streams_application_reset::run(&arguments),
-        Some(Command::WhySlow(arguments)) => tools::why_slow::run(&arguments),
-        Some(Command::Balance(arguments)) => tools::balance::run(&arguments),
-        Some(Command::Drain(arguments)) => tools::balance::drain::run(&arguments),
-        Some(Command::Explain(arguments)) => tools::balance::explain::run(&arguments),
         Some(Command::SafeToStop(arguments)) => tools::safe_to_stop::run(&arguments),
-        Some(Command::ConsumerPerfTest(arguments)) => tools::consumer_perf_test::run(&arguments),
-        Some(Command::E2eLatency(arguments)) => tools::e2e_latency::run(&arguments),
-        Some(Command::ProducerPerfTest(arguments)) => tools::producer_perf_test::run(&arguments),
-        Some(Command::VerifiableConsumer(arguments)) => tools::verifiable_consumer::run(&arguments),
-        Some(Command::VerifiableProducer(arguments)) => tools::verifiable_producer::run(&arguments),
+        Some(Command::Tool(tool)) => ottla_tools::run(&tool),
     }
 }
 

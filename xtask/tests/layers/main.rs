@@ -26,6 +26,7 @@ const IMPORTS: &[(&str, &str)] = &[
     ("proxy", "java host net wire messages client web schema search"),
     ("console", "java host net wire messages client metadata web schema search balance"),
     ("balance", "host wire client"),
+    ("tools", "java host net wire messages client metadata balance"),
     ("logging", "host"),
     ("log", "host wire messages"),
     ("metadata", "host wire messages"),

@@ -90,7 +90,7 @@ mod tests {
             assert!(matches!(run(&format!("org.apache.kafka.tools.{class} --version")), Err(Unparsed::ToolVersion)));
         }
         let offsets = run("kafka.tools.GetOffsetShell --broker-list a:1 -topic a --time -1").unwrap();
-        assert!(matches!(offsets.command, Some(Command::GetOffsets(_))));
+        assert!(matches!(offsets.command, Some(Command::Tool(ottla_tools::Tool::GetOffsets(_)))));
         let server = run("-daemon -name kafkaServer -loggc kafka.Kafka server.properties").unwrap();
         assert!(matches!(server.command, Some(Command::Server(_))));
         assert!(matches!(run("com.example.TopicCommand"), Err(Unparsed::NoClass(_))));

@@ -1,38 +1,5 @@
-//! Kafka's tools, a file or folder each.
+//! The tools that need a node's disks or settings. All others are in `ottla-tools`.
 
-pub(crate) mod acls;
-pub(crate) mod balance;
-pub(crate) mod broker_api_versions;
-pub(crate) mod client_metrics;
-pub(crate) mod cluster;
-pub(crate) mod configs;
-pub(crate) mod console_consumer;
-pub(crate) mod console_producer;
-pub(crate) mod consumer_groups;
-pub(crate) mod consumer_perf_test;
-pub(crate) mod delegation_tokens;
-pub(crate) mod delete_records;
-pub(crate) mod dump_log;
-pub(crate) mod e2e_latency;
-pub(crate) mod features;
-pub(crate) mod get_offsets;
-pub(crate) mod groups;
-pub(crate) mod leader_election;
-pub(crate) mod log_dirs;
-pub(crate) mod metadata_quorum;
-mod numbers;
-mod pace;
-mod partition_file;
-pub(crate) mod producer_perf_test;
-pub(crate) mod reassign_partitions;
 pub(crate) mod safe_to_stop;
 pub(crate) mod secure;
-pub(crate) mod share;
 pub(crate) mod storage;
-pub(crate) mod streams_application_reset;
-pub(crate) mod streams_groups;
-pub(crate) mod topics;
-pub(crate) mod transactions;
-pub(crate) mod verifiable_consumer;
-pub(crate) mod verifiable_producer;
-pub(crate) mod why_slow;

@@ -3,12 +3,13 @@
 //! It agrees only if it has seen every partition of the broker, the settings of their topics, and the quorum, and
 //! it counts only replicas whose brokers respond.
 
+use crate::connection::quorum;
 use crate::failure::Failure;
 use crate::{configuration, connection, output};
 use ottla_client::admin::{
-    Brokers, Configs, LogDirs, PartitionDescription, Quorum, QuorumDescription, QuorumReplica, TopicDescription, Topics,
+    Brokers, Configs, LogDirs, PartitionDescription, QuorumDescription, QuorumReplica, TopicDescription, Topics,
 };
-use ottla_client::{Admin, CallError, RequestError, Topic, Wait};
+use ottla_client::{Admin, RequestError, Topic, Wait};
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::BrokerId;
 use std::collections::BTreeSet;
@@ -156,14 +157,6 @@ fn is_silence(error: &RequestError) -> bool {
 
 fn leave_out(partition: &mut PartitionDescription, silent: &BTreeSet<BrokerId>) {
     partition.isr.retain(|id| !silent.contains(id));
-}
-
-/// Returns the quorum, None for a cluster with ZooKeeper.
-pub(in crate::tools) fn quorum(admin: &Admin) -> Result<Option<QuorumDescription>, RequestError> {
-    match admin.describe(Quorum).wait() {
-        Err(RequestError::NoAnswer(CallError::Unsupported { .. })) => Ok(None),
-        described => described.map(Some),
-    }
 }
 
 /// Fails for an id that no node has. Nothing depends on it, but the node that the user means is another.

@@ -7,13 +7,13 @@ mod voters;
 
 pub(crate) use format::{Founding, format_if_empty, format_node};
 
-use super::features::{print_dependencies, print_mapping};
 use crate::configuration;
 use crate::failure::{Failure, While};
 use crate::output;
 use ottla_host::real::Runtime;
 use ottla_metadata::random_uuid;
 use ottla_metadata::settings::BrokerConfig;
+use ottla_tools::{print_dependencies, print_mapping};
 use std::path::PathBuf;
 
 /// Format and inspect storage directories.

@@ -1,0 +1,16 @@
+//! Records as tools read and write them, with the client library.
+
+mod consumer;
+pub(crate) mod member;
+mod options;
+mod producer;
+mod record;
+mod settings;
+mod stop;
+
+pub(crate) use consumer::{Change, Consumer, Subscription};
+pub(crate) use options::Options;
+pub(crate) use producer::{Listener, Producer, Written};
+pub(crate) use record::Record;
+pub(crate) use settings::Settings;
+pub(crate) use stop::Stop;

@@ -1,0 +1,143 @@
+//! How tools reach a cluster: the options of their connection, and the properties that a file has for it.
+
+mod trouble;
+mod waiting;
+
+pub(crate) use trouble::{Trouble, exception};
+pub use waiting::client;
+pub(crate) use waiting::timeout;
+
+use crate::failure::Failure;
+use crate::output;
+use ottla_client::admin::{Quorum, QuorumDescription};
+use ottla_client::config::client::DEFAULT_API_TIMEOUT_MS;
+use ottla_client::{Admin, CallError, RequestError, Wait};
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::time::Duration;
+
+/// Where a tool connects to if it is not told.
+const LOCAL: &str = "localhost:9092";
+/// The id that tools give.
+const CLIENT_ID: &str = "ottla";
+/// How long a node may take to let a client in.
+const SETUP: &str = "socket.connection.setup.timeout.ms";
+/// The same at first, in ms, while there may be other nodes to try.
+const GLANCE_MS: u32 = 1000;
+
+/// Settings of clients by Kafka's names.
+pub type Properties = BTreeMap<String, String>;
+
+/// The options of a connection that most of Kafka's administrative tools have.
+#[derive(clap::Args, Debug)]
+pub(crate) struct Connection {
+    /// Brokers to connect to, `host:port,…`; localhost:9092 if neither these nor controllers are given.
+    #[arg(long, short = 'b', global = true)]
+    pub(crate) bootstrap_server: Option<String>,
+    /// Controllers to connect to, `host:port,…`.
+    #[arg(long, short = 'C', global = true, conflicts_with = "bootstrap_server")]
+    pub(crate) bootstrap_controller: Option<String>,
+    /// Properties of the connection.
+    #[arg(long, short = 'c', global = true)]
+    pub(crate) command_config: Option<String>,
+}
+
+impl Connection {
+    /// Connects to the brokers or controllers.
+    pub(crate) fn open(&self) -> Result<Admin, Failure> {
+        self.open_with(&properties(self.command_config.as_deref())?)
+    }
+
+    /// Like [`Connection::open`], with properties that were read already.
+    pub(crate) fn open_with(&self, properties: &Properties) -> Result<Admin, Failure> {
+        match &self.bootstrap_controller {
+            Some(controllers) => connect(["--bootstrap-controller", "bootstrap.controllers", controllers], properties),
+            None => admin_with(self.bootstrap_server.as_deref().unwrap_or(LOCAL), properties),
+        }
+    }
+
+    /// Whether the nodes are controllers.
+    pub(crate) fn has_controllers(&self) -> bool {
+        self.bootstrap_controller.is_some()
+    }
+}
+
+/// The properties in a file, or none without one.
+pub fn properties(file: Option<&str>) -> Result<Properties, Failure> {
+    file.map_or_else(|| Ok(Properties::new()), |file| crate::properties::read(Path::new(file)))
+}
+
+/// Connects to brokers, `host:port,…`, with the properties in a file.
+pub fn admin(brokers: &str, file: Option<&str>) -> Result<Admin, Failure> {
+    admin_with(brokers, &properties(file)?)
+}
+
+/// Connects to brokers, `host:port,…`.
+pub fn admin_with(brokers: &str, properties: &Properties) -> Result<Admin, Failure> {
+    connect(["--bootstrap-server", "bootstrap.servers", brokers], properties)
+}
+
+fn connect([option, setting, addresses]: [&str; 3], properties: &Properties) -> Result<Admin, Failure> {
+    let mut listed = addresses.split(',').map(str::trim).filter(|address| !address.is_empty()).peekable();
+    if listed.peek().is_none() {
+        return Err(Failure::new(format!("{option} names no node")));
+    }
+    if let Some(wrong) = listed.find(|address| !is_address(address)) {
+        let text = format!("{option}: {wrong:?} is not of the form host:port, such as {LOCAL}");
+        return Err(Failure::new(text));
+    }
+    let mut properties = properties.clone();
+    properties.entry("client.id".to_owned()).or_insert_with(|| CLIENT_ID.to_owned());
+    // Interceptors see records, so Kafka's admin client ignores them in a file that it shares with producers and consumers.
+    properties.remove("interceptor.classes");
+    set_nodes(&mut properties, setting, addresses);
+    // A node that starts or hangs accepts connections and does not answer. It must not hold up a tool that others serve.
+    if !properties.contains_key(SETUP)
+        && let Some(admin) = glance(&properties)
+    {
+        return Ok(admin);
+    }
+    Ok(client(&properties, timeout(&properties, &DEFAULT_API_TIMEOUT_MS))?.admin())
+}
+
+/// Connects if a node responds at once.
+fn glance(properties: &Properties) -> Option<Admin> {
+    let config = waiting::config(properties).set(SETUP, GLANCE_MS).connect_timeout(Duration::ZERO);
+    Some(config.connect().wait().ok()?.admin())
+}
+
+/// Returns the quorum, None for a cluster with ZooKeeper.
+pub fn quorum(admin: &Admin) -> Result<Option<QuorumDescription>, RequestError> {
+    match admin.describe(Quorum).wait() {
+        Err(RequestError::NoAnswer(CallError::Unsupported { .. })) => Ok(None),
+        described => described.map(Some),
+    }
+}
+
+/// Sets the nodes of the command line. They replace those of a file, also under librdkafka's name.
+pub(crate) fn set_nodes(properties: &mut Properties, setting: &str, addresses: &str) {
+    properties.remove("metadata.broker.list");
+    properties.insert(setting.to_owned(), addresses.to_owned());
+}
+
+fn is_address(text: &str) -> bool {
+    text.rsplit_once(':').is_some_and(|(host, port)| !host.is_empty() && port.parse::<u16>().is_ok())
+}
+
+/// The value of an option that has a newer name and an older one, which is told of.
+pub(crate) fn renamed<'a>(
+    [newer, older]: [&str; 2],
+    given: Option<&'a str>,
+    given_older: Option<&'a str>,
+) -> Result<Option<&'a str>, Failure> {
+    if given_older.is_none() {
+        return Ok(given);
+    }
+    if given.is_some() {
+        return Err(Failure::new(format!("--{older} and --{newer} cannot be specified together.")));
+    }
+    output::line(format_args!(
+        "Option --{older} has been deprecated and will be removed in a future version. Use --{newer} instead."
+    ));
+    Ok(given_older)
+}

@@ -1,0 +1,49 @@
+//! How a command ends when it cannot do what it was asked.
+
+use std::fmt;
+
+/// A failed command: the text for the user and the exit code. Kafka's tools exit with 1 whatever went wrong.
+#[derive(Debug)]
+pub struct Failure {
+    text: String,
+}
+
+impl Failure {
+    /// A failure with its text: what happened, to which thing, and what to do.
+    pub fn new(text: impl Into<String>) -> Failure {
+        Failure { text: text.into() }
+    }
+
+    /// A failure that has been told already.
+    pub fn silent() -> Failure {
+        Failure { text: String::new() }
+    }
+
+    /// Whether there is something left to tell.
+    pub fn is_silent(&self) -> bool {
+        self.text.is_empty()
+    }
+
+    /// The exit code of the process.
+    pub fn code(&self) -> u8 {
+        1
+    }
+}
+
+impl fmt::Display for Failure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.text)
+    }
+}
+
+/// Puts a verb before an error: `could not read server.properties: …`.
+pub trait While<T> {
+    /// Turns the error into a failure that says what was being done.
+    fn during(self, what: impl FnOnce() -> String) -> Result<T, Failure>;
+}
+
+impl<T, E: fmt::Display> While<T> for Result<T, E> {
+    fn during(self, what: impl FnOnce() -> String) -> Result<T, Failure> {
+        self.map_err(|error| Failure::new(format!("could not {}: {error}", what())))
+    }
+}

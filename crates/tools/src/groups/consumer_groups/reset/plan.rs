@@ -1,0 +1,155 @@
+//! Where offsets move to, by the option that says so.
+
+use super::super::{Ended, print_error};
+use super::{Plan, sheet};
+use crate::connection::Trouble;
+use crate::output;
+use crate::text;
+use crate::when;
+use ottla_client::admin::{Correction, Positions};
+use ottla_client::{Admin, At, Partitions, RequestError, Topic, TopicPartition, Wait};
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+/// The option that says where offsets move to.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Scenario<'a> {
+    Offset(i64),
+    Earliest,
+    Latest,
+    Shift(i64),
+    Datetime(&'a str),
+    Duration(&'a str),
+    /// Lines without a group are accepted if the tool was given only one.
+    File {
+        path: &'a str,
+        is_only_group: bool,
+    },
+    Current,
+}
+
+/// Returns the new offset of each of `places`. `committed` reads the offsets that the group has now.
+pub(crate) fn plan(
+    admin: &Admin,
+    scenario: Scenario<'_>,
+    group: &str,
+    places: &Partitions,
+    committed: impl FnOnce() -> Result<Plan, Ended>,
+) -> Result<Plan, Ended> {
+    match scenario {
+        Scenario::Offset(offset) => at(admin, places, At::Offset(offset)),
+        Scenario::Earliest => at(admin, places, At::Earliest),
+        Scenario::Latest => at(admin, places, At::Latest),
+        Scenario::Shift(by) => shifted(admin, &committed()?, places, by),
+        Scenario::Datetime(text) => at(admin, places, At::Time(when::datetime(text).map_err(Ended::Failed)?)),
+        Scenario::Duration(text) => {
+            let ago = when::duration(text).map_err(Ended::Failed)?;
+            at(admin, places, At::Time(when::now_ms().saturating_sub(ago)))
+        }
+        Scenario::File { path, is_only_group } => from_file(admin, group, path, is_only_group.then_some(group)),
+        Scenario::Current => current(admin, &committed()?, places),
+    }
+}
+
+/// Refuses partitions that do not exist or have no leader.
+pub(crate) fn check(admin: &Admin, places: &Partitions) -> Result<(), Ended> {
+    let topics: BTreeSet<&str> = places.iter().map(|place| place.topic.as_str()).collect();
+    let mut has_leader = BTreeMap::new();
+    for name in topics {
+        let topic = admin.describe(Topic::named(name)).wait().map_err(wrapped)?;
+        let partitions = topic.partitions.iter();
+        has_leader.extend(partitions.map(|found| (TopicPartition::new(name, found.partition), found.leader.is_some())));
+    }
+    let without = |wanted: Option<bool>| {
+        let found = places.iter().filter(|place| has_leader.get(place).copied() == wanted);
+        found.map(ToString::to_string).collect::<Vec<_>>().join(",")
+    };
+    let (strange, orphans) = (without(None), without(Some(false)));
+    if !strange.is_empty() {
+        return Err(Ended::Failed(format!("The partitions \"{strange}\" do not exist")));
+    }
+    if !orphans.is_empty() {
+        return Err(Ended::Failed(format!("The partitions \"{orphans}\" have no leader")));
+    }
+    Ok(())
+}
+
+/// Kafka's tool wraps what happens here once more.
+fn wrapped(error: RequestError) -> Ended {
+    match Trouble::from(error) {
+        Trouble::Broken(failure) => failure.into(),
+        refused => Ended::Failed(format!("java.util.concurrent.ExecutionException: {refused}")),
+    }
+}
+
+/// The offset of each partition at a place.
+fn at(admin: &Admin, places: &Partitions, at: At) -> Result<Plan, Ended> {
+    check(admin, places)?;
+    planned(admin, Positions::of(places.iter().map(|place| (place.clone(), at))))
+}
+
+fn shifted(admin: &Admin, committed: &Plan, places: &Partitions, by: i64) -> Result<Plan, Ended> {
+    let mut wanted = Plan::new();
+    for place in places {
+        let Some(committed) = committed.get(place) else {
+            return Err(Ended::Usage(format!(
+                "Cannot shift offset for partition {place} since there is no current committed offset"
+            )));
+        };
+        wanted.insert(place.clone(), committed.saturating_add(by));
+    }
+    within(admin, wanted)
+}
+
+fn current(admin: &Admin, committed: &Plan, places: &Partitions) -> Result<Plan, Ended> {
+    let (known, unknown): (Partitions, Partitions) =
+        places.iter().cloned().partition(|place| committed.contains_key(place));
+    let mut plan = at(admin, &unknown, At::Latest)?;
+    plan.extend(known.into_iter().map(|place| {
+        let offset = committed[&place];
+        (place, offset)
+    }));
+    Ok(plan)
+}
+
+fn from_file(admin: &Admin, group: &str, file: &str, only: Option<&str>) -> Result<Plan, Ended> {
+    let text = text::read(Path::new(file)).map_err(|failure| Ended::Failed(failure.to_string()))?;
+    let mut plans = sheet::read(&text, only).map_err(Ended::Failed)?;
+    match plans.remove(group) {
+        Some(wanted) => within(admin, wanted),
+        None => {
+            print_error(&format!("No reset plan for group {group} found."));
+            Ok(Plan::new())
+        }
+    }
+}
+
+/// The offsets wanted, moved into what the logs hold.
+fn within(admin: &Admin, wanted: Plan) -> Result<Plan, Ended> {
+    check(admin, &wanted.keys().cloned().collect())?;
+    planned(admin, Positions::of(wanted.into_iter().map(|(place, offset)| (place, At::Offset(offset)))))
+}
+
+/// Finds the offsets, and warns of each partition that does not have the wanted place.
+fn planned(admin: &Admin, wanted: Positions) -> Result<Plan, Ended> {
+    let mut plan = Plan::new();
+    for (place, planned) in admin.describe(wanted).wait().map_err(wrapped)? {
+        let moved = |offset: i64, side: &str| {
+            output::note(format_args!(
+                "WARN New offset ({offset}) is {side} offset for topic partition {place}. Value will be set to {}.",
+                planned.offset
+            ));
+        };
+        match planned.correction {
+            Some(Correction::BehindEnd(offset)) => moved(offset, "higher than latest"),
+            Some(Correction::BeforeStart(offset)) => moved(offset, "lower than earliest"),
+            Some(Correction::NoRecordThatLate) => output::line(format_args!(
+                "\nWarn: Partition {} from topic {} is empty. Falling back to latest known offset.",
+                place.partition, place.topic
+            )),
+            None => {}
+        }
+        plan.insert(place, planned.offset);
+    }
+    Ok(plan)
+}

@@ -1,0 +1,20 @@
+//! Kafka's command-line tools and our own, as far as they are clients of a cluster.
+//!
+//! [`Tool`] holds their subcommands, and [`run`] runs one. The public modules serve the other commands of the program too.
+
+mod access;
+mod clients;
+mod cluster;
+pub mod connection;
+pub mod failure;
+mod groups;
+pub mod output;
+pub mod properties;
+mod records;
+mod table;
+pub mod text;
+mod topics;
+pub mod when;
+
+pub use cluster::levels::{print_dependencies, print_mapping};
+pub use table::{Tool, run};

@@ -1,0 +1,81 @@
+//! Lines for the user: on standard output what was asked for, on standard error what there is to tell about it.
+
+use rustix::event::{PollFd, PollFlags, poll};
+use std::fmt;
+use std::io::{ErrorKind, Write};
+
+/// Exit code when standard output takes no more, as Kafka's tools have it for whatever went wrong.
+const FAILED: i32 = 1;
+
+/// Prints a line.
+pub fn line(line: impl fmt::Display) {
+    text(format_args!("{line}\n"));
+}
+
+/// Prints text. Whoever stops reading, as `head` does, has seen enough: the process ends well then.
+pub fn text(text: impl fmt::Display) {
+    let Err(error) = write!(std::io::stdout().lock(), "{text}") else { return };
+    if error.kind() == ErrorKind::BrokenPipe {
+        std::process::exit(0);
+    }
+    note(format_args!("could not write to standard output: {error}"));
+    std::process::exit(FAILED);
+}
+
+/// Returns when nobody can read standard output any more, as after `| head` has ended. A file or a terminal can always be
+/// read.
+pub(crate) fn until_unread() {
+    let screen = std::io::stdout();
+    // No event is asked for: the system reports a closed pipe all the same.
+    let mut watched = [PollFd::new(&screen, PollFlags::empty())];
+    while poll(&mut watched, None).is_err() {}
+}
+
+/// Tells something beside the output; where nobody listens, nothing is lost.
+pub fn note(text: impl fmt::Display) {
+    drop(writeln!(std::io::stderr().lock(), "{text}"));
+}
+
+/// Prints a table with a tab after each column, as Kafka's tools do.
+pub fn table(columns: &[&str], rows: &[Vec<String>]) {
+    let widths: Vec<usize> = (0..columns.len())
+        .map(|at| rows.iter().map(|row| row[at].chars().count()).fold(columns[at].len(), usize::max))
+        .collect();
+    let row = |cells: &mut dyn Iterator<Item = &str>| -> String {
+        cells.zip(&widths).map(|(cell, width)| format!("{cell:width$}\t")).collect()
+    };
+    line(row(&mut columns.iter().copied()));
+    for cells in rows {
+        line(row(&mut cells.iter().map(String::as_str)));
+    }
+}
+
+/// Returns a count with its noun: `1 record`, `2 records`.
+pub fn counted(count: impl Into<i64>, noun: &str) -> String {
+    let count = count.into();
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+}
+
+/// A float or double as Java prints it: `1024.0`, and `2.048E7` from ten millions on.
+pub(crate) fn java_double<F: Into<f64> + Copy + fmt::Debug + fmt::LowerExp>(value: F) -> String {
+    let size = value.into().abs();
+    if size == 0.0 || (1e-3..1e7).contains(&size) || !size.is_finite() {
+        return format!("{value:?}").replace("inf", "Infinity");
+    }
+    let text = format!("{value:e}");
+    let (mantissa, exponent) = text.split_once('e').unwrap_or((&text, "0"));
+    let fraction = if mantissa.contains('.') { "" } else { ".0" };
+    format!("{mantissa}{fraction}E{exponent}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::java_double;
+
+    #[test]
+    fn numbers_look_as_java_prints_them() {
+        let shown = [0.0, 0.5, 1024.0, 9_999_999.0, 10_000_000.0, 20_480_000.0, 0.000_25].map(java_double);
+        assert_eq!(shown, ["0.0", "0.5", "1024.0", "9999999.0", "1.0E7", "2.048E7", "2.5E-4"]);
+        assert_eq!(java_double(0.1_f32), "0.1");
+    }
+}

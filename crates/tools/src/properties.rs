@@ -1,0 +1,39 @@
+//! Java properties as files and as arguments.
+
+use crate::failure::{Failure, While};
+use crate::text;
+use std::collections::BTreeMap;
+use std::path::Path;
+
+/// An argument that is not `key=value`.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{text:?} is not of the form key=value")]
+pub struct NoPair {
+    /// The argument.
+    text: String,
+}
+
+/// Reads a properties file.
+pub fn read(file: &Path) -> Result<BTreeMap<String, String>, Failure> {
+    ottla_host::properties::parse(&text::read_properties(file)?).during(|| format!("read {}", file.display()))
+}
+
+/// Parses a `key=value` argument, as `--override` and `--property` take it.
+pub fn pair(text: &str) -> Result<(String, String), NoPair> {
+    match text.split_once('=') {
+        Some((key, value)) if !key.trim().is_empty() => Ok((key.trim().to_owned(), value.to_owned())),
+        Some(_) | None => Err(NoPair { text: text.to_owned() }),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::pair;
+
+    #[test]
+    fn an_override_needs_an_equals_sign() {
+        assert_eq!(pair("a=b=c"), Ok(("a".into(), "b=c".into())));
+        assert!(pair("a").is_err());
+        assert!(pair("=a").is_err());
+    }
+}

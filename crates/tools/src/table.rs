@@ -1,0 +1,98 @@
+//! The only list of the tools. A tool is a module with `Arguments` and `run`, and a row here.
+
+use crate::failure::Failure;
+use crate::{access, cluster, groups, records, topics};
+
+macro_rules! tools {
+    ($($(#[$help:meta])+ $name:ident => $folder:ident::$module:ident,)+) => {
+        /// A tool with its arguments.
+        #[derive(clap::Subcommand, Debug)]
+        pub enum Tool {
+            $($(#[$help])+ $name(Box<$folder::$module::Arguments>),)+
+        }
+
+        /// Runs a tool to its end.
+        pub fn run(tool: &Tool) -> Result<(), Failure> {
+            match tool {
+                $(Tool::$name(arguments) => $folder::$module::run(arguments),)+
+            }
+        }
+    };
+}
+
+tools! {
+    /// Create, list, describe, alter and delete topics.
+    Topics => topics::topic_command,
+    /// Analyze transactions, and recover from those that hang.
+    Transactions => topics::transactions,
+    /// Print the offsets of partitions at a time.
+    GetOffsets => topics::get_offsets,
+    /// Delete the records of partitions below an offset.
+    DeleteRecords => topics::delete_records,
+    /// Elect new leaders for partitions.
+    LeaderElection => topics::leader_election,
+    /// Move replicas between brokers and log directories.
+    ReassignPartitions => topics::reassign_partitions,
+
+    /// Send lines from standard input to a topic.
+    ConsoleProducer => records::console_producer,
+    /// Print the records of a topic.
+    ConsoleConsumer => records::console_consumer,
+    /// Print the records of a topic as a member of a share group.
+    ConsoleShareConsumer => records::console_share_consumer,
+    /// Measure how fast a share group reads records.
+    ShareConsumerPerfTest => records::share_consumer_perf_test,
+    /// Read as a member of a share group and print what happens as lines of JSON.
+    VerifiableShareConsumer => records::verifiable_share_consumer,
+    /// Print log segments, indexes, snapshots and metadata.
+    DumpLog => records::dump_log,
+    /// Measure how fast records are read.
+    ConsumerPerfTest => records::consumer_perf_test,
+    /// Measure how long records take from a producer to a consumer.
+    E2eLatency => records::e2e_latency,
+    /// Measure how fast records are taken.
+    ProducerPerfTest => records::producer_perf_test,
+    /// Read as a member of a group and print what happens as lines of JSON.
+    VerifiableConsumer => records::verifiable_consumer,
+    /// Send increasing numbers and print which were acknowledged, as lines of JSON.
+    VerifiableProducer => records::verifiable_producer,
+
+    /// List, describe and delete consumer groups, and move their offsets.
+    ConsumerGroups => groups::consumer_groups,
+    /// List, describe, inspect and delete share groups, move their offsets, and send their dead letters back.
+    ShareGroups => groups::share_groups,
+    /// List groups of every type.
+    Groups => groups::groups_command,
+    /// Set a Streams application back, so that it reads its input again.
+    StreamsApplicationReset => groups::streams_application_reset,
+    /// List, describe and delete streams groups, and move their offsets.
+    StreamsGroups => groups::streams_groups,
+
+    /// Print which versions of each API the brokers serve.
+    BrokerApiVersions => cluster::broker_api_versions,
+    /// List, describe, alter and delete subscriptions to the metrics of clients.
+    ClientMetrics => cluster::client_metrics,
+    /// Print the id, nodes and versions of a cluster, and unregister nodes.
+    Cluster => cluster::cluster_tool,
+    /// Describe and alter the settings of topics, brokers, users, clients and groups.
+    Configs => cluster::configs,
+    /// Describe, upgrade, downgrade and disable features.
+    Features => cluster::features,
+    /// Print the size of each replica in the log directories of brokers.
+    LogDirs => cluster::log_dirs,
+    /// Describe the quorum of controllers, and add and remove its voters.
+    MetadataQuorum => cluster::metadata_quorum,
+    /// Plan and make moves that even out replicas, disk use, leaders and traffic between brokers.
+    Balance => cluster::balance,
+    /// Move all leaders and replicas off a broker, so that it can be switched off.
+    Drain => cluster::drain,
+    /// Say why a partition is under-replicated, offline or moving, and what to do.
+    Explain => cluster::explain,
+    /// Say where the time of requests goes, and what to do about it.
+    WhySlow => cluster::why_slow,
+
+    /// Add, remove and list access control lists.
+    Acls => access::acls,
+    /// Create, renew, expire and describe delegation tokens.
+    DelegationTokens => access::delegation_tokens,
+}
