@@ -14,6 +14,11 @@ impl Failure {
         Failure { text: text.into() }
     }
 
+    /// A failure with the text of an error.
+    pub fn of(error: impl fmt::Display) -> Failure {
+        Failure::new(error.to_string())
+    }
+
     /// A failure that has been told already.
     pub fn silent() -> Failure {
         Failure { text: String::new() }

@@ -37,16 +37,16 @@ pub fn note(text: impl fmt::Display) {
 }
 
 /// Prints a table with a tab after each column, as Kafka's tools do.
-pub fn table(columns: &[&str], rows: &[Vec<String>]) {
+pub(crate) fn table(columns: &[&str], rows: &[impl AsRef<[String]>]) {
     let widths: Vec<usize> = (0..columns.len())
-        .map(|at| rows.iter().map(|row| row[at].chars().count()).fold(columns[at].len(), usize::max))
+        .map(|at| rows.iter().map(|row| row.as_ref()[at].chars().count()).fold(columns[at].len(), usize::max))
         .collect();
     let row = |cells: &mut dyn Iterator<Item = &str>| -> String {
         cells.zip(&widths).map(|(cell, width)| format!("{cell:width$}\t")).collect()
     };
     line(row(&mut columns.iter().copied()));
     for cells in rows {
-        line(row(&mut cells.iter().map(String::as_str)));
+        line(row(&mut cells.as_ref().iter().map(String::as_str)));
     }
 }
 

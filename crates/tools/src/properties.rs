@@ -26,6 +26,11 @@ pub fn pair(text: &str) -> Result<(String, String), NoPair> {
     }
 }
 
+/// Parses the values of an option that is repeated for each `key=value`.
+pub(crate) fn pairs(texts: &[String]) -> Result<BTreeMap<String, String>, Failure> {
+    texts.iter().map(|text| pair(text).map_err(Failure::of)).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::pair;

@@ -3,7 +3,7 @@
 //! It agrees only if it has seen every partition of the broker, the settings of their topics, and the quorum, and
 //! it counts only replicas whose brokers respond.
 
-use crate::connection::quorum;
+use crate::connection::{Bootstrap, quorum};
 use crate::failure::Failure;
 use crate::{configuration, connection, output};
 use ottla_client::admin::{
@@ -32,12 +32,8 @@ pub(crate) struct Arguments {
     /// Id of the broker.
     #[arg(required_unless_present = "server_config")]
     broker: Option<i32>,
-    /// Brokers to connect to, `host:port,…`.
-    #[arg(long, default_value = "localhost:9092")]
-    bootstrap_server: String,
-    /// Properties of the connection.
-    #[arg(long)]
-    command_config: Option<String>,
+    #[command(flatten)]
+    bootstrap: Bootstrap,
     /// The node's server.properties, which gives its id, its address and the login of brokers.
     #[arg(long, conflicts_with_all = ["broker", "bootstrap_server", "command_config"])]
     server_config: Option<PathBuf>,
@@ -77,9 +73,7 @@ impl Objection {
 /// Prints what would suffer.
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
     let (admin, broker) = match (&arguments.server_config, arguments.broker) {
-        (None, Some(broker)) => {
-            (connection::admin(&arguments.bootstrap_server, arguments.command_config.as_deref())?, BrokerId(broker))
-        }
+        (None, Some(broker)) => (arguments.bootstrap.admin()?, BrokerId(broker)),
         (file, _) => own_node(file.as_deref().ok_or_else(|| Failure::new("name the id of a broker"))?)?,
     };
     let deadline = Instant::now() + Duration::from_secs(arguments.wait_seconds.into());

@@ -1,6 +1,6 @@
 //! `ottla delegation-tokens`: creates, renews, expires and describes delegation tokens, as `kafka-delegation-tokens` does.
 
-use crate::connection::admin;
+use crate::connection::{Bootstrap, required};
 use crate::failure::{Failure, While};
 use crate::{output, when};
 use base64::Engine;
@@ -9,19 +9,20 @@ use ottla_client::admin::{NewToken, Token, TokenExpiry, Tokens};
 use ottla_client::{Admin, Wait};
 use ottla_wire::sasl::token::TokenHmac;
 
+/// The help text of --command-config.
+const LOGIN: &str = "A properties file with a login: brokers give tokens only to those whom they know";
+
 /// How the tool prints times.
 const MINUTES: &str = "yyyy-MM-dd'T'HH:mm";
 
 /// What to do with delegation tokens.
 #[derive(clap::Args, Debug)]
 #[command(group = clap::ArgGroup::new("action").required(true).args(["create", "renew", "expire", "describe"]))]
+#[command(mut_arg("bootstrap_server", required))]
+#[command(mut_arg("command_config", |option| required(option).help(LOGIN)))]
 pub struct Arguments {
-    /// Brokers to connect to, `host:port,…`.
-    #[arg(long)]
-    bootstrap_server: String,
-    /// Properties of the connection. It has to log in: brokers give tokens only to those whom they know.
-    #[arg(long)]
-    command_config: String,
+    #[command(flatten)]
+    bootstrap: Bootstrap,
     /// Create a token.
     #[arg(long, requires = "max_life_time_period")]
     create: bool,
@@ -61,7 +62,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
     let given = arguments.hmac.as_deref().unwrap_or_default();
     let hmac = BASE64_STANDARD.decode(given);
     let hmac = TokenHmac::new(&hmac.during(|| "read --hmac".to_owned())?);
-    let admin = admin(&arguments.bootstrap_server, Some(&arguments.command_config))?;
+    let admin = arguments.bootstrap.admin()?;
     let period = |given: Option<i64>| given.unwrap_or(-1);
     if arguments.create {
         return create(&admin, owners.first(), &renewers, period(arguments.max_life_time_period));

@@ -107,7 +107,7 @@ impl Consumer {
     pub(crate) fn poll(&mut self, wait: Duration, take: Taker<'_>) -> Result<(), Failure> {
         self.finish();
         let event = self.consumer.next_event_within(wait).wait();
-        match event.map_err(|error| Failure::new(error.to_string()))? {
+        match event.map_err(Failure::of)? {
             None => {}
             Some(Event::Records(held)) => {
                 let refused = held.records().find(|record| !take(&Record::from(*record)));

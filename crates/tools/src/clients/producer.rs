@@ -46,7 +46,7 @@ impl<T> Producer<T> {
     /// Connects.
     pub(crate) fn start(settings: Settings) -> Result<Producer<T>, Failure> {
         let (topic, client) = settings.connect()?;
-        let producer = client.producer().start().wait().map_err(|error| Failure::new(error.to_string()))?;
+        let producer = client.producer().start().wait().map_err(Failure::of)?;
         Ok(Producer::new(topic, client, Writer::Plain(producer)))
     }
 

@@ -23,7 +23,7 @@ impl Settings {
     pub(crate) fn read(topic: String, settings: BTreeMap<String, String>) -> Result<Settings, Failure> {
         let mut given = Given::default();
         settings.iter().for_each(|(name, value)| given.set(name, value));
-        config::Settings::check(producer::ROWS, &given).map_err(|error| Failure::new(error.to_string()))?;
+        config::Settings::check(producer::ROWS, &given).map_err(Failure::of)?;
         for (name, _) in given.iter().filter(|(name, _)| !IGNORED.contains(name)) {
             let row = client::ROWS.iter().chain(producer::ROWS).find(|row| row.name == name);
             if row.is_none_or(|row| matches!(row.effect, Effect::None(_))) {

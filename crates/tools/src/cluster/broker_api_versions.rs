@@ -1,77 +1,21 @@
 //! `ottla broker-api-versions`: which versions of each API the brokers serve, as `kafka-broker-api-versions` prints them.
 
-use crate::connection::{self, Trouble};
+use super::served_apis::print;
+use crate::connection::Bootstrap;
 use crate::failure::Failure;
-use crate::output;
-use ottla_client::admin::{Broker, Brokers, ServedApi, Versions};
-use ottla_client::{Admin, Wait};
-use ottla_messages::api::{API_TABLE, ApiKey};
-use std::collections::BTreeMap;
+use ottla_client::Wait;
+use ottla_client::admin::Brokers;
 
 /// Print which versions of each API the brokers serve.
 #[derive(clap::Args, Debug)]
 pub struct Arguments {
-    /// Brokers to connect to, `host:port,…`.
-    #[arg(long, default_value = "localhost:9092")]
-    bootstrap_server: String,
-    /// Properties of the connection.
-    #[arg(long)]
-    command_config: Option<String>,
+    #[command(flatten)]
+    bootstrap: Bootstrap,
 }
 
 /// Prints the versions of each broker.
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
-    let admin = connection::admin(&arguments.bootstrap_server, arguments.command_config.as_deref())?;
+    let admin = arguments.bootstrap.admin()?;
     admin.list(Brokers::all()).wait()?.iter().for_each(|node| print(&admin, node));
     Ok(())
-}
-
-/// Prints a node with a line for each API, or why they are not known.
-pub(super) fn print(admin: &Admin, node: &Broker) {
-    let Broker { id, host, port, rack, is_fenced } = node;
-    let rack = rack.as_deref().unwrap_or("null");
-    let name = format!("{host}:{port} (id: {id} rack: {rack} isFenced: {is_fenced})");
-    match admin.describe(Versions::of(*id)).wait() {
-        Ok(versions) => output::line(format_args!("{name} -> (\n\t{}\n)", lines(&versions.apis).join(",\n\t"))),
-        Err(error) => output::line(format_args!("{name} -> ERROR: {}", Trouble::from(error))),
-    }
-}
-
-/// A line for each API that the node serves or that a client might want from it.
-fn lines(served: &[ServedApi]) -> Vec<String> {
-    let mut lines: BTreeMap<i16, String> = served.iter().map(|api| (api.key, line(*api))).collect();
-    for info in API_TABLE.iter().filter(|info| info.listeners.broker) {
-        let key = info.key as i16;
-        lines.entry(key).or_insert_with(|| format!("{}({key}): UNSUPPORTED", info.name));
-    }
-    lines.into_values().collect()
-}
-
-fn line(api: ServedApi) -> String {
-    let ServedApi { key: number, min, max } = api;
-    let range = if min == max { min.to_string() } else { format!("{min} to {max}") };
-    let Ok(key) = ApiKey::try_from(number) else { return format!("UNKNOWN({number}): {range}") };
-    let ours = key.info().versions;
-    let usable = if ours.max < min {
-        "unusable: node too new".to_owned()
-    } else if max < ours.min {
-        "unusable: node too old".to_owned()
-    } else {
-        format!("usable: {}", ours.max.min(max))
-    };
-    format!("{}({number}): {range} [{usable}]", key.info().name)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::{ServedApi, line};
-
-    #[test]
-    fn an_api_has_a_range_and_the_version_that_would_be_used() {
-        let shown = |key, min, max| line(ServedApi { key, min, max });
-        assert_eq!(shown(0, 0, 13), "Produce(0): 0 to 13 [usable: 13]");
-        assert_eq!(shown(0, 99, 99), "Produce(0): 99 [unusable: node too new]");
-        assert_eq!(shown(0, 0, 1), "Produce(0): 0 to 1 [unusable: node too old]");
-        assert_eq!(shown(999, 0, 1), "UNKNOWN(999): 0 to 1");
-    }
 }

@@ -1,6 +1,6 @@
 //! `ottla client-metrics`: which metrics clients push, as `kafka-client-metrics` lists and changes them (KIP-714).
 
-use crate::connection::{self, Trouble};
+use crate::connection::{Bootstrap, Trouble};
 use crate::failure::{Failure, While};
 use crate::output;
 use ottla_client::admin::{ConfigKind, ConfigResources, Configs};
@@ -11,12 +11,8 @@ use ottla_metadata::random_uuid;
 /// List, describe, alter and delete subscriptions to the metrics of clients.
 #[derive(clap::Args, Debug)]
 pub struct Arguments {
-    /// Brokers to connect to, `host:port,…`.
-    #[arg(long, default_value = "localhost:9092")]
-    bootstrap_server: String,
-    /// Properties of the connection.
-    #[arg(long)]
-    command_config: Option<String>,
+    #[command(flatten)]
+    bootstrap: Bootstrap,
     /// Alter a subscription, or make it.
     #[arg(long)]
     alter: bool,
@@ -49,8 +45,8 @@ pub struct Arguments {
 /// Does what the one action option says. What the cluster refuses is printed on standard output, as Kafka's tool does it.
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
     arguments.check()?;
-    let properties = connection::properties(arguments.command_config.as_deref())?;
-    let connected = connection::admin_with(&arguments.bootstrap_server, &properties).map_err(Trouble::from);
+    let properties = arguments.bootstrap.properties()?;
+    let connected = arguments.bootstrap.admin_with(&properties).map_err(Trouble::from);
     connected.and_then(|admin| act(&admin, arguments)).map_err(|trouble| {
         output::line(format_args!("Error while executing client metrics command : {}", trouble.text()));
         Failure::silent()

@@ -65,7 +65,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
         Command::ApiVersions => {
             let mut nodes = admin.list(Brokers::all()).wait()?;
             nodes.sort_by_key(|node| node.id);
-            nodes.iter().for_each(|node| super::broker_api_versions::print(&admin, node));
+            nodes.iter().for_each(|node| super::served_apis::print(&admin, node));
             Ok(())
         }
     }

@@ -1,6 +1,7 @@
 //! `ottla explain`: why a partition is as it is, and what to do.
 
-use super::moves::Brokers;
+use super::moves::stoppable;
+use crate::connection::Bootstrap;
 use crate::failure::Failure;
 use crate::output;
 use ottla_client::TopicPartition;
@@ -12,12 +13,13 @@ pub struct Arguments {
     #[arg(value_name = "TOPIC-PARTITION", value_parser = parse)]
     place: TopicPartition,
     #[command(flatten)]
-    brokers: Brokers,
+    bootstrap: Bootstrap,
 }
 
 /// Prints a sentence, what each replica holds if there is no leader, and a piece of advice.
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
-    arguments.brokers.run(&|cluster| ottla_balance::explain(cluster, &arguments.place).map(output::line))
+    let admin = arguments.bootstrap.admin()?;
+    stoppable(admin, &|cluster| ottla_balance::explain(cluster, &arguments.place).map(output::line))
 }
 
 fn parse(text: &str) -> Result<TopicPartition, &'static str> {

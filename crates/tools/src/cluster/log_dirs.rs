@@ -1,6 +1,6 @@
 //! `ottla log-dirs`: what is in the log directories of brokers, as `kafka-log-dirs` prints it.
 
-use crate::connection::{Trouble, exception};
+use crate::connection::{Bootstrap, Trouble, exception};
 use crate::failure::Failure;
 use crate::output;
 use ottla_client::Wait;
@@ -11,12 +11,8 @@ use serde_json::{Value, json};
 /// Print the size of each replica in the log directories of brokers.
 #[derive(clap::Args, Debug)]
 pub struct Arguments {
-    /// Brokers to connect to, `host:port,…`.
-    #[arg(long, default_value = "localhost:9092")]
-    bootstrap_server: String,
-    /// Properties of the connection.
-    #[arg(long)]
-    command_config: Option<String>,
+    #[command(flatten)]
+    bootstrap: Bootstrap,
     /// Describe the log directories.
     #[arg(long)]
     describe: bool,
@@ -33,7 +29,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
     if !arguments.describe {
         return Err(Failure::new("Missing required argument \"[describe]\""));
     }
-    let admin = crate::connection::admin(&arguments.bootstrap_server, arguments.command_config.as_deref())?;
+    let admin = arguments.bootstrap.admin()?;
     let present = admin.list(Brokers::all()).wait().map_err(Trouble::from)?;
     let present: Vec<i32> = present.iter().map(|broker| broker.id.0).collect();
     let brokers = chosen(&arguments.broker_list, &present)?;

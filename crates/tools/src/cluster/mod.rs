@@ -12,4 +12,5 @@ pub(crate) mod levels;
 pub(crate) mod log_dirs;
 pub(crate) mod metadata_quorum;
 pub(crate) mod moves;
+mod served_apis;
 pub(crate) mod why_slow;

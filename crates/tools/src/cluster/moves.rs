@@ -1,7 +1,7 @@
 //! How `balance`, `drain`, `explain` and `topics --alter --replication-factor` run the planner.
 
 use crate::clients::Stop;
-use crate::connection;
+use crate::connection::Bootstrap;
 use crate::failure::Failure;
 use ottla_balance::{Error, Job, Remote};
 use ottla_client::Admin;
@@ -14,16 +14,6 @@ const THROTTLE: u64 = 52_428_800;
 const SAMPLE_SECONDS: u64 = 5;
 
 #[derive(clap::Args, Debug)]
-pub(super) struct Brokers {
-    /// Brokers to connect to, `host:port,…`.
-    #[arg(long, default_value = "localhost:9092")]
-    bootstrap_server: String,
-    /// Properties of the connection.
-    #[arg(long)]
-    command_config: Option<String>,
-}
-
-#[derive(clap::Args, Debug)]
 pub(super) struct Pace {
     /// Bytes a second that each broker sends, and receives, for the moves.
     #[arg(long, default_value_t = THROTTLE, value_parser = clap::value_parser!(u64).range(1..))]
@@ -32,29 +22,24 @@ pub(super) struct Pace {
     #[arg(long, default_value_t = SAMPLE_SECONDS, value_parser = clap::value_parser!(u64).range(..=3600))]
     sample_seconds: u64,
     #[command(flatten)]
-    brokers: Brokers,
-}
-
-impl Brokers {
-    /// Connects and runs `work`. Ctrl-C ends its next pause.
-    pub(super) fn run(&self, work: &dyn Fn(&Remote<'_>) -> Result<(), Error>) -> Result<(), Failure> {
-        stoppable(connection::admin(&self.bootstrap_server, self.command_config.as_deref())?, work)
-    }
+    bootstrap: Bootstrap,
 }
 
 impl Pace {
-    /// Like [`Brokers::run`], for a command that moves replicas.
+    /// Connects and runs `work`. Ctrl-C ends its next pause.
     pub(super) fn run(&self, work: &dyn Fn(&Job<'_>, &Admin) -> Result<(), Error>) -> Result<(), Failure> {
         let (rate, sample) = (self.throttle, Duration::from_secs(self.sample_seconds));
-        self.brokers.run(&|cluster| work(&Job { cluster, rate, sample, report: &report }, &cluster.admin))
+        stoppable(self.bootstrap.admin()?, &|cluster| {
+            work(&Job { cluster, rate, sample, report: &report }, &cluster.admin)
+        })
     }
 }
 
 /// Runs `work`. Ctrl-C ends its next pause.
-fn stoppable(admin: Admin, work: &dyn Fn(&Remote<'_>) -> Result<(), Error>) -> Result<(), Failure> {
+pub(super) fn stoppable(admin: Admin, work: &dyn Fn(&Remote<'_>) -> Result<(), Error>) -> Result<(), Failure> {
     let stop = Stop::listen()?;
     let remote = Remote { admin, is_stopped_within: &|time| stop.is_asked_within(time) };
-    work(&remote).map_err(|error| Failure::new(error.to_string()))
+    work(&remote).map_err(Failure::of)
 }
 
 /// Prints a line. A closed output must not end the process on the spot: it stops the command, which then lifts its throttles.

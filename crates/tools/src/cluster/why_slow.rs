@@ -1,6 +1,6 @@
 //! `ottla why-slow`: watches the running brokers for some seconds, and prints where the time of requests goes.
 
-use crate::connection;
+use crate::connection::Bootstrap;
 use crate::failure::Failure;
 use crate::output;
 use ottla_balance::timings::{Latency, Measured, Response, STAGES, Window, causes, millis};
@@ -10,6 +10,8 @@ use ottla_wire::ErrorCode;
 use ottla_wire::ids::BrokerId;
 use std::time::{Duration, Instant};
 
+/// The help text of --command-config.
+const RIGHTS: &str = "A properties file with settings of the client. The user needs `DescribeConfigs` on the cluster";
 /// Pause between two requests to a broker.
 const PAUSE: Duration = Duration::from_millis(250);
 /// Time after which a broker counts as silent, unless the properties name another.
@@ -19,13 +21,10 @@ const FETCH_STAGES: [&str; 5] = ["read", "queue", "read the log", "", "send"];
 
 /// Say why requests are slow: watches all brokers while the clients go on, and names the broker, the stage and what to do.
 #[derive(clap::Args, Debug)]
+#[command(mut_arg("command_config", |option| option.help(RIGHTS)))]
 pub struct Arguments {
-    /// Brokers to connect to, `host:port,…`.
-    #[arg(long, default_value = "localhost:9092")]
-    bootstrap_server: String,
-    /// Properties of the connection. The user needs `DescribeConfigs` on the cluster.
-    #[arg(long)]
-    command_config: Option<String>,
+    #[command(flatten)]
+    bootstrap: Bootstrap,
     /// How long to watch.
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u32).range(1..=3600))]
     seconds: u32,
@@ -36,13 +35,13 @@ pub struct Arguments {
 
 /// Prints the causes, and then the figures of each broker.
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
-    let mut properties = connection::properties(arguments.command_config.as_deref())?;
+    let mut properties = arguments.bootstrap.properties()?;
     if !properties.contains_key("default.api.timeout.ms") {
         let timeout =
             properties.entry("request.timeout.ms".to_owned()).or_insert_with(|| TIMEOUT_MS.to_owned()).clone();
         properties.insert("default.api.timeout.ms".to_owned(), timeout);
     }
-    let admin = connection::admin_with(&arguments.bootstrap_server, &properties)?;
+    let admin = arguments.bootstrap.admin_with(&properties)?;
     let mut ids: Vec<BrokerId> = admin.list(Brokers::all()).wait()?.iter().map(|broker| broker.id).collect();
     ids.sort_unstable();
     let out_of_sync = out_of_sync(&admin)?;

@@ -11,7 +11,7 @@ use crate::failure::Failure;
 use crate::output;
 use ottla_client::admin::{Quorum, QuorumDescription};
 use ottla_client::config::client::DEFAULT_API_TIMEOUT_MS;
-use ottla_client::{Admin, CallError, RequestError, Wait};
+use ottla_client::{Admin, CallError, Client, RequestError, Wait};
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
@@ -28,7 +28,52 @@ const GLANCE_MS: u32 = 1000;
 /// Settings of clients by Kafka's names.
 pub type Properties = BTreeMap<String, String>;
 
-/// The options of a connection that most of Kafka's administrative tools have.
+/// The options of a tool that connects to brokers.
+#[derive(clap::Args, Debug)]
+pub struct Bootstrap {
+    /// Brokers to connect to, `host:port,…`.
+    #[arg(long, default_value = LOCAL)]
+    pub(crate) bootstrap_server: String,
+    /// A properties file with settings of the client.
+    #[arg(long)]
+    pub(crate) command_config: Option<String>,
+}
+
+impl Bootstrap {
+    /// Connects with the settings of --command-config.
+    pub fn admin(&self) -> Result<Admin, Failure> {
+        self.admin_with(&self.properties()?)
+    }
+
+    /// Connects with these settings.
+    pub(crate) fn admin_with(&self, properties: &Properties) -> Result<Admin, Failure> {
+        admin_with(&self.bootstrap_server, properties)
+    }
+
+    /// Connects a client for records, waiting up to `patience` for a broker.
+    pub(crate) fn client(&self, properties: &Properties, patience: Duration) -> Result<Client, Failure> {
+        let mut properties = properties.clone();
+        set_nodes(&mut properties, "bootstrap.servers", &self.bootstrap_server);
+        client(&properties, patience)
+    }
+
+    /// Reads --command-config.
+    pub(crate) fn properties(&self) -> Result<Properties, Failure> {
+        properties(self.command_config.as_deref())
+    }
+
+    /// Reads --command-config, or the `file` that was given under the `older` name of that option.
+    pub(crate) fn properties_or(&self, older: &str, file: Option<&str>) -> Result<Properties, Failure> {
+        properties(renamed(["command-config", older], self.command_config.as_deref(), file)?)
+    }
+}
+
+/// Makes an option of [`Bootstrap`] required, for a tool in which Kafka requires it.
+pub(crate) fn required(option: clap::Arg) -> clap::Arg {
+    option.required(true).default_value(None)
+}
+
+/// The options of a tool that connects to brokers or to controllers.
 #[derive(clap::Args, Debug)]
 pub(crate) struct Connection {
     /// Brokers to connect to, `host:port,…`; localhost:9092 if neither these nor controllers are given.
@@ -37,7 +82,7 @@ pub(crate) struct Connection {
     /// Controllers to connect to, `host:port,…`.
     #[arg(long, short = 'C', global = true, conflicts_with = "bootstrap_server")]
     pub(crate) bootstrap_controller: Option<String>,
-    /// Properties of the connection.
+    /// A properties file with settings of the client.
     #[arg(long, short = 'c', global = true)]
     pub(crate) command_config: Option<String>,
 }
@@ -65,11 +110,6 @@ impl Connection {
 /// The properties in a file, or none without one.
 pub fn properties(file: Option<&str>) -> Result<Properties, Failure> {
     file.map_or_else(|| Ok(Properties::new()), |file| crate::properties::read(Path::new(file)))
-}
-
-/// Connects to brokers, `host:port,…`, with the properties in a file.
-pub fn admin(brokers: &str, file: Option<&str>) -> Result<Admin, Failure> {
-    admin_with(brokers, &properties(file)?)
 }
 
 /// Connects to brokers, `host:port,…`.

@@ -30,5 +30,5 @@ pub fn client(properties: &Properties, timeout: Duration) -> Result<Client, Fail
         }
         connected => connected,
     };
-    connected.map_err(|error| Failure::new(error.to_string()))
+    connected.map_err(Failure::of)
 }

@@ -1,6 +1,6 @@
 //! `ottla groups`: lists groups of every type, as `kafka-groups` does.
 
-use crate::connection::{self, Trouble};
+use crate::connection::{Bootstrap, Trouble};
 use crate::failure::Failure;
 use crate::output;
 use ottla_client::admin::GroupListing;
@@ -14,12 +14,8 @@ const TYPES: [&str; 4] = ["Classic", "Consumer", "Share", "Streams"];
 /// List groups of every type.
 #[derive(clap::Args, Debug)]
 pub struct Arguments {
-    /// Brokers to connect to, `host:port,…`.
-    #[arg(long, default_value = "localhost:9092")]
-    bootstrap_server: String,
-    /// Properties of the connection.
-    #[arg(long)]
-    command_config: Option<String>,
+    #[command(flatten)]
+    bootstrap: Bootstrap,
     /// List the groups.
     #[arg(long)]
     list: bool,
@@ -43,8 +39,10 @@ pub struct Arguments {
 /// Prints the table of groups.
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
     check(arguments)?;
-    let properties = connection::properties(arguments.command_config.as_deref())?;
-    let listed = connection::admin_with(&arguments.bootstrap_server, &properties)
+    let properties = arguments.bootstrap.properties()?;
+    let listed = arguments
+        .bootstrap
+        .admin_with(&properties)
         .map_err(|failure| failure.to_string())
         .and_then(|admin| admin.list(Groups::all()).wait().map_err(|error| Trouble::from(error).text()));
     match listed {

@@ -1,9 +1,9 @@
 //! `ottla verifiable-consumer`: reads as a member of a group and prints what happens as lines of JSON, as
 //! `kafka-verifiable-consumer` does.
 
-use super::verifiable_producer::print;
+use super::events::{data, print};
 use crate::clients::{Change, Consumer, Options, Record, Subscription};
-use crate::connection::renamed;
+use crate::connection::{Bootstrap, required};
 use crate::failure::Failure;
 use ottla_client::TopicPartition;
 use serde_json::{Value, json};
@@ -15,10 +15,10 @@ const POLL: Duration = Duration::from_millis(500);
 
 /// Read as a member of a group and print what happens as lines of JSON.
 #[derive(clap::Args, Debug)]
+#[command(mut_arg("bootstrap_server", required))]
 pub struct Arguments {
-    /// Brokers to connect to, `host:port,…`.
-    #[arg(long)]
-    bootstrap_server: String,
+    #[command(flatten)]
+    bootstrap: Bootstrap,
     /// The topic to read.
     #[arg(long)]
     topic: String,
@@ -55,9 +55,6 @@ pub struct Arguments {
     /// The class that shares the partitions, with the protocol classic.
     #[arg(long, default_value = "org.apache.kafka.clients.consumer.RangeAssignor")]
     assignment_strategy: String,
-    /// A file with settings of the consumer.
-    #[arg(long)]
-    command_config: Option<String>,
     /// The same under its old name.
     #[arg(long = "consumer.config", hide = true)]
     consumer_config: Option<String>,
@@ -76,7 +73,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
     let options = Options::read(&arguments.settings()?)?;
     print("startup_complete", json!({}));
     let subscription = Subscription::Topic(arguments.topic.clone());
-    let mut consumer = Consumer::start(&arguments.bootstrap_server, subscription, options, told)?;
+    let mut consumer = Consumer::start(&arguments.bootstrap.bootstrap_server, subscription, options, told)?;
     let ended = read(arguments, &mut consumer);
     if consumer.is_stopped() {
         print("shutdown_requested", json!({}));
@@ -133,15 +130,6 @@ fn read(arguments: &Arguments, consumer: &mut Consumer) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Returns the event of one record.
-pub(super) fn data(topic: &str, record: &Record<'_>) -> Value {
-    let text = |bytes: Option<&[u8]>| bytes.map(|bytes| String::from_utf8_lossy(bytes).into_owned());
-    json!({
-        "key": text(record.key), "value": text(record.value), "topic": topic, "partition": record.partition,
-        "offset": record.offset
-    })
-}
-
 fn commit(arguments: &Arguments, consumer: &mut Consumer, ranges: &BTreeMap<i32, Range>) {
     let committed = consumer.commit();
     let offset = |(partition, range): (&i32, &Range)| json!({ "topic": arguments.topic, "partition": partition, "offset": range.last + 1 });
@@ -155,9 +143,7 @@ fn commit(arguments: &Arguments, consumer: &mut Consumer, ranges: &BTreeMap<i32,
 
 impl Arguments {
     fn settings(&self) -> Result<BTreeMap<String, String>, Failure> {
-        let names = ["command-config", "consumer.config"];
-        let file = renamed(names, self.command_config.as_deref(), self.consumer_config.as_deref())?;
-        let mut settings = crate::connection::properties(file)?;
+        let mut settings = self.bootstrap.properties_or("consumer.config", self.consumer_config.as_deref())?;
         let is_modern = self.group_protocol.eq_ignore_ascii_case("consumer");
         let given = [
             ("group.protocol", Some(self.group_protocol.clone())),

@@ -1,26 +1,25 @@
 //! `ottla verifiable-producer`: sends numbers and prints a line of JSON for each, as `kafka-verifiable-producer` does.
 
+use super::events::print;
 use super::pace::Pace;
 use crate::clients::Stop;
 use crate::clients::{Producer, Settings, Written};
-use crate::connection::renamed;
-use crate::connection::{Trouble, exception};
+use crate::connection::{Bootstrap, Trouble, exception, required};
 use crate::failure::Failure;
-use crate::output;
 use crate::when::now_ms;
 use ottla_wire::batch::NewRecord;
-use serde_json::{Value, json};
+use serde_json::json;
 use std::time::Instant;
 
 /// Send increasing numbers and print which were acknowledged, as lines of JSON.
 #[derive(clap::Args, Debug)]
+#[command(mut_arg("bootstrap_server", required))]
 pub struct Arguments {
     /// The topic to send to.
     #[arg(long)]
     topic: String,
-    /// Brokers to connect to, `host:port,…`.
-    #[arg(long)]
-    bootstrap_server: String,
+    #[command(flatten)]
+    bootstrap: Bootstrap,
     /// How many records to send; -1 for as many as there can be until a signal ends it.
     #[arg(long, default_value_t = -1, allow_negative_numbers = true)]
     max_messages: i64,
@@ -39,9 +38,6 @@ pub struct Arguments {
     /// How many keys are used in turn.
     #[arg(long)]
     repeating_keys: Option<u64>,
-    /// A file with settings of the producer.
-    #[arg(long)]
-    command_config: Option<String>,
     /// The same under its old name.
     #[arg(long = "producer.config", hide = true)]
     producer_config: Option<String>,
@@ -114,21 +110,11 @@ fn told(topic: &str, record: &Sent, written: Result<Written, &Trouble>) {
     }
 }
 
-/// Prints an event with its time.
-pub(super) fn print(name: &str, data: Value) {
-    let mut event = json!({ "timestamp": now_ms(), "name": name });
-    if let (Value::Object(event), Value::Object(data)) = (&mut event, data) {
-        event.extend(data);
-    }
-    output::line(event);
-}
-
 impl Arguments {
     fn settings(&self) -> Result<Settings, Failure> {
-        let names = ["command-config", "producer.config"];
-        let file = renamed(names, self.command_config.as_deref(), self.producer_config.as_deref())?;
+        let file = self.bootstrap.properties_or("producer.config", self.producer_config.as_deref())?;
         let fixed = [
-            ("bootstrap.servers", self.bootstrap_server.clone()),
+            ("bootstrap.servers", self.bootstrap.bootstrap_server.clone()),
             ("acks", self.acks.to_string()),
             // As in Kafka's tool: a record that was refused is told, not sent again.
             ("retries", "0".to_owned()),
@@ -136,7 +122,7 @@ impl Arguments {
         ];
         let mut settings: std::collections::BTreeMap<String, String> =
             fixed.map(|(key, value)| (key.to_owned(), value)).into();
-        settings.extend(crate::connection::properties(file)?);
+        settings.extend(file);
         Settings::read(self.topic.clone(), settings)
     }
 }

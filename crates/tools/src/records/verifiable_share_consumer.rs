@@ -1,11 +1,11 @@
 //! `ottla verifiable-share-consumer`: reads a queue and prints what happens as lines of JSON, as
 //! `kafka-verifiable-share-consumer` does.
 
-use crate::clients::member::{self, failure};
+use super::events::{data, print};
+use crate::clients::member;
 use crate::clients::{Record, Stop};
+use crate::connection::{Bootstrap, required};
 use crate::failure::Failure;
-use crate::records::verifiable_consumer::data;
-use crate::records::verifiable_producer::print;
 use clap::ValueEnum;
 use ottla_client::admin::Configs;
 use ottla_client::{Acknowledgement, ShareConsumer, ShareRecord, TopicPartition, Wait};
@@ -18,10 +18,10 @@ const POLL: Duration = Duration::from_millis(200);
 
 /// Read as a member of a share group and print what happens as lines of JSON.
 #[derive(clap::Args, Debug)]
+#[command(mut_arg("bootstrap_server", required))]
 pub struct Arguments {
-    /// Brokers to connect to, `host:port,…`.
-    #[arg(long)]
-    bootstrap_server: String,
+    #[command(flatten)]
+    bootstrap: Bootstrap,
     /// The topic to read.
     #[arg(long)]
     topic: String,
@@ -43,9 +43,6 @@ pub struct Arguments {
     /// earliest or latest: sets share.auto.offset.reset of the group.
     #[arg(long, default_value = "")]
     offset_reset_strategy: String,
-    /// A file with settings of the consumer.
-    #[arg(long)]
-    command_config: Option<String>,
 }
 
 /// An entry of --ack-pattern.
@@ -63,9 +60,9 @@ type Round = BTreeMap<i32, Vec<(i64, Acknowledgement)>>;
 /// Reads until the count or a signal ends it.
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
     arguments.check()?;
-    let settings = member::settings(arguments.command_config.as_deref(), &[])?;
+    let settings = arguments.bootstrap.properties()?;
     print("startup_complete", json!({}));
-    let client = member::connect(&arguments.bootstrap_server, &settings, Duration::MAX)?;
+    let client = arguments.bootstrap.client(&settings, Duration::MAX)?;
     let strategy = arguments.offset_reset_strategy.to_ascii_lowercase();
     if !strategy.is_empty() {
         client.admin().alter(Configs::group(&arguments.group_id).set("share.auto.offset.reset", &strategy)).wait()?;
@@ -102,7 +99,7 @@ impl Arguments {
         let (wanted, mut confirmed) = (usize::try_from(self.max_messages).unwrap_or(usize::MAX), 0);
         while confirmed < wanted && !stop.is_asked() {
             let mut round = Round::new();
-            while let Some(record) = queue.next_within(POLL).wait().map_err(failure)? {
+            while let Some(record) = queue.next_within(POLL).wait().map_err(Failure::of)? {
                 round.entry(record.partition).or_default().push((record.offset, self.decide(record)));
                 if queue.buffered() == 0 {
                     break;

@@ -1,7 +1,7 @@
 //! `ottla delete-records`: deletes records below an offset, as `kafka-delete-records` does.
 
 use super::partition_file;
-use crate::connection::Trouble;
+use crate::connection::{Bootstrap, Trouble};
 use crate::failure::Failure;
 use crate::output;
 use ottla_client::admin::Records;
@@ -11,24 +11,19 @@ use std::collections::BTreeMap;
 /// Delete the records of partitions below an offset.
 #[derive(clap::Args, Debug)]
 pub struct Arguments {
-    /// Brokers to connect to, `host:port,…`.
-    #[arg(long, default_value = "localhost:9092")]
-    bootstrap_server: String,
+    #[command(flatten)]
+    bootstrap: Bootstrap,
     /// A file with the offset of each partition, `{"partitions":[{"topic":"foo","partition":1,"offset":1}],"version":1}`;
     /// -1 is the end.
     #[arg(long)]
     offset_json_file: String,
-    /// Properties of the connection.
-    #[arg(long)]
-    command_config: Option<String>,
 }
 
 /// Deletes the records and prints a line for each partition. A partition that refuses does not change the exit code.
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
-    let config = arguments.command_config.as_deref();
-    crate::connection::properties(config)?;
+    let properties = arguments.bootstrap.properties()?;
     let offsets = read(&partition_file::text(&arguments.offset_json_file)?)?;
-    let admin = crate::connection::admin(&arguments.bootstrap_server, config)?;
+    let admin = arguments.bootstrap.admin_with(&properties)?;
     output::line("Executing records delete operation");
     let records = offsets.into_iter().fold(Records::default(), |records, (place, end)| records.and_before(place, end));
     let deleted = admin.delete(records).wait().map_err(Trouble::from)?;

@@ -1,6 +1,6 @@
 //! `ottla get-offsets`: the offsets of partitions at a time, as `kafka-get-offsets` prints them.
 
-use crate::connection::{self, Trouble};
+use crate::connection::{Bootstrap, Trouble};
 use crate::failure::{Failure, While};
 use crate::output;
 use ottla_client::admin::{LogOffsets, Topics};
@@ -11,13 +11,10 @@ use std::ops::Range;
 
 /// Print the offsets of partitions at a time.
 #[derive(clap::Args, Debug)]
+#[command(mut_arg("bootstrap_server", |option| option.alias("broker-list")))]
 pub struct Arguments {
-    /// Brokers to connect to, `host:port,…`.
-    #[arg(long, alias = "broker-list", default_value = "localhost:9092")]
-    bootstrap_server: String,
-    /// Properties of the connection.
-    #[arg(long)]
-    command_config: Option<String>,
+    #[command(flatten)]
+    bootstrap: Bootstrap,
     /// Only topics that this regular expression matches.
     #[arg(long)]
     topic: Option<String>,
@@ -60,7 +57,7 @@ fn print(arguments: &Arguments) -> Result<(), Failure> {
         Some(text) => text.split(',').map(Rule::parse).collect::<Result<_, _>>()?,
         None => vec![Rule::of_topic(arguments.topic.as_deref(), arguments.partitions.as_deref())?],
     };
-    let admin = connection::admin(&arguments.bootstrap_server, arguments.command_config.as_deref())?;
+    let admin = arguments.bootstrap.admin()?;
     let mut places = Partitions::new();
     for topic in admin.list(Topics::all()).wait()? {
         if arguments.exclude_internal_topics && topic.is_internal {

@@ -1,8 +1,7 @@
 //! `ottla leader-election`: has leaders elected, as `kafka-leader-election` does.
 
 use super::partition_file;
-use crate::connection::Trouble;
-use crate::connection::renamed;
+use crate::connection::{Bootstrap, Trouble};
 use crate::failure::Failure;
 use crate::output;
 use ottla_client::admin::{ByPartition, Election};
@@ -12,12 +11,8 @@ use ottla_wire::error::ErrorCode;
 /// Elect new leaders for partitions.
 #[derive(clap::Args, Debug)]
 pub struct Arguments {
-    /// Brokers to connect to, `host:port,…`.
-    #[arg(long, default_value = "localhost:9092")]
-    bootstrap_server: String,
-    /// Properties of the connection.
-    #[arg(long)]
-    command_config: Option<String>,
+    #[command(flatten)]
+    bootstrap: Bootstrap,
     /// The older name of --command-config.
     #[arg(long = "admin.config", hide = true)]
     admin_config: Option<String>,
@@ -57,12 +52,9 @@ impl Kind {
 /// Prints which partitions have new leaders; ends with 1 if one could not be given any.
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
     let (kind, partitions) = arguments.read()?;
-    let config = renamed(
-        ["command-config", "admin.config"],
-        arguments.command_config.as_deref(),
-        arguments.admin_config.as_deref(),
-    )?;
-    let admin = crate::connection::admin(&arguments.bootstrap_server, config)?;
+    let admin = arguments
+        .bootstrap
+        .admin_with(&arguments.bootstrap.properties_or("admin.config", arguments.admin_config.as_deref())?)?;
     let election = match kind {
         Kind::Preferred => Election::preferred(),
         Kind::Unclean => Election::unclean(),

@@ -1,16 +1,13 @@
 //! Offsets and lag: a row for each partition that a member reads or that the group has an offset of.
 
-use super::rows::{WIDE, line, width};
-use super::{Ended, shows};
+use super::shows;
 use crate::connection::Trouble;
-use crate::output;
+use crate::groups::ended::Ended;
+use crate::groups::table::{self, Column, WIDE, cell};
 use ottla_client::admin::{GroupDescription, LogOffsets};
 use ottla_client::{Admin, At, Committed, Offsets, RequestError, Topic, TopicPartition, Wait};
 use ottla_wire::error::ErrorCode;
 use std::collections::{BTreeMap, BTreeSet};
-
-/// What stands in a cell without a value.
-const NOTHING: &str = "-";
 
 /// A line of the table.
 struct Row {
@@ -25,7 +22,7 @@ struct Row {
 pub(super) fn print(admin: &Admin, described: &[GroupDescription], verbose: bool) -> Result<(), Ended> {
     let mut tables = Vec::new();
     for group in described {
-        tables.push(rows(admin, group).map_err(wrapped)?);
+        tables.push(rows(admin, group).map_err(Ended::wrapped)?);
     }
     for (group, rows) in described.iter().zip(tables) {
         if shows(group, rows.len())? {
@@ -33,14 +30,6 @@ pub(super) fn print(admin: &Admin, described: &[GroupDescription], verbose: bool
         }
     }
     Ok(())
-}
-
-/// Kafka's tool wraps what happens here once more.
-fn wrapped(trouble: Trouble) -> Ended {
-    match trouble {
-        Trouble::Broken(failure) => failure.into(),
-        refused => Ended::Failed(format!("java.util.concurrent.ExecutionException: {refused}")),
-    }
 }
 
 fn rows(admin: &Admin, group: &GroupDescription) -> Result<Vec<Row>, Trouble> {
@@ -59,7 +48,7 @@ fn rows(admin: &Admin, group: &GroupDescription) -> Result<Vec<Row>, Trouble> {
         let reader = [member.id.clone(), member.host.clone(), member.client.clone()];
         rows.extend(member.assigned.iter().map(|place| row(place, reader.clone())));
     }
-    rows.extend(unread.into_iter().map(|place| row(place, [NOTHING; 3].map(str::to_owned))));
+    rows.extend(unread.into_iter().map(|place| row(place, ["-"; 3].map(str::to_owned))));
     Ok(rows)
 }
 
@@ -84,36 +73,22 @@ fn ends(
 }
 
 fn print_table(group: &GroupDescription, rows: &[Row], verbose: bool) {
-    let titles = [
-        "GROUP",
-        "TOPIC",
-        "PARTITION",
-        "LEADER-EPOCH",
-        "CURRENT-OFFSET",
-        "LOG-END-OFFSET",
-        "LAG",
-        "CONSUMER-ID",
-        "HOST",
-        "CLIENT-ID",
+    let columns = [
+        Column::growing("GROUP", WIDE),
+        Column::growing("TOPIC", WIDE),
+        Column::fixed("PARTITION", 10),
+        Column::fixed("LEADER-EPOCH", WIDE).only_if(verbose),
+        Column::fixed("CURRENT-OFFSET", WIDE),
+        Column::fixed("LOG-END-OFFSET", WIDE),
+        Column::fixed("LAG", WIDE),
+        Column::growing("CONSUMER-ID", WIDE),
+        Column::growing("HOST", WIDE),
+        Column::last("CLIENT-ID"),
     ];
-    let reader = |at: usize| width(WIDE, rows.iter().map(|row| row.reader[at].as_str()));
-    let topic = width(WIDE, rows.iter().map(|row| row.place.topic.as_str()));
-    let widths = [width(WIDE, [group.name.as_str()]), topic, 10, WIDE, WIDE, WIDE, WIDE, reader(0), reader(1)];
-    let shown = |at: &usize| verbose || titles[*at] != "LEADER-EPOCH";
-    let widths: Vec<usize> = (0..widths.len()).filter(shown).map(|at| widths[at]).collect();
-    let print = |cells: &[String]| {
-        let cells: Vec<&String> = (0..titles.len()).filter(shown).map(|at| &cells[at]).collect();
-        output::text(format_args!("\n{}", line(&widths, &cells)));
-    };
-    print(&titles.map(str::to_owned));
-    for row in rows {
-        print(&cells(&group.name, row));
-    }
-    output::line("");
+    table::print_apart(&columns, &rows.iter().map(|row| cells(&group.name, row)).collect::<Vec<_>>());
 }
 
 fn cells(group: &str, row: &Row) -> [String; 10] {
-    let number = |value: Option<i64>| value.map_or_else(|| NOTHING.to_owned(), |value| value.to_string());
     let offset = row.committed.as_ref().map(|committed| committed.offset);
     let epoch = row.committed.as_ref().and_then(|committed| committed.leader_epoch);
     let [id, host, client] = row.reader.clone();
@@ -121,10 +96,10 @@ fn cells(group: &str, row: &Row) -> [String; 10] {
         group.to_owned(),
         row.place.topic.clone(),
         row.place.partition.to_string(),
-        number(epoch.map(i64::from)),
-        number(offset),
-        number(row.end),
-        number(offset.zip(row.end).map(|(offset, end)| end - offset)),
+        cell(epoch),
+        cell(offset),
+        cell(row.end),
+        cell(offset.zip(row.end).map(|(offset, end)| end - offset)),
         id,
         host,
         client,

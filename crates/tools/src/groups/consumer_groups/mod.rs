@@ -1,77 +1,25 @@
 //! `ottla consumer-groups`: lists, describes and deletes consumer groups and moves their offsets, as `kafka-consumer-groups` does.
 
 mod arguments;
-pub(super) mod delete;
+mod delete;
 mod describe;
 mod list;
 mod members;
-pub(super) mod reset;
-pub(super) mod rows;
+mod reset;
 mod state;
 
 pub(crate) use arguments::Arguments;
-pub(super) use list::names;
 
-use crate::connection::{self, Trouble};
+use super::deletion;
+use super::ended::{Ended, print_error};
+use crate::connection::Trouble;
 use crate::failure::Failure;
 use crate::output;
 use ottla_client::admin::{Group, GroupDescription};
-use ottla_client::{Admin, RequestError, Wait};
+use ottla_client::{Admin, Wait};
 
 /// The protocol type of consumers.
 const CONSUMERS: &str = "consumer";
-
-/// How an action ends that does not end well.
-pub(super) enum Ended {
-    /// The arguments make no sense: to standard error, exit code 1.
-    Usage(String),
-    /// It was refused or broke: to standard output, exit code 0, as Kafka's tool does.
-    Failed(String),
-}
-
-impl From<Trouble> for Ended {
-    /// Kafka's tool prints the exception that wraps the refusal.
-    fn from(trouble: Trouble) -> Ended {
-        Ended::Failed(trouble.to_string())
-    }
-}
-
-impl From<RequestError> for Ended {
-    fn from(error: RequestError) -> Ended {
-        Trouble::from(error).into()
-    }
-}
-
-impl From<Failure> for Ended {
-    fn from(failure: Failure) -> Ended {
-        Ended::Failed(failure.to_string())
-    }
-}
-
-impl Ended {
-    /// Ends a tool for groups of a `kind`. What has failed on the way is printed to standard output, and the exit code stays 0;
-    /// only arguments that make no sense end with 1. Scripts rely on both.
-    pub(super) fn finish(result: Result<(), Ended>, kind: &str) -> Result<(), Failure> {
-        match result {
-            Ok(()) => Ok(()),
-            Err(Ended::Usage(text)) => Err(Failure::new(text)),
-            Err(Ended::Failed(text)) => {
-                print_error(&format!("Executing {kind} group command failed due to {text}"));
-                Ok(())
-            }
-        }
-    }
-}
-
-/// Refuses the arguments.
-pub(super) fn usage<T>(text: impl Into<String>) -> Result<T, Ended> {
-    Err(Ended::Usage(text.into()))
-}
-
-/// Refuses two options that exclude each other.
-pub(super) fn clash(option: &str, other: &str) -> Ended {
-    Ended::Usage(format!("Option \"[{option}]\" can't be used with option \"[{other}]\""))
-}
 
 /// Does what the one action option says.
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
@@ -83,21 +31,19 @@ fn act(arguments: &Arguments) -> Result<(), Ended> {
         list::validate(regex);
         return Ok(());
     }
-    let mut properties = connection::properties(arguments.command_config.as_deref())?;
-    properties.insert("default.api.timeout.ms".to_owned(), arguments.timeout.to_string());
-    let admin = connection::admin_with(&arguments.bootstrap_server, &properties)?;
-    if arguments.list {
+    let admin = arguments.options.admin()?;
+    if arguments.options.list {
         list::list(&admin, arguments)
-    } else if arguments.describe {
+    } else if arguments.options.describe {
         describe(&admin, arguments)
-    } else if arguments.delete {
+    } else if arguments.options.delete {
         delete::groups(&admin, arguments)
-    } else if arguments.reset_offsets {
+    } else if arguments.options.reset_offsets {
         reset::reset(&admin, arguments)
     } else if !arguments.remove_member.is_empty() {
         delete::members(&admin, arguments)
     } else {
-        delete::offsets(&admin, arguments)
+        deletion::offsets_of(&admin, arguments.options.only_group()?, &arguments.topic)
     }
 }
 
@@ -109,12 +55,12 @@ fn describe(admin: &Admin, arguments: &Arguments) -> Result<(), Ended> {
     }
     described.sort_by(|left: &GroupDescription, right| left.name.cmp(&right.name));
     described.dedup_by(|left, right| left.name == right.name);
-    if arguments.members {
-        members::print(&described, arguments.verbose)
-    } else if arguments.state.is_some() {
-        state::print(admin, &described, arguments.verbose)
+    if arguments.options.members {
+        members::print(&described, arguments.options.verbose)
+    } else if arguments.options.state.is_some() {
+        state::print(admin, &described, arguments.options.verbose)
     } else {
-        describe::print(admin, &described, arguments.verbose)
+        describe::print(admin, &described, arguments.options.verbose)
     }
 }
 
@@ -129,15 +75,10 @@ fn describe_group(admin: &Admin, name: &str) -> Result<GroupDescription, Trouble
 
 /// The groups that --group or --all-groups names.
 fn chosen(admin: &Admin, arguments: &Arguments) -> Result<Vec<String>, Trouble> {
-    if !arguments.all_groups {
-        return Ok(arguments.group.clone());
+    if !arguments.options.all_groups {
+        return Ok(arguments.options.group.clone());
     }
     Ok(list::consumers(admin, &[], &[])?.into_iter().map(|listing| listing.name).collect())
-}
-
-/// Prints a failure to standard output, as Kafka's tools for groups do.
-pub(super) fn print_error(text: &str) {
-    output::line(format_args!("\nError: {text}"));
 }
 
 /// Says in what state a group is that is not simply working; whether its table of `rows` rows is worth printing.

@@ -1,13 +1,10 @@
 //! The state of groups.
 
-use super::rows::{WIDE, line, width};
-use super::{Ended, shows};
-use crate::output;
+use super::shows;
+use crate::groups::ended::Ended;
+use crate::groups::table::{self, Column, WIDE, cell};
 use ottla_client::admin::{Broker, Coordinator, GroupDescription};
 use ottla_client::{Admin, Wait};
-
-/// What stands in a cell without a value.
-const NOTHING: &str = "-";
 
 /// Prints a table for each group.
 pub(super) fn print(admin: &Admin, described: &[GroupDescription], verbose: bool) -> Result<(), Ended> {
@@ -21,27 +18,24 @@ pub(super) fn print(admin: &Admin, described: &[GroupDescription], verbose: bool
 }
 
 fn print_table(group: &GroupDescription, coordinator: &Broker, verbose: bool) {
-    // Two blanks before the id: Kafka's tool has them.
-    let coordinator = format!("{}:{}  ({})", coordinator.host, coordinator.port, coordinator.id);
-    let assignor = if group.assignor.is_empty() { NOTHING } else { &group.assignor };
-    let epoch = |epoch: Option<i32>| epoch.map_or_else(|| NOTHING.to_owned(), |epoch| epoch.to_string());
-    let (own, target) = (epoch(group.epochs.map(|both| both.0)), epoch(group.epochs.map(|both| both.1)));
-    let members = group.members.len().to_string();
     let columns = [
-        ("GROUP", group.name.as_str(), width(WIDE, [group.name.as_str()])),
-        ("COORDINATOR (ID)", &coordinator, width(25, [coordinator.as_str()])),
-        ("ASSIGNMENT-STRATEGY", assignor, 20),
-        ("STATE", &group.state, 20),
-        ("GROUP-EPOCH", &own, WIDE),
-        ("TARGET-ASSIGNMENT-EPOCH", &target, 25),
-        ("#MEMBERS", &members, 0),
+        Column::growing("GROUP", WIDE),
+        Column::growing("COORDINATOR (ID)", 25),
+        Column::fixed("ASSIGNMENT-STRATEGY", 20),
+        Column::fixed("STATE", 20),
+        Column::fixed("GROUP-EPOCH", WIDE).only_if(verbose),
+        Column::fixed("TARGET-ASSIGNMENT-EPOCH", 25).only_if(verbose),
+        Column::last("#MEMBERS"),
     ];
-    let shown = columns.iter().filter(|(title, _, _)| verbose || !title.ends_with("EPOCH"));
-    let (mut titles, mut cells, mut widths) = (Vec::new(), Vec::new(), Vec::new());
-    for (title, cell, width) in shown {
-        titles.push(*title);
-        cells.push(*cell);
-        widths.push(*width);
-    }
-    output::line(format_args!("\n{}\n{}", line(&widths, &titles), line(&widths, &cells)));
+    let row = [
+        group.name.clone(),
+        // Two blanks before the id: Kafka's tool has them.
+        format!("{}:{}  ({})", coordinator.host, coordinator.port, coordinator.id),
+        cell(Some(&group.assignor).filter(|assignor| !assignor.is_empty())),
+        group.state.clone(),
+        cell(group.epochs.map(|(own, _)| own)),
+        cell(group.epochs.map(|(_, target)| target)),
+        group.members.len().to_string(),
+    ];
+    table::print_apart(&columns, &[row]);
 }

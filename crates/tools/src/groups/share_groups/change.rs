@@ -1,20 +1,21 @@
 //! Share groups deleted, and their offsets deleted or moved.
 
-use super::{Arguments, chosen, listed};
+use super::{Arguments, KIND, chosen};
 use crate::connection::Trouble;
-use crate::groups::consumer_groups::reset::{self, Plan, plan, sheet};
-use crate::groups::consumer_groups::rows::{WIDE, line, width};
-use crate::groups::consumer_groups::{Ended, print_error, usage};
-use crate::output;
+use crate::groups::deletion::Report;
+use crate::groups::ended::{Ended, print_error, usage};
+use crate::groups::listing::listed;
+use crate::groups::reset::{self, Plan, plan};
+use crate::groups::table::{self, Column, WIDE};
 use ottla_client::admin::{Group, ShareGroup, ShareOffsets};
-use ottla_client::{Admin, At, Partitions, RequestError, Wait};
+use ottla_client::{Admin, At, Partitions, Wait};
 use ottla_wire::error::ErrorCode;
 use std::collections::BTreeMap;
 
 /// Deletes groups and says what became of each. DeleteGroups would also delete a consumer group, so the type is checked first.
 pub(super) fn delete(admin: &Admin, arguments: &Arguments) -> Result<(), Ended> {
-    let known = listed(admin, &[])?;
-    let (mut deleted, mut failed) = (Vec::new(), Vec::new());
+    let known = listed(admin, KIND, &[])?;
+    let mut report = Report::default();
     for group in chosen(admin, arguments)? {
         let refused = |code, text: String| Err(Trouble::refused(code, Some(&text)));
         let result = match known.iter().find(|listing| listing.name == group).map(|listing| listing.state.as_str()) {
@@ -22,27 +23,15 @@ pub(super) fn delete(admin: &Admin, arguments: &Arguments) -> Result<(), Ended> 
             Some("Empty") => admin.delete(Group::named(&group)).wait().map_err(Trouble::from),
             Some(_) => refused(ErrorCode::NON_EMPTY_GROUP, format!("Share group '{group}' is not EMPTY.")),
         };
-        match result {
-            Ok(()) => deleted.push(format!("'{group}'")),
-            Err(trouble) => failed.push(format!("* Group '{group}' could not be deleted due to: {trouble}")),
-        }
+        report.add(&group, result);
     }
-    let deleted = deleted.join(", ");
-    if failed.is_empty() {
-        output::line(format_args!("Deletion of requested share groups ({deleted}) was successful."));
-        return Ok(());
-    }
-    print_error("Deletion of some share groups failed:");
-    output::line(failed.join("\n"));
-    if !deleted.is_empty() {
-        output::line(format_args!("\nThese share groups were deleted successfully: {deleted}"));
-    }
+    report.print("share", "");
     Ok(())
 }
 
 /// Deletes a group's state of topics and says what became of each.
 pub(super) fn delete_offsets(admin: &Admin, arguments: &Arguments) -> Result<(), Ended> {
-    let offsets = ShareOffsets::of(arguments.only_group()?).topics(&arguments.topic);
+    let offsets = ShareOffsets::of(arguments.options.only_group()?).topics(&arguments.topic);
     let results = match admin.delete(offsets).wait() {
         Ok(results) => results,
         Err(error) if error.code().is_none() => return Err(error.into()),
@@ -60,25 +49,23 @@ pub(super) fn delete_offsets(admin: &Admin, arguments: &Arguments) -> Result<(),
             _ => print_error(&format!("Encounter some unknown error: {trouble}")),
         }
     }
-    let widths = [width(WIDE, results.keys().map(String::as_str))];
-    output::line(format_args!("\n{}", line(&widths, &["TOPIC", "STATUS"])));
-    for (topic, result) in results {
-        let status =
-            result.map_or_else(|error| format!("Error: {}", Trouble::from(error).text()), |()| "Successful".to_owned());
-        output::line(line(&widths, &[topic, status]));
-    }
+    let rows = results.into_iter().map(|(topic, result)| match result {
+        Ok(()) => [topic, "Successful".to_owned()],
+        Err(error) => [topic, format!("Error: {}", Trouble::from(error).text())],
+    });
+    table::print_apart(&[Column::growing("TOPIC", WIDE), Column::last("STATUS")], &rows.collect::<Vec<_>>());
     Ok(())
 }
 
 /// Plans the new start offsets of a group, sets them with --execute, and prints them.
 pub(super) fn reset_offsets(admin: &Admin, arguments: &Arguments) -> Result<(), Ended> {
-    let group = arguments.only_group()?;
+    let group = arguments.options.only_group()?;
     match admin.describe(ShareGroup::named(group)).wait() {
         Ok(found) if !found.members.is_empty() => return usage(format!("Share group '{group}' is not empty.")),
         Err(error) if error.code() != Some(ErrorCode::GROUP_ID_NOT_FOUND) => return usage(Trouble::from(error).text()),
         Ok(_) | Err(_) => {}
     }
-    let offsets = || admin.describe(ShareOffsets::of(group)).wait().map_err(plainly);
+    let offsets = || admin.describe(ShareOffsets::of(group)).wait().map_err(Ended::plain);
     let places: Partitions = match arguments.topic.is_empty() {
         true => offsets()?.into_keys().collect(),
         false => reset::of_topics(admin, &arguments.topic)?,
@@ -86,19 +73,11 @@ pub(super) fn reset_offsets(admin: &Admin, arguments: &Arguments) -> Result<(), 
     plan::check(admin, &places)?;
     let starts = || Ok(offsets()?.into_iter().filter_map(|(place, offset)| Some((place, offset.start?))).collect());
     let plan = plan::plan(admin, arguments.scenario()?, group, &places, starts)?;
-    if arguments.execute && !plan.is_empty() {
+    if arguments.options.execute && !plan.is_empty() {
         let set = |offsets: ShareOffsets, (place, offset)| offsets.partition(place, At::Offset(offset));
-        admin.alter(plan.clone().into_iter().fold(ShareOffsets::of(group), set)).wait().map_err(plainly)?;
+        admin.alter(plan.clone().into_iter().fold(ShareOffsets::of(group), set)).wait().map_err(Ended::plain)?;
     }
     let plans: BTreeMap<String, Plan> = (!plan.is_empty()).then(|| (group.to_owned(), plan)).into_iter().collect();
-    match arguments.export {
-        true => output::line(sheet::write(&plans, true)),
-        false => reset::print_table(&plans),
-    }
+    arguments.options.print_plans(&plans);
     Ok(())
-}
-
-/// Kafka's tool prints these failures without the name of their exception.
-fn plainly(error: RequestError) -> Ended {
-    Ended::Failed(Trouble::from(error).text())
 }

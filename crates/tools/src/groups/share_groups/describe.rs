@@ -1,48 +1,23 @@
-//! The list of share groups, and their offsets, members and states.
+//! The offsets, members and states of share groups.
 
-use super::{Arguments, chosen, listed};
-use crate::groups::consumer_groups::rows::{WIDE, line, width};
-use crate::groups::consumer_groups::{Ended, names, print_error};
+use super::{Arguments, chosen};
+use crate::groups::ended::{Ended, print_error};
+use crate::groups::table::{self, Column, WIDE, assignment, cell};
 use crate::output;
 use ottla_client::admin::{Coordinator, GroupDescription, MemberDescription, ShareGroup, ShareOffsets};
-use ottla_client::{Admin, Wait, by_topic};
-
-/// The states that a share group may be in.
-const STATES: [&str; 3] = ["Stable", "Dead", "Empty"];
-
-/// How wide a column is.
-#[derive(Clone, Copy)]
-enum Width {
-    Fixed(usize),
-    /// As wide as its longest cell, and at least this.
-    AtLeast(usize),
-}
-
-/// Prints the groups' names; with --state as a table.
-pub(super) fn list(admin: &Admin, arguments: &Arguments) -> Result<(), Ended> {
-    let states = names(arguments.state.as_ref(), &STATES, "Invalid state list", "Valid states are")?;
-    let groups = listed(admin, &states)?;
-    if arguments.state.is_none() {
-        groups.iter().for_each(|group| output::line(&group.name));
-        return Ok(());
-    }
-    let widths = [width(WIDE, groups.iter().map(|group| group.name.as_str()))];
-    output::line(line(&widths, &["GROUP", "STATE"]));
-    groups.iter().for_each(|group| output::line(line(&widths, &[&group.name, &group.state])));
-    Ok(())
-}
+use ottla_client::{Admin, Wait};
 
 /// Prints a table for each group.
 pub(super) fn groups(admin: &Admin, arguments: &Arguments) -> Result<(), Ended> {
     let names = chosen(admin, arguments)?;
     let described = names.iter().map(|name| admin.describe(ShareGroup::named(name)).wait());
     for group in described.collect::<Result<Vec<_>, _>>()? {
-        if arguments.members {
-            members(&group, arguments.verbose);
-        } else if arguments.state.is_some() {
-            state(admin, &group, arguments.verbose)?;
+        if arguments.options.members {
+            members(&group, arguments.options.verbose);
+        } else if arguments.options.state.is_some() {
+            state(admin, &group, arguments.options.verbose)?;
         } else {
-            offsets(admin, &group.name, arguments.verbose)?;
+            offsets(admin, &group.name, arguments.options.verbose)?;
         }
     }
     Ok(())
@@ -54,20 +29,19 @@ fn offsets(admin: &Admin, group: &str, verbose: bool) -> Result<(), Ended> {
         output::line(format_args!("\nShare group '{group}' has no offset information."));
         return Ok(());
     }
-    let text = |number: Option<i64>| number.map_or_else(|| "-".to_owned(), |number| number.to_string());
     let rows = offsets.into_iter().map(|(place, offset)| {
-        let epoch = text(offset.leader_epoch.map(i64::from));
-        [group.to_owned(), place.topic, place.partition.to_string(), epoch, text(offset.start), text(offset.lag)]
+        let epoch = cell(offset.leader_epoch);
+        [group.to_owned(), place.topic, place.partition.to_string(), epoch, cell(offset.start), cell(offset.lag)]
     });
     let columns = [
-        ("GROUP", Width::AtLeast(WIDE)),
-        ("TOPIC", Width::AtLeast(WIDE)),
-        ("PARTITION", Width::Fixed(10)),
-        ("LEADER-EPOCH", Width::Fixed(13)),
-        ("START-OFFSET", Width::Fixed(13)),
-        ("LAG", Width::Fixed(0)),
+        Column::growing("GROUP", WIDE),
+        Column::growing("TOPIC", WIDE),
+        Column::fixed("PARTITION", 10),
+        Column::fixed("LEADER-EPOCH", 13).only_if(verbose),
+        Column::fixed("START-OFFSET", 13),
+        Column::last("LAG"),
     ];
-    print_table(columns, &rows.collect::<Vec<_>>(), verbose);
+    table::print_apart(&columns, &rows.collect::<Vec<_>>());
     Ok(())
 }
 
@@ -79,14 +53,14 @@ fn state(admin: &Admin, group: &GroupDescription, verbose: bool) -> Result<(), E
     let members = group.members.len().to_string();
     let row = [group.name.clone(), coordinator, group.state.clone(), own.to_string(), assignment.to_string(), members];
     let columns = [
-        ("GROUP", Width::AtLeast(WIDE)),
-        ("COORDINATOR (ID)", Width::AtLeast(25)),
-        ("STATE", Width::Fixed(WIDE)),
-        ("GROUP-EPOCH", Width::Fixed(12)),
-        ("ASSIGNMENT-EPOCH", Width::Fixed(17)),
-        ("#MEMBERS", Width::Fixed(0)),
+        Column::growing("GROUP", WIDE),
+        Column::growing("COORDINATOR (ID)", 25),
+        Column::fixed("STATE", WIDE),
+        Column::fixed("GROUP-EPOCH", 12).only_if(verbose),
+        Column::fixed("ASSIGNMENT-EPOCH", 17).only_if(verbose),
+        Column::last("#MEMBERS"),
     ];
-    print_table(columns, &[row], verbose);
+    table::print_apart(&columns, &[row]);
     Ok(())
 }
 
@@ -101,32 +75,23 @@ fn members(group: &GroupDescription, verbose: bool) {
             member.client.clone(),
             count,
             epoch,
-            assignment(member),
+            assignment(&member.assigned),
         ]
     };
     let mut rows: Vec<_> = group.members.iter().map(row).collect();
     rows.sort();
     let columns = [
-        ("GROUP", Width::AtLeast(WIDE)),
-        ("CONSUMER-ID", Width::AtLeast(WIDE)),
-        ("HOST", Width::AtLeast(WIDE)),
-        ("CLIENT-ID", Width::AtLeast(WIDE)),
-        ("#PARTITIONS", Width::Fixed(12)),
-        ("MEMBER-EPOCH", Width::Fixed(13)),
-        ("ASSIGNMENT", Width::Fixed(0)),
+        Column::growing("GROUP", WIDE),
+        Column::growing("CONSUMER-ID", WIDE),
+        Column::growing("HOST", WIDE),
+        Column::growing("CLIENT-ID", WIDE),
+        Column::fixed("#PARTITIONS", 12),
+        Column::fixed("MEMBER-EPOCH", 13).only_if(verbose),
+        Column::last("ASSIGNMENT"),
     ];
     if !rows.is_empty() {
-        print_table(columns, &rows, verbose);
+        table::print_apart(&columns, &rows);
     }
-}
-
-/// Returns `jobs:0,1;mails:2`.
-fn assignment(member: &MemberDescription) -> String {
-    let topics = by_topic(member.assigned.iter().map(|place| (place, ()))).into_iter().map(|(topic, partitions)| {
-        let numbers: Vec<String> = partitions.iter().map(|(partition, ())| partition.to_string()).collect();
-        format!("{topic}:{}", numbers.join(","))
-    });
-    topics.collect::<Vec<_>>().join(";")
 }
 
 fn note_state(group: &GroupDescription) {
@@ -134,19 +99,5 @@ fn note_state(group: &GroupDescription) {
         "Dead" => print_error(&format!("Share group '{}' does not exist.", group.name)),
         "Empty" => output::note(format_args!("\nShare group '{}' has no active members.", group.name)),
         _ => {}
-    }
-}
-
-/// Prints the columns of epochs only if `verbose`.
-fn print_table<const N: usize>(columns: [(&str, Width); N], rows: &[[String; N]], verbose: bool) {
-    let shown: Vec<usize> = (0..N).filter(|at| verbose || !columns[*at].0.ends_with("EPOCH")).collect();
-    let widths = shown.iter().map(|at| match columns[*at].1 {
-        Width::Fixed(fixed) => fixed,
-        Width::AtLeast(least) => width(least, rows.iter().map(|row| row[*at].as_str())),
-    });
-    let widths: Vec<usize> = widths.collect();
-    output::line(format_args!("\n{}", line(&widths, &shown.iter().map(|at| columns[*at].0).collect::<Vec<_>>())));
-    for row in rows {
-        output::line(line(&widths, &shown.iter().map(|at| &row[*at]).collect::<Vec<_>>()));
     }
 }

@@ -9,13 +9,18 @@ mod redrive;
 
 pub(crate) use arguments::Arguments;
 
-use crate::clients::member;
-use crate::connection::{self, Properties};
+use super::ended::Ended;
+use super::listing;
+use crate::connection::Properties;
 use crate::failure::Failure;
-use crate::groups::consumer_groups::Ended;
-use ottla_client::admin::{Configs, GroupListing};
-use ottla_client::{Admin, Groups, RequestError, Wait};
+use ottla_client::admin::Configs;
+use ottla_client::{Admin, RequestError, Wait};
 use std::time::Duration;
+
+/// The type of the groups.
+const KIND: &str = "Share";
+/// The states that a share group may be in.
+const STATES: [&str; 3] = ["Stable", "Dead", "Empty"];
 
 /// Does what the one action option says. Kafka's actions end with 0 even if they fail; --inspect and --redrive end with 1 then.
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
@@ -23,8 +28,8 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
     if !arguments.inspect && !arguments.redrive {
         return Ended::finish(act(arguments), "share");
     }
-    let timeout = Duration::from_millis(arguments.timeout);
-    let client = member::connect(&arguments.bootstrap_server, &properties(arguments)?, timeout)?;
+    let timeout = Duration::from_millis(arguments.options.timeout);
+    let client = arguments.options.bootstrap.client(&arguments.options.properties()?, timeout)?;
     for group in chosen(&client.admin(), arguments)? {
         match arguments.inspect {
             true => inspect::print(&client, &group, timeout)?,
@@ -35,37 +40,23 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
 }
 
 fn act(arguments: &Arguments) -> Result<(), Ended> {
-    let admin = connection::admin_with(&arguments.bootstrap_server, &properties(arguments)?)?;
-    if arguments.list {
-        describe::list(&admin, arguments)
-    } else if arguments.describe {
+    let admin = arguments.options.admin()?;
+    if arguments.options.list {
+        listing::print(&admin, &arguments.options, KIND, &STATES)
+    } else if arguments.options.describe {
         describe::groups(&admin, arguments)
-    } else if arguments.delete {
+    } else if arguments.options.delete {
         change::delete(&admin, arguments)
-    } else if arguments.reset_offsets {
+    } else if arguments.options.reset_offsets {
         change::reset_offsets(&admin, arguments)
     } else {
         change::delete_offsets(&admin, arguments)
     }
 }
 
-fn properties(arguments: &Arguments) -> Result<Properties, Failure> {
-    let mut properties = connection::properties(arguments.command_config.as_deref())?;
-    properties.insert("default.api.timeout.ms".to_owned(), arguments.timeout.to_string());
-    Ok(properties)
-}
-
-/// Returns the share groups in one of these states, or all.
-fn listed(admin: &Admin, states: &[&str]) -> Result<Vec<GroupListing>, RequestError> {
-    admin.list(states.iter().fold(Groups::all().of_kind("Share"), |groups, state| groups.in_state(*state))).wait()
-}
-
 /// Returns the groups that --group or --all-groups names, sorted.
 fn chosen(admin: &Admin, arguments: &Arguments) -> Result<Vec<String>, RequestError> {
-    let mut groups = match arguments.all_groups {
-        true => listed(admin, &[])?.into_iter().map(|listing| listing.name).collect(),
-        false => arguments.group.clone(),
-    };
+    let mut groups = listing::chosen(admin, &arguments.options, KIND)?;
     groups.sort();
     groups.dedup();
     Ok(groups)

@@ -10,12 +10,12 @@ use std::time::Duration;
 
 /// Sends the dead letters back that exist when it starts, and says what it has done.
 pub(super) fn run(client: &Client, group: &str, arguments: &Arguments) -> Result<(), Failure> {
-    let letters = DeadLetters::of(group).timeout(Duration::from_millis(arguments.timeout));
+    let letters = DeadLetters::of(group).timeout(Duration::from_millis(arguments.options.timeout));
     let letters = arguments.to.iter().fold(letters, DeadLetters::to);
     let mut list = |LeftOut { letter, place, offset, why }| {
         output::line(format_args!("Not sent: offset {offset} of {place} (letter {letter}): {why}."));
     };
-    let (sent, verb, sees) = match arguments.execute {
+    let (sent, verb, sees) = match arguments.options.execute {
         true => (letters.redrive(&client.admin(), &mut list).wait(), "went", "will see"),
         false => (letters.rehearse(&client.admin(), &mut list).wait(), "would go", "would see"),
     };

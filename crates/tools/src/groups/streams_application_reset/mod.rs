@@ -2,7 +2,7 @@
 
 mod places;
 
-use crate::connection::{self, Trouble};
+use crate::connection::{Bootstrap, Trouble};
 use crate::failure::Failure;
 use crate::output;
 use ottla_client::admin::{Group, GroupDescription, Members, StreamsGroup, Topics};
@@ -17,9 +17,8 @@ use std::collections::BTreeMap;
 /// first, and delete their state directories (state.dir) afterwards: results are wrong otherwise. Begin with --dry-run.
 #[derive(clap::Args, Debug)]
 pub struct Arguments {
-    /// Brokers to connect to, `host:port,…`.
-    #[arg(long, default_value = "localhost:9092")]
-    bootstrap_server: String,
+    #[command(flatten)]
+    bootstrap: Bootstrap,
     /// The application's application.id.
     #[arg(long)]
     application_id: String,
@@ -41,9 +40,6 @@ pub struct Arguments {
     /// Show what would be done.
     #[arg(long)]
     dry_run: bool,
-    /// Properties of the connection.
-    #[arg(long)]
-    command_config: Option<String>,
     /// The former name of --command-config.
     #[arg(long, hide = true)]
     config_file: Option<String>,
@@ -58,9 +54,8 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
 }
 
 fn reset(arguments: &Arguments) -> Result<(), Failure> {
-    let (newer, older) = (arguments.command_config.as_deref(), arguments.config_file.as_deref());
-    let config = connection::renamed(["command-config", "config-file"], newer, older)?;
-    let admin = connection::admin(&arguments.bootstrap_server, config)?;
+    let properties = arguments.bootstrap.properties_or("config-file", arguments.config_file.as_deref())?;
+    let admin = arguments.bootstrap.admin_with(&properties)?;
     require_stopped(&admin, arguments)?;
     let topics = admin.list(Topics::all().without_internal()).wait()?;
     let topics = topics.into_iter().map(|topic| (topic.name, topic.partitions.len())).collect();

@@ -1,7 +1,7 @@
 //! Where the offsets of input topics go, by the option that says so.
 
-use super::super::consumer_groups::reset::{Plan, sheet};
 use crate::failure::Failure;
+use crate::groups::reset::{Plan, sheet};
 use crate::{output, text, when};
 use ottla_client::admin::{Correction, Positions};
 use ottla_client::{Admin, At, Offsets, Partitions, Wait};

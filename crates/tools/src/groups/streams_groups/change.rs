@@ -1,9 +1,10 @@
 //! Changes to streams groups without members: their offsets are moved or deleted, or they are deleted with their internal topics.
 
-use super::super::consumer_groups::reset::{self, plan, sheet};
-use super::super::consumer_groups::{Ended, delete, print_error, usage};
 use super::Arguments;
 use crate::connection::Trouble;
+use crate::groups::deletion::{self, Report};
+use crate::groups::ended::{Ended, print_error, usage};
+use crate::groups::reset::{self, plan};
 use crate::output;
 use ottla_client::admin::{Group, StreamsGroup, StreamsGroupDescription};
 use ottla_client::{Admin, Offsets, Partitions, Topic, Wait};
@@ -12,30 +13,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// Deletes groups, and prints what has become of each.
 pub(super) fn delete(admin: &Admin, arguments: &Arguments, groups: &[String]) -> Result<(), Ended> {
-    let (mut deleted, mut failed, mut topics) = (Vec::new(), Vec::new(), Vec::new());
+    let mut report = Report::default();
+    let mut topics = Vec::new();
     for name in groups.iter().collect::<BTreeSet<_>>() {
-        match delete_group(admin, name) {
-            Ok(group) => {
-                deleted.push(format!("'{name}'"));
-                topics.extend(topics_to_delete(arguments, &group));
-            }
-            Err(Ended::Failed(why) | Ended::Usage(why)) => {
-                failed.push(format!("* Group '{name}' could not be deleted due to: {why}"));
-            }
-        }
+        let result = delete_group(admin, name).map(|group| topics.extend(topics_to_delete(arguments, &group)));
+        report.add(name, result.map_err(|(Ended::Failed(why) | Ended::Usage(why))| why));
     }
-    let deleted = deleted.join(", ");
-    if failed.is_empty() {
-        output::line(format_args!("Deletion of requested streams groups ({deleted}) was successful."));
-    } else {
-        print_error("Deletion of some streams groups failed:");
-        output::line(failed.join("\n"));
-    }
-    if !failed.is_empty() && !deleted.is_empty() {
-        output::line(format_args!("\nThese streams groups were deleted successfully: {deleted}."));
-    }
+    report.print("streams", ".");
     if !topics.is_empty() {
         delete_topics(admin, &topics)?;
+        let deleted = report.deleted();
         output::line(format_args!(
             "Deletion of associated internal topics of the streams groups ({deleted}) was successful."
         ));
@@ -59,15 +46,13 @@ pub(super) fn reset(admin: &Admin, arguments: &Arguments, groups: &[String]) -> 
     let mut plans = BTreeMap::new();
     for name in groups {
         let group = described(admin, name)?;
-        if let Some(state) = group.as_ref().map(|group| &group.state).filter(|state| *state != "Empty") {
-            let why = format!("but the current state is {state}.");
-            print_error(&format!("Assignments can only be reset if the group '{name}' is inactive, {why}"));
+        if group.as_ref().is_some_and(|group| !reset::is_inactive(name, &group.state)) {
             continue;
         }
         let places = places_to_reset(admin, arguments, name)?;
-        let scenario = arguments.target.scenario(groups.len() == 1)?;
+        let scenario = arguments.options.target.required(&arguments.shift, groups.len() == 1)?;
         let plan = plan::plan(admin, scenario, name, &places, || reset::committed(admin, name))?;
-        if arguments.execute {
+        if arguments.options.execute {
             reset::commit(admin, name, &plan)?;
         }
         plans.insert(name.clone(), plan);
@@ -75,11 +60,7 @@ pub(super) fn reset(admin: &Admin, arguments: &Arguments, groups: &[String]) -> 
             delete_topics(admin, &topics_to_delete(arguments, &group))?;
         }
     }
-    if arguments.export {
-        output::line(sheet::write(&plans, arguments.group.len() == 1));
-    } else {
-        reset::print_table(&plans);
-    }
+    arguments.options.print_plans(&plans);
     Ok(())
 }
 
@@ -87,7 +68,7 @@ fn places_to_reset(admin: &Admin, arguments: &Arguments, name: &str) -> Result<P
     if arguments.all_input_topics {
         return inputs(admin, name);
     }
-    if arguments.input_topic.is_empty() && arguments.target.from_file.is_none() {
+    if arguments.input_topic.is_empty() && arguments.options.target.from_file.is_none() {
         return usage("One of the reset scopes should be defined: --all-input-topics, --input-topic.");
     }
     let places = reset::of_topics(admin, &arguments.input_topic)?;
@@ -105,7 +86,7 @@ pub(super) fn delete_offsets(admin: &Admin, arguments: &Arguments, name: &str) -
         true => inputs(admin, name)?.iter().map(|place| format!("{}:{}", place.topic, place.partition)).collect(),
         false => arguments.input_topic.clone(),
     };
-    delete::offsets_of(admin, name, &topics)
+    deletion::offsets_of(admin, name, &topics)
 }
 
 /// Returns the partitions of the user's topics in which the group has offsets.

@@ -1,8 +1,8 @@
 //! The four views of a streams group: lag, members, state and topology.
 
-use super::super::consumer_groups::rows::{WIDE, line, width};
-use super::super::consumer_groups::{Ended, print_error};
 use super::Arguments;
+use crate::groups::ended::{Ended, print_error};
+use crate::groups::table::{self, Column, WIDE, cell};
 use crate::output;
 use ottla_client::admin::{Coordinator, LogOffsets, StreamsGroup, StreamsGroupDescription, Tasks};
 use ottla_client::{Admin, At, Offsets, Partitions, TopicPartition, Wait};
@@ -10,9 +10,6 @@ use std::collections::BTreeMap;
 
 /// Least width of the columns with long titles.
 const WIDER: usize = 25;
-
-/// A column: its title, its least width, and whether it is shown without --verbose.
-type Column = (&'static str, usize, bool);
 
 /// Prints the view that the options choose.
 pub(super) fn print(admin: &Admin, arguments: &Arguments, name: &str) -> Result<(), Ended> {
@@ -24,43 +21,38 @@ pub(super) fn print(admin: &Admin, arguments: &Arguments, name: &str) -> Result<
     if group.members.is_empty() {
         print_error(&format!("Streams group '{name}' has no active members."));
     }
-    if arguments.members {
-        members(&group, arguments);
+    if arguments.options.members {
+        members(&group, arguments.options.verbose);
         Ok(())
-    } else if arguments.state.is_some() {
-        state(admin, &group, arguments)
+    } else if arguments.options.state.is_some() {
+        state(admin, &group, arguments.options.verbose)
     } else {
-        lag(admin, &group, arguments)
+        lag(admin, &group, arguments.options.verbose)
     }
 }
 
-fn table(columns: &[Column], rows: &[Vec<String>], arguments: &Arguments) {
-    let shown: Vec<usize> = (0..columns.len()).filter(|at| arguments.verbose || columns[*at].2).collect();
-    let widths = shown.iter().map(|at| width(columns[*at].1, rows.iter().map(|row| row[*at].as_str())));
-    let widths: Vec<usize> = widths.take(shown.len() - 1).collect();
+/// Prints a table, unless it has no rows.
+fn print_rows<const N: usize>(columns: &[Column; N], rows: &[[String; N]]) {
     if !rows.is_empty() {
-        output::line(line(&widths, &shown.iter().map(|at| columns[*at].0).collect::<Vec<_>>()));
-    }
-    for row in rows {
-        output::line(line(&widths, &shown.iter().map(|at| &row[*at]).collect::<Vec<_>>()));
+        table::print(columns, rows);
     }
 }
 
-fn members(group: &StreamsGroupDescription, arguments: &Arguments) {
+fn members(group: &StreamsGroupDescription, verbose: bool) {
     let columns = [
-        ("GROUP", WIDE, true),
-        ("TARGET-ASSIGNMENT-EPOCH", WIDER, false),
-        ("TOPOLOGY-EPOCH", WIDE, false),
-        ("MEMBER", WIDE, true),
-        ("MEMBER-PROTOCOL", WIDE, false),
-        ("MEMBER-EPOCH", WIDE, false),
-        ("PROCESS", WIDE, true),
-        ("CLIENT-ID", WIDE, true),
-        ("ASSIGNMENTS", 0, true),
+        Column::growing("GROUP", WIDE),
+        Column::growing("TARGET-ASSIGNMENT-EPOCH", WIDER).only_if(verbose),
+        Column::growing("TOPOLOGY-EPOCH", WIDE).only_if(verbose),
+        Column::growing("MEMBER", WIDE),
+        Column::growing("MEMBER-PROTOCOL", WIDE).only_if(verbose),
+        Column::growing("MEMBER-EPOCH", WIDE).only_if(verbose),
+        Column::growing("PROCESS", WIDE),
+        Column::growing("CLIENT-ID", WIDE),
+        Column::last("ASSIGNMENTS"),
     ];
     let rows = group.members.iter().map(|member| {
-        let target = if arguments.verbose { tasks("TARGET-", &member.target) } else { String::new() };
-        vec![
+        let target = if verbose { tasks("TARGET-", &member.target) } else { String::new() };
+        [
             group.name.clone(),
             group.assignment_epoch.to_string(),
             group.topology_epoch.to_string(),
@@ -72,7 +64,7 @@ fn members(group: &StreamsGroupDescription, arguments: &Arguments) {
             tasks("", &member.assigned) + &target,
         ]
     });
-    table(&columns, &rows.collect::<Vec<_>>(), arguments);
+    print_rows(&columns, &rows.collect::<Vec<_>>());
 }
 
 /// Returns tasks as `ACTIVE: 0:[0,1]; 1:[2]; `.
@@ -89,18 +81,18 @@ fn tasks(prefix: &str, tasks: &Tasks) -> String {
     text
 }
 
-fn state(admin: &Admin, group: &StreamsGroupDescription, arguments: &Arguments) -> Result<(), Ended> {
+fn state(admin: &Admin, group: &StreamsGroupDescription, verbose: bool) -> Result<(), Ended> {
     let columns = [
-        ("GROUP", WIDE, true),
-        ("COORDINATOR (ID)", WIDER, true),
-        ("ASSIGNOR", WIDE, true),
-        ("STATE", WIDER, true),
-        ("GROUP-EPOCH", WIDE, false),
-        ("TARGET-ASSIGNMENT-EPOCH", WIDER, false),
-        ("#MEMBERS", 0, true),
+        Column::growing("GROUP", WIDE),
+        Column::growing("COORDINATOR (ID)", WIDER),
+        Column::growing("ASSIGNOR", WIDE),
+        Column::growing("STATE", WIDER),
+        Column::growing("GROUP-EPOCH", WIDE).only_if(verbose),
+        Column::growing("TARGET-ASSIGNMENT-EPOCH", WIDER).only_if(verbose),
+        Column::last("#MEMBERS"),
     ];
     let broker = admin.describe(Coordinator::of_group(&group.name)).wait()?;
-    let row = vec![
+    let row = [
         group.name.clone(),
         format!("{}:{} ({})", broker.host, broker.port, broker.id.0),
         group.assignor.clone(),
@@ -109,39 +101,38 @@ fn state(admin: &Admin, group: &StreamsGroupDescription, arguments: &Arguments) 
         group.assignment_epoch.to_string(),
         group.members.len().to_string(),
     ];
-    table(&columns, &[row], arguments);
+    table::print(&columns, &[row]);
     Ok(())
 }
 
 /// Prints the lag in the partitions of active tasks. A group without members has it for the partitions with offsets.
-fn lag(admin: &Admin, group: &StreamsGroupDescription, arguments: &Arguments) -> Result<(), Ended> {
+fn lag(admin: &Admin, group: &StreamsGroupDescription, verbose: bool) -> Result<(), Ended> {
     let columns = [
-        ("GROUP", WIDE, true),
-        ("TOPIC", WIDE, true),
-        ("PARTITION", 10, true),
-        ("CURRENT-OFFSET", WIDE, false),
-        ("LEADER-EPOCH", WIDE, false),
-        ("LOG-END-OFFSET", WIDE, false),
-        ("OFFSET-LAG", 0, true),
+        Column::growing("GROUP", WIDE),
+        Column::growing("TOPIC", WIDE),
+        Column::growing("PARTITION", 10),
+        Column::growing("CURRENT-OFFSET", WIDE).only_if(verbose),
+        Column::growing("LEADER-EPOCH", WIDE).only_if(verbose),
+        Column::growing("LOG-END-OFFSET", WIDE).only_if(verbose),
+        Column::last("OFFSET-LAG"),
     ];
     let committed = admin.describe(Offsets::of(&group.name)).wait()?;
     let places = if group.members.is_empty() { committed.keys().cloned().collect() } else { read_by_members(group) };
     let (starts, ends) = (log_offsets(admin, &places, At::Earliest)?, log_offsets(admin, &places, At::Latest)?);
-    let number = |value: Option<i64>| value.map_or_else(|| "-".to_owned(), |value| value.to_string());
     let rows = ends.iter().map(|(place, end)| {
         let known = committed.get(place);
         let next = known.map(|known| known.offset).or(starts.get(place).copied());
-        vec![
+        [
             group.name.clone(),
             place.topic.clone(),
             place.partition.to_string(),
-            number(known.map(|known| known.offset)),
-            number(known.and_then(|known| known.leader_epoch).map(i64::from)),
+            cell(known.map(|known| known.offset)),
+            cell(known.and_then(|known| known.leader_epoch)),
             end.to_string(),
-            number(next.map(|next| end - next)),
+            cell(next.map(|next| end - next)),
         ]
     });
-    table(&columns, &rows.collect::<Vec<_>>(), arguments);
+    print_rows(&columns, &rows.collect::<Vec<_>>());
     Ok(())
 }
 

@@ -1,18 +1,17 @@
 //! The options of `ottla console-producer`, as `kafka-console-producer` has them, and what they come to.
 
 use crate::clients::Settings;
-use crate::connection::renamed;
+use crate::connection::{Bootstrap, renamed};
 use crate::failure::Failure;
-use crate::properties;
+use crate::properties::{self, pairs};
 use std::collections::BTreeMap;
 use std::path::Path;
 
 /// Send lines from standard input to a topic.
 #[derive(clap::Args, Debug)]
 pub struct Arguments {
-    /// Brokers to connect to, `host:port,…`.
-    #[arg(long, default_value = "localhost:9092")]
-    bootstrap_server: String,
+    #[command(flatten)]
+    bootstrap: Bootstrap,
     /// The topic to send to.
     #[arg(long)]
     topic: String,
@@ -61,15 +60,12 @@ pub struct Arguments {
     /// A file with properties of the reader; --reader-property goes before it.
     #[arg(long)]
     reader_config: Option<String>,
-    /// A setting of the producer, `linger.ms=10`; may be repeated.
+    /// A setting of the producer, `linger.ms=10`; may be repeated, and goes before --command-config.
     #[arg(long)]
     command_property: Vec<String>,
     /// The same under its old name.
     #[arg(long)]
     producer_property: Vec<String>,
-    /// A file with settings of the producer; --command-property goes before it.
-    #[arg(long)]
-    command_config: Option<String>,
     /// The same under its old name.
     #[arg(long = "producer.config")]
     producer_config: Option<String>,
@@ -102,14 +98,12 @@ impl Arguments {
         let given = (&self.command_property[..], &self.producer_property[..]);
         let names = ["command-property", "producer-property"];
         renamed(names, given.0.first().map(String::as_str), given.1.first().map(String::as_str))?;
-        let files = (self.command_config.as_deref(), self.producer_config.as_deref());
-        let file = renamed(["command-config", "producer.config"], files.0, files.1)?;
-        let mut settings = crate::connection::properties(file)?;
+        let mut settings = self.bootstrap.properties_or("producer.config", self.producer_config.as_deref())?;
         settings.extend(pairs(given.0)?);
         settings.extend(pairs(given.1)?);
         let number = |value: Option<u64>| value.map(|value| value.to_string());
         let options = [
-            ("bootstrap.servers", Some(self.bootstrap_server.clone())),
+            ("bootstrap.servers", Some(self.bootstrap.bootstrap_server.clone())),
             ("compression.type", Some(self.compression_codec.clone())),
             ("batch.size", number(self.batch_size)),
             ("linger.ms", number(self.timeout)),
@@ -126,11 +120,6 @@ impl Arguments {
         settings.entry("retries".to_owned()).or_insert_with(|| "10".to_owned());
         Settings::read(self.topic.clone(), settings)
     }
-}
-
-/// Properties given as arguments.
-fn pairs(arguments: &[String]) -> Result<BTreeMap<String, String>, Failure> {
-    arguments.iter().map(|text| properties::pair(text).map_err(|error| Failure::new(error.to_string()))).collect()
 }
 
 #[cfg(test)]

@@ -9,8 +9,7 @@ mod throttle;
 mod verify;
 
 use super::partition_file;
-use crate::connection::Connection;
-use crate::connection::Trouble;
+use crate::connection::{Connection, Trouble};
 use crate::failure::Failure;
 use crate::output;
 use ottla_client::RequestError;

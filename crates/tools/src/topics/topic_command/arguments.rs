@@ -1,15 +1,13 @@
 //! The options of `ottla topics`, as `kafka-topics` has them.
 
+use crate::connection::Bootstrap;
+
 /// Create, delete, describe, or change a topic.
 #[derive(clap::Args, Debug)]
 #[command(group = clap::ArgGroup::new("action").required(true).args(["create", "delete", "alter", "list", "describe"]))]
 pub struct Arguments {
-    /// Brokers to connect to, `host:port,…`.
-    #[arg(long, default_value = "localhost:9092")]
-    pub(crate) bootstrap_server: String,
-    /// Properties of the connection.
-    #[arg(long)]
-    pub(crate) command_config: Option<String>,
+    #[command(flatten)]
+    pub(crate) bootstrap: Bootstrap,
     /// List all topics.
     #[arg(long)]
     pub(crate) list: bool,

@@ -30,7 +30,7 @@ pub(super) fn describe(admin: &Admin, arguments: &Arguments, topics: &[TopicDesc
         if let Some(limit) = arguments.partition_size_limit_per_response {
             topic = topic.page(limit);
         }
-        let partitions = admin.describe(topic).wait().map_err(|error| Failure::new(error.to_string()))?.partitions;
+        let partitions = admin.describe(topic).wait().map_err(Failure::of)?.partitions;
         // A reassignment ends when all replicas are in sync, so a healthy cluster needs no request to the controller.
         if running.is_none() && partitions.iter().any(|partition| partition.isr.len() < partition.replicas.len()) {
             running = Some(reassignments(admin)?);

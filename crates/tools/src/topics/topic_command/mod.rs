@@ -7,7 +7,6 @@ mod select;
 
 pub(crate) use arguments::Arguments;
 
-use crate::connection;
 use crate::failure::Failure;
 use crate::output;
 use std::io::{self, IsTerminal};
@@ -37,12 +36,12 @@ fn settings_refused(arguments: &Arguments) -> String {
         "Option combination \"[[bootstrap-server], [config]]\" can't be used with option \"[alter]\" (To alter topic \
          configurations, the kafka-configs tool can be used.)\nottla configs --bootstrap-server {} --alter --topic \
          {topic} --add-config {settings}",
-        arguments.bootstrap_server
+        arguments.bootstrap.bootstrap_server
     )
 }
 
 fn act(arguments: &Arguments) -> Result<(), Failure> {
-    let admin = connection::admin(&arguments.bootstrap_server, arguments.command_config.as_deref())?;
+    let admin = arguments.bootstrap.admin()?;
     if arguments.create {
         return change::create(&admin, arguments);
     }

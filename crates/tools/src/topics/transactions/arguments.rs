@@ -1,14 +1,13 @@
 //! Options of `ottla transactions`, as `kafka-transactions` names them.
 
+use crate::connection::{Bootstrap, required};
+
 /// Analyze transactions, and recover from those that hang.
 #[derive(clap::Args, Debug)]
+#[command(mut_arg("bootstrap_server", required))]
 pub struct Arguments {
-    /// Brokers to connect to, `host:port,…`.
-    #[arg(long)]
-    pub(super) bootstrap_server: String,
-    /// Properties of the connection.
-    #[arg(long, value_name = "FILE")]
-    pub(super) command_config: Option<String>,
+    #[command(flatten)]
+    pub(super) bootstrap: Bootstrap,
     #[command(subcommand)]
     pub(super) command: Command,
 }

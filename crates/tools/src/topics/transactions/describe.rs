@@ -1,9 +1,10 @@
 //! `ottla transactions describe` and `describe-producers`.
 
 use super::arguments::{Describe, DescribeProducers};
-use super::{failed, table};
+use super::failed;
 use crate::connection::Trouble;
 use crate::failure::Failure;
+use crate::output;
 use crate::when::now_ms;
 use ottla_client::admin::{Coordinator, ProducerState, Producers, Transaction, TransactionDescription};
 use ottla_client::{Admin, TopicPartition, Wait};
@@ -48,7 +49,7 @@ pub(super) fn transaction(admin: &Admin, describe: &Describe) -> Result<(), Fail
         or_none(found.started_ms.map(|start| now_ms() - start)),
         partitions.join(","),
     ];
-    table::print(TRANSACTION, &[row]);
+    output::table(&TRANSACTION, &[row]);
     Ok(())
 }
 
@@ -88,7 +89,7 @@ pub(super) fn producers(admin: &Admin, describe: &DescribeProducers) -> Result<(
             ]
         })
         .collect();
-    table::print(PRODUCERS, &rows);
+    output::table(&PRODUCERS, &rows);
     Ok(())
 }
 

@@ -2,8 +2,9 @@
 
 use super::arguments::FindHanging;
 use super::describe::known;
-use super::{failed, table};
+use super::failed;
 use crate::failure::Failure;
+use crate::output;
 use crate::when::now_ms;
 use ottla_client::admin::{Brokers, HangingTransactions, ProducerState, Producers, Topics};
 use ottla_client::{Admin, Topic, TopicPartition, Wait};
@@ -106,5 +107,5 @@ fn print(hanging: &[Open]) {
             ]
         })
         .collect();
-    table::print(HEADERS, &rows);
+    output::table(&HEADERS, &rows);
 }

@@ -1,8 +1,9 @@
 //! `ottla transactions list`.
 
 use super::arguments::List;
-use super::{failed, table};
+use super::failed;
 use crate::failure::Failure;
+use crate::output;
 use ottla_client::admin::Transactions;
 use ottla_client::{Admin, Wait};
 use std::time::Duration;
@@ -21,6 +22,6 @@ pub(super) fn run(admin: &Admin, list: &List) -> Result<(), Failure> {
         .into_iter()
         .map(|one| [one.id, one.coordinator.to_string(), one.producer.to_string(), one.state])
         .collect();
-    table::print(["TransactionalId", "Coordinator", "ProducerId", "TransactionState"], &rows);
+    output::table(&["TransactionalId", "Coordinator", "ProducerId", "TransactionState"], &rows);
     Ok(())
 }

@@ -5,11 +5,10 @@ mod arguments;
 mod describe;
 mod hanging;
 mod list;
-mod table;
 
 pub(crate) use arguments::Arguments;
 
-use crate::connection::{self, Trouble};
+use crate::connection::Trouble;
 use crate::failure::Failure;
 use arguments::Command;
 use ottla_client::Wait;
@@ -17,7 +16,7 @@ use ottla_client::admin::Transaction;
 
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
-    let admin = connection::admin(&arguments.bootstrap_server, arguments.command_config.as_deref())?;
+    let admin = arguments.bootstrap.admin()?;
     match &arguments.command {
         Command::List(list) => list::run(&admin, list),
         Command::Describe(describe) => describe::transaction(&admin, describe),

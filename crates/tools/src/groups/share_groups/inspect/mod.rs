@@ -4,7 +4,7 @@ mod reason;
 
 use super::settings;
 use crate::failure::Failure;
-use crate::groups::consumer_groups::rows::{line, width};
+use crate::groups::table::{self, Column, width};
 use crate::output;
 use crate::when::now_ms;
 use ottla_client::admin::{
@@ -41,10 +41,9 @@ pub(super) fn print(client: &Client, name: &str, timeout: Duration) -> Result<()
         output::line("It has no partitions: no member has subscribed to a topic that exists.");
         return Ok(());
     }
-    let widths: Vec<usize> =
-        (0..3).map(|at| 1 + width(TITLES[at].len(), rows.iter().map(|row| row[at].as_str()))).collect();
-    output::line(format_args!("\n{}", line(&widths, &TITLES)));
-    rows.iter().for_each(|row| output::line(line(&widths, row)));
+    let column =
+        |at: usize| Column::fixed(TITLES[at], 1 + width(TITLES[at].len(), rows.iter().map(|row| row[at].as_str())));
+    table::print_apart(&[column(0), column(1), column(2), Column::last(TITLES[3])], &rows);
     let sentences = if sentences.is_empty() { "Every record is finished.".to_owned() } else { sentences.join("\n") };
     output::line(format_args!("\n{sentences}"));
     Ok(())

@@ -5,7 +5,7 @@ use ottla_client::TopicPartition;
 use std::collections::BTreeMap;
 
 /// The lines of all plans, each with its end of line; without the group when there is but one.
-pub(crate) fn write(plans: &BTreeMap<String, Plan>, single: bool) -> String {
+pub(in crate::groups) fn write(plans: &BTreeMap<String, Plan>, single: bool) -> String {
     let mut text = String::new();
     for (group, plan) in plans {
         for (place, offset) in plan {
@@ -26,7 +26,7 @@ fn quoted(field: &str) -> String {
 }
 
 /// The plans in a sheet. Lines of three fields belong to the `only` group.
-pub(crate) fn read(text: &str, only: Option<&str>) -> Result<BTreeMap<String, Plan>, String> {
+pub(in crate::groups) fn read(text: &str, only: Option<&str>) -> Result<BTreeMap<String, Plan>, String> {
     let mut plans: BTreeMap<String, Plan> = BTreeMap::new();
     for (at, line) in text.lines().enumerate().filter(|(_, line)| !line.trim().is_empty()) {
         let wrong = |what: &str| format!("line {} of the file, {line:?}, {what}", at + 1);

@@ -1,19 +1,18 @@
 //! Where offsets move to, by the option that says so.
 
-use super::super::{Ended, print_error};
 use super::{Plan, sheet};
-use crate::connection::Trouble;
+use crate::groups::ended::{Ended, print_error};
 use crate::output;
 use crate::text;
 use crate::when;
 use ottla_client::admin::{Correction, Positions};
-use ottla_client::{Admin, At, Partitions, RequestError, Topic, TopicPartition, Wait};
+use ottla_client::{Admin, At, Partitions, Topic, TopicPartition, Wait};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 /// The option that says where offsets move to.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Scenario<'a> {
+pub(in crate::groups) enum Scenario<'a> {
     Offset(i64),
     Earliest,
     Latest,
@@ -29,7 +28,7 @@ pub(crate) enum Scenario<'a> {
 }
 
 /// Returns the new offset of each of `places`. `committed` reads the offsets that the group has now.
-pub(crate) fn plan(
+pub(in crate::groups) fn plan(
     admin: &Admin,
     scenario: Scenario<'_>,
     group: &str,
@@ -52,11 +51,11 @@ pub(crate) fn plan(
 }
 
 /// Refuses partitions that do not exist or have no leader.
-pub(crate) fn check(admin: &Admin, places: &Partitions) -> Result<(), Ended> {
+pub(in crate::groups) fn check(admin: &Admin, places: &Partitions) -> Result<(), Ended> {
     let topics: BTreeSet<&str> = places.iter().map(|place| place.topic.as_str()).collect();
     let mut has_leader = BTreeMap::new();
     for name in topics {
-        let topic = admin.describe(Topic::named(name)).wait().map_err(wrapped)?;
+        let topic = admin.describe(Topic::named(name)).wait().map_err(Ended::wrapped)?;
         let partitions = topic.partitions.iter();
         has_leader.extend(partitions.map(|found| (TopicPartition::new(name, found.partition), found.leader.is_some())));
     }
@@ -72,14 +71,6 @@ pub(crate) fn check(admin: &Admin, places: &Partitions) -> Result<(), Ended> {
         return Err(Ended::Failed(format!("The partitions \"{orphans}\" have no leader")));
     }
     Ok(())
-}
-
-/// Kafka's tool wraps what happens here once more.
-fn wrapped(error: RequestError) -> Ended {
-    match Trouble::from(error) {
-        Trouble::Broken(failure) => failure.into(),
-        refused => Ended::Failed(format!("java.util.concurrent.ExecutionException: {refused}")),
-    }
 }
 
 /// The offset of each partition at a place.
@@ -133,7 +124,7 @@ fn within(admin: &Admin, wanted: Plan) -> Result<Plan, Ended> {
 /// Finds the offsets, and warns of each partition that does not have the wanted place.
 fn planned(admin: &Admin, wanted: Positions) -> Result<Plan, Ended> {
     let mut plan = Plan::new();
-    for (place, planned) in admin.describe(wanted).wait().map_err(wrapped)? {
+    for (place, planned) in admin.describe(wanted).wait().map_err(Ended::wrapped)? {
         let moved = |offset: i64, side: &str| {
             output::note(format_args!(
                 "WARN New offset ({offset}) is {side} offset for topic partition {place}. Value will be set to {}.",
