@@ -15,46 +15,47 @@ use std::ffi::OsString;
 use std::path::Path;
 use std::process::ExitCode;
 
-/// Kafka's script names (with or without `.sh`) and the subcommand that each stands for.
-const SCRIPTS: &[(&str, &str)] = &[
-    ("connect-distributed", "connect-distributed"),
-    ("connect-standalone", "connect-standalone"),
-    ("kafka-server-start", "server"),
-    ("kafka-server-stop", "server-stop"),
-    ("kafka-storage", "storage"),
-    ("kafka-rest-start", "kafka-rest"),
-    ("schema-registry-start", "schema-registry"),
-    ("kafka-topics", "topics"),
-    ("kafka-transactions", "transactions"),
-    ("kafka-console-producer", "console-producer"),
-    ("kafka-console-consumer", "console-consumer"),
-    ("kafka-consumer-groups", "consumer-groups"),
-    ("kafka-share-groups", "share-groups"),
-    ("kafka-console-share-consumer", "console-share-consumer"),
-    ("kafka-share-consumer-perf-test", "share-consumer-perf-test"),
-    ("kafka-verifiable-share-consumer", "verifiable-share-consumer"),
-    ("kafka-groups", "groups"),
-    ("kafka-get-offsets", "get-offsets"),
-    ("kafka-dump-log", "dump-log"),
-    ("kafka-acls", "acls"),
-    ("kafka-broker-api-versions", "broker-api-versions"),
-    ("kafka-client-metrics", "client-metrics"),
-    ("kafka-cluster", "cluster"),
-    ("kafka-configs", "configs"),
-    ("kafka-delegation-tokens", "delegation-tokens"),
-    ("kafka-delete-records", "delete-records"),
-    ("kafka-features", "features"),
-    ("kafka-leader-election", "leader-election"),
-    ("kafka-log-dirs", "log-dirs"),
-    ("kafka-metadata-quorum", "metadata-quorum"),
-    ("kafka-reassign-partitions", "reassign-partitions"),
-    ("kafka-streams-application-reset", "streams-application-reset"),
-    ("kafka-streams-groups", "streams-groups"),
-    ("kafka-consumer-perf-test", "consumer-perf-test"),
-    ("kafka-e2e-latency", "e2e-latency"),
-    ("kafka-producer-perf-test", "producer-perf-test"),
-    ("kafka-verifiable-consumer", "verifiable-consumer"),
-    ("kafka-verifiable-producer", "verifiable-producer"),
+/// Kafka's script names (with or without `.sh`), each with its subcommand and its class for `kafka-run-class`.
+/// Packages are left out, because most classes have moved between releases.
+const SCRIPTS: &[(&str, &str, Option<&str>)] = &[
+    ("connect-distributed", "connect-distributed", Some("ConnectDistributed")),
+    ("connect-standalone", "connect-standalone", Some("ConnectStandalone")),
+    ("kafka-server-start", "server", Some("Kafka")),
+    ("kafka-server-stop", "server-stop", None),
+    ("kafka-storage", "storage", Some("StorageTool")),
+    ("kafka-rest-start", "kafka-rest", None),
+    ("schema-registry-start", "schema-registry", None),
+    ("kafka-topics", "topics", Some("TopicCommand")),
+    ("kafka-transactions", "transactions", Some("TransactionsCommand")),
+    ("kafka-console-producer", "console-producer", Some("ConsoleProducer")),
+    ("kafka-console-consumer", "console-consumer", Some("ConsoleConsumer")),
+    ("kafka-consumer-groups", "consumer-groups", Some("ConsumerGroupCommand")),
+    ("kafka-share-groups", "share-groups", Some("ShareGroupCommand")),
+    ("kafka-console-share-consumer", "console-share-consumer", Some("ConsoleShareConsumer")),
+    ("kafka-share-consumer-perf-test", "share-consumer-perf-test", Some("ShareConsumerPerformance")),
+    ("kafka-verifiable-share-consumer", "verifiable-share-consumer", Some("VerifiableShareConsumer")),
+    ("kafka-groups", "groups", Some("GroupsCommand")),
+    ("kafka-get-offsets", "get-offsets", Some("GetOffsetShell")),
+    ("kafka-dump-log", "dump-log", Some("DumpLogSegments")),
+    ("kafka-acls", "acls", Some("AclCommand")),
+    ("kafka-broker-api-versions", "broker-api-versions", Some("BrokerApiVersionsCommand")),
+    ("kafka-client-metrics", "client-metrics", Some("ClientMetricsCommand")),
+    ("kafka-cluster", "cluster", Some("ClusterTool")),
+    ("kafka-configs", "configs", Some("ConfigCommand")),
+    ("kafka-delegation-tokens", "delegation-tokens", Some("DelegationTokenCommand")),
+    ("kafka-delete-records", "delete-records", Some("DeleteRecordsCommand")),
+    ("kafka-features", "features", Some("FeatureCommand")),
+    ("kafka-leader-election", "leader-election", Some("LeaderElectionCommand")),
+    ("kafka-log-dirs", "log-dirs", Some("LogDirsCommand")),
+    ("kafka-metadata-quorum", "metadata-quorum", Some("MetadataQuorumCommand")),
+    ("kafka-reassign-partitions", "reassign-partitions", Some("ReassignPartitionsCommand")),
+    ("kafka-streams-application-reset", "streams-application-reset", Some("StreamsResetter")),
+    ("kafka-streams-groups", "streams-groups", Some("StreamsGroupCommand")),
+    ("kafka-consumer-perf-test", "consumer-perf-test", Some("ConsumerPerformance")),
+    ("kafka-e2e-latency", "e2e-latency", Some("EndToEndLatency")),
+    ("kafka-producer-perf-test", "producer-perf-test", Some("ProducerPerformance")),
+    ("kafka-verifiable-consumer", "verifiable-consumer", Some("VerifiableConsumer")),
+    ("kafka-verifiable-producer", "verifiable-producer", Some("VerifiableProducer")),
 ];
 
 /// How the names of Kafka's scripts begin; a link with such a name never starts a broker by accident.
@@ -157,7 +158,7 @@ pub(crate) fn report(unparsed: &Unparsed) -> ExitCode {
             ExitCode::FAILURE
         }
         Unparsed::NoTool(script) => {
-            let known: Vec<&str> = SCRIPTS.iter().map(|(name, _)| *name).collect();
+            let known: Vec<&str> = SCRIPTS.iter().map(|(name, ..)| *name).collect();
             output::note(format_args!(
                 "{script} is a link to ottla {}, which does not have this tool. It has {}.",
                 env!("CARGO_PKG_VERSION"),
@@ -172,7 +173,7 @@ pub(crate) fn report(unparsed: &Unparsed) -> ExitCode {
 fn by_script_name(mut arguments: Vec<OsString>) -> Result<Vec<OsString>, Unparsed> {
     let name = arguments.first().and_then(|first| Path::new(first).file_name()).and_then(|name| name.to_str());
     let script = name.map(|name| name.strip_suffix(".sh").unwrap_or(name)).unwrap_or_default();
-    if let Some((_, command)) = SCRIPTS.iter().find(|(known, _)| script == *known) {
+    if let Some((_, command, _)) = SCRIPTS.iter().find(|(known, ..)| script == *known) {
         arguments.insert(1, OsString::from(command));
     } else if SCRIPT_FAMILIES.iter().any(|family| script.starts_with(family)) {
         return Err(Unparsed::NoTool(name.unwrap_or_default().to_owned()));

@@ -3,6 +3,7 @@
 
 mod features;
 mod sources;
+mod tools;
 
 use sources::{Source, crates, dependencies, sources};
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,46 +1,8 @@
 //! `kafka-run-class`: tools that are called by the name of their Java class.
 
+use super::SCRIPTS;
 use std::ffi::OsString;
 use std::path::Path;
-
-/// Kafka's classes and their scripts. Packages are left out, because most classes have moved between releases.
-const CLASSES: &[(&str, &str)] = &[
-    ("Kafka", "kafka-server-start"),
-    ("ConnectDistributed", "connect-distributed"),
-    ("ConnectStandalone", "connect-standalone"),
-    ("StorageTool", "kafka-storage"),
-    ("TopicCommand", "kafka-topics"),
-    ("TransactionsCommand", "kafka-transactions"),
-    ("ConsoleProducer", "kafka-console-producer"),
-    ("ConsoleConsumer", "kafka-console-consumer"),
-    ("ConsumerGroupCommand", "kafka-consumer-groups"),
-    ("ShareGroupCommand", "kafka-share-groups"),
-    ("ConsoleShareConsumer", "kafka-console-share-consumer"),
-    ("ShareConsumerPerformance", "kafka-share-consumer-perf-test"),
-    ("VerifiableShareConsumer", "kafka-verifiable-share-consumer"),
-    ("GroupsCommand", "kafka-groups"),
-    ("GetOffsetShell", "kafka-get-offsets"),
-    ("DumpLogSegments", "kafka-dump-log"),
-    ("AclCommand", "kafka-acls"),
-    ("BrokerApiVersionsCommand", "kafka-broker-api-versions"),
-    ("ClientMetricsCommand", "kafka-client-metrics"),
-    ("ClusterTool", "kafka-cluster"),
-    ("ConfigCommand", "kafka-configs"),
-    ("DelegationTokenCommand", "kafka-delegation-tokens"),
-    ("DeleteRecordsCommand", "kafka-delete-records"),
-    ("FeatureCommand", "kafka-features"),
-    ("LeaderElectionCommand", "kafka-leader-election"),
-    ("LogDirsCommand", "kafka-log-dirs"),
-    ("MetadataQuorumCommand", "kafka-metadata-quorum"),
-    ("ReassignPartitionsCommand", "kafka-reassign-partitions"),
-    ("StreamsGroupCommand", "kafka-streams-groups"),
-    ("StreamsResetter", "kafka-streams-application-reset"),
-    ("ConsumerPerformance", "kafka-consumer-perf-test"),
-    ("EndToEndLatency", "kafka-e2e-latency"),
-    ("ProducerPerformance", "kafka-producer-perf-test"),
-    ("VerifiableConsumer", "kafka-verifiable-consumer"),
-    ("VerifiableProducer", "kafka-verifiable-producer"),
-];
 
 /// Turns a call of `kafka-run-class` into a call of the class's own script. Other calls stay as they are.
 ///
@@ -68,9 +30,9 @@ pub(super) fn as_script(arguments: Vec<OsString>) -> Result<Vec<OsString>, Strin
 
 fn script(class: &str) -> Result<&'static str, String> {
     let is_kafkas = class.starts_with("kafka.") || class.starts_with("org.apache.kafka.");
-    let found = CLASSES.iter().find(|(name, _)| is_kafkas && class.rsplit('.').next() == Some(name));
-    found.map(|(_, script)| *script).ok_or_else(|| {
-        let known: Vec<&str> = CLASSES.iter().map(|(name, _)| *name).collect();
+    let found = SCRIPTS.iter().find(|(.., name)| is_kafkas && class.rsplit('.').next() == *name);
+    found.map(|(script, ..)| *script).ok_or_else(|| {
+        let known: Vec<&str> = SCRIPTS.iter().filter_map(|(.., name)| *name).collect();
         format!(
             "Could not find or load main class {class}. Ottla runs no Java; of Kafka's classes it has {}.",
             known.join(", ")
@@ -80,13 +42,13 @@ fn script(class: &str) -> Result<&'static str, String> {
 
 #[cfg(test)]
 mod tests {
-    use super::CLASSES;
+    use super::SCRIPTS;
     use crate::arguments::{Command, Unparsed, parse};
 
     #[test]
     fn classes_of_old_and_new_packages_choose_the_tool() {
         let run = |line: &str| parse(format!("bin/kafka-run-class.sh {line}").split(' ').map(Into::into));
-        for (class, _) in CLASSES {
+        for class in SCRIPTS.iter().filter_map(|(.., class)| *class) {
             assert!(matches!(run(&format!("org.apache.kafka.tools.{class} --version")), Err(Unparsed::ToolVersion)));
         }
         let offsets = run("kafka.tools.GetOffsetShell --broker-list a:1 -topic a --time -1").unwrap();

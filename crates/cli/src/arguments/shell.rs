@@ -38,7 +38,7 @@ pub(crate) fn link(arguments: &LinkArguments) -> Result<(), Failure> {
     let program = std::env::current_exe().during(|| "find this program".to_owned())?;
     let created = fs::create_dir_all(&arguments.dir).and_then(|()| arguments.dir.canonicalize());
     let dir = created.during(|| format!("create {}", arguments.dir.display()))?;
-    let scripts = SCRIPTS.iter().map(|(script, _)| *script).chain([RUN_CLASS]);
+    let scripts = SCRIPTS.iter().map(|(script, ..)| *script).chain([RUN_CLASS]);
     let mut links: Vec<PathBuf> = scripts.flat_map(|name| [dir.join(name), dir.join(format!("{name}.sh"))]).collect();
     links.retain(|link| link.canonicalize().ok().as_ref() != Some(&program));
     if let Some(taken) = links.iter().find(|link| link.symlink_metadata().is_ok()) {
