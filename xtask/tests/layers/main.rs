@@ -4,6 +4,7 @@
 mod broker;
 mod features;
 mod sources;
+mod tools;
 mod walks;
 
 use sources::{Source, crates, dependencies, sources};
@@ -28,6 +29,7 @@ const IMPORTS: &[(&str, &str)] = &[
     ("proxy", "java host net wire messages client web schema search"),
     ("console", "java host net wire messages client metadata web schema search balance"),
     ("balance", "host wire client"),
+    ("tools", "java host net wire messages client metadata balance"),
     ("logging", "host"),
     ("log", "host wire messages"),
     ("metadata", "java host wire messages"),

@@ -1,0 +1,107 @@
+//! Offsets and lag: a row for each partition that a member reads or that the group has an offset of.
+
+use super::shows;
+use crate::connection::Trouble;
+use crate::groups::ended::Ended;
+use crate::groups::table::{self, Column, WIDE, cell};
+use ottla_client::admin::{GroupDescription, LogOffsets};
+use ottla_client::{Admin, At, Committed, Offsets, RequestError, Topic, TopicPartition, Wait};
+use ottla_wire::error::ErrorCode;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// A line of the table.
+struct Row {
+    place: TopicPartition,
+    committed: Option<Committed>,
+    end: Option<i64>,
+    /// Member id, host, client id.
+    reader: [String; 3],
+}
+
+/// Prints a table for each group.
+pub(super) fn print(admin: &Admin, described: &[GroupDescription], verbose: bool) -> Result<(), Ended> {
+    let mut tables = Vec::new();
+    for group in described {
+        tables.push(rows(admin, group).map_err(Ended::wrapped)?);
+    }
+    for (group, rows) in described.iter().zip(tables) {
+        if shows(group, rows.len())? {
+            print_table(group, &rows, verbose);
+        }
+    }
+    Ok(())
+}
+
+fn rows(admin: &Admin, group: &GroupDescription) -> Result<Vec<Row>, Trouble> {
+    let committed = admin.describe(Offsets::of(&group.name)).wait()?;
+    let mut readers: Vec<_> = group.members.iter().filter(|member| !member.assigned.is_empty()).collect();
+    readers.sort_by_key(|member| std::cmp::Reverse(member.assigned.len()));
+    let assigned: BTreeSet<&TopicPartition> = readers.iter().flat_map(|member| &member.assigned).collect();
+    let unread: BTreeSet<&TopicPartition> = committed.keys().filter(|place| !assigned.contains(place)).collect();
+    let ends = ends(admin, assigned.union(&unread).map(|place| (*place).clone()))?;
+    let row = |place: &TopicPartition, reader: [String; 3]| {
+        let end = ends.get(place).copied();
+        Row { place: place.clone(), committed: committed.get(place).cloned(), end, reader }
+    };
+    let mut rows = Vec::new();
+    for member in readers {
+        let reader = [member.id.clone(), member.host.clone(), member.client.clone()];
+        rows.extend(member.assigned.iter().map(|place| row(place, reader.clone())));
+    }
+    rows.extend(unread.into_iter().map(|place| row(place, ["-"; 3].map(str::to_owned))));
+    Ok(rows)
+}
+
+/// The end of each partition's log, unless no broker leads it.
+fn ends(
+    admin: &Admin,
+    places: impl Iterator<Item = TopicPartition>,
+) -> Result<BTreeMap<TopicPartition, i64>, RequestError> {
+    let mut ends = BTreeMap::new();
+    for (place, end) in admin.describe(LogOffsets::of(places, At::Latest)).wait()? {
+        match end {
+            Ok(end) => ends.extend(end.map(|end| (place, end.offset))),
+            Err(error) if error.code() == Some(ErrorCode::LEADER_NOT_AVAILABLE) => {}
+            // A topic that was created anew may have fewer partitions.
+            Err(error) if error.code() == Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) => {
+                drop(admin.describe(Topic::named(place.topic)).wait()?);
+            }
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(ends)
+}
+
+fn print_table(group: &GroupDescription, rows: &[Row], verbose: bool) {
+    let columns = [
+        Column::growing("GROUP", WIDE),
+        Column::growing("TOPIC", WIDE),
+        Column::fixed("PARTITION", 10),
+        Column::fixed("LEADER-EPOCH", WIDE).only_if(verbose),
+        Column::fixed("CURRENT-OFFSET", WIDE),
+        Column::fixed("LOG-END-OFFSET", WIDE),
+        Column::fixed("LAG", WIDE),
+        Column::growing("CONSUMER-ID", WIDE),
+        Column::growing("HOST", WIDE),
+        Column::last("CLIENT-ID"),
+    ];
+    table::print_apart(&columns, &rows.iter().map(|row| cells(&group.name, row)).collect::<Vec<_>>());
+}
+
+fn cells(group: &str, row: &Row) -> [String; 10] {
+    let offset = row.committed.as_ref().map(|committed| committed.offset);
+    let epoch = row.committed.as_ref().and_then(|committed| committed.leader_epoch);
+    let [id, host, client] = row.reader.clone();
+    [
+        group.to_owned(),
+        row.place.topic.clone(),
+        row.place.partition.to_string(),
+        cell(epoch),
+        cell(offset),
+        cell(row.end),
+        cell(offset.zip(row.end).map(|(offset, end)| end - offset)),
+        id,
+        host,
+        client,
+    ]
+}

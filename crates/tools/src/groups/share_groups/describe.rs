@@ -1,0 +1,103 @@
+//! The offsets, members and states of share groups.
+
+use super::{Arguments, chosen};
+use crate::groups::ended::{Ended, print_error};
+use crate::groups::table::{self, Column, WIDE, assignment, cell};
+use crate::output;
+use ottla_client::admin::{Coordinator, GroupDescription, MemberDescription, ShareGroup, ShareOffsets};
+use ottla_client::{Admin, Wait};
+
+/// Prints a table for each group.
+pub(super) fn groups(admin: &Admin, arguments: &Arguments) -> Result<(), Ended> {
+    let names = chosen(admin, arguments)?;
+    let described = names.iter().map(|name| admin.describe(ShareGroup::named(name)).wait());
+    for group in described.collect::<Result<Vec<_>, _>>()? {
+        if arguments.options.members {
+            members(&group, arguments.options.verbose);
+        } else if arguments.options.state.is_some() {
+            state(admin, &group, arguments.options.verbose)?;
+        } else {
+            offsets(admin, &group.name, arguments.options.verbose)?;
+        }
+    }
+    Ok(())
+}
+
+fn offsets(admin: &Admin, group: &str, verbose: bool) -> Result<(), Ended> {
+    let offsets = admin.describe(ShareOffsets::of(group)).wait()?;
+    if offsets.is_empty() {
+        output::line(format_args!("\nShare group '{group}' has no offset information."));
+        return Ok(());
+    }
+    let rows = offsets.into_iter().map(|(place, offset)| {
+        let epoch = cell(offset.leader_epoch);
+        [group.to_owned(), place.topic, place.partition.to_string(), epoch, cell(offset.start), cell(offset.lag)]
+    });
+    let columns = [
+        Column::growing("GROUP", WIDE),
+        Column::growing("TOPIC", WIDE),
+        Column::fixed("PARTITION", 10),
+        Column::fixed("LEADER-EPOCH", 13).only_if(verbose),
+        Column::fixed("START-OFFSET", 13),
+        Column::last("LAG"),
+    ];
+    table::print_apart(&columns, &rows.collect::<Vec<_>>());
+    Ok(())
+}
+
+fn state(admin: &Admin, group: &GroupDescription, verbose: bool) -> Result<(), Ended> {
+    let broker = admin.describe(Coordinator::of_group(&group.name)).wait()?;
+    note_state(group);
+    let coordinator = format!("{}:{}  ({})", broker.host, broker.port, broker.id);
+    let (own, assignment) = group.epochs.unwrap_or_default();
+    let members = group.members.len().to_string();
+    let row = [group.name.clone(), coordinator, group.state.clone(), own.to_string(), assignment.to_string(), members];
+    let columns = [
+        Column::growing("GROUP", WIDE),
+        Column::growing("COORDINATOR (ID)", 25),
+        Column::fixed("STATE", WIDE),
+        Column::fixed("GROUP-EPOCH", 12).only_if(verbose),
+        Column::fixed("ASSIGNMENT-EPOCH", 17).only_if(verbose),
+        Column::last("#MEMBERS"),
+    ];
+    table::print_apart(&columns, &[row]);
+    Ok(())
+}
+
+fn members(group: &GroupDescription, verbose: bool) {
+    note_state(group);
+    let row = |member: &MemberDescription| {
+        let (count, epoch) = (member.assigned.len().to_string(), member.epoch.unwrap_or_default().to_string());
+        [
+            group.name.clone(),
+            member.id.clone(),
+            member.host.clone(),
+            member.client.clone(),
+            count,
+            epoch,
+            assignment(&member.assigned),
+        ]
+    };
+    let mut rows: Vec<_> = group.members.iter().map(row).collect();
+    rows.sort();
+    let columns = [
+        Column::growing("GROUP", WIDE),
+        Column::growing("CONSUMER-ID", WIDE),
+        Column::growing("HOST", WIDE),
+        Column::growing("CLIENT-ID", WIDE),
+        Column::fixed("#PARTITIONS", 12),
+        Column::fixed("MEMBER-EPOCH", 13).only_if(verbose),
+        Column::last("ASSIGNMENT"),
+    ];
+    if !rows.is_empty() {
+        table::print_apart(&columns, &rows);
+    }
+}
+
+fn note_state(group: &GroupDescription) {
+    match group.state.as_str() {
+        "Dead" => print_error(&format!("Share group '{}' does not exist.", group.name)),
+        "Empty" => output::note(format_args!("\nShare group '{}' has no active members.", group.name)),
+        _ => {}
+    }
+}

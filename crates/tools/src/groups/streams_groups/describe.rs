@@ -1,0 +1,171 @@
+//! The four views of a streams group: lag, members, state and topology.
+
+use super::Arguments;
+use crate::groups::ended::{Ended, print_error};
+use crate::groups::table::{self, Column, WIDE, cell};
+use crate::output;
+use ottla_client::admin::{Coordinator, LogOffsets, StreamsGroup, StreamsGroupDescription, Tasks};
+use ottla_client::{Admin, At, Offsets, Partitions, TopicPartition, Wait};
+use std::collections::BTreeMap;
+
+/// Least width of the columns with long titles.
+const WIDER: usize = 25;
+
+/// Prints the view that the options choose.
+pub(super) fn print(admin: &Admin, arguments: &Arguments, name: &str) -> Result<(), Ended> {
+    let group = admin.describe(StreamsGroup::named(name)).wait()?;
+    if arguments.topology {
+        topology(&group);
+        return Ok(());
+    }
+    if group.members.is_empty() {
+        print_error(&format!("Streams group '{name}' has no active members."));
+    }
+    if arguments.options.members {
+        members(&group, arguments.options.verbose);
+        Ok(())
+    } else if arguments.options.state.is_some() {
+        state(admin, &group, arguments.options.verbose)
+    } else {
+        lag(admin, &group, arguments.options.verbose)
+    }
+}
+
+/// Prints a table, unless it has no rows.
+fn print_rows<const N: usize>(columns: &[Column; N], rows: &[[String; N]]) {
+    if !rows.is_empty() {
+        table::print(columns, rows);
+    }
+}
+
+fn members(group: &StreamsGroupDescription, verbose: bool) {
+    let columns = [
+        Column::growing("GROUP", WIDE),
+        Column::growing("TARGET-ASSIGNMENT-EPOCH", WIDER).only_if(verbose),
+        Column::growing("TOPOLOGY-EPOCH", WIDE).only_if(verbose),
+        Column::growing("MEMBER", WIDE),
+        Column::growing("MEMBER-PROTOCOL", WIDE).only_if(verbose),
+        Column::growing("MEMBER-EPOCH", WIDE).only_if(verbose),
+        Column::growing("PROCESS", WIDE),
+        Column::growing("CLIENT-ID", WIDE),
+        Column::last("ASSIGNMENTS"),
+    ];
+    let rows = group.members.iter().map(|member| {
+        let target = if verbose { tasks("TARGET-", &member.target) } else { String::new() };
+        [
+            group.name.clone(),
+            group.assignment_epoch.to_string(),
+            group.topology_epoch.to_string(),
+            member.id.clone(),
+            if member.is_classic { "classic" } else { "streams" }.to_owned(),
+            member.epoch.to_string(),
+            member.process.clone(),
+            member.client.clone(),
+            tasks("", &member.assigned) + &target,
+        ]
+    });
+    print_rows(&columns, &rows.collect::<Vec<_>>());
+}
+
+/// Returns tasks as `ACTIVE: 0:[0,1]; 1:[2]; `.
+fn tasks(prefix: &str, tasks: &Tasks) -> String {
+    let mut text = String::new();
+    for (kind, tasks) in [("ACTIVE", &tasks.active), ("STANDBY", &tasks.standby), ("WARMUP", &tasks.warmup)] {
+        if !tasks.is_empty() {
+            text += &format!("{prefix}{kind}: ");
+        }
+        for (id, partitions) in tasks {
+            text += &format!("{id}:[{}]; ", partitions.iter().map(i32::to_string).collect::<Vec<_>>().join(","));
+        }
+    }
+    text
+}
+
+fn state(admin: &Admin, group: &StreamsGroupDescription, verbose: bool) -> Result<(), Ended> {
+    let columns = [
+        Column::growing("GROUP", WIDE),
+        Column::growing("COORDINATOR (ID)", WIDER),
+        Column::growing("ASSIGNOR", WIDE),
+        Column::growing("STATE", WIDER),
+        Column::growing("GROUP-EPOCH", WIDE).only_if(verbose),
+        Column::growing("TARGET-ASSIGNMENT-EPOCH", WIDER).only_if(verbose),
+        Column::last("#MEMBERS"),
+    ];
+    let broker = admin.describe(Coordinator::of_group(&group.name)).wait()?;
+    let row = [
+        group.name.clone(),
+        format!("{}:{} ({})", broker.host, broker.port, broker.id.0),
+        group.assignor.clone(),
+        group.state.clone(),
+        group.epoch.to_string(),
+        group.assignment_epoch.to_string(),
+        group.members.len().to_string(),
+    ];
+    table::print(&columns, &[row]);
+    Ok(())
+}
+
+/// Prints the lag in the partitions of active tasks. A group without members has it for the partitions with offsets.
+fn lag(admin: &Admin, group: &StreamsGroupDescription, verbose: bool) -> Result<(), Ended> {
+    let columns = [
+        Column::growing("GROUP", WIDE),
+        Column::growing("TOPIC", WIDE),
+        Column::growing("PARTITION", 10),
+        Column::growing("CURRENT-OFFSET", WIDE).only_if(verbose),
+        Column::growing("LEADER-EPOCH", WIDE).only_if(verbose),
+        Column::growing("LOG-END-OFFSET", WIDE).only_if(verbose),
+        Column::last("OFFSET-LAG"),
+    ];
+    let committed = admin.describe(Offsets::of(&group.name)).wait()?;
+    let places = if group.members.is_empty() { committed.keys().cloned().collect() } else { read_by_members(group) };
+    let (starts, ends) = (log_offsets(admin, &places, At::Earliest)?, log_offsets(admin, &places, At::Latest)?);
+    let rows = ends.iter().map(|(place, end)| {
+        let known = committed.get(place);
+        let next = known.map(|known| known.offset).or(starts.get(place).copied());
+        [
+            group.name.clone(),
+            place.topic.clone(),
+            place.partition.to_string(),
+            cell(known.map(|known| known.offset)),
+            cell(known.and_then(|known| known.leader_epoch)),
+            end.to_string(),
+            cell(next.map(|next| end - next)),
+        ]
+    });
+    print_rows(&columns, &rows.collect::<Vec<_>>());
+    Ok(())
+}
+
+fn read_by_members(group: &StreamsGroupDescription) -> Partitions {
+    let mut places = Partitions::new();
+    for (id, partitions) in group.members.iter().flat_map(|member| &member.assigned.active) {
+        let subtopology = group.subtopologies.get(id).into_iter();
+        for topic in subtopology.flat_map(|known| known.sources.iter().chain(&known.repartition_sources)) {
+            places.extend(partitions.iter().map(|partition| TopicPartition::new(topic, *partition)));
+        }
+    }
+    places
+}
+
+/// Returns an offset of each partition that has a leader. A task may have a number that some of its topics lack.
+fn log_offsets(admin: &Admin, places: &Partitions, at: At) -> Result<BTreeMap<TopicPartition, i64>, Ended> {
+    let found = admin.describe(LogOffsets::of(places.iter().cloned(), at)).wait()?;
+    Ok(found.into_iter().filter_map(|(place, found)| Some((place, found.ok()??.offset))).collect())
+}
+
+/// Prints what the coordinator knows of the topology, which is its topics.
+fn topology(group: &StreamsGroupDescription) {
+    output::line("Topologies:");
+    for (id, known) in &group.subtopologies {
+        output::line(format_args!("   Sub-topology: {id}"));
+        let kinds = [
+            ("Source topics", &known.sources),
+            ("Repartition source topics", &known.repartition_sources),
+            ("Repartition sink topics", &known.repartition_sinks),
+            ("Changelog topics", &known.changelogs),
+        ];
+        for (kind, topics) in kinds.into_iter().filter(|(_, topics)| !topics.is_empty()) {
+            output::line(format_args!("    {kind}: [{}]", topics.join(", ")));
+        }
+    }
+}

@@ -1,0 +1,167 @@
+//! The table of a topic's partitions, in the columns of `kafka-topics --describe`.
+
+use super::Arguments;
+use crate::failure::Failure;
+use crate::output;
+use ottla_client::admin::{
+    Configs, PartitionDescription, Reassignment, Reassignments, SettingSource, TopicDescription,
+};
+use ottla_client::{Admin, CallError, RequestError, Topic, TopicPartition, Wait};
+use ottla_wire::ErrorCode;
+use ottla_wire::ids::BrokerId;
+use std::collections::BTreeMap;
+
+/// A topic's settings that are not the default.
+struct Settings {
+    text: String,
+    has_own: bool,
+    min_isr: usize,
+}
+
+/// Prints each topic with its partitions, filtered as the arguments say.
+pub(super) fn describe(admin: &Admin, arguments: &Arguments, topics: &[TopicDescription]) -> Result<(), Failure> {
+    let mut running = None;
+    for TopicDescription { name, id, .. } in topics {
+        let settings = settings(admin, arguments, name)?;
+        if arguments.topics_with_overrides && !settings.has_own {
+            continue;
+        }
+        let mut topic = Topic::named(name);
+        if let Some(limit) = arguments.partition_size_limit_per_response {
+            topic = topic.page(limit);
+        }
+        let partitions = admin.describe(topic).wait().map_err(Failure::of)?.partitions;
+        // A reassignment ends when all replicas are in sync, so a healthy cluster needs no request to the controller.
+        if running.is_none() && partitions.iter().any(|partition| partition.isr.len() < partition.replicas.len()) {
+            running = Some(reassignments(admin)?);
+        }
+        let moving = |partition: &PartitionDescription| {
+            running.as_ref()?.get(&TopicPartition::new(name.as_str(), partition.partition))
+        };
+        if !filters_partitions(arguments) {
+            let replicas = partitions.first().map_or(0, |first| replication_factor(first, moving(first)));
+            output::line(format_args!(
+                "Topic: {name}\tTopicId: {id}\tPartitionCount: {}\tReplicationFactor: {replicas}\tConfigs: {}",
+                partitions.len(),
+                settings.text
+            ));
+        }
+        if arguments.topics_with_overrides {
+            continue;
+        }
+        for partition in &partitions {
+            if shows(arguments, partition, moving(partition), settings.min_isr) {
+                output::line(line(name, partition, moving(partition)));
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Lists the running reassignments; none if the user may not see them or the cluster cannot list them.
+fn reassignments(admin: &Admin) -> Result<BTreeMap<TopicPartition, Reassignment>, RequestError> {
+    match admin.list(Reassignments::all()).wait() {
+        Err(
+            RequestError::Refused { code: ErrorCode::CLUSTER_AUTHORIZATION_FAILED, .. }
+            | RequestError::NoAnswer(CallError::Unsupported { .. }),
+        ) => Ok(BTreeMap::new()),
+        listed => listed,
+    }
+}
+
+/// Returns the number of replicas without those that a reassignment is adding. The two descriptions come from different
+/// moments, so a reassignment counts only if it has the same replicas.
+fn replication_factor(partition: &PartitionDescription, moving: Option<&Reassignment>) -> usize {
+    let moving = moving.filter(|moving| moving.replicas == partition.replicas);
+    partition.replicas.len().saturating_sub(moving.map_or(0, |moving| moving.adding.len()))
+}
+
+fn filters_partitions(arguments: &Arguments) -> bool {
+    arguments.under_replicated_partitions
+        || arguments.unavailable_partitions
+        || arguments.under_min_isr_partitions
+        || arguments.at_min_isr_partitions
+}
+
+fn shows(
+    arguments: &Arguments,
+    partition: &PartitionDescription,
+    moving: Option<&Reassignment>,
+    min_isr: usize,
+) -> bool {
+    let in_sync = partition.isr.len();
+    !filters_partitions(arguments)
+        || (arguments.under_replicated_partitions && in_sync < replication_factor(partition, moving))
+        || (arguments.unavailable_partitions && partition.leader.is_none())
+        || (arguments.under_min_isr_partitions && in_sync < min_isr)
+        || (arguments.at_min_isr_partitions && in_sync == min_isr)
+}
+
+fn line(topic: &str, partition: &PartitionDescription, moving: Option<&Reassignment>) -> String {
+    let moving = moving.map_or_else(String::new, |Reassignment { adding, removing, .. }| {
+        format!("\tAdding Replicas: {}\tRemoving Replicas: {}", ids(Some(adding)), ids(Some(removing)))
+    });
+    let leader = partition.leader.map_or_else(|| "none".to_owned(), |leader| leader.to_string());
+    format!(
+        "\tTopic: {topic}\tPartition: {}\tLeader: {leader}\tReplicas: {}\tIsr: {}{moving}\tElr: {}\tLastKnownElr: {}",
+        partition.partition,
+        ids(Some(&partition.replicas)),
+        ids(Some(&partition.isr)),
+        ids(partition.eligible.as_ref()),
+        ids(partition.last_eligible.as_ref()),
+    )
+}
+
+fn ids(brokers: Option<&Vec<BrokerId>>) -> String {
+    let Some(brokers) = brokers else { return "N/A".to_owned() };
+    brokers.iter().map(BrokerId::to_string).collect::<Vec<_>>().join(",")
+}
+
+/// Reads the settings of a topic. Those that the user may not see are left out, unless a filter depends on them: its empty
+/// result would look like a healthy topic.
+fn settings(admin: &Admin, arguments: &Arguments, topic: &str) -> Result<Settings, Failure> {
+    let are_needed =
+        arguments.under_min_isr_partitions || arguments.at_min_isr_partitions || arguments.topics_with_overrides;
+    let settings = match admin.describe(Configs::topic(topic)).wait() {
+        Err(RequestError::Refused { .. }) if !are_needed => Vec::new(),
+        settings => settings?,
+    };
+    let changed = settings.iter().filter(|setting| setting.source != SettingSource::Default);
+    let pairs: Vec<String> =
+        changed.map(|setting| format!("{}={}", setting.name, setting.value.as_deref().unwrap_or_default())).collect();
+    let min_isr = settings.iter().find(|setting| setting.name == "min.insync.replicas");
+    Ok(Settings {
+        text: pairs.join(","),
+        has_own: settings.iter().any(|setting| setting.source == SettingSource::Topic),
+        min_isr: min_isr.and_then(|setting| setting.value.as_deref()?.parse().ok()).unwrap_or(1),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{PartitionDescription, Reassignment, line, replication_factor};
+    use ottla_wire::ids::{BrokerId, LeaderEpoch};
+
+    #[test]
+    fn running_reassignment_is_shown_and_keeps_the_replication_factor() {
+        let ids = |ids: &[i32]| ids.iter().copied().map(BrokerId).collect::<Vec<_>>();
+        let moving = Reassignment { replicas: ids(&[1, 3, 2]), adding: ids(&[3]), removing: ids(&[2]) };
+        let partition = PartitionDescription {
+            partition: 0,
+            leader: Some(BrokerId(1)),
+            leader_epoch: LeaderEpoch(0),
+            replicas: ids(&[1, 3, 2]),
+            isr: ids(&[1, 2]),
+            offline: Vec::new(),
+            eligible: Some(Vec::new()),
+            last_eligible: Some(Vec::new()),
+        };
+        assert!(
+            line("t", &partition, Some(&moving))
+                .contains("\tIsr: 1,2\tAdding Replicas: 3\tRemoving Replicas: 2\tElr: ")
+        );
+        assert_eq!([Some(&moving), None].map(|moving| replication_factor(&partition, moving)), [2, 3]);
+        let moved = PartitionDescription { replicas: ids(&[1, 3]), ..partition };
+        assert_eq!(replication_factor(&moved, Some(&moving)), 2);
+    }
+}
