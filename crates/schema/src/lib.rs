@@ -13,6 +13,7 @@ pub mod serde;
 mod source;
 #[cfg(test)]
 mod tests;
+pub mod value;
 
 pub use rules::{Incompatibility, Policy};
 pub use source::{Format, Import, InvalidSchema};

@@ -1,12 +1,12 @@
 //! The schemas that records are written and read with, as the registry has named them.
 
 use crate::error::{BAD_SCHEMA, RestError, SERIALIZATION};
-use crate::format::Codec;
 use crate::settings::RestConfig;
 use ottla_client::data::Part;
 use ottla_host::{Host, Monotonic};
 use ottla_schema::Schema;
 use ottla_schema::client::{RegistryClient, SchemaId, Wanted, write_id};
+use ottla_schema::value::Codec;
 use parking_lot::Mutex;
 use serde_json::Value;
 use sha2::{Digest, Sha256};

@@ -1,7 +1,7 @@
 //! Writes Avro's binary encoding from Avro's JSON encoding, in which a union names its branch.
 
 use super::budget::Budget;
-use ottla_schema::avro::{AvroSchema, Field, Kind, TypeId, write_bytes, write_long};
+use crate::avro::{AvroSchema, Field, Kind, TypeId, write_bytes, write_long};
 use serde_json::Value;
 use std::cell::LazyCell;
 

@@ -2,7 +2,7 @@
 
 use super::budget::Budget;
 use super::real::{double, float};
-use ottla_schema::avro::{AvroSchema, Cursor, Kind, TypeId};
+use crate::avro::{AvroSchema, Cursor, Kind, TypeId};
 use serde_json::{Map, Value};
 
 const DAMAGED: &str = "the bytes do not fit the Avro schema";

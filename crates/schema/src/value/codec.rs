@@ -2,23 +2,27 @@
 
 use super::budget::Budget;
 use super::{avro_read, avro_write, json_schema, protobuf_read, protobuf_write};
-use ottla_schema::avro::AvroSchema;
-use ottla_schema::client::write_message_path;
-use ottla_schema::json::JsonSchema;
-use ottla_schema::{Format, InvalidSchema, Schema};
+use crate::avro::AvroSchema;
+use crate::client::write_message_path;
+use crate::json::JsonSchema;
+use crate::{Format, InvalidSchema, Schema};
 use prost_reflect::FileDescriptor;
 use prost_reflect::prost::Message;
 use serde_json::Value;
 
 /// A parsed schema. That of Protobuf is compiled.
-pub(crate) enum Codec {
+pub enum Codec {
+    /// An Avro schema.
     Avro(AvroSchema),
+    /// A JSON Schema.
     Json(JsonSchema),
+    /// A compiled Protobuf file.
     Protobuf(FileDescriptor),
 }
 
 impl Codec {
-    pub(crate) fn new(schema: Schema) -> Result<Codec, InvalidSchema> {
+    /// Prepares a schema.
+    pub fn new(schema: Schema) -> Result<Codec, InvalidSchema> {
         Ok(match schema {
             Schema::Avro(schema) => Codec::Avro(schema),
             Schema::Json(schema) => Codec::Json(schema),
@@ -26,7 +30,8 @@ impl Codec {
         })
     }
 
-    pub(crate) fn format(&self) -> Format {
+    /// Returns the language of the schema.
+    pub fn format(&self) -> Format {
         match self {
             Codec::Avro(_) => Format::Avro,
             Codec::Json(_) => Format::Json,
@@ -35,7 +40,7 @@ impl Codec {
     }
 
     /// Returns the name that subjects by record name use.
-    pub(crate) fn record_name(&self) -> Option<String> {
+    pub fn record_name(&self) -> Option<String> {
         match self {
             Codec::Avro(schema) => schema[schema.root()].name.as_ref().map(ToString::to_string),
             Codec::Json(schema) => schema.root().json["title"].as_str().map(str::to_owned),
@@ -44,7 +49,7 @@ impl Codec {
     }
 
     /// Appends the payload for `value`. Protobuf writes the first message of its file.
-    pub(crate) fn write(&self, value: &Value, out: &mut Vec<u8>) -> Result<(), String> {
+    pub fn write(&self, value: &Value, out: &mut Vec<u8>) -> Result<(), String> {
         match self {
             Codec::Avro(schema) => avro_write::write(schema, value, out),
             Codec::Json(schema) => json_schema::validate(schema, value).map(|()| out.extend(value.to_string().bytes())),
@@ -57,7 +62,8 @@ impl Codec {
         }
     }
 
-    pub(crate) fn read(&self, payload: &[u8]) -> Result<Value, String> {
+    /// Returns the value of a payload.
+    pub fn read(&self, payload: &[u8]) -> Result<Value, String> {
         match self {
             Codec::Avro(schema) => avro_read::read(schema, payload),
             Codec::Json(_) => serde_json::from_slice(payload).map_err(|error| error.to_string()),

@@ -3,9 +3,9 @@
 use super::budget::Budget;
 use super::protobuf_known::from_plain;
 use super::real::{double, float};
+use crate::client::read_message_path;
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
-use ottla_schema::client::read_message_path;
 use prost_reflect::{DynamicMessage, FileDescriptor, Kind, MapKey, ReflectMessage, Value as Field};
 use serde_json::{Map, Value};
 

@@ -1,7 +1,7 @@
 //! Validates a value against a JSON Schema. `format` and the `unevaluated` keywords are not checked.
 
 use super::budget::Budget;
-use ottla_schema::json::{JsonSchema, Subschema};
+use crate::json::{JsonSchema, Subschema};
 use regex_lite::Regex;
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;

@@ -1,5 +1,5 @@
 use super::Codec;
-use ottla_schema::{Format, Schema};
+use crate::{Format, Schema};
 use proptest::prelude::{any, proptest};
 use serde_json::Value;
 

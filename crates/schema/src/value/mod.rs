@@ -1,0 +1,16 @@
+//! Turns JSON into the bytes of keys and values, and back. All of it is pure.
+
+mod avro_read;
+mod avro_write;
+mod budget;
+mod codec;
+mod json_schema;
+mod protobuf_known;
+mod protobuf_read;
+mod protobuf_write;
+mod real;
+
+pub use codec::Codec;
+
+#[cfg(test)]
+mod tests;
