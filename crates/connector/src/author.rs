@@ -69,6 +69,7 @@ pub struct About {
 
 impl About {
     /// Returns the name that the REST interface shows.
+    #[doc(hidden)]
     pub fn class(&self) -> &'static str {
         self.java.first().unwrap_or(&self.name)
     }

@@ -19,7 +19,9 @@ pub struct Class<T> {
 #[error("{message}")]
 pub struct Invalid {
     /// The setting at which a form shows the message; empty if it is not known.
+    #[doc(hidden)]
     pub setting: String,
+    #[doc(hidden)]
     pub message: String,
 }
 
@@ -35,6 +37,7 @@ impl Invalid {
     }
 
     /// Puts a prefix before the name of the setting, also in the message.
+    #[doc(hidden)]
     pub fn under(self, prefix: &str) -> Invalid {
         let (short, setting) = (&self.setting, format!("{prefix}{}", self.setting));
         let message = self.message.replace(&format!("configuration {short}:"), &format!("configuration {setting}:"));
@@ -51,6 +54,7 @@ impl From<setting::Fault> for Invalid {
 
 impl<T> Class<T> {
     /// Makes an instance from `settings`, which stood under `prefix`.
+    #[doc(hidden)]
     pub fn configure(&self, prefix: &str, settings: &Properties) -> Result<T, Invalid> {
         self.rows.iter().try_for_each(|row| read(row, prefix, settings).map(drop))?;
         (self.make)(settings).map_err(|invalid| invalid.under(prefix))

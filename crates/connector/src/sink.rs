@@ -65,8 +65,10 @@ pub struct Batch {
     /// The offset behind the batch, and behind transaction markers and filtered records that follow it.
     pub end: i64,
     /// Whether `errors.tolerance` is `all`.
+    #[doc(hidden)]
     pub may_reject: bool,
     /// Reasons by offset. The lock, a leaf, lets a writer reject while it iterates over the records.
+    #[doc(hidden)]
     pub rejected: Mutex<BTreeMap<i64, String>>,
     #[doc(hidden)]
     pub is_given_back: bool,

@@ -27,6 +27,7 @@ pub const CONVERTER_TYPE: Setting = Setting::new("converter.type", Kind::String,
     .doc("The part of the record that is converted. The worker sets it.");
 
 /// The converters for keys, values and headers.
+#[doc(hidden)]
 pub static CONVERTERS: &[ConverterClass] = &[
     primitive::class("org.apache.kafka.connect.converters.BooleanConverter", |_| Ok(primitive::of(Type::Boolean))),
     primitive::class("org.apache.kafka.connect.converters.ByteArrayConverter", |_| Ok(primitive::of(Type::Bytes))),
@@ -40,8 +41,10 @@ pub static CONVERTERS: &[ConverterClass] = &[
 ];
 
 /// The converters for keys and values only, because headers have no subject in a registry.
+#[doc(hidden)]
 pub static WITH_REGISTRY: &[ConverterClass] = &[registry::AVRO, registry::JSON_SCHEMA, registry::PROTOBUF];
 
+#[doc(hidden)]
 pub use header::SIMPLE_HEADER;
 
 /// Converts one part of the records of one task.

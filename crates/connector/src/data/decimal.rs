@@ -74,6 +74,7 @@ impl Decimal {
     }
 
     /// Returns the low 64 bits of the whole part, as Java's `longValue` does.
+    #[doc(hidden)]
     pub fn wrapped(&self) -> i64 {
         let low = self.truncated(0).and_then(|whole| u64::try_from(whole.unscaled & BigInt::from(u64::MAX)).ok());
         low.unwrap_or(0).cast_signed()

@@ -125,6 +125,7 @@ pub struct Record {
     /// Its headers. Names may repeat.
     pub headers: Vec<(String, Data)>,
     /// Its offset on the way to a sink, for transforms.
+    #[doc(hidden)]
     pub offset: Option<i64>,
 }
 

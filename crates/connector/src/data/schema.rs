@@ -102,6 +102,7 @@ impl Type {
     }
 
     /// Returns the type of this name, unless it is an array, a map or a struct.
+    #[doc(hidden)]
     pub fn primitive(name: &str) -> Option<Type> {
         use Type::{Boolean, Bytes, Float32, Float64, Int8, Int16, Int32, Int64, String};
         [Boolean, Int8, Int16, Int32, Int64, Float32, Float64, String, Bytes]
@@ -178,6 +179,7 @@ impl Schema {
     }
 
     /// Returns whether a value that is not null has this type. Items and fields are not checked.
+    #[doc(hidden)]
     pub fn fits(&self, value: &Value) -> bool {
         match (value, &self.kind) {
             (Value::Struct(values), Type::Struct(fields)) => fields.len() == values.len(),
@@ -197,6 +199,7 @@ impl Schema {
     }
 
     /// Returns a required schema of another type with this name, version, doc and parameters.
+    #[doc(hidden)]
     pub fn retyped(&self, kind: Type) -> Schema {
         let (name, doc, parameters) = (self.name.clone(), self.doc.clone(), self.parameters.clone());
         Schema { name, version: self.version, doc, parameters, ..Schema::of(kind) }

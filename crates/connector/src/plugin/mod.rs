@@ -30,11 +30,17 @@ pub enum PluginType {
 /// A class of connectors.
 #[derive(Clone)]
 pub struct Connector {
+    #[doc(hidden)]
     pub about: About,
+    #[doc(hidden)]
     pub kind: PluginType,
+    #[doc(hidden)]
     pub java_task: Option<&'static str>,
+    #[doc(hidden)]
     pub rows: &'static [Setting],
+    #[doc(hidden)]
     pub old_names: &'static [OldName],
+    #[doc(hidden)]
     pub code: Arc<dyn Code>,
 }
 
