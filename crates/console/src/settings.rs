@@ -131,7 +131,7 @@ impl ClusterConfig {
 
 fn read(given: &BTreeMap<String, String>) -> Result<Options, ConsoleError> {
     let options = Options::read(given).map_err(|fault| ConsoleError(fault.0))?;
-    Masks::parse(&options.masks).map_err(ConsoleError)?;
+    Masks::parse(&options.masks).map_err(|error| ConsoleError(error.to_string()))?;
     Ok(options)
 }
 

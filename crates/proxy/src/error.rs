@@ -184,7 +184,7 @@ impl From<ClientError> for RestError {
 impl From<SearchError> for RestError {
     fn from(error: SearchError) -> RestError {
         match error {
-            SearchError::Invalid(text) => RestError::bad(text),
+            SearchError::Invalid(error) => RestError::bad(error),
             SearchError::Kafka(error) => error.into(),
         }
     }

@@ -13,6 +13,7 @@ pub mod serde;
 mod source;
 #[cfg(test)]
 mod tests;
+#[doc(hidden)]
 pub mod value;
 
 pub use rules::{Incompatibility, Policy};

@@ -1,5 +1,6 @@
 //! Ranges of offsets as a short text for URLs and forms.
 
+use super::error::InputError;
 use std::fmt;
 use std::ops::Range;
 use std::str::FromStr;
@@ -49,15 +50,15 @@ impl fmt::Display for Cursor {
 }
 
 impl FromStr for Cursor {
-    type Err = String;
+    type Err = InputError;
 
-    fn from_str(text: &str) -> Result<Cursor, String> {
+    fn from_str(text: &str) -> Result<Cursor, InputError> {
         let range = |text: &str| {
             let mut numbers = text.splitn(3, '.').map(|number| i64::from_str_radix(number, 16).ok());
             let (partition, start, length) = (numbers.next()??, numbers.next()??, numbers.next()??);
             Some((i32::try_from(partition).ok()?, start..start.checked_add(length)?))
         };
         let ranges: Option<_> = text.split('-').filter(|text| !text.is_empty()).map(range).collect();
-        ranges.map(Cursor).ok_or_else(|| "The link names its offsets wrongly. Begin the search again.".to_owned())
+        ranges.map(Cursor).ok_or(InputError::Cursor)
     }
 }

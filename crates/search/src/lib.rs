@@ -16,11 +16,10 @@ mod originals;
 mod plan;
 mod query;
 mod run;
-mod schemas;
 mod spans;
 
 pub use cursor::Cursor;
-pub use error::SearchError;
+pub use error::{InputError, SearchError};
 pub use filter::Marks;
 pub use matcher::Matcher;
 pub use originals::{Correction, ORIGINALS_MAX, Original};

@@ -1,13 +1,14 @@
 //! Finds the hits among the records of one fetch.
 
-use super::error::SearchError;
+use super::error::{InputError, SearchError};
 use super::filter::{Filter, TooCostly};
 use super::plan::{HITS_BYTES_MAX, Searched, Window};
 use super::query::Query;
-use crate::display::{Decoder, Format, Hit, KnownSchemas, Mask, RawRecord};
+use crate::display::{Decoder, Format, Hit, Mask, RawRecord};
 use ottla_client::consume::RangeRecords;
 use ottla_client::data::Part;
 use ottla_client::{Batch, ConsumeError};
+use ottla_schema::client::KnownSchemas;
 use ottla_wire::batch::BatchError;
 use std::cell::RefCell;
 use std::collections::VecDeque;
@@ -35,13 +36,13 @@ impl Matcher {
     /// Checks the key and the filter of a query.
     pub(super) fn new(query: &Query, mask: Mask) -> Result<Matcher, SearchError> {
         if query.key.is_some() && mask.touches(Part::Key) {
-            return Err(format!("The keys of {} are masked, so they cannot be looked for.", query.topic).into());
+            return Err(InputError::MaskedKey { topic: query.topic.clone() }.into());
         }
         Ok(Matcher { query: query.clone(), key: query.key_bytes()?, filter: Filter::parse(&query.filter)?, mask })
     }
 
     /// Begins a pass.
-    pub(super) fn pass<'p>(&'p self, schemas: &'p KnownSchemas, is_dropped: &'p dyn Fn() -> bool) -> Pass<'p> {
+    pub(super) fn pass<'p>(&'p self, schemas: Option<&'p KnownSchemas>, is_dropped: &'p dyn Fn() -> bool) -> Pass<'p> {
         let Query { topic, key_format, value_format, .. } = &self.query;
         let (key_format, value_format, missing) = (*key_format, *value_format, RefCell::default());
         let decoder = Decoder { topic, key_format, value_format, mask: &self.mask, schemas, missing };

@@ -1,7 +1,7 @@
 //! Reads records by their offsets as they are stored, in order to send or download them.
 
 use super::cursor::Cursor;
-use super::error::SearchError;
+use super::error::{InputError, SearchError};
 use super::query::Query;
 use super::run::Searches;
 use crate::display::{Decoder, RawRecord, correct};
@@ -61,7 +61,7 @@ impl Searches {
             };
             let copies = self.decode(&matcher, work).await.unwrap_or(Ok(Vec::new()))?;
             if copies.is_empty() {
-                return Err(format!("Partition {partition} has no readable record at offset {offset}.").into());
+                return Err(InputError::MissingRecord { partition, offset }.into());
             }
             bytes_left -= copies.iter().map(Original::weight).sum::<usize>();
             originals.extend(copies);
@@ -83,9 +83,9 @@ fn merged(mut originals: Vec<Original>) -> Vec<Original> {
     originals
 }
 
-fn offsets(wanted: &Cursor) -> Result<Vec<(i32, i64)>, String> {
+fn offsets(wanted: &Cursor) -> Result<Vec<(i32, i64)>, InputError> {
     if wanted.is_empty() || wanted.count() > ORIGINALS_MAX as i64 {
-        return Err(format!("Choose from 1 to {ORIGINALS_MAX} records."));
+        return Err(InputError::RecordCount { max: ORIGINALS_MAX });
     }
     let each = |(partition, range): (i32, std::ops::Range<i64>)| range.map(move |offset| (partition, offset));
     let mut offsets: Vec<_> = wanted.0.iter().cloned().flat_map(each).collect();
@@ -101,7 +101,7 @@ fn copies(
     offsets: &[(i32, i64)],
     correction: Option<&Correction>,
     mut bytes_left: usize,
-) -> Result<Vec<Original>, String> {
+) -> Result<Vec<Original>, InputError> {
     let mut copies = Vec::new();
     for batch in fetched.map_while(Result::ok) {
         for record in batch.records().map(RawRecord::from) {
@@ -109,8 +109,8 @@ fn copies(
                 Some((_, offset)) if *offset > record.offset => {}
                 Some((_, offset)) if *offset == record.offset => {
                     let copy = Original::of(decoder, &record, correction)?;
-                    let too_large = || format!("These records have more than {} MiB. Choose fewer.", BYTES_MAX >> 20);
-                    bytes_left = bytes_left.checked_sub(copy.weight()).ok_or_else(too_large)?;
+                    let too_large = InputError::LargeRecords { bytes_max: BYTES_MAX };
+                    bytes_left = bytes_left.checked_sub(copy.weight()).ok_or(too_large)?;
                     copies.push(copy);
                 }
                 Some(_) | None => return Ok(copies),
@@ -121,7 +121,11 @@ fn copies(
 }
 
 impl Original {
-    fn of(decoder: &Decoder<'_>, record: &RawRecord<'_>, correction: Option<&Correction>) -> Result<Original, String> {
+    fn of(
+        decoder: &Decoder<'_>,
+        record: &RawRecord<'_>,
+        correction: Option<&Correction>,
+    ) -> Result<Original, InputError> {
         let RawRecord { partition, offset, timestamp: time, key, value, .. } = *record;
         let headers = record.headers().map(|header| (header.key.to_vec(), header.value.map(Vec::from))).collect();
         let mut copy =

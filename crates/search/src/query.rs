@@ -1,7 +1,7 @@
 //! What a search looks for, read from the parameters of a URL.
 
 use super::cursor::Cursor;
-use super::error::SearchError;
+use super::error::{InputError, SearchError};
 use crate::display::Format;
 use jiff::Timestamp;
 use jiff::civil::DateTime;
@@ -54,7 +54,9 @@ impl Query {
     pub fn parse(topic: &str, parameter: &dyn Fn(&str) -> Option<String>) -> Result<Query, SearchError> {
         let given = |name| parameter(name).filter(|value| !value.is_empty());
         let text = |name| given(name).unwrap_or_default();
-        let partition = |text: String| text.trim().parse().map_err(|_| format!("{text} is not a partition's number."));
+        let partition = |text: String| {
+            text.trim().parse().map_err(|_| InputError::NotNumber { typed: text, kind: "partition's number" })
+        };
         Ok(Query {
             topic: topic.to_owned(),
             start: start(&text("from"), text("at").trim())?,
@@ -67,7 +69,7 @@ impl Query {
             is_committed: match text("isolation").as_str() {
                 "" | "read_committed" => true,
                 "read_uncommitted" => false,
-                other => Err(format!("There is no isolation {other}. Use read_committed or read_uncommitted."))?,
+                other => Err(InputError::UnknownIsolation(other.to_owned()))?,
             },
             rest: given("rest").map(|text| text.parse()).transpose()?,
             since: given("since").map(|text| text.parse()).transpose()?,
@@ -75,7 +77,7 @@ impl Query {
     }
 
     /// Returns the bytes of the key that is looked for.
-    pub(super) fn key_bytes(&self) -> Result<Option<Vec<u8>>, String> {
+    pub(super) fn key_bytes(&self) -> Result<Option<Vec<u8>>, InputError> {
         self.key.as_deref().map(|key| self.key_format.encode(key)).transpose()
     }
 
@@ -96,23 +98,22 @@ impl Query {
             None => Ok((0..count).collect()),
             Some(partition) if (0..count).contains(&partition) => Ok(vec![partition]),
             Some(partition) => {
-                Err(format!("{} has no partition {partition}. Its last one is {}.", self.topic, count - 1).into())
+                Err(InputError::UnknownPartition { topic: self.topic.clone(), partition, last: count - 1 }.into())
             }
         }
     }
 }
 
-fn start(from: &str, at: &str) -> Result<Start, String> {
+fn start(from: &str, at: &str) -> Result<Start, InputError> {
     let offset = || at.replace(',', "").parse().ok().filter(|offset| *offset >= 0).map(Start::Offset);
-    let wrong_time = "Give the time as 2026-12-23 02:57 in UTC, or with a zone: 2026-12-23T03:57+01:00.";
     match from {
         "newest" => Ok(Start::Newest),
         "oldest" => Ok(Start::Oldest),
-        "time" => time(at).map(Start::Time).ok_or_else(|| wrong_time.to_owned()),
-        "offset" => offset().ok_or_else(|| "Give the offset as a number, such as 1200.".to_owned()),
+        "time" => time(at).map(Start::Time).ok_or(InputError::Time),
+        "offset" => offset().ok_or(InputError::Offset),
         "" if at.is_empty() => Ok(Start::Newest),
-        "" => offset().or_else(|| time(at).map(Start::Time)).ok_or_else(|| wrong_time.to_owned()),
-        other => Err(format!("A search cannot begin at {other}. Use newest, oldest, time or offset.")),
+        "" => offset().or_else(|| time(at).map(Start::Time)).ok_or(InputError::Time),
+        other => Err(InputError::UnknownStart(other.to_owned())),
     }
 }
 

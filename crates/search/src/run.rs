@@ -5,13 +5,12 @@ use super::error::SearchError;
 use super::matcher::{Matcher, Pass};
 use super::plan::{Plan, Searched, Window};
 use super::query::{Query, Start};
-use super::schemas::Schemas;
 use super::spans::{logs, spans};
 use crate::display::{Decoder, Hit, Mask, Masks};
 use ottla_client::consume::ReadRange;
 use ottla_client::{Batch, Client, RequestError, TopicPartition};
 use ottla_host::Host;
-use ottla_schema::client::RegistryClient;
+use ottla_schema::client::SchemaCache;
 use ottla_wire::ErrorCode;
 use parking_lot::Mutex;
 use std::sync::Arc;
@@ -32,7 +31,7 @@ const REMARKS_MAX: usize = 5;
 pub struct Searches {
     host: Host,
     masks: Masks,
-    schemas: Schemas,
+    schemas: Option<Arc<SchemaCache>>,
     turns: Semaphore,
     /// As many as `turns` has permits. Lock order: a leaf.
     idle_threads: Mutex<Vec<&'static str>>,
@@ -80,9 +79,9 @@ impl Limits {
 
 impl Searches {
     /// It starts no thread and opens no connection before the first search.
-    pub fn new(host: Host, masks: Masks, registry: Option<RegistryClient>) -> Searches {
+    pub fn new(host: Host, masks: Masks, schemas: Option<Arc<SchemaCache>>) -> Searches {
         let (turns, idle_threads) = (Semaphore::new(THREADS.len()), Mutex::new(THREADS.to_vec()));
-        Searches { host, masks, schemas: Schemas::new(registry), turns, idle_threads }
+        Searches { host, masks, schemas, turns, idle_threads }
     }
 
     /// Returns what is hidden in a topic.
@@ -189,20 +188,23 @@ impl Turn<'_> {
         work: impl Fn(&mut Pass<'_>) -> T + Send + Sync + 'static,
     ) -> Option<T> {
         let Searches { host, schemas, .. } = self.searches;
-        let (work, mut known, mut passes) = (Arc::new(work), schemas.known(host.clock.monotonic()), 0);
+        let work = Arc::new(work);
+        let mut known = schemas.as_deref().map(SchemaCache::known);
+        let mut passes = 0;
         loop {
             let (matcher, work, (sender, receiver)) = (matcher.clone(), work.clone(), oneshot::channel());
             let on_thread = move || {
                 let is_dropped = || sender.is_closed();
-                let mut pass = matcher.pass(&known, &is_dropped);
+                let mut pass = matcher.pass(known.as_deref(), &is_dropped);
                 let outcome = (work(&mut pass), pass.decoder.missing.take());
                 drop(sender.send(outcome));
             };
             host.tasks.offload(self.thread, Box::new(on_thread)).await;
             let (result, missing) = receiver.await.ok()?;
             passes += 1;
-            match schemas.learn(host, &missing).await {
-                Some(more) if passes < PASSES_MAX => known = more,
+            let Some(schemas) = schemas else { return Some(result) };
+            match schemas.learn(&missing).await {
+                Some(more) if passes < PASSES_MAX => known = Some(more),
                 Some(_) | None => return Some(result),
             }
         }

@@ -1,68 +1,17 @@
-//! The REST interface of a schema registry, as Ottla's and Confluent's serve it.
+//! The requests of the pages to a schema registry, with the console's login.
 
 use super::service::{Call, Kind, Service, ServiceError, items, text};
 use ottla_host::Host;
 use ottla_net::http::Method;
+use ottla_schema::client::stored::{Schema, Version};
+use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 pub(super) const KIND: Kind = Kind { title: "The schema registry", prefix: "ottla.console.schema.registry." };
-/// The format of a schema that names none.
-pub(crate) const AVRO: &str = "AVRO";
 
-/// A schema in a subject.
-#[derive(Clone, Default)]
-pub(crate) struct Version {
-    pub(crate) subject: String,
-    pub(crate) number: i64,
-    pub(crate) id: i64,
-    pub(crate) schema: Schema,
-}
-
-/// What is registered.
-#[derive(Clone, Default)]
-pub(crate) struct Schema {
-    /// `AVRO`, `JSON` or `PROTOBUF`.
-    pub(crate) format: String,
-    pub(crate) text: String,
-    pub(crate) references: Vec<Reference>,
-}
-
-/// A schema that another one imports.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct Reference {
-    pub(crate) name: String,
-    pub(crate) subject: String,
-    pub(crate) version: i64,
-}
-
-impl Version {
-    fn read(version: &Value) -> Version {
-        let reference = |reference: &Value| Reference {
-            name: text(&reference["name"]),
-            subject: text(&reference["subject"]),
-            version: reference["version"].as_i64().unwrap_or(0),
-        };
-        let schema = Schema {
-            format: version["schemaType"].as_str().unwrap_or(AVRO).to_owned(),
-            text: text(&version["schema"]),
-            references: items(&version["references"]).map(reference).collect(),
-        };
-        let number = |name: &str| version[name].as_i64().unwrap_or(0);
-        Version { subject: text(&version["subject"]), number: number("version"), id: number("id"), schema }
-    }
-}
-
-impl Schema {
-    /// Returns the request that adds the schema to a subject.
-    pub(crate) fn registration(&self, subject: &str) -> Call {
-        Call::new(Method::POST, "/subjects/*/versions", &[subject]).with(self.body())
-    }
-
-    fn body(&self) -> Value {
-        let reference = |Reference { name, subject, version }: &Reference| json!({ "name": name, "subject": subject, "version": version });
-        let references: Value = self.references.iter().map(reference).collect();
-        json!({ "schemaType": self.format, "schema": self.text, "references": references })
-    }
+/// Returns the request that adds a schema to a subject.
+pub(crate) fn registration(subject: &str, schema: &Schema) -> Call {
+    Call::new(Method::POST, "/subjects/*/versions", &[subject]).with(json!(schema))
 }
 
 /// The nodes of one registry.
@@ -73,34 +22,36 @@ pub(crate) struct Registry<'a> {
 }
 
 impl Registry<'_> {
-    async fn get(self, pattern: &str, names: &[&str]) -> Result<Value, ServiceError> {
-        self.service.send(self.host, &Call::get(pattern, names)).await
+    async fn get<T: DeserializeOwned>(self, pattern: &str, names: &[&str]) -> Result<T, ServiceError> {
+        let response = self.service.send(self.host, &Call::get(pattern, names)).await?;
+        let foreign = |error| format!("The response is not that of a registry ({error}). Correct {}url.", KIND.prefix);
+        serde_json::from_value(response).map_err(|error| ServiceError::Unavailable(foreign(error)))
     }
 
     pub(crate) async fn subjects(self) -> Result<Vec<String>, ServiceError> {
-        Ok(items(&self.get("/subjects", &[]).await?).map(text).collect())
+        self.get("/subjects", &[]).await
     }
 
     /// Returns the numbers of a subject's versions, ascending.
-    pub(crate) async fn numbers(self, subject: &str) -> Result<Vec<i64>, ServiceError> {
-        Ok(items(&self.get("/subjects/*/versions", &[subject]).await?).filter_map(Value::as_i64).collect())
+    pub(crate) async fn numbers(self, subject: &str) -> Result<Vec<i32>, ServiceError> {
+        self.get("/subjects/*/versions", &[subject]).await
     }
 
-    pub(crate) async fn version(self, subject: &str, number: i64) -> Result<Version, ServiceError> {
-        Ok(Version::read(&self.get("/subjects/*/versions/*", &[subject, &number.to_string()]).await?))
+    pub(crate) async fn version(self, subject: &str, number: i32) -> Result<Version, ServiceError> {
+        self.get("/subjects/*/versions/*", &[subject, &number.to_string()]).await
     }
 
     /// Returns None if the subject has no version.
     pub(crate) async fn latest(self, subject: &str) -> Result<Option<Version>, ServiceError> {
         match self.get("/subjects/*/versions/latest", &[subject]).await {
             Err(ServiceError::Missing(_)) => Ok(None),
-            latest => Ok(Some(Version::read(&latest?))),
+            latest => latest.map(Some),
         }
     }
 
     /// Returns the rule for a subject's next version: `BACKWARD`, `FULL_TRANSITIVE`, …
     pub(crate) async fn compatibility(self, subject: &str) -> Result<String, ServiceError> {
-        let config = match self.get("/config/*?defaultToGlobal=true", &[subject]).await {
+        let config: Value = match self.get("/config/*?defaultToGlobal=true", &[subject]).await {
             Err(ServiceError::Missing(_)) => self.get("/config", &[]).await?,
             config => config?,
         };
@@ -110,7 +61,7 @@ impl Registry<'_> {
     /// Returns why a subject would refuse a schema; nothing if it takes it.
     pub(crate) async fn conflicts(self, subject: &str, schema: &Schema) -> Result<Vec<String>, ServiceError> {
         let call = Call::new(Method::POST, "/compatibility/subjects/*/versions?verbose=true", &[subject]);
-        let checked = match self.service.send(self.host, &call.with(schema.body())).await {
+        let checked = match self.service.send(self.host, &call.with(json!(schema))).await {
             Err(ServiceError::Refused(reason)) => return Ok(vec![reason]),
             checked => checked?,
         };

@@ -6,15 +6,16 @@ mod producers;
 mod schemas;
 
 pub(crate) use instance::{Instance, Reading, Source};
+pub(crate) use ottla_schema::client::Naming;
 pub(crate) use producers::{Outgoing, Sender};
-pub(crate) use schemas::{Naming, Writer};
+pub(crate) use schemas::Writer;
 
 use super::error::RestError;
 use super::settings::RestConfig;
 use instances::Instances;
 use ottla_host::Host;
 use ottla_net::http::header::HeaderValue;
-use ottla_schema::client::RegistryClient;
+use ottla_schema::client::{RegistryClient, SchemaCache};
 use ottla_search::Searches;
 use ottla_search::display::Masks;
 use ottla_web::login::{Demand, Logins, StoredUsers, User};
@@ -38,15 +39,16 @@ pub(crate) struct Service {
 
 impl Service {
     pub(crate) fn new(host: &Host, config: &RestConfig, stored: Option<StoredUsers>) -> Result<Service, String> {
-        let registry = || config.registry.as_ref().map(RegistryClient::new).transpose().map_err(|fault| fault.0);
+        let registry = config.registry.as_ref().map(RegistryClient::new).transpose().map_err(|fault| fault.0)?;
+        let cache = registry.map(|client| Arc::new(SchemaCache::new(host, client)));
         Ok(Service {
             host: host.clone(),
             config: config.clone(),
             logins: Logins::new(host, &config.client, &config.given, stored)?,
             producers: Producers::new(&config.producer),
-            schemas: Schemas::new(host, registry()?, config),
+            schemas: Schemas { cache: cache.clone(), keeps_nulls: config.options.keeps_nulls },
             instances: Arc::new(Instances::new(host, &config.options)),
-            searches: Searches::new(host.clone(), Masks::default(), registry()?),
+            searches: Searches::new(host.clone(), Masks::default(), cache),
             anonymous: OnceCell::new(),
         })
     }

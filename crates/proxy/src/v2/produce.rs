@@ -14,7 +14,6 @@ use ottla_net::http::{StatusCode, response};
 use ottla_schema::client::Wanted;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 const FIELDS: [&str; 5] = ["records", "key_schema", "key_schema_id", "value_schema", "value_schema_id"];
 /// Most bytes of a request's encoded keys and values. The defaults of a schema can make them much larger than the body.
@@ -24,7 +23,7 @@ const ENCODED_BYTES_MAX: usize = 64 << 20;
 struct Encoder {
     part: Part,
     format: Format,
-    writer: Option<Arc<Writer>>,
+    writer: Option<Writer>,
 }
 
 pub(super) async fn produce(call: &Call) -> Outcome {
@@ -116,7 +115,7 @@ impl Encoder {
     }
 
     fn id(&self) -> Option<i32> {
-        self.writer.as_ref().map(|writer| writer.id)
+        self.writer.as_ref().map(|writer| writer.schema.id)
     }
 
     fn encode(&self, record: Fields<'_>) -> Result<Option<Vec<u8>>, RestError> {

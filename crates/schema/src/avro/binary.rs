@@ -24,6 +24,7 @@ impl<'a> Cursor<'a> {
 
     /// Returns the number of bytes that are not read yet.
     #[must_use]
+    #[inline]
     pub fn remaining(&self) -> usize {
         self.0.len()
     }

@@ -92,6 +92,7 @@ impl AvroSchema {
 impl Index<TypeId> for AvroSchema {
     type Output = Type;
 
+    #[inline]
     fn index(&self, id: TypeId) -> &Type {
         &self.types[id.0]
     }

@@ -1,13 +1,23 @@
 //! The client of a schema registry, and the bytes by which a record names its schema.
 //!
-//! The typed formats and Connect's converters share it. They keep the results, so it has no cache of its own.
+//! The typed formats and Connect's converters keep what they make of a schema. The servers share a [`SchemaCache`].
 
+mod cache;
 mod connection;
 mod frame;
+mod naming;
 mod schemas;
 mod settings;
+#[doc(hidden)]
+pub mod stored;
 
+#[doc(hidden)]
+pub use cache::{CACHE_BYTES_MAX, CacheError, KnownSchemas, SchemaCache, SubjectVersion};
 pub use connection::ClientError;
 pub use frame::{FrameError, SchemaId, read_message_path, write_id, write_message_path};
+#[doc(hidden)]
+pub use naming::Naming;
+#[doc(hidden)]
+pub use schemas::Fetched;
 pub use schemas::{Definition, Dependency, Registered, RegistryClient, Wanted};
 pub use settings::ROWS;

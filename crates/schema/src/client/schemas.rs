@@ -2,18 +2,22 @@
 
 use super::connection::{ClientError, Connection};
 use super::frame::SchemaId;
-use super::settings::{BY_BOTH, BY_RECORD, ClientSettings};
+use super::naming::Naming;
+use super::settings::ClientSettings;
+use super::stored::{self, Reference, Version};
 use crate::{Format, Import, InvalidSchema, Policy, Schema};
 use ottla_client::data::Part;
 use ottla_host::Host;
 use ottla_host::setting::{Fault, Settings};
 use ottla_net::http::escape;
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The most schemas that one may import, directly or not.
 const IMPORTS_MAX: usize = 1000;
+/// The memory that a part of a parsed schema is estimated to take.
+const PART_BYTES: usize = 256;
 
 /// A client of Ottla's or Confluent's schema registry.
 pub struct RegistryClient {
@@ -54,25 +58,15 @@ pub struct Registered {
     pub schema: Schema,
 }
 
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct Found {
-    #[serde(default)]
-    id: i32,
-    #[serde(default)]
-    version: i32,
-    schema: String,
-    schema_type: Option<Format>,
-    references: Option<Vec<Reference>>,
-    #[serde(default)]
-    rule_set: Value,
-}
-
-#[derive(Deserialize, Serialize)]
-struct Reference {
-    name: String,
-    subject: String,
-    version: i32,
+/// A parsed schema as the registry has returned it.
+pub struct Fetched {
+    /// Its id, if it was requested from a subject.
+    pub(super) id: i32,
+    pub(super) version: i32,
+    /// The schema with all that it imports.
+    pub schema: Schema,
+    /// An estimate of the bytes that it takes.
+    pub memory: usize,
 }
 
 /// Names a version of a subject.
@@ -97,6 +91,12 @@ impl RegistryClient {
 
     /// Returns the schema that a record names. Dropping the future has no effect.
     pub async fn schema_to_read(&self, host: &Host, id: SchemaId) -> Result<Schema, ClientError> {
+        Ok(self.fetch(host, id).await?.schema)
+    }
+
+    /// Like [`Self::schema_to_read`], for a caller that bounds the memory of the schemas that it keeps.
+    #[doc(hidden)]
+    pub async fn fetch(&self, host: &Host, id: SchemaId) -> Result<Fetched, ClientError> {
         let found = self.connection.call(host, &id.target(), None).await?;
         self.parse(host, found).await
     }
@@ -109,11 +109,13 @@ impl RegistryClient {
         (topic, part): (&str, Part),
         own: &Definition,
     ) -> Result<Registered, ClientError> {
-        let subject = self.subject(topic, part, own)?;
+        let strategy = self.strategy(part);
+        let unnamed = || ClientError::Refused(format!("the schema of the {part} has no name, which {strategy} needs"));
+        let subject = Naming::of_class(strategy).subject(topic, part, own.name.as_deref()).ok_or_else(unnamed)?;
         let settings = &self.settings;
-        let (found, is_checked): (Found, _) = if !settings.registers && settings.fixed_id >= 0 {
+        let (found, is_checked): (Version, _) = if !settings.registers && settings.fixed_id >= 0 {
             let found = self.connection.call(host, &SchemaId::Number(settings.fixed_id).target(), None).await?;
-            (Found { id: settings.fixed_id, ..found }, settings.checks_fixed)
+            (Version { id: settings.fixed_id, ..found }, settings.checks_fixed)
         } else if !settings.registers && settings.uses_latest {
             let target = format!("/subjects/{}/versions/latest", escape(&subject));
             (self.connection.call(host, &target, None).await?, settings.checks_latest)
@@ -121,23 +123,30 @@ impl RegistryClient {
             (self.submit_all(host, &subject, own).await?, false)
         };
         refuse_encryption(&subject, &found.rule_set)?;
-        let registered = Registered { id: found.id, schema: self.parse(host, found).await? };
+        let registered = Registered { id: found.id, schema: self.parse(host, found).await?.schema };
         if is_checked { check(registered, own) } else { Ok(registered) }
     }
 
     /// Returns the number and the schema of a version, to write records with it.
     pub async fn version(&self, host: &Host, subject: &str, wanted: &Wanted) -> Result<(i32, Registered), ClientError> {
+        let Fetched { id, version, schema, .. } = self.fetch_version(host, subject, wanted).await?;
+        Ok((version, Registered { id, schema }))
+    }
+
+    pub(super) async fn fetch_version(
+        &self,
+        host: &Host,
+        subject: &str,
+        wanted: &Wanted,
+    ) -> Result<Fetched, ClientError> {
         let target = |end: &str| format!("/subjects/{}{end}", escape(subject));
         let lookup = target(&format!("?normalize={}", self.settings.normalizes));
-        let found: Found = match wanted {
+        let found: Version = match wanted {
             Wanted::Number(number) => self.connection.call(host, &target(&format!("/versions/{number}")), None).await?,
             Wanted::Latest => self.connection.call(host, &target("/versions/latest"), None).await?,
             Wanted::Id(id) => {
-                let Found { schema, schema_type, references, .. } =
-                    self.connection.call(host, &SchemaId::Number(*id).target(), None).await?;
-                let (format, references) = (schema_type.unwrap_or_default(), references.unwrap_or_default());
-                let body = json!({"schemaType": format, "schema": schema, "references": references}).to_string();
-                Found { id: *id, ..self.connection.call(host, &lookup, Some(body)).await? }
+                let schema: stored::Schema = self.connection.call(host, &SchemaId::Number(*id).target(), None).await?;
+                Version { id: *id, ..self.connection.call(host, &lookup, Some(json!(schema).to_string())).await? }
             }
             Wanted::Text(format, text) => {
                 let body = json!({"schemaType": format, "schema": text}).to_string();
@@ -148,25 +157,18 @@ impl RegistryClient {
             }
         };
         refuse_encryption(subject, &found.rule_set)?;
-        Ok((found.version, Registered { id: found.id, schema: self.parse(host, found).await? }))
+        self.parse(host, found).await
     }
 
-    fn subject(&self, topic: &str, part: Part, own: &Definition) -> Result<String, ClientError> {
-        let strategy = match part {
+    /// Returns the Java class that names the subjects of keys or of values.
+    pub(super) fn strategy(&self, part: Part) -> &str {
+        match part {
             Part::Key => &self.settings.key_strategy,
             Part::Value => &self.settings.value_strategy,
-        };
-        match (strategy.as_str(), &own.name) {
-            (BY_RECORD, Some(name)) => Ok(name.clone()),
-            (BY_BOTH, Some(name)) => Ok(format!("{topic}-{name}")),
-            (BY_RECORD | BY_BOTH, None) => {
-                Err(ClientError::Refused(format!("the schema of the {part} has no name, which {strategy} needs")))
-            }
-            _ => Ok(format!("{topic}-{part}")),
         }
     }
 
-    async fn submit_all(&self, host: &Host, subject: &str, own: &Definition) -> Result<Found, ClientError> {
+    async fn submit_all(&self, host: &Host, subject: &str, own: &Definition) -> Result<Version, ClientError> {
         let body = |text: &str, imports: &[String], known: &[Reference]| {
             let references: Vec<_> =
                 imports.iter().filter_map(|name| known.iter().find(|one| one.name == *name)).collect();
@@ -174,19 +176,19 @@ impl RegistryClient {
         };
         let mut known = Vec::new();
         for Dependency { schema: Import { name, text }, imports } in &own.dependencies {
-            let version = self.submit(host, name, body(text, imports, &known)).await?.version;
+            let version = self.submit(host, name, body(text, imports, &known)).await?.number;
             known.push(Reference { name: name.clone(), subject: name.clone(), version });
         }
         self.submit(host, subject, body(&own.text, &own.imports, &known)).await
     }
 
     /// Registers a schema if the settings allow it, and returns it as its subject has it.
-    async fn submit(&self, host: &Host, subject: &str, body: String) -> Result<Found, ClientError> {
+    async fn submit(&self, host: &Host, subject: &str, body: String) -> Result<Version, ClientError> {
         let target = |end: &str| format!("/subjects/{}{end}?normalize={}", escape(subject), self.settings.normalizes);
         if self.settings.registers {
             // Older registries return only the id.
             let response: Value = self.connection.call(host, &target("/versions"), Some(body.clone())).await?;
-            if let Ok(found @ Found { version: 1.., .. }) = Found::deserialize(&response) {
+            if let Ok(found @ Version { number: 1.., .. }) = Version::deserialize(&response) {
                 return Ok(found);
             }
         }
@@ -194,9 +196,9 @@ impl RegistryClient {
     }
 
     /// Fetches the imports of a schema depth first, each name once, and parses it.
-    async fn parse(&self, host: &Host, found: Found) -> Result<Schema, ClientError> {
+    async fn parse(&self, host: &Host, found: Version) -> Result<Fetched, ClientError> {
         let (mut imports, mut seen) = (Vec::new(), BTreeSet::new());
-        let mut open = vec![(None, found.references.unwrap_or_default().into_iter())];
+        let mut open = vec![(None, found.schema.references.into_iter())];
         while let Some((_, references)) = open.last_mut() {
             let Some(Reference { name, subject, version }) = references.find(|one| seen.insert(one.name.clone()))
             else {
@@ -207,11 +209,19 @@ impl RegistryClient {
                 return Err(ClientError::Refused(format!("the schema imports more than {IMPORTS_MAX} others")));
             }
             let target = format!("/subjects/{}/versions/{version}?deleted=true", escape(&subject));
-            let inner: Found = self.connection.call(host, &target, None).await?;
-            open.push((Some(Import { name, text: inner.schema }), inner.references.unwrap_or_default().into_iter()));
+            let inner: stored::Schema = self.connection.call(host, &target, None).await?;
+            open.push((Some(Import { name, text: inner.text }), inner.references.into_iter()));
         }
-        Ok(Schema::parse(found.schema_type.unwrap_or_default(), &found.schema, &imports)?)
+        let schema = Schema::parse(found.schema.format, &found.schema.text, &imports)?;
+        let memory =
+            imports.iter().map(|import| &import.text).chain([&found.schema.text]).map(|text| memory(text)).sum();
+        Ok(Fetched { id: found.id, version: found.number, schema, memory })
     }
+}
+
+/// Estimates the memory of a parsed text. In all three formats, one of these marks begins or ends each part.
+fn memory(text: &str) -> usize {
+    2 * text.len() + PART_BYTES * text.bytes().filter(|byte| matches!(byte, b',' | b';' | b'{' | b'[')).count()
 }
 
 /// Rules are not executed here, so a field that should be encrypted would be written in the clear.

@@ -1,88 +1,50 @@
 //! Reads Avro's binary encoding into Avro's JSON encoding.
 
-use super::budget::Budget;
+use super::avro_walk::{Content, Part, Visitor};
 use super::real::{double, float};
-use crate::avro::{AvroSchema, Cursor, Kind, TypeId};
-use serde_json::{Map, Value};
+use crate::avro::Kind;
+use serde_json::Value;
 
-const DAMAGED: &str = "the bytes do not fit the Avro schema";
+/// The memory of an object beside its members, and that of a member beside its name and its value.
+const OBJECT_BYTES: usize = 80;
+const MEMBER_BYTES: usize = 72;
 
-struct Reader<'a> {
-    schema: &'a AvroSchema,
-    cursor: Cursor<'a>,
-    budget: Budget,
-}
+/// Builds Avro's JSON encoding, in which a union names its branch.
+#[derive(Clone, Copy)]
+pub struct AvroJson;
 
-/// Returns the value in `bytes`.
-pub(super) fn read(schema: &AvroSchema, bytes: &[u8]) -> Result<Value, String> {
-    if schema[schema.root()].kind == Kind::Bytes {
-        return Ok(text_of_bytes(bytes));
-    }
-    Reader { schema, cursor: Cursor::new(bytes), budget: Budget::default() }.value(schema.root())
-}
+impl Visitor for AvroJson {
+    type Value = Value;
 
-impl<'a> Reader<'a> {
-    fn value(&mut self, id: TypeId) -> Result<Value, String> {
-        self.budget.enter()?;
-        let (mut items, mut entries) = (Vec::new(), Map::new());
-        let value = match &self.schema[id].kind {
-            Kind::Record { fields, .. } => {
-                for field in fields {
-                    self.entry(&mut entries, field.name.clone(), field.of)?;
-                }
-                Value::Object(entries)
+    fn memory(self, content: &Content<'_, Value>) -> usize {
+        match content {
+            Content::Record(fields, _) => {
+                fields.iter().fold(OBJECT_BYTES, |sum, one| sum + MEMBER_BYTES + one.name.len())
             }
-            Kind::Array(item) => {
-                while let count @ 1.. = self.cursor.block().ok_or(DAMAGED)?.items {
-                    (0..count).try_for_each(|_| self.value(*item).map(|value| items.push(value)))?;
-                }
-                Value::Array(items)
+            // The entries exist twice while the object is built.
+            Content::Map(entries) => OBJECT_BYTES + entries.len() * 2 * MEMBER_BYTES,
+            Content::Branch { of, .. } if of.kind != Kind::Null => {
+                OBJECT_BYTES + MEMBER_BYTES + of.name.as_ref().map_or(0, |name| name.space.len() + name.simple.len())
             }
-            Kind::Map(item) => {
-                while let count @ 1.. = self.cursor.block().ok_or(DAMAGED)?.items {
-                    for _ in 0..count {
-                        let key = self.cursor.string().ok_or(DAMAGED)?;
-                        self.entry(&mut entries, key, *item)?;
-                    }
-                }
-                Value::Object(entries)
-            }
-            Kind::Union(branches) => match *self.cursor.count().and_then(|at| branches.get(at)).ok_or(DAMAGED)? {
-                branch if self.schema[branch].kind == Kind::Null => Value::Null,
-                branch => {
-                    self.entry(&mut entries, self.schema[branch].full_name(), branch)?;
-                    Value::Object(entries)
-                }
-            },
-            kind => self.scalar(kind).ok_or(DAMAGED)?,
-        };
-        self.budget.spend(value.as_str().map_or(0, str::len))?;
-        self.budget.leave();
-        Ok(value)
+            Content::Bytes(bytes) => bytes.len(),
+            _ => 0,
+        }
     }
 
-    fn entry(&mut self, entries: &mut Map<String, Value>, name: String, of: TypeId) -> Result<(), String> {
-        self.budget.spend(name.len())?;
-        entries.insert(name, self.value(of)?);
-        Ok(())
-    }
-
-    fn scalar(&mut self, kind: &Kind) -> Option<Value> {
-        Some(match kind {
-            Kind::Null => Value::Null,
-            Kind::Boolean => self.cursor.boolean()?.into(),
-            Kind::Int | Kind::Long => self.cursor.long()?.into(),
-            Kind::Float => float(self.cursor.float()?),
-            Kind::Double => double(self.cursor.double()?),
-            Kind::Bytes => text_of_bytes(self.cursor.bytes()?),
-            Kind::String => self.cursor.string()?.into(),
-            Kind::Enum { symbols, .. } => symbols.get(self.cursor.count()?)?.as_str().into(),
-            Kind::Fixed(size) => text_of_bytes(self.cursor.fixed(*size)?),
-            Kind::Record { .. } | Kind::Array(_) | Kind::Map(_) | Kind::Union(_) => return None,
+    fn value(self, _: Part<'_>, content: Content<'_, Value>) -> Option<Value> {
+        Some(match content {
+            Content::Null => Value::Null,
+            Content::Boolean(flag) => flag.into(),
+            Content::Integer(number) => number.into(),
+            Content::Float(number) => float(number),
+            Content::Double(number) => double(number),
+            Content::Bytes(bytes) => bytes.iter().copied().map(char::from).collect::<String>().into(),
+            Content::String(text) => text.into(),
+            Content::Record(fields, values) => fields.iter().map(|field| field.name.clone()).zip(values).collect(),
+            Content::Array(items) => items.into(),
+            Content::Map(entries) => entries.into_iter().collect(),
+            Content::Branch { of, .. } if of.kind == Kind::Null => Value::Null,
+            Content::Branch { of, value, .. } => Value::from_iter([(of.full_name(), value)]),
         })
     }
-}
-
-fn text_of_bytes(bytes: &[u8]) -> Value {
-    bytes.iter().copied().map(char::from).collect::<String>().into()
 }

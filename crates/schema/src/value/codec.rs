@@ -1,7 +1,9 @@
 //! A schema that is ready to write and read the payload behind a schema id.
 
+use super::avro_read::AvroJson;
+use super::avro_walk::Walk;
 use super::budget::Budget;
-use super::{avro_read, avro_write, json_schema, protobuf_read, protobuf_write};
+use super::{avro_write, json_schema, protobuf_read, protobuf_write};
 use crate::avro::AvroSchema;
 use crate::client::write_message_path;
 use crate::json::JsonSchema;
@@ -65,7 +67,9 @@ impl Codec {
     /// Returns the value of a payload.
     pub fn read(&self, payload: &[u8]) -> Result<Value, String> {
         match self {
-            Codec::Avro(schema) => avro_read::read(schema, payload),
+            Codec::Avro(schema) => {
+                Walk::new(schema, payload, usize::MAX).read(AvroJson).map_err(|error| error.to_string())
+            }
             Codec::Json(_) => serde_json::from_slice(payload).map_err(|error| error.to_string()),
             Codec::Protobuf(file) => protobuf_read::read(file, payload),
         }

@@ -1,6 +1,7 @@
 //! Turns JSON into the bytes of keys and values, and back. All of it is pure.
 
 mod avro_read;
+pub mod avro_walk;
 mod avro_write;
 mod budget;
 mod codec;
@@ -10,6 +11,7 @@ mod protobuf_read;
 mod protobuf_write;
 mod real;
 
+pub use avro_read::AvroJson;
 pub use codec::Codec;
 
 #[cfg(test)]

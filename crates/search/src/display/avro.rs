@@ -4,40 +4,36 @@
 
 use super::json::{float, short_float};
 use base64::prelude::{BASE64_STANDARD, Engine};
-use ottla_schema::avro::{AvroSchema, Block, Cursor, Kind, Type, TypeId, write_long};
-use serde_json::{Map, Value};
+use ottla_schema::avro::{AvroSchema, Cursor, Kind, Type, TypeId, write_long};
+use ottla_schema::value::AvroJson;
+use ottla_schema::value::avro_walk::{Content, Part, Step, Visitor, Walk};
+use serde_json::Value;
 use std::ops::Range;
 
-const DEPTH_MAX: usize = 64;
 /// Nulls take no bytes and names are in the schema, so a few bytes can announce any amount of memory.
-const MEMORY_MAX: usize = 64 << 20;
-const MEMORY_PER_BYTE_MAX: usize = 4096;
+const MEMORY_PER_BYTE_MAX: usize = 8192;
 /// The most digits that a 64-bit float keeps.
 const FLOAT_DIGITS: usize = 15;
 /// The most digits that a 128-bit integer has.
 const DECIMAL_DIGITS: u64 = 38;
 
-struct Reader<'a> {
-    schema: &'a AvroSchema,
-    size: usize,
-    cursor: Cursor<'a>,
-    memory_left: usize,
-    depth: usize,
-    /// The bytes and the type of the value that was looked for.
-    found: Option<(Range<usize>, TypeId)>,
-}
+#[derive(Clone, Copy)]
+struct ForPeople;
 
-/// The steps that remain to the value that is looked for, or None off that path.
-type Wanted<'w> = Option<&'w [&'w str]>;
+/// Looks for the part at a path. It holds the steps that remain, or None off that path.
+#[derive(Clone, Copy)]
+struct Finder<'a>(Option<&'a [&'a str]>);
+
+/// The bytes and the type of a part.
+struct Place {
+    bytes: Range<usize>,
+    of: TypeId,
+}
 
 /// Returns None unless the bytes are exactly one value of the schema.
 pub(super) fn read(schema: &AvroSchema, bytes: &[u8]) -> Option<Value> {
-    // Confluent's serializers write a value that is only bytes without its length.
-    if schema[schema.root()].kind == Kind::Bytes {
-        return Some(binary(&schema[schema.root()], bytes));
-    }
-    let mut reader = Reader::new(schema, bytes);
-    reader.value(schema.root(), None).filter(|_| reader.cursor.remaining() == 0)
+    let mut walk = walk(schema, bytes);
+    walk.read(ForPeople).ok().filter(|_| walk.position() == bytes.len())
 }
 
 /// Returns the place of the field at `path`, and the bytes that give it the typed value.
@@ -47,9 +43,10 @@ pub(super) fn replacement(
     path: &[&str],
     typed: &str,
 ) -> Result<(Range<usize>, Vec<u8>), &'static str> {
-    let mut reader = Reader::new(schema, bytes);
-    reader.value(schema.root(), Some(path)).ok_or("its bytes do not follow its schema")?;
-    let (place, id) = reader.found.ok_or("it has no such field")?;
+    let found = walk(schema, bytes).read(Finder(Some(path))).map_err(|_| "its bytes do not follow its schema")?;
+    // A value that is only bytes has no length, which a replacement would write.
+    let found = found.filter(|_| schema[schema.root()].kind != Kind::Bytes);
+    let Place { bytes: place, of: id } = found.ok_or("it has no such field")?;
     let written = match &schema[id].kind {
         Kind::Union(branches) => {
             let present = Cursor::new(&bytes[place.clone()]).count();
@@ -63,92 +60,53 @@ pub(super) fn replacement(
     Ok((place, written.ok_or("the new value does not fit the type of that field")?))
 }
 
-impl<'a> Reader<'a> {
-    fn new(schema: &'a AvroSchema, bytes: &'a [u8]) -> Reader<'a> {
-        let memory_left = MEMORY_MAX.min((bytes.len() + 16) * MEMORY_PER_BYTE_MAX);
-        Reader { schema, size: bytes.len(), cursor: Cursor::new(bytes), memory_left, depth: 0, found: None }
+fn walk<'a>(schema: &'a AvroSchema, bytes: &'a [u8]) -> Walk<'a> {
+    Walk::new(schema, bytes, (bytes.len() + 16) * MEMORY_PER_BYTE_MAX)
+}
+
+impl Visitor for ForPeople {
+    type Value = Value;
+
+    fn memory(self, content: &Content<'_, Value>) -> usize {
+        if matches!(content, Content::Branch { .. }) { 0 } else { AvroJson.memory(content) }
     }
 
-    fn value(&mut self, id: TypeId, wanted: Wanted<'_>) -> Option<Value> {
-        self.spend(size_of::<Value>())?;
-        self.depth = Some(self.depth + 1).filter(|depth| *depth <= DEPTH_MAX)?;
-        let start = self.size - self.cursor.remaining();
-        let value = self.content(&self.schema[id], wanted)?;
-        self.depth -= 1;
-        if wanted.is_some_and(<[_]>::is_empty) {
-            self.found = Some((start..self.size - self.cursor.remaining(), id));
+    fn value(self, part: Part<'_>, content: Content<'_, Value>) -> Option<Value> {
+        match content {
+            Content::Float(number) => Some(short_float(number)),
+            Content::Double(number) => Some(float(number)),
+            Content::Bytes(bytes) => Some(binary(part.of, bytes)),
+            Content::Branch { value, .. } => Some(value),
+            other => AvroJson.value(part, other),
         }
-        Some(value)
-    }
-
-    fn content(&mut self, of: &'a Type, wanted: Wanted<'_>) -> Option<Value> {
-        Some(match &of.kind {
-            Kind::Null => Value::Null,
-            Kind::Boolean => self.cursor.boolean()?.into(),
-            Kind::Int | Kind::Long => self.cursor.long()?.into(),
-            Kind::Float => short_float(self.cursor.float()?),
-            Kind::Double => float(self.cursor.double()?),
-            Kind::Bytes => binary(of, self.cursor.bytes()?),
-            Kind::Fixed(size) => binary(of, self.cursor.fixed(*size)?),
-            Kind::String => self.cursor.string()?.into(),
-            Kind::Enum { symbols, .. } => {
-                let symbol = symbols.get(self.cursor.count()?)?;
-                self.spend(symbol.len())?;
-                symbol.as_str().into()
-            }
-            Kind::Record { fields, .. } => {
-                let mut members = Map::new();
-                for field in fields {
-                    self.spend(field.name.len())?;
-                    members.insert(field.name.clone(), self.value(field.of, step(wanted, &field.name))?);
-                }
-                members.into()
-            }
-            Kind::Array(items) => self.array(*items, wanted)?,
-            Kind::Map(values) => self.map(*values, wanted)?,
-            Kind::Union(branches) => {
-                let branch = *branches.get(self.cursor.count()?)?;
-                self.value(branch, wanted)?
-            }
-        })
-    }
-
-    fn array(&mut self, of: TypeId, wanted: Wanted<'_>) -> Option<Value> {
-        let mut items = Vec::new();
-        self.blocks(wanted, &mut |reader, wanted| {
-            let wanted = wanted.and_then(|_| step(wanted, &items.len().to_string()));
-            reader.value(of, wanted).map(|item| items.push(item))
-        })?;
-        Some(items.into())
-    }
-
-    fn map(&mut self, of: TypeId, wanted: Wanted<'_>) -> Option<Value> {
-        let mut members = Map::new();
-        self.blocks(wanted, &mut |reader, wanted| {
-            let name = reader.cursor.string()?;
-            reader.value(of, step(wanted, &name)).map(|value| drop(members.insert(name, value)))
-        })?;
-        Some(members.into())
-    }
-
-    fn blocks(&mut self, wanted: Wanted<'_>, item: &mut dyn FnMut(&mut Self, Wanted<'_>) -> Option<()>) -> Option<()> {
-        loop {
-            let Block { items, has_size } = self.cursor.block()?;
-            if items == 0 {
-                return Some(());
-            }
-            // A replacement inside of a block would make its size wrong.
-            (0..items).try_for_each(|_| item(self, wanted.filter(|_| !has_size)))?;
-        }
-    }
-
-    fn spend(&mut self, bytes: usize) -> Option<()> {
-        self.memory_left.checked_sub(bytes).map(|left| self.memory_left = left)
     }
 }
 
-fn step<'w>(wanted: Wanted<'w>, name: &str) -> Wanted<'w> {
-    wanted?.split_first().filter(|(first, _)| **first == name).map(|(_, rest)| rest)
+impl Visitor for Finder<'_> {
+    type Value = Option<Place>;
+
+    fn inner(self, step: Step<'_>) -> Option<Self> {
+        let next = self.0.and_then(<[_]>::split_first);
+        // A replacement inside of a block would make its size wrong.
+        let next = match step {
+            Step::Field { name, .. } => next.filter(|(next, _)| **next == name),
+            Step::Item { at, has_size } => next.filter(|(next, _)| !has_size && **next == at.to_string()),
+            Step::Entry { key, has_size } => next.filter(|(next, _)| !has_size && **next == key),
+            Step::Branch { .. } => return Some(self),
+        };
+        Some(Finder(next.map(|(_, rest)| rest)))
+    }
+
+    fn value(self, part: Part<'_>, content: Content<'_, Option<Place>>) -> Option<Option<Place>> {
+        Some(match content {
+            _ if self.0.is_some_and(<[_]>::is_empty) => Some(Place { bytes: part.bytes, of: part.id }),
+            Content::Record(_, found) | Content::Array(found) => found.into_iter().flatten().next(),
+            // Of keys that repeat, the last one counts.
+            Content::Map(entries) => entries.into_iter().rev().find_map(|(_, found)| found),
+            Content::Branch { value, .. } => value,
+            _ => None,
+        })
+    }
 }
 
 /// Returns the digits behind the point if the type is a decimal.

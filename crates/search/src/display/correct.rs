@@ -4,6 +4,7 @@ use super::decode::{Decoder, Payload, TREE_BYTES_MAX};
 use super::format::Format;
 use super::record::RawRecord;
 use super::{avro, json, protobuf};
+use crate::error::InputError;
 use ottla_client::data::Part;
 use serde_json::Value;
 use std::ops::Range;
@@ -18,17 +19,18 @@ pub(crate) fn correct(
     record: &RawRecord<'_>,
     field: &str,
     typed: &str,
-) -> Result<(Part, Vec<u8>), String> {
+) -> Result<(Part, Vec<u8>), InputError> {
     let steps: Vec<&str> = field.trim().split(['.', '[', ']']).filter(|step| !step.is_empty()).collect();
     if steps.len() > STEPS_MAX {
-        return Err(format!("A field has at most {STEPS_MAX} steps."));
+        return Err(InputError::LongField { steps_max: STEPS_MAX });
     }
     let (part, path) = match steps.split_first() {
         Some((&"key", path)) => (Part::Key, path),
         Some((&"value", path)) => (Part::Value, path),
-        _ => return Err(format!("A field begins with key or value, such as value.{field}.")),
+        _ => return Err(InputError::FieldRoot(field.to_owned())),
     };
-    let failed = |why: &str| format!("{field} cannot be corrected in the record at offset {}: {why}.", record.offset);
+    let failed =
+        |why: &str| InputError::Correction { field: field.to_owned(), offset: record.offset, why: why.to_owned() };
     let whole = record.part(part).unwrap_or_default();
     let (place, new) = match decoder.payload(record, part) {
         Some((_, Ok((payload, bytes)))) => {

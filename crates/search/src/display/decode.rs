@@ -5,31 +5,18 @@ use super::mask::Mask;
 use super::record::{Body, Hit, MASKED, RawRecord, Shown};
 use super::{avro, internal, members, protobuf};
 use ottla_client::data::Part;
-use ottla_schema::Schema;
 use ottla_schema::avro::AvroSchema;
-use ottla_schema::client::{SchemaId, read_message_path};
-use prost_reflect::{FileDescriptor, MessageDescriptor};
+use ottla_schema::client::{CacheError, ClientError, KnownSchemas, SchemaId, read_message_path};
+use ottla_schema::value::Codec;
+use prost_reflect::MessageDescriptor;
 use serde_json::Value;
 use std::borrow::Cow;
 use std::cell::RefCell;
-use std::collections::BTreeMap;
-use std::sync::Arc;
 
 /// Larger keys and values are shown as text or bytes, because a tree can take fifty times their memory.
 pub(super) const TREE_BYTES_MAX: usize = 2 << 20;
 /// The most schemas that one pass over some records asks for.
 const MISSING_MAX: usize = 16;
-
-/// A schema, ready to decode with.
-#[derive(Debug)]
-pub(crate) enum UsableSchema {
-    Avro(AvroSchema),
-    Protobuf(FileDescriptor),
-    Json,
-}
-
-/// The schemas that were requested from the registry, or why one cannot be had.
-pub(crate) type KnownSchemas = BTreeMap<SchemaId, Result<Arc<UsableSchema>, String>>;
 
 /// Decodes the records of one topic.
 pub(crate) struct Decoder<'d> {
@@ -37,7 +24,8 @@ pub(crate) struct Decoder<'d> {
     pub(crate) key_format: Format,
     pub(crate) value_format: Format,
     pub(crate) mask: &'d Mask,
-    pub(crate) schemas: &'d KnownSchemas,
+    /// None if there is no registry.
+    pub(crate) schemas: Option<&'d KnownSchemas>,
     /// The schemas that records have named and that are not in `schemas`. The caller fetches them and decodes again.
     pub(crate) missing: RefCell<Vec<SchemaId>>,
 }
@@ -66,17 +54,6 @@ pub(super) enum Payload<'s> {
     Avro(&'s AvroSchema),
     Protobuf(MessageDescriptor),
     Json,
-}
-
-impl UsableSchema {
-    /// Prepares a schema of the registry.
-    pub(crate) fn of(schema: Schema) -> Result<UsableSchema, String> {
-        Ok(match schema {
-            Schema::Avro(schema) => UsableSchema::Avro(schema),
-            Schema::Json(_) => UsableSchema::Json,
-            Schema::Protobuf(schema) => UsableSchema::Protobuf(schema.descriptor().map_err(|error| error.to_string())?),
-        })
-    }
 }
 
 impl<'d> Decoder<'d> {
@@ -208,9 +185,9 @@ impl<'d> Decoder<'d> {
             return Some((id, Err("it is too large to be decoded".to_owned())));
         }
         let payload = self.schema(id).and_then(|schema| match schema {
-            UsableSchema::Avro(schema) => Ok(Payload::Avro(schema)),
-            UsableSchema::Json => Ok(Payload::Json),
-            UsableSchema::Protobuf(file) => {
+            Codec::Avro(schema) => Ok(Payload::Avro(schema)),
+            Codec::Json(_) => Ok(Payload::Json),
+            Codec::Protobuf(file) => {
                 let message = read_message_path(&mut frame).ok().and_then(|path| protobuf::message_at(file, &path));
                 message.map(Payload::Protobuf).ok_or_else(|| "that schema does not have its message".to_owned())
             }
@@ -218,15 +195,21 @@ impl<'d> Decoder<'d> {
         Some((id, payload.map(|payload| (payload, if header.is_some() { bytes } else { frame }))))
     }
 
-    fn schema(&self, id: SchemaId) -> Result<&'d UsableSchema, String> {
-        let Some(known) = self.schemas.get(&id) else {
+    fn schema(&self, id: SchemaId) -> Result<&'d Codec, String> {
+        let schemas = self.schemas.ok_or("ottla.console.schema.registry.url names no registry")?;
+        let Some(known) = schemas.get(&id) else {
             let mut missing = self.missing.borrow_mut();
             if missing.len() < MISSING_MAX && !missing.contains(&id) {
                 missing.push(id);
             }
             return Err("these records name too many schemas".to_owned());
         };
-        known.as_deref().map_err(String::clone)
+        known.as_deref().map_err(|error| match error {
+            CacheError::Registry(ClientError::Refused(why)) => format!("the registry does not serve it ({why})"),
+            CacheError::Registry(ClientError::Unavailable(_)) | CacheError::Invalid(_) | CacheError::Unnamed => {
+                error.to_string()
+            }
+        })
     }
 }
 

@@ -1,5 +1,7 @@
 //! The formats that a person can choose for keys and values.
 
+use crate::error::InputError;
+
 /// How bytes are read.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum Format {
@@ -36,9 +38,9 @@ impl Format {
     ];
 
     /// Returns the format with this name in a URL.
-    pub fn named(name: &str) -> Result<Format, String> {
+    pub fn named(name: &str) -> Result<Format, InputError> {
         let found = Format::ALL.iter().find(|(_, own, _)| *own == name).map(|(format, ..)| *format);
-        found.ok_or_else(|| format!("There is no format {name}. Use json, text, int, long, double, protobuf or bytes."))
+        found.ok_or_else(|| InputError::UnknownFormat(name.to_owned()))
     }
 
     /// Returns its name for people.
@@ -47,22 +49,22 @@ impl Format {
     }
 
     /// Returns the bytes of a key or value that a person has typed. Bytes and Protobuf are typed in hexadecimal.
-    pub fn encode(self, typed: &str) -> Result<Vec<u8>, String> {
+    pub fn encode(self, typed: &str) -> Result<Vec<u8>, InputError> {
         let word = typed.trim();
         let bytes = match self {
             Format::Detect | Format::Text => Some(typed.into()),
             Format::Json => match serde_json::from_str::<serde_json::Value>(typed) {
                 Ok(_) => Some(typed.into()),
-                Err(error) => return Err(format!("The text is not JSON: {error}.")),
+                Err(error) => return Err(InputError::NotJson(error.to_string())),
             },
             Format::Int => word.parse().ok().map(|number: i32| number.to_be_bytes().into()),
             Format::Long => word.parse().ok().map(|number: i64| number.to_be_bytes().into()),
             Format::Double => word.parse().ok().map(|number: f64| number.to_be_bytes().into()),
             Format::Protobuf | Format::Bytes => {
-                return from_hex(word).ok_or_else(|| "Type bytes as pairs of hexadecimal digits: 0a ff.".to_owned());
+                return from_hex(word).ok_or(InputError::NotHexadecimal);
             }
         };
-        bytes.ok_or_else(|| format!("{word} is not a {}.", self.label()))
+        bytes.ok_or_else(|| InputError::NotNumber { typed: word.to_owned(), kind: self.label() })
     }
 }
 

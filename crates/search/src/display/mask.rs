@@ -1,6 +1,7 @@
 //! The fields that `ottla.console.mask` hides.
 
 use super::record::MASKED;
+use crate::error::InputError;
 use ottla_client::data::Part;
 use regex_lite::Regex;
 use serde_json::Value;
@@ -23,9 +24,8 @@ enum Hidden {
 
 impl Masks {
     /// Reads rules of the form `TOPICS:FIELD`, such as `payments.*:value.card.number`.
-    pub fn parse(rules: &[String]) -> Result<Masks, String> {
-        let read =
-            |rule: &String| rule_of(rule).map_err(|why| format!("ottla.console.mask has the rule {rule}: {why}"));
+    pub fn parse(rules: &[String]) -> Result<Masks, InputError> {
+        let read = |rule: &String| rule_of(rule).map_err(|why| InputError::Mask { rule: rule.clone(), why });
         rules.iter().map(read).collect::<Result<_, _>>().map(Masks)
     }
 

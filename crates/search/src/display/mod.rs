@@ -14,7 +14,7 @@ mod record;
 mod tests;
 
 pub(crate) use correct::correct;
-pub(crate) use decode::{Content, Decoder, KnownSchemas, UsableSchema};
+pub(crate) use decode::{Content, Decoder};
 pub use format::Format;
 pub(crate) use mask::Mask;
 pub use mask::Masks;

@@ -1,5 +1,6 @@
-use super::{Body, Decoder, Format, Hit, KnownSchemas, Masks, RawRecord, UsableSchema, correct};
-use ottla_schema::client::SchemaId;
+use super::{Body, Decoder, Format, Hit, Masks, RawRecord, correct};
+use ottla_schema::client::{KnownSchemas, SchemaId};
+use ottla_schema::value::Codec;
 use ottla_schema::{Format as Language, Schema};
 use proptest::prelude::{any, prop, proptest};
 use std::cell::RefCell;
@@ -20,17 +21,17 @@ const ENDLESS: &str = r#"{"type":"record","name":"R","fields":[{"name":"nulls","
 static SCHEMAS: LazyLock<KnownSchemas> = LazyLock::new(|| {
     let all =
         [(Language::Avro, AVRO), (Language::Protobuf, PROTOBUF), (Language::Json, "{}"), (Language::Avro, ENDLESS)];
-    let usable = |(language, text)| UsableSchema::of(Schema::parse(language, text, &[]).unwrap()).map(Arc::new);
+    let usable = |(language, text)| Ok(Arc::new(Codec::new(Schema::parse(language, text, &[]).unwrap()).unwrap()));
     (1..).map(SchemaId::Number).zip(all.map(usable)).collect()
 });
 
 fn masks(rules: &str) -> Result<Masks, String> {
-    Masks::parse(&rules.split_terminator(',').map(str::to_owned).collect::<Vec<_>>())
+    Masks::parse(&rules.split_terminator(',').map(str::to_owned).collect::<Vec<_>>()).map_err(|error| error.to_string())
 }
 
 fn with<T>(rules: &str, value_format: Format, work: impl FnOnce(Decoder<'_>) -> T) -> T {
     let (mask, missing) = (&masks(rules).unwrap().of("t"), RefCell::default());
-    work(Decoder { topic: "t", key_format: Format::Detect, value_format, mask, schemas: &SCHEMAS, missing })
+    work(Decoder { topic: "t", key_format: Format::Detect, value_format, mask, schemas: Some(&SCHEMAS), missing })
 }
 
 fn record(value: &[u8]) -> RawRecord<'_> {
@@ -50,7 +51,9 @@ fn shown(rules: &str, value: &[u8]) -> String {
 }
 
 fn corrected(value: &[u8], field: &str, typed: &str) -> Result<Vec<u8>, String> {
-    with("", Format::Detect, |decoder| correct(&decoder, &record(value), field, typed)).map(|(_, bytes)| bytes)
+    with("", Format::Detect, |decoder| correct(&decoder, &record(value), field, typed))
+        .map(|(_, bytes)| bytes)
+        .map_err(|error| error.to_string())
 }
 
 #[test]

@@ -8,6 +8,7 @@ mod tests;
 mod tokens;
 
 use crate::display::{Content, Decoder, RawRecord};
+use crate::error::InputError;
 use expression::{Comparison, Expression, Function};
 use memchr::memmem::Finder;
 use ottla_client::data::Part;
@@ -49,9 +50,9 @@ pub struct Marks {
 
 impl Filter {
     /// Reads what a person has typed. It is an expression if it begins as one. Quotes make anything plain text.
-    pub(super) fn parse(typed: &str) -> Result<Filter, String> {
+    pub(super) fn parse(typed: &str) -> Result<Filter, InputError> {
         if typed.len() > BYTES_MAX {
-            return Err(format!("The filter is longer than {BYTES_MAX} bytes."));
+            return Err(InputError::LongFilter { bytes_max: BYTES_MAX });
         }
         let text = |text: &str| Filter::Text(text.to_owned(), Box::new(Finder::new(text).into_owned()));
         match parse::parse(typed) {
@@ -63,9 +64,7 @@ impl Filter {
                 let members = expression.members_of_value();
                 Ok(Filter::Expression(expression, Shortcuts { needed, members }))
             }
-            Err(why) if parse::begins_as_expression(typed) => {
-                Err(format!("The filter is wrong: {why}. To look for it as plain text, put it in quotes."))
-            }
+            Err(why) if parse::begins_as_expression(typed) => Err(InputError::Filter(why)),
             Ok(_) | Err(_) => Ok(text(typed)),
         }
     }

@@ -72,7 +72,7 @@ fn wrong_expression_is_explained() {
         (&"x".repeat(2001), "longer than 2000 bytes"),
     ];
     for (filter, expected) in cases {
-        let error = Filter::parse(filter).unwrap_err();
+        let error = Filter::parse(filter).unwrap_err().to_string();
         assert!(error.contains(expected), "{filter}: {error}");
     }
 }

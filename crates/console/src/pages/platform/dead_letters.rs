@@ -156,7 +156,7 @@ fn preview(place: &Place, report: &Report) -> Markup {
 
 /// Refuses a target that would show what is masked in a topic of the group. Without a target, records go where they came from.
 async fn check_masks(cx: &Cx, group: &str, to: &str) -> Result<(), Problem> {
-    let (view, masks) = (cx.view().await?, Masks::parse(&cx.options().masks).map_err(Problem::bad)?);
+    let (view, masks) = (cx.view().await?, Masks::parse(&cx.options().masks)?);
     let mut read =
         view.group(group).into_iter().flat_map(|group| group.by_topic()).map(|positions| &*positions[0].topic);
     read.find(|source| !to.is_empty() && !masks.of(source).is_kept_by(&masks.of(to))).map_or(Ok(()), |source| {

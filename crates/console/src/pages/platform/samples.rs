@@ -9,10 +9,10 @@ use crate::pages::gallery::Sample;
 use crate::pages::heads::GroupHead;
 use crate::parts::{Place, table};
 use crate::services::connect::{Checked, Connector, Job};
-use crate::services::registry::{AVRO, Schema, Version};
 use crate::visit::{Page, Rights};
 use ottla_client::TopicPartition;
 use ottla_client::admin::{LeftOut, Obstacle, SentBack};
+use ottla_schema::client::stored::{Schema, Version};
 
 const TRACE: &str = "org.apache.kafka.connect.errors.ConnectException: Exiting WorkerSinkTask due to unrecoverable exception.\n\
     \tat org.apache.kafka.connect.runtime.WorkerSinkTask.deliverMessages(WorkerSinkTask.java:636)\n\
@@ -141,8 +141,14 @@ fn connector_form(place: &Place) -> Page {
 
 fn version(number: usize) -> Version {
     let text = format!(r#"{{"type":"record","name":"Order","namespace":"shop","fields":[{}]}}"#, FIELDS[number - 1]);
-    let schema = Schema { format: AVRO.into(), text, references: Vec::new() };
-    Version { subject: "orders-value".into(), number: number as i64, id: 40 + number as i64, schema }
+    let schema = Schema { text, ..Schema::default() };
+    Version {
+        subject: "orders-value".into(),
+        number: number as i32,
+        id: 40 + number as i32,
+        schema,
+        ..Version::default()
+    }
 }
 
 fn subjects(place: &Place) -> Page {

@@ -108,7 +108,7 @@ fn form(place: &Place, topic: &str, hits: &[Hit], rest: &Cursor) -> Markup {
 
 pub(super) async fn send(cx: &Cx) -> Outcome {
     let (topic, searches) = (cx.name(0), source::searches(cx)?);
-    let wanted: Cursor = cx.field("records").parse().map_err(Problem::bad)?;
+    let wanted: Cursor = cx.field("records").parse()?;
     if wanted.count() > 1 {
         cx.confirmed(topic)?;
     }

@@ -4,9 +4,9 @@ use crate::parts::Place;
 use crate::visit::{Cx, Problem};
 use ottla_client::{Producer, SendError};
 use ottla_net::http::escape;
-use ottla_schema::client::RegistryClient;
+use ottla_schema::client::{RegistryClient, SchemaCache};
 use ottla_search::display::Masks;
-use ottla_search::{Cursor, Found, Limits, Query, SearchError, Searches, Start};
+use ottla_search::{Cursor, Found, InputError, Limits, Query, SearchError, Searches, Start};
 use ottla_wire::ErrorCode;
 use std::sync::{Arc, OnceLock};
 
@@ -19,10 +19,16 @@ const WRITE_TIMEOUT_MS: u32 = 30_000;
 /// The topic's own limit decides.
 const REQUEST_BYTES_MAX: u32 = 20 << 20;
 
+impl From<InputError> for Problem {
+    fn from(error: InputError) -> Problem {
+        Problem::bad(error.to_string())
+    }
+}
+
 impl From<SearchError> for Problem {
     fn from(error: SearchError) -> Problem {
         match error {
-            SearchError::Invalid(text) => Problem::bad(text),
+            SearchError::Invalid(error) => error.into(),
             SearchError::Kafka(error) => error.into(),
         }
     }
@@ -33,8 +39,10 @@ pub(super) fn searches(cx: &Cx) -> Result<Arc<Searches>, Problem> {
     let kept = cx.cluster.kept::<OnceLock<Result<Arc<Searches>, String>>>();
     let make = || {
         let registry = cx.cluster.config.services.decoding.as_ref().map(RegistryClient::new).transpose();
-        let (masks, registry) = (Masks::parse(&cx.options().masks)?, registry.map_err(|fault| fault.0)?);
-        Ok(Arc::new(Searches::new(cx.host.clone(), masks, registry)))
+        let registry = registry.map_err(|fault| fault.0)?;
+        let masks = Masks::parse(&cx.options().masks).map_err(|error| error.to_string())?;
+        let schemas = registry.map(|client| Arc::new(SchemaCache::new(&cx.host, client)));
+        Ok(Arc::new(Searches::new(cx.host.clone(), masks, schemas)))
     };
     kept.get_or_init(make).clone().map_err(Problem::bad)
 }

@@ -73,8 +73,9 @@ impl Entries {
             format => {
                 let (naming, wanted) = (naming(fields)?, wanted(fields, format)?);
                 let writer = self.service.schemas.writer((&self.topic, part), naming.as_ref(), &wanted).await?;
-                let name = Format::Registered(writer.codec.format()).name();
-                let shown = json!({"type": name, "subject": writer.subject, "schema_id": writer.id, "schema_version": writer.version});
+                let schema = &writer.schema;
+                let name = Format::Registered(schema.codec.format()).name();
+                let shown = json!({"type": name, "subject": schema.subject, "schema_id": schema.id, "schema_version": schema.version});
                 (writer.encode(fields.raw("data"))?, shown)
             }
         };

@@ -1,98 +1,96 @@
-//! Reads Avro's binary encoding. The recursion follows Connect's schema, whose depth is limited.
+//! Builds the values of Connect from the parts of an Avro value.
 
 use crate::convert::registry::mapping::{Mapped, bad, integer, only};
 use crate::data::{Decimal, Logical, Schema, Type, Value};
-use ottla_schema::avro::{AvroSchema, Cursor, Kind, TypeId};
+use ottla_schema::avro::{AvroSchema, Kind, TypeId};
+use ottla_schema::value::avro_walk::{Content, Part, Step, Visitor, Walk};
 
 /// Nulls and empty records take no bytes, so a few bytes can announce any number of them.
-const VALUES_PER_BYTE_MAX: usize = 8;
-const FURTHER_VALUES_MAX: usize = 1 << 18;
+const MEMORY_PER_BYTE_MAX: usize = 512;
+const FURTHER_MEMORY_MAX: usize = 8 << 20;
 
-struct Reader<'a> {
+/// The schema of Connect for one part. The entries of a map that is an array in Avro have the schema of the map.
+#[derive(Clone, Copy)]
+struct Typed<'a> {
     avro: &'a AvroSchema,
-    cursor: Cursor<'a>,
-    values_left: usize,
+    schema: &'a Schema,
 }
 
 pub(super) fn read(avro: &AvroSchema, schema: &Schema, bytes: &[u8]) -> Mapped<Value> {
-    let mut reader = Reader {
-        avro,
-        cursor: Cursor::new(bytes),
-        values_left: bytes.len() * VALUES_PER_BYTE_MAX + FURTHER_VALUES_MAX,
-    };
-    // Confluent's serializers write a value that is only bytes without its length.
-    let value =
-        if avro[avro.root()].kind == Kind::Bytes { binary(schema, bytes) } else { reader.value(avro.root(), schema) };
-    value.ok_or_else(|| {
-        bad(format!("the Avro payload does not follow its schema at byte {}", bytes.len() - reader.cursor.remaining()))
-    })
+    let memory_max = bytes.len() * MEMORY_PER_BYTE_MAX + FURTHER_MEMORY_MAX;
+    Walk::new(avro, bytes, memory_max).read(Typed { avro, schema }).map_err(bad)
 }
 
-impl<'a> Reader<'a> {
-    fn value(&mut self, id: TypeId, schema: &Schema) -> Option<Value> {
-        self.spend(1)?;
-        Some(match &self.avro[id].kind {
-            Kind::Null => Value::Null,
-            Kind::Boolean => Value::Boolean(self.cursor.boolean()?),
-            Kind::Int | Kind::Long => integer(schema, self.cursor.long()?)?,
-            Kind::Float => Value::Float32(self.cursor.float()?),
-            Kind::Double => Value::Float64(self.cursor.double()?),
-            Kind::Bytes => binary(schema, self.cursor.bytes()?)?,
-            Kind::Fixed(size) => binary(schema, self.cursor.fixed(*size)?)?,
-            Kind::String => Value::String(self.cursor.string()?),
-            Kind::Enum { symbols, .. } => {
-                let symbol = symbols.get(self.cursor.count()?)?;
-                self.spend(symbol.len() / size_of::<Value>())?;
-                Value::String(symbol.clone())
+impl Visitor for Typed<'_> {
+    type Value = Value;
+
+    #[inline]
+    fn inner(self, step: Step<'_>) -> Option<Self> {
+        let schema = match (step, &self.schema.kind) {
+            (Step::Field { at, .. }, Type::Map(keys, values)) => [keys, values].get(at)?,
+            (Step::Field { at, .. }, _) => &self.schema.fields().get(at)?.schema,
+            (Step::Item { .. }, Type::Map(..)) => return Some(self),
+            (Step::Item { .. } | Step::Entry { .. }, _) => self.schema.items()?,
+            (Step::Branch { at, branches }, _) => match self.field_of_branch(branches, at) {
+                Some(field) => &self.schema.fields().get(field)?.schema,
+                None => return Some(self),
+            },
+        };
+        Some(Typed { schema, ..self })
+    }
+
+    #[inline]
+    fn memory(self, content: &Content<'_, Value>) -> usize {
+        // The struct of a union has a value for each branch.
+        if matches!(content, Content::Branch { .. }) && is_union(self.schema) {
+            self.schema.fields().len() * size_of::<Value>()
+        } else {
+            0
+        }
+    }
+
+    #[inline]
+    fn value(self, part: Part<'_>, content: Content<'_, Value>) -> Option<Value> {
+        Some(match content {
+            Content::Null => Value::Null,
+            Content::Boolean(flag) => Value::Boolean(flag),
+            Content::Integer(number) => integer(self.schema, number)?,
+            Content::Float(number) => Value::Float32(number),
+            Content::Double(number) => Value::Float64(number),
+            Content::Bytes(bytes) => binary(self.schema, bytes)?,
+            Content::String(text) => Value::String(text.into_owned()),
+            Content::Record(_, values) => Value::Struct(values),
+            Content::Array(entries) if self.schema.keys().is_some() => map_of_entries(entries)?,
+            Content::Array(items) => Value::Array(items),
+            Content::Map(all) => Value::Map(all.into_iter().map(|(key, value)| (Value::String(key), value)).collect()),
+            Content::Branch { at, value, .. } => {
+                let Kind::Union(branches) = &part.of.kind else { return None };
+                match self.field_of_branch(branches, at) {
+                    Some(field) => only(field, value, self.schema),
+                    None => value,
+                }
             }
-            Kind::Record { fields, .. } => {
-                let values = fields.iter().zip(schema.fields()).map(|(field, own)| self.value(field.of, &own.schema));
-                Value::Struct(values.collect::<Option<_>>()?)
-            }
-            Kind::Array(items) => self.array(*items, schema)?,
-            Kind::Map(values) => Value::Map(self.blocks(|reader| {
-                Some((Value::String(reader.cursor.string()?), reader.value(*values, schema.items()?)?))
-            })?),
-            Kind::Union(branches) => self.union(branches, schema)?,
         })
     }
+}
 
-    fn array(&mut self, items: TypeId, schema: &Schema) -> Option<Value> {
-        let (Type::Map(keys, values), Kind::Record { fields, .. }) = (&schema.kind, &self.avro[items].kind) else {
-            return self.blocks(|reader| reader.value(items, schema.items()?)).map(Value::Array);
-        };
-        self.blocks(|reader| Some((reader.value(fields.first()?.of, keys)?, reader.value(fields.last()?.of, values)?)))
-            .map(Value::Map)
+impl Typed<'_> {
+    /// Returns the field that holds a branch, or None if the branch is null or the only one with a value.
+    #[inline]
+    fn field_of_branch(self, branches: &[TypeId], at: usize) -> Option<usize> {
+        let has_value = |id: &&TypeId| !matches!(self.avro[**id].kind, Kind::Null);
+        let is_field = has_value(&&branches[at]) && branches.iter().filter(has_value).nth(1).is_some();
+        is_field.then(|| branches[..at].iter().filter(has_value).count())
     }
+}
 
-    fn union(&mut self, branches: &[TypeId], schema: &Schema) -> Option<Value> {
-        let (avro, at) = (self.avro, self.cursor.count()?);
-        let with_value = |branches: &[TypeId]| branches.iter().filter(|id| avro[**id].kind != Kind::Null).count();
-        let branch = *branches.get(at)?;
-        if avro[branch].kind == Kind::Null || with_value(branches) == 1 {
-            return self.value(branch, schema);
-        }
-        self.spend(branches.len())?;
-        let field = with_value(&branches[..at]);
-        Some(only(field, self.value(branch, &schema.fields().get(field)?.schema)?, schema))
-    }
+fn is_union(schema: &Schema) -> bool {
+    schema.name.as_deref() == Some(super::settings::UNION)
+}
 
-    fn blocks<T>(&mut self, mut item: impl FnMut(&mut Self) -> Option<T>) -> Option<Vec<T>> {
-        let mut items = Vec::new();
-        loop {
-            let count = self.cursor.block()?.items;
-            if count == 0 {
-                return Some(items);
-            }
-            for _ in 0..count {
-                items.push(item(self)?);
-            }
-        }
-    }
-
-    fn spend(&mut self, values: usize) -> Option<()> {
-        self.values_left.checked_sub(values).map(|left| self.values_left = left)
-    }
+fn map_of_entries(entries: Vec<Value>) -> Option<Value> {
+    let pair = |entry| if let Value::Struct(pair) = entry { <[Value; 2]>::try_from(pair).ok() } else { None };
+    entries.into_iter().map(|entry| pair(entry).map(Into::into)).collect::<Option<_>>().map(Value::Map)
 }
 
 pub(super) fn binary(schema: &Schema, bytes: &[u8]) -> Option<Value> {

@@ -7,10 +7,10 @@ use crate::parts::Place;
 use crate::parts::number::counted;
 use crate::parts::table::{self, Column, Cut, Key, Row};
 use crate::parts::text::visible;
-use crate::services::registry::Version;
 use crate::visit::{Cx, Outcome, Page};
 use maud::html;
 use ottla_net::http::escape;
+use ottla_schema::client::stored::Version;
 
 const SORT: &str = "name";
 
@@ -71,7 +71,7 @@ pub(crate) fn render(place: &Place, data: &Data) -> Page {
             tr {
                 td.name { a href=(link(place, name)) { (visible(name)) } }
                 td.wide { @if let Some(topic) = topic { a href=(place.topic(topic)) { (visible(topic)) } } }
-                td { @if let Some(latest) = latest { (format(&latest.schema.format)) } }
+                td { @if let Some(latest) = latest { (format(latest.schema.format.name())) } }
                 td.n { @if let Some(latest) = latest { (latest.number) } }
                 td.n.wide { @if let Some(latest) = latest { (latest.id) } }
             }

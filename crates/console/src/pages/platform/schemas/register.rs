@@ -6,10 +6,12 @@ use crate::pages::platform::guard;
 use crate::parts::Place;
 use crate::parts::form::{self, Field, Submit};
 use crate::parts::text::{lines, visible};
-use crate::services::registry::{Reference, Schema, Version};
+use crate::services::registry::registration;
 use crate::visit::{Answer, Cx, Outcome, Page, Problem};
 use maud::{Markup, html};
 use ottla_net::http::StatusCode;
+use ottla_schema::Format;
+use ottla_schema::client::stored::{Reference, Schema, Version};
 
 pub(crate) struct Data {
     pub(crate) subject: String,
@@ -44,11 +46,9 @@ fn read(cx: &Cx) -> Result<(&str, Schema), Problem> {
         return Err(Problem::bad("A schema needs a subject, such as orders-value."));
     }
     cx.audit(subject);
+    let format = Format::named(cx.field("format")).ok_or_else(|| Problem::bad("Choose the format of the schema."))?;
     // Browsers send a line break as CR LF.
-    Ok((
-        subject,
-        Schema { format: cx.field("format").to_owned(), text: cx.field("schema").replace("\r\n", "\n"), references },
-    ))
+    Ok((subject, Schema { format, text: cx.field("schema").replace("\r\n", "\n"), references }))
 }
 
 fn reference(line: &str) -> Option<Reference> {
@@ -63,14 +63,14 @@ pub(crate) async fn check(cx: &Cx) -> Outcome {
     let (latest, conflicts) = (registry.latest(subject).await?, registry.conflicts(subject, &schema).await?);
     let status = if conflicts.is_empty() { StatusCode::OK } else { StatusCode::BAD_REQUEST };
     let check =
-        Some(Check { latest, conflicts, command: guard::curl(registry.service, &schema.registration(subject)) });
+        Some(Check { latest, conflicts, command: guard::curl(registry.service, &registration(subject, &schema)) });
     Ok(render(&cx.place, &Data { subject: subject.to_owned(), schema, check }).status(status).into())
 }
 
 pub(crate) async fn register(cx: &Cx) -> Outcome {
     let registry = guard::registry(cx).await?.writable()?;
     let (subject, schema) = read(cx)?;
-    let call = schema.registration(subject);
+    let call = registration(subject, &schema);
     let id = registry.service.send(&cx.host, &call).await?["id"].to_string();
     let sentence = format!("{subject} has the schema, with the id {id}.");
     Ok(Answer::done(link(&cx.place, subject), sentence, guard::curl(registry.service, &call)))
@@ -81,7 +81,7 @@ pub(crate) fn render(place: &Place, data: &Data) -> Page {
     let imports: String = data.schema.references.iter().map(import).collect();
     let fields = html! {
         (Field::new("subject", "Subject").value(&data.subject).required().hint("For the values of the topic orders: orders-value.").text())
-        (Field::new("format", "Format").value(&data.schema.format).select(&FORMATS))
+        (Field::new("format", "Format").value(data.schema.format.name()).select(&FORMATS))
         div.tall { (Field::new("schema", "Schema").value(&data.schema.text).required().area()) }
         (Field::new("imports", "Imports").value(&imports).hint("One a line, as name=subject:version.").area())
     };
@@ -100,8 +100,12 @@ pub(crate) fn render(place: &Place, data: &Data) -> Page {
 }
 
 fn verdict(place: &Place, Data { subject, schema, .. }: &Data, check: &Check, imports: &str) -> Markup {
-    let fields =
-        [("subject", subject.as_str()), ("format", &schema.format), ("schema", &schema.text), ("imports", imports)];
+    let fields = [
+        ("subject", subject.as_str()),
+        ("format", schema.format.name()),
+        ("schema", &schema.text),
+        ("imports", imports),
+    ];
     let fields = html! { @for (name, value) in fields { (form::hidden(name, value)) } };
     html! {
         @if check.conflicts.is_empty() {

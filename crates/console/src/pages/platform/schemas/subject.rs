@@ -6,17 +6,17 @@ use crate::pages::platform::guard;
 use crate::parts::number::counted;
 use crate::parts::text::{lines, visible};
 use crate::parts::{Place, segment};
-use crate::services::registry::{AVRO, Version};
 use crate::visit::{Cx, Outcome, Page, Problem};
 use maud::{Markup, html};
 use ottla_net::http::escape;
+use ottla_schema::client::stored::Version;
 
-pub(super) const FORMATS: [(&str, &str); 3] = [(AVRO, "Avro"), ("JSON", "JSON Schema"), ("PROTOBUF", "Protobuf")];
+pub(super) const FORMATS: [(&str, &str); 3] = [("AVRO", "Avro"), ("JSON", "JSON Schema"), ("PROTOBUF", "Protobuf")];
 /// Versions that the page links to, around the one that it shows.
 const LINKS_MAX: usize = 30;
 
 pub(crate) struct Data {
-    pub(crate) numbers: Vec<i64>,
+    pub(crate) numbers: Vec<i32>,
     pub(crate) version: Version,
     /// The one that it is compared with.
     pub(crate) earlier: Option<Version>,
@@ -45,7 +45,7 @@ pub(crate) async fn show(cx: &Cx) -> Outcome {
     let (name, guarded) = (cx.name(0), guard::registry(cx).await?);
     let (registry, view) = (guarded.service, cx.view().await?);
     let numbers = registry.numbers(name).await?;
-    let chosen = |parameter| cx.query(parameter).parse::<i64>().ok();
+    let chosen = |parameter| cx.query(parameter).parse::<i32>().ok();
     let none = || Problem::missing(format!("The subject {name} has no version."));
     let number = chosen("version").or(numbers.last().copied()).ok_or_else(none)?;
     let earlier = match chosen("against").or(numbers.iter().copied().rfind(|earlier| *earlier < number)) {
@@ -59,9 +59,9 @@ pub(crate) async fn show(cx: &Cx) -> Outcome {
 }
 
 pub(crate) fn render(place: &Place, data: &Data) -> Page {
-    let Version { subject, number, id, schema } = &data.version;
+    let Version { subject, number, id, schema, .. } = &data.version;
     let body = html! {
-        div.title { h1 { (visible(subject)) " " small { (format(&schema.format)) ", " (counted(data.numbers.len(), "version")) } }
+        div.title { h1 { (visible(subject)) " " small { (format(schema.format.name())) ", " (counted(data.numbers.len(), "version")) } }
         @if place.may_change && data.may_write {
             a.button href={ (place.link("/new-schema")) "?subject=" (escape(subject)) } { "New version…" }
         } }
@@ -105,7 +105,7 @@ fn rule(compatibility: &str) -> &'static str {
     }
 }
 
-fn versions(place: &Place, data: &Data, parameter: &str, chosen: i64) -> Markup {
+fn versions(place: &Place, data: &Data, parameter: &str, chosen: i32) -> Markup {
     let first = data.numbers.partition_point(|number| *number < chosen).saturating_sub(LINKS_MAX / 2);
     let shown = data.version.number.to_string();
     html! {

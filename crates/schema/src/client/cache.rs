@@ -1,0 +1,183 @@
+//! The schemas that a server has fetched to read and write records, within a bound of memory.
+
+use super::connection::ClientError;
+use super::frame::SchemaId;
+use super::naming::Naming;
+use super::schemas::{RegistryClient, Wanted};
+use crate::value::Codec;
+use crate::{InvalidSchema, Schema};
+use ottla_client::data::Part;
+use ottla_host::{Host, Monotonic};
+use parking_lot::Mutex;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The most ids, and the most versions, that are kept.
+const ENTRIES_MAX: usize = 1000;
+/// The estimated memory at which a cache of schemas starts anew.
+pub const CACHE_BYTES_MAX: usize = 96 << 20;
+/// Time for which the version of a subject is used without another request, also the latest one.
+const VERSION_AGE_MAX: Duration = Duration::from_secs(5);
+const FAILURES_KEPT_FOR: Duration = Duration::from_secs(30);
+const LEARN_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The schemas that were requested by id, or why one cannot be had.
+pub type KnownSchemas = BTreeMap<SchemaId, Result<Arc<Codec>, CacheError>>;
+
+/// A registry's client, with the schemas that it has fetched.
+pub struct SchemaCache {
+    host: Host,
+    client: RegistryClient,
+    /// Lock order: a leaf.
+    kept: Mutex<Kept>,
+}
+
+/// A version of a subject, ready to write records with.
+pub struct SubjectVersion {
+    /// The name of the subject.
+    pub subject: String,
+    /// The id of the schema.
+    pub id: i32,
+    /// The number of the version.
+    pub version: i32,
+    /// The schema.
+    pub codec: Codec,
+    fetched: Monotonic,
+    memory: usize,
+}
+
+/// Why a cache has no schema.
+#[derive(Clone, Debug, thiserror::Error)]
+pub enum CacheError {
+    /// The registry refuses the request or does not respond.
+    #[error(transparent)]
+    Registry(#[from] ClientError),
+    /// The schema cannot be parsed or compiled.
+    #[error(transparent)]
+    Invalid(#[from] InvalidSchema),
+    /// The subject is named after a record, and no such name is known.
+    #[error("A subject by record name needs schema_id or schema, and a schema with a name.")]
+    Unnamed,
+}
+
+#[derive(Default)]
+struct Kept {
+    readers: Arc<KnownSchemas>,
+    /// By all that has named them.
+    writers: BTreeMap<String, Arc<SubjectVersion>>,
+    /// The estimated bytes of `readers` and `writers`.
+    memory: usize,
+    /// Why the registry does not respond. It and the failures in `readers` are kept until `expires`.
+    outage: Option<ClientError>,
+    expires: Monotonic,
+}
+
+impl SchemaCache {
+    /// Returns an empty cache. It connects only when it is used.
+    pub fn new(host: &Host, client: RegistryClient) -> SchemaCache {
+        SchemaCache { host: host.clone(), client, kept: Mutex::default() }
+    }
+
+    /// Returns the schema that a record names. It is requested again after a failure.
+    pub async fn reader(&self, id: SchemaId) -> Result<Arc<Codec>, CacheError> {
+        if let Some(Ok(codec)) = self.kept.lock().readers.get(&id) {
+            return Ok(codec.clone());
+        }
+        let fetched = Box::pin(self.client.fetch(&self.host, id)).await?;
+        let codec = Arc::new(Codec::new(fetched.schema)?);
+        let mut kept = self.kept.lock();
+        kept.make_room(fetched.memory);
+        Arc::make_mut(&mut kept.readers).insert(id, Ok(codec.clone()));
+        Ok(codec)
+    }
+
+    /// Returns the version to write a part of a topic's records with. Without `naming`, the client's settings choose one.
+    pub async fn writer(
+        &self,
+        (topic, part): (&str, Part),
+        naming: Option<&Naming>,
+        wanted: &Wanted,
+    ) -> Result<Arc<SubjectVersion>, CacheError> {
+        let naming = naming.cloned().unwrap_or_else(|| Naming::of_class(self.client.strategy(part)));
+        let key = format!("{topic:?} {part} {naming:?} {wanted:?}");
+        let now = self.host.clock.monotonic();
+        if let Some(writer) = self.kept.lock().writers.get(&key).filter(|one| now < one.fetched + VERSION_AGE_MAX) {
+            return Ok(writer.clone());
+        }
+        let record = self.record_name(&naming, wanted).await?;
+        let subject = naming.subject(topic, part, record.as_deref()).ok_or(CacheError::Unnamed)?;
+        let found = Box::pin(self.client.fetch_version(&self.host, &subject, wanted)).await?;
+        let memory = found.memory + key.len();
+        let codec = Codec::new(found.schema)?;
+        let writer = SubjectVersion { subject, id: found.id, version: found.version, codec, fetched: now, memory };
+        let writer = Arc::new(writer);
+        let mut kept = self.kept.lock();
+        kept.memory -= kept.writers.remove(&key).map_or(0, |earlier| earlier.memory);
+        kept.make_room(memory);
+        kept.writers.insert(key, writer.clone());
+        Ok(writer)
+    }
+
+    /// Returns what is known, for work that cannot wait for the registry.
+    pub fn known(&self) -> Arc<KnownSchemas> {
+        let now = self.host.clock.monotonic();
+        let mut kept = self.kept.lock();
+        if now >= kept.expires {
+            Arc::make_mut(&mut kept.readers).retain(|_, schema| schema.is_ok());
+            kept.make_room(0);
+            kept.outage = None;
+            kept.expires = now + FAILURES_KEPT_FOR;
+        }
+        kept.readers.clone()
+    }
+
+    /// Requests schemas, and returns what is known then, or None if there is no room. Failures are kept for a while,
+    /// because many records only seem to name a schema.
+    pub async fn learn(&self, ids: &[SchemaId]) -> Option<Arc<KnownSchemas>> {
+        if ids.is_empty() || self.kept.lock().readers.len() >= ENTRIES_MAX {
+            return None;
+        }
+        for id in ids {
+            if let Err(failure) = self.reader_in_time(*id).await {
+                Arc::make_mut(&mut self.kept.lock().readers).insert(*id, Err(failure));
+            }
+        }
+        Some(self.kept.lock().readers.clone())
+    }
+
+    async fn reader_in_time(&self, id: SchemaId) -> Result<Arc<Codec>, CacheError> {
+        if let Some(outage) = &self.kept.lock().outage {
+            return Err(outage.clone().into());
+        }
+        let outage = match self.host.within(LEARN_TIMEOUT, self.reader(id)).await {
+            Some(Err(CacheError::Registry(outage @ ClientError::Unavailable(_)))) => outage,
+            Some(result) => return result,
+            None => ClientError::Unavailable("it does not respond".to_owned()),
+        };
+        self.kept.lock().outage = Some(outage.clone());
+        Err(outage.into())
+    }
+
+    /// Returns the name of the wanted schema if it is at hand or `naming` needs it. A text is validated here.
+    async fn record_name(&self, naming: &Naming, wanted: &Wanted) -> Result<Option<String>, CacheError> {
+        Ok(match (wanted, naming) {
+            (Wanted::Text(format, text), _) => Codec::new(Schema::parse(*format, text, &[])?)?.record_name(),
+            (Wanted::Id(id), Naming::ByRecord | Naming::ByTopicAndRecord) => {
+                self.reader(SchemaId::Number(*id)).await?.record_name()
+            }
+            (Wanted::Id(_) | Wanted::Number(_) | Wanted::Latest, _) => None,
+        })
+    }
+}
+
+impl Kept {
+    /// Counts the memory of a new entry. A full cache starts anew.
+    fn make_room(&mut self, memory: usize) {
+        let entries = self.readers.values().filter(|schema| schema.is_ok()).count().max(self.writers.len());
+        if entries >= ENTRIES_MAX || memory > 0 && self.memory + memory > CACHE_BYTES_MAX {
+            *self = Kept { outage: self.outage.take(), expires: self.expires, ..Kept::default() };
+        }
+        self.memory += memory;
+    }
+}
