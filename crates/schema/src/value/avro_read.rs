@@ -1,6 +1,6 @@
 //! Reads Avro's binary encoding into Avro's JSON encoding.
 
-use super::avro_walk::{Content, Part, Visitor};
+use super::avro_walk::{Content, Part, Step, Visitor};
 use super::real::{double, float};
 use crate::avro::Kind;
 use serde_json::Value;
@@ -11,10 +11,22 @@ const MEMBER_BYTES: usize = 72;
 
 /// Builds Avro's JSON encoding, in which a union names its branch.
 #[derive(Clone, Copy)]
-pub struct AvroJson;
+pub struct AvroJson {
+    /// Whether the part is outside of all records and arrays. Confluent's proxy knows no union there, only its value.
+    is_outermost: bool,
+}
+
+impl AvroJson {
+    /// The visitor of a whole key or value.
+    pub const WHOLE: AvroJson = AvroJson { is_outermost: true };
+}
 
 impl Visitor for AvroJson {
     type Value = Value;
+
+    fn inner(self, step: Step<'_>) -> Option<AvroJson> {
+        Some(AvroJson { is_outermost: self.is_outermost && matches!(step, Step::Branch { .. } | Step::Entry { .. }) })
+    }
 
     fn memory(self, content: &Content<'_, Value>) -> usize {
         match content {
@@ -23,7 +35,7 @@ impl Visitor for AvroJson {
             }
             // The entries exist twice while the object is built.
             Content::Map(entries) => OBJECT_BYTES + entries.len() * 2 * MEMBER_BYTES,
-            Content::Branch { of, .. } if of.kind != Kind::Null => {
+            Content::Branch { of, .. } if !self.is_outermost && of.kind != Kind::Null => {
                 OBJECT_BYTES + MEMBER_BYTES + of.name.as_ref().map_or(0, |name| name.space.len() + name.simple.len())
             }
             Content::Bytes(bytes) => bytes.len(),
@@ -43,7 +55,7 @@ impl Visitor for AvroJson {
             Content::Record(fields, values) => fields.iter().map(|field| field.name.clone()).zip(values).collect(),
             Content::Array(items) => items.into(),
             Content::Map(entries) => entries.into_iter().collect(),
-            Content::Branch { of, .. } if of.kind == Kind::Null => Value::Null,
+            Content::Branch { of, value, .. } if self.is_outermost || of.kind == Kind::Null => value,
             Content::Branch { of, value, .. } => Value::from_iter([(of.full_name(), value)]),
         })
     }

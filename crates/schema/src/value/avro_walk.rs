@@ -182,3 +182,6 @@ impl<'a> Walk<'a> {
         self.budget.spend(bytes).map_err(|limit| self.limit = Some(limit)).ok()
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -38,6 +38,10 @@ impl Budget {
         self.depth -= 1;
     }
 
+    pub(super) fn spent(&self) -> usize {
+        self.bytes
+    }
+
     #[inline]
     pub(super) fn spend(&mut self, bytes: usize) -> Result<(), String> {
         self.bytes = self.bytes.saturating_add(bytes);

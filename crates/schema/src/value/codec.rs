@@ -68,7 +68,7 @@ impl Codec {
     pub fn read(&self, payload: &[u8]) -> Result<Value, String> {
         match self {
             Codec::Avro(schema) => {
-                Walk::new(schema, payload, usize::MAX).read(AvroJson).map_err(|error| error.to_string())
+                Walk::new(schema, payload, usize::MAX).read(AvroJson::WHOLE).map_err(|error| error.to_string())
             }
             Codec::Json(_) => serde_json::from_slice(payload).map_err(|error| error.to_string()),
             Codec::Protobuf(file) => protobuf_read::read(file, payload),

@@ -12,6 +12,7 @@ mod protobuf_write;
 mod real;
 
 pub use avro_read::AvroJson;
+pub use avro_write::{WrittenDefault, write_default};
 pub use codec::Codec;
 
 #[cfg(test)]

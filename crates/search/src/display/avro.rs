@@ -68,7 +68,7 @@ impl Visitor for ForPeople {
     type Value = Value;
 
     fn memory(self, content: &Content<'_, Value>) -> usize {
-        if matches!(content, Content::Branch { .. }) { 0 } else { AvroJson.memory(content) }
+        AvroJson::WHOLE.memory(content)
     }
 
     fn value(self, part: Part<'_>, content: Content<'_, Value>) -> Option<Value> {
@@ -76,8 +76,7 @@ impl Visitor for ForPeople {
             Content::Float(number) => Some(short_float(number)),
             Content::Double(number) => Some(float(number)),
             Content::Bytes(bytes) => Some(binary(part.of, bytes)),
-            Content::Branch { value, .. } => Some(value),
-            other => AvroJson.value(part, other),
+            other => AvroJson::WHOLE.value(part, other),
         }
     }
 }

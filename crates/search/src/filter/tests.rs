@@ -1,5 +1,6 @@
 use super::{Filter, Marks, TooCostly, evaluate};
-use crate::display::{Decoder, Format, KnownSchemas, Masks, RawRecord};
+use crate::display::{Decoder, Format, Masks, RawRecord};
+use ottla_schema::client::KnownSchemas;
 use proptest::prelude::{prop, proptest};
 use std::cell::RefCell;
 
@@ -12,7 +13,7 @@ fn with<T>(rules: &[&str], value: &[u8], work: impl FnOnce(&Decoder<'_>, &RawRec
     let (key_format, value_format, missing) = (Format::Detect, Format::Detect, RefCell::default());
     let record =
         RawRecord { partition: 3, offset: 40, key: Some(b"customer-1"), value: Some(value), ..Default::default() };
-    work(&Decoder { topic: "t", key_format, value_format, mask: &mask, schemas: &schemas, missing }, &record)
+    work(&Decoder { topic: "t", key_format, value_format, mask: &mask, schemas: Some(&schemas), missing }, &record)
 }
 
 fn takes(filter: &str, rules: &[&str]) -> bool {
