@@ -203,7 +203,7 @@ fn deep_nesting_is_refused() {
         (Format::Protobuf, "", "message M {"),
         (Format::Protobuf, "option a = ", "{ a: ["),
     ] {
-        let error = Schema::parse(format, &(head.to_owned() + &level.repeat(100_000)), &[]).unwrap_err();
+        let error = Schema::parse(format, &(head.to_owned() + &level.repeat(50_000)), &[]).unwrap_err();
         assert!(error.0.contains("recursion limit") || error.0.contains("levels of nesting"), "{error}");
     }
 }

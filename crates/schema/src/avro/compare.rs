@@ -5,16 +5,24 @@ use crate::comparison::Comparison;
 use crate::rules::{Incompatibility, Policy, Rule};
 use crate::source::Format;
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Display;
 
 type Out = Comparison<TypeId>;
+
+/// A finding stays in memory, so it counts as many steps as bound that memory.
+const FINDING_STEPS: usize = 40;
+/// The steps for putting a name into a set or finding it there, beside a share of its bytes.
+const NAME_STEPS: usize = 6;
 
 pub(crate) fn compare(reader: &AvroSchema, writer: &AvroSchema) -> Vec<Incompatibility> {
     Comparison::new(reader.root, writer.root, Policy::Strict).run(Format::Avro, |out, read, written| {
         let has_branch = |out: &mut Out, branches: &[TypeId], written: TypeId, steps: &str| {
-            let mut named = branches.iter().filter(|branch| has_name(&reader[**branch], &writer[written]));
-            if out.spend(branches.len()) && !named.any(|branch| out.reads(*branch, written)) {
+            let can_go_on = out.spend(branches.len());
+            let reads =
+                |branch: &TypeId| has_name(out, &reader[*branch], &writer[written]) && out.reads(*branch, written);
+            if can_go_on && !branches.iter().any(reads) {
                 let detail = format!("reader union lacking writer type: {}", capitals(&writer[written]));
-                out.report_with(Rule::MissingUnionBranch, steps, detail);
+                report(out, Rule::MissingUnionBranch, steps, detail);
             }
         };
         match (&reader[read].kind, &writer[written].kind) {
@@ -22,7 +30,7 @@ pub(crate) fn compare(reader: &AvroSchema, writer: &AvroSchema) -> Vec<Incompati
                 all.iter().enumerate().for_each(|(at, one)| has_branch(out, branches, *one, &at.to_string()));
             }
             (Kind::Union(branches), _) => has_branch(out, branches, written, ""),
-            (_, Kind::Union(all)) => all.iter().enumerate().for_each(|(at, one)| _ = out.require(read, *one, at)),
+            (_, Kind::Union(all)) => all.iter().enumerate().for_each(|(at, one)| require(out, read, *one, at)),
             _ => single(out, &reader[read], &writer[written]),
         }
     })
@@ -34,18 +42,18 @@ fn single(out: &mut Out, reader: &Type, writer: &Type) {
         if !is_promotion(&reader.kind, &writer.kind) {
             let detail =
                 format!("reader type: {} not compatible with writer type: {}", capitals(reader), capitals(writer));
-            out.report_with(Rule::TypeMismatch, "", detail);
+            report(out, Rule::TypeMismatch, "", detail);
         }
         return;
     }
-    if !has_name(reader, writer) {
-        out.report_with(Rule::NameMismatch, "name", format!("expected: {}", writer.full_name()));
+    if !has_name(out, reader, writer) {
+        report(out, Rule::NameMismatch, "name", format!("expected: {}", writer.full_name()));
     }
     match (&reader.kind, &writer.kind) {
-        (Kind::Array(read), Kind::Array(written)) => _ = out.require(*read, *written, "items"),
-        (Kind::Map(read), Kind::Map(written)) => _ = out.require(*read, *written, "values"),
+        (Kind::Array(read), Kind::Array(written)) => require(out, *read, *written, "items"),
+        (Kind::Map(read), Kind::Map(written)) => require(out, *read, *written, "values"),
         (Kind::Fixed(read), Kind::Fixed(written)) if read != written => {
-            out.report_with(Rule::FixedSizeMismatch, "size", format!("expected: {written}, found: {read}"));
+            report(out, Rule::FixedSizeMismatch, "size", format!("expected: {written}, found: {read}"));
         }
         (Kind::Enum { symbols: read, default: None }, Kind::Enum { symbols: written, .. }) => {
             symbols(out, read, written)
@@ -67,29 +75,47 @@ fn is_promotion(reader: &Kind, writer: &Kind) -> bool {
 }
 
 /// Returns whether the names match. The namespace counts only for aliases.
-fn has_name(reader: &Type, writer: &Type) -> bool {
-    let names = reader.name.as_ref().zip(writer.name.as_ref());
-    names.is_none_or(|(read, written)| read.simple == written.simple || reader.aliases.contains(written))
+fn has_name(out: &mut Out, reader: &Type, writer: &Type) -> bool {
+    let Some((read, written)) = reader.name.as_ref().zip(writer.name.as_ref()) else { return true };
+    let length = (written.space.len() + written.simple.len()) / 256;
+    out.spend(length + reader.aliases.len() * (1 + length))
+        && (read.simple == written.simple || reader.aliases.contains(written))
 }
 
 fn symbols(out: &mut Out, read: &[String], written: &[String]) {
-    out.spend(read.len() + written.len());
+    spend_on_names(out, read.iter().chain(written));
     let [read, written] = [read, written].map(|all| all.iter().map(String::as_str).collect::<BTreeSet<_>>());
     let missing: Vec<&str> = written.difference(&read).copied().collect();
     if !missing.is_empty() {
-        out.report_with(Rule::MissingEnumSymbols, "symbols", format!("[{}]", missing.join(", ")));
+        report(out, Rule::MissingEnumSymbols, "symbols", format!("[{}]", missing.join(", ")));
     }
 }
 
 fn fields(out: &mut Out, read: &[Field], written: &[Field]) {
-    out.spend(read.len() + written.len());
+    spend_on_names(out, read.iter().chain(written).flat_map(|field| field.aliases.iter().chain([&field.name])));
     let written: BTreeMap<&String, TypeId> = written.iter().map(|field| (&field.name, field.of)).collect();
     for (at, field) in read.iter().enumerate() {
         if let Some(of) = [&field.name].into_iter().chain(&field.aliases).find_map(|name| written.get(name)) {
-            out.require(field.of, *of, format_args!("fields/{at}/type"));
+            require(out, field.of, *of, format_args!("fields/{at}/type"));
         } else if field.default.is_none() {
-            out.report_with(Rule::ReaderFieldMissingDefaultValue, format_args!("fields/{at}"), field.name.clone());
+            report(out, Rule::ReaderFieldMissingDefaultValue, format_args!("fields/{at}"), field.name.clone());
         }
+    }
+}
+
+fn spend_on_names<'a>(out: &mut Out, names: impl Iterator<Item = &'a String>) {
+    out.spend(names.map(|name| NAME_STEPS + name.len() / 16).sum());
+}
+
+fn require(out: &mut Out, reader: TypeId, writer: TypeId, steps: impl Display) {
+    if !out.require(reader, writer, steps) {
+        out.spend(FINDING_STEPS);
+    }
+}
+
+fn report(out: &mut Out, rule: Rule, steps: impl Display, detail: String) {
+    if out.spend(FINDING_STEPS + detail.len() / 2) {
+        out.report_with(rule, steps, detail);
     }
 }
 

@@ -5,6 +5,9 @@ mod compare;
 mod model;
 mod parse;
 mod print;
+mod size;
+#[cfg(test)]
+mod tests;
 mod validate;
 
 pub use binary::{Block, Cursor, write_bytes, write_long};

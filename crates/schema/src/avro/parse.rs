@@ -1,9 +1,9 @@
 //! Reads the JSON of an Avro schema. The JSON parser limits the depth.
 
 use super::model::{AvroSchema, Field, Kind, Name, Type, TypeId};
+use super::size::Size;
 use crate::source::{Import, InvalidSchema};
 use serde_json::{Map, Value};
-use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 const TYPE_KEYS: [&str; 10] =
@@ -20,6 +20,7 @@ struct Parser {
     names: BTreeMap<Name, TypeId>,
     /// The position of the first type of the text that is being read.
     first_own: usize,
+    size: Size,
 }
 
 impl AvroSchema {
@@ -38,7 +39,8 @@ impl AvroSchema {
 impl Parser {
     fn text(&mut self, text: &str) -> Result<TypeId, InvalidSchema> {
         self.first_own = self.types.len();
-        self.any(&serde_json::from_str(&without_comments(text))?, "")
+        let json = serde_json::from_str(&self.size.admit(text)?)?;
+        self.any(&json, "")
     }
 
     fn any(&mut self, json: &Value, space: &str) -> Result<TypeId, InvalidSchema> {
@@ -54,6 +56,7 @@ impl Parser {
         if let Some(kind) = Kind::primitive(word) {
             return Ok(self.add(kind, properties));
         }
+        self.size.add(space.len() / 256)?;
         let known = [space, ""].into_iter().find_map(|space| self.names.get(&Name::new(word, space)));
         known.copied().ok_or_else(|| {
             InvalidSchema(format!("Undefined schema: {word}; define the type before its use, or add a reference"))
@@ -102,6 +105,8 @@ impl Parser {
                 name.simple
             )));
         }
+        let aliases = aliases(object)?;
+        self.size.add((aliases.len() + 1) * (name.space.len() / 32))?;
         let id = self.add(Kind::Null, others(object, &TYPE_KEYS));
         // A stored text repeats the types that are nested in its imports, so only its own names have to be distinct.
         let is_taken = self.names.insert(name.clone(), id).is_some_and(|earlier| earlier.0 >= self.first_own);
@@ -109,7 +114,7 @@ impl Parser {
             return Err(InvalidSchema(format!("Can't redefine: {name}")));
         }
         let declared = &mut self.types[id.0];
-        declared.aliases = aliases(object)?.iter().map(|alias| Name::new(alias, &name.space)).collect();
+        declared.aliases = aliases.iter().map(|alias| Name::new(alias, &name.space)).collect();
         declared.doc = text(object, "doc");
         declared.name = Some(name.clone());
         Ok(id)
@@ -186,13 +191,4 @@ fn distinct<T: Ord + std::fmt::Display>(error: &str, names: impl IntoIterator<It
     let mut seen = BTreeSet::new();
     let twice = names.into_iter().find_map(|name| seen.replace(name));
     twice.map_or(Ok(()), |name| Err(InvalidSchema(format!("{error}: {name}"))))
-}
-
-/// Removes the comments that Avro's Java parser allows, such as the licence at the top of a file.
-fn without_comments(text: &str) -> Cow<'_, str> {
-    if !text.contains("//") && !text.contains("/*") {
-        return text.into();
-    }
-    let string_or_comment = regex_lite::Regex::new(r#"(?s)("(?:[^"\\]|\\.)*"?)|//[^\n]*|/\*.*?(?:\*/|\z)"#);
-    string_or_comment.expect("the pattern is a constant").replace_all(text, "$1")
 }

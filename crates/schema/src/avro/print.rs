@@ -2,6 +2,7 @@
 
 use super::model::{AvroSchema, Field, Kind, Name, Type, TypeId};
 use serde::Serialize;
+use serde_json::ser::{CharEscape, CompactFormatter, Formatter};
 use serde_json::{Map, Value};
 use std::collections::BTreeSet;
 use std::io;
@@ -28,16 +29,16 @@ struct Printer<'a> {
     written: BTreeSet<&'a Name>,
 }
 
-/// Writes very large and very small numbers as Java does: `1.0E10`.
-struct JavaNumbers;
+/// Writes very large and very small numbers and control characters as Java does: `1.0E10`, `\u001F`.
+struct JavaSpelling;
 
 pub(crate) fn print(schema: &AvroSchema, layout: Layout) -> String {
     let imported = schema.imported.iter().filter_map(|id| schema[*id].name.as_ref());
     let written = imported.filter(|_| layout != Layout::Resolved).collect();
     let json = Printer { schema, layout, written }.any(schema.root, "", 0);
-    let mut serializer = serde_json::Serializer::with_formatter(Vec::new(), JavaNumbers);
-    json.serialize(&mut serializer).expect("a JSON value can be written to memory");
-    String::from_utf8(serializer.into_inner()).expect("JSON is UTF-8")
+    let mut serializer = serde_json::Serializer::with_formatter(Vec::new(), JavaSpelling);
+    json.serialize(&mut serializer).expect("the keys of a Value are strings, and writing to a Vec cannot fail");
+    String::from_utf8(serializer.into_inner()).expect("the serializer writes only strings and ASCII")
 }
 
 impl<'a> Printer<'a> {
@@ -124,7 +125,14 @@ fn put(object: &mut Object, key: &str, value: Option<impl Into<Value>>) {
     object.extend(value.map(|value| (key.to_owned(), value.into())));
 }
 
-impl serde_json::ser::Formatter for JavaNumbers {
+impl Formatter for JavaSpelling {
+    fn write_char_escape<W: ?Sized + io::Write>(&mut self, out: &mut W, escape: CharEscape) -> io::Result<()> {
+        match escape {
+            CharEscape::AsciiControl(byte) => write!(out, "\\u{byte:04X}"),
+            other => CompactFormatter.write_char_escape(out, other),
+        }
+    }
+
     fn write_f64<W: ?Sized + io::Write>(&mut self, out: &mut W, number: f64) -> io::Result<()> {
         if number == 0.0 || (1e-3..1e7).contains(&number.abs()) {
             return write!(out, "{number:?}");

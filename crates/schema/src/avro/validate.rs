@@ -39,8 +39,17 @@ impl Defaults<'_> {
         let Some(default) = field.default.as_ref().filter(|default| !self.fits(field.of, default)) else {
             return Ok(());
         };
+        if self.steps > STEPS_MAX {
+            return Err(InvalidSchema(format!(
+                "checking the defaults takes over {STEPS_MAX} steps; make them simpler"
+            )));
+        }
+        let default = default.to_string();
         let expected = self.schema[field.of].full_name();
-        Err(InvalidSchema(format!("Invalid default for field {}: {default} is no value of the {expected}", field.name)))
+        Err(InvalidSchema(format!(
+            "Invalid default for field {}: {default:.200} is no value of the {expected}",
+            field.name
+        )))
     }
 
     fn fits(&mut self, of: TypeId, value: &Value) -> bool {
@@ -62,8 +71,8 @@ impl Defaults<'_> {
             Kind::Map(values) => value.as_object().is_some_and(|all| all.values().all(|one| self.fits(*values, one))),
             Kind::Union(branches) => branches.iter().any(|branch| self.fits(*branch, value)),
             Kind::Record { fields, .. } => {
-                self.steps += fields.len();
                 let fits = |field: &Field| {
+                    self.steps += 1 + field.name.len() / 64;
                     value.get(&field.name).map_or(field.default.is_some(), |one| self.fits(field.of, one))
                 };
                 value.is_object() && fields.iter().all(fits)

@@ -181,3 +181,19 @@ impl Kept {
         self.memory += memory;
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::{CACHE_BYTES_MAX, CacheError, Kept, SchemaId};
+    use std::sync::Arc;
+
+    #[test]
+    fn cache_starts_anew_before_it_exceeds_its_memory() {
+        let mut kept = Kept::default();
+        Arc::make_mut(&mut kept.readers).insert(SchemaId::Number(1), Err(CacheError::Unnamed));
+        kept.make_room(CACHE_BYTES_MAX);
+        assert_eq!(kept.readers.len(), 1);
+        kept.make_room(7);
+        assert_eq!((kept.readers.len(), kept.memory), (0, 7));
+    }
+}

@@ -16,6 +16,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The most schemas that one may import, directly or not.
 const IMPORTS_MAX: usize = 1000;
+/// The most bytes of their texts and references together.
+const IMPORTED_BYTES_MAX: usize = 16 << 20;
 /// The memory that a part of a parsed schema is estimated to take.
 const PART_BYTES: usize = 256;
 
@@ -198,6 +200,7 @@ impl RegistryClient {
     /// Fetches the imports of a schema depth first, each name once, and parses it.
     async fn parse(&self, host: &Host, found: Version) -> Result<Fetched, ClientError> {
         let (mut imports, mut seen) = (Vec::new(), BTreeSet::new());
+        let mut bytes = 0;
         let mut open = vec![(None, found.schema.references.into_iter())];
         while let Some((_, references)) = open.last_mut() {
             let Some(Reference { name, subject, version }) = references.find(|one| seen.insert(one.name.clone()))
@@ -210,6 +213,11 @@ impl RegistryClient {
             }
             let target = format!("/subjects/{}/versions/{version}?deleted=true", escape(&subject));
             let inner: stored::Schema = self.connection.call(host, &target, None).await?;
+            let weight = |one: &Reference| size_of::<Reference>() + one.name.len() + one.subject.len();
+            bytes += inner.text.len() + inner.references.iter().map(weight).sum::<usize>();
+            if bytes > IMPORTED_BYTES_MAX {
+                return Err(ClientError::Refused(format!("the schema imports more than {IMPORTED_BYTES_MAX} bytes")));
+            }
             open.push((Some(Import { name, text: inner.text }), inner.references.into_iter()));
         }
         let schema = Schema::parse(found.schema.format, &found.schema.text, &imports)?;
