@@ -76,7 +76,7 @@ impl Data {
     pub fn json(&self) -> Result<String, BadRecord> {
         let mut out = Vec::new();
         json::Format::PLAIN.write(self.schema.as_deref(), &self.value, &mut out)?;
-        Ok(String::from_utf8(out).expect("JSON is UTF-8"))
+        Ok(String::from_utf8(out).expect("the writer appends only strings and ASCII"))
     }
 }
 

@@ -6,7 +6,7 @@ use crate::data::{Data, Schema};
 use crate::{Properties, host};
 use ottla_client::data::Part;
 use ottla_host::BoxFuture;
-use ottla_schema::client::{ClientError, RegistryClient, SchemaId, write_id};
+use ottla_schema::client::{CACHE_BYTES_MAX, ClientError, RegistryClient, SchemaId, write_id};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -20,6 +20,8 @@ struct RegistryConverter<M: Mapping> {
     /// By topic. The newest schema comes first.
     writers: BTreeMap<String, Vec<Known<M::Writer>>>,
     readers: BTreeMap<SchemaId, M::Reader>,
+    /// The estimated bytes of `readers`.
+    memory: usize,
     missing: Option<Missing>,
 }
 
@@ -44,6 +46,7 @@ pub(super) fn make<M: Mapping>(settings: &Properties) -> Result<Box<dyn Converte
         part,
         writers: BTreeMap::new(),
         readers: BTreeMap::new(),
+        memory: 0,
         missing: None,
     }))
 }
@@ -101,11 +104,15 @@ impl<M: Mapping> RegistryConverter<M> {
     }
 
     async fn add_reader(&mut self, id: SchemaId) -> Result<(), LookupError> {
-        let schema = self.client.schema_to_read(&host(), id).await?;
-        if self.readers.len() >= SCHEMAS_MAX {
-            self.readers.pop_first();
+        let fetched = self.client.fetch(&host(), id).await?;
+        let reader = self.mapping.reader(fetched.schema).map_err(LookupError::Bad)?;
+        let memory = fetched.memory + M::memory(&reader);
+        if self.readers.len() >= SCHEMAS_MAX || self.memory + memory > CACHE_BYTES_MAX {
+            self.readers.clear();
+            self.memory = 0;
         }
-        self.readers.insert(id, self.mapping.reader(schema).map_err(LookupError::Bad)?);
+        self.memory += memory;
+        self.readers.insert(id, reader);
         Ok(())
     }
 }

@@ -44,6 +44,10 @@ pub(super) trait Mapping: Settings + Send + 'static {
     /// Appends all that follows the id of the schema.
     fn encode(&self, writer: &Self::Writer, data: &Data, out: &mut Vec<u8>) -> Mapped<()>;
     fn reader(&self, registered: Registered) -> Mapped<Self::Reader>;
+    /// Estimates the bytes that a reader takes beside its registered schema.
+    fn memory(_reader: &Self::Reader) -> usize {
+        0
+    }
     /// Reads all that follows the id of the schema.
     fn decode(&self, reader: &mut Self::Reader, bytes: &[u8]) -> Mapped<Data>;
 }
@@ -72,6 +76,17 @@ impl Budget {
         self.text_bytes += texts.chain(fields).chain(parameters).sum::<usize>();
         self.depth -= 1;
         Ok(schema)
+    }
+
+    /// Counts memory or work that the texts of a part do not show. Returns None beyond the limit.
+    pub(super) fn spend(&mut self, bytes: usize) -> Option<()> {
+        self.text_bytes += bytes;
+        (self.text_bytes <= TEXT_BYTES_MAX).then_some(())
+    }
+
+    /// Estimates the bytes of all that was built.
+    pub(super) fn memory(&self) -> usize {
+        self.parts * 2 * size_of::<Schema>() + self.text_bytes
     }
 }
 

@@ -1,24 +1,16 @@
 //! Builds the values of Connect from the parts of an Avro value.
 
-use crate::convert::registry::mapping::{Mapped, bad, integer, only};
+use super::settings::UNION;
+use crate::convert::registry::mapping::{integer, only};
 use crate::data::{Decimal, Logical, Schema, Type, Value};
 use ottla_schema::avro::{AvroSchema, Kind, TypeId};
-use ottla_schema::value::avro_walk::{Content, Part, Step, Visitor, Walk};
-
-/// Nulls and empty records take no bytes, so a few bytes can announce any number of them.
-const MEMORY_PER_BYTE_MAX: usize = 512;
-const FURTHER_MEMORY_MAX: usize = 8 << 20;
+use ottla_schema::value::avro_walk::{Content, Part, Step, Visitor};
 
 /// The schema of Connect for one part. The entries of a map that is an array in Avro have the schema of the map.
 #[derive(Clone, Copy)]
-struct Typed<'a> {
-    avro: &'a AvroSchema,
-    schema: &'a Schema,
-}
-
-pub(super) fn read(avro: &AvroSchema, schema: &Schema, bytes: &[u8]) -> Mapped<Value> {
-    let memory_max = bytes.len() * MEMORY_PER_BYTE_MAX + FURTHER_MEMORY_MAX;
-    Walk::new(avro, bytes, memory_max).read(Typed { avro, schema }).map_err(bad)
+pub(super) struct Typed<'a> {
+    pub(super) avro: &'a AvroSchema,
+    pub(super) schema: &'a Schema,
 }
 
 impl Visitor for Typed<'_> {
@@ -42,11 +34,8 @@ impl Visitor for Typed<'_> {
     #[inline]
     fn memory(self, content: &Content<'_, Value>) -> usize {
         // The struct of a union has a value for each branch.
-        if matches!(content, Content::Branch { .. }) && is_union(self.schema) {
-            self.schema.fields().len() * size_of::<Value>()
-        } else {
-            0
-        }
+        let is_union = matches!(content, Content::Branch { .. }) && self.schema.name.as_deref() == Some(UNION);
+        if is_union { self.schema.fields().len() * size_of::<Value>() } else { 0 }
     }
 
     #[inline]
@@ -84,11 +73,7 @@ impl Typed<'_> {
     }
 }
 
-fn is_union(schema: &Schema) -> bool {
-    schema.name.as_deref() == Some(super::settings::UNION)
-}
-
-fn map_of_entries(entries: Vec<Value>) -> Option<Value> {
+pub(super) fn map_of_entries(entries: Vec<Value>) -> Option<Value> {
     let pair = |entry| if let Value::Struct(pair) = entry { <[Value; 2]>::try_from(pair).ok() } else { None };
     entries.into_iter().map(|entry| pair(entry).map(Into::into)).collect::<Option<_>>().map(Value::Map)
 }

@@ -10,6 +10,17 @@ pub(super) const UNION: &str = "io.confluent.connect.avro.Union";
 pub(super) const ENUM: &str = "io.confluent.connect.avro.Enum";
 /// The record for an entry of a map whose keys are not strings.
 pub(super) const MAP_ENTRY: &str = "io.confluent.connect.avro.MapEntry";
+/// The name of a struct that has none in Connect. Further ones end with a number.
+pub(super) const UNNAMED: &str = "io.confluent.connect.avro.ConnectDefault";
+pub(super) const RECORD_DOC: &str = "io.confluent.connect.avro.record.doc";
+/// These three parameters end with the name of the field or the enum.
+pub(super) const FIELD_DOC: &str = "io.confluent.connect.avro.field.doc.";
+pub(super) const ENUM_DOC: &str = "io.confluent.connect.avro.enum.doc.";
+pub(super) const ENUM_DEFAULT: &str = "io.confluent.connect.avro.enum.default.";
+/// The parameter of a schema whose default is that of an Avro field, without `connect.default`.
+pub(super) const FIELD_DEFAULT: &str = "io.confluent.connect.avro.field.default";
+/// Parameters and properties that begin with this are the same on both sides, such as `avro.java.string`.
+pub(super) const SHARED_PREFIX: &str = "avro";
 pub(super) const FIXED_SIZE: &str = "connect.fixed.size";
 /// The precision of a decimal that names none.
 pub(super) const PRECISION_DEFAULT: u64 = 64;

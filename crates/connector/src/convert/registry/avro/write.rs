@@ -1,18 +1,25 @@
 //! Writes Avro's binary encoding. It follows the registered schema, which `use.latest.version` may have chosen.
 
-use super::derive::{Deriver, logical, text};
-use super::settings::{Avro, UNION};
-use crate::convert::registry::mapping::{Budget, Mapped, bad, chosen, position};
+use super::define::scrubbed_name;
+use super::derive::{logical, text};
+use super::settings::UNION;
+use crate::convert::registry::mapping::{Mapped, bad, chosen, position};
 use crate::data::json::{Format, in_field};
-use crate::data::{BadRecord, Decimal, Schema, Type, Value};
+use crate::data::{self, BadRecord, Decimal, Schema, Type, Value};
 use ottla_schema::avro::{AvroSchema, Field, Kind, TypeId, write_bytes, write_long};
+use ottla_schema::value::write_default;
+
+/// The most work for one value beside its own parts: searches among branches, symbols and fields, and defaults.
+const STEPS_MAX: usize = 100_000_000;
+/// The steps for scrubbing the name of a field.
+const SCRUB_STEPS: usize = 8;
 
 pub(super) struct Writer<'a> {
-    pub(super) settings: &'a Avro,
     pub(super) avro: &'a AvroSchema,
     /// Whether null becomes the default of its schema.
     pub(super) nulls: Format,
     pub(super) out: &'a mut Vec<u8>,
+    pub(super) steps: usize,
 }
 
 impl Writer<'_> {
@@ -24,6 +31,7 @@ impl Writer<'_> {
             value => (schema, value),
         };
         let Kind::Union(branches) = &self.avro[id].kind else { return self.single(id, schema, value) };
+        self.spend(4 * branches.len())?;
         let fitting =
             branches.iter().enumerate().filter_map(|(at, branch)| Some((self.distance(*branch, schema, value)?, at)));
         let (_, at) = fitting.min().ok_or_else(|| self.mismatch(id, value))?;
@@ -75,10 +83,9 @@ impl Writer<'_> {
             (Kind::Double, Value::Float64(number), _) => self.out.extend(number.to_le_bytes()),
             (Kind::String, Value::String(text), _) => write_bytes(text.as_bytes(), self.out),
             (Kind::Enum { symbols, .. }, Value::String(text), _) => {
-                write_long(
-                    symbols.iter().position(|symbol| symbol == text).ok_or_else(|| self.mismatch(id, value))? as i64,
-                    self.out,
-                );
+                let at = symbols.iter().position(|symbol| symbol == text).ok_or_else(|| self.mismatch(id, value))?;
+                self.spend(at * (1 + text.len() / 64))?;
+                write_long(at as i64, self.out);
             }
             (Kind::Bytes | Kind::Fixed(_), Value::Bytes(bytes), _) => self.binary(id, bytes)?,
             (Kind::Bytes | Kind::Fixed(_), Value::Decimal(number), _) => self.decimal(id, schema, number)?,
@@ -114,16 +121,52 @@ impl Writer<'_> {
 
     fn record(&mut self, fields: &[Field], schema: &Schema, values: &[Value]) -> Mapped<()> {
         for (at, field) in fields.iter().enumerate() {
-            let own = [&field.name].into_iter().chain(&field.aliases).find_map(|name| position(schema, name, at));
+            let own = self.own_field(field, at, schema)?;
             let written = match own.and_then(|at| schema.fields().get(at).zip(values.get(at))) {
                 Some((own, value)) => self.value(field.of, &own.schema, value),
-                None => {
-                    let absent =
-                        Deriver { settings: self.settings, avro: self.avro }.field(field, &mut Budget::default())?;
-                    self.value(field.of, &absent.schema, &absent.schema.default)
-                }
+                None => self.absent(field),
             };
             written.map_err(|error| in_field(&field.name, &error))?;
+        }
+        Ok(())
+    }
+
+    /// Returns the position of a registered field in the data. It is `likely`, unless another schema was chosen.
+    fn own_field(&mut self, field: &Field, likely: usize, schema: &Schema) -> Mapped<Option<usize>> {
+        let fields = schema.fields();
+        if fields.get(likely).is_some_and(|own| *own.name == field.name) {
+            return Ok(Some(likely));
+        }
+        for name in [&field.name].into_iter().chain(&field.aliases) {
+            let is_scrubbed = |own: &data::Field| name.starts_with('_') && scrubbed_name(&own.name) == *name;
+            let found = position(schema, name, likely).or_else(|| fields.iter().position(is_scrubbed));
+            self.spend(found.unwrap_or(fields.len() * SCRUB_STEPS))?;
+            if found.is_some() {
+                return Ok(found);
+            }
+        }
+        Ok(None)
+    }
+
+    /// Writes a field that the data lacks: its default, or else null. Older registries have not checked defaults.
+    fn absent(&mut self, field: &Field) -> Mapped<()> {
+        let start = self.out.len();
+        let default = field.default.as_ref().or_else(|| self.avro[field.of].properties.get("connect.default"));
+        for json in default.into_iter().chain([&serde_json::Value::Null]) {
+            self.out.truncate(start);
+            let written = write_default(self.avro, field.of, json, self.out);
+            self.spend(written.work)?;
+            if written.fits {
+                return Ok(());
+            }
+        }
+        Err(bad("null value for field that is required and has no default value"))
+    }
+
+    fn spend(&mut self, steps: usize) -> Mapped<()> {
+        self.steps += steps;
+        if self.steps > STEPS_MAX {
+            return Err(bad(format!("writing the value with the registered schema takes over {STEPS_MAX} steps")));
         }
         Ok(())
     }
