@@ -13,6 +13,8 @@ pub mod serde;
 mod source;
 #[cfg(test)]
 mod tests;
+#[doc(hidden)]
+pub mod value;
 
 pub use rules::{Incompatibility, Policy};
 pub use source::{Format, Import, InvalidSchema};

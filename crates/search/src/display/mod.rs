@@ -15,7 +15,7 @@ mod tests;
 mod workers;
 
 pub(crate) use correct::correct;
-pub(crate) use decode::{Content, Decoder, KnownSchemas, UsableSchema};
+pub(crate) use decode::{Content, Decoder};
 pub use format::Format;
 pub(crate) use mask::Mask;
 pub use mask::Masks;

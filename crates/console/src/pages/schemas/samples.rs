@@ -4,7 +4,7 @@ use super::list::{self, Subject};
 use super::{register, subject};
 use crate::pages::gallery::Sample;
 use crate::parts::{PageAddress, table};
-use crate::services::registry::{AVRO, Schema, Version};
+use ottla_schema::client::stored::{Schema, Version};
 use crate::visit::Page;
 
 const FIELDS: [&str; 3] = [
@@ -22,8 +22,14 @@ pub(in crate::pages) const SAMPLES: &[Sample] = &[
 
 fn version(number: usize) -> Version {
     let text = format!(r#"{{"type":"record","name":"Order","namespace":"shop","fields":[{}]}}"#, FIELDS[number - 1]);
-    let schema = Schema { format: AVRO.into(), text, references: Vec::new() };
-    Version { subject: "orders-value".into(), number: number as i64, id: 40 + number as i64, schema }
+    let schema = Schema { text, ..Schema::default() };
+    Version {
+        subject: "orders-value".into(),
+        number: number as i32,
+        id: 40 + number as i32,
+        schema,
+        ..Version::default()
+    }
 }
 
 fn subjects(place: &PageAddress) -> Page {

@@ -6,17 +6,17 @@ use crate::pages::sections::guard;
 use crate::parts::number::counted;
 use crate::parts::text::{lines, visible};
 use crate::parts::{PageAddress, segment};
-use crate::services::registry::{AVRO, Version};
-use crate::visit::{Outcome, Page, PageContext, Problem};
+use crate::visit::{PageContext, Outcome, Page, Problem};
 use maud::{Markup, html};
 use ottla_net::http::escape;
+use ottla_schema::client::stored::Version;
 
-pub(super) const FORMATS: [(&str, &str); 3] = [(AVRO, "Avro"), ("JSON", "JSON Schema"), ("PROTOBUF", "Protobuf")];
+pub(super) const FORMATS: [(&str, &str); 3] = [("AVRO", "Avro"), ("JSON", "JSON Schema"), ("PROTOBUF", "Protobuf")];
 /// Versions that the page links to, around the one that it shows.
 const LINKS_MAX: usize = 30;
 
 pub(super) struct Data {
-    pub(super) numbers: Vec<i64>,
+    pub(super) numbers: Vec<i32>,
     pub(super) version: Version,
     /// The one that it is compared with.
     pub(super) earlier: Option<Version>,
@@ -45,7 +45,7 @@ pub(super) async fn show(cx: &PageContext) -> Outcome {
     let (name, guarded) = (cx.name(0), guard::registry(cx).await?);
     let (registry, view) = (guarded.service, cx.view().await?);
     let numbers = registry.numbers(name).await?;
-    let chosen = |parameter| cx.query(parameter).parse::<i64>().ok();
+    let chosen = |parameter| cx.query(parameter).parse::<i32>().ok();
     let none = || Problem::missing(format!("The subject {name} has no version."));
     let number = chosen("version").or(numbers.last().copied()).ok_or_else(none)?;
     let earlier = match chosen("against").or(numbers.iter().copied().rfind(|earlier| *earlier < number)) {
@@ -59,9 +59,9 @@ pub(super) async fn show(cx: &PageContext) -> Outcome {
 }
 
 pub(super) fn render(place: &PageAddress, data: &Data) -> Page {
-    let Version { subject, number, id, schema } = &data.version;
+    let Version { subject, number, id, schema, .. } = &data.version;
     let body = html! {
-        div.title { h1 { (visible(subject)) " " small { (format(&schema.format)) ", " (counted(data.numbers.len(), "version")) } }
+        div.title { h1 { (visible(subject)) " " small { (format(schema.format.name())) ", " (counted(data.numbers.len(), "version")) } }
         @if place.may_change && data.may_write {
             a.button href={ (place.link("/new-schema")) "?subject=" (escape(subject)) } { "New version…" }
         } }
@@ -105,7 +105,7 @@ fn rule(compatibility: &str) -> &'static str {
     }
 }
 
-fn versions(place: &PageAddress, data: &Data, parameter: &str, chosen: i64) -> Markup {
+fn versions(place: &PageAddress, data: &Data, parameter: &str, chosen: i32) -> Markup {
     let first = data.numbers.partition_point(|number| *number < chosen).saturating_sub(LINKS_MAX / 2);
     let shown = data.version.number.to_string();
     html! {
