@@ -186,12 +186,10 @@ fn protobuf_is_stored_in_confluents_layout() {
 fn protobuf_descriptor_has_the_normal_form_of_its_text() {
     let proto2 = r#"message M { required bytes a = 1 [default = "\377\0"]; optional group G = 2 { optional int32 b = 3; }
         extensions 10 to max; } extend M { optional sint32 c = 10 [default = -1]; }"#;
-    // A compiler gives every field a `json_name`.
-    let noise = regex_lite::Regex::new(r#"\[json_name = "\w+"\]|,\s*json_name = "\w+"|\s"#).unwrap();
     for text in [ORDER, proto2] {
         let schema = valid(Format::Protobuf, text);
         let decoded = valid(Format::Protobuf, &schema.formatted("serialized").unwrap());
-        assert_eq!(noise.replace_all(&decoded.normalized(), ""), noise.replace_all(&schema.normalized(), ""));
+        assert_eq!(decoded.normalized(), schema.normalized());
     }
 }
 

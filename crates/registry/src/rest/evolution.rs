@@ -35,6 +35,7 @@ pub(super) struct Candidate {
     /// Its content as it would be stored, without number and id.
     pub(super) version: Version,
     parsed: Schema,
+    is_normalized: bool,
 }
 
 impl Submission {
@@ -80,14 +81,15 @@ impl Submission {
         }
         let parsed = parse_stored(call, &version)?;
         let normalizes = call.flag("normalize") || call.store.config(subject).normalize == Some(true);
-        if normalizes && !call.store.mode(subject).imports() {
+        let is_normalized = normalizes && !call.store.mode(subject).imports();
+        if is_normalized {
             version.schema = parsed.normalized();
             version.references.sort();
             version.references.dedup();
         } else {
             version.schema = parsed.canonical();
         }
-        Ok(Candidate { version: Version { guid: version.digest(), ..version }, parsed })
+        Ok(Candidate { version: Version { guid: version.digest(), ..version }, parsed, is_normalized })
     }
 }
 
@@ -132,6 +134,9 @@ impl Candidate {
     /// Compares parsed schemas, because other releases print other texts. Avro clients also send references inline.
     fn means(&self, call: &Call<'_>, stored: &Version) -> bool {
         let Ok(parsed) = parse_stored(call, stored) else { return false };
+        if let (Schema::Protobuf(own), Schema::Protobuf(old)) = (&self.parsed, &parsed) {
+            return self.version.references == stored.references && own.finds(old, self.is_normalized);
+        }
         match (self.version.schema_type, self.version.references == stored.references) {
             (format, _) if format != stored.schema_type => false,
             (Format::Avro, true) => parsed.normalized() == self.parsed.normalized(),

@@ -1,7 +1,7 @@
 //! Whether the messages of one Protobuf file read those of another. Messages match by name, fields by number.
 
 use super::file::ProtobufSchema;
-use super::names::{BYTES, Declared, Names, VARINT, encoding, find, scope_of};
+use super::names::{BYTES, Declared, Names, PATH, VARINT, encoding, meanings, scope_of};
 use super::tree::{Block, Field};
 use crate::comparison::Comparison;
 use crate::rules::{Incompatibility, Policy, Rule};
@@ -29,8 +29,10 @@ enum Meaning<'a> {
 }
 
 pub(crate) fn compare(reader: &ProtobufSchema, writer: &ProtobufSchema) -> Vec<Incompatibility> {
-    let files =
-        [reader, writer].map(|one| (Names::of(&one.file, &one.imports), scope_of(&one.file.package), &one.file.body));
+    let files = [reader, writer].map(|ProtobufSchema { file, imports }| {
+        let paths: Vec<&str> = imports.keys().map(String::as_str).collect();
+        (Names::among(file, imports, &paths), scope_of(&file.package), &file.body)
+    });
     let [read, written] = files.each_ref().map(|(names, scope, block)| Side { names, scope, block });
     Comparison::new(None, None, Policy::Strict).run(Format::Protobuf, |out, reader, writer| {
         if reader.is_none() && read.scope != written.scope {
@@ -42,6 +44,11 @@ pub(crate) fn compare(reader: &ProtobufSchema, writer: &ProtobufSchema) -> Vec<I
 
 fn messages<'a>(out: &mut Out<'a>, reader: Side<'a>, writer: Side<'a>) {
     let (read, written) = (reader.fields(), writer.fields());
+    // A pair is checked again whenever a message in it turns out incompatible, so its size counts each time.
+    let parts = read.len() + written.len() + reader.block.oneofs.len() + writer.block.messages.len();
+    if !out.spend(parts * (reader.search_steps() + writer.search_steps())) {
+        return;
+    }
     reader.block.oneofs.iter().for_each(|oneof| exclusive(out, oneof, &written));
     removed(out, &read, &written);
     for (number, (field, oneof)) in &read {
@@ -106,7 +113,7 @@ fn fields<'a>(out: &mut Out<'a>, both: [(Side<'a>, &'a Field); 2], steps: &str) 
         (Meaning::Message(_, read), Meaning::Message(_, written)) => {
             // The file's own messages are compared where they are declared.
             let (read, written) =
-                read.zip(written).filter(|(read, written)| read.1.is_imported || written.1.is_imported)?;
+                read.zip(written).filter(|(read, written)| read.1.path != PATH || written.1.path != PATH)?;
             (!out.require(Some(read.0), Some(written.0), steps)).then_some(Rule::FieldNamedTypeChanged)
         }
         (Meaning::Scalar(_), Meaning::Message(..)) | (Meaning::Message(..), Meaning::Scalar(_)) => {
@@ -118,6 +125,11 @@ fn fields<'a>(out: &mut Out<'a>, both: [(Side<'a>, &'a Field); 2], steps: &str) 
 impl<'a> Side<'a> {
     fn at(self, message: Option<&'a str>) -> Side<'a> {
         message.map_or(self, |scope| Side { scope, block: self.names.types[scope].block, ..self })
+    }
+
+    /// Returns the work of finding one name from this scope.
+    fn search_steps(self) -> usize {
+        (1 + self.scope.matches('.').count()) * (2 + self.scope.len() / 64)
     }
 
     fn nested(self, name: &str) -> Option<&'a str> {
@@ -133,7 +145,7 @@ impl<'a> Side<'a> {
 
     /// Returns the encoding of the keys if the field is a map, and the type of its values.
     fn meaning(self, field: &'a Field) -> (Option<&'static str>, Meaning<'a>) {
-        let find = |name| find(&self.names.types, self.scope, name);
+        let find = |name| meanings(&self.names.types, self.scope, name).next();
         let entry = find(&field.of).and_then(|(_, declared)| declared.block.map_entry());
         let (key, of) = entry.map_or((field.key.as_ref(), &field.of), |(key, value)| (Some(&key.of), &value.of));
         let meaning = match (encoding(of), find(of)) {

@@ -1,18 +1,18 @@
 //! A Protobuf file together with its imports.
 
-use super::compile::compile;
+use super::compile::{self, Kept};
+use super::limits::{PARTS_MAX, check_texts, check_trees, too_large};
+use super::message::UnreadableMessage;
+use super::names::PATH;
 use super::normalize::normalize;
 use super::parse::parse;
 use super::print::print;
-use super::tree::{File, Imports};
-use super::{descriptor, known};
+use super::tree::{File, Imports, META, is_foreign};
+use super::{descriptor, known, lookup};
 use crate::source::{Import, InvalidSchema};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use prost_reflect::{DescriptorPool, FileDescriptor};
-
-/// The most imports of a file, direct or not. The compiler follows them by recursion.
-const IMPORTS_MAX: usize = 500;
 
 /// A Protobuf schema.
 #[derive(Debug)]
@@ -24,24 +24,36 @@ pub struct ProtobufSchema {
 impl ProtobufSchema {
     /// Parses the text of a `.proto` file, or a `FileDescriptorProto` in base64.
     pub fn parse(text: &str, imports: &[Import]) -> Result<ProtobufSchema, InvalidSchema> {
-        if imports.len() > IMPORTS_MAX {
-            return Err(InvalidSchema(format!("a Protobuf schema may import at most {IMPORTS_MAX} files")));
-        }
+        check_texts(text, imports)?;
         let mut files = Imports::new();
-        for import in imports {
-            let file = read(&import.text, &mut files).map_err(|error| error.within(import))?;
+        let mut parts_left = PARTS_MAX;
+        // Google's own files are never replaced, because their options and JSON forms are built in.
+        for import in imports.iter().filter(|import| import.name != PATH && known::built_in(&import.name).is_none()) {
+            let file = read(&import.text, &mut files, &mut parts_left).map_err(|error| error.within(import))?;
             files.insert(import.name.clone(), file);
         }
-        Ok(ProtobufSchema { file: read(text, &mut files)?, imports: files })
+        let file = read(text, &mut files, &mut parts_left)?;
+        check_trees(files.values().chain([&file]))?;
+        Ok(ProtobufSchema { file, imports: files })
     }
 
-    /// Compiles the file.
+    /// Compiles the file. Imports that no reference names are left out, and so are the options that they would define.
+    ///
+    /// Take the names of its fields and constants through [`declared_name`](super::declared_name).
     pub fn descriptor(&self) -> Result<FileDescriptor, InvalidSchema> {
-        compile(&self.file, &self.imports)
+        compile::with_options(&self.file, &self.imports)
+    }
+
+    /// Returns whether a registry that has stored `stored` would have stored it for this schema, in another text.
+    ///
+    /// Confluent's registry and other releases print some options differently, or not at all. `normalizes` is the
+    /// parameter `normalize` of the request.
+    pub fn finds(&self, stored: &ProtobufSchema, normalizes: bool) -> bool {
+        lookup::finds(self, stored, normalizes)
     }
 
     pub(crate) fn validate(&self) -> Result<(), InvalidSchema> {
-        self.descriptor().map(drop)
+        compile::compile(&self.file, &self.imports, Kept::None).map(drop)
     }
 
     pub(crate) fn canonical(&self) -> String {
@@ -53,40 +65,68 @@ impl ProtobufSchema {
     }
 
     pub(crate) fn serialized(&self) -> Result<String, InvalidSchema> {
-        Ok(STANDARD.encode(self.descriptor()?.encode_to_vec()))
+        compile::serialized(&self.file, &self.imports).map(|bytes| STANDARD.encode(bytes))
     }
 
     /// Returns the text without extensions, and without custom options other than Confluent's.
     pub(crate) fn without_extensions(&self) -> String {
         let mut file = self.file.clone();
-        file.body.change_all(&|block| {
+        file.body.change_all(&mut |block| {
             block.extends.clear();
             block.extensions.clear();
-            for options in block.option_lists() {
-                options.retain(|(name, _)| !name.starts_with('(') || name.starts_with("(confluent."));
-            }
+            block.option_lists().for_each(|options| options.retain(|(name, _)| !is_foreign(name)));
         });
         print(&file)
     }
 }
 
 /// Reads a file in either form, and adds the well-known files that it imports.
-fn read(text: &str, imports: &mut Imports) -> Result<File, InvalidSchema> {
-    let bytes = STANDARD.decode(text.trim()).ok();
-    // A descriptor goes through its text, so that a registry stores only what it can parse again.
-    let decoded = |pool: &DescriptorPool| Some(print(&descriptor::decode(bytes.as_ref()?, pool)?));
-    let file = parse(decoded(&DescriptorPool::global()).as_deref().unwrap_or(text))?;
-    add_known(&file, imports);
+fn read(text: &str, imports: &mut Imports, parts_left: &mut usize) -> Result<File, InvalidSchema> {
+    let bytes = STANDARD.decode(text.trim()).unwrap_or_default();
+    let decoded = match descriptor::decode(&bytes, &DescriptorPool::global()) {
+        Ok(decoded) if !bytes.is_empty() => decoded,
+        Err(UnreadableMessage::TooLarge) => return Err(descriptor_too_large()),
+        Ok(_) | Err(UnreadableMessage::Damaged) => return Ok(with_known(parse(text, parts_left)?, imports)),
+    };
+    let mut parts_after = *parts_left;
+    let file = with_known(reparsed(decoded, &mut parts_after)?, imports);
+    check_trees(imports.values().chain([&file]))?;
     // Custom options are readable only once the file and its imports, which define them, are compiled.
-    let whole = bytes.as_ref().and_then(|_| decoded(compile(&file, imports).ok()?.parent_pool()));
-    whole.map_or(Ok(file), |text| parse(&text))
+    let may_have_options = file.reachable(imports).iter().any(|path| *path == "google/protobuf/descriptor.proto");
+    let compiled = may_have_options.then(|| compile::compile(&file, imports, Kept::None).ok()).flatten();
+    match compiled.map(|compiled| descriptor::decode(&bytes, compiled.parent_pool())) {
+        Some(Ok(whole)) => Ok(with_known(reparsed(whole, parts_left)?, imports)),
+        Some(Err(UnreadableMessage::TooLarge)) => Err(descriptor_too_large()),
+        Some(Err(UnreadableMessage::Damaged)) | None => {
+            *parts_left = parts_after;
+            Ok(file)
+        }
+    }
 }
 
-fn add_known(file: &File, imports: &mut Imports) {
+/// Takes a descriptor through its text, so that a registry stores only what it can parse again.
+fn reparsed(decoded: File, parts_left: &mut usize) -> Result<File, InvalidSchema> {
+    check_trees([&decoded].into_iter())?;
+    let text = print(&decoded);
+    check_texts(&text, &[])?;
+    Ok(File { descriptor_name: decoded.descriptor_name, ..parse(&text, parts_left)? })
+}
+
+fn descriptor_too_large() -> InvalidSchema {
+    too_large("has a descriptor with too many parts")
+}
+
+fn with_known(mut file: File, imports: &mut Imports) -> File {
+    let mut uses_meta = false;
+    file.body.change_all(&mut |block| {
+        uses_meta |= block.option_lists().flatten().any(|(name, _)| name.starts_with('(') && !is_foreign(name));
+    });
+    file.implied_import = uses_meta.then(|| META.to_owned());
     for path in file.all_imports() {
         if let Some(known) = (!imports.contains_key(path)).then(|| known::file(path)).flatten() {
-            add_known(&known, imports);
+            let known = with_known(known, imports);
             imports.insert(path.clone(), known);
         }
     }
+    file
 }

@@ -1,11 +1,10 @@
 //! The files that a schema may import without a reference, because the serializers of all languages have them.
 
 use super::descriptor::decode;
+use super::limits::PARTS_MAX;
 use super::parse::parse;
 use super::tree::File;
-use prost_reflect::DescriptorPool;
-use prost_reflect::prost::Message as _;
-use protox::file::{FileResolver, GoogleFileResolver};
+use prost_reflect::{DescriptorPool, FileDescriptor};
 
 /// Path and declarations. The package is the folder.
 const FILES: [(&str, &str); 19] = [
@@ -90,11 +89,16 @@ pub fn is_known_import(path: &str) -> bool {
 
 pub(super) fn file(path: &str) -> Option<File> {
     let Some((name, declarations)) = FILES.iter().find(|(name, _)| path.strip_suffix(".proto") == Some(name)) else {
-        let file = GoogleFileResolver::new().open_file(path).ok()?;
-        return decode(&file.file_descriptor_proto().encode_to_vec(), &DescriptorPool::global());
+        return decode(&built_in(path)?.encode_to_vec(), &DescriptorPool::global()).ok();
     };
     let package = name.rsplit_once('/')?.0.replace('/', ".");
-    parse(&format!("syntax = \"proto3\"; package {package}; {declarations}")).ok()
+    let mut parts_left = PARTS_MAX;
+    parse(&format!("syntax = \"proto3\"; package {package}; {declarations}"), &mut parts_left).ok()
+}
+
+/// Returns one of the files that come with Protobuf.
+pub(super) fn built_in(path: &str) -> Option<FileDescriptor> {
+    path.starts_with("google/protobuf/").then(|| DescriptorPool::global().get_file_by_name(path))?
 }
 
 #[cfg(test)]

@@ -1,7 +1,10 @@
 //! The types and extensions that a file can use, and Protobuf's rule for finding a name from the inside out.
 
 use super::tree::{Block, Field, File, Imports};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The path of the schema's own file, as Confluent's registry names it.
+pub(super) const PATH: &str = "default";
 
 /// The scalar types in the order of their numbers in a descriptor, each with the encoding that it shares with others.
 pub(super) const SCALARS: [(i32, &str, &str); 15] = [
@@ -29,35 +32,61 @@ pub(super) struct Declared<'a> {
     pub(super) block: &'a Block,
     pub(super) is_enum: bool,
     pub(super) package: &'a str,
-    pub(super) is_imported: bool,
+    pub(super) path: &'a str,
 }
 
 /// Declarations by their full names, which begin with a dot.
 #[derive(Default)]
 pub(super) struct Names<'a> {
     pub(super) types: BTreeMap<String, Declared<'a>>,
-    pub(super) extensions: BTreeMap<String, &'a Field>,
+    /// Each with the path of its file.
+    extensions: BTreeMap<String, (&'a Field, &'a str)>,
+}
+
+/// The names that one scope of a file can use.
+pub(super) struct View<'a> {
+    pub(super) names: &'a Names<'a>,
+    /// The paths of the file and of those that it sees.
+    pub(super) paths: &'a BTreeSet<&'a str>,
+    pub(super) scope: String,
 }
 
 impl<'a> Names<'a> {
-    pub(super) fn of(file: &'a File, imports: &'a Imports) -> Names<'a> {
+    /// Returns the declarations of a file and of its imports at `paths`.
+    pub(super) fn among(file: &'a File, imports: &'a Imports, paths: &[&'a str]) -> Names<'a> {
         let mut names = Names::default();
-        for one in imports.values().chain([file]) {
-            names.add(&one.body, &scope_of(&one.package), (&one.package, !std::ptr::eq(one, file)));
+        for (path, file) in paths.iter().map(|path| (*path, &imports[*path])).chain([(PATH, file)]) {
+            names.add(&file.body, &scope_of(&file.package), file, path);
         }
         names
     }
 
-    fn add(&mut self, outer: &'a Block, scope: &str, (package, is_imported): (&'a str, bool)) {
-        let groups = [outer].into_iter().chain(&outer.oneofs).flat_map(|block| &block.groups).map(|(_, block)| block);
+    fn add(&mut self, outer: &'a Block, scope: &str, file: &'a File, path: &'a str) {
+        let homes = [outer].into_iter().chain(&outer.oneofs).chain(&outer.extends);
+        let groups = homes.flat_map(|block| &block.groups).map(|(_, block)| block);
         let messages = outer.messages.iter().chain(groups).map(|block| (block, false));
         for (block, is_enum) in messages.chain(outer.enums.iter().map(|block| (block, true))) {
             let name = format!("{scope}.{}", block.name);
-            self.add(block, &name, (package, is_imported));
-            self.types.insert(name, Declared { block, is_enum, package, is_imported });
+            self.add(block, &name, file, path);
+            self.types.insert(name, Declared { block, is_enum, package: &file.package, path });
         }
         let fields = outer.extends.iter().flat_map(|block| &block.fields);
-        self.extensions.extend(fields.map(|field| (format!("{scope}.{}", field.name), field)));
+        self.extensions.extend(fields.map(|field| (format!("{scope}.{}", field.name), (field, path))));
+    }
+}
+
+impl<'a> View<'a> {
+    pub(super) fn inside(&self, name: &str) -> View<'a> {
+        View { scope: format!("{}.{name}", self.scope), ..*self }
+    }
+
+    pub(super) fn type_named(&self, name: &str) -> Option<(&'a String, &'a Declared<'a>)> {
+        meanings(&self.names.types, &self.scope, name).find(|(_, declared)| self.paths.contains(declared.path))
+    }
+
+    pub(super) fn extension(&self, name: &str) -> Option<(&'a String, &'a Field)> {
+        let mut found = meanings(&self.names.extensions, &self.scope, name);
+        found.find_map(|(full, (field, path))| self.paths.contains(path).then_some((full, *field)))
     }
 }
 
@@ -71,11 +100,13 @@ pub(super) fn encoding(of: &str) -> Option<&'static str> {
     SCALARS.iter().find(|(_, name, _)| *name == of).map(|(_, _, encoding)| *encoding)
 }
 
-/// Returns the full name and the declaration that `name` means in `scope`.
-pub(super) fn find<'a, T>(all: &'a BTreeMap<String, T>, scope: &str, name: &str) -> Option<(&'a String, &'a T)> {
-    if name.starts_with('.') {
-        return all.get_key_value(name);
-    }
-    let mut scopes = std::iter::successors(Some(scope), |scope| Some(scope.rsplit_once('.')?.0));
-    scopes.find_map(|scope| all.get_key_value(&format!("{scope}.{name}")))
+/// Returns the full names and the declarations that `name` can mean in `scope`, the innermost first.
+pub(super) fn meanings<'a, T>(
+    all: &'a BTreeMap<String, T>,
+    scope: &str,
+    name: &str,
+) -> impl Iterator<Item = (&'a String, &'a T)> {
+    let (innermost, name) = name.strip_prefix('.').map_or((scope, name), |name| ("", name));
+    let scopes = std::iter::successors(Some(innermost), |scope| Some(scope.rsplit_once('.')?.0));
+    scopes.filter_map(move |scope| all.get_key_value(&format!("{scope}.{name}")))
 }

@@ -1,6 +1,6 @@
 //! The grammar of proto2 and proto3.
 
-use super::tokens::{DEPTH_MAX, Parsed, Tokens};
+use super::tokens::{DEPTH_MAX, Parsed, Tokens, WORD_BYTES_MAX};
 use super::tree::{Block, Constant, Field, File, Method, NUMBER_MAX, Range, Ranges, Setting};
 
 /// The kind of block that a statement stands in.
@@ -14,25 +14,34 @@ enum Within {
     Service,
 }
 
-pub(super) fn parse(text: &str) -> Parsed<File> {
+/// Parses a file, and takes its statements and values from `parts_left`.
+pub(super) fn parse(text: &str, parts_left: &mut usize) -> Parsed<File> {
     let mut file = File::default();
-    Tokens::new(text).until("", |tokens| {
+    let mut tokens = Tokens::new(text, *parts_left);
+    tokens.until("", |tokens| {
         if tokens.take("syntax") {
             tokens.expect("=")?;
             let error = *tokens;
             let syntax = Some(tokens.string()?).filter(|syntax| syntax == "proto2" || syntax == "proto3");
             file.syntax = Some(syntax.ok_or_else(|| error.expected("\"proto2\" or \"proto3\""))?);
         } else if tokens.take("package") {
-            file.package = tokens.word()?;
+            file.package = tokens.dotted()?;
         } else if tokens.take("import") {
             tokens.take("weak");
-            if tokens.take("public") { &mut file.public_imports } else { &mut file.imports }.push(tokens.string()?);
+            if tokens.take("public") { &mut file.public_imports } else { &mut file.imports }.push(path(tokens)?);
         } else {
             return statement(tokens, Within::File, &mut file.body);
         }
         tokens.expect(";")
     })?;
+    *parts_left = tokens.parts_left;
     Ok(file)
+}
+
+fn path(tokens: &mut Tokens) -> Parsed<String> {
+    let start = *tokens;
+    let path = Some(tokens.string()?).filter(|path| path.len() <= WORD_BYTES_MAX);
+    path.ok_or_else(|| start.expected(&format!("a path of at most {WORD_BYTES_MAX} bytes")))
 }
 
 fn statement(tokens: &mut Tokens, within: Within, into: &mut Block) -> Parsed<()> {
@@ -48,8 +57,9 @@ fn statement(tokens: &mut Tokens, within: Within, into: &mut Block) -> Parsed<()
         ("extend", Within::File | Within::Message) => into.extends.push(named(tokens, Within::Fields)?),
         ("service", Within::File) => into.services.push(named(tokens, Within::Service)?),
         ("oneof", Within::Message) => into.oneofs.push(named(tokens, Within::Fields)?),
-        ("reserved", Within::Message | Within::Enum) => into.reserved.push(ranges(tokens)?),
-        ("extensions", Within::Message) => into.extensions.push(ranges(tokens)?),
+        ("reserved", Within::Message) => into.reserved.push(ranges(tokens, NUMBER_MAX)?),
+        ("reserved", Within::Enum) => into.reserved.push(ranges(tokens, i32::MAX.into())?),
+        ("extensions", Within::Message) => into.extensions.push(ranges(tokens, NUMBER_MAX)?),
         (_, Within::Service) => into.methods.push(method(tokens)?),
         (_, Within::Message | Within::Fields) => field(tokens, into)?,
         (_, Within::Enum) => {
@@ -64,7 +74,7 @@ fn statement(tokens: &mut Tokens, within: Within, into: &mut Block) -> Parsed<()
 /// Reads a keyword, a name and a block.
 fn named(tokens: &mut Tokens, within: Within) -> Parsed<Block> {
     tokens.word()?;
-    let name = tokens.word()?;
+    let name = tokens.dotted()?;
     block(tokens, within, name)
 }
 
@@ -72,16 +82,22 @@ fn block(tokens: &mut Tokens, within: Within, name: String) -> Parsed<Block> {
     let mut block = Block { name, ..Block::default() };
     tokens.expect("{")?;
     tokens.until("}", |tokens| statement(tokens, within, &mut block))?;
+    // A list has room for four items from its first one on, which would triple the memory of small messages.
+    block.fields.shrink_to_fit();
+    block.groups.shrink_to_fit();
+    for list in [&mut block.oneofs, &mut block.extends, &mut block.messages, &mut block.enums] {
+        list.shrink_to_fit();
+    }
     Ok(block)
 }
 
 fn field(tokens: &mut Tokens, into: &mut Block) -> Parsed<()> {
     let label = ["optional", "required", "repeated"].into_iter().find(|label| tokens.take(label));
-    let (mut key, mut of) = (None, tokens.word()?);
+    let (mut key, mut of) = (None, tokens.dotted()?);
     if of == "map" && tokens.take("<") {
         key = Some(tokens.word()?);
         tokens.expect(",")?;
-        of = tokens.word()?;
+        of = tokens.dotted()?;
         tokens.expect(">")?;
     }
     let field = Field { label, key, of, ..numbered(tokens)? };
@@ -106,7 +122,7 @@ fn numbered(tokens: &mut Tokens) -> Parsed<Field> {
 fn method(tokens: &mut Tokens) -> Parsed<Method> {
     let side = |tokens: &mut Tokens| {
         tokens.expect("(")?;
-        let side = (tokens.take("stream"), tokens.word()?);
+        let side = (tokens.take("stream"), tokens.dotted()?);
         tokens.expect(")").map(|()| side)
     };
     tokens.expect("rpc")?;
@@ -117,20 +133,21 @@ fn method(tokens: &mut Tokens) -> Parsed<Method> {
     Ok(Method { name, sides, options })
 }
 
-fn ranges(tokens: &mut Tokens) -> Parsed<Ranges> {
+fn ranges(tokens: &mut Tokens, highest: i64) -> Parsed<Ranges> {
     tokens.word()?;
     let mut ranges = Vec::new();
     while ranges.is_empty() || tokens.take(",") {
+        tokens.count()?;
         if tokens.is_at_string() {
             ranges.push(Range::Name(tokens.string()?));
             continue;
         }
         let first = tokens.number()?;
-        let last = tokens.take("to").then(|| if tokens.take("max") { Ok(NUMBER_MAX) } else { tokens.number() });
+        let last = tokens.take("to").then(|| if tokens.take("max") { Ok(highest) } else { tokens.number() });
         ranges.push(Range::Numbers(first, last.transpose()?));
     }
     let options = options(tokens)?;
-    tokens.expect(";").map(|()| Ranges { ranges, options })
+    tokens.expect(";").map(|()| Ranges { ranges, highest, options })
 }
 
 fn options(tokens: &mut Tokens) -> Parsed<Vec<Setting>> {
@@ -154,7 +171,11 @@ fn enclosed(tokens: &mut Tokens, open: &str, close: &str) -> Parsed<String> {
     if !tokens.take(open) {
         return tokens.word();
     }
-    let name = tokens.word()?;
+    let mut name = tokens.dotted()?;
+    // The content of an `Any` is named by its URL.
+    if open == "[" && tokens.take("/") {
+        name = format!("{name}/{}", tokens.dotted()?);
+    }
     tokens.expect(close).map(|()| format!("{open}{name}{close}"))
 }
 
@@ -170,8 +191,10 @@ fn constant(tokens: &mut Tokens) -> Parsed<Constant> {
         list(tokens, "]", constant).map(Constant::List)
     } else if tokens.take("{") {
         list(tokens, "}", member).map(Constant::message)
+    } else if tokens.take("<") {
+        list(tokens, ">", member).map(Constant::message)
     } else {
-        tokens.word().map(Constant::Word)
+        tokens.signed().map(Constant::Word)
     }
 }
 
@@ -182,5 +205,6 @@ fn list<T>(tokens: &mut Tokens, end: &str, item: fn(&mut Tokens) -> Parsed<T>) -
         _ = tokens.take(",") || tokens.take(";");
         Ok(())
     })?;
+    items.shrink_to_fit();
     Ok(items)
 }

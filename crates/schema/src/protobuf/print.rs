@@ -1,7 +1,7 @@
 //! Writes a Protobuf file in the layout that Confluent's registry stores: statements by kind, a blank line between kinds.
 
 use super::tokens::ESCAPES;
-use super::tree::{Block, Constant, Field, File, Method, NUMBER_MAX, Range, Ranges, Setting};
+use super::tree::{Block, Constant, Field, File, Method, Range, Ranges, Setting};
 
 pub(super) fn print(file: &File) -> String {
     let syntax = lines(&file.syntax, |syntax| format!("syntax = \"{syntax}\";"));
@@ -64,7 +64,7 @@ fn method(method: &Method) -> String {
 fn ranges(keyword: &str, statement: &Ranges) -> String {
     let range = |range: &Range| match range {
         Range::Numbers(first, None) => first.to_string(),
-        Range::Numbers(first, Some(NUMBER_MAX..)) => format!("{first} to max"),
+        Range::Numbers(first, Some(last)) if *last >= statement.highest => format!("{first} to max"),
         Range::Numbers(first, Some(last)) => format!("{first} to {last}"),
         Range::Name(name) => quoted(name.as_bytes()),
     };
@@ -102,6 +102,31 @@ fn constant(value: &Constant) -> String {
     }
 }
 
+/// Returns the members of an option's value on one line, in Protobuf's text format.
+pub(super) fn text_format(members: &[Setting]) -> String {
+    fn value(constant: &Constant) -> String {
+        match constant {
+            Constant::Word(word) => word.clone(),
+            Constant::Text(bytes) => format!("\"{}\"", escaped(bytes)),
+            Constant::List(items) => format!("[{}]", items.iter().map(value).collect::<Vec<_>>().join(",")),
+            Constant::Message(members) => format!("{{{}}}", text_format(members)),
+        }
+    }
+    members.iter().map(|(name, constant)| format!("{name}:{}", value(constant))).collect::<Vec<_>>().join(" ")
+}
+
+/// Returns bytes in ASCII, as a descriptor spells them.
+pub(super) fn escaped(bytes: &[u8]) -> String {
+    let mut text = String::new();
+    for byte in bytes {
+        match byte {
+            b' '..=b'~' | b'\n' | b'\r' | b'\t' => text.extend(byte.escape_ascii().map(char::from)),
+            _ => text += &format!("\\{byte:03o}"),
+        }
+    }
+    text
+}
+
 fn quoted(bytes: &[u8]) -> String {
     let mut text = String::from('"');
     for chunk in bytes.utf8_chunks() {
@@ -123,7 +148,7 @@ fn listed<T>(items: &[T], write: impl Fn(&T) -> String) -> String {
 
 /// Indents every line, the empty ones too.
 fn indented(text: &str) -> String {
-    lines(text.lines(), |line| format!("  {line}"))
+    text.lines().flat_map(|line| ["  ", line, "\n"]).collect()
 }
 
 fn lines<T>(items: impl IntoIterator<Item = T>, write: impl Fn(T) -> String) -> String {

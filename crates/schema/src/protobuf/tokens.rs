@@ -1,11 +1,12 @@
 //! The words, numbers, strings and signs of a Protobuf file.
 
+use super::limits::{PARTS_MAX, too_large};
 use crate::source::InvalidSchema;
 
 /// The deepest nesting of blocks and option values.
 pub(super) const DEPTH_MAX: usize = 32;
 /// The longest name. Full names repeat the names around them, so long ones would multiply the memory of a file.
-const WORD_BYTES_MAX: usize = 512;
+pub(super) const WORD_BYTES_MAX: usize = 512;
 
 pub(super) type Parsed<T> = Result<T, InvalidSchema>;
 
@@ -15,11 +16,12 @@ pub(super) struct Tokens<'a> {
     text: &'a str,
     rest: &'a str,
     depth: usize,
+    pub(super) parts_left: usize,
 }
 
 impl<'a> Tokens<'a> {
-    pub(super) fn new(text: &'a str) -> Tokens<'a> {
-        let mut tokens = Tokens { text, rest: text, depth: 0 };
+    pub(super) fn new(text: &'a str, parts_left: usize) -> Tokens<'a> {
+        let mut tokens = Tokens { text, rest: text, depth: 0, parts_left };
         tokens.advance(0);
         tokens
     }
@@ -52,11 +54,34 @@ impl<'a> Tokens<'a> {
         Ok(word.to_owned())
     }
 
+    /// Takes a name with dots, which may have white space around them.
+    pub(super) fn dotted(&mut self) -> Parsed<String> {
+        let mut name = self.word()?;
+        while name.ends_with('.') || self.rest.starts_with('.') {
+            name += &self.word()?;
+            if name.len() > WORD_BYTES_MAX {
+                return Err(self.expected(&format!("a name of at most {WORD_BYTES_MAX} bytes")));
+            }
+        }
+        Ok(name)
+    }
+
+    /// Takes a word whose minus sign may stand apart.
+    pub(super) fn signed(&mut self) -> Parsed<String> {
+        Ok(if self.take("-") { format!("-{}", self.word()?) } else { self.word()? })
+    }
+
+    /// Counts one part of the syntax tree.
+    pub(super) fn count(&mut self) -> Parsed<()> {
+        let left = self.parts_left.checked_sub(1);
+        self.parts_left = left.ok_or_else(|| too_large(&format!("has more than {PARTS_MAX} statements and values")))?;
+        Ok(())
+    }
+
     pub(super) fn number(&mut self) -> Parsed<i64> {
-        let number = integer(self.peek()).and_then(|number| i32::try_from(number).ok());
-        let number = number.ok_or_else(|| self.expected("a number of 32 bits"))?;
-        self.advance(self.peek().len());
-        Ok(number.into())
+        let start = *self;
+        let number = self.signed().ok().and_then(|word| i32::try_from(integer(&word)?).ok());
+        number.map(i64::from).ok_or_else(|| start.expected("a number of 32 bits"))
     }
 
     pub(super) fn is_at_string(&self) -> bool {
@@ -90,6 +115,7 @@ impl<'a> Tokens<'a> {
             if self.rest.is_empty() {
                 return self.expect(end);
             }
+            self.count()?;
             item(self)?;
         }
         self.depth -= 1;
