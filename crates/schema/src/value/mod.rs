@@ -5,12 +5,12 @@ mod avro_write;
 mod budget;
 mod codec;
 mod json_schema;
-mod protobuf_known;
 mod protobuf_read;
 mod protobuf_write;
 mod real;
 
 pub use codec::Codec;
+pub use protobuf_read::{protobuf_key_text, read_protobuf_fields};
 
 #[cfg(test)]
 mod tests;

@@ -1,20 +1,29 @@
-//! Makes a Protobuf message from its JSON mapping.
+//! Makes a Protobuf message from its JSON mapping. `prost-reflect` reads the own forms of the well-known types.
 
 use super::budget::Budget;
-use super::plain::from_base64;
-use super::protobuf_known::to_plain;
-use prost_reflect::{Cardinality, DynamicMessage, FieldDescriptor, Kind, MessageDescriptor, Value as Field};
+use crate::protobuf::{MESSAGE_BYTES, constant_named, field_named};
+use prost_reflect::{
+    Cardinality, DynamicMessage, FieldDescriptor, Kind, MessageDescriptor, ReflectMessage, Value as Field,
+};
 use serde_json::Value;
+use std::borrow::Cow;
 use std::str::FromStr;
 
 /// Returns the message for `value`. Fields may have their own names or their JSON names.
 pub(super) fn message(of: &MessageDescriptor, value: &Value, budget: &mut Budget) -> Result<DynamicMessage, String> {
-    let plain = to_plain(of.full_name(), value);
-    budget.spend(plain.as_ref().map_or(0, memory))?;
-    let entries = plain.as_ref().unwrap_or(value).as_object();
+    budget.spend(MESSAGE_BYTES + of.fields().len())?;
     let mut message = DynamicMessage::new(of.clone());
-    for (name, value) in entries.ok_or_else(|| format!("Expected {}. Got {value}", of.full_name()))? {
-        let field = of.get_field_by_json_name(name).or_else(|| of.get_field_by_name(name));
+    if let Some(field) = wrapped(of) {
+        let set = message.try_set_field(&field, whole(&field, value, budget)?);
+        return set.map(|()| message).map_err(|error| error.to_string());
+    }
+    // A time or a mask may also be given by its fields.
+    if has_own_form(of) && (!value.is_object() || matches!(of.name(), "Struct" | "Value")) {
+        budget.spend(memory(value))?;
+        return DynamicMessage::deserialize(of.clone(), value).map_err(|why| format!("Expected {}: {why}", of.name()));
+    }
+    for (name, value) in value.as_object().ok_or_else(|| format!("Expected {}. Got {value}", of.full_name()))? {
+        let field = of.get_field_by_json_name(name).or_else(|| field_named(of, name));
         let field = field.ok_or_else(|| format!("Cannot find field: {name} in message {}", of.full_name()))?;
         let holds_null = field.kind().as_message().is_some_and(|of| of.full_name() == "google.protobuf.Value");
         if value.is_null() && !holds_null {
@@ -34,7 +43,18 @@ pub(super) fn message(of: &MessageDescriptor, value: &Value, budget: &mut Budget
     }
 }
 
-/// Returns about the bytes that a value takes in memory.
+/// Returns the only field of a message such as `google.protobuf.Int32Value`, which JSON shows as that field's value.
+pub(super) fn wrapped(of: &MessageDescriptor) -> Option<FieldDescriptor> {
+    (of.package_name() == "google.protobuf" && of.name().ends_with("Value")).then(|| of.get_field_by_name("value"))?
+}
+
+/// Returns whether a message is one of the other well-known types that JSON does not show as an object of its fields.
+pub(super) fn has_own_form(of: &MessageDescriptor) -> bool {
+    let name = of.full_name().strip_prefix("google.protobuf.");
+    matches!(name, Some("Timestamp" | "Duration" | "FieldMask" | "Struct" | "Value" | "ListValue"))
+}
+
+/// Returns about the bytes that a value takes in memory as a `google.protobuf.Value`.
 fn memory(value: &Value) -> usize {
     let inner = match value {
         Value::String(text) => text.len(),
@@ -42,7 +62,7 @@ fn memory(value: &Value) -> usize {
         Value::Object(entries) => entries.iter().map(|(name, value)| name.len() + memory(value)).sum(),
         Value::Null | Value::Bool(_) | Value::Number(_) => 0,
     };
-    size_of::<Value>() + inner
+    MESSAGE_BYTES + inner
 }
 
 /// Returns all that a field holds: a map, a list or one value.
@@ -76,9 +96,12 @@ fn single(kind: &Kind, value: &Value, budget: &mut Budget) -> Result<Field, Stri
         Kind::Uint64 | Kind::Fixed64 => parsed(value).map(Field::U64),
         Kind::Bool => parsed(value).map(Field::Bool),
         Kind::String => value.as_str().map(|text| Field::String(text.to_owned())),
-        Kind::Bytes => value.as_str().and_then(from_base64).map(|bytes| Field::Bytes(bytes.into())),
+        Kind::Bytes => {
+            let wrapper = DynamicMessage::deserialize(Vec::<u8>::new().descriptor(), value).ok();
+            wrapper.and_then(|wrapper| wrapper.get_field_by_number(1).map(Cow::into_owned))
+        }
         Kind::Enum(of) => {
-            let named = value.as_str().and_then(|name| of.get_value_by_name(name));
+            let named = value.as_str().and_then(|name| constant_named(of, name));
             named.map(|symbol| symbol.number()).or_else(|| parsed(value)).map(Field::EnumNumber)
         }
     };

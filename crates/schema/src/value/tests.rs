@@ -57,8 +57,8 @@ fn small_value_that_defaults_or_nesting_make_huge_is_refused() {
         &format!(r#"{{"type":"array","items":{{"type":"record","name":"R","fields":[{field}]}}}}"#),
     );
     assert!(written(&maps, &format!("[{}{{}}]", "{},".repeat(200))).unwrap_err().contains("too many"));
-    let deep = format!(r#"{{"free":{{"a":{}"{}"{}}}}}"#, "[".repeat(40), "x".repeat(4 << 20), "]".repeat(40));
-    assert!(written(&codec(Format::Protobuf, PROTOBUF), &deep).unwrap_err().contains("too many"));
+    let nulls = format!(r#"{{"free":{{"a":[{}null]}}}}"#, "null,".repeat(200_000));
+    assert!(written(&codec(Format::Protobuf, PROTOBUF), &nulls).unwrap_err().contains("too many"));
 }
 
 #[test]

@@ -8,6 +8,8 @@ use ottla_client::data::Part;
 use ottla_schema::Schema;
 use ottla_schema::avro::AvroSchema;
 use ottla_schema::client::{SchemaId, read_message_path};
+use ottla_schema::protobuf::message_at;
+use ottla_schema::value::read_protobuf_fields;
 use prost_reflect::{FileDescriptor, MessageDescriptor};
 use serde_json::Value;
 use std::borrow::Cow;
@@ -186,7 +188,7 @@ impl<'d> Decoder<'d> {
             let tree = |tree| Content::Tree(tree, None);
             let (language, content) = match payload {
                 Payload::Avro(schema) => ("Avro", avro::read(schema, bytes).map(tree)),
-                Payload::Protobuf(message) => ("Protobuf", protobuf::read(message, bytes).map(tree)),
+                Payload::Protobuf(message) => ("Protobuf", read_protobuf_fields(message, bytes).ok().map(tree)),
                 Payload::Json => ("JSON", read_as(Format::Json, bytes).map(|decoded| decoded.content)),
             };
             Ok(Decoded::new(content.ok_or("its bytes do not follow that schema")?, format!("{language}, {name}")))
@@ -211,7 +213,7 @@ impl<'d> Decoder<'d> {
             UsableSchema::Avro(schema) => Ok(Payload::Avro(schema)),
             UsableSchema::Json => Ok(Payload::Json),
             UsableSchema::Protobuf(file) => {
-                let message = read_message_path(&mut frame).ok().and_then(|path| protobuf::message_at(file, &path));
+                let message = read_message_path(&mut frame).ok().and_then(|path| message_at(file, &path));
                 message.map(Payload::Protobuf).ok_or_else(|| "that schema does not have its message".to_owned())
             }
         });

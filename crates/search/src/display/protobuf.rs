@@ -1,75 +1,16 @@
-//! Reads Protobuf with and without a schema, and replaces one field of a message.
+//! Reads Protobuf without a schema, and replaces one field of a message.
 
-use super::json::{float, short_float, unquoted};
+use super::json::unquoted;
 use base64::prelude::{BASE64_STANDARD, Engine};
+use ottla_schema::protobuf::{constant_named, decode_message, field_named};
+use ottla_schema::value::protobuf_key_text;
 use prost_reflect::prost::Message;
 use prost_reflect::prost::encoding::decode_varint;
-use prost_reflect::{DynamicMessage, FileDescriptor, Kind, MapKey, MessageDescriptor, ReflectMessage, Value as Field};
+use prost_reflect::{Kind, MessageDescriptor, ReflectMessage, Value as Field};
 use serde_json::{Map, Value};
 
 /// The deepest nesting that is guessed without a schema.
 const GUESSED_DEPTH_MAX: usize = 16;
-/// Fields with default values take no bytes, so the values of one record are counted.
-const VALUES_MAX: usize = 1 << 19;
-
-/// Returns the message at a path of positions in a file.
-pub(super) fn message_at(file: &FileDescriptor, path: &[usize]) -> Option<MessageDescriptor> {
-    let (first, rest) = path.split_first().unwrap_or((&0, &[]));
-    rest.iter().try_fold(file.messages().nth(*first)?, |outer, at| outer.child_messages().nth(*at))
-}
-
-/// Returns the fields under the names that the schema gives them.
-pub(super) fn read(message: MessageDescriptor, bytes: &[u8]) -> Option<Value> {
-    let mut values_left = VALUES_MAX;
-    members(&DynamicMessage::decode(message, bytes).ok()?, &mut values_left)
-}
-
-fn members(message: &DynamicMessage, values_left: &mut usize) -> Option<Value> {
-    let mut members = Map::new();
-    for field in message.descriptor().fields().filter(|field| !field.supports_presence() || message.has_field(field)) {
-        members.insert(field.name().to_owned(), value(&message.get_field(&field), &field.kind(), values_left)?);
-    }
-    Some(members.into())
-}
-
-fn value(field: &Field, kind: &Kind, values_left: &mut usize) -> Option<Value> {
-    *values_left = values_left.checked_sub(1)?;
-    Some(match field {
-        Field::Bool(truth) => (*truth).into(),
-        Field::I32(number) => (*number).into(),
-        Field::I64(number) => (*number).into(),
-        Field::U32(number) => (*number).into(),
-        Field::U64(number) => (*number).into(),
-        Field::F32(number) => short_float(*number),
-        Field::F64(number) => float(*number),
-        Field::String(text) => text.as_str().into(),
-        Field::Bytes(bytes) => BASE64_STANDARD.encode(bytes).into(),
-        Field::EnumNumber(number) => {
-            kind.as_enum().and_then(|of| of.get_value(*number)).map_or((*number).into(), |named| named.name().into())
-        }
-        Field::Message(message) => members(message, values_left)?,
-        Field::List(items) => items.iter().map(|item| value(item, kind, values_left)).collect::<Option<_>>()?,
-        Field::Map(entries) => {
-            let (kind, mut members) = (kind.as_message()?.map_entry_value_field().kind(), Map::new());
-            for (key, item) in entries {
-                members.insert(name(key), value(item, &kind, values_left)?);
-            }
-            members.sort_keys();
-            members.into()
-        }
-    })
-}
-
-fn name(key: &MapKey) -> String {
-    match key {
-        MapKey::Bool(truth) => truth.to_string(),
-        MapKey::I32(number) => number.to_string(),
-        MapKey::I64(number) => number.to_string(),
-        MapKey::U32(number) => number.to_string(),
-        MapKey::U64(number) => number.to_string(),
-        MapKey::String(text) => text.clone(),
-    }
-}
 
 /// Returns the message with the typed value in the field at `path`. Fields that the schema lacks are kept.
 pub(super) fn replaced(
@@ -79,8 +20,7 @@ pub(super) fn replaced(
     typed: &str,
 ) -> Result<Vec<u8>, &'static str> {
     let mut kind = Kind::Message(message.clone());
-    let mut root =
-        Field::Message(DynamicMessage::decode(message, bytes).or(Err("its bytes do not follow its schema"))?);
+    let mut root = Field::Message(decode_message(message, bytes).or(Err("its bytes do not follow its schema"))?);
     let mut field = &mut root;
     for step in path {
         field = child(field, &mut kind, step).ok_or("it has no such field")?;
@@ -92,14 +32,14 @@ pub(super) fn replaced(
 fn child<'f>(field: &'f mut Field, kind: &mut Kind, step: &str) -> Option<&'f mut Field> {
     match field {
         Field::Message(message) => {
-            let inner = message.descriptor().get_field_by_name(step)?;
+            let inner = field_named(&message.descriptor(), step)?;
             *kind = inner.kind();
             Some(message.get_field_mut(&inner))
         }
         Field::List(items) => items.get_mut(step.parse::<usize>().ok()?),
         Field::Map(entries) => {
             *kind = kind.as_message()?.map_entry_value_field().kind();
-            entries.iter_mut().find(|(key, _)| name(key) == step).map(|(_, item)| item)
+            entries.iter_mut().find(|(key, _)| protobuf_key_text(key) == step).map(|(_, item)| item)
         }
         _ => None,
     }
@@ -117,7 +57,7 @@ fn parse(old: &Field, kind: &Kind, typed: &str) -> Option<Field> {
         Field::F64(_) => Field::F64(word.parse().ok()?),
         Field::String(_) => Field::String(unquoted(typed)),
         Field::Bytes(_) => Field::Bytes(BASE64_STANDARD.decode(unquoted(word)).ok()?.into()),
-        Field::EnumNumber(_) => Field::EnumNumber(kind.as_enum()?.get_value_by_name(&unquoted(word))?.number()),
+        Field::EnumNumber(_) => Field::EnumNumber(constant_named(kind.as_enum()?, &unquoted(word))?.number()),
         Field::Message(_) | Field::List(_) | Field::Map(_) => return None,
     })
 }
