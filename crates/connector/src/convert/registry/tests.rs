@@ -202,7 +202,6 @@ fn schema_that_contains_itself_makes_a_bad_record() {
     for result in [
         read::<Avro>(Format::Avro, r#"{"type":"record","name":"R","fields":[{"name":"a","type":["null","R"]}]}"#, &[0]),
         read::<JsonSchema>(Format::Json, r##"{"properties":{"a":{"$ref":"#"}}}"##, b"{}"),
-        read::<Protobuf>(Format::Protobuf, "message R { optional R a = 1; }", &[0]),
     ] {
         assert!(result.unwrap_err().0.contains("contains itself"));
     }

@@ -5,25 +5,29 @@ mod derive;
 mod known;
 mod read;
 mod settings;
+#[cfg(test)]
+mod tests;
 mod write;
 
 pub(super) use settings::Protobuf;
 
+use self::derive::Derived;
 use super::mapping::{Mapped, Mapping, bad, needed, other_format};
 use crate::data::json::Format;
 use crate::data::{Data, Schema};
 use ottla_schema::Schema as Registered;
 use ottla_schema::client::{Definition, read_message_path, write_message_path};
+use ottla_schema::protobuf::{self, decode_message};
 use prost_reflect::prost::Message;
-use prost_reflect::{DynamicMessage, FileDescriptor, MessageDescriptor};
+use prost_reflect::{FileDescriptor, MessageDescriptor};
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
-use std::sync::Arc;
 
-/// A registered file, and those of its messages that records have named, by their paths.
+/// A registered file, and the schemas for its records.
 pub(super) struct Messages {
     file: FileDescriptor,
-    known: BTreeMap<Vec<usize>, (MessageDescriptor, Arc<Schema>)>,
+    /// By the path of the message, and by how often a message stands within itself.
+    known: BTreeMap<(Vec<usize>, usize), Derived>,
 }
 
 impl Mapping for Protobuf {
@@ -52,16 +56,25 @@ impl Mapping for Protobuf {
     }
 
     fn decode(&self, messages: &mut Messages, mut bytes: &[u8]) -> Mapped<Data> {
-        let (message, schema) = match messages.known.entry(read_message_path(&mut bytes).map_err(bad)?) {
+        let path = read_message_path(&mut bytes).map_err(bad)?;
+        let message = decode_message(message_at(&messages.file, &path)?, bytes).map_err(bad)?;
+        let mut derived = messages.derived(self, path.clone(), 0)?;
+        if derived.is_recursive {
+            derived = messages.derived(self, path, derive::repeats(&message, &mut Vec::new()))?;
+        }
+        Ok(Data::new(derived.schema.clone(), read::read(&derived.schema, &message)?))
+    }
+}
+
+impl Messages {
+    fn derived(&mut self, settings: &Protobuf, path: Vec<usize>, repeats: usize) -> Mapped<&Derived> {
+        Ok(match self.known.entry((path, repeats)) {
             Entry::Occupied(known) => known.into_mut(),
             Entry::Vacant(new) => {
-                let message = message_at(&messages.file, new.key())?;
-                let schema = derive::derive(self, &message)?;
-                new.insert((message, schema.into()))
+                let derived = derive::derive(settings, &message_at(&self.file, &new.key().0)?, repeats)?;
+                new.insert(derived)
             }
-        };
-        let message = DynamicMessage::decode(message.clone(), bytes).map_err(bad)?;
-        Ok(Data::new(schema.clone(), read::message(schema, &message)?))
+        })
     }
 }
 
@@ -71,8 +84,5 @@ fn compile(registered: &Registered) -> Mapped<FileDescriptor> {
 }
 
 fn message_at(file: &FileDescriptor, path: &[usize]) -> Mapped<MessageDescriptor> {
-    let (first, rest) = path.split_first().unwrap_or((&0, &[]));
-    let top = file.messages().nth(*first);
-    let found = top.and_then(|top| rest.iter().try_fold(top, |outer, at| outer.child_messages().nth(*at)));
-    found.ok_or_else(|| bad(format!("the schema has no message at the position {path:?}")))
+    protobuf::message_at(file, path).ok_or_else(|| bad(format!("the schema has no message at the position {path:?}")))
 }

@@ -1,6 +1,7 @@
 //! The settings of `ProtobufConverter`, and the names under which Connect's schemas keep what only Protobuf has.
 
 use crate::convert::registry::mapping::{CACHE, DEFAULT_ONLY, KEEPS_NULLS, SCRUBS, SUM_TYPES};
+use crate::data::Schema;
 use crate::{Kind, Setting, settings};
 
 /// The name of the struct for a oneof begins with this.
@@ -9,14 +10,16 @@ pub(super) const UNION: &str = "io.confluent.connect.protobuf.Union.";
 pub(super) const ENUM: &str = "io.confluent.connect.protobuf.Enum";
 /// The parameter with the number of a field.
 pub(super) const TAG: &str = "io.confluent.connect.protobuf.Tag";
+/// The parameter with the type of an integer field, unless that is `int32` or `int64`.
+pub(super) const TYPE: &str = "io.confluent.connect.protobuf.Type";
 
 settings! { pub(in crate::convert::registry) struct Protobuf {
     pub(super) has_optionals: bool = Setting::new("optional.for.nullables", Kind::Boolean, "false")
         .doc("Whether optional fields have the label optional. Otherwise their null is read as 0 or empty."),
     pub(super) has_wrappers: bool = Setting::new("wrapper.for.nullables", Kind::Boolean, "false")
         .doc("Whether optional fields are wrappers such as google.protobuf.Int32Value."),
-    pub(super) unwraps_root: bool = Setting::new("wrapper.for.raw.primitives", Kind::Boolean, "true")
-        .doc("Whether a record that is a wrapper is read as its value instead of as a struct."),
+    pub(super) unwraps: bool = Setting::new("wrapper.for.raw.primitives", Kind::Boolean, "true")
+        .doc("Whether a record or a field that is a wrapper is read as its value instead of as a struct."),
     pub(super) is_enhanced: bool = Setting::new("enhanced.protobuf.schema.support", Kind::Boolean, "false")
         .doc("Whether the names of structs include their package."),
     pub(super) numbers_enums: bool = Setting::new("int.for.enums", Kind::Boolean, "false")
@@ -33,3 +36,8 @@ settings! { pub(in crate::convert::registry) struct Protobuf {
     Setting::new("optional.for.proto2", Kind::Boolean, "true").refused(DEFAULT_ONLY),
     Setting::new("generate.struct.for.nulls", Kind::Boolean, "false").refused(DEFAULT_ONLY),
 } }
+
+/// Returns the name of the oneof that a struct stands for.
+pub(super) fn union_name(schema: &Schema) -> Option<&str> {
+    schema.name.as_ref().filter(|_| !schema.fields().is_empty())?.strip_prefix(UNION)?.rsplit('.').next()
+}

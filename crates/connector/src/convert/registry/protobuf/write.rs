@@ -1,18 +1,26 @@
 //! The message for a value of Connect. It follows the registered file, which `use.latest.version` may have chosen.
 
 use super::known;
-use crate::convert::registry::mapping::{Mapped, bad, position};
+use super::settings::union_name;
+use crate::convert::registry::mapping::{Mapped, bad, position, scrubbed};
 use crate::data::json::{Format, in_field};
 use crate::data::{BadRecord, Schema, Type, Value};
-use prost_reflect::{DynamicMessage, FieldDescriptor, Kind, MessageDescriptor, Value as Encoded};
+use ottla_schema::protobuf::{constant_named, declared_name, field_named};
+use prost_reflect::{DynamicMessage, FieldDescriptor, Kind, MessageDescriptor, ReflectMessage, Value as Encoded};
 
 /// Returns the message for a value that fits its schema. `nulls` says whether null becomes the default of a field.
 pub(super) fn message(nulls: Format, of: &MessageDescriptor, schema: &Schema, value: &Value) -> Mapped<DynamicMessage> {
     let mut message = DynamicMessage::new(of.clone());
     if let Value::Struct(values) = value {
         for (at, field) in of.fields().enumerate() {
-            if let Some(at) = position(schema, field.name(), at) {
+            if let Some(at) = position(schema, declared_name(field.name()), at) {
                 set(nulls, &mut message, &field, (&schema.fields()[at].schema, &values[at]))?;
+            }
+        }
+        for (own, value) in schema.fields().iter().zip(values) {
+            // A registered schema may also have the struct of a oneof as a message.
+            if union_name(&own.schema).is_some() && field_named(of, &own.name).is_none() {
+                set_oneof(nulls, &mut message, &own.schema, value)?;
             }
         }
     } else if let Some(field) = of.get_field(1).filter(|_| known::is_wrapper(of)) {
@@ -24,6 +32,15 @@ pub(super) fn message(nulls: Format, of: &MessageDescriptor, schema: &Schema, va
         }
     }
     Ok(message)
+}
+
+/// Sets the first branch of a oneof that has a value.
+fn set_oneof(nulls: Format, into: &mut DynamicMessage, union: &Schema, value: &Value) -> Mapped<()> {
+    let Value::Struct(values) = nulls.checked(union, value)? else { return Ok(()) };
+    let chosen = union.fields().iter().zip(values).find(|(_, value)| **value != Value::Null);
+    let Some((branch, value)) = chosen else { return Ok(()) };
+    let field = field_named(&into.descriptor(), &scrubbed(&branch.name));
+    field.map_or(Ok(()), |field| set(nulls, into, &field, (&branch.schema, value)))
 }
 
 fn set(
@@ -40,7 +57,7 @@ fn set(
     let set = encoded.and_then(|encoded| {
         encoded.map_or(Ok(()), |encoded| into.try_set_field(field, encoded).map_err(|_| mismatch(value)))
     });
-    set.map_err(|error| in_field(field.name(), &error))
+    set.map_err(|error| in_field(declared_name(field.name()), &error))
 }
 
 fn map(
@@ -78,7 +95,7 @@ fn encode(nulls: Format, kind: &Kind, schema: &Schema, value: &Value) -> Mapped<
         }
         (_, Kind::Message(of)) => Encoded::Message(message(nulls, of, schema, value)?),
         (Value::String(name), Kind::Enum(constants)) => {
-            Encoded::EnumNumber(constants.get_value_by_name(name).ok_or_else(|| mismatch(value))?.number())
+            Encoded::EnumNumber(constant_named(constants, name).ok_or_else(|| mismatch(value))?.number())
         }
         (Value::String(text), _) => Encoded::String(text.clone()),
         (Value::Bytes(bytes), _) => Encoded::Bytes(bytes.clone().into()),
