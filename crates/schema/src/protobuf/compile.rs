@@ -4,13 +4,12 @@ use super::known;
 use super::lower::{json_name, lower};
 use super::marks::declared_name;
 use super::names::{Names, PATH};
+use super::options::Kept;
 use super::tree::{File, Imports};
 use crate::source::InvalidSchema;
 use prost_reflect::prost::Message as _;
 use prost_reflect::prost_types::FileDescriptorProto;
 use prost_reflect::{DescriptorPool, DynamicMessage, FileDescriptor, ReflectMessage, Value};
-
-pub(super) use super::options::Kept;
 
 /// Compiles a file with as many options as possible. A registry also accepts options whose values do not fit.
 pub(super) fn with_options(file: &File, imports: &Imports) -> Result<FileDescriptor, InvalidSchema> {

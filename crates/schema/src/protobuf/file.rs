@@ -1,14 +1,14 @@
 //! A Protobuf file together with its imports.
 
-use super::compile::{self, Kept};
 use super::limits::{PARTS_MAX, check_texts, check_trees, too_large};
 use super::message::UnreadableMessage;
 use super::names::PATH;
 use super::normalize::normalize;
+use super::options::Kept;
 use super::parse::parse;
 use super::print::print;
 use super::tree::{File, Imports, META, is_foreign};
-use super::{descriptor, known, lookup};
+use super::{compile, descriptor, known};
 use crate::source::{Import, InvalidSchema};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -42,14 +42,6 @@ impl ProtobufSchema {
     /// Take the names of its fields and constants through [`declared_name`](super::declared_name).
     pub fn descriptor(&self) -> Result<FileDescriptor, InvalidSchema> {
         compile::with_options(&self.file, &self.imports)
-    }
-
-    /// Returns whether a registry that has stored `stored` would have stored it for this schema, in another text.
-    ///
-    /// Confluent's registry and other releases print some options differently, or not at all. `normalizes` is the
-    /// parameter `normalize` of the request.
-    pub fn finds(&self, stored: &ProtobufSchema, normalizes: bool) -> bool {
-        lookup::finds(self, stored, normalizes)
     }
 
     pub(crate) fn validate(&self) -> Result<(), InvalidSchema> {

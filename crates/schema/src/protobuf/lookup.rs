@@ -19,28 +19,33 @@ const UNPRINTED: [&str; 6] = [
     "deprecated_legacy_json_field_conflicts",
 ];
 
-pub(super) fn finds(own: &ProtobufSchema, stored: &ProtobufSchema, normalizes: bool) -> bool {
-    if own.file.package != stored.file.package {
-        return false;
+impl ProtobufSchema {
+    /// Returns whether a request with this schema names `stored`. `normalizes` is the request's parameter `normalize`.
+    ///
+    /// Confluent's registry and other releases print some options in another order, or not at all.
+    pub fn finds(&self, stored: &ProtobufSchema, normalizes: bool) -> bool {
+        if self.file.package != stored.file.package {
+            return false;
+        }
+        let is_descriptor = self.file.descriptor_name.is_some();
+        let key = |mut file: File| {
+            file.body.change_all(&mut |block| {
+                clamp_ranges(block);
+                if normalizes {
+                    block.fields.sort_by(|one, other| (one.number, &one.name).cmp(&(other.number, &other.name)));
+                }
+                if normalizes || is_descriptor {
+                    flatten_options(block);
+                }
+            });
+            print(&file)
+        };
+        let wanted = key(stored.file.clone());
+        let is_wanted = |file: File| key(if normalizes { normalize(&file, &self.imports) } else { file }) == wanted;
+        is_wanted(self.file.clone())
+            || (is_descriptor && is_wanted(as_confluent_reads(self.file.clone())))
+            || (self.file.descriptor_name.as_deref() == Some(PATH) && is_serialized_form(self, stored))
     }
-    let is_descriptor = own.file.descriptor_name.is_some();
-    let key = |mut file: File| {
-        file.body.change_all(&mut |block| {
-            clamp_ranges(block);
-            if normalizes {
-                block.fields.sort_by(|one, other| (one.number, &one.name).cmp(&(other.number, &other.name)));
-            }
-            if normalizes || is_descriptor {
-                flatten_options(block);
-            }
-        });
-        print(&file)
-    };
-    let wanted = key(stored.file.clone());
-    let is_wanted = |file: File| key(if normalizes { normalize(&file, &own.imports) } else { file }) == wanted;
-    is_wanted(own.file.clone())
-        || (is_descriptor && is_wanted(as_confluent_reads(own.file.clone())))
-        || (own.file.descriptor_name.as_deref() == Some(PATH) && is_serialized_form(own, stored))
 }
 
 /// Returns whether `own` is what `format=serialized` returns for `stored`.
