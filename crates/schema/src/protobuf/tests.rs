@@ -13,8 +13,8 @@ const RULES: &str = r#"import "google/protobuf/descriptor.proto";
 
 fn importing(text: &str, imports: &[(&str, &str)]) -> ProtobufSchema {
     let whole = |text: &str| {
-        let lacks_syntax = text.contains('{') || text.contains(';');
-        if lacks_syntax && !text.contains("syntax") { format!("syntax = \"proto3\"; {text}") } else { text.to_owned() }
+        let is_proto3 = text.contains(['{', ';']) && !text.contains("syntax") && !text.contains("required");
+        format!("{}{text}", if is_proto3 { "syntax = \"proto3\"; " } else { "" })
     };
     let imports: Vec<_> =
         imports.iter().map(|(name, text)| Import { name: (*name).into(), text: whole(text) }).collect();
