@@ -6,7 +6,6 @@ mod avro_write;
 mod budget;
 mod codec;
 mod json_schema;
-mod protobuf_known;
 mod protobuf_read;
 mod protobuf_write;
 mod real;
@@ -14,6 +13,7 @@ mod real;
 pub use avro_read::AvroJson;
 pub use avro_write::{WrittenDefault, write_default};
 pub use codec::Codec;
+pub use protobuf_read::{protobuf_key_text, read_protobuf_fields};
 
 #[cfg(test)]
 mod tests;

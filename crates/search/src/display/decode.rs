@@ -7,7 +7,8 @@ use super::{avro, internal, members, protobuf, workers};
 use ottla_client::data::Part;
 use ottla_schema::avro::AvroSchema;
 use ottla_schema::client::{CacheError, ClientError, KnownSchemas, SchemaId, read_message_path};
-use ottla_schema::value::Codec;
+use ottla_schema::protobuf::message_at;
+use ottla_schema::value::{Codec, read_protobuf_fields};
 use prost_reflect::MessageDescriptor;
 use serde_json::Value;
 use std::borrow::Cow;
@@ -165,7 +166,7 @@ impl<'d> Decoder<'d> {
             let tree = |tree| Content::Tree(tree, None);
             let (language, content) = match payload {
                 Payload::Avro(schema) => ("Avro", avro::read(schema, bytes).map(tree)),
-                Payload::Protobuf(message) => ("Protobuf", protobuf::read(message, bytes).map(tree)),
+                Payload::Protobuf(message) => ("Protobuf", read_protobuf_fields(message, bytes).ok().map(tree)),
                 Payload::Json => ("JSON", read_as(Format::Json, bytes).map(|decoded| decoded.content)),
             };
             Ok(Decoded::new(content.ok_or("its bytes do not follow that schema")?, format!("{language}, {name}")))
@@ -190,7 +191,7 @@ impl<'d> Decoder<'d> {
             Codec::Avro(schema) => Ok(Payload::Avro(schema)),
             Codec::Json(_) => Ok(Payload::Json),
             Codec::Protobuf(file) => {
-                let message = read_message_path(&mut frame).ok().and_then(|path| protobuf::message_at(file, &path));
+                let message = read_message_path(&mut frame).ok().and_then(|path| message_at(file, &path));
                 message.map(Payload::Protobuf).ok_or_else(|| "that schema does not have its message".to_owned())
             }
         });
