@@ -1,4 +1,5 @@
 //! What Java's library does, where Kafka's settings and formats show it.
 #![forbid(unsafe_code)]
 
+pub mod hash;
 pub mod pattern;
