@@ -72,14 +72,14 @@ fn exclusive(out: &mut Out, oneof: &Block, written: &Fields) {
     }
 }
 
-/// Reports required fields that the reader lacks, and fields of a oneof of which the reader still has a part.
+/// Reports required fields that the reader lacks, and fields that have left a oneof which the reader still has.
 fn removed(out: &mut Out, read: &Fields, written: &Fields) {
-    let survivors = written.iter().filter(|(number, _)| read.contains_key(number));
-    let remaining: BTreeSet<&str> = survivors.chain(read).filter_map(|(_, (_, oneof))| *oneof).collect();
-    for (number, (field, oneof)) in written.iter().filter(|(number, _)| !read.contains_key(number)) {
-        if let Some(oneof) = oneof.filter(|oneof| remaining.contains(oneof)) {
+    let remaining: BTreeSet<&str> = read.values().filter_map(|(_, oneof)| *oneof).collect();
+    for (number, (field, oneof)) in written {
+        let home = read.get(number).map(|(_, home)| *home);
+        if let Some(oneof) = oneof.filter(|oneof| remaining.contains(oneof) && home != Some(Some(oneof))) {
             out.report(Rule::OneofFieldRemoved, format_args!("{oneof}/{number}"));
-        } else if field.label == Some("required") {
+        } else if home.is_none() && field.label == Some("required") {
             out.report(Rule::RequiredFieldRemoved, number);
         }
     }
