@@ -16,6 +16,8 @@ const PAIRS_MAX: usize = 500_000;
 const STEPS_MAX: usize = 20_000_000;
 /// The most reasons that a comparison returns.
 const REASONS_MAX: usize = 100;
+/// The most findings that a comparison keeps. Beyond them it keeps one for each pair, which suffices for the verdict.
+const FINDINGS_MAX: usize = 100_000;
 
 enum Finding {
     Broken { rule: Rule, steps: String, detail: String },
@@ -27,7 +29,7 @@ struct Pair<Part> {
     writer: Part,
     findings: Vec<Finding>,
     /// The pairs whose last check took this one as compatible.
-    dependents: Vec<usize>,
+    dependents: Vec<u32>,
     is_queued: bool,
 }
 
@@ -37,28 +39,47 @@ pub(super) struct Comparison<Part> {
     pairs: Vec<Pair<Part>>,
     positions: HashMap<(Part, Part), usize, FixedState>,
     queue: VecDeque<usize>,
+    /// The pairs to check again when the queue is empty.
+    postponed: BTreeSet<usize>,
     current: usize,
     findings: Vec<Finding>,
-    steps: usize,
+    findings_kept: usize,
+    steps_left: usize,
+    pairs_max: usize,
 }
 
 impl<Part: Copy + Eq + Hash> Comparison<Part> {
     /// Begins a comparison at the roots of two schemas.
     pub(super) fn new(reader: Part, writer: Part, policy: Policy) -> Self {
-        let (pairs, positions, queue, findings) = Default::default();
-        let mut comparison = Comparison { policy, pairs, positions, queue, current: 0, findings, steps: 0 };
+        let mut comparison = Comparison {
+            policy,
+            pairs: Vec::new(),
+            positions: HashMap::default(),
+            queue: VecDeque::new(),
+            postponed: BTreeSet::new(),
+            current: 0,
+            findings: Vec::new(),
+            findings_kept: 0,
+            steps_left: STEPS_MAX,
+            pairs_max: PAIRS_MAX,
+        };
         comparison.position(reader, writer);
         comparison
     }
 
+    /// Lowers the number of pairs, for a format whose schemas take much memory themselves.
+    pub(super) fn with_pairs_max(self, pairs_max: usize) -> Self {
+        Comparison { pairs_max, ..self }
+    }
+
     /// Calls `check` with a reader's and a writer's part until no result changes, and returns the reasons.
     pub(super) fn run(mut self, format: Format, check: impl Fn(&mut Self, Part, Part)) -> Vec<Incompatibility> {
-        while let Some(current) = self.queue.pop_front() {
+        while let Some(current) = self.queue.pop_front().or_else(|| self.postponed.pop_last()) {
             self.current = current;
             self.pairs[current].is_queued = false;
             let Pair { reader, writer, .. } = self.pairs[current];
             check(&mut self, reader, writer);
-            if !self.spend(1 + self.findings.len()) {
+            if !self.spend(1) {
                 return vec![Incompatibility::of_whole(format, Rule::SchemaTooComplex)];
             }
             if !self.findings.is_empty() {
@@ -70,8 +91,23 @@ impl<Part: Copy + Eq + Hash> Comparison<Part> {
 
     /// Counts work, and returns whether the comparison may go on. A check calls it before a loop over two lists.
     pub(super) fn spend(&mut self, steps: usize) -> bool {
-        self.steps = self.steps.saturating_add(steps);
-        self.steps <= STEPS_MAX && self.pairs.len() <= PAIRS_MAX
+        self.steps_left = self.steps_left.saturating_sub(steps);
+        self.steps_left > 0 && self.pairs.len() <= self.pairs_max
+    }
+
+    /// Returns the steps for work that counts itself. The comparison ends without a verdict at zero.
+    pub(super) fn steps_left(&mut self) -> &mut usize {
+        &mut self.steps_left
+    }
+
+    /// Returns the number of pairs that checks have asked about.
+    pub(super) fn pair_count(&self) -> usize {
+        self.pairs.len()
+    }
+
+    /// Checks the current pair again after all pairs that are known by then.
+    pub(super) fn postpone(&mut self) {
+        self.postponed.insert(self.current);
     }
 
     /// Returns whether `reader` reads the data of `writer`, as far as is known.
@@ -82,7 +118,9 @@ impl<Part: Copy + Eq + Hash> Comparison<Part> {
     /// Like [`Self::reads`], and the findings of that pair count for the current one, below `steps`.
     pub(super) fn require(&mut self, reader: Part, writer: Part, steps: impl Display) -> bool {
         let incompatible = self.incompatible(reader, writer);
-        self.findings.extend(incompatible.map(|pair| Finding::Within { steps: steps.to_string(), pair }));
+        if let Some(pair) = incompatible {
+            self.note(&steps, |steps| Finding::Within { steps, pair });
+        }
         incompatible.is_none()
     }
 
@@ -94,8 +132,22 @@ impl<Part: Copy + Eq + Hash> Comparison<Part> {
     /// Like [`Self::report`], with the `additionalInfo` of Avro.
     pub(super) fn report_with(&mut self, rule: Rule, steps: impl Display, detail: String) {
         if rule.holds_under(self.policy) {
-            self.findings.push(Finding::Broken { rule, steps: steps.to_string(), detail });
+            self.spend(detail.len() / 2);
+            self.note(&steps, |steps| Finding::Broken { rule, steps, detail });
         }
+    }
+
+    /// Counts the bytes of a finding as steps, which bounds the memory for all of them.
+    fn note(&mut self, steps: &dyn Display, finding: impl FnOnce(String) -> Finding) {
+        if self.findings.len() < self.findings_max() && self.spend(1) {
+            let steps = steps.to_string();
+            self.spend(steps.len() / 2);
+            self.findings.push(finding(steps));
+        }
+    }
+
+    fn findings_max(&self) -> usize {
+        if self.findings_kept < FINDINGS_MAX || self.current == 0 { REASONS_MAX } else { 1 }
     }
 
     fn incompatible(&mut self, reader: Part, writer: Part) -> Option<usize> {
@@ -107,8 +159,9 @@ impl<Part: Copy + Eq + Hash> Comparison<Part> {
         if !pair.findings.is_empty() {
             return Some(position);
         }
-        if pair.dependents.last() != Some(&self.current) {
-            pair.dependents.push(self.current);
+        let current = self.current as u32;
+        if pair.dependents.last() != Some(&current) {
+            pair.dependents.push(current);
         }
         None
     }
@@ -122,8 +175,14 @@ impl<Part: Copy + Eq + Hash> Comparison<Part> {
     }
 
     fn mark_incompatible(&mut self, position: usize) {
-        self.pairs[position].findings = std::mem::take(&mut self.findings);
-        for dependent in std::mem::take(&mut self.pairs[position].dependents) {
+        let mut findings = std::mem::take(&mut self.findings);
+        // A full list may lack findings, and lead only in a circle. The first list of a pair always leads to a rule.
+        if self.pairs[position].findings.is_empty() || findings.len() < self.findings_max() {
+            findings.shrink_to_fit();
+            self.findings_kept = self.findings_kept + findings.len() - self.pairs[position].findings.len();
+            self.pairs[position].findings = findings;
+        }
+        for dependent in std::mem::take(&mut self.pairs[position].dependents).into_iter().map(|at| at as usize) {
             if !std::mem::replace(&mut self.pairs[dependent].is_queued, true) {
                 self.queue.push_back(dependent);
             }

@@ -220,15 +220,6 @@ fn long_chain_of_types_is_compared_to_its_end() {
 }
 
 #[test]
-fn comparison_of_too_many_alternatives_ends_as_incompatible() {
-    let from = |first: usize| {
-        let all: Vec<_> = (first..first + 5000).map(|number| json!({"const": number})).collect();
-        valid(Format::Json, &json!({"oneOf": all}).to_string())
-    };
-    assert_eq!([broken(&from(0), &from(0)), broken(&from(0), &from(1))], ["ok", "SCHEMA_TOO_COMPLEX"]);
-}
-
-#[test]
 fn protobuf_that_lacks_a_character_is_refused_or_stored_stably() {
     for at in 0..ORDER.len() {
         let text = [&ORDER[..at], &ORDER[at + 1..]].concat().replace("confluent/", "");

@@ -3,11 +3,14 @@
 //! Known differences: `(?i)` also covers letters outside of ASCII, and only `\n` ends a line. A look-behind needs a fixed
 //! length. The flags `U` and `d`, `\p{In…}` and `\p{java…}` are refused.
 
+mod finder;
+mod program;
 mod replacement;
 #[cfg(test)]
 mod tests;
 mod translate;
 
+pub use finder::{Finder, OutOfSteps};
 pub use replacement::Replacement;
 pub use translate::quote;
 
@@ -44,14 +47,20 @@ struct Compiled {
     regex: Arc<Regex>,
 }
 
+impl SyntaxError {
+    fn of(error: fancy_regex::Error) -> SyntaxError {
+        match error {
+            // The position is left out, because it lies in the translation.
+            fancy_regex::Error::ParseError(_, reason) => SyntaxError(reason.to_string()),
+            error => SyntaxError(error.to_string()),
+        }
+    }
+}
+
 impl Compiled {
     fn new(java: &str, translated: &str) -> Result<Compiled, SyntaxError> {
-        match RegexBuilder::new(translated).backtrack_limit(STEPS_MAX).build() {
-            Ok(regex) => Ok(Compiled { java: java.into(), regex: regex.into() }),
-            // The position is left out, because it lies in the translation.
-            Err(fancy_regex::Error::ParseError(_, reason)) => Err(SyntaxError(reason.to_string())),
-            Err(error) => Err(SyntaxError(error.to_string())),
-        }
+        let regex = RegexBuilder::new(translated).backtrack_limit(STEPS_MAX).build().map_err(SyntaxError::of)?;
+        Ok(Compiled { java: java.into(), regex: regex.into() })
     }
 
     fn given_up(&self) -> TooManySteps {

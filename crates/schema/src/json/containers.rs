@@ -1,16 +1,13 @@
 //! Whether one JSON Schema accepts all objects or arrays of another.
 
 use super::part::{Demand, Part};
+use super::patterns::PatternError;
 use crate::comparison::Comparison;
 use crate::rules::Rule;
-use regex_lite::Regex;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
 type Out<'a> = Comparison<Part<'a>>;
-
-/// What compiling and matching a pattern counts as, in steps of a comparison.
-const PATTERN_STEPS: usize = 100;
 
 /// What a schema allows for a property or an item that it does not list: its content model.
 #[derive(Clone, Copy)]
@@ -23,8 +20,8 @@ enum Rest<'a> {
 impl<'a> Rest<'a> {
     fn of(part: Option<Part<'a>>) -> Rest<'a> {
         match part {
-            Some(part) if part.demand == Demand::Impossible => Rest::Closed,
-            Some(part) if part.demand != Demand::Nothing => Rest::Only(part),
+            Some(part) if part.demand() == Demand::Impossible => Rest::Closed,
+            Some(part) if part.demand() != Demand::Nothing => Rest::Only(part),
             _ => Rest::Open,
         }
     }
@@ -33,7 +30,6 @@ impl<'a> Rest<'a> {
 pub(super) fn objects<'a>(out: &mut Out<'a>, reader: Part<'a>, writer: Part<'a>) {
     let [needed, promised] = [reader, writer].map(|part| names(part.list("required")));
     let property = |part: Part<'a>, name: &str| Some(part.inner(part.get("properties")?.get(name)?));
-    out.spend(needed.len() + promised.len() + reader.members("properties").chain(writer.members("properties")).count());
     for (name, json) in reader.members("properties") {
         let has_default = json.get("default").is_some();
         let Some(written) = property(writer, name) else {
@@ -76,7 +72,7 @@ fn added_property<'a>(out: &mut Out<'a>, name: &str, read: Part<'a>, writer: Par
         out.report(Rule::PropertyAddedNotCoveredByPartiallyOpenContentModel, &steps);
     }
     let rule = match (rest, required) {
-        (Rest::Open, _) if read.demand == Demand::Nothing => return,
+        (Rest::Open, _) if read.demand() == Demand::Nothing => return,
         (Rest::Open, Some(false)) => Rule::RequiredPropertyAddedToOpenContentModel,
         (Rest::Open, Some(true)) => Rule::RequiredPropertyWithDefaultAddedToOpenContentModel,
         (Rest::Open, None) => Rule::OptionalPropertyAddedToOpenContentModel,
@@ -87,11 +83,18 @@ fn added_property<'a>(out: &mut Out<'a>, name: &str, read: Part<'a>, writer: Par
 }
 
 fn rest_of_object<'a>(out: &mut Out<'a>, object: Part<'a>, name: &str) -> Rest<'a> {
-    let patterns = object.members("patternProperties");
-    let mut patterns =
-        patterns.take_while(|(pattern, _)| out.spend(PATTERN_STEPS + pattern.len() * name.len())).peekable();
-    let has_patterns = patterns.peek().is_some();
-    if let Some((_, json)) = patterns.find(|(pattern, _)| Regex::new(pattern).is_ok_and(|regex| regex.is_match(name))) {
+    let has_patterns = object.members("patternProperties").next().is_some();
+    let mut patterns = object.members("patternProperties").map_while(|(pattern, json)| {
+        match object.schema().whole.patterns.finds(pattern, name, out.steps_left()) {
+            Ok(is_found) => Some(is_found.then_some(json)),
+            Err(PatternError::Invalid(_)) => Some(None),
+            Err(PatternError::OutOfSteps) => {
+                *out.steps_left() = 0;
+                None
+            }
+        }
+    });
+    if let Some(json) = patterns.find_map(|json| json) {
         return Rest::Only(object.inner(json));
     }
     match Rest::of(object.under("additionalProperties").or_else(|| object.under("unevaluatedProperties"))) {
@@ -153,13 +156,12 @@ impl<'a> Items<'a> {
 
 pub(super) fn arrays<'a>(out: &mut Out<'a>, reader: Part<'a>, writer: Part<'a>) {
     let (read, written) = (Items::of(reader), Items::of(writer));
-    out.spend(read.first.len() + written.first.len());
     rests(out, [read.each, written.each], "items", [Rule::SchemaAdded; 2]);
     for (at, item) in read.first.iter().enumerate() {
         let steps = format!("items/{at}");
         match (written.first.get(at), written.rest()) {
             (Some(written), _) => _ = out.require(*item, *written, steps),
-            (None, Rest::Open) if item.demand != Demand::Nothing => {
+            (None, Rest::Open) if item.demand() != Demand::Nothing => {
                 out.report(Rule::ItemAddedToOpenContentModel, steps)
             }
             (None, Rest::Only(written)) if !out.require(*item, written, &steps) => {
@@ -184,7 +186,7 @@ pub(super) fn arrays<'a>(out: &mut Out<'a>, reader: Part<'a>, writer: Part<'a>) 
 /// Checks a property or an item that only the writer lists.
 fn removed<'a>(out: &mut Out<'a>, rest: Rest<'a>, written: Part<'a>, steps: &str, [closed, uncovered]: [Rule; 2]) {
     match rest {
-        Rest::Closed if written.demand != Demand::Impossible => out.report(closed, steps),
+        Rest::Closed if written.demand() != Demand::Impossible => out.report(closed, steps),
         Rest::Only(read) if !out.require(read, written, steps) => out.report(uncovered, steps),
         Rest::Open | Rest::Only(_) | Rest::Closed => {}
     }

@@ -1,38 +1,45 @@
-//! A JSON Schema with its imports, and where its `$ref`s lead.
+//! A JSON Schema with its imports, and the schemas in it.
 
-use super::keywords::{is_schema, keyword, walk};
-use super::print::{Order, compact};
+use super::index::{Document, Index, Place};
+use super::keywords::{Draft, is_schema, keyword, subschemas};
+use super::patterns::Patterns;
+use super::print::{Order, compact, count_values};
+use super::values::{address, pointer_to};
 use crate::source::{Import, InvalidSchema};
 use serde_json::Value;
-use std::collections::BTreeMap;
+use std::collections::HashSet;
+use std::fmt;
 
 /// The longest chain of `$ref`s that lead to further `$ref`s.
 const HOPS_MAX: usize = 64;
-/// The most bytes of an `$id` together with its place, because the index holds a copy of both for each.
-const ID_BYTES_MAX: usize = 4096;
+/// The most bytes of a schema together with its imports.
+const BYTES_MAX: usize = 16 << 20;
+/// The most JSON values in them. A value takes up to 300 bytes of memory, and a comparison holds two schemas.
+const VALUES_MAX: usize = 1 << 18;
+
+self_cell::self_cell! {
+    /// The schema itself, then its imports.
+    struct Documents {
+        owner: Vec<Document>,
+        #[covariant]
+        dependent: Index,
+    }
+    impl {Debug}
+}
 
 /// A JSON Schema.
 #[derive(Debug)]
 pub struct JsonSchema {
     text: String,
-    /// The schema itself, then its imports.
-    documents: Vec<Document>,
-    /// The document and the JSON pointer for each name of an import, each `$id` and each anchor.
-    places: BTreeMap<String, (usize, String)>,
-}
-
-#[derive(Debug)]
-struct Document {
-    /// The URL against which its `$ref`s are resolved.
-    base: String,
-    root: Value,
+    documents: Documents,
+    pub(crate) patterns: Patterns,
 }
 
 /// A schema somewhere in a [`JsonSchema`] or its imports.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy)]
 pub struct Subschema<'a> {
-    whole: &'a JsonSchema,
-    document: usize,
+    pub(super) whole: &'a JsonSchema,
+    pub(crate) resource: usize,
     /// An object of keywords, or a boolean.
     pub json: &'a Value,
 }
@@ -40,17 +47,23 @@ pub struct Subschema<'a> {
 impl JsonSchema {
     /// Parses a schema whose `$ref`s may name `imports`.
     pub fn parse(text: &str, imports: &[Import]) -> Result<JsonSchema, InvalidSchema> {
-        let mut schema = JsonSchema { text: text.to_owned(), documents: Vec::new(), places: BTreeMap::new() };
-        schema.add("", text)?;
-        for import in imports {
-            schema.add(&import.name, &import.text).map_err(|error| error.within(import))?;
+        let texts = || imports.iter().map(|import| import.text.as_str()).chain([text]);
+        if texts().map(str::len).sum::<usize>() > BYTES_MAX || texts().map(count_values).sum::<usize>() > VALUES_MAX {
+            return Err(InvalidSchema(format!(
+                "the schema and its references have over {BYTES_MAX} bytes or {VALUES_MAX} JSON values; remove unused definitions"
+            )));
         }
-        Ok(schema)
+        let mut documents = vec![document("", text)?];
+        for import in imports {
+            documents.push(document(&import.name, &import.text).map_err(|error| error.within(import))?);
+        }
+        let documents = Documents::try_new(documents, |documents| Index::of(documents))?;
+        Ok(JsonSchema { text: text.to_owned(), documents, patterns: Patterns::default() })
     }
 
     /// Returns the schema of a whole value.
     pub fn root(&self) -> Subschema<'_> {
-        Subschema { whole: self, document: 0, json: &self.documents[0].root }
+        Subschema { whole: self, resource: 0, json: &self.documents.borrow_owner()[0].root }
     }
 
     pub(crate) fn canonical(&self) -> String {
@@ -62,118 +75,120 @@ impl JsonSchema {
     }
 
     pub(crate) fn validate(&self) -> Result<(), InvalidSchema> {
-        walk(self.root().json, &mut String::new(), &mut |json, pointer| {
-            check_forms(json, pointer)?;
-            match self.root().inner(json).resolved().json["$ref"].as_str() {
-                Some(target) if !target.contains("://json-schema.org/draft") => Err(InvalidSchema(format!(
-                    "#{pointer}: the $ref {target} leads to no schema. URLs are never fetched; register the schema and add a reference with that name"
-                ))),
-                _ => Ok(()),
+        let mut open = vec![self.root()];
+        while let Some(schema) = open.pop() {
+            if let Some(fault) = wrong_form(schema.json).or_else(|| schema.wrong_reference()) {
+                let pointer = pointer_to(self.root().json, address(schema.json)).unwrap_or_default();
+                return Err(InvalidSchema(format!("#{pointer}{fault}")));
             }
-        })
-    }
-
-    fn add(&mut self, name: &str, text: &str) -> Result<(), InvalidSchema> {
-        let root: Value = serde_json::from_str(text)?;
-        if !is_schema(&root) {
-            return Err(InvalidSchema("a JSON Schema must be an object or a boolean".to_owned()));
+            open.extend(subschemas(schema.json).map(|json| schema.inner(json)));
         }
-        let document = self.documents.len();
-        let base = join(name, id(&root).unwrap_or_default());
-        self.places.entry(join("", name)).or_insert((document, String::new()));
-        walk(&root, &mut String::new(), &mut |json, pointer| {
-            let anchor = json["$anchor"].as_str().map(|anchor| format!("#{anchor}"));
-            for name in id(json).into_iter().chain(anchor.as_deref()) {
-                if base.len() + pointer.len() > ID_BYTES_MAX {
-                    return Err(InvalidSchema(format!("an $id and its path have over {ID_BYTES_MAX} bytes")));
-                }
-                self.places.entry(join(&base, name)).or_insert((document, pointer.to_owned()));
-            }
-            Ok(())
-        })?;
-        self.documents.push(Document { base, root });
         Ok(())
-    }
-
-    /// Returns the schema with a name or `$id`, as seen from a document.
-    fn named(&self, from: usize, name: &str) -> Option<Subschema<'_>> {
-        let (document, pointer) =
-            [&self.documents[from].base, ""].into_iter().find_map(|base| self.places.get(&join(base, name)))?;
-        Some(Subschema { whole: self, document: *document, json: self.documents[*document].root.pointer(pointer)? })
     }
 }
 
 impl<'a> Subschema<'a> {
     /// Returns a schema that stands inside this one.
     pub fn inner(self, json: &'a Value) -> Subschema<'a> {
-        Subschema { json, ..self }
+        self.at(self.index().place(self.resource, json))
     }
 
-    /// Follows `$ref`s. The result still has a `$ref` if that leads nowhere, or in a circle.
+    /// Follows the `$ref`s that stand for their whole schema.
+    ///
+    /// The result still has a `$ref` if that leads nowhere or in a circle, or if the keywords beside it count.
+    /// They do from draft 2019-09 on, and [`Self::base`] then returns the other half.
     pub fn resolved(self) -> Subschema<'a> {
-        std::iter::successors(Some(self), |schema| schema.target()).take(HOPS_MAX).last().unwrap_or(self)
+        let next = |schema: &Subschema<'a>| schema.target().filter(|_| !schema.has_siblings());
+        std::iter::successors(Some(self), next).take(HOPS_MAX).last().unwrap_or(self)
     }
 
-    fn target(self) -> Option<Subschema<'a>> {
-        let reference = self.json["$ref"].as_str()?;
-        let (url, fragment) = reference.split_once('#').unwrap_or((reference, ""));
-        if !fragment.is_empty() && !fragment.starts_with('/') {
-            return self.whole.named(self.document, reference);
-        }
-        let start = match url {
-            "" => self.inner(&self.whole.documents[self.document].root),
-            url => self.whole.named(self.document, url)?,
-        };
-        let json = start.json.pointer(fragment).or_else(|| start.json.pointer(&percent_decoded(fragment)?))?;
-        is_schema(json).then(|| start.inner(json))
+    /// Returns the target of a `$ref` that applies together with the keywords beside it.
+    pub fn base(self) -> Option<Subschema<'a>> {
+        self.target().filter(|_| self.has_siblings())
     }
+
+    /// Returns whether the schema has a `$ref` that stands for all of it.
+    pub(crate) fn is_only_reference(self) -> bool {
+        self.index().references.get(&address(self.json)).is_some_and(|reference| !reference.has_siblings)
+    }
+
+    /// Returns whether the `$ref` names a meta-schema, which needs no reference in the registry.
+    pub(crate) fn refers_to_meta_schema(self) -> bool {
+        self.json["$ref"]
+            .as_str()
+            .is_some_and(|url| url[..url.floor_char_boundary(32)].contains("://json-schema.org/draft"))
+    }
+
+    pub(crate) fn target(self) -> Option<Subschema<'a>> {
+        Some(self.at(self.index().references.get(&address(self.json))?.target?))
+    }
+
+    /// Returns the target of `$dynamicRef` or `$recursiveRef`. `scope` has the resources on the way here, outermost first.
+    pub(crate) fn dynamic_target(self, mut scope: impl Iterator<Item = usize>) -> Option<Subschema<'a>> {
+        let index = self.index();
+        let first = *index.dynamic.get(&address(self.json))?;
+        let name = self.json["$dynamicRef"].as_str().and_then(|url| Some(url.split_once('#')?.1));
+        let anchored = |resource: usize| {
+            let json = match name {
+                Some(name) => {
+                    index.anchors.get(&(resource, name)).copied().filter(|json| json["$dynamicAnchor"] == name)
+                }
+                None => Some(index.resources[resource].root).filter(|json| json["$recursiveAnchor"] == true),
+            };
+            json.map(|json| Place { resource, json })
+        };
+        Some(self.at(anchored(first.resource).and_then(|_| scope.find_map(anchored)).unwrap_or(first)))
+    }
+
+    pub(crate) fn draft(self) -> Draft {
+        self.index().resources[self.resource].draft
+    }
+
+    /// Returns the spellings of the values in the list of an `enum`.
+    pub(crate) fn spellings(self, list: &Value) -> Option<&'a HashSet<String>> {
+        self.index().enums.get(&address(list))
+    }
+
+    fn has_siblings(self) -> bool {
+        self.index().references.get(&address(self.json)).is_some_and(|reference| reference.has_siblings)
+    }
+
+    fn wrong_reference(self) -> Option<String> {
+        let last = self.resolved();
+        let target = last.json["$ref"].as_str().filter(|_| last.base().is_none() && !last.refers_to_meta_schema())?;
+        Some(format!(
+            ": the $ref {target} leads to no schema. URLs are never fetched; register the schema and add a reference with that name"
+        ))
+    }
+
+    fn at(self, Place { resource, json }: Place<'a>) -> Subschema<'a> {
+        Subschema { resource, json, ..self }
+    }
+
+    fn index(self) -> &'a Index<'a> {
+        self.whole.documents.borrow_dependent()
+    }
+}
+
+impl fmt::Debug for Subschema<'_> {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.debug_tuple("Subschema").field(self.json).finish()
+    }
+}
+
+fn document(name: &str, text: &str) -> Result<Document, InvalidSchema> {
+    let root = serde_json::from_str(text)?;
+    if !is_schema(&root) {
+        return Err(InvalidSchema("a JSON Schema must be an object or a boolean".to_owned()));
+    }
+    Ok(Document { name: name.to_owned(), root })
 }
 
 /// Checks the keywords that apply to the schema's type. Others have no meaning, like `"required": true` of a string.
-fn check_forms(json: &Value, pointer: &str) -> Result<(), InvalidSchema> {
+fn wrong_form(json: &Value) -> Option<String> {
     let named = json["type"].as_str().map(|word| if word == "integer" { "number" } else { word });
-    for (name, value) in json.as_object().into_iter().flatten() {
-        let applies = keyword(name).filter(|(_, of)| of.is_none() || named.is_none() || *of == named);
-        if let Some(expected) = applies.and_then(|(form, _)| form.expected(value)) {
-            return Err(InvalidSchema(format!("#{pointer}/{name} must be {expected}")));
-        }
-    }
-    Ok(())
-}
-
-fn id(json: &Value) -> Option<&str> {
-    json["$id"].as_str().or_else(|| json["id"].as_str())
-}
-
-/// Resolves a URL against a base, which may be relative itself.
-fn join(base: &str, url: &str) -> String {
-    let url = url.trim_end_matches('#');
-    if url.is_empty() || url.starts_with('#') {
-        return format!("{base}{url}");
-    }
-    if url.split('/').next().is_some_and(|first| first.contains(':')) {
-        return url.to_owned();
-    }
-    let mut steps: Vec<&str> = base.split('/').collect();
-    let authority = if base.contains("://") { 3 } else { 0 };
-    steps.truncate(if url.starts_with('/') { authority } else { authority.max(steps.len() - 1) });
-    for step in url.split('/').filter(|step| !matches!(*step, "" | ".")) {
-        if step == ".." && steps.len() > authority && steps.last() != Some(&"..") {
-            steps.pop();
-        } else {
-            steps.push(step);
-        }
-    }
-    steps.join("/")
-}
-
-fn percent_decoded(text: &str) -> Option<String> {
-    let mut pieces = text.split('%');
-    let mut bytes = pieces.next()?.as_bytes().to_vec();
-    for piece in pieces {
-        let (code, rest) = piece.split_at_checked(2)?;
-        bytes.push(u8::from_str_radix(code, 16).ok()?);
-        bytes.extend(rest.as_bytes());
-    }
-    String::from_utf8(bytes).ok()
+    json.as_object()?.iter().find_map(|(name, value)| {
+        let (form, _) = keyword(name).filter(|(_, of)| of.is_none() || named.is_none() || *of == named)?;
+        Some(format!("/{name} must be {}", form.expected(value)?))
+    })
 }

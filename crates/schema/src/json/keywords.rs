@@ -3,7 +3,31 @@
 use serde_json::Value;
 
 /// The values of the keyword `type`.
-const TYPES: [&str; 7] = ["null", "boolean", "integer", "number", "string", "array", "object"];
+pub(super) const TYPES: [&str; 7] = ["null", "boolean", "integer", "number", "string", "array", "object"];
+
+/// The version of the specification that a schema follows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Draft {
+    Four,
+    Six,
+    /// Also for a schema that names no draft, as in Confluent's registry.
+    Seven,
+    /// 2019-09 and 2020-12.
+    Modern,
+}
+
+impl Draft {
+    /// Returns the draft that `$schema` names.
+    pub(super) fn of(schema: &Value) -> Option<Draft> {
+        match schema["$schema"].as_str()?.trim_end_matches('#').split_once("://json-schema.org/")?.1 {
+            "schema" | "draft-04/schema" => Some(Draft::Four),
+            "draft-06/schema" => Some(Draft::Six),
+            "draft-07/schema" => Some(Draft::Seven),
+            "draft/2019-09/schema" | "draft/2020-12/schema" => Some(Draft::Modern),
+            _ => None,
+        }
+    }
+}
 
 /// The form of a keyword's value.
 #[derive(Clone, Copy, PartialEq)]
@@ -50,6 +74,15 @@ pub(super) fn keyword(name: &str) -> Option<(Form, Option<&'static str>)> {
     })
 }
 
+/// Returns whether a keyword other than `$ref` can make a value invalid. From draft 2019-09 on, `format` cannot.
+pub(super) fn restricts(name: &str) -> bool {
+    match name {
+        "$ref" | "$id" | "$schema" | "title" | "description" | "definitions" | "$defs" | "format" => false,
+        "const" | "$dynamicRef" | "$recursiveRef" => true,
+        _ => keyword(name).is_some(),
+    }
+}
+
 pub(super) fn is_schema(value: &Value) -> bool {
     value.is_object() || value.is_boolean()
 }
@@ -79,31 +112,14 @@ impl Form {
     }
 }
 
-/// Calls `visit` with a schema and every schema in it, and with the JSON pointer of each.
-pub(super) fn walk<E>(
-    schema: &Value,
-    pointer: &mut String,
-    visit: &mut impl FnMut(&Value, &str) -> Result<(), E>,
-) -> Result<(), E> {
-    visit(schema, pointer)?;
-    let length = pointer.len();
-    for (name, value) in schema.as_object().into_iter().flatten() {
-        let inner: Vec<(String, &Value)> = match (keyword(name).map(|(form, _)| form), value) {
-            (Some(Form::Schemas | Form::SchemaOrSchemas), Value::Array(all)) => {
-                all.iter().enumerate().map(|(at, one)| (format!("/{name}/{at}"), one)).collect()
-            }
-            (Some(Form::NamedSchemas), Value::Object(all)) => all
-                .iter()
-                .map(|(key, one)| (format!("/{name}/{}", key.replace('~', "~0").replace('/', "~1")), one))
-                .collect(),
-            (Some(Form::Schema | Form::SchemaOrSchemas), _) => vec![(format!("/{name}"), value)],
-            _ => continue,
-        };
-        for (steps, one) in inner {
-            pointer.push_str(&steps);
-            walk(one, pointer, visit)?;
-            pointer.truncate(length);
+/// Returns the schemas that stand directly in a schema.
+pub(super) fn subschemas(schema: &Value) -> impl Iterator<Item = &Value> {
+    schema.as_object().into_iter().flatten().flat_map(|(name, value)| {
+        match (keyword(name).map(|(form, _)| form), value) {
+            (Some(Form::Schemas | Form::SchemaOrSchemas), Value::Array(all)) => all.iter().collect(),
+            (Some(Form::NamedSchemas), Value::Object(all)) => all.values().collect(),
+            (Some(Form::Schema | Form::SchemaOrSchemas), _) => vec![value],
+            _ => Vec::new(),
         }
-    }
-    Ok(())
+    })
 }

@@ -52,7 +52,7 @@ impl Codec {
     pub fn write(&self, value: &Value, out: &mut Vec<u8>) -> Result<(), String> {
         match self {
             Codec::Avro(schema) => avro_write::write(schema, value, out),
-            Codec::Json(schema) => json_schema::validate(schema, value).map(|()| out.extend(value.to_string().bytes())),
+            Codec::Json(schema) => json_schema::write(schema, value, out),
             Codec::Protobuf(file) => {
                 let of = file.messages().next().ok_or("the schema has no message")?;
                 write_message_path(&of, out);

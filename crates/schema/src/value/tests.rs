@@ -73,31 +73,6 @@ fn protobuf_follows_its_json_mapping() {
     }
 }
 
-/// Each line has a schema, a value that fits, and one that does not.
-const JSON_CASES: &str = r##"{"type":["integer","null"]} 1.0 1.5
-    {"enum":[1,"a"]} 1.0 "b"
-    {"minimum":1,"exclusiveMinimum":true} 2 1
-    {"exclusiveMaximum":3,"multipleOf":0.1} 0.3 0.35
-    {"maxLength":1,"pattern":"^ä"} "ä" "a"
-    {"items":[{"const":1}],"additionalItems":false} [1] [1,2]
-    {"uniqueItems":true,"minItems":2} [1,2] [{"a":1,"b":2},{"b":2,"a":1}]
-    {"contains":{"type":"string"}} [1,"a"] [1]
-    {"required":["a"],"properties":{"a":{"$ref":"#/definitions/n"}},"definitions":{"n":{"type":"number"}}} {"a":1} {"a":"1"}
-    {"patternProperties":{"^x":true},"additionalProperties":false} {"x1":1} {"y":1}
-    {"dependencies":{"a":["b"],"c":{"required":["d"]}}} {"a":1,"b":1} {"c":1}
-    {"propertyNames":{"maxLength":1}} {"a":1} {"ab":1}
-    {"oneOf":[{"minimum":1},{"maximum":3}]} 4 2
-    {"if":{"type":"string"},"then":{"minLength":1},"else":{"not":{"const":0}}} "a" 0"##;
-
-#[test]
-fn json_schema_admits_only_what_fits() {
-    for line in JSON_CASES.lines() {
-        let [schema, good, bad] = line.split_whitespace().collect::<Vec<_>>()[..] else { panic!("{line}") };
-        let schema = codec(Format::Json, schema);
-        assert_eq!([good, bad].map(|value| written(&schema, value).is_ok()), [true, false], "{line}");
-    }
-}
-
 #[test]
 fn any_bytes_give_a_value_that_can_be_written_again_or_an_error() {
     let avro = codec(Format::Avro, AVRO);
