@@ -4,6 +4,8 @@ mod define;
 mod derive;
 mod payload;
 mod settings;
+#[cfg(test)]
+mod tests;
 
 pub(super) use settings::JsonSchema;
 
@@ -19,8 +21,7 @@ impl Mapping for JsonSchema {
     type Reader = Option<Arc<Schema>>;
 
     fn define(&self, schema: Option<&Schema>) -> Mapped<Definition> {
-        let text =
-            schema.map_or_else(|| Ok(serde_json::json!({})), |schema| define::define(self, schema, None))?.to_string();
+        let text = schema.map_or_else(|| Ok("{}".to_owned()), |schema| define::define(self, schema, None))?;
         let name = schema.and_then(|schema| schema.name.as_deref()).map(str::to_owned);
         Ok(Definition { format: Format::Json, text, name, ..Definition::default() })
     }

@@ -73,18 +73,29 @@ pub(super) fn read(format: Format, schema: &Schema, json: &str) -> Mapped<Value>
     })
 }
 
-/// Reads a value as the first alternative that takes it. Structs that have more of its properties come first.
+/// Reads a value as the first alternative that takes it. Maps come first, then structs that have more of its properties.
 fn alternative(format: Format, union: &Schema, json: &str) -> Mapped<Value> {
     let object = object(json).unwrap_or_default();
     let fit = |branch: &Field| match &branch.schema.kind {
-        Type::Struct(fields) => fields.iter().filter(|field| object.contains_key(&*field.name)).count(),
-        kind => usize::from(*kind == Type::String && json.starts_with('"')),
+        Type::Map(..) => usize::MAX,
+        Type::String => usize::from(json.starts_with('"')),
+        _ => shared_properties(&branch.schema, &object),
     };
     let mut branches: Vec<_> = union.fields().iter().enumerate().collect();
     branches.sort_by_cached_key(|(_, branch)| std::cmp::Reverse(fit(branch)));
     let found =
         branches.into_iter().find_map(|(at, branch)| Some(only(at, read(format, &branch.schema, json).ok()?, union)));
     found.ok_or_else(|| bad("the JSON value follows none of the alternatives of its schema"))
+}
+
+/// Counts the properties of an object that are fields of a struct, at all levels.
+fn shared_properties(schema: &Schema, members: &Object<'_>) -> usize {
+    let count = |field: &Field| {
+        let json = members.get(&*field.name)?;
+        let inner = if field.schema.fields().is_empty() { None } else { object(json).ok() };
+        Some(1 + inner.map_or(0, |inner| shared_properties(&field.schema, &inner)))
+    };
+    schema.fields().iter().filter_map(count).sum()
 }
 
 fn object(json: &str) -> Mapped<Object<'_>> {

@@ -4,6 +4,10 @@ use crate::convert::registry::mapping::{CACHE, DEFAULT_ONLY, KEEPS_NULLS, SUM_TY
 use crate::data::json::Format;
 use crate::{Kind, Setting, Valid, settings};
 
+/// The start of the parameters that only the converter reads.
+pub(super) const NAMESPACE: &str = "io.confluent.connect.json";
+/// The parameter that marks a string as an `enum`. Each symbol has a further one, with a dot and its name.
+pub(super) const ENUM: &str = "io.confluent.connect.json.Enum";
 /// The name of a struct that has a field for each alternative.
 pub(super) const ONE_OF: &str = "io.confluent.connect.json.OneOf";
 /// The name of a string that holds the text of a value whose schema leaves its type open.
