@@ -1,8 +1,9 @@
 //! Makes a Protobuf message from its JSON mapping.
 
 use super::budget::Budget;
-use super::plain::from_base64;
 use super::protobuf_known::to_plain;
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD_NO_PAD;
 use prost_reflect::{Cardinality, DynamicMessage, FieldDescriptor, Kind, MessageDescriptor, Value as Field};
 use serde_json::Value;
 use std::str::FromStr;
@@ -76,7 +77,12 @@ fn single(kind: &Kind, value: &Value, budget: &mut Budget) -> Result<Field, Stri
         Kind::Uint64 | Kind::Fixed64 => parsed(value).map(Field::U64),
         Kind::Bool => parsed(value).map(Field::Bool),
         Kind::String => value.as_str().map(|text| Field::String(text.to_owned())),
-        Kind::Bytes => value.as_str().and_then(from_base64).map(|bytes| Field::Bytes(bytes.into())),
+        Kind::Bytes => value
+            .as_str()
+            .and_then(|text| {
+                BASE64_STANDARD_NO_PAD.decode(text.trim_end_matches('=').replace('-', "+").replace('_', "/")).ok()
+            })
+            .map(|bytes| Field::Bytes(bytes.into())),
         Kind::Enum(of) => {
             let named = value.as_str().and_then(|name| of.get_value_by_name(name));
             named.map(|symbol| symbol.number()).or_else(|| parsed(value)).map(Field::EnumNumber)
