@@ -1,4 +1,25 @@
-//! What the HTTP servers share: listeners, route tables, origins, passwords and logins.
+//! What the HTTP servers share: listeners, route tables, origins, passwords, logins and rights.
+//!
+//! A request passes [`Port`], [`Sites`] or [`Access`], and [`Routes`]. Its handler checks [`Rights`], and gives long work
+//! to [`Parsers`].
 #![forbid(unsafe_code)]
 
+mod access;
+pub mod confluent;
+pub mod json;
 pub mod login;
+mod names;
+mod parsers;
+mod passwords;
+mod ports;
+mod rights;
+mod routes;
+mod sites;
+
+pub use access::{Access, Credentials, KAFKA_LOGINS, NODE_SECRET, NODE_USER, Refusal, challenge};
+pub use parsers::{ParseError, Parsers, threads_on_first_use};
+pub use passwords::{PasswordError, Passwords};
+pub use ports::{Limits, ListenError, Port, Ports};
+pub use rights::{Right, Rights, has_authorizer, state_rights, topic_of_subject};
+pub use routes::{Matched, NoRoute, Parameters, Route, Routes};
+pub use sites::{ALLOWED_HOSTS, Foreign, Origins, Sites, forwarded, is_preflight};

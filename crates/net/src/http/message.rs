@@ -26,6 +26,14 @@ pub fn response(status: StatusCode, content_type: &'static str, body: impl Into<
     response
 }
 
+/// Returns a response without a body.
+#[must_use]
+pub fn empty(status: StatusCode) -> Response {
+    let mut response = Response::default();
+    *response.status_mut() = status;
+    response
+}
+
 /// Returns the `Authorization` header of basic authentication.
 #[must_use]
 pub fn basic(name: &str, password: &str) -> HeaderValue {

@@ -2,18 +2,19 @@
 
 mod endpoint;
 mod message;
+mod nodes;
 mod origin;
-mod passwords;
 mod server;
 mod stream;
 mod streamed;
 mod target;
 
 pub use endpoint::{EndpointError, HttpEndpoint, HttpError};
+pub use hyper::http::Extensions;
 pub use hyper::{HeaderMap, Method, StatusCode, header};
-pub use message::{Head, Request, Response, basic, request, response};
+pub use message::{Head, Request, Response, basic, empty, request, response};
+pub use nodes::{Failover, Nodes, NodesError};
 pub use origin::Origin;
-pub use passwords::{PasswordError, Passwords, User, login_section};
 pub use server::{Handler, Peer, Server};
 pub use stream::{HttpStream, disconnected};
 pub use streamed::{Sink, Upload, events, streamed};

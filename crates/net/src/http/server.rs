@@ -5,11 +5,11 @@ use super::{Head, HttpStream, Request, Response, response};
 use crate::tls::{Renewed, ServerTls, TlsError, TlsSettings};
 use bytes::Bytes;
 use http_body_util::BodyExt;
-use hyper::StatusCode;
-use hyper::body::Incoming;
-use hyper::header::{HeaderValue, RETRY_AFTER};
+use hyper::body::{Body, Incoming};
+use hyper::header::{CONNECTION, HeaderValue, RETRY_AFTER};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
+use hyper::{HeaderMap, StatusCode};
 use ottla_host::Host;
 use ottla_host::net::{Listener, Stream};
 use std::future::poll_fn;
@@ -17,8 +17,9 @@ use std::io;
 use std::net::SocketAddr;
 use std::pin::pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use tokio::sync::watch;
+use tokio::sync::{Semaphore, SemaphorePermit, watch};
 
 /// An older connection is closed after its current request; clients open another.
 const CONNECTION_AGE_MAX: Duration = Duration::from_secs(300);
@@ -34,16 +35,30 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 const HEAD_BYTES_MAX: usize = 64 << 10;
 /// Bytes of a refused body that are read and dropped. Closing with unread bytes resets the connection and loses the response.
 const DISCARDED_BYTES_MAX: usize = 64 << 20;
+/// Time for that, and for reading any body that is not streamed.
+const DISCARD_MAX: Duration = Duration::from_secs(10);
+const BODY_TIME_MAX: Duration = Duration::from_secs(100);
+/// A larger body waits for room among the bodies of its port.
+const SMALL_BODY_BYTES: usize = 64 << 10;
+/// That room, in bodies of the largest size.
+const LARGEST_BODIES_MAX: usize = 8;
 
 /// The routes of a server.
 pub trait Handler: Send + Sync + 'static {
     /// Returns the response. The future runs to its end even if the client disconnects; [`super::disconnected`] reports that.
     fn respond(&self, request: Request) -> impl Future<Output = Response> + Send;
 
-    /// Returns a response if the head alone rules the request out. The body then takes no memory.
-    fn refusal(&self, head: &Head) -> Option<Response> {
+    /// Returns a response if the head alone rules the request out. The body then takes no memory. The extensions of the
+    /// head reach [`Handler::respond`].
+    fn refusal(&self, head: &mut Head) -> impl Future<Output = Option<Response>> + Send {
         let _ = head;
-        None
+        async { None }
+    }
+
+    /// Returns headers that any response to this request gets, unless it has its own.
+    fn headers(&self, head: &Head) -> HeaderMap {
+        let _ = head;
+        HeaderMap::new()
     }
 
     /// Returns whether the body is passed as an [`Upload`], in pieces and without a limit on its size.
@@ -71,13 +86,23 @@ pub struct Server {
     connections_max: usize,
     refused_max: usize,
     body_bytes_max: usize,
+    /// A permit for each KiB of large bodies in memory.
+    room: Semaphore,
     tls: Option<Renewed<ServerTls>>,
 }
 
 impl Server {
     /// Returns a plaintext server for 64 connections and bodies of 64 KiB.
     pub fn new(host: &Host) -> Server {
-        Server { host: host.clone(), connections_max: 64, refused_max: 0, body_bytes_max: 64 << 10, tls: None }
+        let room = Semaphore::new(0);
+        Server {
+            host: host.clone(),
+            connections_max: 64,
+            refused_max: 0,
+            body_bytes_max: SMALL_BODY_BYTES,
+            room,
+            tls: None,
+        }
     }
 
     /// Sets the number of open connections beyond which new ones are closed.
@@ -90,9 +115,9 @@ impl Server {
         Server { refused_max: REFUSED_MAX, ..self }
     }
 
-    /// Sets the size of a body beyond which the response is 413.
+    /// Sets the size of a body beyond which the response is 413. A body that is declared larger is not read.
     pub fn body_bytes_max(self, body_bytes_max: usize) -> Server {
-        Server { body_bytes_max, ..self }
+        Server { body_bytes_max, room: Semaphore::new(body_bytes_max.div_ceil(1024) * LARGEST_BODIES_MAX), ..self }
     }
 
     /// Encrypts all connections. The stores are read now, and again when their files change.
@@ -151,10 +176,15 @@ impl Server {
     async fn serve_connection<H: Handler>(&self, stream: Box<dyn Stream>, handler: Option<&H>) -> io::Result<()> {
         let peer = Peer { address: stream.peer_addr()?, local: stream.local_addr()?, is_encrypted: self.tls.is_some() };
         let (stream, progress) = (HttpStream::new(self.encrypt(stream).await?), Progress::default());
+        let has_unread = AtomicBool::new(false);
         let service = service_fn(|mut request: hyper::Request<Incoming>| {
             request.extensions_mut().insert(peer);
             request.extensions_mut().insert(stream.clone());
-            self.respond(request, handler, &progress)
+            async {
+                let response = self.respond(request, handler, &progress).await?;
+                has_unread.store(response.headers().contains_key(CONNECTION), Ordering::Relaxed);
+                io::Result::Ok(Outgoing::start(&self.host, response, &progress))
+            }
         });
         let mut builder = http1::Builder::new();
         // With `half_close`, hyper does not read during a request, so that a disconnect cannot cancel a handler.
@@ -164,7 +194,7 @@ impl Server {
         loop {
             tokio::select! {
                 biased;
-                served = &mut connection => return served.map_err(io::Error::other),
+                served = &mut connection => break served.map_err(io::Error::other)?,
                 () = self.host.sleep(limit) => connection.as_mut().graceful_shutdown(),
             }
             if !progress.take() && limit == LAST_REQUEST_MAX {
@@ -172,6 +202,10 @@ impl Server {
             }
             limit = LAST_REQUEST_MAX;
         }
+        if has_unread.load(Ordering::Relaxed) {
+            self.host.within(DISCARD_MAX, stream.discard(DISCARDED_BYTES_MAX)).await;
+        }
+        Ok(())
     }
 
     async fn encrypt(&self, stream: Box<dyn Stream>) -> io::Result<Box<dyn Stream>> {
@@ -185,34 +219,87 @@ impl Server {
         request: hyper::Request<Incoming>,
         handler: Option<&H>,
         progress: &Progress,
-    ) -> hyper::Result<hyper::Response<Outgoing>> {
+    ) -> io::Result<Response> {
         let (head, body) = request.into_parts();
-        let Some(handler) = handler else {
-            read(body, 0).await?;
-            return Ok(Outgoing::start(&self.host, full(self.connections_max), progress));
-        };
-        let response = if let Some(refusal) = handler.refusal(&head) {
-            read(body, 0).await?;
-            refusal
-        } else if handler.is_streamed(&head) {
+        let Some(handler) = handler else { return Ok(refuse(body, full(self.connections_max)).await) };
+        let common = handler.headers(&head);
+        let mut response = self.run(head, body, handler, progress).await?;
+        let missing: Vec<_> = common.iter().filter(|(name, _)| !response.headers().contains_key(*name)).collect();
+        for (name, value) in missing {
+            response.headers_mut().append(name, value.clone());
+        }
+        Ok(response)
+    }
+
+    async fn run<H: Handler>(
+        &self,
+        mut head: Head,
+        body: Incoming,
+        handler: &H,
+        progress: &Progress,
+    ) -> io::Result<Response> {
+        if let Some(refusal) = handler.refusal(&mut head).await {
+            return Ok(refuse(body, refusal).await);
+        }
+        if handler.is_streamed(&head) {
             let mut request = Request::from_parts(head, Bytes::new());
-            let upload = Upload::attach(&mut request, body, progress.clone()).await?;
+            let upload = Upload::attach(&mut request, body, progress.clone()).await.map_err(io::Error::other)?;
             let response = handler.respond(request).await;
             let unread = upload.lock().take();
-            if let Some(unread) = unread {
-                read(unread.into_rest(), 0).await?;
-            }
-            response
-        } else if let Some(body) = read(body, self.body_bytes_max).await? {
-            handler.respond(Request::from_parts(head, body)).await
-        } else {
-            // Clients of Connect and of the schema registry expect errors in this form.
-            let limit = self.body_bytes_max;
-            let text = format!(r#"{{"error_code":413,"message":"The request body is larger than {limit} bytes"}}"#);
-            response(StatusCode::PAYLOAD_TOO_LARGE, "application/json", text)
-        };
-        Ok(Outgoing::start(&self.host, response, progress))
+            return Ok(if let Some(unread) = unread { refuse(unread.into_rest(), response).await } else { response });
+        }
+        let mut room = None;
+        match self.host.within(BODY_TIME_MAX, self.read(body, &mut room)).await.ok_or(io::ErrorKind::TimedOut)?? {
+            Some(body) => Ok(handler.respond(Request::from_parts(head, body)).await),
+            None => Ok(closing(too_large(self.body_bytes_max))),
+        }
     }
+
+    /// Reads a body. Returns None as soon as it is known to be too large. A large body takes `room`.
+    async fn read<'s>(
+        &'s self,
+        mut body: Incoming,
+        room: &mut Option<SemaphorePermit<'s>>,
+    ) -> io::Result<Option<Bytes>> {
+        let declared = body.size_hint().exact().map(|bytes| usize::try_from(bytes).unwrap_or(usize::MAX));
+        if declared.is_some_and(|bytes| bytes > self.body_bytes_max) {
+            return Ok(None);
+        }
+        let mut kept = Vec::new();
+        while let Some(frame) = body.frame().await {
+            kept.extend_from_slice(&frame.map_err(io::Error::other)?.into_data().unwrap_or_default());
+            if kept.len() > self.body_bytes_max {
+                return Ok(None);
+            }
+            if kept.len() > SMALL_BODY_BYTES && room.is_none() {
+                let permits = u32::try_from(declared.unwrap_or(self.body_bytes_max).div_ceil(1024)).unwrap_or(u32::MAX);
+                *room = self.room.acquire_many(permits).await.ok();
+            }
+        }
+        if let Some(room) = room {
+            // A body without a declared length has taken room for the largest one.
+            drop(room.split(room.num_permits().saturating_sub(kept.len().div_ceil(1024))));
+        }
+        Ok(Some(kept.into()))
+    }
+}
+
+/// Returns the response to a request whose body is not needed. Only a small body is read, which keeps the connection.
+async fn refuse(body: Incoming, response: Response) -> Response {
+    let is_small = body.size_hint().exact().is_some_and(|bytes| bytes <= SMALL_BODY_BYTES as u64);
+    if is_small && body.collect().await.is_ok() { response } else { closing(response) }
+}
+
+/// Makes a response the last of its connection. The rest of the request is discarded after it is sent.
+fn closing(mut response: Response) -> Response {
+    response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
+    response
+}
+
+/// Clients of Connect, of the schema registry and of the REST proxy expect errors in this form.
+fn too_large(limit: usize) -> Response {
+    let text = format!(r#"{{"error_code":413,"message":"The request body is larger than {limit} bytes"}}"#);
+    response(StatusCode::PAYLOAD_TOO_LARGE, "application/json", text)
 }
 
 /// Returns the response to a connection beyond the limit.
@@ -221,19 +308,4 @@ fn full(limit: usize) -> Response {
     let mut response = response(StatusCode::SERVICE_UNAVAILABLE, "application/json", text);
     response.headers_mut().insert(RETRY_AFTER, HeaderValue::from_static("1"));
     response
-}
-
-/// Reads a body. Returns None if it is larger than `bytes_max`.
-async fn read(mut body: Incoming, bytes_max: usize) -> hyper::Result<Option<Bytes>> {
-    let (mut kept, mut seen) = (Vec::new(), 0);
-    while seen <= bytes_max.saturating_add(DISCARDED_BYTES_MAX)
-        && let Some(frame) = body.frame().await
-    {
-        let bytes = frame?.into_data().unwrap_or_default();
-        seen += bytes.len();
-        if seen <= bytes_max {
-            kept.extend_from_slice(&bytes);
-        }
-    }
-    Ok((seen <= bytes_max).then(|| kept.into()))
 }

@@ -30,6 +30,17 @@ impl HttpStream {
     pub fn new(stream: Box<dyn Stream>) -> HttpStream {
         HttpStream(Arc::new(Mutex::new(Buffered { stream, buffer: BytesMut::new() })))
     }
+
+    /// Reads and drops bytes until the client closes, or `bytes_max` have arrived.
+    pub(super) async fn discard(&self, bytes_max: usize) {
+        let mut seen = 0;
+        while seen <= bytes_max
+            && let Ok(count @ 1..) =
+                poll_fn(|task| self.0.lock().poll_fill(task).map_ok(|bytes| bytes.split().len())).await
+        {
+            seen += count;
+        }
+    }
 }
 
 /// Ends when the client of a request has closed its side of the connection. It never ends once the client has sent more bytes.

@@ -1,6 +1,6 @@
 use super::header::AUTHORIZATION;
 use super::{EndpointError, Handler, Head, HttpEndpoint, HttpError, Method, Request, Response, Server, StatusCode};
-use super::{Peer, Upload, events, request, response, streamed};
+use super::{Failover, Nodes, NodesError, Peer, Upload, basic, events, request, response, streamed};
 use crate::tls::{Authority, TlsSettings};
 use ottla_host::Runtime;
 use std::io::{BufRead, BufReader, Read, Write};
@@ -25,7 +25,7 @@ impl Handler for Echo {
         }
     }
 
-    fn refusal(&self, head: &Head) -> Option<Response> {
+    async fn refusal(&self, head: &mut Head) -> Option<Response> {
         head.uri.path().ends_with("/closed").then(|| response(StatusCode::UNAUTHORIZED, "text/plain", ""))
     }
 }
@@ -52,6 +52,37 @@ fn call_returns_any_status_even_if_its_body_is_refused() {
     assert_eq!(put("/a%2Fb?c", 2).body(), "PUT /base/a%2Fb?c  xx");
     assert_eq!([64 << 10, (64 << 10) + 1, 8 << 20].map(|size| put("/", size).status()), [200, 413, 413]);
     assert_eq!(put("/closed", 8 << 20).status(), 401);
+    runtime.stop(PATIENCE);
+}
+
+#[test]
+fn body_that_is_declared_too_large_is_refused_before_it_is_sent() {
+    let runtime = Runtime::start(2).unwrap();
+    let address = start(&runtime, None);
+    for (more, sent) in [("", 0), ("Expect: 100-continue\r\n", 0), ("", 8 << 20)] {
+        let mut client = TcpStream::connect(address).unwrap();
+        client.set_read_timeout(Some(PATIENCE)).unwrap();
+        write!(client, "PUT / HTTP/1.1\r\n{more}Content-Length: 8388608\r\n\r\n{}", "x".repeat(sent)).unwrap();
+        let text = std::io::read_to_string(client).unwrap();
+        assert!(text.starts_with("HTTP/1.1 413") && text.contains("65536 bytes"), "{text}");
+    }
+    runtime.stop(PATIENCE);
+}
+
+#[test]
+fn request_goes_to_the_next_node_only_if_it_may_be_repeated() {
+    let runtime = Runtime::start(2).unwrap();
+    let (host, address) = (runtime.host(), start(&runtime, None));
+    let mut nodes = Nodes::default();
+    for path in ["closed", "open"] {
+        nodes.add(&format!("http://{address}/{path}"), &|_| None, Some(basic("me", "secret"))).unwrap();
+    }
+    let read =
+        |url: &str, got: &Response| if url.ends_with("open") { Ok(got.body().clone()) } else { Err("no".into()) };
+    let put = request(Method::PUT, "/a", "b").unwrap();
+    let call = |failover| runtime.block_on(nodes.call(&host, &put, failover, read));
+    assert_eq!(call(Failover::Always(PATIENCE)).unwrap(), "PUT /open/a Basic bWU6c2VjcmV0 b");
+    assert!(matches!(call(Failover::IfUnsent(PATIENCE)), Err(NodesError::Unanswered(_))));
     runtime.stop(PATIENCE);
 }
 

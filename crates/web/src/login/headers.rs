@@ -4,6 +4,8 @@ use super::user::User;
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use ottla_host::Monotonic;
+use ottla_net::http::HeaderMap;
+use ottla_net::http::header::AUTHORIZATION;
 use ottla_wire::sasl::Secret;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
@@ -29,6 +31,14 @@ pub(super) fn parse(header: &str) -> Option<Given> {
     let pair = BASE64_STANDARD.decode(rest.trim()).ok().filter(|_| scheme.eq_ignore_ascii_case("basic"))?;
     let (name, password) = std::str::from_utf8(&pair).ok()?.split_once(':')?;
     Some(Given::Basic(name.to_owned(), Secret::new(password)))
+}
+
+/// Returns the name and the password of a request with basic authentication.
+pub(crate) fn basic_login(headers: &HeaderMap) -> Option<(String, Secret)> {
+    match parse(headers.get(AUTHORIZATION)?.to_str().ok()?)? {
+        Given::Basic(name, password) => Some((name, password)),
+        Given::Bearer(_) => None,
+    }
 }
 
 /// The user of one header; None before its login and after a refusal. The request that logs in holds the lock.

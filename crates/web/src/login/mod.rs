@@ -1,17 +1,18 @@
-//! Turns a password or a provider's token into a client that speaks for that Kafka user. The console and the HTTP interface
-//! share this, and the rule that says which addresses demand a login.
+//! Turns a password or a provider's token into a client that speaks for that Kafka user. All servers share
+//! this, and the rule that says which addresses demand a login.
 
-mod address;
 mod attempts;
 mod brokers;
 mod headers;
 mod provider;
+mod requirement;
 mod secrets;
 mod settings;
 mod stored;
 mod user;
 
-pub use address::{Demand, is_loopback_host, is_same_origin};
+pub(crate) use headers::basic_login;
+pub use requirement::LoginRequirement;
 pub use secrets::{Key, random_text};
 pub use settings::{LoginOptions, is_free_setting};
 pub use stored::{ScramUsers, StoredUsers};
@@ -82,9 +83,14 @@ impl Logins {
     ///
     /// # Errors
     /// The address demands a login, and there is no way to log in. The text names the remedies.
-    pub fn demand(&self, listener: &Origin) -> Result<Demand, String> {
+    pub fn requirement(&self, listener: &Origin) -> Result<LoginRequirement, String> {
         let has_users = self.stored.as_ref().is_some_and(|users| !users.is_empty());
-        address::demand(listener, self.brokers.entry, has_users || self.provider.is_some())
+        requirement::requirement(listener, self.brokers.entry, has_users || self.provider.is_some())
+    }
+
+    /// Returns whether the brokers check the logins, and so know each user.
+    pub(crate) fn has_sasl(&self) -> bool {
+        self.brokers.entry == Entry::Sasl
     }
 
     /// Returns the user of an address that demands no login.

@@ -1,9 +1,9 @@
 //! OpenID Connect: the code flow with PKCE (RFC 7636), and who a provider's token stands for.
 
-use super::address::host_of;
 use super::secrets::Key;
 use super::settings::LoginOptions;
 use super::user::LoginError;
+use crate::names::host_of;
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use ottla_client::identity::{self, Expected, Pace, Signature};

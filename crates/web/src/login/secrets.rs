@@ -12,13 +12,19 @@ pub fn random_text(host: &Host) -> String {
     BASE64_URL_SAFE_NO_PAD.encode(bytes)
 }
 
-/// A secret that lives as long as the process.
+/// A secret from which others derive.
 pub struct Key(String);
 
 impl Key {
     /// Returns a random key.
     pub fn new(host: &Host) -> Key {
         Key(random_text(host))
+    }
+
+    /// Returns the key of a secret text.
+    #[must_use]
+    pub fn of(secret: String) -> Key {
+        Key(secret)
     }
 
     /// Returns 43 characters that cannot be computed or traced back without the key. Tables are indexed by them, so that the

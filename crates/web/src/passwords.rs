@@ -1,14 +1,13 @@
 //! Basic authentication against the password file that a JAAS file names, as in Kafka Connect and Confluent's registry.
 
-use base64::Engine;
-use base64::prelude::BASE64_STANDARD;
+use crate::login::basic_login;
 use ctutils::CtEq;
-use hyper::HeaderMap;
-use hyper::header::AUTHORIZATION;
 use md5::{Digest, Md5};
 use ottla_host::disk::Disk;
 use ottla_host::java::{JavaError, SystemProperties};
 use ottla_host::{properties, text};
+use ottla_net::http::HeaderMap;
+use ottla_wire::sasl::jaas::LoginModule;
 use std::collections::BTreeMap;
 use std::path::Path;
 
@@ -34,6 +33,9 @@ pub enum PasswordError {
     /// The JAAS file lacks the section.
     #[error("basic authentication needs a section {0:?} in the JAAS file")]
     NoSection(String),
+    /// The section is malformed.
+    #[error("{0}")]
+    Section(String),
     /// The login module is Java code without a built-in counterpart.
     #[error("the login module {0} cannot run here: use {CONNECT_MODULE} or {jetty}", jetty = JETTY_MODULES[0])]
     Module(String),
@@ -54,11 +56,9 @@ pub enum PasswordError {
 pub struct Passwords(BTreeMap<String, User>);
 
 /// A line of a password file.
-pub struct User {
-    /// The login name.
-    pub name: String,
+struct User {
     /// The roles behind the password; Connect's files have none.
-    pub roles: Vec<String>,
+    roles: Vec<String>,
     password: Password,
 }
 
@@ -68,42 +68,38 @@ enum Password {
     Md5(String),
 }
 
-/// Returns the login modules of a section of the JAAS file. An error suggests `variable` as the place for Java's option.
-///
-/// # Errors
-/// There is no such file or section.
-pub fn login_section(variable: &str, name: &str) -> Result<String, PasswordError> {
-    let file = SystemProperties::of_environment().jaas_file()?;
-    let file = file.ok_or_else(|| PasswordError::NoJaasFile(variable.to_owned()))?;
-    Ok(file.section(name).ok_or_else(|| PasswordError::NoSection(name.to_owned()))?.concat())
-}
-
 fn read(disk: &dyn Disk, path: &str) -> Result<String, String> {
     let bytes = disk.read(Path::new(path), FILE_BYTES_MAX).map_err(|error| error.to_string())?;
     text::decode_properties(&bytes.ok_or("there is no such file")?).map_err(|error| error.to_string())
 }
 
 impl Passwords {
-    /// Reads the file that the option `file` of a login module names. The module's class selects the format.
+    /// Reads the file that a section of the JAAS file names. The class of its login module selects the format. An error
+    /// suggests the environment's `variable` as the place for Java's option.
     ///
     /// # Errors
-    /// The class is unknown, or the file is unreadable or empty.
-    pub fn open(disk: &dyn Disk, class: &str, file: Option<&str>) -> Result<Passwords, PasswordError> {
+    /// There is no such section, its class is unknown, or the file is unreadable or empty.
+    pub fn open(disk: &dyn Disk, variable: &str, section: &str) -> Result<Passwords, PasswordError> {
+        let jaas = SystemProperties::of_environment().jaas_file()?;
+        let jaas = jaas.ok_or_else(|| PasswordError::NoJaasFile(variable.to_owned()))?;
+        let modules = jaas.section(section).ok_or_else(|| PasswordError::NoSection(section.to_owned()))?.concat();
+        let module = LoginModule::parse(&modules).map_err(|error| PasswordError::Section(error.to_string()))?;
+        let class = module.class.as_str();
         let user = match class {
             CONNECT_MODULE => User::of_connect,
             _ if JETTY_MODULES.contains(&class) => User::of_jetty,
             _ => return Err(PasswordError::Module(class.to_owned())),
         };
-        let path = file.ok_or(PasswordError::NoPasswordFile)?;
+        let path = module.option("file").ok_or(PasswordError::NoPasswordFile)?;
         let passwords = read(disk, path).and_then(|text| Passwords::parse(&text, user));
         passwords.map_err(|reason| PasswordError::File { path: path.to_owned(), reason })
     }
 
-    fn parse(text: &str, user: fn(String, &str) -> Option<User>) -> Result<Passwords, String> {
+    fn parse(text: &str, user: fn(&str) -> Option<User>) -> Result<Passwords, String> {
         let mut users = BTreeMap::new();
         for (name, line) in properties::parse(text).map_err(|_| "it has a malformed \\u escape")? {
             let unusable = || format!("the password of {name} is not plain text, MD5:… or OBF:…; replace it");
-            users.insert(name.clone(), user(name.clone(), &line).ok_or_else(unusable)?);
+            users.insert(name.clone(), user(&line).ok_or_else(unusable)?);
         }
         if users.is_empty() {
             return Err("it has no users; add a line `name: password`".to_owned());
@@ -111,22 +107,19 @@ impl Passwords {
         Ok(Passwords(users))
     }
 
-    /// Returns the user whose name and password a request carries.
-    #[must_use]
-    pub fn check(&self, headers: &HeaderMap) -> Option<&User> {
-        let (scheme, encoded) = headers.get(AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
-        let given = String::from_utf8(BASE64_STANDARD.decode(encoded.trim()).ok()?).ok()?;
-        let (name, password) = given.split_once(':')?;
-        self.0.get(name).filter(|user| scheme.eq_ignore_ascii_case("basic") && user.password.is(password.as_bytes()))
+    /// Returns the roles of the user whose name and password a request carries.
+    pub(crate) fn roles(&self, headers: &HeaderMap) -> Option<&[String]> {
+        let (name, password) = basic_login(headers)?;
+        self.0.get(&name).filter(|user| user.password.is(password.reveal().as_bytes())).map(|user| &user.roles[..])
     }
 }
 
 impl User {
-    fn of_connect(name: String, line: &str) -> Option<User> {
-        Some(User { name, roles: Vec::new(), password: Password::Plain(line.into()) })
+    fn of_connect(line: &str) -> Option<User> {
+        Some(User { roles: Vec::new(), password: Password::Plain(line.into()) })
     }
 
-    fn of_jetty(name: String, line: &str) -> Option<User> {
+    fn of_jetty(line: &str) -> Option<User> {
         let mut parts = line.split(',').map(str::trim);
         let stored = parts.next().filter(|stored| !stored.is_empty())?;
         let password = match stored.split_once(':') {
@@ -135,14 +128,12 @@ impl User {
             Some(("CRYPT" | "MD" | "PBKDF2", _)) => return None,
             Some(_) | None => Password::Plain(stored.into()),
         };
-        Some(User { name, roles: parts.map(str::to_owned).collect(), password })
+        Some(User { roles: parts.map(str::to_owned).collect(), password })
     }
 }
 
 impl Password {
-    /// Compares in a time that depends only on the lengths.
     fn is(&self, given: &[u8]) -> bool {
-        let is_same = |one: &[u8], other: &[u8]| one.len() == other.len() && one.ct_eq(other).to_bool();
         match self {
             Password::Plain(password) => is_same(password, given),
             Password::Md5(digest) => {
@@ -151,6 +142,11 @@ impl Password {
             }
         }
     }
+}
+
+/// Compares in a time that depends only on the lengths.
+pub(crate) fn is_same(one: &[u8], other: &[u8]) -> bool {
+    one.len() == other.len() && one.ct_eq(other).to_bool()
 }
 
 /// Reverses Jetty's `OBF:`. Four digits of base 36 hold 127 plus the sum, and 127 plus the difference, of a byte and another.
@@ -165,12 +161,13 @@ fn deobfuscate(text: &str) -> Option<Vec<u8>> {
 
 #[cfg(test)]
 mod tests {
-    use super::{AUTHORIZATION, HeaderMap, Passwords, User};
-    use crate::http::basic;
+    use super::{HeaderMap, Passwords, User};
+    use ottla_net::http::basic;
+    use ottla_net::http::header::AUTHORIZATION;
 
     fn roles(passwords: &Passwords, name: &str, password: &str) -> Option<String> {
         let headers = HeaderMap::from_iter([(AUTHORIZATION, basic(name, password))]);
-        passwords.check(&headers).map(|user| user.roles.join(" "))
+        passwords.roles(&headers).map(|roles| roles.join(" "))
     }
 
     #[test]
@@ -183,7 +180,7 @@ mod tests {
         for (name, password) in [("a", "pass"), ("a", ""), ("b", "MD5:5F4DCC3B5AA765D61D8327DEB882CF99"), ("d", "")] {
             assert_eq!(roles(&passwords, name, password), None);
         }
-        assert!(passwords.check(&HeaderMap::new()).is_none());
+        assert!(passwords.roles(&HeaderMap::new()).is_none());
     }
 
     #[test]

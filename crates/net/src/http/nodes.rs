@@ -1,0 +1,85 @@
+//! Requests to whichever node of a service is available.
+
+use super::{EndpointError, HttpEndpoint, HttpError, Request, Response};
+use crate::tls::Lookup;
+use hyper::header::{AUTHORIZATION, HeaderValue};
+use ottla_host::Host;
+use std::time::Duration;
+
+/// The nodes of one service, in the order in which they are tried.
+#[derive(Default)]
+pub struct Nodes(Vec<Node>);
+
+struct Node {
+    url: String,
+    endpoint: HttpEndpoint,
+    authorization: Option<HeaderValue>,
+}
+
+/// How long a request waits for one node, and when it goes to the next.
+#[derive(Clone, Copy, Debug)]
+pub enum Failover {
+    /// After any failure, because the request may be repeated.
+    Always(Duration),
+    /// Only if nothing was sent.
+    IfUnsent(Duration),
+}
+
+/// Why no node has given a usable response. The texts name the nodes.
+#[derive(Debug, thiserror::Error)]
+pub enum NodesError {
+    /// Each node was tried.
+    #[error("{}", .0.join("; "))]
+    Unavailable(Vec<String>),
+    /// A node may have carried out a request that must not be repeated.
+    #[error("{0}")]
+    Unanswered(String),
+}
+
+impl Nodes {
+    /// Adds a node with its `ssl.*` settings and its login.
+    ///
+    /// # Errors
+    /// The URL or a setting cannot be used.
+    pub fn add(&mut self, url: &str, tls: Lookup<'_>, authorization: Option<HeaderValue>) -> Result<(), EndpointError> {
+        let endpoint = HttpEndpoint::new(url, tls)?;
+        self.0.push(Node { url: url.trim_end_matches('/').to_owned(), endpoint, authorization });
+        Ok(())
+    }
+
+    /// Returns the URL of the first node, or None without nodes.
+    #[must_use]
+    pub fn url(&self) -> Option<&str> {
+        self.0.first().map(|node| node.url.as_str())
+    }
+
+    /// Returns what `read` makes of the first usable response and its node's URL. An error of `read` tries the next node.
+    ///
+    /// # Errors
+    /// There is no usable response.
+    pub async fn call<T>(
+        &self,
+        host: &Host,
+        request: &Request,
+        failover: Failover,
+        read: impl Fn(&str, &Response) -> Result<T, String>,
+    ) -> Result<T, NodesError> {
+        let (Failover::Always(timeout) | Failover::IfUnsent(timeout)) = failover;
+        let mut reasons = Vec::new();
+        for Node { url, endpoint, authorization } in &self.0 {
+            let mut request = request.clone();
+            request.headers_mut().extend(authorization.clone().map(|value| (AUTHORIZATION, value)));
+            let called = endpoint.call(host, request, timeout).await;
+            let was_sent = !matches!(called, Err(HttpError::Connect(_)));
+            let reason = match called.map_err(|error| error.to_string()).and_then(|response| read(url, &response)) {
+                Ok(found) => return Ok(found),
+                Err(reason) => format!("{url}: {reason}"),
+            };
+            if was_sent && matches!(failover, Failover::IfUnsent(_)) {
+                return Err(NodesError::Unanswered(reason));
+            }
+            reasons.push(reason);
+        }
+        Err(NodesError::Unavailable(reasons))
+    }
+}

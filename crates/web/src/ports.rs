@@ -1,0 +1,89 @@
+//! Opens and serves listeners.
+
+use ottla_host::net::Listener;
+use ottla_host::tasks::TaskHandle;
+use ottla_host::{Host, Tasks};
+use ottla_net::http::{Handler, Origin, Server};
+use ottla_net::tls::{Lookup, TlsError, TlsSettings};
+use std::io;
+use std::sync::Arc;
+
+/// The limits of one port.
+#[derive(Clone, Copy, Debug)]
+pub struct Limits {
+    /// Further connections get the status 503.
+    pub connections: usize,
+    /// A larger body gets the status 413.
+    pub body_bytes: usize,
+}
+
+/// An open port that is not served yet.
+pub struct Port {
+    /// Its address, with the port that it has got.
+    pub origin: Origin,
+    server: Server,
+    socket: Box<dyn Listener>,
+}
+
+/// Why a port is not open.
+#[derive(Debug, thiserror::Error)]
+pub enum ListenError {
+    /// The certificate or its key cannot be used.
+    #[error(transparent)]
+    Tls(#[from] TlsError),
+    /// The host is not this machine, or the port is taken.
+    #[error(transparent)]
+    Socket(#[from] io::Error),
+}
+
+/// The ports that a server serves. Dropping this closes them.
+#[derive(Default)]
+pub struct Ports(Vec<(String, Arc<dyn TaskHandle>)>);
+
+impl Port {
+    /// Opens a port. `tls` knows the `ssl.*` settings for `https`.
+    ///
+    /// # Errors
+    /// The address or the certificate cannot be used.
+    pub async fn open(
+        host: &Host,
+        origin: &Origin,
+        limits: Limits,
+        tls: impl Fn(&str) -> Option<String>,
+    ) -> Result<Port, ListenError> {
+        let mut server = Server::new(host)
+            .connections_max(limits.connections)
+            .body_bytes_max(limits.body_bytes)
+            .responds_when_full();
+        if origin.is_encrypted {
+            server = server.tls(TlsSettings::read(&tls as Lookup<'_>)?)?;
+        }
+        let socket = origin.listen(host).await?;
+        Ok(Port { origin: Origin { port: socket.local_addr()?.port(), ..origin.clone() }, server, socket })
+    }
+}
+
+impl Ports {
+    /// Serves a port. It waits for connections on `waiting`; they run on the tasks of the host that has opened it.
+    pub fn serve(&mut self, waiting: &dyn Tasks, port: Port, handler: Arc<impl Handler>) {
+        let task = waiting.spawn("http port", Box::pin(port.server.serve(port.socket, handler)));
+        self.0.push((port.origin.to_string(), task));
+    }
+
+    /// Returns the URL of the first port, or an empty text without one.
+    #[must_use]
+    pub fn url(&self) -> &str {
+        self.0.first().map_or("", |(url, _)| url)
+    }
+
+    /// Closes the ports and their connections.
+    pub fn close(&self) {
+        self.0.iter().for_each(|(_, task)| task.abort());
+    }
+}
+
+impl Drop for Ports {
+    fn drop(&mut self) {
+        self.close();
+    }
+}
