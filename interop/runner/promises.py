@@ -90,8 +90,8 @@ def _routes() -> set[str]:
 
 def _served() -> Iterator[tuple[str, str, str]]:
     """Yields server, method and path of each row in the route tables of the four HTTP servers."""
-    for method, segments in re.findall(r'\("([A-Z]+)", &\[(.*?)\]', _code("registry")):
-        yield "registry", method, "/" + "/".join(re.findall('"(.*?)"', segments))
+    for method, path in re.findall(r'Route\("([A-Z]+)", "(.*?)"', _code("registry")):
+        yield "registry", method, path
     for method, path in re.findall(r'^    \w+ +([A-Z]+) +"(/.*?)"', _code("connect"), re.M):
         yield "connect", method, path
     for method, path in re.findall(r'route!\(\s*"([A-Z]+) ([^"?]*)', _code("proxy")):

@@ -39,8 +39,8 @@ pub(super) struct Log {
 
 #[derive(Default)]
 pub(super) struct State {
-    /// Lock order: a leaf.
-    pub(super) store: RwLock<Store>,
+    /// A record that arrives during long work changes a copy, so that nothing waits for that work. Lock order: a leaf.
+    pub(super) store: RwLock<Arc<Store>>,
     /// Woken when a record was skipped for its id or its epoch.
     pub(super) disputed: Notify,
     /// Whether the topic was created again, perhaps by the broker and without compaction. The store may be the last copy.
@@ -60,7 +60,7 @@ impl Log {
         let (state, topic) = (Arc::new(State::default()), config.node.topic.clone());
         let following = client.follow(&topic, state.clone()).await.map_err(RegistryError::setting)?;
         following.catch_up().await.map_err(RegistryError::cluster)?;
-        state.store.write().forget_disputes();
+        Arc::make_mut(&mut state.store.write()).forget_disputes();
         let producer = client.producer().start().await.map_err(RegistryError::setting)?;
         let (host, timeout) = (host.clone(), config.node.write_timeout);
         Ok(Log { state, following, host, topic, timeout, producer, epoch: Mutex::new(None) })
@@ -147,7 +147,8 @@ impl Replay for State {
         if self.is_replaced.load(Ordering::SeqCst) {
             return;
         }
-        let mut store = self.store.write();
+        let mut shared = self.store.write();
+        let store = Arc::make_mut(&mut shared);
         for record in batch.records() {
             let header = record.headers.iter().find(|header| header.key == EPOCH_HEADER.as_bytes());
             let epoch = header.and_then(|header| str::from_utf8(header.value?).ok()?.parse().ok());

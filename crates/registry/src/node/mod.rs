@@ -1,10 +1,11 @@
 //! A running node: it follows the topic, takes part in the election, and serves its ports.
 
+mod access;
 mod election;
 mod error;
-mod gate;
 mod listeners;
 mod log;
+mod metrics;
 mod service;
 mod settings;
 mod topic;
@@ -12,15 +13,14 @@ mod topic;
 pub use error::RegistryError;
 pub use settings::RegistryConfig;
 
-use crate::rest::Site;
+use crate::rest::{ROUTES, Site};
 use election::{Election, Identity};
-use gate::Gate;
-use listeners::Port;
 use log::Log;
 use ottla_client::Client;
 use ottla_client::admin::ClusterId;
 use ottla_host::Host;
 use ottla_host::tasks::TaskHandle;
+use ottla_web::{Parsers, Port, Ports};
 use service::Service;
 use std::sync::Arc;
 use std::time::Duration;
@@ -33,8 +33,8 @@ const STOP_MAX: Duration = Duration::from_secs(5);
 pub struct Registry {
     service: Arc<Service>,
     client: Client,
-    urls: Vec<String>,
-    tasks: Vec<Arc<dyn TaskHandle>>,
+    ports: Ports,
+    election: Arc<dyn TaskHandle>,
     failure: watch::Receiver<Option<String>>,
 }
 
@@ -44,21 +44,39 @@ impl Registry {
     /// # Errors
     /// A port, a certificate or the password file is unusable, or the topic is unreachable or could lose schemas.
     pub async fn start(host: Host, config: &RegistryConfig) -> Result<Registry, RegistryError> {
-        let gate = Gate::open(&config.gate, &host)?;
+        let settings = config.client();
+        let credentials = config.access.credentials(&host, &settings, &config.given)?;
         let ports = listeners::open(&host, config).await?;
-        let identity = Identity::new(listeners::advertised(config, &ports)?, config.node.is_eligible);
-        let client = config.client().host(host.clone()).connect().await.map_err(RegistryError::cluster)?;
+        let advertised = listeners::advertised(config, &ports)?;
+        let names = ports.iter().map(|(_, port)| &port.origin).chain([&advertised]).map(|origin| origin.host.clone());
+        let access = config.access.access(credentials, names);
+        let client = settings.iter().fold(Client::config(), |client, (name, value)| client.set(name, value));
+        let client = client.host(host.clone()).connect().await.map_err(RegistryError::cluster)?;
+        Box::pin(access.warn_if_open(&client.admin(), "the schema registry")).await;
         let cluster_id = client.admin().describe(ClusterId).await.map_err(RegistryError::cluster)?;
         let loading = host.within(config.node.init_timeout, Box::pin(Log::open(&host, &client, config)));
         let late = || RegistryError::cluster("the topic was not read within kafkastore.init.timeout.ms");
         let log = loading.await.ok_or_else(late)??;
-        let site = Arc::new(Site { options: config.options.clone(), cluster_id, group: config.node.group.clone() });
-        let election = Election::join(&client, &config.node, identity);
-        Ok(Registry::serve(
-            Arc::new(Service { host, config: config.clone(), site, gate, log, election }),
-            client,
-            ports,
-        ))
+        let site = Arc::new(Site {
+            options: config.options.clone(),
+            record_bytes_max: config.node.record_bytes_max,
+            cluster_id,
+            group: config.node.group.clone(),
+            topic: config.node.topic.clone(),
+        });
+        let election = Election::join(&client, &config.node, Identity::new(advertised, config.node.is_eligible));
+        // One thread bounds the memory of parsed schemas.
+        let parsers = Parsers::new(&host, 1);
+        let meters = Default::default();
+        let service = Service { host, config: config.clone(), site, access, log, election, parsers, meters };
+        Ok(Registry::serve(Arc::new(service), client, ports))
+    }
+
+    /// Returns the method and the path of each route.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn routes() -> Vec<(&'static str, String)> {
+        ROUTES.lines()
     }
 
     /// Starts a node for a test: on the caller's tokio runtime and a free port of 127.0.0.1, unless `settings` name another.
@@ -73,21 +91,19 @@ impl Registry {
         Box::pin(Registry::start(host, &RegistryConfig::parse(&given)?)).await
     }
 
-    fn serve(service: Arc<Service>, client: Client, ports: Vec<Port>) -> Registry {
+    fn serve(service: Arc<Service>, client: Client, opened: Vec<(String, Port)>) -> Registry {
         let ((report, failure), running) = (watch::channel(None), service.clone());
         let run = async move { drop(report.send(Some(running.run().await))) };
-        let mut tasks = vec![service.host.tasks.spawn("registry election", Box::pin(run))];
-        let urls = ports.iter().map(|port| port.origin.to_string()).collect();
-        for Port { server, socket, .. } in ports {
-            tasks.push(service.host.tasks.spawn("registry port", Box::pin(server.serve(socket, service.clone()))));
-        }
-        Registry { service, client, urls, tasks, failure }
+        let election = service.host.tasks.spawn("registry election", Box::pin(run));
+        let mut ports = Ports::default();
+        opened.into_iter().for_each(|(_, port)| ports.serve(&*service.host.tasks, port, service.clone()));
+        Registry { service, client, ports, election, failure }
     }
 
     /// Returns the URL of the first listener, with the port that it has got.
     #[must_use]
     pub fn url(&self) -> &str {
-        &self.urls[0]
+        self.ports.url()
     }
 
     /// Waits until the node cannot go on, and returns the reason.
@@ -102,7 +118,8 @@ impl Registry {
         let leave = async {
             let _writer = self.service.log.writer().await;
             self.service.election.leave().await;
-            self.tasks.iter().for_each(|task| task.abort());
+            self.election.abort();
+            self.ports.close();
             self.client.close().await;
         };
         self.service.host.within(STOP_MAX, leave).await;
@@ -111,6 +128,6 @@ impl Registry {
 
 impl Drop for Registry {
     fn drop(&mut self) {
-        self.tasks.iter().for_each(|task| task.abort());
+        self.election.abort();
     }
 }

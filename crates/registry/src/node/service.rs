@@ -1,17 +1,19 @@
 //! The way of a request: every node serves reads from its store, and writes go to the leader.
 
 use super::election::{Election, Leader};
-use super::gate::Gate;
 use super::log::Log;
+use super::metrics::Meters;
 use super::{RegistryConfig, listeners};
-use crate::rest::{Access, Outcome, RestError, Routed, Site};
+use crate::rest::{Outcome, RestError, Routed, Site, Work};
 use crate::store::Store;
-use ottla_host::{Host, panics};
+use ottla_host::{Host, metric};
 use ottla_net::http::header::{ACCEPT, HeaderValue};
-use ottla_net::http::{Handler, Head, HeaderMap, HttpError, Method, Request, Response, StatusCode, response};
+use ottla_net::http::{
+    Handler, Head, HeaderMap, HttpError, Method, Request, Response, StatusCode, disconnected, response,
+};
+use ottla_web::{Access, ParseError, Parsers, Rights, challenge, forwarded};
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::oneshot;
 
 /// The first is the default.
 const MEDIA_TYPES: [&str; 3] =
@@ -29,10 +31,15 @@ pub(super) struct Service {
     pub(super) host: Host,
     pub(super) config: RegistryConfig,
     pub(super) site: Arc<Site>,
-    pub(super) gate: Gate,
+    pub(super) access: Access,
     pub(super) log: Log,
     pub(super) election: Election,
+    pub(super) parsers: Parsers,
+    pub(super) meters: Meters,
 }
+
+/// A pure step of a request.
+type Step<T> = fn(&Routed, &Store, &Site) -> Result<T, RestError>;
 
 /// The result of one try at a write.
 enum Attempt {
@@ -44,17 +51,23 @@ enum Attempt {
 impl Handler for Service {
     async fn respond(&self, request: Request) -> Response {
         let response = self.handle(&request).await.unwrap_or_else(|error| failure(request.headers(), &error));
-        self.gate.finish(request.headers(), response)
+        self.meters.count(response.status());
+        response
     }
 
-    fn refusal(&self, head: &Head) -> Option<Response> {
-        let response = match self.gate.admit(head) {
-            Err(error) => failure(&head.headers, &error),
+    async fn refusal(&self, head: &mut Head) -> Option<Response> {
+        let response = match self.config.access.admit(&self.access, head).await {
+            Err(error) => challenge(&self.access.realm, failure(&head.headers, &error)),
             // A preflight request needs no login, so its body must take no memory.
             Ok(()) if head.method == Method::OPTIONS => success(&head.headers, Outcome::default()),
             Ok(()) => return None,
         };
-        Some(self.gate.finish(&head.headers, response))
+        self.meters.count(response.status());
+        Some(response)
+    }
+
+    fn headers(&self, head: &Head) -> HeaderMap {
+        self.access.sites.cors_headers(head)
     }
 }
 
@@ -81,26 +94,35 @@ impl Service {
     }
 
     async fn handle(&self, request: &Request) -> Result<Response, RestError> {
-        let routed = Arc::new(Routed::of(request)?);
-        let outcome = match routed.access {
-            Access::Read | Access::Search => Some(self.read(&routed).await?),
-            Access::Register => self.offload(&routed, Routed::registered).await?,
-            Access::Write => None,
+        let routed = Arc::new(Routed::of(request, Rights::of(request))?);
+        let outcome = match routed.work {
+            Work::Read | Work::Search => Some(self.read(request, &routed).await?),
+            Work::Register => self.at_length(request, &routed, Routed::registered).await?,
+            Work::Write => None,
+            Work::Metrics => return Ok(self.metrics()),
         };
-        match outcome {
-            Some(outcome) => Ok(success(request.headers(), outcome)),
-            None => Box::pin(self.write(request, &routed)).await,
+        if let Some(outcome) = outcome {
+            return Ok(success(request.headers(), outcome));
         }
+        // The leader checks the rights again, with the same login.
+        self.at_once(&routed, Routed::permit).await?;
+        Box::pin(self.write(request, &routed)).await
+    }
+
+    fn metrics(&self) -> Response {
+        let leads = Some(self.election.leads()).filter(|_| *self.election.leader.borrow() != Leader::Unknown);
+        let text = self.meters.text(&self.log.state.store.read(), leads, self.host.clock.monotonic());
+        response(StatusCode::OK, metric::CONTENT_TYPE, text)
     }
 
     /// A consumer may know an id before this node has read it, so a node catches up before it reports a miss.
-    async fn read(&self, routed: &Arc<Routed>) -> Result<Outcome, RestError> {
-        let decided = self.decide(routed).await;
+    async fn read(&self, request: &Request, routed: &Arc<Routed>) -> Result<Outcome, RestError> {
+        let decided = self.decide(request, routed).await;
         if !decided.as_ref().is_err_and(|error| error.status() == StatusCode::NOT_FOUND) {
             return decided;
         }
         let is_current = self.refresh().await;
-        match self.decide(routed).await {
+        match self.decide(request, routed).await {
             // Consumers give a record up if its id is unknown, but retry after a server error.
             Err(RestError::NoId(id)) if !is_current => {
                 Err(RestError::Store(format!("the topic cannot be read to its end, where schema {id} may be")))
@@ -114,26 +136,45 @@ impl Service {
         matches!(self.host.within(REFRESH_MAX, Box::pin(self.log.following.catch_up())).await, Some(Ok(())))
     }
 
-    async fn decide(&self, routed: &Arc<Routed>) -> Result<Outcome, RestError> {
-        if routed.access == Access::Read {
-            return routed.decide(&self.log.state.store.read(), &self.site);
+    async fn decide(&self, request: &Request, routed: &Arc<Routed>) -> Result<Outcome, RestError> {
+        if routed.work == Work::Read {
+            return self.at_once(routed, Routed::decide).await;
         }
-        self.offload(routed, Routed::decide).await?
+        self.at_length(request, routed, Routed::decide).await
     }
 
-    /// Runs work on the thread for parsing. One thread bounds the memory of parsed schemas.
-    async fn offload<T: Send + 'static>(
+    /// Runs a short step. It runs again if it has needed rights that were unknown.
+    async fn at_once<T>(&self, routed: &Routed, step: Step<T>) -> Result<T, RestError> {
+        loop {
+            let result = step(routed, &self.log.state.store.read(), &self.site);
+            if !routed.rights.learn().await? {
+                return result;
+            }
+        }
+    }
+
+    /// Like [`Service::at_once`], on the thread for parsing.
+    async fn at_length<T: Send + 'static>(
         &self,
+        request: &Request,
         routed: &Arc<Routed>,
-        work: fn(&Routed, &Store, &Site) -> T,
+        step: Step<T>,
     ) -> Result<T, RestError> {
-        let (routed, state, site) = (routed.clone(), self.log.state.clone(), self.site.clone());
-        let (sender, result) = oneshot::channel();
-        // The work only reads the store, so a panic in a parser leaves nothing half changed.
-        let job = move || drop(sender.send(panics::catch(|| work(&routed, &state.store.read(), &site))));
-        self.host.tasks.offload("registry", Box::new(job)).await;
-        let caught = result.await.map_err(|_| RestError::Store("this node is stopping".to_owned()))?;
-        caught.map_err(|panic| RestError::Store(panic.to_string()))
+        loop {
+            let (own, state, site) = (routed.clone(), self.log.state.clone(), self.site.clone());
+            // The step only reads the store, so a panic in a parser leaves nothing half changed.
+            let work = async move {
+                let store = state.store.read().clone();
+                step(&own, &store, &site)
+            };
+            let result = self.parsers.run(disconnected(request), work).await.map_err(|error| match error {
+                ParseError::Abandoned => RestError::BadRequest(error.to_string()),
+                ParseError::Panic(_) => RestError::Store(error.to_string()),
+            })?;
+            if !routed.rights.learn().await? {
+                return result;
+            }
+        }
     }
 
     /// Writes here or at the leader. During an election the request waits, because few clients retry for that long.
@@ -162,13 +203,13 @@ impl Service {
             return Ok(Attempt::Again(RestError::NoLeader));
         }
         writer.prepare().await?;
-        let outcome = self.decide(routed).await?;
+        let outcome = self.decide(request, routed).await?;
         writer.write(&outcome.records).await?;
         Ok(Attempt::Done(success(request.headers(), outcome)))
     }
 
     async fn forward(&self, request: &Request, url: &str) -> Result<Attempt, RestError> {
-        let mut forwarded = request.clone();
+        let mut forwarded = forwarded(request);
         if forwarded
             .headers_mut()
             .insert(FORWARDED, HeaderValue::from_static("true"))

@@ -1,9 +1,8 @@
 //! The settings of a node, by Confluent's names.
 
 use super::RegistryError;
-use super::gate::GateSettings;
+use super::access::AccessSettings;
 use crate::rest::Options;
-use ottla_client::Client;
 use ottla_host::setting::{Kind, Setting, Settings, Valid};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -12,8 +11,9 @@ use std::time::Duration;
 const CLIENT_PREFIX: &str = "kafkastore.";
 /// Begins the settings of the topic, for its creation.
 const TOPIC_PREFIX: &str = "kafkastore.topic.config.";
-/// Settings with these prefixes have no row here, because the client, TLS or the config providers check them.
-const PASSED_ON: [&str; 4] = [CLIENT_PREFIX, "ssl.", "listener.name.", "config.providers"];
+/// Settings with these prefixes have no row here, because the client, TLS, the logins or the config providers check them.
+const PASSED_ON: [&str; 6] =
+    [CLIENT_PREFIX, "ssl.", "listener.name.", "config.providers", "ottla.console.login.", "ottla.console.oidc."];
 /// Older names, which win over the current ones.
 const RENAMED: [(&str, &str); 4] = [
     ("master.eligibility", "leader.eligibility"),
@@ -49,6 +49,8 @@ ottla_host::settings! { #[derive(Clone)] pub(super) struct NodeSettings {
         .doc("Brokers that must run before the topic is created. Inside a broker: `offsets.topic.replication.factor`."),
     pub(super) skips_validation: bool = Setting::new("kafkastore.topic.skip.validation", Kind::Boolean, "false")
         .doc("Whether to start without reading the topic's `cleanup.policy`."),
+    pub(super) record_bytes_max: usize = Setting::new("kafkastore.max.request.size", Kind::Int, "1048576").valid(Valid::AtLeast(1))
+        .doc("Largest record of the topic. A schema that is larger without its white space is refused before it is parsed."),
     pub(super) write_timeout: Duration = millis("kafkastore.timeout.ms", "15000").doc("Time for each record of a write."),
     pub(super) init_timeout: Duration = millis("kafkastore.init.timeout.ms", "60000").doc("Time for reading the topic at the start."),
     pub(super) group: String = Setting::new("schema.registry.group.id", Kind::String, "schema-registry").valid(Valid::NotEmpty)
@@ -86,9 +88,9 @@ ottla_host::settings! { #[derive(Clone)] pub(super) struct NodeSettings {
 #[derive(Clone)]
 pub struct RegistryConfig {
     pub(super) node: NodeSettings,
-    pub(super) gate: GateSettings,
+    pub(super) access: AccessSettings,
     pub(super) options: Options,
-    given: BTreeMap<String, String>,
+    pub(super) given: BTreeMap<String, String>,
 }
 
 impl RegistryConfig {
@@ -105,7 +107,7 @@ impl RegistryConfig {
         }
         let config = RegistryConfig {
             node: NodeSettings::read(&given).map_err(RegistryError::setting)?,
-            gate: GateSettings::read(&given).map_err(RegistryError::setting)?,
+            access: AccessSettings::read(&given).map_err(RegistryError::setting)?,
             options: Options::read(&given).map_err(RegistryError::setting)?,
             given,
         };
@@ -114,7 +116,7 @@ impl RegistryConfig {
 
     /// Returns the declarations of all settings.
     pub fn rows() -> impl Iterator<Item = &'static Setting> {
-        NodeSettings::ROWS.iter().chain(GateSettings::ROWS).chain(Options::ROWS)
+        NodeSettings::ROWS.iter().chain(AccessSettings::ROWS).chain(Options::ROWS)
     }
 
     /// Returns a sentence for each setting that is ignored.
@@ -141,7 +143,7 @@ impl RegistryConfig {
         self.brokers().is_empty().then(|| text.to_owned())
     }
 
-    pub(super) fn text(&self, name: &str) -> Option<&str> {
+    fn text(&self, name: &str) -> Option<&str> {
         self.given.get(name).map(|text| text.trim())
     }
 
@@ -152,14 +154,17 @@ impl RegistryConfig {
         endpoints.filter(|(named, _)| named.eq_ignore_ascii_case(protocol)).map(|(_, address)| address).collect()
     }
 
-    pub(super) fn client(&self) -> ottla_client::Config {
+    /// Returns the settings of the Kafka client.
+    pub(super) fn client(&self) -> BTreeMap<String, String> {
         let passed = self.given.iter().filter(|(name, _)| !has_row(name) && !name.starts_with(TOPIC_PREFIX));
-        let passed = passed.filter_map(|(name, value)| Some((name.strip_prefix(CLIENT_PREFIX)?, value)));
-        let client = Client::config().set("client.id", "schema-registry").set("linger.ms", 0);
-        let client = passed.fold(client, |client, (name, value)| client.set(name, value));
+        let passed = passed.filter_map(|(name, value)| Some((name.strip_prefix(CLIENT_PREFIX)?, value.as_str())));
+        let brokers = self.brokers().join(",");
+        let bytes_max = self.node.record_bytes_max.to_string();
         // The order and the durability of writes depend on these, so that the file cannot change them.
-        let client = client.set("acks", "all").set("enable.idempotence", true).set("allow.auto.create.topics", false);
-        client.bootstrap(&self.brokers().join(","))
+        let fixed = [("acks", "all"), ("enable.idempotence", "true"), ("allow.auto.create.topics", "false")];
+        let all = [("client.id", "schema-registry"), ("linger.ms", "0")].into_iter().chain(passed).chain(fixed);
+        let all = all.chain([("bootstrap.servers", &*brokers), ("max.request.size", &bytes_max)]);
+        all.map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
     }
 
     pub(super) fn topic_settings(&self) -> impl Iterator<Item = (&str, &String)> {

@@ -6,6 +6,7 @@ use crate::record::{Record, subject, to_json};
 use crate::store::{LATEST, Selection, Store};
 use bytes::Bytes;
 use ottla_net::http::Query;
+use ottla_web::{Parameters, Right, Rights, json, topic_of_subject};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
@@ -22,10 +23,9 @@ pub(crate) struct Outcome {
 
 /// A decoded request.
 pub(super) struct Parts {
-    /// Whether the path begins with `/contexts/NAME`.
-    pub(super) is_in_context: bool,
+    /// That of a path that begins with `/contexts/NAME`, else the default one.
     pub(super) context: String,
-    pub(super) arguments: Vec<String>,
+    pub(super) parameters: Parameters,
     pub(super) query: Query,
     pub(super) body: Bytes,
 }
@@ -34,6 +34,7 @@ pub(super) struct Call<'a> {
     pub(super) store: &'a Store,
     pub(super) site: &'a Site,
     pub(super) parts: &'a Parts,
+    pub(super) rights: &'a Rights,
 }
 
 impl Outcome {
@@ -51,8 +52,31 @@ impl Outcome {
 }
 
 impl Call<'_> {
-    pub(super) fn argument(&self, index: usize) -> &str {
-        self.parts.arguments.get(index).map_or("", String::as_str)
+    /// Returns a parameter of the path, or an empty text.
+    pub(super) fn argument(&self, name: &str) -> &str {
+        self.parts.parameters.get(name).unwrap_or_default()
+    }
+
+    /// Returns whether the caller has a right on a subject. It has the rights of its topic, and those of the topic of the
+    /// schemas. All may read a subject without a topic, and a context.
+    pub(super) fn may(&self, subject: &str, right: Right) -> bool {
+        let on_all = if right == Right::Read { Right::Read } else { Right::Write };
+        topic_of_subject(subject).map_or(right == Right::Read, |topic| self.rights.has(topic, right))
+            || self.rights.has(&self.site.topic, on_all)
+    }
+
+    pub(super) fn may_read(&self, subject: &str) -> bool {
+        self.may(subject, Right::Read)
+    }
+
+    pub(super) fn require(&self, subject: &str, right: Right) -> Result<(), RestError> {
+        if self.may(subject, right) {
+            return Ok(());
+        }
+        Err(RestError::Denied(match topic_of_subject(subject) {
+            Some(_) => format!("the right {} on the topic of the subject", right.name()),
+            None => format!("the right Write on the topic {}", self.site.topic),
+        }))
     }
 
     /// Returns a query parameter, or an empty text.
@@ -66,7 +90,7 @@ impl Call<'_> {
 
     /// Returns the subject or context of the path, without following an alias.
     pub(super) fn scope(&self) -> String {
-        subject::within(&self.parts.context, self.argument(0))
+        subject::within(&self.parts.context, self.argument("subject"))
     }
 
     pub(super) fn valid_scope(&self) -> Result<String, RestError> {
@@ -75,7 +99,7 @@ impl Call<'_> {
     }
 
     pub(super) fn subject(&self) -> String {
-        self.resolve(self.argument(0))
+        self.resolve(self.argument("subject"))
     }
 
     /// Puts a subject into the context of the path, and follows its alias.
@@ -91,8 +115,11 @@ impl Call<'_> {
 
     /// Returns `subjectPrefix`. `default` holds for a path without a context.
     pub(super) fn prefix(&self, default: &str) -> String {
-        let given =
-            self.parts.query.get("subjectPrefix").unwrap_or(if self.parts.is_in_context { "" } else { default });
+        let given = self
+            .parts
+            .query
+            .get("subjectPrefix")
+            .unwrap_or(if self.parts.parameters.get("context").is_some() { "" } else { default });
         if given.starts_with(subject::ANY_CONTEXT) {
             given.to_owned()
         } else {
@@ -102,7 +129,7 @@ impl Call<'_> {
 
     /// Returns the version number of the path.
     pub(super) fn number(&self) -> Result<i32, RestError> {
-        let given = self.argument(1).trim();
+        let given = self.argument("version").trim();
         let number = if given.eq_ignore_ascii_case("latest") { Some(LATEST) } else { given.parse().ok() };
         number
             .filter(|number| *number > 0 || *number == LATEST)
@@ -123,6 +150,7 @@ impl Call<'_> {
 
     pub(super) fn body(&self) -> Result<Map<String, Value>, RestError> {
         let bytes = &self.parts.body;
+        json::measure(bytes)?;
         Ok(serde_json::from_slice(bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes))?)
     }
 

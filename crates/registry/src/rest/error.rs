@@ -2,6 +2,9 @@
 
 use crate::record::to_json;
 use ottla_net::http::StatusCode;
+use ottla_web::json::TooManyValues;
+use ottla_web::login::LoginError;
+use ottla_web::{NoRoute, Refusal};
 use serde_json::json;
 
 #[derive(Debug, thiserror::Error)]
@@ -10,8 +13,14 @@ pub(crate) enum RestError {
     BadRequest(String),
     #[error("Unauthorized")]
     Unauthorized,
-    #[error("User cannot access the resource")]
-    Forbidden,
+    #[error(transparent)]
+    Refused(Refusal),
+    #[error("User is denied this operation: it takes {0}")]
+    Denied(String),
+    #[error("The brokers cannot tell the rights of the user: {0}")]
+    NoRights(#[from] ottla_client::RequestError),
+    #[error(transparent)]
+    TooManyValues(#[from] TooManyValues),
     #[error("HTTP 404 Not Found")]
     NoRoute,
     #[error("HTTP 405 Method Not Allowed")]
@@ -84,7 +93,10 @@ impl RestError {
         match self {
             RestError::BadRequest(_) => 400,
             RestError::Unauthorized => 401,
-            RestError::Forbidden => 403,
+            RestError::Refused(refusal) => refusal.status().as_u16(),
+            RestError::Denied(_) => 40301,
+            RestError::NoRights(_) => 503,
+            RestError::TooManyValues(_) => 413,
             RestError::NoRoute => 404,
             RestError::NoMethod => 405,
             RestError::MediaType => 415,
@@ -122,6 +134,22 @@ impl RestError {
 
     pub(crate) fn body(&self) -> Vec<u8> {
         to_json(&json!({ "error_code": self.code(), "message": self.to_string() }))
+    }
+}
+
+impl From<Refusal> for RestError {
+    fn from(refusal: Refusal) -> RestError {
+        if refusal == LoginError::Missing.into() { RestError::Unauthorized } else { RestError::Refused(refusal) }
+    }
+}
+
+impl From<NoRoute> for RestError {
+    fn from(missing: NoRoute) -> RestError {
+        match missing {
+            NoRoute::Malformed => RestError::BadRequest("The path has a malformed percent escape".to_owned()),
+            NoRoute::Path => RestError::NoRoute,
+            NoRoute::Method(_) => RestError::NoMethod,
+        }
     }
 }
 

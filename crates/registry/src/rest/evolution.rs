@@ -71,8 +71,13 @@ impl Submission {
         if schema.trim().is_empty() {
             return Err(RestError::InvalidSchema("Empty schema".to_owned()));
         }
+        check_size(call, subject, &schema)?;
         let mut version =
             Version { subject: subject.to_owned(), schema_type, metadata, rule_set, schema, ..Version::default() };
+        // All are counted, so that the brokers are asked for all rights at once.
+        if references.iter().filter(|reference| !call.may_read(&version.target(reference).0)).count() > 0 {
+            return Err(RestError::Denied("the right Read on the topic of each referenced subject".to_owned()));
+        }
         for reference in references {
             let target = call.store.versions.get(&version.target(&reference).0, reference.version, Selection::All);
             let number = target.map_or(reference.version, |target| target.number);
@@ -176,6 +181,15 @@ impl Candidate {
         }
         Ok(Vec::new())
     }
+}
+
+/// Refuses a text that no record can hold, before a parser takes memory for it. White space does not count, because the
+/// stored form has little of it. A subject may have larger versions from a time with other settings, and those are found.
+fn check_size(call: &Call<'_>, subject: &str, schema: &str) -> Result<(), RestError> {
+    let bytes = schema.bytes().filter(|byte| !byte.is_ascii_whitespace()).count();
+    let mut stored = call.store.versions.of(subject, Selection::All);
+    let fits = bytes <= call.site.record_bytes_max || stored.any(|version| bytes <= version.schema.len());
+    fits.then_some(()).ok_or(RestError::TooLarge)
 }
 
 fn excerpt(schema: &str) -> String {

@@ -39,8 +39,12 @@ ottla_host::settings! { #[derive(Clone)] pub(crate) struct Options {
 /// The facts about a node that do not come from the topic.
 pub(crate) struct Site {
     pub(crate) options: Options,
+    /// `kafkastore.max.request.size`.
+    pub(crate) record_bytes_max: usize,
     pub(crate) cluster_id: String,
     pub(crate) group: String,
+    /// `kafkastore.topic`.
+    pub(crate) topic: String,
 }
 
 /// The kinds of lists that have limits of their own.

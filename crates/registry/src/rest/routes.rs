@@ -5,114 +5,156 @@ use super::resources::{compatibility, config, contexts, delete, mode, register, 
 use super::{RestError, Site};
 use crate::record::subject::DEFAULT_CONTEXT;
 use crate::store::Store;
-use Access::{Read, Register, Search, Write};
-use ottla_net::http::{Method, Query, Request, segments};
+use Need::{Listed, Login, Registry, Scope, Subject};
+use Work::{Metrics, Read, Register, Search, Write};
+use ottla_net::http::{Query, Request};
+use ottla_web::{Matched, Right, Rights, Routes};
+use std::sync::LazyLock;
 
-/// What a route needs.
+/// Where a route runs.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Access {
-    /// A short look at the store.
+pub(crate) enum Work {
+    /// At once, with a short look at the store.
     Read,
-    /// Longer work: it parses schemas or walks the whole store.
+    /// On the thread for long work: it parses schemas or walks the whole store.
     Search,
-    /// The leader, unless [`Routed::registered`] has the response.
+    /// At the leader, unless [`Routed::registered`] has the response.
     Register,
-    /// The leader.
+    /// At the leader.
     Write,
+    /// In the node, which alone has the numbers.
+    Metrics,
 }
 
-/// Method, path with `*` for each argument, access and handler.
-type Route = (&'static str, &'static [&'static str], Access, fn(&Call<'_>) -> Decided);
+/// What a Kafka user needs for a route.
+#[derive(Clone, Copy)]
+enum Need {
+    Login,
+    /// Nothing more, because the handler leaves out what the user may not read.
+    Listed,
+    /// A right on the subject that the path names or is an alias of.
+    Subject(Right),
+    /// A right on the very subject or context of the path.
+    Scope(Right),
+    /// Write on the topic of the schemas.
+    Registry,
+}
 
-const ROUTES: &[Route] = &[
-    ("GET", &["schemas", "ids", "*"], Read, schemas::by_id),
-    ("GET", &["schemas", "ids", "*", "schema"], Read, schemas::text),
-    ("GET", &["schemas", "ids", "*", "subjects"], Read, schemas::subjects),
-    ("GET", &["schemas", "ids", "*", "versions"], Read, schemas::versions),
-    ("GET", &["schemas", "guids", "*"], Read, schemas::by_guid),
-    ("GET", &["schemas", "guids", "*", "ids"], Read, schemas::ids),
-    ("GET", &["schemas", "types"], Read, schemas::types),
-    ("GET", &["schemas"], Search, schemas::list),
-    ("GET", &["subjects"], Search, subjects::list),
-    ("POST", &["subjects", "*"], Search, subjects::look_up),
-    ("DELETE", &["subjects", "*"], Write, delete::subject),
-    ("GET", &["subjects", "*", "metadata"], Read, subjects::by_metadata),
-    ("GET", &["subjects", "*", "versions"], Read, subjects::versions),
-    ("POST", &["subjects", "*", "versions"], Register, register::register),
-    ("GET", &["subjects", "*", "versions", "*"], Read, subjects::version),
-    ("DELETE", &["subjects", "*", "versions", "*"], Write, delete::version),
-    ("GET", &["subjects", "*", "versions", "*", "schema"], Read, subjects::text),
-    ("GET", &["subjects", "*", "versions", "*", "referencedby"], Read, subjects::referrers),
-    ("POST", &["subjects", "*", "versions", "*", "tags"], Read, |_| Err(RestError::Unsupported("Editing tags"))),
-    ("POST", &["compatibility", "subjects", "*", "versions"], Search, compatibility::with_subject),
-    ("POST", &["compatibility", "subjects", "*", "versions", "*"], Search, compatibility::with_version),
-    ("GET", &["config"], Read, config::get),
-    ("PUT", &["config"], Write, config::put),
-    ("DELETE", &["config"], Write, config::delete),
-    ("GET", &["config", "*"], Read, config::get),
-    ("PUT", &["config", "*"], Write, config::put),
-    ("DELETE", &["config", "*"], Write, config::delete),
-    ("GET", &["mode"], Read, mode::get),
-    ("PUT", &["mode"], Write, mode::put),
-    ("DELETE", &["mode"], Write, mode::delete),
-    ("GET", &["mode", "*"], Read, mode::get),
-    ("PUT", &["mode", "*"], Write, mode::put),
-    ("DELETE", &["mode", "*"], Write, mode::delete),
-    ("GET", &["contexts"], Read, contexts::list),
-    ("DELETE", &["contexts", "*"], Write, contexts::delete),
-    ("GET", &["v1", "metadata", "id"], Read, server::id),
-    ("GET", &["v1", "metadata", "version"], Read, server::version),
-    ("GET", &[], Read, server::root),
-    ("POST", &[], Read, server::root),
+/// Method, path, work, need and handler.
+pub(crate) struct Route(&'static str, &'static str, Work, Need, fn(&Call<'_>) -> Decided);
+
+#[rustfmt::skip]
+const ROWS: &[Route] = &[
+    Route("GET", "/schemas/ids/{id}", Read, Listed, schemas::by_id),
+    Route("GET", "/schemas/ids/{id}/schema", Read, Listed, schemas::text),
+    Route("GET", "/schemas/ids/{id}/subjects", Read, Listed, schemas::subjects),
+    Route("GET", "/schemas/ids/{id}/versions", Read, Listed, schemas::versions),
+    Route("GET", "/schemas/guids/{guid}", Read, Listed, schemas::by_guid),
+    Route("GET", "/schemas/guids/{guid}/ids", Read, Listed, schemas::ids),
+    Route("GET", "/schemas/types", Read, Login, schemas::types),
+    Route("GET", "/schemas", Search, Listed, schemas::list),
+    Route("GET", "/subjects", Search, Listed, subjects::list),
+    Route("POST", "/subjects/{subject}", Search, Subject(Right::Read), subjects::look_up),
+    Route("DELETE", "/subjects/{subject}", Write, Subject(Right::Delete), delete::subject),
+    Route("GET", "/subjects/{subject}/metadata", Read, Subject(Right::Read), subjects::by_metadata),
+    Route("GET", "/subjects/{subject}/versions", Read, Subject(Right::Read), subjects::versions),
+    Route("POST", "/subjects/{subject}/versions", Register, Subject(Right::Write), register::register),
+    Route("GET", "/subjects/{subject}/versions/{version}", Read, Subject(Right::Read), subjects::version),
+    Route("DELETE", "/subjects/{subject}/versions/{version}", Write, Subject(Right::Delete), delete::version),
+    Route("GET", "/subjects/{subject}/versions/{version}/schema", Read, Subject(Right::Read), subjects::text),
+    Route("GET", "/subjects/{subject}/versions/{version}/referencedby", Read, Subject(Right::Read), subjects::referrers),
+    Route("POST", "/subjects/{subject}/versions/{version}/tags", Read, Subject(Right::Write), |_| Err(RestError::Unsupported("Editing tags"))),
+    Route("POST", "/compatibility/subjects/{subject}/versions", Search, Subject(Right::Read), compatibility::with_subject),
+    Route("POST", "/compatibility/subjects/{subject}/versions/{version}", Search, Subject(Right::Read), compatibility::with_version),
+    Route("GET", "/config", Read, Login, config::get),
+    Route("PUT", "/config", Write, Registry, config::put),
+    Route("DELETE", "/config", Write, Registry, config::delete),
+    Route("GET", "/config/{subject}", Read, Scope(Right::Read), config::get),
+    Route("PUT", "/config/{subject}", Write, Scope(Right::Configure), config::put),
+    Route("DELETE", "/config/{subject}", Write, Scope(Right::Configure), config::delete),
+    // An import chooses ids, which all subjects of a context share.
+    Route("GET", "/mode", Read, Login, mode::get),
+    Route("PUT", "/mode", Write, Registry, mode::put),
+    Route("DELETE", "/mode", Write, Registry, mode::delete),
+    Route("GET", "/mode/{subject}", Read, Scope(Right::Read), mode::get),
+    Route("PUT", "/mode/{subject}", Write, Registry, mode::put),
+    Route("DELETE", "/mode/{subject}", Write, Registry, mode::delete),
+    Route("GET", "/contexts", Read, Login, contexts::list),
+    Route("DELETE", "/contexts/{name}", Write, Registry, contexts::delete),
+    Route("GET", "/v1/metadata/id", Read, Login, server::id),
+    Route("GET", "/v1/metadata/version", Read, Login, server::version),
+    Route("GET", "/metrics", Metrics, Login, |_| Err(RestError::NoRoute)),
+    Route("GET", "/", Read, Login, server::root),
+    Route("POST", "/", Read, Login, server::root),
 ];
+
+pub(crate) static ROUTES: LazyLock<Routes<Route>> =
+    LazyLock::new(|| Routes::new(ROWS).and_under("/contexts/{context}", ROWS.iter().filter(|route| route.1 != "/")));
+
+impl ottla_web::Route for Route {
+    fn method(&self) -> &'static str {
+        self.0
+    }
+
+    fn path(&self) -> String {
+        self.1.to_owned()
+    }
+}
 
 /// A request with its route.
 pub(crate) struct Routed {
-    pub(crate) access: Access,
+    pub(crate) work: Work,
+    pub(crate) rights: Rights,
+    need: Need,
     handler: fn(&Call<'_>) -> Decided,
     parts: Parts,
 }
 
 impl Routed {
-    /// Finds the route. Every path may begin with `/contexts/NAME`.
-    pub(crate) fn of(request: &Request) -> Result<Routed, RestError> {
-        let bad_path = || RestError::BadRequest("The path has a malformed percent escape".to_owned());
-        let mut path = segments(request.uri().path()).ok_or_else(bad_path)?;
-        let mut context = None;
-        if path.len() > 2 && path[0] == "contexts" {
-            context = Some(contexts::name(&path[1])?);
-            path.drain(..2);
+    pub(crate) fn of(request: &Request, rights: Rights) -> Result<Routed, RestError> {
+        let Matched { route, parameters, .. } = ROUTES.find(request.method(), request.uri().path())?;
+        let &Route(_, _, work, need, handler) = route;
+        let context = parameters.get("context").map_or(Ok(DEFAULT_CONTEXT.to_owned()), contexts::name)?;
+        let query = Query::parse(request.uri().query());
+        let work = if work == Read && query.get("format").is_some() { Search } else { work };
+        Ok(Routed {
+            work,
+            rights,
+            need,
+            handler,
+            parts: Parts { context, parameters, query, body: request.body().clone() },
+        })
+    }
+
+    /// Checks what the route needs.
+    pub(crate) fn permit(&self, store: &Store, site: &Site) -> Result<(), RestError> {
+        let call = self.call(store, site);
+        match self.need {
+            Login | Listed => Ok(()),
+            // `force` passes over the compatibility level.
+            Subject(Right::Write) if call.flag("force") => {
+                call.require(&call.subject(), Right::Write).and(call.require(&call.subject(), Right::Configure))
+            }
+            Subject(right) => call.require(&call.subject(), right),
+            Scope(right) => call.require(&call.scope(), right),
+            Registry => call.require("", Right::Write),
         }
-        let method = if request.method() == Method::HEAD { "GET" } else { request.method().as_str() };
-        let mut fitting = ROUTES.iter().filter(|route| fits(route.1, &path)).peekable();
-        fitting.peek().ok_or(RestError::NoRoute)?;
-        let &(_, pattern, access, handler) = fitting.find(|route| route.0 == method).ok_or(RestError::NoMethod)?;
-        let parts = Parts {
-            is_in_context: context.is_some(),
-            context: context.unwrap_or_else(|| DEFAULT_CONTEXT.to_owned()),
-            arguments: path
-                .into_iter()
-                .zip(pattern)
-                .filter(|(_, part)| **part == "*")
-                .map(|(given, _)| given)
-                .collect(),
-            query: Query::parse(request.uri().query()),
-            body: request.body().clone(),
-        };
-        let access = if access == Read && parts.query.get("format").is_some() { Search } else { access };
-        Ok(Routed { access, handler, parts })
     }
 
     pub(crate) fn decide(&self, store: &Store, site: &Site) -> Decided {
-        (self.handler)(&Call { store, site, parts: &self.parts })
+        self.permit(store, site)?;
+        (self.handler)(&self.call(store, site))
     }
 
-    /// Returns the response to a registration of a schema that the subject has already. It needs neither leader nor broker.
-    pub(crate) fn registered(&self, store: &Store, site: &Site) -> Option<Outcome> {
-        register::registered(&Call { store, site, parts: &self.parts })
+    /// Returns the response to a registration of a schema that the subject has already. It needs no leader, and only the
+    /// right to read, because producers also register the shared schemas that they import.
+    pub(crate) fn registered(&self, store: &Store, site: &Site) -> Result<Option<Outcome>, RestError> {
+        let call = self.call(store, site);
+        call.require(&call.subject(), Right::Read)?;
+        Ok(register::registered(&call))
     }
-}
 
-fn fits(pattern: &[&str], path: &[String]) -> bool {
-    pattern.len() == path.len() && pattern.iter().zip(path).all(|(part, given)| *part == "*" || part == given)
+    fn call<'a>(&'a self, store: &'a Store, site: &'a Site) -> Call<'a> {
+        Call { store, site, parts: &self.parts, rights: &self.rights }
+    }
 }

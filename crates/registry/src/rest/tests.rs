@@ -11,6 +11,7 @@ use crate::record::Record;
 use crate::store::{Entry, Store};
 use ottla_host::setting::Settings;
 use ottla_net::http::request;
+use ottla_web::Rights;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -47,10 +48,15 @@ impl World {
     fn call(&mut self, method: &str, line: &str) -> Result<(), String> {
         let (call, expected) = line.split_once(" => ").unwrap();
         let (target, body) = call.split_once(' ').unwrap_or((call, ""));
-        let site =
-            Site { options: Options::read(&BTreeMap::new()).unwrap(), cluster_id: "c".into(), group: "g".into() };
+        let site = Site {
+            options: Options::read(&BTreeMap::new()).unwrap(),
+            record_bytes_max: 1 << 20,
+            cluster_id: "c".into(),
+            group: "g".into(),
+            topic: "t".into(),
+        };
         let request = request(method.parse().unwrap(), target, body.to_owned()).unwrap();
-        let decided = Routed::of(&request).and_then(|routed| routed.decide(&self.store, &site));
+        let decided = Routed::of(&request, Rights::all()).and_then(|routed| routed.decide(&self.store, &site));
         let (body, records) = decided.map_or_else(|error| (error.body(), Vec::new()), |done| (done.body, done.records));
         self.append(records);
         assert!(!self.written.iter().any(|record| self.store.lacks(record)), "{line}");
@@ -110,6 +116,15 @@ fn stories_have_their_results() {
     let faults: Vec<Vec<String>> =
         files.map(|file| run(&std::fs::read_to_string(file.unwrap().path()).unwrap())).collect();
     assert!(!faults.is_empty() && faults.concat().is_empty(), "{}", faults.concat().join("\n"));
+}
+
+#[test]
+fn schema_that_no_record_can_hold_is_refused_unparsed() {
+    let register = |schema: String, expected: &str| {
+        World::default().call("POST", &format!("/subjects/a/versions {} => {expected}", json!({ "schema": schema })))
+    };
+    assert_eq!(register("x".repeat(1 << 20) + "x", "error 42209 kafkastore.max.request.size"), Ok(()));
+    assert_eq!(register(" ".repeat(1 << 20) + "\"int\"", r#"{"id":1}"#), Ok(()));
 }
 
 #[test]

@@ -13,7 +13,7 @@ use serde::de::DeserializeOwned;
 use serde_json::{Map, Value, from_slice};
 use std::collections::{BTreeMap, BTreeSet};
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct Store {
     pub(crate) versions: Versions,
     pub(crate) configs: BTreeMap<String, Config>,
@@ -28,6 +28,9 @@ pub(crate) struct Store {
     fenced: BTreeSet<Key>,
     /// The offset of the newest NOOP.
     epoch: Option<i64>,
+    /// The registrations and the soft deletions that were read, by the name of their format.
+    pub(crate) created: BTreeMap<&'static str, u64>,
+    pub(crate) deleted: BTreeMap<&'static str, u64>,
 }
 
 /// Why a record has not changed the store.
@@ -75,7 +78,13 @@ impl Store {
                 self.configs.insert(scope, config);
             }
             Key::Mode(scope) => drop(self.modes.insert(scope, field(value, "mode")?)),
-            Key::DeleteSubject(subject) => self.versions.soft_delete(&subject, field(value, "version")?),
+            Key::DeleteSubject(subject) => {
+                let last = field(value, "version")?;
+                for version in self.versions.of(&subject, Selection::Live).filter(|version| version.number <= last) {
+                    *self.deleted.entry(version.schema_type.name()).or_default() += 1;
+                }
+                self.versions.soft_delete(&subject, last);
+            }
             Key::ClearSubject(scope) => {
                 let deleted: Vec<Key> =
                     self.versions.cleared_by(&scope, Selection::Deleted).map(Version::key).collect();
@@ -101,6 +110,8 @@ impl Store {
             return Err(Skipped::IdTaken(version.id));
         }
         self.disputed.remove(&place);
+        let counts = if version.deleted { &mut self.deleted } else { &mut self.created };
+        *counts.entry(version.schema_type.name()).or_default() += 1;
         self.versions.insert(Version { guid: version.digest(), ..version });
         Ok(())
     }

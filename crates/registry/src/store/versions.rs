@@ -18,7 +18,7 @@ pub(crate) enum Selection {
 /// No list in an index is empty.
 type Index<K> = BTreeMap<K, Vec<Arc<Version>>>;
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct Versions {
     /// Each list is ordered by version number.
     by_subject: Index<String>,
@@ -27,7 +27,7 @@ pub(crate) struct Versions {
 }
 
 /// The ids of one context.
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Ids {
     by_id: Index<i32>,
     guids: BTreeSet<(Guid, i32)>,

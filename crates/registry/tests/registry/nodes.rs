@@ -153,7 +153,11 @@ async fn nodes_forward_over_tls_and_demand_client_certificates() {
 async fn only_listed_web_pages_are_admitted_and_forms_never() {
     let broker = Broker::start().await;
     let node = start(&broker, &[("access.control.allow.origin", "http://ui")]).await;
-    for (method, origin, expected) in [("OPTIONS", "http://ui", (204, true)), ("POST", "http://other", (415, false))] {
+    for (method, origin, expected) in [
+        ("OPTIONS", "http://ui", (204, true)),
+        ("POST", "http://ui", (415, true)),
+        ("POST", "http://other", (403, false)),
+    ] {
         let request = request(method.parse().unwrap(), "/subjects/a/versions", "").map(|mut request| {
             request.headers_mut().insert("origin", origin.parse().unwrap());
             request.headers_mut().insert("content-type", "text/plain".parse().unwrap());

@@ -14,7 +14,7 @@ pub(in crate::rest) fn list(call: &Call<'_>) -> Decided {
 }
 
 pub(in crate::rest) fn delete(call: &Call<'_>) -> Decided {
-    let context = name(call.argument(0))?;
+    let context = name(call.argument("name"))?;
     let scope = subject::join(&context, "");
     if call.store.versions.in_scope(&scope, Selection::All).next().is_some() {
         return Err(RestError::ContextNotEmpty(scope));

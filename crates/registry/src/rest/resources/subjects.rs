@@ -15,7 +15,7 @@ pub(in crate::rest) fn list(call: &Call<'_>) -> Decided {
     let is_selected = |name| if deleted_only { !all.has(name, Selection::Live) } else { all.has(name, selection) };
     Ok(call.page(
         Listing::Subjects,
-        all.subjects().filter(|name| subject::has_prefix(name, &prefix) && is_selected(*name)),
+        all.subjects().filter(|name| subject::has_prefix(name, &prefix) && is_selected(*name) && call.may_read(name)),
     ))
 }
 
