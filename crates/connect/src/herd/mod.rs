@@ -51,7 +51,7 @@ pub(crate) struct Herd {
     pub(crate) statuses: Store<Statuses>,
     pub(crate) loggers: loggers::LogLevels,
     offsets: Store<SourceOffsets>,
-    client: Client,
+    pub(crate) client: Client,
     view: watch::Sender<View>,
     jobs: local::Jobs,
     reports: watch::Sender<statuses::Reported>,

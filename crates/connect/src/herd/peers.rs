@@ -61,6 +61,10 @@ impl Herd {
         for (name, value) in [(SIGNATURE, signature.as_str()), (ALGORITHM, algorithm)] {
             request.headers_mut().insert(name, HeaderValue::from_str(value).failed_to("sign a request")?);
         }
+        if self.options.worker.has_kafka_logins {
+            let login = http::basic(ottla_web::NODE_USER, &self.options.worker.node_secret);
+            request.headers_mut().insert(http::header::AUTHORIZATION, login);
+        }
         let response = self.call(url, request).await?;
         if response.status().is_success() {
             return Ok(());

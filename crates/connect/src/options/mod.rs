@@ -14,7 +14,7 @@ const WORKER_SETTINGS: [&[Setting]; 4] =
     [WorkerSettings::ROWS, TaskDefaults::ROWS, GroupSettings::ROWS, StandaloneSettings::ROWS];
 
 /// Settings with these prefixes are passed on to those who check them.
-const PREFIXES: [&str; 13] = [
+const PREFIXES: [&str; 15] = [
     "admin.",
     "config.providers",
     "config.storage.",
@@ -25,6 +25,8 @@ const PREFIXES: [&str; 13] = [
     "listeners.https.",
     "metrics.context.",
     "offset.storage.",
+    "ottla.console.login.",
+    "ottla.console.oidc.",
     "producer.",
     "status.storage.",
     "value.converter.",

@@ -3,6 +3,7 @@
 use crate::config::rows::version;
 use ottla_host::setting::{Kind, Setting, Valid};
 use ottla_host::settings;
+use ottla_web::{ALLOWED_HOSTS, KAFKA_LOGINS, NODE_SECRET};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -33,6 +34,9 @@ settings! {
             .doc("Headers of every response: `set NAME: VALUE` or `add NAME: VALUE`, separated by commas."),
         pub(crate) extensions: Vec<String> = Setting::new("rest.extension.classes", Kind::List, "")
             .valid(Valid::Several(&[BASIC_AUTH])).doc("Kafka's `BasicAuthSecurityRestExtension`. Another class stops the start."),
+        pub(crate) has_kafka_logins: bool = KAFKA_LOGINS,
+        pub(crate) node_secret: String = NODE_SECRET,
+        pub(crate) hosts: Vec<String> = ALLOWED_HOSTS,
         pub(crate) plugin_path: Vec<String> = Setting::new("plugin.path", Kind::List, "")
             .doc("Directories with connectors that are programs named `connect-*`."),
         pub(crate) tracks_topics: bool = Setting::new("topic.tracking.enable", Kind::Boolean, "true")

@@ -1,84 +1,59 @@
-//! Who may call the REST interface: passwords and web pages of other origins (CORS). Also the headers of all responses.
+//! The settings of who may call the REST interface, and of the headers of all responses.
 
-use super::call::empty;
 use crate::herd::{Failing, Outcome};
-use crate::options::WorkerSettings;
+use crate::options::Options;
 use ottla_host::Host;
 use ottla_java::pattern::Pattern;
-use ottla_net::http::header::{self, HeaderName, HeaderValue};
-use ottla_net::http::{self, Head, HeaderMap, Method, Passwords, Response, StatusCode, login_section};
-use ottla_wire::sasl::jaas::LoginModule;
+use ottla_net::http::HeaderMap;
+use ottla_net::http::header::HeaderName;
+use ottla_web::{ALLOWED_HOSTS, Access, Credentials, KAFKA_LOGINS, NODE_SECRET, Origins, Passwords, Sites};
 
-const REQUEST_HEADERS: &str = "X-Requested-With,Content-Type,Accept,Origin,Authorization";
+const REALM: &str = "KafkaConnect";
 
-pub(crate) struct Access {
-    passwords: Option<Passwords>,
-    origins: Vec<Pattern>,
-    methods: HeaderValue,
-    headers: HeaderMap,
+/// Returns the checks of a worker that is also known by `names`.
+pub(super) fn access(host: &Host, options: &Options, names: impl Iterator<Item = String>) -> Outcome<Access> {
+    let settings = &options.worker;
+    let pattern = |origin: &String| {
+        let pattern = if origin == "*" { ".*" } else { origin };
+        Pattern::new(pattern).failed_to("read access.control.allow.origin")
+    };
+    let sites = Sites {
+        origins: Origins::Matching(settings.origins.iter().map(pattern).collect::<Outcome<_>>()?),
+        methods: settings.methods.join(","),
+        headers: "X-Requested-With,Content-Type,Accept,Origin,Authorization".to_owned(),
+        hosts: settings.hosts.iter().cloned().chain(names).collect(),
+        hosts_setting: ALLOWED_HOSTS.name,
+    };
+    let credentials = credentials(host, options)?;
+    Ok(Access { sites, credentials, realm: REALM.to_owned() })
 }
 
-impl Access {
-    pub(crate) fn read(host: &Host, settings: &WorkerSettings) -> Outcome<Access> {
-        let pattern = |origin: &String| {
-            let pattern = if origin == "*" { ".*" } else { origin };
-            Pattern::new(pattern).failed_to("read access.control.allow.origin")
-        };
-        let methods = if settings.methods.is_empty() { "GET,POST,HEAD".to_owned() } else { settings.methods.join(",") };
-        Ok(Access {
-            passwords: (!settings.extensions.is_empty()).then(|| read_passwords(host)).transpose()?,
-            origins: settings.origins.iter().map(pattern).collect::<Outcome<_>>()?,
-            methods: methods.parse().failed_to("read access.control.allow.methods")?,
-            headers: parse_headers(&settings.headers)
-                .ok_or("each item must be 'set NAME: VALUE' or 'add NAME: VALUE', in double quotes if it has a comma")
-                .failed_to("read response.http.headers.config")?,
-        })
-    }
-
-    /// Returns the response to a request that lacks a valid password.
-    pub(super) fn refusal(&self, head: &Head) -> Option<Response> {
-        if self.passwords.as_ref()?.check(&head.headers).is_some() {
-            return None;
+fn credentials(host: &Host, options: &Options) -> Outcome<Credentials> {
+    let settings = &options.worker;
+    let credentials = match (!settings.extensions.is_empty(), settings.has_kafka_logins) {
+        (false, false) => Ok(Credentials::None),
+        (true, false) => {
+            let passwords = Passwords::open(&*host.disk, "KAFKA_OPTS", REALM);
+            let passwords = passwords.failed_to("set up the basic authentication of rest.extension.classes")?;
+            Ok(Credentials::File { passwords, roles: vec!["*".to_owned()] })
         }
-        let mut response = http::response(StatusCode::UNAUTHORIZED, "text/plain", "User cannot access the resource.");
-        response
-            .headers_mut()
-            .insert(header::WWW_AUTHENTICATE, HeaderValue::from_static("Basic realm=\"KafkaConnect\""));
-        Some(response)
-    }
-
-    /// Returns the response to a browser's preflight request, which never has a password.
-    pub(super) fn preflight(&self, head: &Head) -> Option<Response> {
-        self.allowed_origin(&head.headers).filter(|_| head.method == Method::OPTIONS)?;
-        let mut response = empty(StatusCode::OK);
-        response.headers_mut().insert(header::ACCESS_CONTROL_ALLOW_METHODS, self.methods.clone());
-        response.headers_mut().insert(header::ACCESS_CONTROL_ALLOW_HEADERS, HeaderValue::from_static(REQUEST_HEADERS));
-        Some(response)
-    }
-
-    pub(super) fn with_headers(&self, request: &HeaderMap, mut response: Response) -> Response {
-        let headers = response.headers_mut();
-        headers.extend(self.headers.clone());
-        headers
-            .extend(self.allowed_origin(request).map(|origin| (header::ACCESS_CONTROL_ALLOW_ORIGIN, origin.clone())));
-        if !self.origins.is_empty() {
-            headers.append(header::VARY, HeaderValue::from_static("Origin"));
+        // Whoever may see connectors can read the session key, so a signature alone does not prove a worker.
+        (false, true) if options.group().is_some() && settings.node_secret.is_empty() => {
+            Err(format!("set the same {} on all workers", NODE_SECRET.name))
         }
-        response
-    }
-
-    fn allowed_origin<'a>(&self, request: &'a HeaderMap) -> Option<&'a HeaderValue> {
-        let origin = request.get(header::ORIGIN)?;
-        let text = origin.to_str().ok()?;
-        self.origins.iter().any(|pattern| pattern.matches(text) == Ok(true)).then_some(origin)
-    }
+        (false, true) => {
+            let client = options.connection().map(|(name, value)| (name.clone(), value.clone())).collect();
+            Credentials::kafka(host, &client, &options.values)
+        }
+        (true, true) => Err("remove rest.extension.classes".to_owned()),
+    };
+    credentials.failed_to(format!("set up the logins of {}", KAFKA_LOGINS.name))
 }
 
-fn read_passwords(host: &Host) -> Outcome<Passwords> {
-    let verb = "set up the basic authentication of rest.extension.classes";
-    let section = login_section("KAFKA_OPTS", "KafkaConnect").failed_to(verb)?;
-    let module = LoginModule::parse(&section).failed_to(verb)?;
-    Passwords::open(&*host.disk, &module.class, module.option("file")).failed_to(verb)
+pub(super) fn headers(options: &Options) -> Outcome<HeaderMap> {
+    parse_headers(&options.worker.headers)
+        .ok_or("each item must be 'set NAME: VALUE' or 'add NAME: VALUE', in double quotes if it has a comma")
+        .failed_to("read response.http.headers.config")
 }
 
 /// Reads the rules of KIP-577.

@@ -3,6 +3,7 @@
 use crate::herd::{Herd, Outcome, Refusal};
 use ottla_net::http::header::CONTENT_TYPE;
 use ottla_net::http::{self, Query, Request, Response, StatusCode};
+use ottla_web::{Parameters, json::measure};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::json;
@@ -15,18 +16,17 @@ pub(super) struct Call {
     pub(super) herd: Arc<Herd>,
     pub(super) request: Request,
     pub(super) query: Query,
-    /// One for each `*` of the route.
-    pub(super) arguments: Vec<String>,
+    pub(super) parameters: Parameters,
 }
 
 impl Call {
     /// Returns the name of the connector, plugin or logger in the path.
     pub(super) fn name(&self) -> &str {
-        &self.arguments[0]
+        self.parameters.get("name").unwrap_or_default()
     }
 
     pub(super) fn task(&self) -> Outcome<i32> {
-        self.arguments[1].parse().map_err(|_| Refusal::NotFound(NO_ROUTE.to_owned()))
+        self.parameters.get("task").unwrap_or_default().parse().map_err(|_| Refusal::NotFound(NO_ROUTE.to_owned()))
     }
 
     /// Reads the body, which may be a file with a byte-order mark.
@@ -38,6 +38,7 @@ impl Call {
         }
         let text =
             ottla_host::text::decode(self.request.body()).map_err(|error| Refusal::Malformed(error.to_string()))?;
+        measure(text.as_bytes()).map_err(|error| Refusal::Malformed(error.to_string()))?;
         serde_json::from_str(&text).map_err(|error| Refusal::Malformed(error.to_string()))
     }
 }
@@ -48,12 +49,6 @@ pub(super) fn ok(body: &impl Serialize) -> Outcome<Response> {
 
 pub(super) fn with_json(status: StatusCode, body: &impl Serialize) -> Response {
     http::response(status, JSON, serde_json::to_vec(body).expect("the maps in responses have texts as keys"))
-}
-
-pub(super) fn empty(status: StatusCode) -> Response {
-    let mut response = Response::default();
-    *response.status_mut() = status;
-    response
 }
 
 pub(super) fn error(status: StatusCode, message: &str) -> Response {

@@ -1,12 +1,12 @@
 //! Routes for connectors, their configs and their tasks.
 
-use super::call::{Call, empty, ok, with_json};
+use super::call::{Call, ok, with_json};
 use super::status::{ConnectorStatus, type_of};
 use crate::Properties;
 use crate::herd::{Draft, Failing, Herd, Outcome, Refusal};
 use crate::store::config::{Connector, TargetState};
 use ottla_net::http::header::LOCATION;
-use ottla_net::http::{self, Response, StatusCode};
+use ottla_net::http::{self, Response, StatusCode, empty};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json, json};
 use std::collections::BTreeMap;

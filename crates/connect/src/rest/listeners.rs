@@ -1,94 +1,84 @@
 //! The ports of the REST interface, and the URL by which other workers reach it.
 
-use super::routes::Audience::{self, Admins, Users, Workers};
-use super::{Access, Service};
+use super::routes::{Audience, ROUTES};
+use super::{Service, access};
 use crate::herd::{Failing, Herd, Outcome};
 use crate::options::Options;
 use ottla_host::Host;
-use ottla_host::net::Listener;
-use ottla_host::tasks::TaskHandle;
-use ottla_net::http::{Origin, Server};
-use ottla_net::tls::TlsSettings;
+use ottla_net::http::{HeaderMap, Origin};
+use ottla_web::{Access, Limits, Port, Ports, Routes};
 use std::sync::Arc;
 
-const CONNECTIONS_MAX: usize = 1024;
 /// The configs of all tasks of a connector travel in one request.
-const BODY_BYTES_MAX: usize = 8 << 20;
+const LIMITS: Limits = Limits { connections: 1024, body_bytes: 8 << 20 };
 
-pub(crate) struct Listeners(Vec<Port>);
-
-struct Port {
-    origin: Origin,
-    socket: Box<dyn Listener>,
-    server: Server,
-    audiences: &'static [Audience],
+/// The open ports, before the worker has joined its group.
+pub(crate) struct Listeners {
+    /// Those of `listeners`, then those of `admin.listeners`.
+    ports: Vec<Port>,
+    pub(crate) advertised: Origin,
+    access: Arc<Access>,
+    headers: HeaderMap,
 }
 
 impl Listeners {
     pub(crate) async fn open(host: &Host, options: &Options) -> Outcome<Listeners> {
-        let (mut ports, admin) = (Vec::new(), &options.worker.admin_listeners);
-        let audiences: &[Audience] = if admin.is_some() { &[Users, Workers] } else { &[Users, Workers, Admins] };
-        for url in &options.worker.listeners {
-            ports.push(Port::open(host, options, ("listeners", url), audiences).await?);
+        let mut ports = Vec::new();
+        let admin = options.worker.admin_listeners.as_deref().unwrap_or_default();
+        for (setting, urls) in [("listeners", &options.worker.listeners[..]), ("admin.listeners", admin)] {
+            let tls = options.tls(&format!("{setting}.https."));
+            for url in urls {
+                let verb = format!("listen on {url} ({setting})");
+                let origin =
+                    Origin::parse(url).ok_or("write it as http://HOST:PORT or https://HOST:PORT").failed_to(&verb)?;
+                ports.push(Port::open(host, &origin, LIMITS, |name| tls.get(name).cloned()).await.failed_to(&verb)?);
+            }
         }
-        for url in admin.as_deref().unwrap_or_default() {
-            ports.push(Port::open(host, options, ("admin.listeners", url), &[Admins]).await?);
-        }
-        Ok(Listeners(ports))
+        let advertised = advertised(host, options, &ports).await?;
+        let names = ports.iter().map(|port| &port.origin).chain([&advertised]).map(|origin| origin.host.clone());
+        let access = Arc::new(access::access(host, options, names)?);
+        Ok(Listeners { ports, advertised, access, headers: access::headers(options)? })
     }
 
-    /// Returns the addresses of `listeners`, then those of `admin.listeners`.
     pub(crate) fn origins(&self) -> Vec<Origin> {
-        self.0.iter().map(|port| port.origin.clone()).collect()
+        self.ports.iter().map(|port| port.origin.clone()).collect()
     }
 
-    /// As in Kafka, HTTP is preferred, and a listener without a host stands for the address of the machine's name.
-    pub(crate) async fn advertised(host: &Host, options: &Options, origins: &[Origin]) -> Outcome<Origin> {
-        let settings = &options.worker;
-        let wants_tls = settings.advertised_scheme.as_ref().map(|scheme| scheme.eq_ignore_ascii_case("https"));
-        let served = origins.iter().take(settings.listeners.len());
-        let best = served.min_by_key(|origin| origin.is_encrypted != wants_tls.unwrap_or(false));
-        let best = best.ok_or("it needs an address such as http://:8083").failed_to("read listeners")?;
-        let name = match settings.advertised_host.as_deref().filter(|name| !name.is_empty()).unwrap_or(&best.host) {
-            "" | "0.0.0.0" | "::" => machine_address(host).await,
-            name => name.to_owned(),
-        };
-        let port = settings.advertised_port.unwrap_or(best.port);
-        Ok(Origin { is_encrypted: wants_tls.unwrap_or(best.is_encrypted), host: name, port })
-    }
-
-    /// Serves each port until its task is aborted.
-    pub(crate) fn serve(self, herd: &Arc<Herd>, access: Access) -> Vec<Arc<dyn TaskHandle>> {
-        let access = Arc::new(access);
-        let serve = |Port { origin, socket, server, audiences }| {
-            let service = Service { herd: herd.clone(), access: access.clone(), scheme: origin.scheme(), audiences };
-            herd.host.tasks.spawn("rest listener", Box::pin(server.serve(socket, Arc::new(service))))
-        };
-        self.0.into_iter().map(serve).collect()
+    pub(crate) async fn serve(self, herd: &Arc<Herd>) -> Ports {
+        Box::pin(self.access.warn_if_open(&herd.client.admin(), "the REST interface of this worker")).await;
+        let settings = &herd.options.worker;
+        let mut ports = Ports::default();
+        for (index, port) in self.ports.into_iter().enumerate() {
+            let is_for_admins = index >= settings.listeners.len();
+            let served = ROUTES.iter().filter(|route| {
+                settings.admin_listeners.is_none() || (route.audience == Audience::Admins) == is_for_admins
+            });
+            let service = Service {
+                herd: herd.clone(),
+                access: self.access.clone(),
+                headers: self.headers.clone(),
+                scheme: port.origin.scheme(),
+                routes: Routes::new(served),
+            };
+            ports.serve(&*herd.host.tasks, port, Arc::new(service));
+        }
+        ports
     }
 }
 
-impl Port {
-    async fn open(
-        host: &Host,
-        options: &Options,
-        (setting, url): (&str, &str),
-        audiences: &'static [Audience],
-    ) -> Outcome<Port> {
-        let verb = format!("listen on {url} ({setting})");
-        let mut origin =
-            Origin::parse(url).ok_or("write it as http://HOST:PORT or https://HOST:PORT").failed_to(&verb)?;
-        let mut server = Server::new(host).connections_max(CONNECTIONS_MAX).body_bytes_max(BODY_BYTES_MAX);
-        if origin.is_encrypted {
-            let values = options.tls(&format!("{setting}.https."));
-            server = TlsSettings::read(&|name| values.get(name).cloned())
-                .and_then(|tls| server.tls(tls))
-                .failed_to(&verb)?;
-        }
-        let socket = origin.listen(host).await.failed_to(&verb)?;
-        origin.port = socket.local_addr().failed_to(&verb)?.port();
-        Ok(Port { origin, socket, server, audiences })
-    }
+/// As in Kafka, HTTP is preferred, and a listener without a host stands for the address of the machine's name.
+async fn advertised(host: &Host, options: &Options, ports: &[Port]) -> Outcome<Origin> {
+    let settings = &options.worker;
+    let wants_tls = settings.advertised_scheme.as_ref().map(|scheme| scheme.eq_ignore_ascii_case("https"));
+    let served = ports.iter().map(|port| &port.origin).take(settings.listeners.len());
+    let best = served.min_by_key(|origin| origin.is_encrypted != wants_tls.unwrap_or(false));
+    let best = best.ok_or("it needs an address such as http://:8083").failed_to("read listeners")?;
+    let name = match settings.advertised_host.as_deref().filter(|name| !name.is_empty()).unwrap_or(&best.host) {
+        "" | "0.0.0.0" | "::" => machine_address(host).await,
+        name => name.to_owned(),
+    };
+    let port = settings.advertised_port.unwrap_or(best.port);
+    Ok(Origin { is_encrypted: wants_tls.unwrap_or(best.is_encrypted), host: name, port })
 }
 
 async fn machine_address(host: &Host) -> String {

@@ -10,14 +10,15 @@ mod routes;
 mod status;
 mod worker;
 
-pub(crate) use access::Access;
 pub(crate) use connectors::NewConnector;
 pub(crate) use listeners::Listeners;
 
 use crate::herd::{Failing, Herd, Outcome, Refusal};
-use call::{Call, empty, error};
+use call::{Call, error};
+use ottla_client::admin::Operation;
 use ottla_net::http::header::{ALLOW, HOST, HeaderValue, LOCATION};
-use ottla_net::http::{self, Handler, Head, Method, Query, Request, Response, StatusCode};
+use ottla_net::http::{self, Handler, Head, HeaderMap, Method, Query, Request, Response, StatusCode, empty};
+use ottla_web::{Access, Matched, NoRoute, Rights, Routes, challenge, forwarded, is_preflight};
 use routes::{Audience, ROUTES, Route};
 use std::sync::Arc;
 use std::time::Duration;
@@ -30,61 +31,61 @@ const READ_BACK_MAX: Duration = Duration::from_secs(3);
 struct Service {
     herd: Arc<Herd>,
     access: Arc<Access>,
+    /// Those of `response.http.headers.config`.
+    headers: HeaderMap,
     scheme: &'static str,
-    audiences: &'static [Audience],
+    routes: Routes<Route>,
+}
+
+/// Returns the method and the path of each route.
+pub(crate) fn routes() -> Vec<(&'static str, String)> {
+    Routes::new(ROUTES).lines()
 }
 
 impl Handler for Service {
-    fn refusal(&self, head: &Head) -> Option<Response> {
+    async fn refusal(&self, head: &mut Head) -> Option<Response> {
         // Workers show a signature in place of a password. Their routes check it.
-        let is_signed =
-            self.route(&head.method, head.uri.path()).is_some_and(|(route, _)| route.audience == Audience::Workers);
-        let refusal = || if is_signed { None } else { self.access.refusal(head) };
-        Some(self.access.with_headers(&head.headers, self.access.preflight(head).or_else(refusal)?))
+        let found = self.routes.find(&head.method, head.uri.path());
+        let is_signed = found.is_ok_and(|found| found.route.audience == Audience::Workers);
+        let admitted = if is_signed { self.access.admit_node(head) } else { self.access.admit(head).await };
+        let response = match admitted {
+            Ok(()) => return is_preflight(head).then(|| empty(StatusCode::OK)),
+            Err(refusal) if refusal.status() == StatusCode::UNAUTHORIZED => {
+                http::response(refusal.status(), "text/plain", "User cannot access the resource.")
+            }
+            Err(refusal) => error(refusal.status(), &refusal.to_string()),
+        };
+        Some(challenge(&self.access.realm, response))
+    }
+
+    fn headers(&self, head: &Head) -> HeaderMap {
+        let mut headers = self.headers.clone();
+        for (name, value) in &self.access.sites.cors_headers(head) {
+            headers.append(name, value.clone());
+        }
+        headers
     }
 
     async fn respond(&self, request: Request) -> Response {
-        let Some((route, arguments)) = self.route(request.method(), request.uri().path()) else {
-            return self.access.with_headers(request.headers(), self.without_route(&request));
+        let Matched { route, parameters, .. } = match self.routes.find(request.method(), request.uri().path()) {
+            Ok(found) => found,
+            Err(missing) => return without_route(request.method(), missing),
         };
-        let call = Call { herd: self.herd.clone(), query: Query::parse(request.uri().query()), request, arguments };
+        let call = Call { herd: self.herd.clone(), query: Query::parse(request.uri().query()), request, parameters };
         let outcome = self.herd.host.within(REQUEST_TIMEOUT, Box::pin(handle(route, &call))).await;
         let outcome = outcome.unwrap_or_else(|| Err(Refusal::Failed("Request timed out".to_owned())));
         let mut response = outcome.unwrap_or_else(|refusal| refused(&call, &refusal));
         // The worker that has forwarded a request completes the response.
-        if call.query.get("forward").is_some() {
-            return response;
-        }
-        if let Some(location) = self.location(&call.request, &response) {
+        if call.query.get("forward").is_none()
+            && let Some(location) = self.location(&call.request, &response)
+        {
             response.headers_mut().insert(LOCATION, location);
         }
-        self.access.with_headers(call.request.headers(), response)
+        response
     }
 }
 
 impl Service {
-    fn routes_of(&self, path: &str) -> impl Iterator<Item = (&'static Route, Vec<String>)> {
-        let segments = http::segments(path);
-        let served = ROUTES.iter().filter(|route| self.audiences.contains(&route.audience));
-        served.filter_map(move |route| Some((route, route.arguments(segments.as_ref()?)?)))
-    }
-
-    fn route(&self, method: &Method, path: &str) -> Option<(&'static Route, Vec<String>)> {
-        let method = if method == Method::HEAD { "GET" } else { method.as_str() };
-        self.routes_of(path).find(|(route, _)| route.method == method)
-    }
-
-    fn without_route(&self, request: &Request) -> Response {
-        let methods: Vec<&str> = self.routes_of(request.uri().path()).map(|(route, _)| route.method).collect();
-        let mut response = match *request.method() {
-            _ if methods.is_empty() => return error(StatusCode::NOT_FOUND, call::NO_ROUTE),
-            Method::OPTIONS => empty(StatusCode::OK),
-            _ => error(StatusCode::METHOD_NOT_ALLOWED, "HTTP 405 Method Not Allowed"),
-        };
-        response.headers_mut().extend(methods.join(",").parse().ok().map(|methods| (ALLOW, methods)));
-        response
-    }
-
     /// Returns the `Location` of a response as a whole URL.
     fn location(&self, request: &Request, response: &Response) -> Option<HeaderValue> {
         let (host, path) = (request.headers().get(HOST)?, response.headers().get(LOCATION)?);
@@ -92,7 +93,33 @@ impl Service {
     }
 }
 
+fn without_route(method: &Method, missing: NoRoute) -> Response {
+    let NoRoute::Method(methods) = missing else { return error(StatusCode::NOT_FOUND, call::NO_ROUTE) };
+    let mut response = match *method {
+        Method::OPTIONS => empty(StatusCode::OK),
+        _ => error(StatusCode::METHOD_NOT_ALLOWED, "HTTP 405 Method Not Allowed"),
+    };
+    response.headers_mut().extend(methods.join(",").parse().ok().map(|methods| (ALLOW, methods)));
+    response
+}
+
+/// Checks the rights of a Kafka user. Each worker that a request passes does so.
+async fn permit(route: &Route, call: &Call) -> Outcome {
+    if route.audience == Audience::Anyone {
+        return Ok(());
+    }
+    let topic = call.herd.options.group().map(|group| group.config_topic.as_str());
+    let rights = Rights::of(&call.request).on_state(topic).await.failed_to("ask the brokers for the user's rights")?;
+    let (operation, text) = match (topic, route.method) {
+        (None, _) => (Operation::Alter, "A standalone worker takes the right Alter on the cluster."),
+        (Some(_), "GET") => (Operation::Read, "This takes the right Read on the workers' config.storage.topic."),
+        (Some(_), _) => (Operation::Write, "This takes the right Write on the workers' config.storage.topic."),
+    };
+    rights.allows(operation).then_some(()).ok_or(Refusal::Forbidden(text))
+}
+
 async fn handle(route: &Route, call: &Call) -> Outcome<Response> {
+    permit(route, call).await?;
     if route.path.starts_with("/connectors") {
         call.herd.ready().await;
     }
@@ -113,7 +140,7 @@ async fn forward(call: &Call, url: String) -> Outcome<Response> {
     if !is_first_hop && !call.query.flag("forward") {
         return Err(Refusal::Elsewhere(url));
     }
-    let (mut request, uri) = (call.request.clone(), call.request.uri());
+    let (mut request, uri) = (forwarded(&call.request), call.request.uri());
     let others =
         uri.query().into_iter().flat_map(|query| query.split('&')).filter(|pair| !pair.starts_with("forward="));
     let target = others.fold(format!("{}?forward={is_first_hop}", uri.path()), |target, pair| target + "&" + pair);
@@ -134,7 +161,7 @@ fn refused(call: &Call, refusal: &Refusal) -> Response {
         Refusal::Exists(_) | Refusal::NoLeader | Refusal::Stale | Refusal::Elsewhere(_) => StatusCode::CONFLICT,
         Refusal::Malformed(_) => StatusCode::INTERNAL_SERVER_ERROR,
         Refusal::Failed(text) => {
-            let text = call.arguments.first().map_or_else(|| text.clone(), |name| call.herd.conceal(name, text));
+            let text = call.parameters.get("name").map_or_else(|| text.clone(), |name| call.herd.conceal(name, text));
             tracing::warn!(error = text, "{} {} has failed", call.request.method(), call.request.uri().path());
             return error(StatusCode::INTERNAL_SERVER_ERROR, &text);
         }

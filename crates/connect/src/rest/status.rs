@@ -1,12 +1,12 @@
 //! Routes that show and change the states of connectors and tasks.
 
-use super::call::{Call, empty, ok, with_json};
+use super::call::{Call, ok, with_json};
 use crate::catalogue::PluginType;
 use crate::herd::{Herd, Outcome, Refusal};
 use crate::store::Job;
 use crate::store::config::{Connector, Restart, TargetState};
 use crate::store::status::{JobState, Status};
-use ottla_net::http::{Response, StatusCode};
+use ottla_net::http::{Response, StatusCode, empty};
 use serde::Serialize;
 use serde_json::json;
 

@@ -1,12 +1,12 @@
 //! Routes about the worker itself: version, health, metrics and log levels.
 
-use super::call::{Call, empty, ok, with_json};
+use super::call::{Call, ok, with_json};
 use super::connectors::draft;
 use crate::KAFKA_VERSION;
 use crate::herd::{Outcome, Refusal};
 use ottla_host::metric::{CONTENT_TYPE, Registry, Scrape};
 use ottla_host::real::ProcessMetrics;
-use ottla_net::http::{self, Response, StatusCode};
+use ottla_net::http::{self, Response, StatusCode, empty};
 use serde_json::json;
 use std::time::Duration;
 

@@ -8,7 +8,7 @@ pub use process::LOGGERS;
 use crate::catalogue::Catalogue;
 use crate::herd::{Failing, Herd, Outcome, Refusal};
 use crate::options::{Mode, Options};
-use crate::rest::{Access, Listeners};
+use crate::rest::Listeners;
 use crate::task::{Runner, Setup};
 use crate::{Connector, Properties, Sink, Source};
 use ottla_host::Host;
@@ -83,19 +83,25 @@ impl Worker {
         Box::pin(self.open(host, options, settings)).await.map_err(|refusal| hide(refusal.to_string()))
     }
 
+    /// Returns the method and the path of each route of the REST interface.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn routes() -> Vec<(&'static str, String)> {
+        crate::rest::routes()
+    }
+
     async fn open(self, host: Host, options: Options, settings: Properties) -> Outcome<RunningWorker> {
-        let access = Access::read(&host, &options.worker)?;
         let runner = self.into_runner(&host, &options, settings).await?;
         let listeners = Listeners::open(&host, &options).await?;
         let origins = listeners.origins();
-        let advertised = Listeners::advertised(&host, &options, &origins).await?;
+        let advertised = listeners.advertised.clone();
         let herd = Arc::new(Box::pin(Herd::open(host, options, runner, &advertised)).await?);
-        let servers = listeners.serve(&herd, access);
+        let ports = listeners.serve(&herd).await;
         tracing::info!("the REST interface is at {advertised}");
         let ((stop, stopped), (sender, outcome), running) = (oneshot::channel(), watch::channel(None), herd.clone());
         let work = async move {
             let outcome = running.run(async { stopped.await.unwrap_or_default() }).await;
-            servers.iter().for_each(|server| server.abort());
+            ports.close();
             sender.send_replace(Some(outcome));
         };
         herd.host.tasks.spawn("connect worker", Box::pin(work));
