@@ -5,7 +5,9 @@ use ottla_client::{CallError, CommitError, ConnectError, ConsumeError, RequestEr
 use ottla_net::http::StatusCode;
 use ottla_schema::client::ClientError;
 use ottla_search::SearchError;
+use ottla_web::json::TooManyValues;
 use ottla_web::login::LoginError;
+use ottla_web::{Foreign, ParseError};
 use ottla_wire::ErrorCode;
 use serde_json::{Value, json};
 use std::fmt::Display;
@@ -186,6 +188,27 @@ impl From<SearchError> for RestError {
         match error {
             SearchError::Invalid(text) => RestError::bad(text),
             SearchError::Kafka(error) => error.into(),
+        }
+    }
+}
+
+impl From<Foreign> for RestError {
+    fn from(error: Foreign) -> RestError {
+        RestError::new(FORBIDDEN, error)
+    }
+}
+
+impl From<TooManyValues> for RestError {
+    fn from(error: TooManyValues) -> RestError {
+        RestError::new(TOO_LARGE, error)
+    }
+}
+
+impl From<ParseError> for RestError {
+    fn from(error: ParseError) -> RestError {
+        match error {
+            ParseError::Abandoned => RestError::new(GONE, error),
+            ParseError::Panic(_) => RestError::new(KAFKA_ERROR, error),
         }
     }
 }

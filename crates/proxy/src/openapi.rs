@@ -3,8 +3,11 @@
 use super::format::{Format, V2_MEDIA_TYPE};
 use super::request::Route;
 use super::{v2, v3};
+use ottla_web::Route as _;
 use serde_json::{Map, Value, json};
 
+/// Where the description is served, without a login.
+pub(super) const PATH: &str = "/openapi.json";
 const BODIES: &str = include_str!("bodies.json");
 const NUMBERS: [&str; 6] = ["broker_id", "partition_id", "partition", "limit", "timeout", "max_bytes"];
 
@@ -12,7 +15,7 @@ const NUMBERS: [&str; 6] = ["broker_id", "partition_id", "partition", "limit", "
 pub(super) fn description() -> String {
     let mut paths = Map::new();
     for route in v3::ROUTES.iter().chain(v2::ROUTES) {
-        let path = paths.entry(format!("/{}", route.segments().collect::<Vec<_>>().join("/"))).or_insert(Value::Null);
+        let path = paths.entry(route.path()).or_insert(Value::Null);
         path[route.method().to_ascii_lowercase()] = operation(route);
     }
     let lines: Vec<String> = paths.iter().map(|(path, operations)| format!("\"{path}\": {operations}")).collect();

@@ -2,86 +2,116 @@
 
 use super::error::{FORBIDDEN, NOT_FOUND, RestError, WRONG_MEDIA_TYPE, WRONG_METHOD};
 use super::format::{Format, V2_MEDIA_TYPE};
-use super::request::{Answer, Call, Route, add_cors_headers, admit, media_type, read_json};
+use super::request::{Answer, Call, Route, media_type, parse_json};
 use super::state::Service;
 use super::{openapi, v2, v3};
-use bytes::Bytes;
 use ottla_client::admin::ClusterId;
 use ottla_net::http::header::{self, HeaderValue};
 use ottla_net::http::{
-    Handler, Head, Method, Origin, Peer, Query, Request, Response, StatusCode, Upload, response, segments,
+    Handler, Head, HeaderMap, Method, Origin, Peer, Query, Request, Response, StatusCode, empty, response,
 };
-use ottla_web::login::Demand;
-use serde_json::Value;
+use ottla_web::json::measure;
+use ottla_web::login::{LoginRequirement, User};
+use ottla_web::{Matched, NoRoute, Origins, Route as _, Routes, Sites};
 use std::sync::Arc;
 
 const JSON: &str = "application/json";
+const REQUEST_HEADERS: &str = "X-Requested-With,Content-Type,Accept,Origin,Authorization,Last-Event-ID";
 
 /// The handler of a listener.
-pub(super) struct Port {
-    pub(super) service: Arc<Service>,
-    pub(super) demand: Demand,
+pub(super) struct Endpoint {
+    service: Arc<Service>,
+    requirement: LoginRequirement,
+    sites: Sites,
+    routes: Routes<Route>,
 }
 
-/// The path of a request.
-struct Target {
-    /// `/kafka` if v3 was called under it.
-    prefix: &'static str,
-    path: Vec<String>,
+/// Returns the table of the routes that are enabled. Those of v3 are also served under `/kafka`.
+pub(super) fn routes(is_enabled: impl Fn(&&Route) -> bool) -> Routes<Route> {
+    let of_v3 = || v3::ROUTES.iter().filter(&is_enabled);
+    Routes::new(of_v3().chain(v2::ROUTES.iter().filter(&is_enabled))).and_under("/kafka", of_v3())
 }
 
-impl Handler for Port {
+impl Handler for Endpoint {
+    async fn refusal(&self, head: &mut Head) -> Option<Response> {
+        Box::pin(self.admit(head)).await.unwrap_or_else(|error| Some(failure(head.uri.path(), &error)))
+    }
+
+    fn headers(&self, head: &Head) -> HeaderMap {
+        let mut headers = self.sites.cors_headers(head);
+        headers.insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
+        headers
+    }
+
+    fn is_streamed(&self, head: &Head) -> bool {
+        self.routes.find(&head.method, head.uri.path()).is_ok_and(|found| found.route.is_streamed)
+    }
+
     async fn respond(&self, request: Request) -> Response {
-        let (headers, target) = (request.headers().clone(), Target::of(&request));
-        let mut response =
-            Box::pin(self.serve(request, &target)).await.unwrap_or_else(|error| self.failure(&target, &error));
-        add_cors_headers(&self.service.config.options, &headers, response.headers_mut());
-        response.headers_mut().insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
-        response
-    }
-
-    fn is_streamed(&self, _: &Head) -> bool {
-        true
+        let uri = request.uri().clone();
+        let found = match self.routes.find(request.method(), uri.path()) {
+            Ok(found) if takes_records(found.route) && request.method() == Method::HEAD => {
+                return wrong_method(uri.path(), &["GET"]);
+            }
+            Ok(found) => found,
+            Err(NoRoute::Method(methods)) => return wrong_method(uri.path(), &methods),
+            Err(NoRoute::Path | NoRoute::Malformed) => {
+                return failure(uri.path(), &RestError::new(NOT_FOUND, "HTTP 404 Not Found"));
+            }
+        };
+        Box::pin(self.serve(request, found)).await.unwrap_or_else(|error| failure(uri.path(), &error))
     }
 }
 
-impl Port {
-    async fn serve(&self, request: Request, target: &Target) -> Result<Response, RestError> {
-        admit(&self.service.config.options, self.demand, request.headers())?;
+impl Endpoint {
+    pub(super) fn new(service: Arc<Service>, requirement: LoginRequirement) -> Endpoint {
+        let options = &service.config.options;
+        let advertised = options.advertised.iter().filter_map(|url| url.split('/').nth(2));
+        let bound = service.config.listeners.iter().map(|listener| listener.origin.host.as_str());
+        let named = options.hosts.iter().chain([&options.host_name]).map(String::as_str);
+        let sites = Sites {
+            origins: Origins::Listed(options.origins.clone()),
+            methods: options.methods.clone(),
+            headers: if options.headers.is_empty() { REQUEST_HEADERS } else { &options.headers }.to_owned(),
+            hosts: named.chain(advertised).chain(bound).map(str::to_owned).collect(),
+            hosts_setting: "ottla.allowed.hosts (inside a broker: ottla.rest.ottla.allowed.hosts)",
+        };
+        let routes = routes(|route| if route.is_v3() { options.has_v3 } else { options.has_v2 });
+        Endpoint { service, requirement, sites, routes }
+    }
+
+    /// Finds the user before the body is read, so a stranger's body takes no memory. Returns a response that needs no user.
+    async fn admit(&self, head: &mut Head) -> Result<Option<Response>, RestError> {
+        self.sites.check(head, self.requirement)?;
         // A browser sends its preflight request without a login.
-        if request.method() == Method::OPTIONS {
-            return Ok(empty(StatusCode::NO_CONTENT));
+        if head.method == Method::OPTIONS {
+            return Ok(Some(empty(StatusCode::NO_CONTENT)));
         }
-        if target.path == ["openapi.json"] && request.method() == Method::GET {
-            return Ok(response(StatusCode::OK, JSON, openapi::description()));
+        if head.uri.path() == openapi::PATH && head.method == Method::GET {
+            return Ok(Some(response(StatusCode::OK, JSON, openapi::description())));
         }
+        let peer = head.extensions.get::<Peer>().expect("the server adds the peer").address.ip();
+        let user = self.service.user(self.requirement, head.headers.get(header::AUTHORIZATION), peer).await?;
+        head.extensions.insert(user);
+        Ok(None)
+    }
+
+    async fn serve(&self, request: Request, found: Matched<Route>) -> Result<Response, RestError> {
+        let Matched { route, prefix, parameters } = found;
         let peer = *request.extensions().get::<Peer>().expect("the server adds the peer");
-        let user =
-            self.service.user(self.demand, request.headers().get(header::AUTHORIZATION), peer.address.ip()).await?;
-        let method = if request.method() == Method::HEAD { "GET" } else { request.method().as_str() };
-        let mut routes = self.routes(target).peekable();
-        routes.peek().ok_or_else(|| RestError::new(NOT_FOUND, "HTTP 404 Not Found"))?;
-        let found = routes
-            .find(|(route, _)| route.method() == method && !(takes_records(route) && request.method() == Method::HEAD));
-        let (route, names) = found.ok_or_else(|| RestError::new(WRONG_METHOD, "HTTP 405 Method Not Allowed"))?;
-        let (query, base) = (Query::parse(request.uri().query()), self.base(&request, &peer) + target.prefix);
-        let mut call = Call { service: self.service.clone(), user, request, names, query, body: Value::Null, base };
-        let outcome = run(route, &mut call).await;
+        let user = request.extensions().get::<Arc<User>>().expect("an admitted request has a user").clone();
+        let query = Query::parse(request.uri().query());
+        let base = self.base(&request, &peer) + prefix;
+        let mut call =
+            Call { service: self.service.clone(), user, request, parameters, query, body: Arc::default(), base };
+        let outcome = run(route, &self.service, &mut call).await;
         audit(route, &call, &peer, outcome.as_ref().err());
         let status = StatusCode::from_u16(route.status).expect("routes have valid statuses");
         Ok(match outcome? {
             Answer::Empty => empty(status),
-            Answer::Json(json) => response(status, target.media_type(), json.to_string()),
+            Answer::Json(json) => response(status, if route.is_v3() { JSON } else { V2_MEDIA_TYPE }, json.to_string()),
             Answer::Raw(response) => response,
         })
-    }
-
-    /// Returns the enabled routes with this path, each with the values of its parameters.
-    fn routes(&self, target: &Target) -> impl Iterator<Item = (&'static Route, Vec<(&'static str, String)>)> {
-        let options = &self.service.config.options;
-        let (routes, is_enabled) =
-            if target.is_v3() { (v3::ROUTES, options.has_v3) } else { (v2::ROUTES, options.has_v2) };
-        routes.iter().filter(move |_| is_enabled).filter_map(|route| Some((route, route.matched(&target.path)?)))
     }
 
     /// Returns the scheme and the host by which clients reach this node.
@@ -98,58 +128,40 @@ impl Port {
             (None, None) => own(peer.local.ip().to_string()).to_string(),
         }
     }
-
-    fn failure(&self, target: &Target, error: &RestError) -> Response {
-        let mut response = response(error.status(), target.media_type(), error.to_json().to_string());
-        let (name, value) = match error.status() {
-            StatusCode::UNAUTHORIZED => (header::WWW_AUTHENTICATE, "Basic realm=\"Kafka\"".to_owned()),
-            StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE => (header::RETRY_AFTER, "1".to_owned()),
-            StatusCode::METHOD_NOT_ALLOWED => {
-                (header::ALLOW, self.routes(target).map(|(route, _)| route.method()).collect::<Vec<_>>().join(", "))
-            }
-            _ => return response,
-        };
-        response.headers_mut().insert(name, value.try_into().expect("these texts are valid in a header"));
-        response
-    }
 }
 
-impl Target {
-    fn of(request: &Request) -> Target {
-        // A path with a bad escape matches no route.
-        let mut path = segments(request.uri().path()).unwrap_or_else(|| vec![String::new()]);
-        if path.first_chunk().is_some_and(|[first, second]| first == "kafka" && second == "v3") {
-            path.remove(0);
-            return Target { prefix: "/kafka", path };
-        }
-        Target { prefix: "", path }
-    }
-
-    fn is_v3(&self) -> bool {
-        self.path.first().is_some_and(|first| first == "v3")
-    }
-
-    fn media_type(&self) -> &'static str {
-        if self.is_v3() { JSON } else { V2_MEDIA_TYPE }
-    }
+fn failure(path: &str, error: &RestError) -> Response {
+    let is_v3 = path.trim_start_matches("/kafka").starts_with("/v3");
+    let response = response(error.status(), if is_v3 { JSON } else { V2_MEDIA_TYPE }, error.to_json().to_string());
+    ottla_web::challenge("Kafka", response)
 }
 
-/// Makes the checks that all routes share, reads the body, and runs the route.
-async fn run(route: &Route, call: &mut Call) -> Result<Answer, RestError> {
+fn wrong_method(path: &str, methods: &[&str]) -> Response {
+    let mut response = failure(path, &RestError::new(WRONG_METHOD, "HTTP 405 Method Not Allowed"));
+    response.headers_mut().extend(methods.join(", ").parse().ok().map(|methods| (header::ALLOW, methods)));
+    response
+}
+
+/// Makes the checks that all routes share, parses the body, and runs the route.
+async fn run(route: &Route, service: &Service, call: &mut Call) -> Result<Answer, RestError> {
     if route.method() != "GET" && !call.user.may_change {
         let text = format!("{} may only read, because ottla.console.editors does not name this user.", call.user.name);
         return Err(RestError::new(FORBIDDEN, text));
     }
+    let mut _room = None;
     if route.body.is_some() {
         let is_of_v2 = |given: &str| given == V2_MEDIA_TYPE || Format::of_media_type(given).is_some();
         if media_type(call.request.headers()).is_some_and(|given| given != JSON && (route.is_v3() || !is_of_v2(&given)))
         {
             return Err(RestError::new(WRONG_MEDIA_TYPE, "HTTP 415 Unsupported Media Type"));
         }
-        if !route.is_streamed
-            && let Some(upload) = Upload::take(&call.request)
-        {
-            call.body = read_json(&call.service.host, upload).await?;
+        let bytes = std::mem::take(call.request.body_mut());
+        if !bytes.trim_ascii().is_empty() {
+            let measured = measure(&bytes)?;
+            if let Ok(thousands @ 1..) = u32::try_from(measured.values / 1000) {
+                _room = service.thousand_values.acquire_many(thousands).await.ok();
+            }
+            call.body = Arc::new(parse_json(&bytes, &measured)?);
         }
     }
     if let Some(cluster) = call.optional("cluster_id")
@@ -172,10 +184,4 @@ fn audit(route: &Route, call: &Call, peer: &Peer, error: Option<&RestError>) {
         let (who, path, error_code) = (&call.user.principal, call.request.uri().path(), error.map(|error| error.code));
         tracing::info!(who, from = %peer.address.ip(), method = route.method(), path, error_code, "REST request");
     }
-}
-
-fn empty(status: StatusCode) -> Response {
-    let mut response = Response::new(Bytes::new());
-    *response.status_mut() = status;
-    response
 }

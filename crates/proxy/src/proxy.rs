@@ -1,12 +1,13 @@
 //! Starts and stops the listeners of a REST proxy.
 
-use super::port::Port;
+use super::port::{self, Endpoint};
+use super::request::BODY_BYTES_MAX;
 use super::settings::RestConfig;
 use super::state::Service;
-use ottla_host::tasks::TaskHandle;
 use ottla_host::{Host, Tasks};
-use ottla_net::http::{Origin, Server};
+use ottla_web::confluent::{Listener, tls_setting};
 use ottla_web::login::StoredUsers;
+use ottla_web::{Limits, Port, Ports};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -16,8 +17,7 @@ const STOP_TIME_MAX: Duration = Duration::from_secs(5);
 /// A running proxy. Dropping it closes its ports.
 pub struct RestProxy {
     service: Arc<Service>,
-    origins: Vec<Origin>,
-    tasks: Vec<Arc<dyn TaskHandle>>,
+    ports: Ports,
 }
 
 impl RestProxy {
@@ -41,49 +41,32 @@ impl RestProxy {
         stored: Option<StoredUsers>,
     ) -> Result<RestProxy, String> {
         let service = Arc::new(Service::new(host, config, stored)?);
-        let mut proxy = RestProxy { service, origins: Vec::new(), tasks: Vec::new() };
-        for (name, origin) in &config.listeners {
-            proxy
-                .listen(waiting, name, origin)
-                .await
-                .map_err(|error| format!("the REST proxy cannot serve {origin}: {error}"))?;
+        let limits = Limits { connections: config.options.connections_max, body_bytes: BODY_BYTES_MAX };
+        let mut ports = Ports::default();
+        for Listener { name, origin } in &config.listeners {
+            let unusable = |error| format!("the REST proxy cannot serve {origin}: {error}");
+            let endpoint = Endpoint::new(service.clone(), service.logins.requirement(origin).map_err(unusable)?);
+            let port = Port::open(host, origin, limits, |setting| tls_setting(&config.given, name, setting)).await;
+            ports.serve(waiting, port.map_err(|error| unusable(error.to_string()))?, Arc::new(endpoint));
         }
-        Ok(proxy)
+        Ok(RestProxy { service, ports })
+    }
+
+    /// Returns the method and the path of each route.
+    #[must_use]
+    pub fn routes() -> Vec<(&'static str, String)> {
+        port::routes(|_| true).lines()
     }
 
     /// Returns the URL of the first listener.
     #[must_use]
     pub fn url(&self) -> String {
-        self.origins.first().map(Origin::to_string).unwrap_or_default()
+        self.ports.url().to_owned()
     }
 
     /// Closes the ports, and ends the consumer instances.
     pub async fn stop(self) {
-        self.tasks.iter().for_each(|task| task.abort());
+        self.ports.close();
         self.service.host.within(STOP_TIME_MAX, self.service.instances.close()).await;
-    }
-
-    async fn listen(
-        &mut self,
-        waiting: &dyn Tasks,
-        name: &str,
-        origin: &Origin,
-    ) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
-        let Service { host, config, logins, .. } = &*self.service;
-        let port = Port { service: self.service.clone(), demand: logins.demand(origin)? };
-        let mut server = Server::new(host).connections_max(config.options.connections_max).responds_when_full();
-        if origin.is_encrypted {
-            server = server.tls(config.tls(name)?)?;
-        }
-        let socket = origin.listen(host).await?;
-        self.origins.push(Origin { port: socket.local_addr()?.port(), ..origin.clone() });
-        self.tasks.push(waiting.spawn("rest listener", Box::pin(server.serve(socket, Arc::new(port)))));
-        Ok(())
-    }
-}
-
-impl Drop for RestProxy {
-    fn drop(&mut self) {
-        self.tasks.iter().for_each(|task| task.abort());
     }
 }

@@ -3,8 +3,8 @@
 
 use ottla_client::config::{self, consumer, producer};
 use ottla_host::setting::{Kind, Setting, Settings, Valid};
-use ottla_net::http::Origin;
-use ottla_net::tls::{TlsError, TlsSettings};
+use ottla_web::ALLOWED_HOSTS;
+use ottla_web::confluent::Listener;
 use ottla_web::login::{LoginOptions, is_free_setting};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -43,6 +43,7 @@ ottla_host::settings! { #[derive(Clone)] pub(crate) struct Options {
     pub(crate) idle_max: Duration = Setting::new("consumer.instance.timeout.ms", Kind::Int, "300000").valid(Valid::AtLeast(1)).doc("Time without a request after which a consumer instance ends."),
     pub(crate) instances_max: usize = Setting::new("ottla.consumer.instances.max", Kind::Int, "1000").valid(Valid::AtLeast(0)).doc("Most consumer instances."),
     pub(crate) connections_max: usize = Setting::new("ottla.connections.max", Kind::Int, "1000").valid(Valid::AtLeast(1)).doc("Most connections of a listener."),
+    pub(crate) hosts: Vec<String> = ALLOWED_HOSTS,
     pub(crate) origins: Vec<String> = Setting::new("access.control.allow.origin", Kind::List, "").doc("Origins of web pages that may call, or `*`."),
     pub(crate) methods: String = Setting::new("access.control.allow.methods", Kind::String, "").doc("Methods that those pages may use. If empty: `GET,POST,HEAD`."),
     pub(crate) headers: String = Setting::new("access.control.allow.headers", Kind::String, "").doc("Headers that those pages may send. If empty: those that the routes read."),
@@ -75,8 +76,7 @@ ottla_host::settings! { #[derive(Clone)] pub(crate) struct Options {
 #[derive(Clone)]
 pub struct RestConfig {
     pub(crate) options: Options,
-    /// Each listener with the name by which its TLS settings are found.
-    pub(crate) listeners: Vec<(String, Origin)>,
+    pub(crate) listeners: Vec<Listener>,
     /// Settings of the connections to brokers.
     pub(crate) client: Texts,
     pub(crate) producer: Texts,
@@ -96,7 +96,7 @@ impl RestConfig {
         let default = [format!("http://localhost:{}", options.port)];
         let urls = if options.listeners.is_empty() { &default[..] } else { &options.listeners };
         let config = RestConfig {
-            listeners: urls.iter().map(|url| listener(url, &options.protocols)).collect::<Result<_, _>>()?,
+            listeners: urls.iter().map(|url| Listener::parse(url, &options.protocols)).collect::<Result<_, _>>()?,
             client: client(given)?,
             producer: of_client(given, "producer.", producer::ROWS)?,
             consumer: of_client(given, "consumer.", consumer::ROWS)?,
@@ -127,29 +127,6 @@ impl RestConfig {
         let unknown = self.given.keys().filter(|name| !is_read(name));
         unknown.map(|name| format!("unknown setting {name} of the REST proxy is ignored")).collect()
     }
-
-    /// Returns the TLS settings of a listener: `listener.name.NAME.ssl.*`, or else `ssl.*`.
-    pub(crate) fn tls(&self, listener: &str) -> Result<TlsSettings, TlsError> {
-        let prefix = format!("listener.name.{}.", listener.to_ascii_lowercase());
-        let given = |name: &str| self.given.get(&format!("{prefix}{name}")).or_else(|| self.given.get(name));
-        TlsSettings::read(&|name| {
-            if name != "ssl.client.auth" {
-                return given(name).cloned();
-            }
-            let value = given("ssl.client.authentication").or_else(|| given(name))?.to_ascii_lowercase();
-            Some(value.replace("true", "required").replace("false", "none"))
-        })
-    }
-}
-
-fn listener(url: &str, protocols: &[String]) -> Result<(String, Origin), String> {
-    let (name, address) = url.split_once("://").unwrap_or_default();
-    let mapped =
-        protocols.iter().filter_map(|pair| pair.split_once(':')).find(|pair| pair.0.eq_ignore_ascii_case(name));
-    let origin = Origin::parse(&format!("{}://{address}", mapped.map_or(name, |(_, scheme)| scheme)));
-    let wrong =
-        || format!("listeners takes http://HOST:PORT, https://HOST:PORT and names of listener.protocol.map, not {url}");
-    Ok((name.to_owned(), origin.ok_or_else(wrong)?))
 }
 
 /// Returns the settings that begin with `prefix`, without it.
@@ -230,7 +207,7 @@ mod tests {
             parse("producer.ssl.protocol=TLSv1.3 producer.linger.ms=7 consumer.request.timeout.ms=9 prot=1").unwrap();
         assert_eq!([&config.client["bootstrap.servers"], &config.client["ssl.protocol"]], ["a:1,b:2", "TLSv1.3"]);
         assert_eq!((config.producer.len(), config.consumer.len()), (1, 0));
-        assert_eq!(config.listeners[0].1.to_string(), "http://localhost:8082");
+        assert_eq!(config.listeners[0].origin.to_string(), "http://localhost:8082");
         assert_eq!(config.warnings(), ["unknown setting prot of the REST proxy is ignored"]);
     }
 

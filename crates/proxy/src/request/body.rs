@@ -1,14 +1,13 @@
-//! Reads the body of a request. That happens after the login, so a stranger's body takes no memory.
+//! The body of a request.
 
-use super::json;
-use crate::error::{RestError, TOO_LARGE};
+use crate::error::RestError;
 use ottla_host::Host;
 use ottla_net::http::{HeaderMap, Upload, header};
+use ottla_web::json::Measured;
 use serde_json::Value;
 use std::time::Duration;
 
 pub(crate) const BODY_BYTES_MAX: usize = 16 << 20;
-const BODY_TIME_MAX: Duration = Duration::from_secs(100);
 /// Time for which a refused body is read on. Closing with unread bytes resets the connection and loses the response.
 const DISCARD_TIME_MAX: Duration = Duration::from_secs(10);
 
@@ -18,27 +17,13 @@ pub(crate) fn media_type(headers: &HeaderMap) -> Option<String> {
     Some(text.split(';').next()?.trim().to_ascii_lowercase())
 }
 
-/// Returns the whole body, or null if it is empty.
-pub(crate) async fn read_json(host: &Host, mut upload: Upload) -> Result<Value, RestError> {
-    let mut bytes = Vec::new();
-    let reading = async {
-        while bytes.len() <= BODY_BYTES_MAX
-            && let Some(piece) = upload.next().await?
-        {
-            bytes.extend_from_slice(&piece);
-        }
-        std::io::Result::Ok(())
-    };
-    let read = host.within(BODY_TIME_MAX, reading).await;
-    read.and_then(Result::ok).ok_or_else(|| RestError::bad("The request body is incomplete."))?;
-    if bytes.len() > BODY_BYTES_MAX {
-        discard(host, upload).await;
-        return Err(RestError::new(TOO_LARGE, format_args!("The request body is larger than {BODY_BYTES_MAX} bytes.")));
+/// Parses a text that was measured, unless that would change a number.
+pub(crate) fn parse_json(bytes: &[u8], measured: &Measured) -> Result<Value, RestError> {
+    if let Some(text) = &measured.rounded {
+        let remedy = "Send such JSON as STRING or BINARY.";
+        return Err(RestError::bad(format_args!("The integer {text:.40} needs more than 64 bits. {remedy}")));
     }
-    if bytes.trim_ascii().is_empty() {
-        return Ok(Value::Null);
-    }
-    json::parse(&bytes)
+    serde_json::from_slice(bytes).map_err(|error| RestError::bad(format_args!("Error processing JSON: {error}")))
 }
 
 /// Reads and drops the rest of a body.

@@ -5,6 +5,7 @@ use crate::error::RestError;
 use crate::state::Service;
 use ottla_client::Admin;
 use ottla_net::http::{Query, Request, Response};
+use ottla_web::Parameters;
 use ottla_web::login::User;
 use serde_json::Value;
 use std::sync::Arc;
@@ -18,10 +19,10 @@ pub(crate) struct Call {
     pub(crate) service: Arc<Service>,
     pub(crate) user: Arc<User>,
     pub(crate) request: Request,
-    pub(crate) names: Vec<(&'static str, String)>,
+    pub(crate) parameters: Parameters,
     pub(crate) query: Query,
     /// Null if the body is empty.
-    pub(crate) body: Value,
+    pub(crate) body: Arc<Value>,
     /// Scheme, host and prefix with which the links of the response begin.
     pub(crate) base: String,
 }
@@ -38,7 +39,7 @@ pub(crate) type Outcome = Result<Answer, RestError>;
 impl Call {
     /// Returns a parameter of the path, or None if the route lacks it.
     pub(crate) fn optional(&self, name: &str) -> Option<&str> {
-        self.names.iter().find(|(known, _)| *known == name).map(|(_, value)| value.as_str())
+        self.parameters.get(name)
     }
 
     pub(crate) fn name(&self, name: &str) -> &str {

@@ -3,16 +3,15 @@
 mod body;
 mod call;
 mod fields;
-mod json;
 mod offsets;
 mod route;
-mod sites;
 mod splitter;
+mod subjects;
 
-pub(crate) use body::{BODY_BYTES_MAX, discard, media_type, read_json};
+pub(crate) use body::{BODY_BYTES_MAX, discard, media_type, parse_json};
 pub(crate) use call::{Answer, Call, Outcome};
 pub(crate) use fields::Fields;
 pub(crate) use offsets::offset_at;
 pub(crate) use route::{Route, route};
-pub(crate) use sites::{add_cors_headers, admit};
 pub(crate) use splitter::Splitter;
+pub(crate) use subjects::Subjects;

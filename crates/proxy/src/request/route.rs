@@ -36,10 +36,6 @@ impl Route {
         Route { is_streamed: true, ..self }
     }
 
-    pub(crate) fn method(&self) -> &'static str {
-        self.line.split(' ').next().unwrap_or_default()
-    }
-
     /// Returns the segments of the path. `~` in the line stands for the path of a cluster.
     pub(crate) fn segments(&self) -> impl Iterator<Item = &'static str> + use<> {
         let path = self.line.split([' ', '?']).nth(1).unwrap_or_default();
@@ -54,18 +50,15 @@ impl Route {
     pub(crate) fn is_v3(&self) -> bool {
         self.segments().next() == Some("v3")
     }
+}
 
-    /// Returns the parameters of the path with their values, or None if the route has another path.
-    pub(crate) fn matched(&self, path: &[String]) -> Option<Vec<(&'static str, String)>> {
-        let (mut names, mut given) = (Vec::new(), path.iter());
-        for segment in self.segments() {
-            match (segment.strip_prefix('{'), given.next()?) {
-                (Some(name), value) => names.push((name.trim_end_matches('}'), value.clone())),
-                (None, value) if value == segment => {}
-                (None, _) => return None,
-            }
-        }
-        given.next().is_none().then_some(names)
+impl ottla_web::Route for Route {
+    fn method(&self) -> &'static str {
+        self.line.split(' ').next().unwrap_or_default()
+    }
+
+    fn path(&self) -> String {
+        format!("/{}", self.segments().collect::<Vec<_>>().join("/"))
     }
 }
 

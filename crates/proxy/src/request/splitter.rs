@@ -1,7 +1,8 @@
 //! Cuts a stream of concatenated JSON objects into single ones, however the bytes arrive.
 
-use super::json;
+use super::parse_json;
 use crate::error::{RestError, TOO_LARGE};
+use ottla_web::json::measure;
 use serde_json::Value;
 
 /// The bytes that have arrived, and how far they were scanned.
@@ -56,7 +57,7 @@ impl Splitter {
             }
             if self.depth == 0 && self.start < self.scanned {
                 let object = &self.buffer[std::mem::replace(&mut self.start, self.scanned)..self.scanned];
-                return json::parse(object).map(Some);
+                return parse_json(object, &measure(object)?).map(Some);
             }
         }
         Ok(None)

@@ -12,17 +12,27 @@ pub(crate) use schemas::{Naming, Writer};
 use super::error::RestError;
 use super::settings::RestConfig;
 use instances::Instances;
-use ottla_host::Host;
+use ottla_host::{Host, Monotonic};
 use ottla_net::http::header::HeaderValue;
 use ottla_schema::client::RegistryClient;
 use ottla_search::Searches;
 use ottla_search::display::Masks;
-use ottla_web::login::{Demand, Logins, StoredUsers, User};
+use ottla_web::login::{LoginRequirement, Logins, StoredUsers, User};
+use ottla_web::{Parsers, has_authorizer};
+use parking_lot::Mutex;
 use producers::Producers;
 use schemas::Schemas;
 use std::net::IpAddr;
 use std::sync::Arc;
-use tokio::sync::OnceCell;
+use std::time::Duration;
+use tokio::sync::{OnceCell, Semaphore};
+
+/// Threads that parse schemas and check values, and requests of v2 whose records they encode at once.
+const PARSERS: usize = 2;
+/// Thousands of JSON values that the bodies of all requests may have in memory together.
+const THOUSAND_VALUES_MAX: usize = 2048;
+/// Time after which a cluster without an authorizer is asked again whether it has one.
+const AUTHORIZER_AGE_MAX: Duration = Duration::from_secs(5);
 
 /// The state that all listeners of a proxy share. It connects to nothing before the first request.
 pub(crate) struct Service {
@@ -33,7 +43,14 @@ pub(crate) struct Service {
     pub(crate) schemas: Schemas,
     pub(crate) instances: Arc<Instances>,
     pub(crate) searches: Searches,
+    /// Like `schemas`, but it registers nothing.
+    pub(crate) known_schemas: Schemas,
+    pub(crate) parsers: Parsers,
+    pub(crate) encoders: Semaphore,
+    pub(crate) thousand_values: Semaphore,
     anonymous: OnceCell<Arc<User>>,
+    /// Whether the cluster has an authorizer, and when it was asked. A leaf lock.
+    authorizer: Mutex<Option<(bool, Monotonic)>>,
 }
 
 impl Service {
@@ -47,20 +64,46 @@ impl Service {
             schemas: Schemas::new(host, registry()?, config),
             instances: Arc::new(Instances::new(host, &config.options)),
             searches: Searches::new(host.clone(), Masks::default(), registry()?),
+            known_schemas: known_schemas(host, config)?,
+            parsers: Parsers::new(host, PARSERS),
+            encoders: Semaphore::new(PARSERS),
+            thousand_values: Semaphore::new(THOUSAND_VALUES_MAX),
             anonymous: OnceCell::new(),
+            authorizer: Mutex::default(),
         })
     }
 
     /// Returns the user as whom a request reaches the brokers.
     pub(crate) async fn user(
         &self,
-        demand: Demand,
+        requirement: LoginRequirement,
         authorization: Option<&HeaderValue>,
         peer: IpAddr,
     ) -> Result<Arc<User>, RestError> {
-        Ok(match demand {
-            Demand::Nothing => self.anonymous.get_or_try_init(|| Box::pin(self.logins.anonymous())).await?.clone(),
-            Demand::Login => Box::pin(self.logins.of_header(authorization, peer)).await?,
+        Ok(match requirement {
+            LoginRequirement::Nothing => {
+                self.anonymous.get_or_try_init(|| Box::pin(self.logins.anonymous())).await?.clone()
+            }
+            LoginRequirement::Login => Box::pin(self.logins.of_header(authorization, peer)).await?,
         })
     }
+
+    /// Returns whether ACLs hold in the cluster.
+    pub(crate) async fn has_authorizer(&self, user: &User) -> Result<bool, RestError> {
+        let now = self.host.clock.monotonic();
+        if let Some((has, _)) = self.authorizer.lock().filter(|(has, at)| *has || now.since(*at) < AUTHORIZER_AGE_MAX) {
+            return Ok(has);
+        }
+        let has = Box::pin(has_authorizer(&user.client.admin())).await?;
+        *self.authorizer.lock() = Some((has, now));
+        Ok(has)
+    }
+}
+
+fn known_schemas(host: &Host, config: &RestConfig) -> Result<Schemas, String> {
+    let client = config.registry.clone().map(|mut settings| {
+        settings.insert("auto.register.schemas".to_owned(), "false".to_owned());
+        RegistryClient::new(&settings).map_err(|fault| fault.0)
+    });
+    Ok(Schemas::new(host, client.transpose()?, config))
 }

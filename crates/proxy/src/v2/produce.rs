@@ -6,11 +6,11 @@ use crate::error::{
     WRONG_MEDIA_TYPE,
 };
 use crate::format::{Format, V2_MEDIA_TYPE};
-use crate::request::{Answer, Call, Fields, Outcome, media_type};
+use crate::request::{Answer, Call, Fields, Outcome, Subjects, media_type};
 use crate::state::{Outgoing, Writer};
 use ottla_client::data::Part;
 use ottla_client::{Delivery, SendError};
-use ottla_net::http::{StatusCode, response};
+use ottla_net::http::{StatusCode, disconnected, response};
 use ottla_schema::client::Wanted;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -27,18 +27,44 @@ struct Encoder {
     writer: Option<Arc<Writer>>,
 }
 
+/// The records of a request, ready for the producer.
+struct Encoded {
+    records: Vec<Outgoing>,
+    key_schema_id: Option<i32>,
+    value_schema_id: Option<i32>,
+}
+
 pub(super) async fn produce(call: &Call) -> Outcome {
     let format = media_type(call.request.headers()).map_or(Some(Format::Binary), |given| Format::of_media_type(&given));
     let format = format.ok_or_else(|| RestError::new(WRONG_MEDIA_TYPE, "HTTP 415 Unsupported Media Type"))?;
-    let fields = call.fields()?.only(&FIELDS)?;
-    let records = fields.objects("records")?;
-    if records.is_empty() {
+    if call.fields()?.only(&FIELDS)?.objects("records")?.is_empty() {
         return Err(RestError::new(UNPROCESSABLE, "records must not be empty"));
     }
     let partition = call.optional("partition_id").map(|_| call.number("partition_id")).transpose()?;
-    let (keys, values) = (Encoder::new(call, Part::Key, format).await?, Encoder::new(call, Part::Value, format).await?);
+    let encoding = Box::pin(encode_all(Subjects::of(call), call.body.clone(), format, partition));
+    let Encoded { records, key_schema_id, value_schema_id } = match format {
+        Format::Registered(_) => call.service.parsers.run(disconnected(&call.request), encoding).await??,
+        Format::Binary | Format::Json | Format::Text => encoding.await?,
+    };
+    let (status, offsets) = results(queue(call, &records).await?).await;
+    let json = json!({"offsets": offsets, "key_schema_id": key_schema_id, "value_schema_id": value_schema_id});
+    Ok(Answer::Raw(response(status, V2_MEDIA_TYPE, json.to_string())))
+}
+
+async fn encode_all(
+    subjects: Subjects,
+    body: Arc<Value>,
+    format: Format,
+    partition: Option<i32>,
+) -> Result<Encoded, RestError> {
+    let fields = Fields::of(&body)?;
+    let keys = Encoder::new(&subjects, fields, Part::Key, format).await?;
+    let values = Encoder::new(&subjects, fields, Part::Value, format).await?;
+    let has_schemas = matches!(format, Format::Registered(_));
+    let _turn = if has_schemas { subjects.service.encoders.acquire().await.ok() } else { None };
+    let mut records = Vec::new();
     let mut bytes = 0;
-    let encode = |record: Fields<'_>| {
+    for record in fields.objects("records")? {
         let partition = record.only(&["key", "value", "partition"])?.get("partition")?.or(partition);
         let (key, value) = (keys.encode(record)?, values.encode(record)?);
         bytes += key.iter().chain(&value).map(Vec::len).sum::<usize>();
@@ -46,12 +72,13 @@ pub(super) async fn produce(call: &Call) -> Outcome {
             let text = format!("The encoded records have more than {} MiB.", ENCODED_BYTES_MAX >> 20);
             return Err(RestError::new(TOO_LARGE, text));
         }
-        Ok(Outgoing { partition, key, value, ..Outgoing::default() })
-    };
-    let outgoing: Vec<Outgoing> = records.into_iter().map(encode).collect::<Result<_, RestError>>()?;
-    let (status, offsets) = results(queue(call, &outgoing).await?).await;
-    let json = json!({"offsets": offsets, "key_schema_id": keys.id(), "value_schema_id": values.id()});
-    Ok(Answer::Raw(response(status, V2_MEDIA_TYPE, json.to_string())))
+        records.push(Outgoing { partition, key, value, ..Outgoing::default() });
+        if has_schemas {
+            // The work ends here if its client has left.
+            tokio::task::yield_now().await;
+        }
+    }
+    Ok(Encoded { records, key_schema_id: keys.id(), value_schema_id: values.id() })
 }
 
 /// Hands the records to the producer in their order. The whole request fails only while none was queued.
@@ -101,8 +128,7 @@ async fn results(queued: Vec<Result<Delivery, SendError>>) -> (StatusCode, Vec<V
 }
 
 impl Encoder {
-    async fn new(call: &Call, part: Part, format: Format) -> Result<Encoder, RestError> {
-        let fields = call.fields()?;
+    async fn new(subjects: &Subjects, fields: Fields<'_>, part: Part, format: Format) -> Result<Encoder, RestError> {
         let wanted = match (format, fields.get(&format!("{part}_schema_id"))?, fields.get(&format!("{part}_schema"))?) {
             (Format::Registered(_), Some(id), None) => Wanted::Id(id),
             (Format::Registered(format), None, Some(text)) => Wanted::Text(format, text),
@@ -111,7 +137,7 @@ impl Encoder {
             }
             _ => return Ok(Encoder { part, format, writer: None }),
         };
-        let writer = call.service.schemas.writer((call.name("topic_name"), part), None, &wanted).await?;
+        let writer = subjects.writer(part, None, &wanted).await?;
         Ok(Encoder { part, format, writer: Some(writer) })
     }
 

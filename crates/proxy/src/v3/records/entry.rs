@@ -1,12 +1,13 @@
 //! One record of a request to produce, from its JSON to its result.
 
-use crate::error::{RestError, UNKNOWN};
+use crate::error::{GONE, RestError, UNKNOWN};
 use crate::format::{Format, from_base64};
-use crate::request::{Call, Fields};
-use crate::state::{Naming, Outgoing, Sender, Service};
+use crate::request::{Call, Fields, Subjects};
+use crate::state::{Naming, Outgoing, Sender};
 use jiff::Timestamp;
 use ottla_client::data::Part;
 use ottla_client::{Delivery, SendError};
+use ottla_net::http::{Request, disconnected};
 use ottla_schema::client::Wanted;
 use serde_json::{Value, json};
 use std::sync::Arc;
@@ -16,11 +17,12 @@ const PART_FIELDS: [&str; 7] =
 
 /// Queues the records of one request.
 pub(super) struct Entries {
-    service: Arc<Service>,
+    subjects: Arc<Subjects>,
     sender: Sender,
-    topic: String,
-    /// Set once the topic turned out to be missing, so that not each further record waits for it.
-    no_topic: Option<RestError>,
+    /// The request whose connection is watched. A stream has an empty one, because it sees the end of its body.
+    watched: Request,
+    /// Set once the topic turned out to be missing or the client has left, so that not each further record waits for that.
+    ended: Option<RestError>,
 }
 
 /// A record that waits for its acknowledgement.
@@ -31,10 +33,10 @@ pub(super) struct Queued {
 }
 
 impl Entries {
-    pub(super) async fn open(call: &Call) -> Result<Entries, RestError> {
+    pub(super) async fn open(call: &Call, watched: Request) -> Result<Entries, RestError> {
         let topic = call.name("topic_name");
         let sender = call.service.producers.sender(&call.user, topic).await?;
-        Ok(Entries { service: call.service.clone(), sender, topic: topic.to_owned(), no_topic: None })
+        Ok(Entries { subjects: Arc::new(Subjects::of(call)), sender, watched, ended: None })
     }
 
     /// Encodes a record and hands it to the producer.
@@ -42,14 +44,14 @@ impl Entries {
         let fields = fields.only(&["id", "partition_id", "headers", "key", "value", "timestamp"])?;
         let headers = fields.objects("headers")?.into_iter().map(header).collect::<Result<_, _>>()?;
         let (partition, timestamp, mut parts) = (fields.get("partition_id")?, timestamp(fields)?, String::new());
-        self.no_topic.clone().map_or(Ok(()), Err)?;
+        self.ended.clone().map_or(Ok(()), Err)?;
         let key = self.encode(fields, Part::Key, &mut parts).await?;
         let value = self.encode(fields, Part::Value, &mut parts).await?;
         match self.sender.enqueue(&Outgoing { partition, key, value, headers, timestamp }).await {
             Ok(delivery) => Ok(Queued { delivery, parts }),
             Err(SendError::Topic(error)) => {
                 let error = RestError::from(error);
-                self.no_topic = Some(error.clone()).filter(|error| error.code == UNKNOWN);
+                self.ended = Some(error.clone()).filter(|error| error.code == UNKNOWN);
                 Err(error)
             }
             Err(error) => Err(error.into()),
@@ -57,7 +59,12 @@ impl Entries {
     }
 
     /// Returns the bytes of the key or the value, and appends their description to `parts`.
-    async fn encode(&self, record: Fields<'_>, part: Part, parts: &mut String) -> Result<Option<Vec<u8>>, RestError> {
+    async fn encode(
+        &mut self,
+        record: Fields<'_>,
+        part: Part,
+        parts: &mut String,
+    ) -> Result<Option<Vec<u8>>, RestError> {
         let Some(fields) = record.object(&part.to_string())? else { return Ok(None) };
         let fields = fields.only(&PART_FIELDS)?;
         let format = fields
@@ -72,10 +79,18 @@ impl Entries {
             }
             format => {
                 let (naming, wanted) = (naming(fields)?, wanted(fields, format)?);
-                let writer = self.service.schemas.writer((&self.topic, part), naming.as_ref(), &wanted).await?;
+                let (subjects, data) = (self.subjects.clone(), fields.raw("data").clone());
+                let work = async move {
+                    let writer = subjects.writer(part, naming.as_ref(), &wanted).await?;
+                    writer.encode(&data).map(|bytes| (writer, bytes))
+                };
+                let done =
+                    self.subjects.service.parsers.run(disconnected(&self.watched), work).await.map_err(RestError::from);
+                self.ended = done.as_ref().err().filter(|error| error.code == GONE).cloned();
+                let (writer, bytes) = done??;
                 let name = Format::Registered(writer.codec.format()).name();
                 let shown = json!({"type": name, "subject": writer.subject, "schema_id": writer.id, "schema_version": writer.version});
-                (writer.encode(fields.raw("data"))?, shown)
+                (bytes, shown)
             }
         };
         if let Some(bytes) = &bytes {

@@ -7,7 +7,7 @@ use super::entry::{Entries, Queued};
 use crate::error::{BAD_BATCH, NO_LOGIN, RestError};
 use crate::request::{Answer, BODY_BYTES_MAX, Call, Fields, Outcome, Splitter, discard};
 use ottla_host::Host;
-use ottla_net::http::{Sink, StatusCode, Upload, response, streamed};
+use ottla_net::http::{Request, Sink, StatusCode, Upload, response, streamed};
 use serde_json::Value;
 use std::time::Duration;
 use tokio::sync::mpsc;
@@ -30,7 +30,7 @@ struct Incoming {
 pub(in crate::v3) async fn produce(call: &Call) -> Outcome {
     let bytes_max =
         Some(call.service.config.options.record_bytes_max).filter(|bytes| (1..BODY_BYTES_MAX).contains(bytes));
-    let (mut entries, host) = (Entries::open(call).await?, call.service.host.clone());
+    let (mut entries, host) = (Entries::open(call, Request::default()).await?, call.service.host.clone());
     let upload = Upload::take(&call.request).expect("the route is streamed");
     let mut incoming = Incoming { host, upload, splitter: Splitter::new(bytes_max.unwrap_or(BODY_BYTES_MAX)) };
     let first = incoming.next().await.transpose().ok_or_else(RestError::empty_body)?;
@@ -55,7 +55,7 @@ pub(in crate::v3) async fn produce(call: &Call) -> Outcome {
 
 pub(in crate::v3) async fn produce_batch(call: &Call) -> Outcome {
     let batch = read_batch(call)?;
-    let (mut entries, mut pending) = (Entries::open(call).await?, Vec::new());
+    let (mut entries, mut pending) = (Entries::open(call, call.request.clone()).await?, Vec::new());
     for (id, fields) in batch {
         pending.push((Value::from(id), entries.queue(fields).await));
     }
