@@ -108,7 +108,7 @@ def _paths(kinds: str) -> list[str]:
     sources = "".join(path.read_text() for path in (REPOSITORY / "crates/console/src/pages").rglob("*.rs"))
     routes = re.findall(rf'Route::(?:{kinds})\(\s*"([^"]+)"', sources)
     assert len(routes) > 5, "the routes are not found in the sources"
-    return sorted({route.replace("*", name, 1).replace("*", "0") for route in routes for name in ("orders", "billing", "1")})
+    return sorted({re.sub(r"\{\w+\}", "0", route.replace("{name}", name)) for route in routes for name in ("orders", "billing", "1")})
 
 
 def _until(what: str, holds: Callable[[], object]) -> None:

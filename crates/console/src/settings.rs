@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 const LISTENERS: &str = "ottla.console.listeners";
+pub(crate) const ALLOWED_HOSTS: &str = "ottla.console.allowed.hosts";
 /// Begins the settings of a cluster with a name.
 const CLUSTER_PREFIX: &str = "ottla.console.cluster.";
 const BOOTSTRAP: &str = "bootstrap.servers";
@@ -20,6 +21,7 @@ const CLIENT_DEFAULTS: [(&str, &str); 3] =
 ottla_host::settings! { #[derive(Clone)] pub(crate) struct Options {
     listeners: Vec<String> = Setting::new(LISTENERS, Kind::List, "http://localhost:8080")
         .doc("URLs of the console; empty for none. If the default port is taken, the next free one is used. A server that starts from a file has a console only if the file sets this."),
+    hosts: Vec<String> = Setting { name: ALLOWED_HOSTS, ..ottla_web::ALLOWED_HOSTS },
     pub(crate) title: String = Setting::new("ottla.console.title", Kind::String, "").doc("What the top of each page calls the cluster."),
     pub(crate) keeps_history: bool = Setting::new("ottla.console.history.enable", Kind::Boolean, "true")
         .doc("Whether the console keeps the lag of groups in the topic `__ottla_console`, which it creates. A read-only console does not."),
@@ -52,6 +54,7 @@ pub struct ConsoleConfig {
     pub(crate) listeners: Vec<Origin>,
     /// Whether the user has named the listeners, so that no other port may be taken.
     pub(crate) is_listener_set: bool,
+    pub(crate) hosts: Vec<String>,
     /// The cluster without a name comes first.
     pub(crate) clusters: Vec<ClusterConfig>,
     /// All settings as they were given.
@@ -94,6 +97,7 @@ impl ConsoleConfig {
         Ok(ConsoleConfig {
             listeners: options.listeners.iter().map(origin).collect::<Result<_, _>>()?,
             is_listener_set: given.contains_key(LISTENERS),
+            hosts: options.hosts.clone(),
             clusters: clusters(given, &options)?,
             given: given.clone(),
             stored_users: None,

@@ -8,7 +8,7 @@ use ottla_client::Client;
 use ottla_host::Host;
 use ottla_net::http::Request;
 use ottla_net::http::header::HeaderValue;
-use ottla_web::login::{self, Demand, Key, LoginError, Logins, random_text};
+use ottla_web::login::{self, Key, LoginError, LoginRequirement, Logins, random_text};
 use parking_lot::Mutex;
 use std::sync::{Arc, Once, Weak};
 use std::time::Duration;
@@ -41,7 +41,7 @@ pub(crate) struct Gate {
     pub(super) name: String,
     pub(crate) logins: Logins,
     /// For each listener.
-    pub(super) demands: Vec<Demand>,
+    pub(super) requirements: Vec<LoginRequirement>,
     host: Host,
     key: Key,
     /// By a keyed hash of the cookie. A leaf lock.
@@ -54,10 +54,11 @@ pub(crate) struct Gate {
 impl Gate {
     pub(super) fn new(host: &Host, console: &ConsoleConfig, cluster: &ClusterConfig) -> Result<Gate, String> {
         let logins = Logins::new(host, &cluster.client_settings(), &cluster.settings, console.stored_users.clone())?;
-        let demands = console.listeners.iter().map(|listener| logins.demand(listener)).collect::<Result<_, _>>()?;
+        let requirements =
+            console.listeners.iter().map(|listener| logins.requirement(listener)).collect::<Result<_, _>>()?;
         let sessions = Mutex::new(Sessions::new(logins.options().session_idle, logins.options().session_max));
         let (name, key, host) = (cluster.name.clone(), Key::new(host), host.clone());
-        Ok(Gate { name, logins, demands, host, key, sessions, sweeper: Once::new(), seen: Arc::default() })
+        Ok(Gate { name, logins, requirements, host, key, sessions, sweeper: Once::new(), seen: Arc::default() })
     }
 
     /// Returns the user of a listener that demands no login.

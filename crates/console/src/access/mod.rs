@@ -10,13 +10,13 @@ pub(crate) use cookies::site_of;
 pub(crate) use gate::{Gate, User};
 
 use crate::cluster::Cluster;
-use crate::settings::ConsoleConfig;
+use crate::settings::{ALLOWED_HOSTS, ConsoleConfig};
 use audit::Audit;
 use ottla_host::Host;
 use ottla_host::net::is_loopback;
-use ottla_net::http::header::HOST;
-use ottla_net::http::{Method, Peer, Request};
-use ottla_web::login::{Demand, is_loopback_host, is_same_origin};
+use ottla_net::http::{Extensions, Head, Peer, Request};
+use ottla_web::Sites;
+use ottla_web::login::LoginRequirement;
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 
@@ -24,6 +24,7 @@ use std::sync::Arc;
 pub(crate) struct Access {
     /// One for each cluster.
     gates: Vec<Arc<Gate>>,
+    sites: Sites,
     audit: Audit,
 }
 
@@ -54,7 +55,8 @@ impl Access {
                  ottla.console.ssl.keystore.location, or a proxy that encrypts"
             );
         }
-        Ok(Access { gates, audit: Audit::new(host) })
+        let sites = Sites { hosts: config.hosts.clone(), hosts_setting: ALLOWED_HOSTS, ..Sites::default() };
+        Ok(Access { gates, sites, audit: Audit::new(host) })
     }
 
     /// Returns the logins and sessions of a cluster.
@@ -63,32 +65,28 @@ impl Access {
     }
 
     /// Returns what the listener of a request demands for a cluster.
-    pub(crate) fn demand(&self, request: &Request, cluster: &Cluster) -> Demand {
-        let index = request.extensions().get::<ListenerIndex>();
-        index.and_then(|index| self.gate(cluster).demands.get(index.0)).copied().unwrap_or(Demand::Login)
+    pub(crate) fn requirement(&self, request: &Extensions, cluster: &Cluster) -> LoginRequirement {
+        let index = request.get::<ListenerIndex>();
+        index.and_then(|index| self.gate(cluster).requirements.get(index.0)).copied().unwrap_or(LoginRequirement::Login)
     }
 
     /// Refuses a request that a page of another site may have caused.
-    pub(crate) fn check(&self, request: &Request, cluster: &Cluster) -> Result<(), Denial> {
-        let refused = |text: &str| Err(Denial::Refused(text.to_owned()));
-        let host = request.headers().get(HOST).and_then(|value| value.to_str().ok()).unwrap_or_default();
-        // A foreign domain can be pointed at 127.0.0.1. With a login, it gets no cookie.
-        if self.demand(request, cluster) == Demand::Nothing
-            && !(is_loopback_host(host) && peer_of(request).is_loopback())
-        {
-            return refused("This console has no login, so it serves only the names localhost, 127.0.0.1 and [::1].");
+    pub(crate) fn check(&self, head: &Head, cluster: &Cluster) -> Result<(), Denial> {
+        let requirement = self.requirement(&head.extensions, cluster);
+        let is_local = head.extensions.get::<Peer>().is_some_and(|peer| peer.address.ip().to_canonical().is_loopback());
+        if requirement == LoginRequirement::Nothing && !is_local {
+            return Err(Denial::Refused("This console has no login, so it serves only its own machine.".to_owned()));
         }
-        if !matches!(*request.method(), Method::GET | Method::HEAD) && !is_same_origin(request.headers()) {
-            return refused("This request does not come from a page of the console. Open the page and try again.");
-        }
-        Ok(())
+        self.sites.check(head, requirement).map_err(|foreign| Denial::Refused(foreign.to_string()))
     }
 
     /// Returns the user of a request.
     pub(crate) async fn user(&self, request: &Request, cluster: &Cluster) -> Result<User, Denial> {
-        match self.demand(request, cluster) {
-            Demand::Nothing => self.gate(cluster).anonymous().await.map_err(|error| Denial::Refused(error.to_string())),
-            Demand::Login => self.gate(cluster).user_of(request).await.ok_or(Denial::NoSession),
+        match self.requirement(request.extensions(), cluster) {
+            LoginRequirement::Nothing => {
+                self.gate(cluster).anonymous().await.map_err(|error| Denial::Refused(error.to_string()))
+            }
+            LoginRequirement::Login => self.gate(cluster).user_of(request).await.ok_or(Denial::NoSession),
         }
     }
 

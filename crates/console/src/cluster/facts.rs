@@ -27,6 +27,8 @@ pub(crate) struct Facts {
     pub(crate) groups: Vec<Arc<GroupFacts>>,
     /// Empty without the right to see connectors.
     pub(crate) connect: ConnectFacts,
+    /// The servers that need no login although the cluster has ACLs. Empty without the right to describe the cluster.
+    pub(crate) without_login: Vec<&'static crate::services::Kind>,
     /// What rounds have noticed, the newest first.
     pub(crate) changes: Vec<Change>,
     /// Whether an earlier round has been there to compare with. Until then, all rates are zero.

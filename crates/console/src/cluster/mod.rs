@@ -10,7 +10,6 @@ mod view;
 
 pub(crate) use view::{Seen, View};
 
-use crate::services::topic_rights;
 use crate::settings::ClusterConfig;
 use facts::Facts;
 use ottla_client::admin::{Authorized, Operation, Topics};
@@ -176,7 +175,7 @@ async fn names(user: &Client, config: &ClusterConfig) -> Result<Names, RequestEr
         groups: admin.list(Groups::all()).await?.into_iter().map(|group| group.name).collect(),
         has_connect: config.services.connect.is_some(),
         sees_connectors: config.services.connect.is_some()
-            && topic_rights(&admin, &config.options.connect_topic).await?.allows(Operation::Read),
+            && ottla_web::state_rights(&admin, Some(&config.options.connect_topic)).await?.allows(Operation::Read),
         describes_cluster: rights.allows(Operation::Describe),
         describes_configs: rights.allows(Operation::DescribeConfigs),
     })

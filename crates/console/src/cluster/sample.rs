@@ -86,6 +86,7 @@ pub(crate) fn facts(text: &str) -> Facts {
                 facts.connect.failed.push(FailedConnector { name: line.0[1].to_owned(), tasks, failed_tasks });
             }
             "workers" => facts.connect.fault = Some(line.0[1..].join(" ")),
+            "open-registry" => facts.without_login.push(&crate::services::registry::KIND),
             "fault" => facts.fault = Some(line.0[1..].join(" ")),
             noun => panic!("{noun} is no noun of facts"),
         }

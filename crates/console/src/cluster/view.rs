@@ -171,6 +171,7 @@ fn reduce(facts: &Facts, names: &Names) -> Facts {
         gaps: facts.gaps.clone(),
         topics: facts.topics.iter().filter(|topic| has(&names.topics, &topic.name)).cloned().collect(),
         groups: facts.groups.iter().filter(|group| has(&names.groups, &group.name)).map(group).collect(),
+        without_login: facts.without_login.iter().copied().filter(|_| names.describes_cluster).collect(),
         connect: Some(&facts.connect).filter(|_| names.sees_connectors).cloned().unwrap_or_default(),
         changes: facts.changes.iter().filter(is_seen).cloned().collect(),
         has_rates: facts.has_rates,

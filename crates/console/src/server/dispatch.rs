@@ -5,12 +5,12 @@ use super::notices::Notices;
 use crate::access::{Access, Denial, Entry, ListenerIndex, User};
 use crate::cluster::Cluster;
 use crate::pages::layout::{self, Around};
-use crate::pages::routes;
-use crate::parts::PageAddress;
+use crate::parts::{PageAddress, name_of_segment};
 use crate::visit::{Answer, Outcome, Page, PageContext, Problem, Route};
 use ottla_host::Host;
 use ottla_net::http::header::{self, HeaderName, HeaderValue};
-use ottla_net::http::{Handler, Method, Query, Request, Response, StatusCode, escape, response, segments};
+use ottla_net::http::{Handler, Head, HeaderMap, Method, Query, Request, Response, StatusCode, escape, response};
+use ottla_web::{NoRoute, Routes};
 use std::sync::Arc;
 
 /// A page runs only our script, loads only our files, sends only to us, and is in nobody's frame.
@@ -33,38 +33,42 @@ pub(super) struct Site {
     /// Never empty.
     pub(super) clusters: Vec<Arc<Cluster>>,
     pub(super) notices: Notices,
+    pub(super) routes: Routes<Route>,
 }
 
 /// One listener.
-pub(super) struct Port {
+pub(super) struct Endpoint {
     pub(super) site: Arc<Site>,
     pub(super) index: ListenerIndex,
 }
 
-impl Handler for Port {
-    async fn respond(&self, mut request: Request) -> Response {
-        request.extensions_mut().insert(self.index);
-        let mut response = match assets::find(&request) {
+impl Handler for Endpoint {
+    async fn refusal(&self, head: &mut Head) -> Option<Response> {
+        head.extensions.insert(self.index);
+        let cluster = self.site.named_cluster(head.uri.path()).unwrap_or(&self.site.clusters[0]);
+        let denial = self.site.access.check(head, cluster).err()?;
+        Some(deny(&self.site.context(Request::from_parts(head.clone(), "".into())), denial))
+    }
+
+    fn headers(&self, _: &Head) -> HeaderMap {
+        HEADERS.into_iter().map(|(name, value)| (name, HeaderValue::from_static(value))).collect()
+    }
+
+    async fn respond(&self, request: Request) -> Response {
+        match assets::find(&request) {
             Some(asset) => asset,
             None => Box::pin(self.site.visit(request)).await,
-        };
-        for (name, value) in HEADERS {
-            response.headers_mut().entry(name).or_insert(HeaderValue::from_static(value));
         }
-        response
     }
 }
 
 impl Site {
     async fn visit(&self, request: Request) -> Response {
         let mut cx = self.context(request);
-        if let Err(denial) = self.access.check(&cx.request, &cx.cluster) {
-            return deny(&cx, denial);
-        }
         if cx.request.uri().path() == "/" && !cx.cluster.prefix().is_empty() {
             return redirect(&cx.place.link("/"));
         }
-        let route = find(&mut cx);
+        let route = self.find(&mut cx);
         match self.access.user(&cx.request, &cx.cluster).await {
             Ok(user) => cx.user = user,
             Err(_) if route.as_ref().is_ok_and(|route| route.is_open) => {}
@@ -78,13 +82,32 @@ impl Site {
         self.finish(&cx, outcome)
     }
 
+    /// Returns the cluster whose name begins a path.
+    fn named_cluster(&self, path: &str) -> Option<&Arc<Cluster>> {
+        let first = path.split('/').nth(1).filter(|first| !first.is_empty())?;
+        self.clusters.iter().find(|cluster| cluster.config.name == first)
+    }
+
+    /// Returns the row of a request, and puts the parameters of its path into `cx`.
+    fn find(&self, cx: &mut PageContext) -> Result<&'static Route, Problem> {
+        let found = self.routes.find(cx.request.method(), &cx.place.here()[cx.cluster.prefix().len()..]);
+        let found = found.map_err(|missing| match missing {
+            NoRoute::Malformed | NoRoute::Path => Problem::missing("The console has no page at this address."),
+            NoRoute::Method(methods) => {
+                let text = format!("This address takes {}.", methods.join(" and "));
+                Problem { status: StatusCode::METHOD_NOT_ALLOWED, text }
+            }
+        })?;
+        cx.parameters = found.parameters;
+        Ok(found.route)
+    }
+
     /// Returns the context of a request before its route and its user are known.
     fn context(&self, request: Request) -> PageContext {
         let target = request.uri().path_and_query().map_or("/", |target| target.as_str());
-        let first = request.uri().path().split('/').nth(1).unwrap_or_default();
-        let named = self.clusters.iter().find(|cluster| !first.is_empty() && cluster.config.name == first);
+        let named = self.named_cluster(request.uri().path());
         let cluster = named.unwrap_or(&self.clusters[0]).clone();
-        let below = if named.is_some() { &target[first.len() + 1..] } else { target };
+        let below = named.map_or(target, |named| &target[named.config.name.len() + 1..]);
         let place = PageAddress::new(&cluster.prefix(), below, self.host.clock.wall());
         let form = Query::parse(std::str::from_utf8(request.body()).ok());
         let (host, access, user) = (self.host.clone(), self.access.clone(), User::default());
@@ -96,7 +119,7 @@ impl Site {
             form,
             cluster,
             access,
-            names: Vec::new(),
+            parameters: Default::default(),
             details: Default::default(),
         }
     }
@@ -122,7 +145,8 @@ impl Site {
                 Ok(Answer::Page(page)) if !page.status.is_success() => Some((page.status, "refused")),
                 Ok(_) => None,
             };
-            let (PageContext { request, cluster, names, .. }, detail) = (cx, cx.details.lock().join(", "));
+            let (PageContext { request, cluster, .. }, detail) = (cx, cx.details.lock().join(", "));
+            let names: &Vec<_> = &cx.parameters.values().map(|value| name_of_segment(value).to_owned()).collect();
             // The response to a login carries the new user.
             let new_user = if let Ok(Answer::Raw(response)) = &outcome { response.extensions().get() } else { None };
             let user = new_user.unwrap_or(&cx.user);
@@ -171,25 +195,6 @@ impl Site {
             notice: self.notices.find(cx.query("notice"), cx.user.name.as_deref()),
         }
     }
-}
-
-/// Returns the row of a request, and puts the names of its path into `cx`.
-fn find(cx: &mut PageContext) -> Result<&'static Route, Problem> {
-    let here = cx.place.here();
-    let missing = || Problem::missing("The console has no page at this address.");
-    let segments = segments(&here[cx.cluster.prefix().len()..]).ok_or_else(missing)?;
-    let method = if cx.request.method() == Method::HEAD { &Method::GET } else { cx.request.method() };
-    let mut problem = missing();
-    for route in routes() {
-        let Some(names) = route.names(&segments) else { continue };
-        if route.method() == method {
-            cx.names = names;
-            return Ok(route);
-        }
-        problem =
-            Problem { status: StatusCode::METHOD_NOT_ALLOWED, text: format!("This address takes {}.", route.method()) };
-    }
-    Err(problem)
 }
 
 /// Returns the response to a request that has no user. It names no cluster.

@@ -8,19 +8,16 @@ use crate::access::{Access, ListenerIndex};
 use crate::cluster::Cluster;
 use crate::pages;
 use crate::settings::{ConsoleConfig, ConsoleError};
-use dispatch::{Port, Site};
-use ottla_host::net::Listener;
-use ottla_host::tasks::TaskHandle;
+use dispatch::{Endpoint, Site};
 use ottla_host::{Host, Tasks};
-use ottla_net::http::{Method, Origin, Server};
-use ottla_net::tls::TlsSettings;
+use ottla_net::http::Origin;
+use ottla_web::{Limits, ListenError, Port, Ports, Routes};
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-const CONNECTIONS_MAX: usize = 256;
 /// A form may hold a record of 1 MiB, in which a browser escapes each byte.
-const BODY_BYTES_MAX: usize = 4 << 20;
+const LIMITS: Limits = Limits { connections: 256, body_bytes: 4 << 20 };
 /// Ports that are tried from the default one on.
 const PORTS_TRIED: u16 = 100;
 /// The usual ports of the schema registry, the REST Proxy and Connect, which may start later.
@@ -31,8 +28,7 @@ const STOP_MAX: Duration = Duration::from_secs(2);
 /// A console. It connects to a cluster at the first visit. Dropping it closes its ports.
 pub struct Console {
     site: Arc<Site>,
-    urls: Vec<String>,
-    tasks: Vec<Arc<dyn TaskHandle>>,
+    ports: Ports,
 }
 
 impl Console {
@@ -56,22 +52,20 @@ impl Console {
         check_names(config)?;
         let access = Arc::new(Access::open(&host, config).map_err(ConsoleError)?);
         let clusters = config.clusters.iter().map(|config| Arc::new(Cluster::new(&host, config.clone()))).collect();
-        let site = Arc::new(Site { host: host.clone(), access, clusters, notices: Default::default() });
-        let mut console = Console { site, urls: Vec::new(), tasks: Vec::new() };
+        let routes = Routes::new(pages::routes());
+        let site = Arc::new(Site { host: host.clone(), access, clusters, notices: Default::default(), routes });
+        let mut ports = Ports::default();
         for (index, origin) in config.listeners.iter().enumerate() {
-            let server = server(&host, config, origin)?;
-            let (origin, socket) = listen(&host, origin, if config.is_listener_set { 1 } else { PORTS_TRIED }).await?;
-            let port = Arc::new(Port { site: console.site.clone(), index: ListenerIndex(index) });
-            console.urls.push(origin.to_string());
-            console.tasks.push(waiting.spawn("console port", Box::pin(server.serve(socket, port))));
+            let endpoint = Endpoint { site: site.clone(), index: ListenerIndex(index) };
+            ports.serve(waiting, listen(&host, config, origin).await?, Arc::new(endpoint));
         }
-        Ok(console)
+        Ok(Console { site, ports })
     }
 
     /// Returns the URL of the first listener with the port that it has got, or an empty text without a listener.
     #[must_use]
     pub fn url(&self) -> &str {
-        self.urls.first().map_or("", String::as_str)
+        self.ports.url()
     }
 
     /// Returns the ports that a console without `ottla.console.listeners` tries, in their order.
@@ -79,25 +73,19 @@ impl Console {
         ports_from(8080).take(PORTS_TRIED.into())
     }
 
-    /// Returns the method and the path of each page and action. A `*` stands for a name.
+    /// Returns the method and the path of each page and action.
     #[must_use]
-    pub fn routes() -> Vec<(Method, &'static str)> {
-        pages::routes().map(|route| (route.method(), route.path)).collect()
+    pub fn routes() -> Vec<(&'static str, String)> {
+        Routes::new(pages::routes()).lines()
     }
 
     /// Closes the ports and the connections to brokers.
     pub async fn stop(self) {
-        self.tasks.iter().for_each(|task| task.abort());
+        self.ports.close();
         self.site.host.within(STOP_MAX, self.site.access.close()).await;
         for cluster in &self.site.clusters {
             self.site.host.within(STOP_MAX, cluster.close()).await;
         }
-    }
-}
-
-impl Drop for Console {
-    fn drop(&mut self) {
-        self.tasks.iter().for_each(|task| task.abort());
     }
 }
 
@@ -110,36 +98,30 @@ fn check_names(config: &ConsoleConfig) -> Result<(), ConsoleError> {
     }
 }
 
-/// Returns the server of a listener, with the certificate of `ottla.console.ssl.*` for https.
-fn server(host: &Host, config: &ConsoleConfig, origin: &Origin) -> Result<Server, ConsoleError> {
-    let server = Server::new(host).connections_max(CONNECTIONS_MAX).body_bytes_max(BODY_BYTES_MAX);
-    if !origin.is_encrypted {
-        return Ok(server);
-    }
-    let tls = TlsSettings::read(&|name| config.given.get(&format!("{}{name}", ConsoleConfig::PREFIX)).cloned());
-    tls.and_then(|tls| server.tls(tls)).map_err(|error| {
-        ConsoleError(format!(
-            "{origin} cannot be encrypted: {error}. Its key is in ottla.console.ssl.keystore.location"
-        ))
-    })
-}
-
-/// Opens the first free one of `ports` ports from that of `origin` on.
-async fn listen(host: &Host, origin: &Origin, ports: u16) -> Result<(Origin, Box<dyn Listener>), ConsoleError> {
+/// Opens a listener, with the certificate of `ottla.console.ssl.*` for https. The default one takes the first free port.
+async fn listen(host: &Host, config: &ConsoleConfig, origin: &Origin) -> Result<Port, ConsoleError> {
     // The resolver would start a thread.
     let address = if origin.host == "localhost" { "127.0.0.1" } else { &origin.host };
-    let mut opened = Err(io::ErrorKind::AddrInUse.into());
-    for port in ports_from(origin.port).take(ports.into()) {
-        opened = Origin { host: address.to_owned(), port, ..*origin }.listen(host).await;
-        if !opened.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::AddrInUse) {
+    let tls = |name: &str| config.given.get(&format!("{}{name}", ConsoleConfig::PREFIX)).cloned();
+    let mut opened = Err(ListenError::Socket(io::ErrorKind::AddrInUse.into()));
+    for port in ports_from(origin.port).take(if config.is_listener_set { 1 } else { PORTS_TRIED.into() }) {
+        opened = Port::open(host, &Origin { host: address.to_owned(), port, ..*origin }, LIMITS, tls).await;
+        if !matches!(&opened, Err(ListenError::Socket(error)) if error.kind() == io::ErrorKind::AddrInUse) {
             break;
         }
     }
-    let opened = opened.and_then(|socket| Ok((socket.local_addr()?.port(), socket)));
-    let remedy = "name another address in ottla.console.listeners";
-    let (port, socket) =
-        opened.map_err(|error| ConsoleError(format!("cannot listen on {origin}: {error}; {remedy}")))?;
-    Ok((Origin { port, ..origin.clone() }, socket))
+    let mut port = opened
+        .map_err(|error| match error {
+            ListenError::Tls(_) => {
+                format!("{origin} cannot be encrypted: {error}. Its key is in ottla.console.ssl.keystore.location")
+            }
+            ListenError::Socket(_) => {
+                format!("cannot listen on {origin}: {error}; name another address in ottla.console.listeners")
+            }
+        })
+        .map_err(ConsoleError)?;
+    port.origin.host.clone_from(&origin.host);
+    Ok(port)
 }
 
 fn ports_from(first: u16) -> impl Iterator<Item = u16> {

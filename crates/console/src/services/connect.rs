@@ -6,7 +6,8 @@ use ottla_host::Host;
 use ottla_net::http::Method;
 use serde_json::{Value, json};
 
-pub(super) const KIND: Kind = Kind { title: "Connect", prefix: "ottla.console.connect." };
+pub(super) const KIND: Kind =
+    Kind { title: "Connect", prefix: "ottla.console.connect.", probe: "/connector-plugins", page: "/connectors" };
 pub(crate) const CLASS: &str = "connector.class";
 const FAILED: &str = "FAILED";
 

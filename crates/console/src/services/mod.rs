@@ -5,11 +5,8 @@ pub(crate) mod registry;
 pub(crate) mod secrets;
 mod service;
 
-pub(crate) use service::{Call, Service, ServiceError};
+pub(crate) use service::{Call, Kind, Service, ServiceError};
 
-use ottla_client::admin::{Authorized, Operation, Operations};
-use ottla_client::{Admin, RequestError};
-use ottla_wire::ErrorCode;
 use std::collections::BTreeMap;
 
 /// The servers of one cluster. None for one that is not configured.
@@ -43,17 +40,4 @@ fn serializer_settings(settings: &BTreeMap<String, String>) -> BTreeMap<String, 
         );
     }
     own
-}
-
-/// Returns a user's rights on the topic that stores the state of a service. A standalone worker has no such topic. It is then
-/// only for those who may alter the cluster, because they could grant themselves any right.
-pub(crate) async fn topic_rights(admin: &Admin, topic: &str) -> Result<Operations, RequestError> {
-    match admin.describe(Authorized::topic(topic)).await {
-        Err(error) if error.code() == Some(ErrorCode::TOPIC_AUTHORIZATION_FAILED) => Ok(Operations::NONE),
-        Err(error) if error.code() == Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) => {
-            let is_admin = admin.describe(Authorized::cluster()).await?.allows(Operation::Alter);
-            Ok(if is_admin { Operations::ALL } else { Operations::NONE })
-        }
-        rights => rights,
-    }
 }

@@ -5,7 +5,8 @@ use ottla_host::Host;
 use ottla_net::http::Method;
 use serde_json::{Value, json};
 
-pub(super) const KIND: Kind = Kind { title: "The schema registry", prefix: "ottla.console.schema.registry." };
+pub(crate) const KIND: Kind =
+    Kind { title: "The schema registry", prefix: "ottla.console.schema.registry.", probe: "/config", page: "/schemas" };
 /// The format of a schema that names none.
 pub(crate) const AVRO: &str = "AVRO";
 

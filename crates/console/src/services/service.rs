@@ -1,8 +1,8 @@
-//! Requests with JSON to whichever node of a service is available.
+//! Requests with JSON to Connect or the registry, and their errors as sentences for people.
 
 use ottla_host::Host;
 use ottla_net::http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HeaderValue};
-use ottla_net::http::{HttpEndpoint, HttpError, Method, Response, StatusCode, basic, escape, request};
+use ottla_net::http::{Failover, Method, Nodes, NodesError, Response, StatusCode, basic, escape, request};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -12,19 +12,26 @@ const JSON: HeaderValue = HeaderValue::from_static("application/json");
 const READ_TIMEOUT: Duration = Duration::from_secs(10);
 /// The same for other requests. A validation may wait for a database, and a change for a rebalance.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(60);
+/// The same for the question whether it has a login, for which a round of the survey waits.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A kind of service.
+#[derive(Debug)]
 pub(crate) struct Kind {
     /// Begins the sentences about it.
     pub(crate) title: &'static str,
     /// Begins the names of its settings.
     pub(crate) prefix: &'static str,
+    /// A path that needs a login if the service has any.
+    pub(crate) probe: &'static str,
+    /// The console's page about it.
+    pub(crate) page: &'static str,
 }
 
 /// The nodes of a service, with the console's login to them.
 pub(crate) struct Service {
-    kind: &'static Kind,
-    nodes: Vec<(String, HttpEndpoint)>,
+    pub(crate) kind: &'static Kind,
+    nodes: Nodes,
     authorization: Option<HeaderValue>,
 }
 
@@ -90,16 +97,15 @@ impl Service {
     /// Returns None if the settings name no URL.
     pub(super) fn new(kind: &'static Kind, settings: &BTreeMap<String, String>) -> Result<Option<Service>, String> {
         let find = |name: &str| settings.get(&format!("{}{name}", kind.prefix)).cloned();
-        let mut nodes = Vec::new();
+        let mut nodes = Nodes::default();
         for url in find("url").unwrap_or_default().split(',').map(str::trim).filter(|url| !url.is_empty()) {
-            let endpoint = HttpEndpoint::new(url, &find).map_err(|error| format!("{}url: {error}", kind.prefix))?;
-            nodes.push((url.trim_end_matches('/').to_owned(), endpoint));
+            nodes.add(url, &find, None).map_err(|error| format!("{}url: {error}", kind.prefix))?;
         }
         let login = find("basic.auth.user.info").filter(|login| !login.is_empty());
         let no_login = || format!("{}basic.auth.user.info must have the form user:password", kind.prefix);
         let login = login.as_deref().map(|login| login.split_once(':').ok_or_else(no_login)).transpose()?;
         let authorization = login.map(|(user, password)| basic(user, password));
-        Ok((!nodes.is_empty()).then_some(Service { kind, nodes, authorization }))
+        Ok(nodes.url().is_some().then_some(Service { kind, nodes, authorization }))
     }
 
     /// Returns the JSON of the response, or null if it has no body. A change goes to the next node only if nothing was sent.
@@ -108,33 +114,33 @@ impl Service {
         if call.leaves_its_route() {
             return Err(unusable());
         }
-        let is_read = call.method == Method::GET;
-        let mut reasons = Vec::new();
-        for (url, endpoint) in &self.nodes {
-            let body = call.body.as_ref().map(Value::to_string).unwrap_or_default();
-            let mut request = request(call.method.clone(), &call.target, body).ok_or_else(unusable)?;
-            request.headers_mut().extend([(ACCEPT, JSON), (CONTENT_TYPE, JSON)]);
-            request.headers_mut().extend(self.authorization.clone().map(|value| (AUTHORIZATION, value)));
-            match endpoint.call(host, request, if is_read { READ_TIMEOUT } else { WRITE_TIMEOUT }).await {
-                Ok(response) => return self.read(url, &response),
-                Err(error) if is_read || matches!(error, HttpError::Connect(_)) => {
-                    reasons.push(format!("{url}: {error}"));
+        let body = call.body.as_ref().map(Value::to_string).unwrap_or_default();
+        let mut request = request(call.method.clone(), &call.target, body).ok_or_else(unusable)?;
+        request.headers_mut().extend([(ACCEPT, JSON), (CONTENT_TYPE, JSON)]);
+        request.headers_mut().extend(self.authorization.clone().map(|value| (AUTHORIZATION, value)));
+        let failover =
+            if call.method == Method::GET { Failover::Always(READ_TIMEOUT) } else { Failover::IfUnsent(WRITE_TIMEOUT) };
+        let Kind { title, prefix, .. } = self.kind;
+        let called = self.nodes.call(host, &request, failover, |url, response| Ok(self.read(url, response))).await;
+        called
+            .map_err(|error| match error {
+                NodesError::Unanswered(_) => format!("{title} at {error}. The change may have been made."),
+                NodesError::Unavailable(_) => {
+                    format!("{title} does not respond ({error}). Start it, or correct {prefix}url.")
                 }
-                Err(error) => {
-                    let text = format!("{} at {url}: {error}. The change may have been made.", self.kind.title);
-                    return Err(ServiceError::Unavailable(text));
-                }
-            }
-        }
-        let Kind { title, prefix } = self.kind;
-        let reasons = reasons.join("; ");
-        Err(ServiceError::Unavailable(format!(
-            "{title} does not respond ({reasons}). Start it, or correct {prefix}url."
-        )))
+            })
+            .map_err(ServiceError::Unavailable)?
+    }
+
+    /// Returns whether it serves a request without a login, or None if it does not respond.
+    pub(crate) async fn is_open(&self, host: &Host) -> Option<bool> {
+        let request = request(Method::GET, self.kind.probe, "")?;
+        let read = |_: &str, response: &Response| Ok(response.status().is_success());
+        self.nodes.call(host, &request, Failover::Always(PROBE_TIMEOUT), read).await.ok()
     }
 
     fn read(&self, url: &str, response: &Response) -> Result<Value, ServiceError> {
-        let (Kind { title, prefix }, status) = (self.kind, response.status());
+        let (Kind { title, prefix, .. }, status) = (self.kind, response.status());
         if status == StatusCode::UNAUTHORIZED {
             let text = format!("{title} at {url} refuses the console's login. Set {prefix}basic.auth.user.info.");
             return Err(ServiceError::Unavailable(text));
@@ -157,7 +163,7 @@ impl Service {
 
     /// Returns the words of the `curl` command that sends the same request. It leaves the login to the user.
     pub(crate) fn curl(&self, call: &Call) -> Vec<String> {
-        let url = self.nodes.first().map_or("", |(url, _)| url);
+        let url = self.nodes.url().unwrap_or_default();
         let mut words = ["curl", "-X", call.method.as_str()].map(str::to_owned).to_vec();
         words.push(format!("{url}{}", call.target));
         if self.authorization.is_some() {

@@ -3,13 +3,14 @@
 use super::Problem;
 use crate::access::{Access, User};
 use crate::cluster::{Cluster, View};
-use crate::parts::PageAddress;
 use crate::parts::form::{CONFIRM, quoted};
+use crate::parts::{PageAddress, name_of_segment};
 use crate::settings::Options;
 use ottla_client::admin::Authorized;
 use ottla_client::{Admin, Client};
 use ottla_host::Host;
 use ottla_net::http::{Query, Request};
+use ottla_web::Parameters;
 use parking_lot::Mutex;
 use std::fmt::Display;
 use std::str::FromStr;
@@ -28,8 +29,7 @@ pub(crate) struct PageContext {
     pub(crate) form: Query,
     pub(crate) cluster: Arc<Cluster>,
     pub(crate) access: Arc<Access>,
-    /// What each `*` of the route stands for.
-    pub(crate) names: Vec<String>,
+    pub(crate) parameters: Parameters,
     /// What the handler adds to the audit.
     pub(crate) details: Mutex<Vec<String>>,
 }
@@ -43,9 +43,14 @@ pub(crate) enum Resource<'a> {
 }
 
 impl PageContext {
-    /// Returns the name for a `*` of the route, counted from 0.
-    pub(crate) fn name(&self, index: usize) -> &str {
-        self.names.get(index).map_or("", String::as_str)
+    /// Returns the name of the topic, group or other thing that the path is about.
+    pub(crate) fn name(&self) -> &str {
+        self.argument("name")
+    }
+
+    /// Returns a parameter of the path, or an empty text.
+    pub(crate) fn argument(&self, name: &str) -> &str {
+        self.parameters.get(name).map_or("", name_of_segment)
     }
 
     /// Returns a parameter of the query, or an empty text.

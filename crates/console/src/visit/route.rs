@@ -1,16 +1,13 @@
 //! A row of the routes: a page or an action.
 
 use super::{Outcome, PageContext};
-use crate::parts::name_of_segment;
 use ottla_host::BoxFuture;
-use ottla_net::http::Method;
 
 /// The function behind a row.
 pub(crate) type Handler = for<'a> fn(&'a PageContext) -> BoxFuture<'a, Outcome>;
 
 /// A path with its handler. The server checks origin, session and read-only mode, and writes the audit.
 pub(crate) struct Route {
-    /// Each `*` stands for one name.
     pub(crate) path: &'static str,
     /// Whether it is a POST. A GET changes nothing.
     pub(crate) is_action: bool,
@@ -42,21 +39,14 @@ impl Route {
     pub(crate) const fn open_action(path: &'static str, audit: &'static str, handler: Handler) -> Route {
         Route { is_open: true, ..Route::action(path, audit, handler) }
     }
+}
 
-    pub(crate) fn method(&self) -> Method {
-        if self.is_action { Method::POST } else { Method::GET }
+impl ottla_web::Route for Route {
+    fn method(&self) -> &'static str {
+        if self.is_action { "POST" } else { "GET" }
     }
 
-    /// Returns the name for each `*`, or None if the segments are another path.
-    pub(crate) fn names(&self, segments: &[String]) -> Option<Vec<String>> {
-        let (mut names, mut segments) = (Vec::new(), segments.iter());
-        for part in self.path.split('/').filter(|part| !part.is_empty()) {
-            match segments.next()? {
-                segment if part == "*" => names.push(name_of_segment(segment).to_owned()),
-                segment if part == segment => {}
-                _ => return None,
-            }
-        }
-        segments.next().is_none().then_some(names)
+    fn path(&self) -> String {
+        self.path.to_owned()
     }
 }

@@ -1,4 +1,4 @@
-//! Findings about Connect.
+//! Findings about Connect and the schema registry.
 
 use super::Finding;
 use crate::cluster::facts::{Facts, FailedConnector};
@@ -29,5 +29,20 @@ pub(super) fn unreachable(facts: &Facts, findings: &mut Vec<Finding>) {
         sentence: "The state of the connectors is unknown".to_owned(),
         evidence: fault.clone(),
         step: ("See the connectors", "/connectors".to_owned()),
+    }));
+}
+
+pub(super) fn without_login(facts: &Facts, findings: &mut Vec<Finding>) {
+    findings.extend(facts.without_login.iter().map(|kind| {
+        Finding {
+            tone: Tone::Warn,
+            subject: None,
+            sentence: format!("{} has no login", kind.title),
+            evidence:
+                "Whoever reaches its port passes over the ACLs of this cluster. Set ottla.login.enable=true in its \
+                   settings; inside a broker, schema.registry.ottla.login.enable=true."
+                    .to_owned(),
+            step: ("See what it holds", kind.page.to_owned()),
+        }
     }));
 }

@@ -28,6 +28,7 @@ const RULES: &[fn(&Facts, &mut Vec<Finding>)] = &[
     topics::held_by_transaction,
     connectors::failed,
     connectors::unreachable,
+    connectors::without_login,
     brokers::out_of_sync,
     groups::one_partition,
     groups::idle_members,

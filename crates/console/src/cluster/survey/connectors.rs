@@ -2,11 +2,11 @@
 
 use crate::cluster::facts::{ConnectFacts, FailedConnector};
 use crate::services::connect::{Connector, Workers};
-use crate::services::topic_rights;
 use crate::settings::ClusterConfig;
 use ottla_client::Admin;
 use ottla_client::admin::Operation;
 use ottla_host::Host;
+use ottla_web::state_rights;
 use std::time::Duration;
 
 /// Longest time that a round waits for the workers.
@@ -15,7 +15,10 @@ const WAIT_MAX: Duration = Duration::from_secs(3);
 /// Returns nothing without workers, or if the survey's login may not see connectors. Slow workers leave the facts of `before`.
 pub(super) async fn read(host: &Host, admin: &Admin, config: &ClusterConfig, before: &ConnectFacts) -> ConnectFacts {
     let Some(service) = &config.services.connect else { return ConnectFacts::default() };
-    if !topic_rights(admin, &config.options.connect_topic).await.is_ok_and(|rights| rights.allows(Operation::Read)) {
+    if !state_rights(admin, Some(&config.options.connect_topic))
+        .await
+        .is_ok_and(|rights| rights.allows(Operation::Read))
+    {
         return ConnectFacts::default();
     }
     match host.within(WAIT_MAX, Box::pin(Workers { host, service }.connectors())).await {

@@ -6,6 +6,7 @@ mod connectors;
 mod controllers;
 mod groups;
 mod kept;
+mod logins;
 mod timings;
 mod topics;
 
@@ -118,12 +119,14 @@ impl Survey {
     /// Runs rounds until it is dropped. `keeps` allows the use of the console's topic.
     pub(super) async fn run(self: Arc<Self>, host: Host, connect: Connect, config: ClusterConfig, keeps: bool) {
         let (mut client, mut memory, mut kept) = (None, Memory::default(), Kept::default());
+        let mut open = logins::WithoutLogin::default();
         loop {
             let begun = host.clock.monotonic();
             let mut result = Box::pin(connected_round(&host, &connect, &mut client, &mut memory)).await;
             if let (Ok(facts), Some(client)) = (&mut result, &client) {
                 facts.connect =
                     Box::pin(connectors::read(&host, &client.admin(), &config, &memory.facts.connect)).await;
+                facts.without_login = Box::pin(open.read(&host, &client.admin(), &config.services)).await;
             }
             let (ended, is_good) = (host.clock.monotonic(), result.is_ok());
             let facts = self.remember(&mut memory, result);

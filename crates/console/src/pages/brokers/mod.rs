@@ -16,10 +16,10 @@ use crate::visit::Route;
 #[rustfmt::skip]
 pub(super) const ROUTES: &[Route] = &[
     Route::page("/brokers", |cx| Box::pin(list::show(cx))),
-    Route::page("/brokers/*", |cx| Box::pin(page::show(cx))),
-    Route::page("/brokers/*/settings", |cx| Box::pin(settings::show(cx, Broker))),
-    Route::action("/brokers/*/settings", "change broker setting", |cx| Box::pin(settings::change(cx, Broker))),
-    Route::action("/brokers/*/settings/reset", "reset broker setting", |cx| Box::pin(settings::reset(cx, Broker))),
+    Route::page("/brokers/{name}", |cx| Box::pin(page::show(cx))),
+    Route::page("/brokers/{name}/settings", |cx| Box::pin(settings::show(cx, Broker))),
+    Route::action("/brokers/{name}/settings", "change broker setting", |cx| Box::pin(settings::change(cx, Broker))),
+    Route::action("/brokers/{name}/settings/reset", "reset broker setting", |cx| Box::pin(settings::reset(cx, Broker))),
     Route::page("/leaders", |cx| Box::pin(leaders::ask(cx))),
     Route::action("/leaders", "elect preferred leaders", |cx| Box::pin(leaders::elect(cx))),
     Route::action("/leaders/unclean", "elect unclean leader", |cx| Box::pin(leaders::elect_unclean(cx))),

@@ -40,7 +40,7 @@ struct Share<'a> {
 }
 
 pub(super) async fn show(cx: &PageContext) -> Outcome {
-    Ok(render(&cx.place, &BrokerHead::load(cx, cx.name(0)).await?, &cx.view().await?).into())
+    Ok(render(&cx.place, &BrokerHead::load(cx, cx.name()).await?, &cx.view().await?).into())
 }
 
 fn render(place: &PageAddress, head: &BrokerHead, view: &View) -> Page {

@@ -34,7 +34,7 @@ pub(super) async fn restart(cx: &PageContext) -> Outcome {
 }
 
 async fn steer(cx: &PageContext, method: Method, pattern: &str, verb: &str) -> Outcome {
-    let (name, workers) = (cx.name(0), guard::workers(cx).await?.writable()?);
+    let (name, workers) = (cx.name(), guard::workers(cx).await?.writable()?);
     let call = Call::new(method, pattern, &[name]);
     workers.service.send(&cx.host, &call).await?;
     Ok(Answer::done(link(&cx.place, name), format!("{name} {verb}."), guard::curl(workers.service, &call)))
@@ -45,7 +45,7 @@ fn deletion(name: &str) -> Call {
 }
 
 pub(super) async fn ask_delete(cx: &PageContext) -> Outcome {
-    let (place, name, workers) = (&cx.place, cx.name(0), guard::workers(cx).await?);
+    let (place, name, workers) = (&cx.place, cx.name(), guard::workers(cx).await?);
     workers.service.config(name).await?;
     let question = Question {
         title: "Delete the connector",
@@ -62,7 +62,7 @@ pub(super) async fn ask_delete(cx: &PageContext) -> Outcome {
 }
 
 pub(super) async fn delete(cx: &PageContext) -> Outcome {
-    let (name, workers) = (cx.name(0), guard::workers(cx).await?.writable()?);
+    let (name, workers) = (cx.name(), guard::workers(cx).await?.writable()?);
     cx.confirmed(name)?;
     workers.service.send(&cx.host, &deletion(name)).await?;
     let command = guard::curl(workers.service, &deletion(name));

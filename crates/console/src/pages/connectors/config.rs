@@ -149,7 +149,7 @@ pub(super) async fn ask_new(cx: &PageContext) -> Outcome {
 
 pub(super) async fn ask_change(cx: &PageContext) -> Outcome {
     let workers = writable(cx).await?;
-    let draft = Draft::open(workers, Some(cx.name(0)), "").await?;
+    let draft = Draft::open(workers, Some(cx.name()), "").await?;
     Ok(render(&cx.place, &draft.check(workers, Stage::Opened).await?.0).into())
 }
 
@@ -166,7 +166,7 @@ pub(super) async fn create(cx: &PageContext) -> Outcome {
 }
 
 pub(super) async fn change(cx: &PageContext) -> Outcome {
-    save(cx, Some(cx.name(0))).await
+    save(cx, Some(cx.name())).await
 }
 
 async fn save(cx: &PageContext, connector: Option<&str>) -> Outcome {

@@ -15,14 +15,14 @@ use crate::visit::Route;
 #[rustfmt::skip]
 pub(super) const ROUTES: &[Route] = &[
     Route::page("/connectors", |cx| Box::pin(list::show(cx))),
-    Route::page("/connectors/*", |cx| Box::pin(page::show(cx))),
-    Route::action("/connectors/*/pause", "pause connector", |cx| Box::pin(actions::pause(cx))),
-    Route::action("/connectors/*/resume", "resume connector", |cx| Box::pin(actions::resume(cx))),
-    Route::action("/connectors/*/restart", "restart connector", |cx| Box::pin(actions::restart(cx))),
-    Route::page("/connectors/*/delete", |cx| Box::pin(actions::ask_delete(cx))),
-    Route::action("/connectors/*/delete", "delete connector", |cx| Box::pin(actions::delete(cx))),
-    Route::page("/connectors/*/config", |cx| Box::pin(config::ask_change(cx))),
-    Route::action("/connectors/*/config", "change connector", |cx| Box::pin(config::change(cx))),
+    Route::page("/connectors/{name}", |cx| Box::pin(page::show(cx))),
+    Route::action("/connectors/{name}/pause", "pause connector", |cx| Box::pin(actions::pause(cx))),
+    Route::action("/connectors/{name}/resume", "resume connector", |cx| Box::pin(actions::resume(cx))),
+    Route::action("/connectors/{name}/restart", "restart connector", |cx| Box::pin(actions::restart(cx))),
+    Route::page("/connectors/{name}/delete", |cx| Box::pin(actions::ask_delete(cx))),
+    Route::action("/connectors/{name}/delete", "delete connector", |cx| Box::pin(actions::delete(cx))),
+    Route::page("/connectors/{name}/config", |cx| Box::pin(config::ask_change(cx))),
+    Route::action("/connectors/{name}/config", "change connector", |cx| Box::pin(config::change(cx))),
     Route::page("/new-connector", |cx| Box::pin(config::ask_new(cx))),
     Route::action("/new-connector", "create connector", |cx| Box::pin(config::create(cx))),
 ];

@@ -36,7 +36,7 @@ pub(super) fn state(state: &str) -> Markup {
 }
 
 pub(super) async fn show(cx: &PageContext) -> Outcome {
-    let (name, guarded) = (cx.name(0), guard::workers(cx).await?);
+    let (name, guarded) = (cx.name(), guard::workers(cx).await?);
     let workers = guarded.service;
     let config = workers.config(name).await?;
     let (secrets, mut connector) = (workers.secrets(&config).await?, workers.connector(name).await?);

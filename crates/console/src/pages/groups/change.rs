@@ -33,8 +33,8 @@ pub(super) async fn member_count(admin: &Admin, name: &str, kind: GroupKind) -> 
 }
 
 pub(super) async fn ask_remove(cx: &PageContext) -> Outcome {
-    let head = GroupHead::load(cx, cx.name(0)).await?;
-    let members = cx.admin().await?.describe(Group::named(cx.name(0))).await?.members;
+    let head = GroupHead::load(cx, cx.name()).await?;
+    let members = cx.admin().await?.describe(Group::named(cx.name())).await?.members;
     Ok(render_remove(&cx.place, &Removal { head, members }).into())
 }
 
@@ -70,7 +70,7 @@ pub(super) fn render_remove(place: &PageAddress, data: &Removal) -> Page {
 }
 
 pub(super) async fn remove(cx: &PageContext) -> Outcome {
-    let (name, admin) = (cx.name(0), cx.admin().await?);
+    let (name, admin) = (cx.name(), cx.admin().await?);
     cx.confirmed(name)?;
     let mut chosen = admin.describe(Group::named(name)).await?.members;
     chosen.retain(|member| cx.form.all("member").any(|id| id == member.id));
@@ -97,8 +97,8 @@ fn deleting(name: &str, kind: GroupKind) -> Command {
 }
 
 pub(super) async fn ask_delete(cx: &PageContext) -> Outcome {
-    let head = GroupHead::load(cx, cx.name(0)).await?;
-    let (name, kind) = (cx.name(0), head.kind);
+    let head = GroupHead::load(cx, cx.name()).await?;
+    let (name, kind) = (cx.name(), head.kind);
     let members = member_count(&cx.admin().await?, name, kind).await?;
     Ok(render_delete(&cx.place, &Deletion { head, members, command: deleting(name, kind).text(cx) }).into())
 }
@@ -120,7 +120,7 @@ pub(super) fn render_delete(place: &PageAddress, data: &Deletion) -> Page {
 }
 
 pub(super) async fn delete(cx: &PageContext) -> Outcome {
-    let name = cx.name(0);
+    let name = cx.name();
     cx.confirmed(name)?;
     let command = deleting(name, GroupHead::load(cx, name).await?.kind).text(cx);
     cx.admin().await?.delete(Group::named(name)).await?;

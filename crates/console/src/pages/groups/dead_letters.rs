@@ -69,7 +69,7 @@ fn problem(error: RedriveError) -> Problem {
 }
 
 pub(super) async fn show(cx: &PageContext) -> Outcome {
-    let (name, admin) = (cx.name(0), cx.admin().await?);
+    let (name, admin) = (cx.name(), cx.admin().await?);
     let head = GroupHead::load(cx, name).await?;
     let settings = admin.describe(Configs::group(name)).await?;
     let topic = settings.into_iter().find(|setting| setting.name == "errors.deadletterqueue.topic.name");
@@ -166,7 +166,7 @@ async fn check_masks(cx: &PageContext, group: &str, to: &str) -> Result<(), Prob
 }
 
 pub(super) async fn send_back(cx: &PageContext) -> Outcome {
-    let (name, admin) = (cx.name(0), cx.admin().await?);
+    let (name, admin) = (cx.name(), cx.admin().await?);
     cx.confirmed(name)?;
     check_masks(cx, name, cx.field("to").trim()).await?;
     let ((letters, command), mut report) = (letters(name, cx.field("to").trim()), Report::default());

@@ -142,7 +142,7 @@ fn time(text: &str) -> Option<Target> {
 }
 
 pub(super) async fn ask(cx: &PageContext) -> Outcome {
-    let (name, admin) = (cx.name(0), cx.admin().await?);
+    let (name, admin) = (cx.name(), cx.admin().await?);
     let head = GroupHead::load(cx, name).await?;
     let kind = head.kind;
     let now = match kind {
@@ -258,7 +258,7 @@ fn effect(step: Option<i64>, correction: Option<Correction>) -> Markup {
 }
 
 pub(super) async fn commit(cx: &PageContext) -> Outcome {
-    let (name, admin) = (cx.name(0), cx.admin().await?);
+    let (name, admin) = (cx.name(), cx.admin().await?);
     cx.confirmed(name)?;
     let wanted = Wanted::read(&cx.form).map_err(Problem::bad)?;
     let offsets: Option<Vec<_>> = cx.field("offsets").split(',').map(previewed).collect();

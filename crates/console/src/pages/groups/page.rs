@@ -60,7 +60,7 @@ struct PartitionRow<'a> {
 }
 
 pub(super) async fn show(cx: &PageContext) -> Outcome {
-    let (head, view) = (GroupHead::load(cx, cx.name(0)).await?, cx.view().await?);
+    let (head, view) = (GroupHead::load(cx, cx.name()).await?, cx.view().await?);
     let group = view.group(&head.name).cloned().ok_or_else(|| Problem::missing("The group has just been deleted."))?;
     let members = Box::pin(members(&cx.admin().await?, &group)).await.map_err(Problem::from);
     let tool = match group.kind {

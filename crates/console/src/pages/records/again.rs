@@ -32,7 +32,7 @@ pub(super) struct Chosen {
 }
 
 pub(super) async fn show(cx: &PageContext) -> Outcome {
-    let head = TopicHead::load(cx, cx.name(0)).await?;
+    let head = TopicHead::load(cx, cx.name()).await?;
     let chosen = if cx.query("offset").is_empty() {
         let mut query = source::query(cx)?;
         // The oldest go first, so that a second round keeps the order of each partition.
@@ -107,7 +107,7 @@ fn form(place: &PageAddress, topic: &str, hits: &[Hit], rest: &Cursor) -> Markup
 }
 
 pub(super) async fn send(cx: &PageContext) -> Outcome {
-    let (topic, searches) = (cx.name(0), source::searches(cx)?);
+    let (topic, searches) = (cx.name(), source::searches(cx)?);
     let wanted: Cursor = cx.field("records").parse().map_err(Problem::bad)?;
     if wanted.count() > 1 {
         cx.confirmed(topic)?;
@@ -154,7 +154,7 @@ fn target<'a>(cx: &'a PageContext, searches: &Searches, original: &'a Original) 
     }
     match cx.field("to").trim() {
         "" => letters::origin_header(headers)
-            .filter(|(name, _)| !searches.mask(cx.name(0)).hides_header(name))
+            .filter(|(name, _)| !searches.mask(cx.name()).hides_header(name))
             .and_then(|(_, topic)| std::str::from_utf8(topic.as_deref()?).ok().filter(|topic| topic.len() < 250))
             .ok_or_else(|| refused("does not name the topic that it came from. Name a topic in the form.")),
         topic => Ok(topic),
@@ -162,7 +162,7 @@ fn target<'a>(cx: &'a PageContext, searches: &Searches, original: &'a Original) 
 }
 
 async fn check(cx: &PageContext, searches: &Searches, target: &str) -> Result<(), Problem> {
-    let source = cx.name(0);
+    let source = cx.name();
     if !searches.mask(source).is_kept_by(&searches.mask(target)) {
         let why = format!("{source} has masked fields that {target} would show (ottla.console.mask)");
         return Err(Problem::forbidden(format!("Nothing was sent, because {why}.")));
@@ -188,7 +188,7 @@ async fn produce(
             let is_left_out = without.iter().any(|other| other == String::from_utf8_lossy(name).as_bytes());
             record = if is_left_out { record } else { record.raw_header(name, value.as_deref()) };
         }
-        record = if keeps_key && *target == cx.name(0) { record.partition(original.partition) } else { record };
+        record = if keeps_key && *target == cx.name() { record.partition(original.partition) } else { record };
         match producer.enqueue(record).await {
             Ok(delivery) => deliveries.push((original, delivery)),
             Err(error) => {

@@ -37,7 +37,7 @@ pub(super) async fn hits(cx: &PageContext) -> Outcome {
 
 pub(super) async fn part(cx: &PageContext) -> Outcome {
     let ((partition, offset), searches) = (one::address(cx)?, source::searches(cx)?);
-    let (query, name) = (source::query_of(cx, partition, offset)?, cx.name(3));
+    let (query, name) = (source::query_of(cx, partition, offset)?, cx.argument("part"));
     let part = match name {
         "key" => Part::Key,
         "value" => Part::Value,

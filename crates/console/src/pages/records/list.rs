@@ -41,12 +41,12 @@ pub(super) struct Progress {
 
 pub(super) async fn show(cx: &PageContext) -> Outcome {
     if cx.is_refresh() && !(cx.query("rest").is_empty() && cx.query("since").is_empty()) {
-        return Ok(Page::new(cx.name(0), results(&cx.place, &search(cx).await?)).still().into());
+        return Ok(Page::new(cx.name(), results(&cx.place, &search(cx).await?)).still().into());
     }
     if let Some(shorter) = without_defaults(&cx.place) {
         return Ok(Answer::go(shorter));
     }
-    let head = TopicHead::load(cx, cx.name(0)).await?;
+    let head = TopicHead::load(cx, cx.name()).await?;
     if !head.rights.allows(Operation::Read) && cx.place.with(&[]) == cx.place.here() {
         // Each link to a topic leads here.
         return Ok(Answer::go(cx.place.topic(&head.name) + "/partitions"));

@@ -19,13 +19,15 @@ pub(crate) use write::first_record;
 use crate::visit::Route;
 
 pub(crate) const ROUTES: &[Route] = &[
-    Route::reading("/topics/*/records", "read records", |cx| Box::pin(list::show(cx))),
-    Route::reading("/topics/*/records/*/*", "read record", |cx| Box::pin(one::show(cx))),
-    Route::reading("/topics/*/records/*/*/*", "download record", |cx| Box::pin(download::part(cx))),
-    Route::reading("/topics/*/download", "download records", |cx| Box::pin(download::hits(cx))),
-    Route::reading("/topics/*/send-again", "read records", |cx| Box::pin(again::show(cx))),
-    Route::action("/topics/*/send-again", "send records again", |cx| Box::pin(again::send(cx))),
-    Route::page("/topics/*/write", |cx| Box::pin(write::show(cx))),
-    Route::action("/topics/*/write", "write record", |cx| Box::pin(write::write(cx))),
+    Route::reading("/topics/{name}/records", "read records", |cx| Box::pin(list::show(cx))),
+    Route::reading("/topics/{name}/records/{partition}/{offset}", "read record", |cx| Box::pin(one::show(cx))),
+    Route::reading("/topics/{name}/records/{partition}/{offset}/{part}", "download record", |cx| {
+        Box::pin(download::part(cx))
+    }),
+    Route::reading("/topics/{name}/download", "download records", |cx| Box::pin(download::hits(cx))),
+    Route::reading("/topics/{name}/send-again", "read records", |cx| Box::pin(again::show(cx))),
+    Route::action("/topics/{name}/send-again", "send records again", |cx| Box::pin(again::send(cx))),
+    Route::page("/topics/{name}/write", |cx| Box::pin(write::show(cx))),
+    Route::action("/topics/{name}/write", "write record", |cx| Box::pin(write::write(cx))),
     Route::action("/first-record", "write first record", |cx| Box::pin(write::write_first(cx))),
 ];

@@ -15,14 +15,15 @@ use ottla_search::{Limits, Marks};
 const SHOWN_BYTES: usize = 128 << 10;
 
 pub(super) async fn show(cx: &PageContext) -> Outcome {
-    let (head, (partition, offset)) = (TopicHead::load(cx, cx.name(0)).await?, address(cx)?);
+    let (head, (partition, offset)) = (TopicHead::load(cx, cx.name()).await?, address(cx)?);
     let hit = load(cx, partition, offset).await?;
     Ok(render(&cx.place, &head, &hit, source::searches(cx)?.mask(&head.name).is_empty()).into())
 }
 
 /// Returns the partition and the offset in the path.
 pub(super) fn address(cx: &PageContext) -> Result<(i32, i64), Problem> {
-    let address = cx.name(1).parse().ok().zip(cx.name(2).parse().ok().filter(|offset| *offset >= 0));
+    let address =
+        cx.argument("partition").parse().ok().zip(cx.argument("offset").parse().ok().filter(|offset| *offset >= 0));
     address.ok_or_else(|| Problem::missing("The address of a record ends with its partition and its offset."))
 }
 

@@ -41,14 +41,14 @@ pub(super) fn searches(cx: &PageContext) -> Result<Arc<Searches>, Problem> {
 
 /// Reads the search in the URL.
 pub(super) fn query(cx: &PageContext) -> Result<Query, Problem> {
-    Ok(Query::parse(cx.name(0), &|name| cx.place.query.get(name).map(str::to_owned))?)
+    Ok(Query::parse(cx.name(), &|name| cx.place.query.get(name).map(str::to_owned))?)
 }
 
 /// Returns the search for exactly these offsets.
 pub(super) fn query_of(cx: &PageContext, partition: i32, offset: i64) -> Result<Query, Problem> {
     let reading = |name: &str| READING.contains(&name).then(|| cx.query(name).to_owned());
     let rest = Some(Cursor(vec![(partition, offset..offset.saturating_add(1))]));
-    Ok(Query { start: Start::Oldest, partition: Some(partition), rest, ..Query::parse(cx.name(0), &reading)? })
+    Ok(Query { start: Start::Oldest, partition: Some(partition), rest, ..Query::parse(cx.name(), &reading)? })
 }
 
 /// Searches as the user.

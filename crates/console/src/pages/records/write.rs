@@ -32,7 +32,7 @@ pub(crate) fn first_record(place: &PageAddress) -> Markup {
 }
 
 pub(super) async fn show(cx: &PageContext) -> Outcome {
-    Ok(render(&cx.place, &TopicHead::load(cx, cx.name(0)).await?).into())
+    Ok(render(&cx.place, &TopicHead::load(cx, cx.name()).await?).into())
 }
 
 pub(super) fn render(place: &PageAddress, head: &TopicHead) -> Page {
@@ -54,8 +54,8 @@ pub(super) fn render(place: &PageAddress, head: &TopicHead) -> Page {
 
 pub(super) async fn write(cx: &PageContext) -> Outcome {
     // This fails for a topic that does not exist, which a producer would wait for or create.
-    cx.rights(Resource::Topic(cx.name(0))).await?;
-    write_to(cx, cx.name(0)).await
+    cx.rights(Resource::Topic(cx.name())).await?;
+    write_to(cx, cx.name()).await
 }
 
 pub(super) async fn write_first(cx: &PageContext) -> Outcome {

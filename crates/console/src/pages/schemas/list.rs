@@ -87,7 +87,7 @@ pub(super) fn render(place: &PageAddress, data: &Data) -> Page {
 }
 
 pub(crate) async fn show_of_topic(cx: &PageContext) -> Outcome {
-    let (place, head) = (&cx.place, TopicHead::load(cx, cx.name(0)).await?);
+    let (place, head) = (&cx.place, TopicHead::load(cx, cx.name()).await?);
     let registry = match guard::registry(cx).await {
         Ok(registry) => registry,
         Err(problem) => return Ok(head.page(place, html! { p.empty { (problem.text) } }).still().into()),

@@ -15,7 +15,7 @@ use crate::visit::Route;
 #[rustfmt::skip]
 pub(super) const ROUTES: &[Route] = &[
     Route::page("/schemas", |cx| Box::pin(list::show(cx))),
-    Route::page("/schemas/*", |cx| Box::pin(subject::show(cx))),
+    Route::page("/schemas/{name}", |cx| Box::pin(subject::show(cx))),
     Route::page("/new-schema", |cx| Box::pin(register::ask(cx))),
     Route::action("/new-schema", "check schema", |cx| Box::pin(register::check(cx))),
     Route::action("/new-schema/register", "register schema", |cx| Box::pin(register::register(cx))),

@@ -42,7 +42,7 @@ pub(super) fn topic_of(facts: &Facts, subject: &str) -> Option<String> {
 }
 
 pub(super) async fn show(cx: &PageContext) -> Outcome {
-    let (name, guarded) = (cx.name(0), guard::registry(cx).await?);
+    let (name, guarded) = (cx.name(), guard::registry(cx).await?);
     let (registry, view) = (guarded.service, cx.view().await?);
     let numbers = registry.numbers(name).await?;
     let chosen = |parameter| cx.query(parameter).parse::<i64>().ok();

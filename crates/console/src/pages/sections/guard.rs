@@ -1,9 +1,9 @@
-//! Who may use Connect and the registry. They have no ACLs, so the rights on the topic that stores their state decide.
+//! Who may use Connect and the registry. The console calls them with its own login, so the rights on the topic that stores their state decide.
 
 use crate::parts::form::quoted;
 use crate::services::connect::Workers;
 use crate::services::registry::Registry;
-use crate::services::{Call, Service, ServiceError, topic_rights};
+use crate::services::{Call, Service, ServiceError};
 use crate::visit::{Page, PageContext, Problem};
 use maud::html;
 use ottla_client::admin::Operation;
@@ -37,7 +37,7 @@ pub(crate) async fn registry(cx: &PageContext) -> Result<Guarded<Registry<'_>>, 
 }
 
 async fn guard<T>(cx: &PageContext, service: T, noun: &'static str, topic: &str) -> Result<Guarded<T>, Problem> {
-    let rights = topic_rights(&cx.admin().await?, topic).await?;
+    let rights = ottla_web::state_rights(&cx.admin().await?, Some(topic)).await?;
     if !rights.allows(Operation::Read) {
         return Err(Problem::forbidden(format!("Seeing {noun} takes the right Read on the topic that stores them.")));
     }

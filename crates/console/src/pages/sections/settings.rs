@@ -74,7 +74,7 @@ impl Row for &DocumentedSetting {
 }
 
 pub(crate) async fn show(cx: &PageContext, owner: Owner) -> Outcome {
-    let (place, name) = (&cx.place, cx.name(0));
+    let (place, name) = (&cx.place, cx.name());
     if owner == Owner::Broker {
         // A request to a broker that is not in the cluster would wait for it.
         BrokerHead::load(cx, name).await?;
@@ -104,7 +104,7 @@ pub(crate) async fn show(cx: &PageContext, owner: Owner) -> Outcome {
 }
 
 async fn describe(cx: &PageContext, owner: Owner) -> Result<Vec<DocumentedSetting>, Problem> {
-    let mut settings = cx.admin().await?.describe(owner.configs(cx.name(0)).documented()).await?;
+    let mut settings = cx.admin().await?.describe(owner.configs(cx.name()).documented()).await?;
     // Brokers leave secrets out. The console does not rely on that.
     for setting in settings.iter_mut().map(|found| &mut found.setting).filter(|setting| setting.is_sensitive) {
         setting.value = None;
@@ -235,9 +235,9 @@ pub(crate) async fn reset(cx: &PageContext, owner: Owner) -> Outcome {
 /// Returns the name of the owner of a change; nothing for all brokers. Checks the confirmation of a dangerous one.
 fn whose(cx: &PageContext, owner: Owner) -> Result<&str, Problem> {
     if is_destructive(cx.field("name")) {
-        cx.confirmed(cx.name(0))?;
+        cx.confirmed(cx.name())?;
     }
-    Ok(if owner == Owner::Broker && cx.field("scope") == ALL { "" } else { cx.name(0) })
+    Ok(if owner == Owner::Broker && cx.field("scope") == ALL { "" } else { cx.name() })
 }
 
 fn is_destructive(name: &str) -> bool {

@@ -58,7 +58,7 @@ pub(super) struct Restore {
 
 impl Application {
     pub(super) async fn load(cx: &PageContext) -> Result<Application, Problem> {
-        let (name, admin, view) = (cx.name(0), cx.admin().await?, cx.view().await?);
+        let (name, admin, view) = (cx.name(), cx.admin().await?, cx.view().await?);
         let kind = view.group(name).ok_or_else(|| Problem::missing(format!("There is no application {name}.")))?.kind;
         let lag = |(place, committed): (TopicPartition, Committed)| {
             let log = view.partition(&place.topic, place.partition).and_then(|partition| partition.log);

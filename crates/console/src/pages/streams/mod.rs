@@ -16,7 +16,7 @@ use crate::visit::Route;
 #[rustfmt::skip]
 pub(super) const ROUTES: &[Route] = &[
     Route::page("/streams", |cx| Box::pin(list::show(cx))),
-    Route::page("/streams/*", |cx| Box::pin(page::show(cx))),
-    Route::page("/streams/*/reset", |cx| Box::pin(reset::ask(cx))),
-    Route::action("/streams/*/reset", "reset application", |cx| Box::pin(reset::reset(cx))),
+    Route::page("/streams/{name}", |cx| Box::pin(page::show(cx))),
+    Route::page("/streams/{name}/reset", |cx| Box::pin(reset::ask(cx))),
+    Route::action("/streams/{name}/reset", "reset application", |cx| Box::pin(reset::reset(cx))),
 ];

@@ -23,7 +23,7 @@ pub(super) struct Data {
 
 pub(super) async fn show(cx: &PageContext) -> Outcome {
     let application = Application::load(cx).await?;
-    let may_reset = cx.rights(Resource::Group(cx.name(0))).await?.allows(Operation::Read);
+    let may_reset = cx.rights(Resource::Group(cx.name())).await?.allows(Operation::Read);
     Ok(render(&cx.place, &Data { application, may_reset }).into())
 }
 

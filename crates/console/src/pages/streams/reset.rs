@@ -86,7 +86,7 @@ fn topics(place: &PageAddress, names: &[&str]) -> Markup {
 }
 
 pub(super) async fn reset(cx: &PageContext) -> Outcome {
-    let (name, admin) = (cx.name(0), cx.admin().await?);
+    let (name, admin) = (cx.name(), cx.admin().await?);
     cx.confirmed(name)?;
     let application = Application::load(cx).await?;
     if !application.members.is_empty() {

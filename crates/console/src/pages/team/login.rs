@@ -9,7 +9,7 @@ use crate::visit::{Answer, Outcome, Page, PageContext};
 use maud::html;
 use ottla_net::http::header::{HeaderValue, LOCATION, SET_COOKIE};
 use ottla_net::http::{Response, StatusCode, escape, response, unescape};
-use ottla_web::login::{self, Demand, LoginError, random_text};
+use ottla_web::login::{self, LoginError, LoginRequirement, random_text};
 use ottla_wire::sasl::Secret;
 use std::sync::Arc;
 use std::time::Duration;
@@ -99,7 +99,8 @@ fn enter(cx: &PageContext, next: &str, login: Result<Arc<login::User>, LoginErro
 
 pub(super) async fn show(cx: &PageContext) -> Outcome {
     let next = cx.query("next");
-    let needs_none = cx.user.name.is_some() || cx.access.demand(&cx.request, &cx.cluster) == Demand::Nothing;
+    let needs_none = cx.user.name.is_some()
+        || cx.access.requirement(cx.request.extensions(), &cx.cluster) == LoginRequirement::Nothing;
     Ok(if needs_none { Answer::go(destination(&cx.place, next)) } else { page(cx, next, None).into() })
 }
 

@@ -99,7 +99,7 @@ pub(crate) fn pairs(text: &str) -> Result<Vec<(&str, &str)>, Problem> {
 }
 
 async fn load(cx: &PageContext, command: impl FnOnce(usize) -> String) -> Result<Data, Problem> {
-    let name = cx.name(0);
+    let name = cx.name();
     let head = TopicHead::load(cx, name).await?;
     let partitions = partitions(cx, name).await?;
     let view = cx.view().await?;
@@ -140,7 +140,7 @@ pub(super) fn render_grow(place: &PageAddress, data: &Data) -> Page {
 }
 
 pub(super) async fn grow(cx: &PageContext) -> Outcome {
-    let (name, count) = (cx.name(0), cx.number::<i32>("partitions")?);
+    let (name, count) = (cx.name(), cx.number::<i32>("partitions")?);
     cx.confirmed(name)?;
     cx.audit(format_args!("to {count} partitions"));
     cx.admin().await?.alter(Topic::named(name).partitions(count)).await?;
@@ -154,7 +154,7 @@ fn emptying(name: &str, partitions: usize) -> Command {
 }
 
 pub(super) async fn ask_empty(cx: &PageContext) -> Outcome {
-    Ok(render_empty(&cx.place, &load(cx, |count| emptying(cx.name(0), count).text(cx)).await?).into())
+    Ok(render_empty(&cx.place, &load(cx, |count| emptying(cx.name(), count).text(cx)).await?).into())
 }
 
 pub(super) fn render_empty(place: &PageAddress, data: &Data) -> Page {
@@ -164,7 +164,7 @@ pub(super) fn render_empty(place: &PageAddress, data: &Data) -> Page {
 }
 
 pub(super) async fn empty(cx: &PageContext) -> Outcome {
-    let name = cx.name(0);
+    let name = cx.name();
     cx.confirmed(name)?;
     let count = partitions(cx, name).await?;
     let places = (0..).take(count).map(|partition| TopicPartition::new(name, partition));
@@ -178,7 +178,7 @@ pub(super) async fn empty(cx: &PageContext) -> Outcome {
 }
 
 pub(super) async fn ask_delete(cx: &PageContext) -> Outcome {
-    Ok(render_delete(&cx.place, &load(cx, |_| of_existing("--delete", cx.name(0)).text(cx)).await?).into())
+    Ok(render_delete(&cx.place, &load(cx, |_| of_existing("--delete", cx.name()).text(cx)).await?).into())
 }
 
 pub(super) fn render_delete(place: &PageAddress, data: &Data) -> Page {
@@ -188,7 +188,7 @@ pub(super) fn render_delete(place: &PageAddress, data: &Data) -> Page {
 }
 
 pub(super) async fn delete(cx: &PageContext) -> Outcome {
-    let name = cx.name(0);
+    let name = cx.name();
     cx.confirmed(name)?;
     cx.admin().await?.delete(Topic::named(name)).await?;
     let command = of_existing("--delete", name).text(cx);

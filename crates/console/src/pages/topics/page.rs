@@ -52,7 +52,7 @@ struct ReaderRow<'a>(&'a GroupFacts, &'a [Position]);
 
 pub(super) async fn show_first_tab(cx: &PageContext) -> Outcome {
     let notice = cx.place.query.get("notice").map(|id| format!("?notice={}", escape(id)));
-    Ok(Answer::go(cx.place.topic(cx.name(0)) + TOPIC_TABS[0].path + &notice.unwrap_or_default()))
+    Ok(Answer::go(cx.place.topic(cx.name()) + TOPIC_TABS[0].path + &notice.unwrap_or_default()))
 }
 
 pub(super) async fn show_partitions(cx: &PageContext) -> Outcome {
@@ -69,7 +69,7 @@ pub(super) async fn show_groups(cx: &PageContext) -> Outcome {
 }
 
 async fn load(cx: &PageContext) -> Result<Loaded, Problem> {
-    let head = TopicHead::load(cx, cx.name(0)).await?;
+    let head = TopicHead::load(cx, cx.name()).await?;
     let mut view = cx.view().await?;
     if view.topic(&head.name).is_none() && !cx.is_refresh() {
         // The topic exists, but is newer than the last round.

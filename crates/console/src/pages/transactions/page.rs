@@ -221,7 +221,7 @@ fn terminating(id: &str) -> Command {
 }
 
 pub(super) async fn ask_terminate(cx: &PageContext) -> Outcome {
-    let id = cx.name(0);
+    let id = cx.name();
     let found = cx.admin().await?.describe(Transaction::of(id)).await?;
     Ok(render_terminate(&cx.place, &Open { id: id.to_owned(), found }, &terminating(id).text(cx)).into())
 }
@@ -257,7 +257,7 @@ fn started(found: &TransactionDescription) -> String {
 }
 
 pub(super) async fn terminate(cx: &PageContext) -> Outcome {
-    let (id, admin) = (cx.name(0), cx.admin().await?);
+    let (id, admin) = (cx.name(), cx.admin().await?);
     cx.confirmed(id)?;
     let found = admin.describe(Transaction::of(id)).await?;
     if found.state != OPEN[0] || cx.field("started") != started(&found) {
@@ -274,12 +274,13 @@ pub(super) async fn terminate(cx: &PageContext) -> Outcome {
 /// that a coordinator still knows would break its atomicity, so each request checks that it hangs.
 async fn named_hanging(cx: &PageContext) -> Result<(HangingTransaction, String), Problem> {
     let gone = || Problem::missing("No transaction hangs at this offset. It may have ended meanwhile.");
-    let place = TopicPartition::new(cx.name(0), cx.name(1).parse().map_err(|_| gone())?);
-    let (start, admin) = (cx.name(2).parse::<i64>().map_err(|_| gone())?, cx.admin().await?);
+    let place = TopicPartition::new(cx.name(), cx.argument("partition").parse().map_err(|_| gone())?);
+    let (start, admin) = (cx.argument("offset").parse::<i64>().map_err(|_| gone())?, cx.admin().await?);
     let all = hanging(&admin, vec![place.clone()], timeout_max(&admin).await).await?;
     let (_, producer) = all.iter().find(|(_, producer)| producer.transaction_start == Some(start)).ok_or_else(gone)?;
     let command = Command::new("transactions", &["abort"]).option("--topic", &place.topic);
-    let command = command.option("--partition", cx.name(1)).option("--start-offset", cx.name(2));
+    let command =
+        command.option("--partition", cx.argument("partition")).option("--start-offset", cx.argument("offset"));
     Ok((HangingTransaction::of(place, producer), command.text(cx)))
 }
 

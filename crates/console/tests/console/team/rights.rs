@@ -39,10 +39,12 @@ async fn world() -> World {
     world
 }
 
-/// Returns the paths of all rows of a method. The first `*` is each of the names in turn, and a further one is 0.
+/// Returns the paths of all rows of a method. The parameter `name` is each of the names in turn, and a further one is 0.
 fn paths(method: &Method, names: &[&str]) -> BTreeSet<String> {
-    let rows = Console::routes().into_iter().filter(|(of, path)| of == method && !OPEN.contains(path));
-    rows.flat_map(|(_, path)| names.iter().map(move |name| path.replacen('*', name, 1).replace('*', "0"))).collect()
+    let rows = Console::routes().into_iter().filter(|(of, path)| method == of && !OPEN.contains(&path.as_str()));
+    let rows =
+        rows.map(|(_, path)| ["{partition}", "{offset}", "{part}"].iter().fold(path, |path, it| path.replace(it, "0")));
+    rows.flat_map(|path| names.iter().map(move |name| path.replace("{name}", name))).collect()
 }
 
 /// Loads every row with names that are no secret, and then every link. Links that differ only in values count twice.

@@ -1,0 +1,40 @@
+//! The servers beside the brokers that have no login although the cluster has ACLs.
+
+use crate::services::{Kind, Services};
+use ottla_client::Admin;
+use ottla_host::{Host, Monotonic};
+use std::time::Duration;
+
+/// The servers count each refused request, so they are asked seldom.
+const INTERVAL: Duration = Duration::from_secs(60);
+
+/// The result of the last check.
+#[derive(Default)]
+pub(super) struct WithoutLogin {
+    found: Vec<&'static Kind>,
+    checked: Option<Monotonic>,
+}
+
+impl WithoutLogin {
+    /// Returns the servers, and checks them again when that is due.
+    pub(super) async fn read(&mut self, host: &Host, admin: &Admin, services: &Services) -> Vec<&'static Kind> {
+        let now = host.clock.monotonic();
+        if self.checked.is_some_and(|checked| now.since(checked) < INTERVAL) {
+            return self.found.clone();
+        }
+        let mut found = Vec::new();
+        let mut is_known = true;
+        for service in services.registry.iter().chain(&services.connect) {
+            let is_open = service.is_open(host).await;
+            is_known &= is_open.is_some();
+            let was_open = self.found.iter().any(|kind| kind.prefix == service.kind.prefix);
+            found.extend(is_open.unwrap_or(was_open).then_some(service.kind));
+        }
+        if !found.is_empty() && ottla_web::has_authorizer(admin).await.is_ok_and(|has| !has) {
+            found.clear();
+        }
+        self.checked = Some(now).filter(|_| is_known);
+        self.found.clone_from(&found);
+        found
+    }
+}
