@@ -8,9 +8,14 @@ use ottla_metadata::settings::BrokerConfig;
 use std::collections::BTreeMap;
 use std::path::Path;
 
-/// Reads a properties file, puts the overrides over it and checks every setting.
+/// Begin the settings of the servers that run in a broker's process.
+const BESIDE: [&str; 3] = ["schema.registry.", "ottla.console.", "ottla.rest."];
+
+/// Reads a properties file, puts the overrides over it and checks every setting of the broker.
 pub(crate) fn load(file: &Path, overrides: &[String]) -> Result<BrokerConfig, Failure> {
-    checked(&settings(file, overrides)?)
+    let mut settings = settings(file, overrides)?;
+    settings.retain(|name, _| !BESIDE.iter().any(|prefix| name.starts_with(prefix)));
+    checked(&settings)
 }
 
 /// The settings of a properties file with overrides, as they are written.

@@ -26,6 +26,13 @@ impl ScramUsers for Metadata {
     }
 }
 
+/// Returns those settings of the console that decide who may log in, because they hold for all servers of a broker.
+pub(super) fn shared(all: &BTreeMap<String, String>) -> BTreeMap<String, String> {
+    let mut shared = all.clone();
+    shared.retain(|name, _| name.starts_with("ottla.console.login.") || name.starts_with("ottla.console.oidc."));
+    shared
+}
+
 /// Returns the SCRAM users of the broker's cluster.
 pub(super) fn stored_users(broker: &Broker) -> StoredUsers {
     let cell = broker.metadata();

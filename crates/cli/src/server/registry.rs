@@ -1,18 +1,22 @@
 //! The schema registry: `ottla schema-registry` as a process of its own, or inside a broker.
 
-use super::{ServiceArguments, logging};
+use super::logins;
+use super::service::{
+    self, EMBEDDED_THREADS, Embedded, Service, ServiceArguments, Settings, admit_advertised, checked, hidden,
+};
 use crate::configuration;
 use crate::failure::{Failure, While};
 use ottla_broker::Broker;
-use ottla_host::Host;
-use ottla_host::properties::providers::Resolved;
-use ottla_host::real::{Runtime, raise_file_limit, stop_signal};
-use ottla_metadata::settings::{BrokerConfig, SecurityProtocol};
+use ottla_host::real::Runtime;
+use ottla_host::{Host, Tasks};
+use ottla_metadata::settings::{BrokerConfig, Listener, SecurityProtocol};
+use ottla_net::http::Origin;
 use ottla_registry::{Registry, RegistryConfig, RegistryError};
-use std::collections::BTreeMap;
+use ottla_web::login::{StoredUsers, random_text};
+use ottla_web::{ALLOWED_HOSTS, KAFKA_LOGINS, NODE_SECRET, NODE_USER};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::pin::pin;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// Begins the registry's settings in a broker's file.
 const PREFIX: &str = "schema.registry.";
@@ -21,135 +25,189 @@ pub(super) const LISTENERS: &str = "schema.registry.listeners";
 const GROUP: &str = "schema.registry.group.id";
 const BOOTSTRAP: &str = "kafkastore.bootstrap.servers";
 const RESTART_PAUSE: Duration = Duration::from_secs(5);
-/// Threads of a registry inside a broker. They are not the broker's, because they may wait while a large schema is parsed.
-const EMBEDDED_THREADS: usize = 2;
 
-type Settings = BTreeMap<String, String>;
+impl Service for Registry {
+    const TITLE: &str = "schema registry";
+    type Config = RegistryConfig;
+    type Error = RegistryError;
 
-/// The registry of a broker, before the broker has its ports.
-pub(super) struct Embedded {
-    /// The broker's whole file.
-    source: Resolved,
-    settings: Settings,
-    /// The broker's listener that the registry connects to, unless its settings name brokers.
-    listener: Option<String>,
-    /// `offsets.topic.replication.factor`.
-    replicas: i64,
+    fn parse(settings: &Settings) -> Result<RegistryConfig, String> {
+        RegistryConfig::parse(settings).map_err(|error| format!("schema registry: {error}"))
+    }
+
+    fn warnings(config: &RegistryConfig) -> Vec<String> {
+        config.warnings()
+    }
+
+    async fn start(
+        _: &dyn Tasks,
+        host: Host,
+        config: &RegistryConfig,
+        _: Option<StoredUsers>,
+    ) -> Result<Registry, RegistryError> {
+        Registry::start(host, config).await
+    }
+
+    fn announce(&self, after: Duration) {
+        tracing::info!("schema registry ready in {} ms on {}", after.as_millis(), self.url());
+    }
+
+    async fn failed(&self) -> RegistryError {
+        Registry::failed(self).await
+    }
+
+    async fn stop(self) {
+        Registry::stop(self).await;
+    }
 }
 
 /// Serves until SIGTERM or Ctrl-C.
 pub(crate) fn run(arguments: &ServiceArguments) -> Result<(), Failure> {
-    let source = arguments.settings()?;
-    let config = checked(&source.values, &source)?;
-    if arguments.daemon {
-        return arguments.detach("schema-registry", "schema registry");
-    }
-    let loggers = logging::start(arguments.log_format, "info");
-    config.warnings().iter().for_each(|warning| tracing::warn!("{warning}"));
-    raise_file_limit();
-    let runtime = Runtime::start(0).during(|| "start threads".to_owned())?;
-    let served = runtime.block_on(async {
-        let signal = stop_signal().during(|| "listen for signals".to_owned())?;
-        let served = serve(Host { loggers, ..runtime.host() }, &config, signal).await;
-        served
-            .map(|name| tracing::info!("{name}: stopped"))
-            .map_err(|error| Failure::new(source.hide(&error.to_string())))
-    });
-    runtime.abandon();
-    served
+    arguments.run::<Registry>("schema-registry")
 }
 
-/// Runs a node until `stop` ends, and returns its result.
-async fn serve<T>(host: Host, config: &RegistryConfig, stop: impl Future<Output = T>) -> Result<T, RegistryError> {
-    let (mut stop, since) = (pin!(stop), Instant::now());
-    let registry = tokio::select! {
-        biased;
-        reason = &mut stop => return Ok(reason),
-        started = Box::pin(Registry::start(host, config)) => started?,
+/// Takes the registry's settings out of those of a broker. Returns None unless `schema.registry.listeners` is set.
+pub(super) fn take(all: &mut Settings) -> Result<Option<Embedded>, Failure> {
+    if all.get(LISTENERS).is_none_or(|listeners| listeners.trim().is_empty()) {
+        // `ottla secure` writes these for the day on which the registry is turned on.
+        all.retain(|name, _| !name.starts_with("schema.registry.ottla.login."));
+        return Ok(None);
+    }
+    let source = configuration::resolved(all)?;
+    all.retain(|name, _| !name.starts_with(PREFIX));
+    let mut settings = logins::shared(&source.values);
+    for (name, value) in &source.values {
+        let own = if name == GROUP { Some(GROUP) } else { name.strip_prefix(PREFIX) };
+        settings.extend(own.map(|name| (name.to_owned(), value.clone())));
+    }
+    if has_logins(&settings) && !settings.contains_key(NODE_SECRET.name) {
+        let runtime = Runtime::start(1).during(|| "start a thread".to_owned())?;
+        settings.insert(NODE_SECRET.name.to_owned(), random_text(&runtime.host()));
+    }
+    Ok(Some(Embedded { source, settings }))
+}
+
+/// Checks the settings before the broker opens its data.
+pub(super) fn warnings(registry: &Embedded, own: &BrokerConfig) -> Result<Vec<String>, Failure> {
+    if !registry.settings.contains_key(BOOTSTRAP) && !has_logins(&registry.settings) && plain_listener(own).is_none() {
+        return Err(Failure::new(format!(
+            "this node has no PLAINTEXT listener for its schema registry: set {PREFIX}{}=true, or {PREFIX}{BOOTSTRAP}",
+            KAFKA_LOGINS.name
+        )));
+    }
+    registry.check::<Registry>(BOOTSTRAP)
+}
+
+fn plain_listener(own: &BrokerConfig) -> Option<&Listener> {
+    own.listeners.iter().find(|one| !one.controller && one.protocol == SecurityProtocol::Plaintext)
+}
+
+fn has_logins(settings: &Settings) -> bool {
+    KAFKA_LOGINS.field(settings).unwrap_or(false)
+}
+
+/// Gives the console or the proxy the registry of their process, unless they name one. Their settings begin with `prefix`.
+pub(super) fn introduce(registry: Option<&Embedded>, prefix: &str, settings: &mut Settings) {
+    let Some(Embedded { source, settings: own }) = registry else { return };
+    let first = own.get("listeners").and_then(|listeners| Origin::parse(listeners.split(',').next()?));
+    let Some(origin) = first.filter(|origin| origin.port != 0 && !settings.contains_key(&format!("{prefix}url")))
+    else {
+        return;
     };
-    tracing::info!("schema registry ready in {} ms on {}", since.elapsed().as_millis(), registry.url());
-    let ended = tokio::select! {
-        biased;
-        reason = stop => Ok(reason),
-        error = registry.failed() => Err(error),
+    let host = if is_everywhere(&origin.host) { "localhost".to_owned() } else { origin.host };
+    let mut found = vec![("url", Origin { host, ..origin }.to_string())];
+    if let Some(secret) = own.get(NODE_SECRET.name).filter(|_| has_logins(own)) {
+        found.push(("basic.auth.user.info", format!("{NODE_USER}:{secret}")));
+        if !has_own_key(own) {
+            found.extend(tls_of_broker(&source.values).filter(|(name, _)| name.starts_with("ssl.truststore.")));
+        }
+    }
+    for (name, value) in found {
+        settings.entry(format!("{prefix}{name}")).or_insert(value);
+    }
+}
+
+fn is_everywhere(host: &str) -> bool {
+    matches!(host, "" | "0.0.0.0" | "::")
+}
+
+fn has_own_key(settings: &Settings) -> bool {
+    settings
+        .keys()
+        .any(|name| name.contains("ssl.key") && !name.starts_with("kafkastore.") && !name.starts_with("ottla."))
+}
+
+/// Returns the broker's key store and trust store.
+fn tls_of_broker(all: &Settings) -> impl Iterator<Item = (&str, String)> {
+    let stores = all.iter().filter(|(name, _)| name.starts_with("ssl.key") || name.starts_with("ssl.truststore."));
+    stores.map(|(name, value)| (name.as_str(), value.clone()))
+}
+
+/// Serves until `stop` ends. Only a wrong setting ends the broker: after other faults the registry starts again.
+pub(super) async fn serve(
+    registry: &Embedded,
+    own: &BrokerConfig,
+    broker: &Broker,
+    stop: impl Future<Output = Result<(), Failure>>,
+) -> Result<(), Failure> {
+    let config = checked::<Registry>(&completed(registry, own, broker), &registry.source)?;
+    let mut stop = pin!(stop);
+    let runtime = Runtime::start(EMBEDDED_THREADS).during(|| "start threads".to_owned())?;
+    let ended = loop {
+        match service::serve::<Registry, _>(runtime.host(), &config, &mut stop).await {
+            Ok(ended) => break ended,
+            Err(RegistryError::Setting(text)) => break Err(hidden(&registry.source, &text)),
+            Err(error) => tracing::error!(%error, "the schema registry is down and starts again in {RESTART_PAUSE:?}"),
+        }
+        if let Ok(ended) = tokio::time::timeout(RESTART_PAUSE, &mut stop).await {
+            break ended;
+        }
     };
-    registry.stop().await;
+    runtime.abandon();
     ended
 }
 
-/// Checks the registry's settings. An error shows no secret of `source`.
-fn checked(settings: &Settings, source: &Resolved) -> Result<RegistryConfig, Failure> {
-    RegistryConfig::parse(settings).map_err(|error| Failure::new(source.hide(&format!("schema registry: {error}"))))
-}
-
-/// Checks the settings of a broker, and those of its registry if `schema.registry.listeners` is set.
-pub(super) fn split(mut settings: Settings) -> Result<(BrokerConfig, Option<Embedded>), Failure> {
-    if settings.get(LISTENERS).is_none_or(|listeners| listeners.trim().is_empty()) {
-        return Ok((configuration::checked(&settings)?, None));
-    }
-    let source = configuration::resolved(&settings)?;
-    settings.retain(|name, _| !name.starts_with(PREFIX));
-    let mut broker = configuration::checked(&settings)?;
-    let strip = |(name, value): (String, String)| {
-        Some((if name == GROUP { GROUP } else { name.strip_prefix(PREFIX)? }.to_owned(), value))
-    };
-    let mut settings: Settings = source.values.clone().into_iter().filter_map(strip).collect();
-    let mut listener = None;
+/// Returns the settings with what only the running broker knows.
+fn completed(registry: &Embedded, own: &BrokerConfig, broker: &Broker) -> Settings {
+    let mut settings = registry.settings.clone();
     if !settings.contains_key(BOOTSTRAP) {
-        let plain = broker.listeners.iter().find(|one| !one.controller && one.protocol == SecurityProtocol::Plaintext);
-        let missing = || {
-            Failure::new(format!(
-                "this node has no PLAINTEXT listener for its schema registry: set {PREFIX}{BOOTSTRAP}"
-            ))
-        };
-        let plain = plain.ok_or_else(missing)?;
-        settings.insert(BOOTSTRAP.to_owned(), plain.bind.to_string());
-        listener = Some(plain.name.clone());
+        for (name, value) in connection(&settings, own, broker).unwrap_or_default() {
+            settings.entry(format!("kafkastore.{name}")).or_insert(value);
+        }
     }
-    broker.warnings.extend(checked(&settings, &source)?.warnings());
-    let replicas = broker.number("offsets.topic.replication.factor");
-    Ok((broker, Some(Embedded { source, settings, listener, replicas })))
+    if has_logins(&settings) {
+        logins::complete(&mut settings, own, broker);
+        if !has_own_key(&settings) {
+            share_certificate(&mut settings, &registry.source.values, own);
+        }
+    }
+    if !broker.is_alone() {
+        // The first broker of a new cluster must not create the topic with itself as the only replica.
+        let replicas = own.number("offsets.topic.replication.factor").to_string();
+        settings.entry("ottla.topic.replication.factor.min".to_owned()).or_insert(replicas);
+    }
+    admit_advertised(&mut settings, ALLOWED_HOSTS.name, own);
+    settings
 }
 
-impl Embedded {
-    /// Serves until `stop` ends. Only a wrong setting ends the broker: after other faults the registry starts again.
-    pub(super) async fn serve(
-        &self,
-        broker: &Broker,
-        stop: impl Future<Output = Result<(), Failure>>,
-    ) -> Result<(), Failure> {
-        let (config, mut stop) = (self.config(broker)?, pin!(stop));
-        let runtime = Runtime::start(EMBEDDED_THREADS).during(|| "start threads".to_owned())?;
-        let ended = loop {
-            match serve(runtime.host(), &config, &mut stop).await {
-                Ok(ended) => break ended,
-                Err(RegistryError::Setting(text)) => break Err(Failure::new(self.source.hide(&text))),
-                Err(error) => {
-                    tracing::error!(%error, "the schema registry is down and starts again in {RESTART_PAUSE:?}")
-                }
-            }
-            if let Ok(ended) = tokio::time::timeout(RESTART_PAUSE, &mut stop).await {
-                break ended;
-            }
-        };
-        runtime.abandon();
-        ended
+/// Returns how the registry reaches its broker: as the broker itself if it has logins, else at a PLAINTEXT listener.
+fn connection(settings: &Settings, own: &BrokerConfig, broker: &Broker) -> Option<Settings> {
+    if has_logins(settings) {
+        return broker.own_client_settings();
     }
+    let plain = plain_listener(own)?;
+    let (_, address) = broker.addresses().iter().find(|(name, _)| plain.name == **name)?;
+    let ip = if address.ip().is_unspecified() { Ipv4Addr::LOCALHOST.into() } else { address.ip() };
+    Some(Settings::from([("bootstrap.servers".to_owned(), SocketAddr::new(ip, address.port()).to_string())]))
+}
 
-    fn config(&self, broker: &Broker) -> Result<RegistryConfig, Failure> {
-        let mut settings = self.settings.clone();
-        if let Some((_, address)) =
-            broker.addresses().iter().find(|(name, _)| self.listener.as_deref() == Some(&**name))
-        {
-            let ip = if address.ip().is_unspecified() { Ipv4Addr::LOCALHOST.into() } else { address.ip() };
-            settings.insert(BOOTSTRAP.to_owned(), SocketAddr::new(ip, address.port()).to_string());
-        }
-        if !broker.is_alone() {
-            // The first broker of a new cluster must not create the topic with itself as the only replica.
-            settings
-                .entry("ottla.topic.replication.factor.min".to_owned())
-                .or_insert_with(|| self.replicas.to_string());
-        }
-        checked(&settings, &self.source)
+/// Lets `https` use the broker's certificate. Other nodes then need a name that the certificate has.
+fn share_certificate(settings: &mut Settings, all: &Settings, own: &BrokerConfig) {
+    let origins = settings.get("listeners").into_iter().flat_map(|list| list.split(',')).filter_map(Origin::parse);
+    let needs_name = origins.filter(|origin| origin.is_encrypted).any(|origin| is_everywhere(&origin.host));
+    let inner = own.listeners.iter().find(|listener| listener.name == own.inter_broker_listener);
+    let name = inner.and_then(|listener| listener.advertised.as_ref()).filter(|_| needs_name);
+    for (name, value) in tls_of_broker(all).chain(name.map(|address| ("host.name", address.host.clone()))) {
+        settings.entry(name.to_owned()).or_insert(value);
     }
 }

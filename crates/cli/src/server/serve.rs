@@ -4,7 +4,7 @@ use super::balancer;
 use super::banner::Banner;
 use super::beside::Beside;
 use super::holder::holder;
-use super::systemd;
+use super::{console, registry, rest, systemd};
 use crate::failure::{Failure, While};
 use crate::tools::storage;
 use ottla_broker::{Broker, StartError};
@@ -94,7 +94,7 @@ pub(super) fn serve(config: BrokerConfig, start: &Start) -> Result<(), Failure> 
             }
         };
         let ended = match &start.beside.registry {
-            Some(registry) => Box::pin(registry.serve(&broker, end)).await,
+            Some(embedded) => Box::pin(registry::serve(embedded, &own, &broker, end)).await,
             None => end.await,
         };
         systemd::notify(systemd::STOPPING);
@@ -114,11 +114,11 @@ impl Services {
         broker: &Broker,
         host: &Host,
     ) -> Result<(), Failure> {
-        if let Some(console) = &beside.console {
-            self.console = console.start(broker, config, host).await?;
+        if let Some(embedded) = &beside.console {
+            self.console = console::start(embedded, config, broker, host).await?;
         }
-        if let Some(rest) = &beside.rest {
-            self.rest = rest.start(config, broker, host).await?;
+        if let Some(embedded) = &beside.rest {
+            self.rest = rest::start(embedded, config, broker, host).await?;
         }
         self.balancer = balancer::start(config, broker)?;
         Ok(())

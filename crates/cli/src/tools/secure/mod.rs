@@ -10,6 +10,7 @@ use ottla_host::Host;
 use ottla_host::real::Runtime;
 use ottla_net::tls::Authority;
 use ottla_raft::format::random_uuid;
+use ottla_web::login::Key;
 use roster::{Address, Machine, Roster};
 use std::fs::{self, DirBuilder, OpenOptions};
 use std::io::Write;
@@ -168,7 +169,10 @@ impl Folder {
         }
         self.certify(machine)?;
         let file = dir.join("server.properties");
-        write(&file, &settings::server(roster, machine, &prefix))?;
+        // Machines that join later get the same secret, because it derives from the authority's key.
+        let secret = Key::of(self.authority.key()).derive("node secret", &roster.cluster_id);
+        write(&file, &settings::server(roster, machine, &prefix, &secret))?;
+        write(&dir.join("connect-distributed.properties"), &settings::worker(roster, machine, &prefix, &secret))?;
         let config = configuration::load(&file, &[format!("log.dirs={}/data", dir.display())])?;
         storage::format_node(&self.host, &config, &roster.cluster_id, founding)
     }

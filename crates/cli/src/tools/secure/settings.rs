@@ -1,11 +1,12 @@
-//! The properties files of a secured node and of its administrator.
+//! The properties files of a secured node, of its Connect worker and of its administrator.
 
 use super::roster::{Machine, Roster};
+use ottla_web::NODE_USER;
 use std::fmt::Write as _;
 use std::path::Path;
 
 /// Returns a `server.properties`. `prefix` begins each path.
-pub(super) fn server(roster: &Roster, machine: &Machine, prefix: &str) -> String {
+pub(super) fn server(roster: &Roster, machine: &Machine, prefix: &str, secret: &str) -> String {
     let (id, address) = (machine.id, &machine.address);
     let (mut roles, mut listeners) = ("broker", vec![("CLIENTS", address.clients()), ("BROKERS", address.brokers())]);
     if machine.is_controller {
@@ -40,8 +41,55 @@ listener.name.clients.sasl.enabled.mechanisms=SCRAM-SHA-512
 # Others get their rights by `ottla acls`.
 authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
 super.users=User:admin;User:CN=node
+
+# A schema registry of this node, such as schema.registry.listeners=https://:8081, follows these logins and rights.
+schema.registry.ottla.login.enable=true
+schema.registry.ottla.login.node.secret={secret}
+ottla.console.connect.basic.auth.user.info={NODE_USER}:{secret}
+ottla.console.connect.ssl.truststore.type=PEM
+ottla.console.connect.ssl.truststore.location={prefix}ca.pem
 "
     )
+}
+
+/// Returns a `connect-distributed.properties` for a machine.
+pub(super) fn worker(roster: &Roster, machine: &Machine, prefix: &str, secret: &str) -> String {
+    let (address, replicas) = (&machine.address, roster.replicas);
+    let (brokers, clients, host) = (address.brokers(), address.clients(), &address.host);
+    let mut text = format!(
+        "bootstrap.servers={brokers}
+group.id=connect-cluster
+listeners=https://:8083
+rest.advertised.host.name={host}
+
+# Requests need the login of a Kafka user, with Read on connect-configs to look and Write to change.
+ottla.login.enable=true
+ottla.login.node.secret={secret}
+ottla.console.login.client.bootstrap.servers={clients}
+ottla.console.login.client.security.protocol=SASL_SSL
+ottla.console.login.mechanisms=SCRAM-SHA-512
+
+"
+    );
+    for store in ["config", "offset", "status"] {
+        let topic = if store == "status" { "connect-status".to_owned() } else { format!("connect-{store}s") };
+        let _ = writeln!(text, "{store}.storage.topic={topic}\n{store}.storage.replication.factor={replicas}");
+    }
+    text += "\n# The worker and its connectors have all rights, by the certificate of the node.\n";
+    let trust = [("ssl.truststore.type", "PEM".to_owned()), ("ssl.truststore.location", format!("{prefix}ca.pem"))];
+    let key = [("ssl.keystore.type", "PEM".to_owned()), ("ssl.keystore.location", format!("{prefix}node.pem"))];
+    for client in ["", "producer.", "consumer."] {
+        let _ = writeln!(text, "{client}security.protocol=SSL");
+        text.extend(key.iter().chain(&trust).map(|(name, value)| format!("{client}{name}={value}\n")));
+    }
+    text += "\n# A converter with schemas, such as io.confluent.connect.avro.AvroConverter, reaches the registry with these.\n";
+    for part in ["key", "value"] {
+        let _ = writeln!(text, "{part}.converter=org.apache.kafka.connect.json.JsonConverter");
+        let _ = writeln!(text, "{part}.converter.schema.registry.url=https://localhost:8081");
+        let _ = writeln!(text, "{part}.converter.basic.auth.user.info={NODE_USER}:{secret}");
+        text.extend(trust.iter().map(|(name, value)| format!("{part}.converter.schema.registry.{name}={value}\n")));
+    }
+    text
 }
 
 /// Returns the lines of a cluster that keeps serving while one node is missing, as far as it has the machines for that.

@@ -47,6 +47,8 @@ fn machines_share_a_cluster_and_none_gets_the_key_of_the_authority() {
         );
         let config = configuration::load(&machine.join("server.properties"), &[]).unwrap();
         assert_eq!((config.roles.controller, config.warnings), (id <= 3, Vec::new()));
+        let secret = value(&machine, "connect-distributed.properties", "ottla.login.node.secret");
+        assert_eq!(secret, value(&dir, "a/server.properties", "schema.registry.ottla.login.node.secret"));
         assert!(!machine.join("ca.key").exists() && !machine.join("admin.properties").exists());
     }
 }
