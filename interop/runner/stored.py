@@ -12,9 +12,10 @@ import tarfile
 from collections.abc import Iterator
 
 from . import cache
-from .registry import call, until
+from .registry import call
 from .servers import Node, free_ports, ottla_binary
 from .tally import Tally
+from .waiting import until
 
 ARCHIVE = cache.INTEROP / "stored" / "platform.tar.xz"
 BROKER = {"group.initial.rebalance.delay.ms": "0", "offsets.topic.num.partitions": "1", "log.retention.ms": "-1",

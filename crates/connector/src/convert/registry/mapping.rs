@@ -117,11 +117,6 @@ pub(super) fn parameter<'a>(schema: &'a Schema, name: &str) -> Option<&'a str> {
     schema.parameters.iter().find(|(key, _)| key == name).map(|(_, value)| value.as_str())
 }
 
-/// Returns the value of `connect.parameters`, if there are any.
-pub(super) fn parameters_json(schema: &Schema) -> Option<Json> {
-    (!schema.parameters.is_empty()).then(|| schema.parameters.iter().cloned().collect())
-}
-
 /// Takes over `connect.version` and `connect.parameters`.
 pub(super) fn annotate(schema: &mut Schema, properties: &Map<String, Json>) {
     let version = properties.get("connect.version").and_then(|version| version.as_i64()?.try_into().ok());

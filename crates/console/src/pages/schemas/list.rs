@@ -7,7 +7,7 @@ use crate::parts::PageAddress;
 use crate::parts::number::counted;
 use crate::parts::table::{self, Column, Cut, Key, Row};
 use crate::parts::text::visible;
-use crate::visit::{PageContext, Outcome, Page};
+use crate::visit::{Outcome, Page, PageContext};
 use maud::html;
 use ottla_net::http::escape;
 use ottla_schema::client::stored::Version;
@@ -87,7 +87,7 @@ pub(super) fn render(place: &PageAddress, data: &Data) -> Page {
 }
 
 pub(crate) async fn show_of_topic(cx: &PageContext) -> Outcome {
-    let (place, head) = (&cx.place, TopicHead::load(cx, cx.name(0)).await?);
+    let (place, head) = (&cx.place, TopicHead::load(cx, cx.name()).await?);
     let registry = match guard::registry(cx).await {
         Ok(registry) => registry,
         Err(problem) => return Ok(head.page(place, html! { p.empty { (problem.text) } }).still().into()),

@@ -7,7 +7,7 @@ use crate::parts::PageAddress;
 use crate::parts::form::{self, Field, Submit};
 use crate::parts::text::{lines, visible};
 use crate::services::registry::registration;
-use crate::visit::{Answer, PageContext, Outcome, Page, Problem};
+use crate::visit::{Answer, Outcome, Page, PageContext, Problem};
 use maud::{Markup, html};
 use ottla_net::http::StatusCode;
 use ottla_schema::Format;

@@ -4,8 +4,8 @@ use super::list::{self, Subject};
 use super::{register, subject};
 use crate::pages::gallery::Sample;
 use crate::parts::{PageAddress, table};
-use ottla_schema::client::stored::{Schema, Version};
 use crate::visit::Page;
+use ottla_schema::client::stored::{Schema, Version};
 
 const FIELDS: [&str; 3] = [
     r#"{"name":"id","type":"long"},{"name":"amount","type":"int"}"#,

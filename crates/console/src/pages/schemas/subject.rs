@@ -6,7 +6,7 @@ use crate::pages::sections::guard;
 use crate::parts::number::counted;
 use crate::parts::text::{lines, visible};
 use crate::parts::{PageAddress, segment};
-use crate::visit::{PageContext, Outcome, Page, Problem};
+use crate::visit::{Outcome, Page, PageContext, Problem};
 use maud::{Markup, html};
 use ottla_net::http::escape;
 use ottla_schema::client::stored::Version;
@@ -42,7 +42,7 @@ pub(super) fn topic_of(facts: &Facts, subject: &str) -> Option<String> {
 }
 
 pub(super) async fn show(cx: &PageContext) -> Outcome {
-    let (name, guarded) = (cx.name(0), guard::registry(cx).await?);
+    let (name, guarded) = (cx.name(), guard::registry(cx).await?);
     let (registry, view) = (guarded.service, cx.view().await?);
     let numbers = registry.numbers(name).await?;
     let chosen = |parameter| cx.query(parameter).parse::<i32>().ok();
