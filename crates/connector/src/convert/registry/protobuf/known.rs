@@ -1,10 +1,11 @@
 //! The well-known messages for Connect's logical types.
 
 use crate::data::{Decimal, Logical, Value};
+use jiff::Span;
+use jiff::civil::Date;
 use prost_reflect::{DynamicMessage, MessageDescriptor, Value as Field};
-use time::{Date, OffsetDateTime};
 
-const EPOCH_DAY: i32 = OffsetDateTime::UNIX_EPOCH.date().to_julian_day();
+const EPOCH: Date = Date::constant(1970, 1, 1);
 const NANOS_PER_MS: i32 = 1_000_000;
 
 /// Returns the file and the name of the message for a logical type.
@@ -39,8 +40,8 @@ pub(super) fn fields(logical: Logical, value: &Value) -> Option<Vec<Field>> {
             vec![Field::Bytes(number.to_bytes().into()), Field::U32(number.precision()), Field::I32(number.scale())]
         }
         Logical::Date => {
-            let (year, month, day) = Date::from_julian_day(small()?.checked_add(EPOCH_DAY)?).ok()?.to_calendar_date();
-            [year, u8::from(month).into(), day.into()].map(Field::I32).into()
+            let date = EPOCH.checked_add(Span::new().try_days(small()?).ok()?).ok()?;
+            [date.year().into(), date.month().into(), date.day().into()].map(Field::I32).into()
         }
         Logical::Time => {
             let ms = small()?;
@@ -62,8 +63,8 @@ pub(super) fn value(logical: Logical, message: &DynamicMessage) -> Option<Value>
         Logical::Decimal(_) if first.as_bytes()?.is_empty() => Decimal::new(0, small(3)?).into(),
         Logical::Decimal(_) => Decimal::from_bytes(first.as_bytes()?, small(3)?).ok()?.into(),
         Logical::Date => {
-            let (month, day) = (u8::try_from(small(2)?).ok()?.try_into().ok()?, small(3)?.try_into().ok()?);
-            Value::Date(Date::from_calendar_date(small(1)?, month, day).ok()?.to_julian_day() - EPOCH_DAY)
+            let date = Date::new(small(1)?.try_into().ok()?, small(2)?.try_into().ok()?, small(3)?.try_into().ok()?);
+            Value::Date((date.ok()? - EPOCH).get_days())
         }
         Logical::Time => {
             let seconds = [small(1)?, small(2)?, small(3)?].into_iter().fold(0, |sum, part| sum * 60 + i64::from(part));
