@@ -6,6 +6,7 @@
 pub mod avro;
 pub mod client;
 mod comparison;
+mod frame;
 pub mod json;
 pub mod protobuf;
 mod rules;

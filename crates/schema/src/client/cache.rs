@@ -1,9 +1,9 @@
 //! The schemas that a server has fetched to read and write records, within a bound of memory.
 
 use super::connection::ClientError;
-use super::frame::SchemaId;
 use super::naming::Naming;
 use super::schemas::{RegistryClient, Wanted};
+use crate::frame::SchemaId;
 use crate::value::Codec;
 use crate::{InvalidSchema, Schema};
 use ottla_client::data::Part;

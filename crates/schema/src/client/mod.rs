@@ -4,17 +4,16 @@
 
 mod cache;
 mod connection;
-mod frame;
 mod naming;
 mod schemas;
 mod settings;
 #[doc(hidden)]
 pub mod stored;
 
+pub use crate::frame::{FrameError, SchemaId, read_message_path, write_id, write_message_path};
 #[doc(hidden)]
 pub use cache::{CACHE_BYTES_MAX, CacheError, KnownSchemas, SchemaCache, SubjectVersion};
 pub use connection::ClientError;
-pub use frame::{FrameError, SchemaId, read_message_path, write_id, write_message_path};
 #[doc(hidden)]
 pub use naming::Naming;
 #[doc(hidden)]

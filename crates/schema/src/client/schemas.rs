@@ -1,10 +1,10 @@
 //! Finds the schema with which a record is written or read.
 
 use super::connection::{ClientError, Connection};
-use super::frame::SchemaId;
 use super::naming::Naming;
 use super::settings::ClientSettings;
 use super::stored::{self, Reference, Version};
+use crate::frame::SchemaId;
 use crate::{Format, Import, InvalidSchema, Policy, Schema};
 use ottla_client::data::Part;
 use ottla_host::Host;

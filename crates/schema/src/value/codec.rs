@@ -5,7 +5,7 @@ use super::avro_walk::Walk;
 use super::budget::Budget;
 use super::{avro_write, json_schema, protobuf_read, protobuf_write};
 use crate::avro::AvroSchema;
-use crate::client::write_message_path;
+use crate::frame::write_message_path;
 use crate::json::JsonSchema;
 use crate::{Format, InvalidSchema, Schema};
 use prost_reflect::FileDescriptor;

@@ -6,7 +6,7 @@
 use super::budget::Budget;
 use super::protobuf_write::{has_own_form, wrapped};
 use super::real::{double, float};
-use crate::client::read_message_path;
+use crate::frame::read_message_path;
 use crate::protobuf::{declared_name, decode_message, message_at};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;

@@ -38,7 +38,7 @@ impl SchemaId {
     }
 
     /// Returns the path at which a registry serves the schema.
-    pub(super) fn target(self) -> String {
+    pub(crate) fn target(self) -> String {
         match self {
             SchemaId::Number(id) => format!("/schemas/ids/{id}"),
             SchemaId::Guid(guid) => {
