@@ -90,7 +90,7 @@ impl ConsumerBuilder {
                 matches.inspect_err(|error| tracing::error!(topic, %error, "the topic is not read")) == Ok(true)
             }))
         };
-        self.subscription = Pattern::new(pattern).map(subscription).map_err(wrong);
+        self.subscription = Pattern::with_named_classes(pattern).map(subscription).map_err(wrong);
         self
     }
 

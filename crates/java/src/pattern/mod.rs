@@ -85,6 +85,15 @@ impl Pattern {
         Compiled::new(java, &format!(r"\A(?:{})\z", translate(java)?)).map(Pattern)
     }
 
+    /// Compiles a pattern in which `[[:digit:]]` and the like are named classes, as Rust programs write them. Java reads
+    /// them as a colon and some letters.
+    ///
+    /// # Errors
+    /// The pattern is invalid or not supported.
+    pub fn with_named_classes(pattern: &str) -> Result<Pattern, SyntaxError> {
+        Pattern::new(&translate::named_classes_for_java(pattern))
+    }
+
     /// Compiles a pattern with the flag `CASE_INSENSITIVE`.
     ///
     /// # Errors

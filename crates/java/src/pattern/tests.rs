@@ -95,3 +95,12 @@ fn finder_has_the_memory_for_a_loop_over_a_megabyte() {
     let finder = Finder::new(r"^([a-z]|\s)*$").unwrap();
     assert_eq!(finder.finds(&"a".repeat(1 << 20), &mut 10_000_000), Ok(true));
 }
+
+#[test]
+fn pattern_of_a_rust_program_keeps_its_named_classes_and_groups() {
+    let pattern = Pattern::with_named_classes(r"(?P<kind>[[:alpha:]_]+)-[[:^alpha:]][[:word:]]").unwrap();
+    assert_eq!(
+        ["my_orders-1x", "orders-xx", ":-1x"].map(|topic| pattern.matches(topic).unwrap()),
+        [true, false, false]
+    );
+}

@@ -17,6 +17,17 @@ const SHORT: [(char, &str); 5] = [
     ('v', r"\x0A-\x0D\x{85}\x{2028}\x{2029}"),
 ];
 
+/// Returns the pattern with `\p{Digit}` for `[:digit:]`, `\P{Digit}` for `[:^digit:]`, and so on.
+pub(super) fn named_classes_for_java(pattern: &str) -> String {
+    let mut java = pattern.replace("[:word:]", r"\w").replace("[:^word:]", r"\W");
+    for class in POSIX {
+        let name = class.to_ascii_lowercase();
+        java = java.replace(&format!("[:{name}:]"), &format!(r"\p{{{class}}}"));
+        java = java.replace(&format!("[:^{name}:]"), &format!(r"\P{{{class}}}"));
+    }
+    java
+}
+
 /// Returns a pattern that matches exactly this text.
 #[must_use]
 pub fn quote(text: &str) -> String {

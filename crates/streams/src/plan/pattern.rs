@@ -32,7 +32,7 @@ impl Eq for TopicPattern {}
 impl TopicPattern {
     /// Reads one of Java's regular expressions, which has to match whole names.
     pub(super) fn new(text: &str) -> Result<TopicPattern, String> {
-        let regex = Pattern::new(text).map_err(|error| error.to_string())?;
+        let regex = Pattern::with_named_classes(text).map_err(|error| error.to_string())?;
         let text = Topic { name: text.to_owned(), internal: false };
         Ok(TopicPattern { text, regex, found: Found::default() })
     }
