@@ -111,9 +111,7 @@ impl RegistryClient {
         (topic, part): (&str, Part),
         own: &Definition,
     ) -> Result<Registered, ClientError> {
-        let strategy = self.strategy(part);
-        let unnamed = || ClientError::Refused(format!("the schema of the {part} has no name, which {strategy} needs"));
-        let subject = Naming::of_class(strategy).subject(topic, part, own.name.as_deref()).ok_or_else(unnamed)?;
+        let subject = self.subject(topic, part, own)?;
         let settings = &self.settings;
         let (found, is_checked): (Version, _) = if !settings.registers && settings.fixed_id >= 0 {
             let found = self.connection.call(host, &SchemaId::Number(settings.fixed_id).target(), None).await?;
@@ -127,6 +125,27 @@ impl RegistryClient {
         refuse_encryption(&subject, &found.rule_set)?;
         let registered = Registered { id: found.id, schema: self.parse(host, found).await?.schema };
         if is_checked { check(registered, own) } else { Ok(registered) }
+    }
+
+    /// Returns the latest schema of the subject for `own`, or None if the registry does not show one.
+    #[doc(hidden)]
+    pub async fn latest(
+        &self,
+        host: &Host,
+        (topic, part): (&str, Part),
+        own: &Definition,
+    ) -> Result<Option<Schema>, ClientError> {
+        match self.fetch_version(host, &self.subject(topic, part, own)?, &Wanted::Latest).await {
+            Ok(latest) => Ok(Some(latest.schema)),
+            Err(ClientError::Refused(_)) => Ok(None),
+            Err(outage @ ClientError::Unavailable(_)) => Err(outage),
+        }
+    }
+
+    fn subject(&self, topic: &str, part: Part, own: &Definition) -> Result<String, ClientError> {
+        let strategy = self.strategy(part);
+        let unnamed = || ClientError::Refused(format!("the schema of the {part} has no name, which {strategy} needs"));
+        Naming::of_class(strategy).subject(topic, part, own.name.as_deref()).ok_or_else(unnamed)
     }
 
     /// Returns the number and the schema of a version, to write records with it.

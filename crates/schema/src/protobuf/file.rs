@@ -84,7 +84,7 @@ fn read(text: &str, imports: &mut Imports, parts_left: &mut usize) -> Result<Fil
     let file = with_known(reparsed(decoded, &mut parts_after)?, imports);
     check_trees(imports.values().chain([&file]))?;
     // Custom options are readable only once the file and its imports, which define them, are compiled.
-    let may_have_options = file.reachable(imports).iter().any(|path| *path == "google/protobuf/descriptor.proto");
+    let may_have_options = file.reachable(imports).contains(&"google/protobuf/descriptor.proto");
     let compiled = may_have_options.then(|| compile::compile(&file, imports, Kept::None).ok()).flatten();
     match compiled.map(|compiled| descriptor::decode(&bytes, compiled.parent_pool())) {
         Some(Ok(whole)) => Ok(with_known(reparsed(whole, parts_left)?, imports)),

@@ -4,6 +4,8 @@ use super::sinks::DEAD;
 use super::world::World;
 use ottla_client::NewRecord;
 use ottla_registry::Registry;
+use ottla_registry::client::{RegistryClient, Wanted};
+use ottla_registry::schema::Format;
 
 /// The GUID of the Avro schema `"string"`.
 const STRING_GUID: u128 = 0x095d71cf_1255_6b9d_5e33_0ad575b3df5d;
@@ -52,4 +54,24 @@ async fn unknown_schema_makes_a_dead_letter_but_a_wrong_url_does_not() {
     let [unknown, plain] = &letters[..] else { panic!("{} dead letters", letters.len()) };
     assert!(unknown.headers["__connect.errors.exception.message"].contains("40403"));
     assert!(plain.headers["__connect.errors.exception.message"].contains("Unknown magic byte"));
+}
+
+#[tokio::test]
+async fn source_keeps_the_id_of_a_subject_with_an_earlier_spelling() {
+    let world = World::start().await;
+    let registry = Registry::local(world.broker.address(), &[]).await.unwrap();
+    let client = RegistryClient::new(&[("schema.registry.url".into(), registry.url().into())].into()).unwrap();
+    let proto = r#"syntax = "proto3"; message ConnectDefault { string line = 1; }"#;
+    let json = r#"{"properties":{"line":{"connect.index":0,"type":"string"}},"type":"object"}"#;
+    for (class, format, text) in [("Protobuf", Format::Protobuf, proto), ("JsonSchema", Format::Json, json)] {
+        let wanted = Wanted::Text(format, text.into());
+        let (_, earlier) = client.version(&ottla_connect::host(), &format!("{class}-value"), &wanted).await.unwrap();
+        let converter = converter(class, registry.url());
+        let hoist = "transforms=h transforms.h.type=HoistField$Value transforms.h.field=line";
+        world.append(class, "a\n");
+        world.topics.create(class, 1).await;
+        let _source =
+            world.run(&format!("FileStreamSource name=in{class} file=DIR/{class} topic={class} {converter} {hoist}"));
+        assert_eq!(world.topics.values(class, 1).await[0].as_bytes()[1..5], earlier.id.to_be_bytes());
+    }
 }

@@ -95,6 +95,8 @@ impl<M: Mapping> Converter for RegistryConverter<M> {
 impl<M: Mapping> RegistryConverter<M> {
     async fn add_writer(&mut self, topic: String, schema: Option<Arc<Schema>>) -> Result<(), LookupError> {
         let own = self.mapping.define(schema.as_deref()).map_err(LookupError::Bad)?;
+        let latest = self.client.latest(&host(), (&topic, self.part), &own).await?;
+        let own = latest.and_then(|latest| self.mapping.respell(schema.as_deref(), &own, &latest)).unwrap_or(own);
         let registered = self.client.schema_to_write(&host(), (&topic, self.part), &own).await?;
         let writer = self.mapping.writer(registered.schema, &own).map_err(LookupError::Bad)?;
         let known = self.writers.entry(topic).or_default();

@@ -39,6 +39,12 @@ pub(super) trait Mapping: Settings + Send + 'static {
 
     /// Returns the format's schema for data of `schema`.
     fn define(&self, schema: Option<&Schema>) -> Mapped<Definition>;
+    /// Returns `own` in the spelling of the subject's `latest` version, if that is another one.
+    ///
+    /// Another spelling would get another id. The id is a part of each key, so equal keys would move to other partitions.
+    fn respell(&self, _schema: Option<&Schema>, _own: &Definition, _latest: &Registered) -> Option<Definition> {
+        None
+    }
     /// Prepares the schema that the registry has chosen for `own`.
     fn writer(&self, registered: Registered, own: &Definition) -> Mapped<Self::Writer>;
     /// Appends all that follows the id of the schema.

@@ -13,6 +13,7 @@ use super::mapping::{Budget, Mapped, Mapping, bad, other_format};
 use crate::data::{Data, Schema};
 use ottla_schema::client::Definition;
 use ottla_schema::{Format, Schema as Registered};
+use serde_json::Value as Json;
 use std::sync::Arc;
 
 impl Mapping for JsonSchema {
@@ -24,6 +25,12 @@ impl Mapping for JsonSchema {
         let text = schema.map_or_else(|| Ok("{}".to_owned()), |schema| define::define(self, schema, None))?;
         let name = schema.and_then(|schema| schema.name.as_deref()).map(str::to_owned);
         Ok(Definition { format: Format::Json, text, name, ..Definition::default() })
+    }
+
+    fn respell(&self, _: Option<&Schema>, own: &Definition, latest: &Registered) -> Option<Definition> {
+        let Registered::Json(json) = latest else { return None };
+        let is_same = is_equal(json.root().json, &own.text.parse().ok()?);
+        is_same.then(|| Definition { text: latest.canonical(), ..own.clone() })
     }
 
     fn writer(&self, registered: Registered, _: &Definition) -> Mapped<()> {
@@ -50,5 +57,20 @@ impl Mapping for JsonSchema {
             None => self.format().read(None, text)?,
         };
         Ok(Data { schema: schema.clone(), value })
+    }
+}
+
+/// Compares JSON without the order of members and the spelling of numbers.
+fn is_equal(one: &Json, other: &Json) -> bool {
+    match (one, other) {
+        (Json::Object(one), Json::Object(other)) => {
+            one.len() == other.len()
+                && one.iter().all(|(name, one)| other.get(name).is_some_and(|other| is_equal(one, other)))
+        }
+        (Json::Array(one), Json::Array(other)) => {
+            one.len() == other.len() && one.iter().zip(other).all(|(one, other)| is_equal(one, other))
+        }
+        (Json::Number(one), Json::Number(other)) if one.is_f64() || other.is_f64() => one.as_f64() == other.as_f64(),
+        _ => one == other,
     }
 }

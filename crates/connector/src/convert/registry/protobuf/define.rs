@@ -21,8 +21,18 @@ const INTEGERS: [(&str, Type, &str); 8] = [
     ("sfixed64", Type::Int64, "Int64"),
 ];
 
+/// The ways to write the same schema.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Spelling {
+    Confluent,
+    /// That of subjects which earlier releases have begun. The first message without a name has no number, the name of a
+    /// map keeps its underscores, and each parameter has its key first.
+    Earlier,
+}
+
 struct Definer<'a> {
     settings: &'a Protobuf,
+    spelling: Spelling,
     /// The number of structs and maps without a name so far.
     unnamed: usize,
     imports: Vec<&'static str>,
@@ -44,14 +54,14 @@ struct Nested {
     keyword: &'static str,
 }
 
-pub(super) fn define(settings: &Protobuf, schema: &Schema) -> Mapped<Definition> {
+pub(super) fn define(settings: &Protobuf, schema: &Schema, spelling: Spelling) -> Mapped<Definition> {
     let Type::Struct(fields) = &schema.kind else {
         let name = scalar(&Schema::of(schema.kind.clone())).map(|(_, wrapper)| wrapper);
         let wrapper = name.and_then(|name| DescriptorPool::global().get_message_by_name(&name));
         let missing = || bad("a Protobuf record cannot be an array or a map; use HoistField");
         return wrapper.as_ref().map(Definition::from).ok_or_else(missing);
     };
-    let mut definer = Definer { settings, unnamed: 0, imports: Vec::new(), open: Vec::new() };
+    let mut definer = Definer { settings, spelling, unnamed: 0, imports: Vec::new(), open: Vec::new() };
     let (package, name) = definer.names(schema)?;
     let body = definer.body(&name, fields)?;
     let mut lines = vec!["syntax = \"proto3\";".to_owned()];
@@ -98,7 +108,12 @@ impl Definer<'_> {
             Type::Array(items) => items,
             _ => &field.schema,
         };
-        Ok(format!("{} {} = {number}{};\n", self.type_of(schema)?, self.word(&field.name)?, options(schema)))
+        Ok(format!(
+            "{} {} = {number}{};\n",
+            self.type_of(schema)?,
+            self.word(&field.name)?,
+            options(schema, self.spelling)
+        ))
     }
 
     fn type_of(&mut self, schema: &Schema) -> Mapped<String> {
@@ -124,7 +139,7 @@ impl Definer<'_> {
     fn message(&mut self, schema: &Schema) -> Mapped<String> {
         let (_, name) = self.names(schema)?;
         if let Type::Map(keys, values) = &schema.kind {
-            let name = entry_name(&name);
+            let name = if self.spelling == Spelling::Earlier { name + "Entry" } else { entry_name(&name) };
             let body = self.body(&name, &[Field::new("key", keys.clone()), Field::new("value", values.clone())])?;
             return Ok(self.nest(Nested { keyword: "message", name, body }, "Entry"));
         }
@@ -159,7 +174,10 @@ impl Definer<'_> {
         let mut words = words.map(|word| self.word(word)).collect::<Mapped<Vec<_>>>()?;
         let name = words.pop().unwrap_or_else(|| {
             self.unnamed += 1;
-            format!("ConnectDefault{}", self.unnamed)
+            match (self.spelling, self.unnamed) {
+                (Spelling::Earlier, 1) => "ConnectDefault".to_owned(),
+                (Spelling::Earlier | Spelling::Confluent, number) => format!("ConnectDefault{number}"),
+            }
         });
         Ok(((!words.is_empty()).then(|| words.join(".")), name))
     }
@@ -227,14 +245,17 @@ fn scalar(schema: &Schema) -> Option<(&'static str, String)> {
 
 /// Returns the option with what the type of a field does not tell. As with Confluent's converter, it has no import,
 /// and the parameters of a decimal have their value before their key.
-fn options(schema: &Schema) -> String {
+fn options(schema: &Schema, spelling: Spelling) -> String {
     let mut all = Vec::new();
     if matches!(schema.kind, Type::Int8 | Type::Int16) {
         all.push(format!("{{ key: \"connect.type\", value: {:?} }}", schema.kind.name()));
     }
     for (key, name) in [("precision", PRECISION), ("scale", "scale")] {
         let value = schema.logical().and_then(|_| parameter(schema, name));
-        all.extend(value.map(|value| format!("{{ value: {value:?}, key: {key:?} }}")));
+        all.extend(value.map(|value| match spelling {
+            Spelling::Confluent => format!("{{ value: {value:?}, key: {key:?} }}"),
+            Spelling::Earlier => format!("{{ key: {key:?}, value: {value:?} }}"),
+        }));
     }
     if all.is_empty() {
         return String::new();

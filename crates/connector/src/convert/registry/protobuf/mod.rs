@@ -11,6 +11,7 @@ mod write;
 
 pub(super) use settings::Protobuf;
 
+use self::define::Spelling;
 use self::derive::Derived;
 use super::mapping::{Mapped, Mapping, bad, needed, other_format};
 use crate::data::json::Format;
@@ -35,7 +36,18 @@ impl Mapping for Protobuf {
     type Reader = Messages;
 
     fn define(&self, schema: Option<&Schema>) -> Mapped<Definition> {
-        define::define(self, needed(schema)?)
+        define::define(self, needed(schema)?, Spelling::Confluent)
+    }
+
+    fn respell(&self, schema: Option<&Schema>, _: &Definition, latest: &Registered) -> Option<Definition> {
+        let earlier = define::define(self, schema?, Spelling::Earlier).ok()?;
+        let stored = latest.normalized();
+        // Other names of messages would also make a changed schema incompatible.
+        let has_earlier_names =
+            ["message ConnectDefault {", "message ConnectDefaultEntry {"].iter().any(|line| stored.contains(line));
+        let is_same =
+            || Registered::parse(earlier.format, &earlier.text, &[]).is_ok_and(|own| own.normalized() == stored);
+        (has_earlier_names || is_same()).then_some(earlier)
     }
 
     fn writer(&self, registered: Registered, own: &Definition) -> Mapped<MessageDescriptor> {
