@@ -150,7 +150,9 @@ impl Routed {
     /// right to read, because producers also register the shared schemas that they import.
     pub(crate) fn registered(&self, store: &Store, site: &Site) -> Result<Option<Outcome>, RestError> {
         let call = self.call(store, site);
-        call.require(&call.subject(), Right::Read)?;
+        if !call.may_read(&call.subject()) {
+            call.require(&call.subject(), Right::Write)?;
+        }
         Ok(register::registered(&call))
     }
 

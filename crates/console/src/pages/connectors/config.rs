@@ -92,7 +92,10 @@ impl Draft {
     async fn check(&self, workers: Workers<'_>, stage: Stage) -> Result<(Data, Secrets), Problem> {
         let mut named = self.config.clone();
         named.entry(NAME.to_owned()).or_insert_with(|| UNNAMED.to_owned());
-        let declared = workers.secrets(&self.config).await?;
+        // A stored secret stays one if the form removes or replaces the plugin that declares it.
+        let stored = workers.secrets(&self.stored).await?;
+        let declared =
+            workers.secrets(&self.config).await?.and(&self.config, self.stored.keys().filter(|name| stored.has(name)));
         let mut settings = workers.validate(&named).await.map_err(|error| hidden(error, &declared))?;
         let secrets = declared.and(&self.config, settings.iter().filter(|row| row.is_password).map(|row| &row.name));
         // A removed setting keeps its empty field, or the next form would bring it back.

@@ -93,7 +93,7 @@ async fn saved_config_keeps_the_secrets_that_are_not_typed() {
         submit(&site, &form, &path, &[("set.size", "2"), ("set.end", "\r\n"), ("remove", "url"), ("further", "a=b=c")])
             .await;
     assert!(saved.words().contains("\"pin\":\"[hidden]\"") && !saved.text.contains("hunter"));
-    let config = json!({ "connector.class": "Db", "name": "<img>/a", "pin": "hunter1", "size": "2", "end": "\r\n", "a": "b=c", "transforms.t.type": "T", "transforms.t.pin": "hunter4" });
+    let config = json!({ "connector.class": "Db", "name": "<img>/a", "pin": "hunter1", "size": "2", "end": "\r\n", "a": "b=c", "transforms.t.pin": "hunter4" });
     assert_eq!(*worker.0.lock(), [(format!("PUT {path}"), config)]);
 }
 
