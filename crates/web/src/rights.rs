@@ -10,9 +10,12 @@ use ottla_wire::ErrorCode;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 const TOPIC_CHARS_MAX: usize = 249;
 const CREATION_CHECK_MS: i32 = 10_000;
+/// The longest wait for the answer to one question about rights. A client alone would try for a minute.
+const ANSWER_WITHIN: Duration = Duration::from_secs(10);
 
 /// Who has sent an admitted request. It is an extension of the request.
 #[derive(Clone)]
@@ -89,12 +92,14 @@ impl Rights {
         if wanted.is_empty() {
             return Ok(false);
         }
-        let operations = Box::pin(operations(&user.client, &wanted)).await?;
+        let operations = in_time(user, operations(&user.client, &wanted)).await?;
         for (topic, right) in wanted {
             let has = match (operations.get(&topic), right) {
                 (Some(Some(bits)), right) => right.operations().iter().any(|one| bits >> (*one as i8) & 1 == 1),
                 (Some(None), Right::Read) => true,
-                (Some(None), Right::Write | Right::Configure) => Box::pin(may_create(&user.client, &topic)).await?,
+                (Some(None), Right::Write | Right::Configure) => {
+                    in_time(user, may_create(&user.client, &topic)).await?
+                }
                 (Some(None), Right::Delete) | (None, _) => false,
             };
             self.known.lock().insert((topic, right), Some(has));
@@ -118,7 +123,7 @@ impl Rights {
         match &self.caller {
             None => Ok(Operations::NONE),
             Some(Caller::Trusted) => Ok(Operations::ALL),
-            Some(Caller::User(user)) => Box::pin(state_rights(&user.client.admin(), topic)).await,
+            Some(Caller::User(user)) => in_time(user, state_rights(&user.client.admin(), topic)).await,
         }
     }
 }
@@ -142,6 +147,21 @@ impl Right {
             Right::Configure => &[Operation::AlterConfigs],
             Right::Delete => &[Operation::Delete],
         }
+    }
+}
+
+fn in_time<T>(
+    user: &User,
+    question: impl Future<Output = Result<T, RequestError>>,
+) -> impl Future<Output = Result<T, RequestError>> {
+    let question = Box::pin(question);
+    async move {
+        let late = || RequestError::Refused {
+            subject: "the check of a right".into(),
+            code: ErrorCode::REQUEST_TIMED_OUT,
+            message: Some(format!("no broker has responded within {} s", ANSWER_WITHIN.as_secs())),
+        };
+        user.host.within(ANSWER_WITHIN, question).await.unwrap_or_else(|| Err(late()))
     }
 }
 

@@ -15,6 +15,8 @@ pub(crate) enum Refusal {
     Malformed(String),
     #[error("{0}")]
     Forbidden(&'static str),
+    #[error("The brokers cannot be asked for the user's rights: {0}")]
+    UnknownRights(String),
     #[error("{0}")]
     NotFound(String),
     #[error("Connector {0} already exists")]

@@ -109,7 +109,8 @@ async fn permit(route: &Route, call: &Call) -> Outcome {
         return Ok(());
     }
     let topic = call.herd.options.group().map(|group| group.config_topic.as_str());
-    let rights = Rights::of(&call.request).on_state(topic).await.failed_to("ask the brokers for the user's rights")?;
+    let rights =
+        Rights::of(&call.request).on_state(topic).await.map_err(|error| Refusal::UnknownRights(error.to_string()))?;
     let (operation, text) = match (topic, route.method) {
         (None, _) => (Operation::Alter, "A standalone worker takes the right Alter on the cluster."),
         (Some(_), "GET") => (Operation::Read, "This takes the right Read on the workers' config.storage.topic."),
@@ -155,6 +156,7 @@ fn refused(call: &Call, refusal: &Refusal) -> Response {
     let status = match refusal {
         Refusal::Invalid(_) => StatusCode::BAD_REQUEST,
         Refusal::Forbidden(_) => StatusCode::FORBIDDEN,
+        Refusal::UnknownRights(_) => StatusCode::SERVICE_UNAVAILABLE,
         Refusal::NotFound(_) => StatusCode::NOT_FOUND,
         Refusal::TooLarge(_) => StatusCode::PAYLOAD_TOO_LARGE,
         Refusal::NoJson => StatusCode::UNSUPPORTED_MEDIA_TYPE,

@@ -38,7 +38,7 @@ pub struct User {
     pub client: Client,
     /// Whether `ottla.console.editors` lets the user try changes.
     pub may_change: bool,
-    pub(super) host: Host,
+    pub(crate) host: Host,
     pub(super) proof: Proof,
     /// The end of a token with which the user has logged in.
     pub(super) ends: Option<WallClock>,
