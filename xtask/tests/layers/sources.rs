@@ -10,7 +10,7 @@ pub(crate) struct Source {
     pub(crate) path: String,
     /// Top-level module of its crate that it belongs to.
     pub(crate) module: String,
-    /// Its code, comments and everything from `#[cfg(test)]` on left out.
+    /// Its code, without comments and without a module of tests at its end.
     pub(crate) code: String,
 }
 
@@ -69,7 +69,7 @@ fn walk(base: &Path, folder: &Path, name: &str, found: &mut Vec<Source>) {
 }
 
 fn code(text: &str) -> String {
-    let before_tests = text.split("#[cfg(test)]\nmod ").next().unwrap();
+    let before_tests = text.split("#[cfg(test)]\nmod tests {").next().unwrap();
     let lines = before_tests.lines().filter(|line| !line.trim_start().starts_with("//"));
     lines.collect::<Vec<_>>().join("\n")
 }

@@ -15,12 +15,12 @@ def expect_wait(bench: Bench, name: str, words: str) -> None:
         tasks = bench.worker.call("GET", f"/connectors/{bench.prefix}{name}/status").body.get("tasks", [])
         return any(task["state"] == "RUNNING" and words in task.get("trace", "") for task in tasks)
 
-    until(f"{name} waits for {words}", is_shown, lambda: bench.status(name), 0.5)
+    until(f"{name} waits for {words}", is_shown, lambda: bench.status(name), pause_s=0.5)
     until(f"the log has {words}", lambda: words in bench.worker.log.read_text())
 
 
 def expect_no_wait(bench: Bench, name: str) -> None:
-    until(f"{name} shows no wait", lambda: "trace" not in bench.status(name), lambda: bench.status(name), 0.2)
+    until(f"{name} shows no wait", lambda: "trace" not in bench.status(name), lambda: bench.status(name), pause_s=0.2)
 
 
 def open_transaction_and_its_lock_are_named(bench: Bench) -> None:

@@ -58,7 +58,7 @@ class Bench:
         return [record.value for record in read_topics(self.node, self.prefix + name).get(self.prefix + name, [])]
 
     def wait_for_values(self, name: str, count: int) -> list[Any]:
-        until(f"{name} has {count} records", lambda: len(self.values(name)) >= count, lambda: (len(self.values(name)), self.status(name)), 0.5)
+        until(f"{name} has {count} records", lambda: len(self.values(name)) >= count, lambda: (len(self.values(name)), self.status(name)), pause_s=0.5)
         return self.values(name)
 
     def rows(self, query: str) -> Rows | None:
@@ -70,7 +70,7 @@ class Bench:
 
     def wait_for_rows(self, query: str, expected: Rows) -> None:
         until(f"{query} is {expected}", lambda: self.rows(query) == expected,
-              lambda: (self.rows(query), self.worker.call("GET", "/connectors?expand=status").body), 0.2)
+              lambda: (self.rows(query), self.worker.call("GET", "/connectors?expand=status").body), pause_s=0.2)
 
     def call(self, method: str, name: str, path: str = "", body: object = None) -> Any:
         response = self.worker.call(method, f"/connectors/{self.prefix}{name}{path}", json.dumps(body) if body else None)
@@ -81,7 +81,7 @@ class Bench:
         return str(self.worker.call("GET", f"/connectors/{self.prefix}{name}/status").body)
 
     def fails_with(self, name: str, *texts: str) -> None:
-        until(f"{name} fails with {texts}", lambda: all(text in self.status(name) for text in texts), lambda: self.status(name), 0.2)
+        until(f"{name} fails with {texts}", lambda: all(text in self.status(name) for text in texts), lambda: self.status(name), pause_s=0.2)
 
     def stop(self, name: str) -> None:
         self.call("PUT", name, "/stop")

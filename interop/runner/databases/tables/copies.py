@@ -62,7 +62,7 @@ def _copy(source: Database, bench: Bench, table: str, partitions: int = 1) -> Se
     } | ({"database.dbname": source.DATABASE, "plugin.name": "pgoutput"} if is_postgres else {"database.server.id": "77"}))
     topic = f"{bench.prefix}.{'public' if is_postgres else source.DATABASE}.{table}"
     until("the snapshot has begun", lambda: topic in str(bench.worker.call("GET", f"/connectors/{bench.prefix}changes/topics").body),
-          lambda: bench.status("changes"), 0.2)
+          lambda: bench.status("changes"), pause_s=0.2)
     settings = login(bench.database) | {
         "connector.class": CHANGES_SINK, "connection.username": bench.database.USER, "topics": topic, "insert.mode": "upsert",
         "primary.key.mode": "record_key", "delete.enabled": "true", "truncate.enabled": "true", "schema.evolution": "basic",
