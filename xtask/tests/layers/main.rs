@@ -81,7 +81,7 @@ const IMPURE: [&str; 8] =
 const NEVER: [(&str, &[&str]); 5] = [
     ("broker", &["std::fs", "tokio::fs", "File::open"]),
     ("log", &["host::net", "std::net", "Request<"]),
-    ("replica", &["Request<", "Request {", "Response {"]),
+    ("replica", &["ottla_messages::", "Request<"]),
     ("raft/state", &["ottla_messages::", "ottla_log::"]),
     ("broker/api", &["ottla_raft::", "std::time::Instant", "std::time::SystemTime"]),
 ];
