@@ -2,7 +2,7 @@
 
 use super::error::{FORBIDDEN, NOT_FOUND, RestError, WRONG_MEDIA_TYPE, WRONG_METHOD};
 use super::format::{Format, V2_MEDIA_TYPE};
-use super::request::{Answer, Call, Route, media_type, parse_json};
+use super::request::{Answer, Call, Parsed, Route, media_type};
 use super::state::Service;
 use super::{openapi, v2, v3};
 use ottla_client::admin::ClusterId;
@@ -10,7 +10,6 @@ use ottla_net::http::header::{self, HeaderValue};
 use ottla_net::http::{
     Handler, Head, HeaderMap, Method, Origin, Peer, Query, Request, Response, StatusCode, empty, response,
 };
-use ottla_web::json::measure;
 use ottla_web::login::{LoginRequirement, User};
 use ottla_web::{Matched, NoRoute, Origins, Route as _, Routes, Sites};
 use std::sync::Arc;
@@ -148,7 +147,6 @@ async fn run(route: &Route, service: &Service, call: &mut Call) -> Result<Answer
         let text = format!("{} may only read, because ottla.console.editors does not name this user.", call.user.name);
         return Err(RestError::new(FORBIDDEN, text));
     }
-    let mut _room = None;
     if route.body.is_some() {
         let is_of_v2 = |given: &str| given == V2_MEDIA_TYPE || Format::of_media_type(given).is_some();
         if media_type(call.request.headers()).is_some_and(|given| given != JSON && (route.is_v3() || !is_of_v2(&given)))
@@ -157,11 +155,7 @@ async fn run(route: &Route, service: &Service, call: &mut Call) -> Result<Answer
         }
         let bytes = std::mem::take(call.request.body_mut());
         if !bytes.trim_ascii().is_empty() {
-            let measured = measure(&bytes)?;
-            if let Ok(thousands @ 1..) = u32::try_from(measured.values / 1000) {
-                _room = service.thousand_values.acquire_many(thousands).await.ok();
-            }
-            call.body = Arc::new(parse_json(&bytes, &measured)?);
+            call.body = Parsed::new(&bytes, &service.memory).await?;
         }
     }
     if let Some(cluster) = call.optional("cluster_id")

@@ -1,5 +1,6 @@
 //! What the function of a route gets and returns.
 
+use super::body::Parsed;
 use super::fields::Fields;
 use crate::error::RestError;
 use crate::state::Service;
@@ -22,7 +23,7 @@ pub(crate) struct Call {
     pub(crate) parameters: Parameters,
     pub(crate) query: Query,
     /// Null if the body is empty.
-    pub(crate) body: Arc<Value>,
+    pub(crate) body: Arc<Parsed>,
     /// Scheme, host and prefix with which the links of the response begin.
     pub(crate) base: String,
 }

@@ -8,7 +8,7 @@ mod route;
 mod splitter;
 mod subjects;
 
-pub(crate) use body::{BODY_BYTES_MAX, discard, media_type, parse_json};
+pub(crate) use body::{BODY_BYTES_MAX, Parsed, discard, media_type};
 pub(crate) use call::{Answer, Call, Outcome};
 pub(crate) use fields::Fields;
 pub(crate) use offsets::offset_at;

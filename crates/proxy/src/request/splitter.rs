@@ -1,9 +1,7 @@
 //! Cuts a stream of concatenated JSON objects into single ones, however the bytes arrive.
 
-use super::parse_json;
 use crate::error::{RestError, TOO_LARGE};
-use ottla_web::json::measure;
-use serde_json::Value;
+use crate::state::UNIT_BYTES;
 
 /// The bytes that have arrived, and how far they were scanned.
 pub(crate) struct Splitter {
@@ -30,13 +28,26 @@ impl Splitter {
     }
 
     pub(crate) fn push(&mut self, piece: &[u8]) {
-        self.buffer.drain(..self.start);
-        (self.start, self.scanned) = (0, self.scanned - self.start);
+        self.release();
         self.buffer.extend_from_slice(piece);
     }
 
+    /// Frees the bytes that are used up.
+    pub(crate) fn release(&mut self) {
+        self.buffer.drain(..self.start);
+        if self.start > UNIT_BYTES {
+            self.buffer.shrink_to_fit();
+        }
+        (self.start, self.scanned) = (0, self.scanned - self.start);
+    }
+
+    /// Returns whether the object that has begun is so large that it needs room.
+    pub(crate) fn is_large(&self) -> bool {
+        self.scanned - self.start > UNIT_BYTES
+    }
+
     /// Returns the next whole object. After an error, the boundaries are unknown and the stream must end.
-    pub(crate) fn next(&mut self) -> Result<Option<Value>, RestError> {
+    pub(crate) fn next(&mut self) -> Result<Option<&[u8]>, RestError> {
         while let Some(&byte) = self.buffer.get(self.scanned) {
             self.scanned += 1;
             match (self.within, byte) {
@@ -57,7 +68,7 @@ impl Splitter {
             }
             if self.depth == 0 && self.start < self.scanned {
                 let object = &self.buffer[std::mem::replace(&mut self.start, self.scanned)..self.scanned];
-                return parse_json(object, &measure(object)?).map(Some);
+                return Ok(Some(object));
             }
         }
         Ok(None)
@@ -77,7 +88,7 @@ impl Splitter {
 mod tests {
     use super::Splitter;
     use proptest::prelude::proptest;
-    use serde_json::json;
+    use serde_json::{Value, json};
 
     proptest! {
         #[test]
@@ -87,7 +98,7 @@ mod tests {
             let (mut splitter, mut found) = (Splitter::new(100), Vec::new());
             for piece in stream.as_bytes().chunks(size) {
                 splitter.push(piece);
-                found.extend(std::iter::from_fn(|| splitter.next().unwrap()));
+                found.extend(std::iter::from_fn(|| splitter.next().unwrap().map(|text| serde_json::from_slice::<Value>(text).unwrap())));
             }
             splitter.finish().unwrap();
             assert_eq!(found, objects);

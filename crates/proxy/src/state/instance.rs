@@ -4,23 +4,20 @@
 //! consumer's position, which lies behind each batch that was taken, unless `unreturned` has an earlier one. A batch
 //! enters `unreturned` when it is taken, with no wait in between, and leaves it only with a complete response.
 
-use super::schemas::Schemas;
-use crate::error::{BAD_CONSUMER, ILLEGAL_STATE, RestError, SERIALIZATION};
+use super::Service;
+use super::collected::Collected;
+use crate::error::{BAD_CONSUMER, ILLEGAL_STATE, RestError};
 use crate::format::Format;
-use base64::Engine;
-use base64::prelude::BASE64_STANDARD;
-use ottla_client::{Client, Committed, Consumer, Event, Held, Partitions, Record, Revocation, Start, TopicPartition};
+use bytes::Bytes;
+use ottla_client::{Client, Committed, Consumer, Event, Held, Partitions, Revocation, Start, TopicPartition};
 use ottla_host::{Host, Monotonic};
 use ottla_web::login::User;
 use ottla_wire::Uuid;
-use serde_json::Value;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 
-/// Most bytes of a response. Its last record may go beyond.
-const RESPONSE_BYTES_MAX: usize = 64 << 20;
 const COMMIT_INTERVAL_MS: u64 = 5000;
 
 /// Where an instance gets its partitions from.
@@ -69,13 +66,6 @@ pub(crate) struct Instance {
     /// The error that has ended the last read, which returned its records first.
     failure: Option<RestError>,
     alive: watch::Sender<()>,
-}
-
-/// The response of a read while it grows.
-#[derive(Default)]
-struct Collected {
-    json: String,
-    bytes: usize,
 }
 
 impl Instance {
@@ -179,7 +169,7 @@ impl Instance {
     }
 
     /// Returns the next records as a JSON array.
-    pub(crate) async fn read(&mut self, schemas: &Schemas, reading: Reading) -> Result<String, RestError> {
+    pub(crate) async fn read(&mut self, service: &Service, reading: Reading) -> Result<Bytes, RestError> {
         if self.source == Source::Nothing {
             return Err(RestError::new(
                 ILLEGAL_STATE,
@@ -188,17 +178,17 @@ impl Instance {
         }
         self.prepare().await?;
         let mut collected = Collected::default();
-        let ended = Box::pin(self.collect(schemas, reading, &mut collected)).await;
+        let ended = Box::pin(self.collect(service, reading, &mut collected)).await;
         // No wait follows, so the records leave `unreturned` only if the response is complete.
         self.unreturned = self.rest.iter().map(|(held, next)| (held.place().clone(), *next)).collect();
         self.used = self.host.clock.monotonic();
         match ended {
-            Err(error) if collected.json.is_empty() => return Err(error),
+            Err(error) if collected.is_empty() => return Err(error),
             // A record that cannot be decoded stays in `rest`, and the next read meets it again.
             Err(error) if self.rest.is_none() => self.failure = Some(error),
             Err(_) | Ok(()) => {}
         }
-        Ok(format!("[{}]", collected.json))
+        Ok(collected.finish())
     }
 
     /// Commits if that is automatic, and leaves the group.
@@ -234,13 +224,13 @@ impl Instance {
 
     async fn collect(
         &mut self,
-        schemas: &Schemas,
+        service: &Service,
         reading: Reading,
         collected: &mut Collected,
     ) -> Result<(), RestError> {
         let begun = self.host.clock.monotonic();
-        while self.take_rest(schemas, reading, collected).await? {
-            let wait = match collected.json.is_empty() {
+        while self.take_rest(service, reading, collected).await? {
+            let wait = match collected.is_empty() {
                 true => reading.wait.max(reading.first_wait),
                 false if collected.bytes >= reading.bytes_min => Duration::ZERO,
                 false => reading.wait,
@@ -258,7 +248,7 @@ impl Instance {
                 }
                 Event::Revoked(revoked) => {
                     self.revoked = Some(revoked);
-                    if !collected.json.is_empty() {
+                    if !collected.is_empty() {
                         break;
                     }
                     self.prepare().await?;
@@ -272,7 +262,7 @@ impl Instance {
     /// Moves records from `rest` into the response. Returns whether there is room for more.
     async fn take_rest(
         &mut self,
-        schemas: &Schemas,
+        service: &Service,
         reading: Reading,
         collected: &mut Collected,
     ) -> Result<bool, RestError> {
@@ -280,13 +270,11 @@ impl Instance {
         let from = *next;
         for record in held.records().filter(|record| record.offset >= from) {
             let bytes = record.key.map_or(0, <[u8]>::len) + record.value.map_or(0, <[u8]>::len);
-            let is_full = collected.bytes + bytes > reading.bytes_max || collected.json.len() >= RESPONSE_BYTES_MAX;
             // The first record is returned whatever its size, or no read would ever get past it.
-            if is_full && !collected.json.is_empty() {
+            let is_full = collected.bytes + bytes > reading.bytes_max && !collected.is_empty();
+            if is_full || !collected.add(service, reading.format, &record).await? {
                 return Ok(false);
             }
-            let json = shown(schemas, reading.format, &record).await?;
-            collected.json.extend([if collected.json.is_empty() { "" } else { "," }, &json]);
             collected.bytes += bytes;
             *next = record.offset + 1;
         }
@@ -346,30 +334,4 @@ async fn start(
         .start()
         .await
         .map_err(|error| RestError::new(BAD_CONSUMER, format_args!("Invalid consumer configuration: {error}")))
-}
-
-/// Returns the JSON of a record.
-async fn shown(schemas: &Schemas, format: Format, record: &Record<'_>) -> Result<String, RestError> {
-    let Record { topic, partition, offset, .. } = record;
-    let unreadable = |error: RestError| {
-        let text = "Error deserializing the record. If needed, seek past it to continue.";
-        RestError::new(SERIALIZATION, format_args!("{topic}-{partition} at offset {offset}: {text} {}", error.message))
-    };
-    let key = part(schemas, format, record.key).await.map_err(unreadable)?;
-    let value = part(schemas, format, record.value).await.map_err(unreadable)?;
-    let topic = Value::from(*topic);
-    Ok(format!(r#"{{"topic":{topic},"key":{key},"value":{value},"partition":{partition},"offset":{offset}}}"#))
-}
-
-/// Returns the JSON text of a key or a value. JSON stays as it was written, so that no number changes.
-async fn part(schemas: &Schemas, format: Format, bytes: Option<&[u8]>) -> Result<String, RestError> {
-    let Some(bytes) = bytes else { return Ok("null".to_owned()) };
-    match format {
-        Format::Binary | Format::Text => Ok(format!("\"{}\"", BASE64_STANDARD.encode(bytes))),
-        Format::Json => match serde_json::from_slice::<Value>(bytes) {
-            Ok(_) => Ok(String::from_utf8_lossy(bytes).into_owned()),
-            Err(error) => Err(RestError::new(SERIALIZATION, error)),
-        },
-        Format::Registered(_) => Ok(schemas.read(bytes).await?.to_string()),
-    }
 }

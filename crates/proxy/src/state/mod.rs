@@ -1,11 +1,14 @@
 //! What outlives a request: logins, producers, schemas and consumer instances.
 
+mod collected;
 mod instance;
 mod instances;
+mod memory;
 mod producers;
 mod schemas;
 
 pub(crate) use instance::{Instance, Reading, Source};
+pub(crate) use memory::{Memory, Room, UNIT_BYTES};
 pub(crate) use ottla_schema::client::Naming;
 pub(crate) use producers::{Outgoing, Sender};
 pub(crate) use schemas::Writer;
@@ -26,12 +29,10 @@ use schemas::Schemas;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::{OnceCell, Semaphore};
+use tokio::sync::OnceCell;
 
-/// Threads that parse schemas and check values, and requests of v2 whose records they encode at once.
+/// Threads that parse schemas, check values and decode large ones.
 const PARSERS: usize = 2;
-/// Thousands of JSON values that the bodies of all requests may have in memory together.
-const THOUSAND_VALUES_MAX: usize = 2048;
 /// Time after which a cluster without an authorizer is asked again whether it has one.
 const AUTHORIZER_AGE_MAX: Duration = Duration::from_secs(5);
 
@@ -47,8 +48,7 @@ pub(crate) struct Service {
     /// Like `schemas`, but it registers nothing.
     pub(crate) known_schemas: Schemas,
     pub(crate) parsers: Parsers,
-    pub(crate) encoders: Semaphore,
-    pub(crate) thousand_values: Semaphore,
+    pub(crate) memory: Memory,
     anonymous: OnceCell<Arc<User>>,
     /// Whether the cluster has an authorizer, and when it was asked. A leaf lock.
     authorizer: Mutex<Option<(bool, Monotonic)>>,
@@ -68,8 +68,7 @@ impl Service {
             searches: Searches::new(host.clone(), Masks::default(), cache),
             known_schemas: known_schemas(host, config)?,
             parsers: Parsers::new(host, PARSERS),
-            encoders: Semaphore::new(PARSERS),
-            thousand_values: Semaphore::new(THOUSAND_VALUES_MAX),
+            memory: Memory::new(),
             anonymous: OnceCell::new(),
             authorizer: Mutex::default(),
         })

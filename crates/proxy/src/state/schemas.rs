@@ -3,6 +3,7 @@
 use crate::error::{BAD_SCHEMA, RestError, SERIALIZATION};
 use ottla_client::data::Part;
 use ottla_schema::client::{CacheError, Naming, SchemaCache, SchemaId, SubjectVersion, Wanted, write_id};
+use ottla_schema::value::Codec;
 use serde_json::Value;
 use std::sync::Arc;
 
@@ -30,10 +31,10 @@ impl Schemas {
         Ok(Writer { schema, keeps_nulls: self.keeps_nulls })
     }
 
-    /// Returns a key or a value that begins with a schema id.
-    pub(crate) async fn read(&self, mut bytes: &[u8]) -> Result<Value, RestError> {
-        let id = SchemaId::read(&mut bytes).map_err(|error| RestError::new(SERIALIZATION, error))?;
-        self.cache()?.reader(id).await?.read(bytes).map_err(|error| RestError::new(SERIALIZATION, error))
+    /// Takes the schema id from the start of a key or a value, and returns its schema.
+    pub(crate) async fn reader(&self, bytes: &mut &[u8]) -> Result<Arc<Codec>, RestError> {
+        let id = SchemaId::read(bytes).map_err(|error| RestError::new(SERIALIZATION, error))?;
+        Ok(self.cache()?.reader(id).await?)
     }
 
     fn cache(&self) -> Result<&SchemaCache, RestError> {
@@ -51,6 +52,7 @@ impl Writer {
         let mut bytes = Vec::new();
         write_id(self.schema.id, &mut bytes);
         self.schema.codec.write(data, &mut bytes).map_err(RestError::bad)?;
+        bytes.shrink_to_fit();
         // As with Confluent's serializers, a null that the schema admits is written as no bytes at all.
         Ok((!data.is_null()).then_some(bytes))
     }

@@ -107,7 +107,7 @@ pub(super) async fn records(call: &Call) -> Outcome {
     let json = tokio::select! {
         biased;
         () = disconnected(&call.request) => return Err(RestError::bad("The client has closed the connection.")),
-        json = Box::pin(instance.read(&call.service.schemas, reading)) => json?,
+        json = Box::pin(instance.read(&call.service, reading)) => json?,
     };
     Ok(Answer::Raw(response(StatusCode::OK, format.media_type(), json)))
 }

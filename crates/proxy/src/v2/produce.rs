@@ -6,8 +6,8 @@ use crate::error::{
     WRONG_MEDIA_TYPE,
 };
 use crate::format::{Format, V2_MEDIA_TYPE};
-use crate::request::{Answer, Call, Fields, Outcome, Subjects, media_type};
-use crate::state::{Outgoing, Writer};
+use crate::request::{Answer, Call, Fields, Outcome, Parsed, Subjects, media_type};
+use crate::state::{Outgoing, Room, Writer};
 use ottla_client::data::Part;
 use ottla_client::{Delivery, SendError};
 use ottla_net::http::{StatusCode, disconnected, response};
@@ -18,7 +18,7 @@ use std::sync::Arc;
 
 const FIELDS: [&str; 5] = ["records", "key_schema", "key_schema_id", "value_schema", "value_schema_id"];
 /// Most bytes of a request's encoded keys and values. The defaults of a schema can make them much larger than the body.
-const ENCODED_BYTES_MAX: usize = 64 << 20;
+const ENCODED_BYTES_MAX: usize = 32 << 20;
 
 /// Encodes the keys or the values of a request.
 struct Encoder {
@@ -32,6 +32,8 @@ struct Encoded {
     records: Vec<Outgoing>,
     key_schema_id: Option<i32>,
     value_schema_id: Option<i32>,
+    /// The turn among the encoders, if a schema has made the records large.
+    turn: Room,
 }
 
 pub(super) async fn produce(call: &Call) -> Outcome {
@@ -42,18 +44,21 @@ pub(super) async fn produce(call: &Call) -> Outcome {
     }
     let partition = call.optional("partition_id").map(|_| call.number("partition_id")).transpose()?;
     let encoding = Box::pin(encode_all(Subjects::of(call), call.body.clone(), format, partition));
-    let Encoded { records, key_schema_id, value_schema_id } = match format {
+    let Encoded { records, key_schema_id, value_schema_id, turn } = match format {
         Format::Registered(_) => call.service.parsers.run(disconnected(&call.request), encoding).await??,
         Format::Binary | Format::Json | Format::Text => encoding.await?,
     };
-    let (status, offsets) = results(queue(call, &records).await?).await;
-    let json = json!({"offsets": offsets, "key_schema_id": key_schema_id, "value_schema_id": value_schema_id});
-    Ok(Answer::Raw(response(status, V2_MEDIA_TYPE, json.to_string())))
+    let queued = queue(call, records).await?;
+    drop(turn);
+    let (status, offsets) = results(queued).await;
+    let [key, value] = [key_schema_id, value_schema_id].map(Value::from);
+    let json = format!(r#"{{"offsets":[{offsets}],"key_schema_id":{key},"value_schema_id":{value}}}"#);
+    Ok(Answer::Raw(response(status, V2_MEDIA_TYPE, json)))
 }
 
 async fn encode_all(
     subjects: Subjects,
-    body: Arc<Value>,
+    body: Arc<Parsed>,
     format: Format,
     partition: Option<i32>,
 ) -> Result<Encoded, RestError> {
@@ -61,7 +66,7 @@ async fn encode_all(
     let keys = Encoder::new(&subjects, fields, Part::Key, format).await?;
     let values = Encoder::new(&subjects, fields, Part::Value, format).await?;
     let has_schemas = matches!(format, Format::Registered(_));
-    let _turn = if has_schemas { subjects.service.encoders.acquire().await.ok() } else { None };
+    let turn = if has_schemas { subjects.service.memory.encoders.turn().await } else { None };
     let mut records = Vec::new();
     let mut bytes = 0;
     for record in fields.objects("records")? {
@@ -78,18 +83,19 @@ async fn encode_all(
             tokio::task::yield_now().await;
         }
     }
-    Ok(Encoded { records, key_schema_id: keys.id(), value_schema_id: values.id() })
+    let turn = turn.filter(|_| body.is_outgrown_by(bytes));
+    Ok(Encoded { records, key_schema_id: keys.id(), value_schema_id: values.id(), turn })
 }
 
 /// Hands the records to the producer in their order. The whole request fails only while none was queued.
-async fn queue(call: &Call, records: &[Outgoing]) -> Result<Vec<Result<Delivery, SendError>>, RestError> {
+async fn queue(call: &Call, records: Vec<Outgoing>) -> Result<Vec<Result<Delivery, SendError>>, RestError> {
     let sender = call.service.producers.sender(&call.user, call.name("topic_name")).await?;
     // Each of these errors has cost a wait for metadata, which the next record for that partition is spared.
     let (mut queued, mut refused) = (Vec::new(), BTreeMap::<Option<i32>, SendError>::new());
     for record in records {
         let result = match refused.get(&record.partition) {
             Some(error) => Err(error.clone()),
-            None => sender.enqueue(record).await,
+            None => sender.enqueue(&record).await,
         };
         let is_first = queued.is_empty();
         match &result {
@@ -110,11 +116,13 @@ async fn queue(call: &Call, records: &[Outgoing]) -> Result<Vec<Result<Delivery,
 }
 
 /// Waits for the acknowledgements. The status is 200 unless the login or a right is missing.
-async fn results(queued: Vec<Result<Delivery, SendError>>) -> (StatusCode, Vec<Value>) {
-    let (mut status, mut offsets) = (StatusCode::OK, Vec::new());
+async fn results(queued: Vec<Result<Delivery, SendError>>) -> (StatusCode, String) {
+    let (mut status, mut offsets) = (StatusCode::OK, String::new());
     for delivery in queued {
-        offsets.push(match async { delivery?.await }.await {
-            Ok(receipt) => json!({"partition": receipt.partition, "offset": receipt.offset.unwrap_or(-1), "error_code": null, "error": null}),
+        let result = match async { delivery?.await }.await {
+            Ok(receipt) => {
+                json!({"partition": receipt.partition, "offset": receipt.offset.unwrap_or(-1), "error_code": null, "error": null})
+            }
             Err(error) => {
                 let code = if error.is_final() { KAFKA_ERROR } else { RETRIABLE };
                 let error = RestError::from(error);
@@ -122,7 +130,8 @@ async fn results(queued: Vec<Result<Delivery, SendError>>) -> (StatusCode, Vec<V
                 status = if is_denied { error.status() } else { status };
                 json!({"partition": null, "offset": null, "error_code": if is_denied { error.code } else { code }, "error": error.message})
             }
-        });
+        };
+        offsets.extend([if offsets.is_empty() { "" } else { "," }, &result.to_string()]);
     }
     (status, offsets)
 }

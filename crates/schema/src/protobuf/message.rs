@@ -39,12 +39,12 @@ pub fn decode_message(of: MessageDescriptor, bytes: &[u8]) -> Result<DynamicMess
     decode_within(of, bytes, RECORD_BYTES_MAX)
 }
 
-pub(super) fn decode_within(
+pub(crate) fn decode_within(
     of: MessageDescriptor,
     bytes: &[u8],
     memory_bytes_max: usize,
 ) -> Result<DynamicMessage, UnreadableMessage> {
-    let mut scale = Scale { weight: 0, weight_max: memory_bytes_max };
+    let mut scale = Scale { weight: 0, weight_max: memory_bytes_max.min(RECORD_BYTES_MAX) };
     match scale.message(Some(&of), &mut &*bytes, 0) {
         Some(()) => DynamicMessage::decode(of, bytes).or(Err(UnreadableMessage::Damaged)),
         None if scale.weight > scale.weight_max => Err(UnreadableMessage::TooLarge),

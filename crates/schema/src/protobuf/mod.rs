@@ -29,4 +29,4 @@ pub use marks::{constant_named, declared_name, field_named};
 pub use message::{UnreadableMessage, decode_message, message_at};
 
 pub(super) use compare::compare;
-pub(super) use message::MESSAGE_BYTES;
+pub(super) use message::{MESSAGE_BYTES, decode_within};

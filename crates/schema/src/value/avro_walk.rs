@@ -5,6 +5,9 @@ use crate::avro::{AvroSchema, Cursor, Field, Kind, Type, TypeId};
 use std::borrow::Cow;
 use std::ops::Range;
 
+/// The items for which a list has room before the budget has counted them.
+const UNCOUNTED_ITEMS_MAX: usize = 1024;
+
 /// Builds a value from the parts of an Avro value, inner parts first. Each part has a visitor of its own.
 pub trait Visitor: Copy {
     /// What a part becomes.
@@ -152,7 +155,7 @@ impl<'a> Walk<'a> {
 
     fn record<V: Visitor>(&mut self, fields: &[Field], visitor: V) -> Option<Vec<V::Value>> {
         // A wide record that contains itself must not reserve all its fields on each level.
-        let mut values = Vec::with_capacity(fields.len().min(1024));
+        let mut values = Vec::with_capacity(fields.len().min(UNCOUNTED_ITEMS_MAX));
         for (at, field) in fields.iter().enumerate() {
             values.push(self.part(field.of, visitor.inner(Step::Field { at, name: &field.name })?)?);
         }
@@ -161,20 +164,42 @@ impl<'a> Walk<'a> {
 
     fn blocks<T>(&mut self, mut item: impl FnMut(&mut Self, usize, bool) -> Option<T>) -> Option<Vec<T>> {
         let mut items = Vec::new();
+        // The free places that the budget has counted. An item counts its own place when it is read.
+        let mut counted = 0;
         loop {
             let block = self.cursor.block()?;
             if block.items == 0 {
                 // The unused capacity of many short lists would be a multiple of what was counted.
                 items.shrink_to_fit();
+                self.budget.refund(counted * size_of::<T>());
                 return Some(items);
             }
+            let count = usize::try_from(block.items).ok()?;
             if items.is_empty() {
-                items.reserve_exact(block.items.min(1024) as usize);
+                items.reserve_exact(count.min(UNCOUNTED_ITEMS_MAX));
             }
-            for _ in 0..block.items {
+            for left in (1..=count).rev() {
+                if items.len() == items.capacity() && items.len() >= UNCOUNTED_ITEMS_MAX {
+                    counted = self.grow(&mut items, left)?;
+                }
+                if counted > 0 {
+                    counted -= 1;
+                    self.budget.refund(size_of::<T>());
+                }
                 items.push(item(self, items.len(), block.has_size)?);
             }
         }
+    }
+
+    /// Makes room for at least `left` more items if the budget has it, and returns the number of new places.
+    fn grow<T>(&mut self, items: &mut Vec<T>, left: usize) -> Option<usize> {
+        let more = left.max(items.len() / 2);
+        // The items exist twice while they are moved.
+        let moved = size_of_val(items.as_slice());
+        self.spend(more.saturating_mul(size_of::<T>()).saturating_add(moved))?;
+        items.reserve_exact(more);
+        self.budget.refund(moved);
+        Some(more)
     }
 
     #[inline]

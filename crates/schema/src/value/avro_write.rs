@@ -1,6 +1,6 @@
 //! Writes Avro's binary encoding from Avro's JSON encoding, in which a union names its branch.
 
-use super::budget::Budget;
+use super::budget::{Budget, WRITTEN_BYTES_MAX, too_long};
 use crate::avro::{AvroSchema, Field, Kind, Type, TypeId, write_bytes, write_long};
 use serde_json::Value;
 use std::cell::LazyCell;
@@ -31,6 +31,8 @@ pub struct WrittenDefault {
 struct Writer<'a> {
     schema: &'a AvroSchema,
     out: &'a mut Vec<u8>,
+    /// The length of `out` before the value.
+    start: usize,
     budget: Budget,
 }
 
@@ -42,12 +44,12 @@ pub(super) fn write(schema: &AvroSchema, value: &Value, out: &mut Vec<u8>) -> Re
         out.extend(bytes(value).ok_or_else(|| Unions::Named.mismatch(root, value))?);
         return Ok(());
     }
-    Writer { schema, out, budget: Budget::default() }.value(schema.root(), value, Unions::Named)
+    Writer { schema, start: out.len(), out, budget: Budget::default() }.value(schema.root(), value, Unions::Named)
 }
 
 /// Appends the default of a field.
 pub fn write_default(schema: &AvroSchema, of: TypeId, default: &Value, out: &mut Vec<u8>) -> WrittenDefault {
-    let mut writer = Writer { schema, out, budget: Budget::default() };
+    let mut writer = Writer { schema, start: out.len(), out, budget: Budget::default() };
     let fits = writer.value(of, default, Unions::Plain).is_ok();
     WrittenDefault { fits, work: writer.budget.spent() }
 }
@@ -60,7 +62,7 @@ impl Writer<'_> {
     }
 
     fn content(&mut self, of: &Type, value: &Value, unions: Unions) -> Result<(), String> {
-        self.budget.spend(value.as_str().map_or(0, str::len))?;
+        self.admit(value.as_str().unwrap_or_default())?;
         match (&of.kind, value) {
             (Kind::Record { fields, .. }, Value::Object(_)) => self.record(fields, value, unions)?,
             (Kind::Array(item), Value::Array(items)) => {
@@ -71,7 +73,7 @@ impl Writer<'_> {
             (Kind::Map(item), Value::Object(entries)) => {
                 self.block(entries.len());
                 for (key, value) in entries {
-                    self.budget.spend(key.len())?;
+                    self.admit(key)?;
                     write_bytes(key.as_bytes(), self.out);
                     self.value(*item, value, unions)?;
                 }
@@ -88,6 +90,15 @@ impl Writer<'_> {
             (kind, _) => self.scalar(kind, value).ok_or_else(|| unions.mismatch(of, value))?,
         }
         Ok(())
+    }
+
+    /// Checks that there is room for the text of a part, before the output grows.
+    fn admit(&mut self, text: &str) -> Result<(), String> {
+        if self.out.len() - self.start + text.len() > WRITTEN_BYTES_MAX {
+            // The budget is used up, so that no other branch of a union is tried instead.
+            return self.budget.spend(usize::MAX).map_err(|_| too_long(WRITTEN_BYTES_MAX));
+        }
+        self.budget.spend(text.len())
     }
 
     fn record(&mut self, fields: &[Field], value: &Value, unions: Unions) -> Result<(), String> {

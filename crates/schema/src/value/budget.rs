@@ -2,8 +2,10 @@
 
 const DEPTH_MAX: usize = 100;
 const BYTES_MAX: usize = 128 << 20;
+/// Most bytes of a value that is written from JSON.
+pub(super) const WRITTEN_BYTES_MAX: usize = 16 << 20;
 /// Memory that each part of a value is counted with.
-const PART_BYTES: usize = 64;
+const PART_BYTES: usize = size_of::<serde_json::Value>();
 
 /// The depth and the bytes that a conversion has used.
 #[derive(Default)]
@@ -38,13 +40,28 @@ impl Budget {
         self.depth -= 1;
     }
 
+    /// Takes back bytes that were spent.
+    #[inline]
+    pub(super) fn refund(&mut self, bytes: usize) {
+        self.bytes = self.bytes.saturating_sub(bytes);
+    }
+
     pub(super) fn spent(&self) -> usize {
-        self.bytes
+        self.bytes.min(BYTES_MAX + 1)
     }
 
     #[inline]
     pub(super) fn spend(&mut self, bytes: usize) -> Result<(), String> {
         self.bytes = self.bytes.saturating_add(bytes);
-        if self.bytes > BYTES_MAX { Err("the value has too many parts".to_owned()) } else { Ok(()) }
+        if self.bytes > BYTES_MAX {
+            Err("the value has too many parts for the limit of memory".to_owned())
+        } else {
+            Ok(())
+        }
     }
+}
+
+/// Returns the error for an output beyond its limit.
+pub(super) fn too_long(bytes_max: usize) -> String {
+    format!("the value has too many bytes (more than {} MiB)", bytes_max >> 20)
 }

@@ -2,8 +2,8 @@
 
 use super::avro_read::AvroJson;
 use super::avro_walk::Walk;
-use super::budget::Budget;
-use super::{avro_write, json_schema, protobuf_read, protobuf_write};
+use super::budget::{Budget, WRITTEN_BYTES_MAX, too_long};
+use super::{avro_write, json_schema, json_text, protobuf_read, protobuf_write};
 use crate::avro::AvroSchema;
 use crate::client::write_message_path;
 use crate::json::JsonSchema;
@@ -11,6 +11,9 @@ use crate::{Format, InvalidSchema, Schema};
 use prost_reflect::FileDescriptor;
 use prost_reflect::prost::Message;
 use serde_json::Value;
+
+/// The text of a value may have this fraction of the memory for its tree.
+const TEXT_DIVISOR: usize = 4;
 
 /// A parsed schema. That of Protobuf is compiled.
 pub enum Codec {
@@ -59,6 +62,11 @@ impl Codec {
                 let of = file.messages().next().ok_or("the schema has no message")?;
                 write_message_path(&of, out);
                 let message = protobuf_write::message(&of, value, &mut Budget::default())?;
+                let bytes = message.encoded_len();
+                if bytes > WRITTEN_BYTES_MAX {
+                    return Err(too_long(WRITTEN_BYTES_MAX));
+                }
+                out.reserve(bytes);
                 message.encode(out).map_err(|error| error.to_string())
             }
         }
@@ -67,11 +75,27 @@ impl Codec {
     /// Returns the value of a payload.
     pub fn read(&self, payload: &[u8]) -> Result<Value, String> {
         match self {
-            Codec::Avro(schema) => {
-                Walk::new(schema, payload, usize::MAX).read(AvroJson::WHOLE).map_err(|error| error.to_string())
-            }
+            Codec::Avro(schema) => read_avro(schema, payload, usize::MAX),
             Codec::Json(_) => serde_json::from_slice(payload).map_err(|error| error.to_string()),
-            Codec::Protobuf(file) => protobuf_read::read(file, payload),
+            Codec::Protobuf(file) => protobuf_read::read(file, payload, usize::MAX)?.tree(),
         }
     }
+
+    /// Returns the JSON text of a payload. Its tree may take `memory_max` bytes, and the text a quarter of that.
+    pub fn read_text(&self, payload: &[u8], memory_max: usize) -> Result<String, String> {
+        let mut text = Vec::new();
+        let bytes_max = memory_max / TEXT_DIVISOR;
+        match self {
+            Codec::Avro(schema) => json_text::append(&read_avro(schema, payload, memory_max)?, bytes_max, &mut text)?,
+            Codec::Json(_) => return json_text::checked_json(payload).map(str::to_owned),
+            Codec::Protobuf(file) => {
+                json_text::append(&protobuf_read::read(file, payload, memory_max)?, bytes_max, &mut text)?;
+            }
+        }
+        String::from_utf8(text).map_err(|error| error.to_string())
+    }
+}
+
+fn read_avro(schema: &AvroSchema, payload: &[u8], memory_max: usize) -> Result<Value, String> {
+    Walk::new(schema, payload, memory_max).read(AvroJson::WHOLE).map_err(|error| error.to_string())
 }

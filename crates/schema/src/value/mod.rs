@@ -6,6 +6,7 @@ mod avro_write;
 mod budget;
 mod codec;
 mod json_schema;
+mod json_text;
 mod protobuf_read;
 mod protobuf_write;
 mod real;
@@ -13,6 +14,7 @@ mod real;
 pub use avro_read::AvroJson;
 pub use avro_write::{WrittenDefault, write_default};
 pub use codec::Codec;
+pub use json_text::checked_json;
 pub use protobuf_read::{protobuf_key_text, read_protobuf_fields};
 
 #[cfg(test)]

@@ -7,91 +7,129 @@ use super::budget::Budget;
 use super::protobuf_write::{has_own_form, wrapped};
 use super::real::{double, float};
 use crate::client::read_message_path;
-use crate::protobuf::{declared_name, decode_message, message_at};
+use crate::protobuf::{declared_name, decode_message, decode_within, message_at};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use prost_reflect::prost::Message as _;
 use prost_reflect::{DynamicMessage, FileDescriptor, Kind, MapKey, MessageDescriptor, ReflectMessage, Value as Field};
-use serde_json::{Map, Value};
+use serde::ser::{Error, Serialize, SerializeMap, Serializer};
+use serde_json::Value;
+use std::cell::RefCell;
+use std::collections::BTreeMap;
 
-struct Reader {
+/// A decoded message. It becomes a tree or a text, and the text needs no tree.
+pub(super) struct Decoded {
+    message: DynamicMessage,
     /// Whether the result follows Protobuf's JSON mapping, or has the fields as the schema declares them.
     is_mapped: bool,
-    budget: Budget,
+    memory_max: usize,
 }
 
-/// Returns the message in `bytes`, which begin with its position in `file`, in Protobuf's JSON mapping.
-pub(super) fn read(file: &FileDescriptor, mut bytes: &[u8]) -> Result<Value, String> {
+struct Reader {
+    is_mapped: bool,
+    budget: RefCell<Budget>,
+}
+
+/// What a field holds, or an item of that.
+struct Shown<'a> {
+    reader: &'a Reader,
+    kind: &'a Kind,
+    field: &'a Field,
+}
+
+/// Returns the message in `bytes`, which begin with its position in `file`, for Protobuf's JSON mapping.
+pub(super) fn read(file: &FileDescriptor, mut bytes: &[u8], memory_max: usize) -> Result<Decoded, String> {
     let path = read_message_path(&mut bytes).map_err(|error| error.to_string())?;
     let of = message_at(file, &path).ok_or("the schema lacks the record's message")?;
-    Reader { is_mapped: true, budget: Budget::default() }.whole(of, bytes)
+    let message = decode_within(of, bytes, memory_max).map_err(|error| error.to_string())?;
+    Ok(Decoded { message, is_mapped: true, memory_max })
 }
 
 /// Returns a message in which each field has its declared name, each integer is a number and each message an object.
 pub fn read_protobuf_fields(of: MessageDescriptor, bytes: &[u8]) -> Result<Value, String> {
-    Reader { is_mapped: false, budget: Budget::default() }.whole(of, bytes)
+    let message = decode_message(of, bytes).map_err(|error| error.to_string())?;
+    Decoded { message, is_mapped: false, memory_max: usize::MAX }.tree()
+}
+
+impl Decoded {
+    pub(super) fn tree(&self) -> Result<Value, String> {
+        serde_json::to_value(self).map_err(|error| error.to_string())
+    }
+}
+
+impl Serialize for Decoded {
+    fn serialize<S: Serializer>(&self, out: S) -> Result<S::Ok, S::Error> {
+        Reader { is_mapped: self.is_mapped, budget: Budget::within(self.memory_max).into() }.message(&self.message, out)
+    }
 }
 
 impl Reader {
-    fn whole(mut self, of: MessageDescriptor, bytes: &[u8]) -> Result<Value, String> {
-        self.message(&decode_message(of, bytes).map_err(|error| error.to_string())?)
-    }
-
-    fn message(&mut self, message: &DynamicMessage) -> Result<Value, String> {
+    fn message<S: Serializer>(&self, message: &DynamicMessage, out: S) -> Result<S::Ok, S::Error> {
         let of = message.descriptor();
         if let Some(field) = wrapped(&of).filter(|_| self.is_mapped) {
-            return self.value(&field.kind(), &message.get_field(&field));
+            return Shown { reader: self, kind: &field.kind(), field: &message.get_field(&field) }.serialize(out);
         }
         if self.is_mapped && has_own_form(&of) {
-            self.budget.spend(message.encoded_len())?;
+            self.spend(message.encoded_len())?;
             // A value that its own form cannot hold, such as a time after the year 9999, is shown by its fields.
             if let Ok(shown) = serde_json::to_value(message) {
-                return Ok(shown);
+                return shown.serialize(out);
             }
         }
-        self.budget.spend(of.fields().len())?;
-        let mut entries = Map::new();
-        for field in of.fields().filter(|field| !field.supports_presence() || message.has_field(field)) {
+        self.spend(of.fields().len())?;
+        let fields = || of.fields().filter(|field| !field.supports_presence() || message.has_field(field));
+        let mut entries = out.serialize_map(Some(fields().count()))?;
+        for field in fields() {
             let name = declared_name(if self.is_mapped { field.json_name() } else { field.name() });
-            self.budget.spend(size_of::<(String, Value)>() + name.len())?;
-            entries.insert(name.to_owned(), self.value(&field.kind(), &message.get_field(&field))?);
+            self.spend(size_of::<(String, Value)>() + name.len())?;
+            let shown = Shown { reader: self, kind: &field.kind(), field: &message.get_field(&field) };
+            entries.serialize_entry(name, &shown)?;
         }
-        Ok(entries.into())
+        entries.end()
     }
 
-    fn value(&mut self, kind: &Kind, field: &Field) -> Result<Value, String> {
-        self.budget.enter()?;
+    fn text<S: Serializer>(&self, text: &str, out: S) -> Result<S::Ok, S::Error> {
+        self.spend(text.len())?;
+        out.serialize_str(text)
+    }
+
+    fn spend<E: Error>(&self, bytes: usize) -> Result<(), E> {
+        self.budget.borrow_mut().spend(bytes).map_err(E::custom)
+    }
+}
+
+impl Serialize for Shown<'_> {
+    fn serialize<S: Serializer>(&self, out: S) -> Result<S::Ok, S::Error> {
+        let Shown { reader, kind, field } = *self;
+        reader.budget.borrow_mut().enter().map_err(S::Error::custom)?;
         let shown = match field {
-            Field::Bool(flag) => (*flag).into(),
-            Field::I32(number) => (*number).into(),
-            Field::U32(number) => (*number).into(),
-            Field::I64(number) if self.is_mapped => number.to_string().into(),
-            Field::U64(number) if self.is_mapped => number.to_string().into(),
-            Field::I64(number) => (*number).into(),
-            Field::U64(number) => (*number).into(),
-            Field::F32(number) => float(*number),
-            Field::F64(number) => double(*number),
-            Field::String(text) => text.as_str().into(),
-            Field::Bytes(bytes) => BASE64_STANDARD.encode(bytes).into(),
-            Field::EnumNumber(number) => {
-                let symbol = kind.as_enum().and_then(|of| of.get_value(*number));
-                symbol.map_or_else(|| (*number).into(), |symbol| declared_name(symbol.name()).into())
-            }
-            Field::Message(inner) => self.message(inner)?,
-            Field::List(items) => items.iter().map(|item| self.value(kind, item)).collect::<Result<_, _>>()?,
+            Field::Bool(flag) => flag.serialize(out),
+            Field::I32(number) => number.serialize(out),
+            Field::U32(number) => number.serialize(out),
+            Field::I64(number) if reader.is_mapped => reader.text(&number.to_string(), out),
+            Field::U64(number) if reader.is_mapped => reader.text(&number.to_string(), out),
+            Field::I64(number) => number.serialize(out),
+            Field::U64(number) => number.serialize(out),
+            Field::F32(number) => float(*number).serialize(out),
+            Field::F64(number) => double(*number).serialize(out),
+            Field::String(text) => reader.text(text, out),
+            Field::Bytes(bytes) => reader.text(&BASE64_STANDARD.encode(bytes), out),
+            Field::EnumNumber(number) => match kind.as_enum().and_then(|of| of.get_value(*number)) {
+                Some(symbol) => reader.text(declared_name(symbol.name()), out),
+                None => number.serialize(out),
+            },
+            Field::Message(inner) => reader.message(inner, out),
+            Field::List(items) => out.collect_seq(items.iter().map(|field| Shown { reader, kind, field })),
             Field::Map(entries) => {
-                let values = kind.as_message().ok_or("a map has no entries")?.map_entry_value_field().kind();
-                let mut shown = Map::new();
-                for (key, item) in entries {
-                    shown.insert(protobuf_key_text(key), self.value(&values, item)?);
-                }
-                shown.sort_keys();
-                Value::Object(shown)
+                let entry = kind.as_message().ok_or_else(|| S::Error::custom("a map has no entries"))?;
+                let kind = &entry.map_entry_value_field().kind();
+                reader.spend(entries.len() * size_of::<(String, Value)>())?;
+                let named = entries.iter().map(|(key, field)| (protobuf_key_text(key), Shown { reader, kind, field }));
+                out.collect_map(named.collect::<BTreeMap<_, _>>())
             }
         };
-        self.budget.spend(shown.as_str().map_or(0, str::len))?;
-        self.budget.leave();
-        Ok(shown)
+        reader.budget.borrow_mut().leave();
+        shown
     }
 }
 

@@ -21,7 +21,10 @@ fn written(codec: &Codec, json: &str) -> Result<Vec<u8>, String> {
 }
 
 fn round_trip(codec: &Codec, json: &str) -> String {
-    codec.read(&written(codec, json).unwrap()).unwrap().to_string()
+    let bytes = written(codec, json).unwrap();
+    let text = codec.read_text(&bytes, usize::MAX).unwrap();
+    assert_eq!(codec.read(&bytes).unwrap().to_string(), text);
+    text
 }
 
 #[test]
@@ -83,4 +86,37 @@ fn any_bytes_give_a_value_that_can_be_written_again_or_an_error() {
         }
         drop(protobuf.read(&[&[0, flip], &bytes[..]].concat()));
     });
+}
+
+#[test]
+fn output_ends_at_its_limit_before_the_buffer_grows() {
+    let field = serde_json::json!({"name": "s", "type": "string", "default": "x".repeat(100_000)});
+    let schema = format!(r#"{{"type":"array","items":{{"type":"record","name":"D","fields":[{field}]}}}}"#);
+    let mut out = Vec::new();
+    let error = codec(Format::Avro, &schema).write(&vec![serde_json::json!({}); 1000].into(), &mut out).unwrap_err();
+    assert_eq!(error, "s: the value has too many bytes (more than 16 MiB)");
+    assert!(out.len() <= 16 << 20);
+}
+
+#[test]
+fn long_list_is_counted_before_it_is_built_and_has_no_spare_room() {
+    let nulls = codec(Format::Avro, r#"{"type":"array","items":"null"}"#);
+    let blocks = |counts: &[i64]| {
+        let mut bytes = Vec::new();
+        counts.iter().for_each(|count| crate::avro::write_long(*count, &mut bytes));
+        bytes
+    };
+    assert!(nulls.read(&blocks(&[3_000_000, 0])).unwrap_err().contains("too many"));
+    let Value::Array(items) = nulls.read(&blocks(&[1_100_000, 0])).unwrap() else { panic!("it is an array") };
+    assert_eq!([items.len(), items.capacity()], [1_100_000; 2]);
+    assert_eq!(nulls.read(&blocks(&[1500, 1, 3000, 0])).unwrap().as_array().unwrap().len(), 4501);
+}
+
+#[test]
+fn text_of_a_value_has_a_limit_of_its_own() {
+    let symbols = serde_json::json!({"type": "enum", "name": "E", "symbols": ["x".repeat(100_000)]});
+    let names = codec(Format::Avro, &format!(r#"{{"type":"array","items":{symbols}}}"#));
+    let read = |count: u8| names.read_text(&[&[2 * count][..], &[0; 21]].concat(), 4 << 20);
+    assert_eq!(read(10).unwrap().len(), 1_000_031);
+    assert_eq!(read(20).unwrap_err(), "the value has too many bytes (more than 1 MiB)");
 }

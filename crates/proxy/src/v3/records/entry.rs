@@ -2,8 +2,8 @@
 
 use crate::error::{GONE, RestError, UNKNOWN};
 use crate::format::{Format, from_base64};
-use crate::request::{Call, Fields, Subjects};
-use crate::state::{Naming, Outgoing, Sender};
+use crate::request::{Call, Fields, Parsed, Subjects};
+use crate::state::{Naming, Outgoing, Room, Sender};
 use jiff::Timestamp;
 use ottla_client::data::Part;
 use ottla_client::{Delivery, SendError};
@@ -25,11 +25,35 @@ pub(super) struct Entries {
     ended: Option<RestError>,
 }
 
+/// The JSON of a record, which the parsers read where it is.
+#[derive(Clone)]
+pub(super) struct Entry {
+    pub(super) body: Arc<Parsed>,
+    /// Its position in a batch, or None if it is the whole body.
+    pub(super) at: Option<usize>,
+}
+
+/// What the key and the value of a record have beside their bytes.
+#[derive(Default)]
+struct Parts {
+    /// Their description in the result.
+    shown: String,
+    /// The turn among the encoders, if a schema has made one of them large.
+    turn: Room,
+}
+
 /// A record that waits for its acknowledgement.
 pub(super) struct Queued {
     delivery: Delivery,
     /// The JSON text of the fields `key` and `value`, each behind a comma.
     parts: String,
+}
+
+impl Entry {
+    fn json(&self) -> &Value {
+        let body: &Value = &self.body;
+        self.at.map_or(body, |at| &body["entries"][at])
+    }
 }
 
 impl Entries {
@@ -40,15 +64,15 @@ impl Entries {
     }
 
     /// Encodes a record and hands it to the producer.
-    pub(super) async fn queue(&mut self, fields: Fields<'_>) -> Result<Queued, RestError> {
-        let fields = fields.only(&["id", "partition_id", "headers", "key", "value", "timestamp"])?;
+    pub(super) async fn queue(&mut self, entry: Entry) -> Result<Queued, RestError> {
+        let fields = Fields::of(entry.json())?.only(&["id", "partition_id", "headers", "key", "value", "timestamp"])?;
         let headers = fields.objects("headers")?.into_iter().map(header).collect::<Result<_, _>>()?;
-        let (partition, timestamp, mut parts) = (fields.get("partition_id")?, timestamp(fields)?, String::new());
+        let (partition, timestamp, mut parts) = (fields.get("partition_id")?, timestamp(fields)?, Parts::default());
         self.ended.clone().map_or(Ok(()), Err)?;
-        let key = self.encode(fields, Part::Key, &mut parts).await?;
-        let value = self.encode(fields, Part::Value, &mut parts).await?;
+        let key = self.encode(&entry, Part::Key, &mut parts).await?;
+        let value = self.encode(&entry, Part::Value, &mut parts).await?;
         match self.sender.enqueue(&Outgoing { partition, key, value, headers, timestamp }).await {
-            Ok(delivery) => Ok(Queued { delivery, parts }),
+            Ok(delivery) => Ok(Queued { delivery, parts: parts.shown }),
             Err(SendError::Topic(error)) => {
                 let error = RestError::from(error);
                 self.ended = Some(error.clone()).filter(|error| error.code == UNKNOWN);
@@ -59,13 +83,8 @@ impl Entries {
     }
 
     /// Returns the bytes of the key or the value, and appends their description to `parts`.
-    async fn encode(
-        &mut self,
-        record: Fields<'_>,
-        part: Part,
-        parts: &mut String,
-    ) -> Result<Option<Vec<u8>>, RestError> {
-        let Some(fields) = record.object(&part.to_string())? else { return Ok(None) };
+    async fn encode(&mut self, entry: &Entry, part: Part, parts: &mut Parts) -> Result<Option<Vec<u8>>, RestError> {
+        let Some(fields) = Fields::of(entry.json())?.object(&part.to_string())? else { return Ok(None) };
         let fields = fields.only(&PART_FIELDS)?;
         let format = fields
             .get::<String>("type")?
@@ -79,15 +98,22 @@ impl Entries {
             }
             format => {
                 let (naming, wanted) = (naming(fields)?, wanted(fields, format)?);
-                let (subjects, data) = (self.subjects.clone(), fields.raw("data").clone());
+                let subjects = self.subjects.clone();
+                let entry = entry.clone();
+                let held = parts.turn.take();
                 let work = async move {
                     let writer = subjects.writer(part, naming.as_ref(), &wanted).await?;
-                    writer.encode(&data).map(|bytes| (writer, bytes))
+                    let is_held = held.is_some();
+                    let turn = if is_held { held } else { subjects.service.memory.encoders.turn().await };
+                    let bytes = writer.encode(&entry.json()[part.to_string()]["data"])?;
+                    let is_kept = is_held || entry.body.is_outgrown_by(bytes.as_ref().map_or(0, Vec::len));
+                    Ok::<_, RestError>((writer, bytes, turn.filter(|_| is_kept)))
                 };
                 let done =
                     self.subjects.service.parsers.run(disconnected(&self.watched), work).await.map_err(RestError::from);
                 self.ended = done.as_ref().err().filter(|error| error.code == GONE).cloned();
-                let (writer, bytes) = done??;
+                let (writer, bytes, turn) = done??;
+                parts.turn = turn;
                 let name = Format::Registered(writer.schema.codec.format()).name();
                 let shown = json!({"type": name, "subject": writer.schema.subject, "schema_id": writer.schema.id, "schema_version": writer.schema.version});
                 (bytes, shown)
@@ -95,7 +121,7 @@ impl Entries {
         };
         if let Some(bytes) = &bytes {
             shown["size"] = bytes.len().into();
-            parts.push_str(&format!(r#","{part}":{shown}"#));
+            parts.shown.push_str(&format!(r#","{part}":{shown}"#));
         }
         Ok(bytes)
     }

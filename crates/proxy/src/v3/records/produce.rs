@@ -3,18 +3,19 @@
 //! Records enter the producer in the order of the request, and their results leave through one queue in the same
 //! order. A result is made only from the broker's acknowledgement.
 
-use super::entry::{Entries, Queued};
+use super::entry::{Entries, Entry, Queued};
 use crate::error::{BAD_BATCH, NO_LOGIN, RestError};
-use crate::request::{Answer, BODY_BYTES_MAX, Call, Fields, Outcome, Splitter, discard};
-use ottla_host::Host;
+use crate::request::{Answer, BODY_BYTES_MAX, Call, Fields, Outcome, Parsed, Splitter, discard};
+use crate::state::Service;
 use ottla_net::http::{Request, Sink, StatusCode, Upload, response, streamed};
 use serde_json::Value;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc;
 
 /// Results that may wait for the client. Many clients read nothing before they have sent their whole body.
 const RESULTS_MAX: usize = 100_000;
-/// Time without a byte after which a stream ends.
+/// Time without a byte after which a stream ends. A large record must arrive in it as a whole.
 const IDLE_MAX: Duration = Duration::from_secs(100);
 const ID_BYTES_MAX: usize = 80;
 
@@ -22,7 +23,7 @@ type Pending = Result<Queued, RestError>;
 
 /// The request's half of a stream.
 struct Incoming {
-    host: Host,
+    service: Arc<Service>,
     upload: Upload,
     splitter: Splitter,
 }
@@ -30,9 +31,10 @@ struct Incoming {
 pub(in crate::v3) async fn produce(call: &Call) -> Outcome {
     let bytes_max =
         Some(call.service.config.options.record_bytes_max).filter(|bytes| (1..BODY_BYTES_MAX).contains(bytes));
-    let (mut entries, host) = (Entries::open(call, Request::default()).await?, call.service.host.clone());
+    let mut entries = Entries::open(call, Request::default()).await?;
+    let service = call.service.clone();
     let upload = Upload::take(&call.request).expect("the route is streamed");
-    let mut incoming = Incoming { host, upload, splitter: Splitter::new(bytes_max.unwrap_or(BODY_BYTES_MAX)) };
+    let mut incoming = Incoming { service, upload, splitter: Splitter::new(bytes_max.unwrap_or(BODY_BYTES_MAX)) };
     let first = incoming.next().await.transpose().ok_or_else(RestError::empty_body)?;
     let (cluster, logged_out) = (call.name("cluster_id").to_owned(), call.logged_out());
     Ok(Answer::Raw(streamed(StatusCode::OK, "application/json", move |sink| async move {
@@ -44,8 +46,9 @@ pub(in crate::v3) async fn produce(call: &Call) -> Outcome {
                 ended = incoming.queue_all(first, &mut entries, &queue) => ended,
             };
             if let Err(error) = ended {
+                drop(incoming.splitter);
                 drop(queue.send(Err(error)).await);
-                discard(&incoming.host, incoming.upload).await;
+                discard(&incoming.service.host, incoming.upload).await;
             }
         };
         tokio::join!(Box::pin(reading), report(results, &sink, &cluster));
@@ -56,8 +59,8 @@ pub(in crate::v3) async fn produce(call: &Call) -> Outcome {
 pub(in crate::v3) async fn produce_batch(call: &Call) -> Outcome {
     let batch = read_batch(call)?;
     let (mut entries, mut pending) = (Entries::open(call, call.request.clone()).await?, Vec::new());
-    for (id, fields) in batch {
-        pending.push((Value::from(id), entries.queue(fields).await));
+    for (at, id) in batch.into_iter().enumerate() {
+        pending.push((Value::from(id), entries.queue(Entry { body: call.body.clone(), at: Some(at) }).await));
     }
     let (mut successes, mut failures) = (Vec::new(), Vec::new());
     for (id, queued) in pending {
@@ -73,13 +76,13 @@ pub(in crate::v3) async fn produce_batch(call: &Call) -> Outcome {
     Ok(Answer::Raw(response(StatusCode::MULTI_STATUS, "application/json", text)))
 }
 
-/// Returns the entries of a batch with their ids.
-fn read_batch(call: &Call) -> Result<Vec<(&str, Fields<'_>)>, RestError> {
+/// Returns the ids of the entries of a batch.
+fn read_batch(call: &Call) -> Result<Vec<&str>, RestError> {
     let refuse = |text: &str| Err(RestError::new(BAD_BATCH, text));
     if call.body.is_null() {
         return refuse("Request body is empty. Data is required.");
     }
-    let (entries, mut batch) = (call.fields()?.objects("entries")?, Vec::<(&str, Fields<'_>)>::new());
+    let (entries, mut batch) = (call.fields()?.objects("entries")?, Vec::new());
     if entries.len() > call.service.config.options.batch_entries_max {
         return refuse("Too many entries in batch.");
     }
@@ -89,10 +92,10 @@ fn read_batch(call: &Call) -> Result<Vec<(&str, Fields<'_>)>, RestError> {
         else {
             return refuse("Batch entry identifier is not a valid string.");
         };
-        if batch.iter().any(|(other, _)| *other == id) {
+        if batch.contains(&id) {
             return refuse("Batch entry IDs are not distinct.");
         }
-        batch.push((id, entry));
+        batch.push(id);
     }
     if batch.is_empty() { refuse("Empty batch.") } else { Ok(batch) }
 }
@@ -114,33 +117,42 @@ impl Incoming {
     /// Queues all records. An error ends the stream; that of a single record is among the results.
     async fn queue_all(
         &mut self,
-        first: Result<Value, RestError>,
+        first: Result<Arc<Parsed>, RestError>,
         entries: &mut Entries,
         queue: &mpsc::Sender<Pending>,
     ) -> Result<(), RestError> {
-        let mut next = Some(first?);
-        // The place for the result comes first, so that no record is queued without one.
-        while let Some(record) = next
-            && let Ok(place) = queue.reserve().await
-        {
-            place.send(entries.queue(Fields::of(&record)?).await);
-            next = self.next().await?;
+        let mut first = Some(first?);
+        // The place for the result comes first, so that no record is queued without one or holds room while it waits.
+        while let Ok(place) = queue.reserve().await {
+            let next = if first.is_some() { first.take() } else { self.next().await? };
+            let Some(body) = next else { break };
+            Fields::of(&body)?;
+            place.send(entries.queue(Entry { body, at: None }).await);
         }
         Ok(())
     }
 
-    async fn next(&mut self) -> Result<Option<Value>, RestError> {
+    async fn next(&mut self) -> Result<Option<Arc<Parsed>>, RestError> {
+        let Service { host, memory, .. } = &*self.service;
+        // The turn of a large record, and when it has begun.
+        let mut large = None;
         loop {
-            if let Some(record) = self.splitter.next()? {
-                return Ok(Some(record));
+            if let Some(text) = self.splitter.next()? {
+                let record = Parsed::new(text, memory).await;
+                if large.is_some() {
+                    self.splitter.release();
+                }
+                return record.map(Some);
             }
-            let idle = || {
-                RestError::bad(format_args!(
-                    "The stream ends, because nothing has arrived for {} s.",
-                    IDLE_MAX.as_secs()
-                ))
+            if large.is_none() && self.splitter.is_large() {
+                large = Some((memory.uploads.turn().await, host.clock.monotonic()));
+            }
+            let spent = large.as_ref().map_or(Duration::ZERO, |(_, begun)| host.clock.monotonic().since(*begun));
+            let late = || {
+                let what = if spent.is_zero() { "nothing has arrived for" } else { "a record has not arrived within" };
+                RestError::bad(format_args!("The stream ends, because {what} {} s.", IDLE_MAX.as_secs()))
             };
-            let piece = self.host.within(IDLE_MAX, self.upload.next()).await.ok_or_else(idle)?;
+            let piece = host.within(IDLE_MAX.saturating_sub(spent), self.upload.next()).await.ok_or_else(late)?;
             match piece.map_err(|_| RestError::bad("The request body is incomplete."))? {
                 Some(piece) => self.splitter.push(&piece),
                 None => return self.splitter.finish().map(|()| None),

@@ -10,6 +10,8 @@ mod formats;
 mod tests;
 mod validator;
 
+use super::budget::WRITTEN_BYTES_MAX;
+use super::json_text;
 use crate::json::{JsonSchema, address, pointer_to};
 use serde::ser::{Serialize, Serializer};
 use serde_json::Value;
@@ -43,7 +45,7 @@ fn write_within(steps: usize, schema: &JsonSchema, value: &Value, out: &mut Vec<
     checked.map_err(|stop| explain(stop, value))?;
     // The first default for a property counts.
     let defaults = validator.defaults.into_iter().rev().map(|one| ((one.object, one.name), one.value)).collect();
-    serde_json::to_writer(out, &Completed { value, defaults: &defaults }).map_err(|error| error.to_string())
+    json_text::append(&Completed { value, defaults: &defaults }, WRITTEN_BYTES_MAX, out)
 }
 
 fn explain(stop: Stop<'_>, root: &Value) -> String {
