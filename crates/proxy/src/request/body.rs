@@ -4,6 +4,7 @@ use crate::error::RestError;
 use crate::state::{Memory, Room, UNIT_BYTES};
 use ottla_host::Host;
 use ottla_net::http::{HeaderMap, Upload, header};
+use ottla_schema::Format;
 use ottla_web::json::measure;
 use serde_json::Value;
 use std::ops::Deref;
@@ -11,6 +12,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub(crate) const BODY_BYTES_MAX: usize = 16 << 20;
+/// Most memory of JSON that becomes a Protobuf message while another request encodes.
+const SHARING_BYTES_MAX: usize = 2 << 20;
 /// Time for which a refused body is read on. Closing with unread bytes resets the connection and loses the response.
 const DISCARD_TIME_MAX: Duration = Duration::from_secs(10);
 
@@ -34,6 +37,16 @@ impl Parsed {
         let value = serde_json::from_slice(bytes)
             .map_err(|error| RestError::bad(format_args!("Error processing JSON: {error}")))?;
         Ok(Arc::new(Parsed { value, memory_bytes: measured.memory_bytes, _room: room }))
+    }
+
+    /// Waits for a turn among the encoders. A Protobuf message can take ten times the memory of its JSON while it is
+    /// built, so a large one takes all turns.
+    pub(crate) async fn turn(&self, memory: &Memory, format: Format) -> Room {
+        if format == Format::Protobuf && self.memory_bytes > SHARING_BYTES_MAX {
+            memory.encoders.room(usize::MAX).await
+        } else {
+            memory.encoders.turn().await
+        }
     }
 
     /// Returns whether encoded bytes are so many that their request keeps its turn among the encoders with them.

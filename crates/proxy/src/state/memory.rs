@@ -73,3 +73,18 @@ impl Pool {
         (bytes / UNIT_BYTES).min(self.units)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::{Memory, RESPONSE_BYTES_MAX, UNIT_BYTES};
+
+    #[test]
+    fn large_response_leaves_room_only_for_small_ones_until_it_is_dropped() {
+        let pool = Memory::new().responses;
+        let mut large = None;
+        assert!(pool.extend(&mut large, UNIT_BYTES) && pool.extend(&mut large, 2 * RESPONSE_BYTES_MAX));
+        assert_eq!([UNIT_BYTES - 1, UNIT_BYTES].map(|bytes| pool.extend(&mut None, bytes)), [true, false]);
+        drop(large);
+        assert!(pool.extend(&mut None, RESPONSE_BYTES_MAX));
+    }
+}

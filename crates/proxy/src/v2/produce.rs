@@ -66,7 +66,10 @@ async fn encode_all(
     let keys = Encoder::new(&subjects, fields, Part::Key, format).await?;
     let values = Encoder::new(&subjects, fields, Part::Value, format).await?;
     let has_schemas = matches!(format, Format::Registered(_));
-    let turn = if has_schemas { subjects.service.memory.encoders.turn().await } else { None };
+    let turn = match format {
+        Format::Registered(format) => body.turn(&subjects.service.memory, format).await,
+        Format::Binary | Format::Json | Format::Text => None,
+    };
     let mut records = Vec::new();
     let mut bytes = 0;
     for record in fields.objects("records")? {

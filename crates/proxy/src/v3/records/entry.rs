@@ -104,7 +104,8 @@ impl Entries {
                 let work = async move {
                     let writer = subjects.writer(part, naming.as_ref(), &wanted).await?;
                     let is_held = held.is_some();
-                    let turn = if is_held { held } else { subjects.service.memory.encoders.turn().await };
+                    let format = writer.schema.codec.format();
+                    let turn = if is_held { held } else { entry.body.turn(&subjects.service.memory, format).await };
                     let bytes = writer.encode(&entry.json()[part.to_string()]["data"])?;
                     let is_kept = is_held || entry.body.is_outgrown_by(bytes.as_ref().map_or(0, Vec::len));
                     Ok::<_, RestError>((writer, bytes, turn.filter(|_| is_kept)))
