@@ -14,6 +14,8 @@ use std::time::Duration;
 pub(crate) const BODY_BYTES_MAX: usize = 16 << 20;
 /// Most memory of JSON that becomes a Protobuf message while another request encodes.
 const SHARING_BYTES_MAX: usize = 2 << 20;
+/// Copies of a text for which its request has room beside the tree: the encoded bytes, whose buffer may double, and the record.
+const TEXT_COPIES: usize = 3;
 /// Time for which a refused body is read on. Closing with unread bytes resets the connection and loses the response.
 const DISCARD_TIME_MAX: Duration = Duration::from_secs(10);
 
@@ -33,7 +35,7 @@ impl Parsed {
             let remedy = "Send such JSON as STRING or BINARY.";
             return Err(RestError::bad(format_args!("The integer {text:.40} needs more than 64 bits. {remedy}")));
         }
-        let room = memory.trees.room(measured.memory_bytes).await;
+        let room = memory.trees.room(measured.memory_bytes + TEXT_COPIES * bytes.len()).await;
         let value = serde_json::from_slice(bytes)
             .map_err(|error| RestError::bad(format_args!("Error processing JSON: {error}")))?;
         Ok(Arc::new(Parsed { value, memory_bytes: measured.memory_bytes, _room: room }))

@@ -11,7 +11,7 @@ const TREE_BYTES_MAX: usize = MEMORY_BYTES_MAX + (8 << 20);
 /// Bytes of all responses with the records of consumer instances.
 const RESPONSE_BYTES_MAX: usize = 32 << 20;
 /// Streams that may receive a record of more than a unit at once.
-const UPLOADS_MAX: usize = 3;
+const UPLOADS_MAX: usize = 2;
 /// Requests that may encode with a schema at once, or hold records that a schema has made larger than their JSON.
 const ENCODERS_MAX: usize = 2;
 
