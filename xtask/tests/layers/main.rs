@@ -37,7 +37,9 @@ const IMPORTS: &[(&str, &str)] = &[
     ("replica", "host wire messages log metadata"),
     ("coordinator", "host wire messages metadata"),
     ("share", "host wire metadata"),
-    ("broker", "java host net wire messages client log metadata raft replica coordinator share"),
+    ("objects", "host net"),
+    ("tier", "java host wire messages log metadata objects"),
+    ("broker", "java host net wire messages client log metadata raft replica coordinator share objects tier"),
 ];
 
 /// Crates at the top, which may import everything.

@@ -1,0 +1,1 @@
+//! Objects in an S3-compatible store or in a directory.
