@@ -197,7 +197,7 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
 SEARCHES = {name for name in LANES if name.endswith(("figures", "-short"))} | {
     "streams-random", "connect-java", "databases-debezium", "console-scale"}
 
-# The lanes of `.ci/run`, the longest first. docs/testing.md has the reasons.
+# The lanes of `.ci/run`, the longest first. docs/internals/testing.md has the reasons.
 GATE = ["console-short", "answers", "connect", "packages-short", "image-short", "databases-short", "registry", "rest-short", "java",
         "librdkafka", "kill9", "monitoring-short", "stored", "promises"]
 

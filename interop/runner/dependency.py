@@ -5,7 +5,7 @@ import subprocess
 
 from .servers import REPOSITORY, cargo_profile, ottla_binary
 
-PAGE = REPOSITORY / "docs" / "client.md"
+PAGE = REPOSITORY / "docs" / "develop/client.md"
 # The dependency as the page has it, and what projects elsewhere write.
 ON_PAGE = 'path = "crates/client"'
 WAYS = {"path": f'path = "{REPOSITORY}/crates/client"', "git": f'git = "file://{REPOSITORY}"'}

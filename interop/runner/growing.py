@@ -92,7 +92,7 @@ class Story:
 
     def add(self) -> None:
         """Types "Add a broker"."""
-        *_, plan, moved = self.type(recipe("cluster.md", "Add a broker"), self.fourth)
+        *_, plan, moved = self.type(recipe("operate/cluster.md", "Add a broker"), self.fourth)
         assert "broker 4 has 0" in plan and "Nothing was changed" in plan and "Moved" in moved, plan + moved
         self.check_share()
         assert "The cluster is balanced" in self.tool("balance --sample-seconds 1")
@@ -141,7 +141,7 @@ class Story:
         node.kill()
         shutil.rmtree(node.data)
         self.go_on()
-        *start, missing, quorum = recipe("cluster.md", "Replace a dead machine")
+        *start, missing, quorum = recipe("operate/cluster.md", "Replace a dead machine")
         self.type(start, node)
         directory = (node.data / "meta.properties").read_text().split("directory.id=")[1].split()[0]
 
@@ -194,7 +194,7 @@ class Story:
 
     def upgrade(self) -> None:
         """Types the rolling upgrade."""
-        *each, elect, features = recipe("upgrading.md", "A cluster, node by node")
+        *each, elect, features = recipe("operate/upgrading.md", "A cluster, node by node")
         for node in self.cluster.nodes:
             self.type(each, node)
         self.settle()
@@ -205,13 +205,13 @@ class Story:
         ends = self.tool("get-offsets --topic history")
         for program in self.programs:
             program.process.send_signal(signal.SIGSTOP)
-        self.while_stopped(lambda node: self.type(recipe("operations.md", "Backup of a cluster"), node))
+        self.while_stopped(lambda node: self.type(recipe("operate/operations.md", "Backup of a cluster"), node))
         self.tool("topics --delete --topic history")
 
         def put_back(node: Peer) -> None:
             shutil.rmtree(node.data)
             node.data.mkdir()
-            self.type(recipe("operations.md", "Restore of a cluster"), node)
+            self.type(recipe("operate/operations.md", "Restore of a cluster"), node)
 
         self.while_stopped(put_back)
         assert self.tool("get-offsets --topic history") == ends
@@ -250,7 +250,7 @@ class Story:
 
     def type_removal(self) -> str:
         """Types "Remove a broker"; returns what the drain printed."""
-        drain, unregister = recipe("cluster.md", "Remove a broker")
+        drain, unregister = recipe("operate/cluster.md", "Remove a broker")
         said = self.type([drain], self.fourth)[0]
         assert said.endswith("Broker 4 holds nothing and may be switched off.\n"), said
         until("no partition names the broker", lambda: self.held(4) == 0)

@@ -71,15 +71,15 @@ def _literals(crate: str, pattern: str, beside: str = "") -> set[str]:
 
 def _settings() -> set[str]:
     lines = {f"{kind} {name}" for kind in ("broker", "topic", "group")
-             for name in re.findall(r"^\| `(.*?)`", _generated("configuration.md", f"{kind} settings"), re.M)}
-    idle = re.findall(r"`([\w.]+)`", _generated("configuration.md", "settings without effect"))
+             for name in re.findall(r"^\| `(.*?)`", _generated("reference/configuration.md", f"{kind} settings"), re.M)}
+    idle = re.findall(r"`([\w.]+)`", _generated("reference/configuration.md", "settings without effect"))
     lines |= {f"accepted {line.split()[-1]}" for line in [*lines, *idle]}
-    lines |= {f"dynamic {name}" for name in re.findall("`(.*?)`", _generated("configuration.md", "dynamic settings"))}
+    lines |= {f"dynamic {name}" for name in re.findall("`(.*?)`", _generated("reference/configuration.md", "dynamic settings"))}
     return lines.union(*(_literals(crate, r'"([a-z]+(?:\.[a-z0-9]+)+)"') for crate in ("client", "streams")))
 
 
 def _metrics() -> set[str]:
-    names = re.findall(r"^\| `(\w+)", _generated("metrics.md", "metrics"), re.M)
+    names = re.findall(r"^\| `(\w+)", _generated("reference/metrics.md", "metrics"), re.M)
     return {f"broker {name}" for name in names} | _literals("streams", r'"((?:kafka|ottla)_\w+)"')
 
 
@@ -110,7 +110,7 @@ def _path_pattern(path: str) -> str:
 
 
 def _api_versions() -> set[str]:
-    rows = re.findall(r"^\| \d+ \| (\w+) \| (\d+)-(\d+)", _generated("compatibility.md", "APIs"), re.M)
+    rows = re.findall(r"^\| \d+ \| (\w+) \| (\d+)-(\d+)", _generated("reference/compatibility.md", "APIs"), re.M)
     return {f"{name} {version}" for name, first, last in rows for version in range(int(first), int(last) + 1)}
 
 

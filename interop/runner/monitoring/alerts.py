@@ -37,7 +37,7 @@ SETTINGS = {
     "offsets.topic.num.partitions": "1",
     "transaction.state.log.num.partitions": "1",
 }
-MANUAL = REPOSITORY / "docs" / "metrics.md"
+MANUAL = REPOSITORY / "docs" / "reference/metrics.md"
 ORDERS = 24
 HOUR_MS = 3_600_000
 Trouble = Callable[[], contextlib.AbstractContextManager[object]]
@@ -49,7 +49,7 @@ def run(folder: pathlib.Path, tally: Tally) -> bool:
         story = Story(folder, stack)
         checks = {
             "no alert fires on a healthy cluster under load": story.healthy,
-            "the metrics of Strimzi's and Confluent's dashboards are there, or docs/metrics.md says why not": story.names,
+            "the metrics of Strimzi's and Confluent's dashboards are there, or docs/reference/metrics.md says why not": story.names,
             **{f"{title}: {', '.join(names)}": functools.partial(story.fires, names, trouble)
                for title, (names, trouble) in story.troubles().items()},
             "every rule has fired; every query of the dashboard and every metric of the manual has had a value": story.complete,

@@ -83,7 +83,7 @@ def rpm(packages: Packages, machine: Machine) -> None:
 def tarball(packages: Packages, machine: Machine) -> None:
     """The commands of the page, and the completions."""
     machine.receive(packages.one(".tar.gz"))
-    *before, start = commands("install.md", "Archive")
+    *before, start = commands("start/install.md", "Archive")
     machine.run("; ".join([*before, f"{start} >/root/log 2>&1 &"]))
     tools = "PATH=$(echo ~/ottla-*/bin):$PATH"
     machine.run(f"{tools}; echo first | kafka-console-producer --bootstrap-server localhost:9092 --topic hello")
@@ -112,7 +112,7 @@ def without_libraries(packages: Packages, folder: pathlib.Path) -> None:
 def with_systemd(packages: Packages, machine: Machine) -> None:
     """The commands of the page under systemd, with the unit's sandbox: a record survives kill -9 and a restart."""
     machine.receive(packages.one(".deb"))
-    printed = [machine.run(line) for line in commands("install.md", "Debian and Ubuntu")]
+    printed = [machine.run(line) for line in commands("start/install.md", "Debian and Ubuntu")]
     expect("the last command", printed[-1], "hello\n")
     machine.run("systemd-analyze verify --man=no /usr/lib/systemd/system/ottla.service")
     rating = machine.run("systemd-analyze security ottla.service").splitlines()[-1]
@@ -129,7 +129,7 @@ def with_systemd(packages: Packages, machine: Machine) -> None:
 
 def _first_record(machine: Machine) -> None:
     expect("the settings", machine.run("stat -c '%U %G %a' /etc/kafka/server.properties"), "root ottla 640\n")
-    machine.run(next(line for line in commands("install.md", "Debian and Ubuntu") if "storage format" in line))
+    machine.run(next(line for line in commands("start/install.md", "Debian and Ubuntu") if "storage format" in line))
     unit = Unit(machine)
     machine.run("echo first | ottla console-producer --topic hello")
     expect("the record", machine.run(f"{READ} 1"), "first\n")

@@ -76,7 +76,7 @@ impl Tree {
 fn files_and_functions_of_the_walks_exist() {
     let tree = Tree::read();
     let mut faults = Vec::new();
-    for entry in fs::read_dir(root().join("docs/walks")).unwrap() {
+    for entry in fs::read_dir(root().join("docs/internals/walks")).unwrap() {
         let path = entry.unwrap().path();
         let found = tree.faults(&fs::read_to_string(&path).unwrap());
         faults.extend(found.iter().map(|fault| format!("{}: {fault}", path.file_name().unwrap().display())));
@@ -88,7 +88,7 @@ fn files_and_functions_of_the_walks_exist() {
 
 #[test]
 fn picture_of_the_house_has_each_crate_once() {
-    let page = fs::read_to_string(root().join("docs/ARCHITECTURE.md")).unwrap();
+    let page = fs::read_to_string(root().join("docs/internals/architecture.md")).unwrap();
     let picture = page.split("```").nth(1).unwrap();
     let rooms = picture.split('│').skip(1).flat_map(|room| words(room.lines().next().unwrap_or_default()));
     let mut shown: Vec<&str> = rooms.collect();

@@ -92,7 +92,7 @@ fn settings_are_those_of_the_catalogue() {
         Effect::None(why) => Some(why),
         Effect::Honoured | Effect::Refused(_) => None,
     };
-    let page = "configuration.md";
+    let page = "reference/configuration.md";
     keep_fresh(page, "broker settings", &honoured(broker::all()));
     keep_fresh(page, "rates", &honoured(dynamic::RATES.iter()));
     keep_fresh(page, "topic settings", &honoured(topics()));
@@ -140,13 +140,13 @@ fn apis_are_those_that_the_broker_announces() {
         let both = if controller.contains_key(key) { "yes" } else { "" };
         let _ = writeln!(text, "| {key} | {name} | {min}-{max} | {both} |");
     }
-    keep_fresh("compatibility.md", "APIs", &text);
+    keep_fresh("reference/compatibility.md", "APIs", &text);
 }
 
 /// Each rule of the Rust client names files of the crate, and the tests that they have for it.
 #[test]
 fn rules_of_the_rust_client_have_the_tests_that_the_page_names() {
-    let page = std::fs::read_to_string(root().join("docs/testing.md")).expect("the page exists");
+    let page = std::fs::read_to_string(root().join("docs/internals/testing.md")).expect("the page exists");
     let part = page.split("## Rules of the Rust client").nth(1).expect("the page has the part");
     let rows =
         part.lines().skip_while(|line| !line.starts_with("|---")).skip(1).take_while(|line| line.starts_with('|'));
@@ -218,7 +218,7 @@ fn metrics_are_those_that_the_crates_declare() {
     for (name, (kind, labels, doc)) in rows {
         let _ = writeln!(text, "| `{name}` | {kind} | {labels} | {} |", cell(&doc));
     }
-    keep_fresh("metrics.md", "metrics", &text);
+    keep_fresh("reference/metrics.md", "metrics", &text);
 }
 
 /// The table of the manual has the declared metrics, as the test above proves.
@@ -229,7 +229,7 @@ fn dashboard_and_alert_rules_name_only_metrics_that_exist() {
         return;
     }
     let read = |path: &str| std::fs::read_to_string(root().join(path)).expect("the file exists");
-    let manual = read("docs/metrics.md");
+    let manual = read("docs/reference/metrics.md");
     let (prose, table) = manual.split_once("## All metrics").expect("the page has the table");
     let rules = read("packaging/monitoring/alerts.yml");
     let files = read("packaging/monitoring/dashboard.json") + &rules;
@@ -240,7 +240,7 @@ fn dashboard_and_alert_rules_name_only_metrics_that_exist() {
     }
     for rule in rules.split("- alert: ").skip(1) {
         let name = rule.lines().next().unwrap_or_default();
-        assert!(prose.contains(&format!("| `{name}` |")), "docs/metrics.md does not list the alert {name}");
+        assert!(prose.contains(&format!("| `{name}` |")), "docs/reference/metrics.md does not list the alert {name}");
         assert!(rule.contains("description: "), "{name} does not say what to do");
     }
 }

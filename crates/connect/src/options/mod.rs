@@ -136,7 +136,8 @@ mod tests {
 
     #[test]
     fn manual_has_the_row_of_each_setting() {
-        let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/connect.md")).unwrap();
+        let page =
+            std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/connect/workers.md")).unwrap();
         let row = |setting: &Setting| {
             let default = match setting.default {
                 Default::Text("") | Default::Null => "none".to_owned(),
@@ -147,6 +148,6 @@ mod tests {
         };
         let missing: String =
             WORKER_SETTINGS.into_iter().flatten().map(row).filter(|row| !page.contains(row)).collect();
-        assert!(missing.is_empty(), "docs/connect.md lacks these rows:\n{missing}");
+        assert!(missing.is_empty(), "docs/connect/workers.md lacks these rows:\n{missing}");
     }
 }

@@ -9,9 +9,9 @@ use ottla_proxy::RestConfig;
 use proxy::Proxy;
 use serde_json::Value;
 
-const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/rest-proxy.md");
+const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/develop/rest-proxy.md");
 const TABLE: &str = "<!-- A test writes this table from the settings' rows. -->\n";
-const DESCRIPTION: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/rest-proxy.openapi.json");
+const DESCRIPTION: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/develop/rest-proxy.openapi.json");
 
 macro_rules! scripts {
     ($($name:ident),*) => {
