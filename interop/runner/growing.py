@@ -141,9 +141,9 @@ class Story:
         node.kill()
         shutil.rmtree(node.data)
         self.go_on()
-        *start, missing, quorum = recipe("operate/cluster.md", "Replace a dead machine")
+        *start, identity, quorum, missing = recipe("operate/cluster.md", "Replace a dead machine")
         self.type(start, node)
-        directory = (node.data / "meta.properties").read_text().split("directory.id=")[1].split()[0]
+        directory = self.type([identity], node)[0].strip().removeprefix("directory.id=")
 
         def votes() -> bool:
             rows = [row.split() for row in self.type([quorum], node)[0].splitlines()[1:]]
@@ -205,13 +205,13 @@ class Story:
         ends = self.tool("get-offsets --topic history")
         for program in self.programs:
             program.process.send_signal(signal.SIGSTOP)
-        self.while_stopped(lambda node: self.type(recipe("operate/operations.md", "Backup of a cluster"), node))
+        self.while_stopped(lambda node: self.type(recipe("operate/backup.md", "Backup of a cluster"), node))
         self.tool("topics --delete --topic history")
 
         def put_back(node: Peer) -> None:
             shutil.rmtree(node.data)
             node.data.mkdir()
-            self.type(recipe("operate/operations.md", "Restore of a cluster"), node)
+            self.type(recipe("operate/backup.md", "Restore of a cluster"), node)
 
         self.while_stopped(put_back)
         assert self.tool("get-offsets --topic history") == ends

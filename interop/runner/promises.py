@@ -59,7 +59,7 @@ def _shown_flags(command: list[str]) -> Iterator[str]:
 
 
 def _generated(page: str, part: str) -> str:
-    """Returns a table of the docs that a test of the broker keeps equal to the declarations."""
+    """Returns a table of the docs that the test `reference` keeps equal to the declarations."""
     return (REPOSITORY / "docs" / page).read_text().split(f"cargo xtask docs: {part} -->")[1].split("<!-- end")[0]
 
 
@@ -70,11 +70,11 @@ def _literals(crate: str, pattern: str, beside: str = "") -> set[str]:
 
 
 def _settings() -> set[str]:
-    lines = {f"{kind} {name}" for kind in ("broker", "topic", "group")
-             for name in re.findall(r"^\| `(.*?)`", _generated("reference/configuration.md", f"{kind} settings"), re.M)}
-    idle = re.findall(r"`([\w.]+)`", _generated("reference/configuration.md", "settings without effect"))
+    tables = {kind: _generated(f"reference/settings/{kind}.md", "settings") for kind in ("broker", "topic", "group")}
+    lines = {f"{kind} {name}" for kind, table in tables.items() for name in re.findall(r"^\| `(.*?)`", table, re.M)}
+    idle = [name for table in tables.values() for name in re.findall(r"`([\w.]+)`", table.partition("have no effect:")[2])]
     lines |= {f"accepted {line.split()[-1]}" for line in [*lines, *idle]}
-    lines |= {f"dynamic {name}" for name in re.findall("`(.*?)`", _generated("reference/configuration.md", "dynamic settings"))}
+    lines |= {f"dynamic {name}" for name in re.findall("`(.*?)`", _generated("reference/settings/broker.md", "dynamic settings"))}
     return lines.union(*(_literals(crate, r'"([a-z]+(?:\.[a-z0-9]+)+)"') for crate in ("client", "streams")))
 
 
@@ -110,7 +110,7 @@ def _path_pattern(path: str) -> str:
 
 
 def _api_versions() -> set[str]:
-    rows = re.findall(r"^\| \d+ \| (\w+) \| (\d+)-(\d+)", _generated("reference/compatibility.md", "APIs"), re.M)
+    rows = re.findall(r"^\| \d+ \| (\w+) \| (\d+)-(\d+)", _generated("reference/apis.md", "APIs"), re.M)
     return {f"{name} {version}" for name, first, last in rows for version in range(int(first), int(last) + 1)}
 
 

@@ -1,5 +1,5 @@
 # Alert rules for Prometheus. Scrape all nodes of one cluster, the controllers too, under one job whose name begins with
-# "kafka" or "ottla". The annotation "description" of each alert says what to do. See docs/reference/metrics.md.
+# "kafka" or "ottla". The annotation "description" of each alert says what to do. See docs/operate/monitoring.md.
 groups:
   - name: ottla
     rules:
@@ -127,7 +127,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $value }} damaged partitions on {{ $labels.instance }} are not compacted, and grow"
-          description: "Find the file in the broker's log, and repair it as docs/operate/operations.md describes under Damaged segments."
+          description: "Find the file in the broker's log, and repair it as docs/operate/troubleshooting.md describes under Damaged segments."
 
       - alert: KafkaTransactionHanging
         expr: kafka_server_replicamanager_partitionswithlatetransactionscount > 0

@@ -9,24 +9,22 @@ use xtask::{convert, generate, image, package, soak};
 const USAGE: &str = "cargo xtask convert PATH          definitions from Kafka's schema JSON below PATH
 cargo xtask convert --check PATH  compare the definitions with the schemas, prose left out
 cargo xtask generate              Rust of every message from the definitions
-cargo xtask docs                  the tables of docs/ from the declarations
+cargo xtask docs                  the generated parts of docs/reference
 cargo xtask package [--binary PATH] [--out DIRECTORY]
                                   the tar.gz, the deb and the rpm, in target/package
 cargo xtask image [--binary PATH] [--out DIRECTORY]
                                   the container image, in target/package
 cargo xtask soak                  the heavy suites in full size, kept in target/soak.md";
 
-/// Has the test that keeps the tables of `docs/` fresh write them.
+/// Runs the tests that check the generated parts of `docs/`, and has them write those parts instead.
 fn docs(root: &Path) -> Result<String, String> {
-    for test in [["ottla-broker", "--test=sockets", "docs::"], ["ottla-console", "--lib", "manual_has"]] {
-        let mut command = Command::new("cargo");
-        command.args(["test", "-q", "-p"]).args(test).args(["--", "--test-threads=1"]);
-        let ended = command.current_dir(root).env("OTTLA_REWRITE_DOCS", "1").status();
-        if !ended.map_err(|error| error.to_string())?.success() {
-            return Err("the tables are not written".to_owned());
-        }
+    let mut command = Command::new("cargo");
+    command.args(["test", "-q", "--profile=gate", "--package=ottla-cli", "--test=reference"]);
+    let ended = command.current_dir(root).env("OTTLA_REWRITE_DOCS", "1").status();
+    if !ended.map_err(|error| error.to_string())?.success() {
+        return Err("the reference is not written".to_owned());
     }
-    Ok("the tables are written".to_owned())
+    Ok("the reference is written".to_owned())
 }
 
 fn main() -> ExitCode {

@@ -21,7 +21,11 @@ mod transform;
 mod waits;
 mod worker;
 
+#[doc(hidden)]
+pub use config::rows::shared as connector_settings;
 pub use options::Mode;
+#[doc(hidden)]
+pub use options::WORKER_SETTINGS;
 pub use ottla_connector::{
     About, Batch, Connector, Data, Done, Fault, KAFKA_VERSION, Kind, Metric, OldName, Properties, Reader, Record, Room,
     Schema, Setting, Settings, Sink, Source, TopicPartition, Unit, Valid, Value, Wait, Width, Writer, background,

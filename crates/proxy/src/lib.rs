@@ -14,5 +14,6 @@ mod state;
 mod v2;
 mod v3;
 
+pub use openapi::description as openapi_description;
 pub use proxy::RestProxy;
 pub use settings::RestConfig;

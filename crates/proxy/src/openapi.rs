@@ -12,7 +12,7 @@ const BODIES: &str = include_str!("bodies.json");
 const NUMBERS: [&str; 6] = ["broker_id", "partition_id", "partition", "limit", "timeout", "max_bytes"];
 
 /// Returns the description as JSON, with a line for each path and each schema.
-pub(super) fn description() -> String {
+pub fn description() -> String {
     let mut paths = Map::new();
     for route in v3::ROUTES.iter().chain(v2::ROUTES) {
         let path = paths.entry(route.path()).or_insert(Value::Null);

@@ -86,6 +86,31 @@ fn files_and_functions_of_the_walks_exist() {
     assert_eq!(tree.faults(planted).len(), 3);
 }
 
+/// Each rule of the Rust client names files of the crate, and the tests that they have for it.
+#[test]
+fn rules_of_the_rust_client_have_the_tests_that_the_page_names() {
+    let page = fs::read_to_string(root().join("docs/internals/testing.md")).expect("the page exists");
+    let part = page.split("## Rules of the Rust client").nth(1).expect("the page has the part");
+    let rows =
+        part.lines().skip_while(|line| !line.starts_with("|---")).skip(1).take_while(|line| line.starts_with('|'));
+    let mut count = 0;
+    for row in rows {
+        let mut source = None;
+        for name in row.split('`').skip(1).step_by(2) {
+            if name.contains('/') {
+                let path = root().join("crates/client").join(name);
+                source = Some(fs::read_to_string(path).unwrap_or_else(|error| panic!("{name}: {error}")));
+            } else {
+                let test = format!("fn {name}(");
+                assert!(source.as_ref().is_some_and(|source| source.contains(&test)), "no test {name} for {row}");
+            }
+        }
+        assert!(source.is_some(), "nothing proves {row}");
+        count += 1;
+    }
+    assert!(count >= 18, "rules are missing");
+}
+
 #[test]
 fn picture_of_the_house_has_each_crate_once() {
     let page = fs::read_to_string(root().join("docs/internals/architecture.md")).unwrap();

@@ -27,7 +27,7 @@ const CREATED: Metric =
 const REFUSED: Metric = Metric::counter(
     "kafka_server_socket_server_metrics_failed_authentication_total",
     Unit::Count,
-    "Connections of clients that were turned away",
+    "Client connections that failed to authenticate",
 );
 const IN_FLIGHT_BYTES: Metric =
     Metric::gauge("kafka_network_socketserver_memorypoolused", Unit::Bytes, "Bytes of requests that are not answered");

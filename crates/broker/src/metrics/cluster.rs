@@ -81,7 +81,8 @@ const ROLE: Metric = Metric::gauge(
 )
 .with_labels(&["current_state"]);
 const LEADER: Metric = count("kafka_server_raftmetrics_current_leader", "Leader of the metadata quorum, -1 for none");
-const VOTE: Metric = count("kafka_server_raftmetrics_current_vote", "Who got this node's vote, -1 for nobody");
+const VOTE: Metric =
+    count("kafka_server_raftmetrics_current_vote", "Id of the node that this node voted for, -1 for none");
 const EPOCH: Metric = count("kafka_server_raftmetrics_current_epoch", "Epoch of the metadata quorum");
 const VOTERS: Metric = count("kafka_server_raftmetrics_number_of_voters", "Voters of the metadata quorum");
 const WATERMARK: Metric =
@@ -89,7 +90,8 @@ const WATERMARK: Metric =
 const END: Metric = count("kafka_server_raftmetrics_log_end_offset", "End of this node's metadata log");
 const REQUESTS: Metric =
     total("kafka_server_raftchannelmetrics_request_total", "Requests to other nodes of the metadata quorum");
-const RESPONSES: Metric = total("kafka_server_raftchannelmetrics_response_total", "Responses from them");
+const RESPONSES: Metric =
+    total("kafka_server_raftchannelmetrics_response_total", "Responses from other nodes of the metadata quorum");
 const BYTES_OUT: Metric =
     total("kafka_server_raftchannelmetrics_outgoing_byte_total", "Bytes in the bodies of answered quorum requests");
 const BYTES_IN: Metric = total("kafka_server_raftchannelmetrics_incoming_byte_total", "Bytes of quorum responses");

@@ -21,7 +21,7 @@ const HANDLERS_IDLE: Metric = Metric::gauge(
 const NETWORK_IDLE: Metric = Metric::gauge(
     "kafka_network_socketserver_networkprocessoravgidle_percent",
     Unit::Ratio,
-    "The same share, because the same threads serve the network",
+    "Share of the time in which the request threads, which also serve the network, are idle",
 );
 const IDLE_TIME: Metric = Metric::counter(
     "ottla_thread_idle_nanoseconds_total",

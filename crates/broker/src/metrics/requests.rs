@@ -40,7 +40,7 @@ const WAITS: Metric = Metric::counter(
 const WAIT_TIME: Metric = Metric::counter(
     "ottla_follower_wait_seconds_total",
     Unit::Seconds,
-    "Time that these requests have waited for replication",
+    "Time that produce requests have waited if this follower was the last to confirm",
 )
 .with_labels(&["follower"]);
 const COPIES: Metric =
@@ -48,7 +48,7 @@ const COPIES: Metric =
 const COPY_TIME: Metric = Metric::counter(
     "ottla_replica_append_seconds_total",
     Unit::Seconds,
-    "Time that these appends have taken, with the sync that settings demand",
+    "Time spent appending replicated records, including required flushes",
 );
 const EXPIRES: Metric = Metric::gauge(
     "ottla_listener_certificate_expiry_timestamp_seconds",

@@ -25,7 +25,7 @@ const UNCLEANABLE: Metric = gauge(
 const UNCLEANABLE_BYTES: Metric = gauge(
     "kafka_log_logcleanermanager_uncleanable_bytes",
     Unit::Bytes,
-    "Bytes of these partitions that are to be compacted",
+    "Uncompacted bytes in partitions that cannot be compacted",
 )
 .with_labels(&["logDirectory"]);
 const DIRTY: Metric = gauge(
@@ -36,7 +36,7 @@ const DIRTY: Metric = gauge(
 const SINCE_LAST_RUN: Metric = gauge(
     "kafka_log_logcleanermanager_time_since_last_run_ms",
     Unit::Millis,
-    "Time since the last look for logs to compact",
+    "Time since the log cleaner last checked for logs to compact",
 );
 const BUFFER_USED: Metric = gauge(
     "kafka_log_logcleaner_max_buffer_utilization_percent",

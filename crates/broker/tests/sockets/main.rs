@@ -11,7 +11,6 @@ mod compaction;
 mod configs;
 mod connections;
 mod directories;
-mod docs;
 mod groups;
 mod lag;
 mod moves;

@@ -17,10 +17,10 @@ const TOKEN_HANDLERS: &[&str] = &[
 /// `bootstrap.servers`.
 pub const BOOTSTRAP_SERVERS: Setting = Setting::new("bootstrap.servers", Kind::List, "localhost:9092")
     .high()
-    .doc("Brokers to begin with, host:port,…. One that can be reached is enough: it names the others.");
+    .doc("Brokers for the first connection, as host:port separated by commas. One reachable broker is enough to discover the others.");
 /// `client.id`.
-pub const CLIENT_ID: Setting = Setting::new("client.id", Kind::String, "")
-    .doc("Name that the client gives itself. Brokers write it to their logs and may have quotas for it.");
+pub const CLIENT_ID: Setting =
+    Setting::new("client.id", Kind::String, "").doc("Name of the client in the brokers' logs and quotas.");
 /// `client.rack`.
 pub const CLIENT_RACK: Setting = Setting::new("client.rack", Kind::String, "")
     .low()
@@ -28,46 +28,47 @@ pub const CLIENT_RACK: Setting = Setting::new("client.rack", Kind::String, "")
 /// `request.timeout.ms`.
 pub const REQUEST_TIMEOUT_MS: Setting = Setting::new("request.timeout.ms", Kind::Int, "30000")
     .valid(Valid::AtLeast(0))
-    .doc("Time within which a broker has to answer a request.");
+    .doc("Maximum time for which the client waits for the response to a request.");
 /// `socket.timeout.ms` of librdkafka.
 pub const SOCKET_TIMEOUT_MS: Setting = Setting::new("socket.timeout.ms", Kind::Int, "30000")
     .low()
     .valid(Valid::AtLeast(1))
-    .doc("Stands for request.timeout.ms if that is not given, apart from Produce requests, as in librdkafka.");
+    .doc("Default of request.timeout.ms for all requests except Produce, as in librdkafka.");
 /// `default.api.timeout.ms`.
-pub const DEFAULT_API_TIMEOUT_MS: Setting = Setting::new("default.api.timeout.ms", Kind::Int, "60000")
-    .valid(Valid::AtLeast(0))
-    .doc("Time after which a call that asks brokers gives up, over all of its requests and retries. A new client waits as long for brokers.");
+pub const DEFAULT_API_TIMEOUT_MS: Setting =
+    Setting::new("default.api.timeout.ms", Kind::Int, "60000").valid(Valid::AtLeast(0)).doc(
+        "Timeout of a call, including all of its requests and retries. A new client also waits this long for brokers.",
+    );
 /// `retry.backoff.ms`.
 pub const RETRY_BACKOFF_MS: Setting = Setting::new("retry.backoff.ms", Kind::Long, "100")
     .low()
     .valid(Valid::AtLeast(0))
-    .doc("Pause before a failed request is sent again. It doubles up to retry.backoff.max.ms.");
+    .doc("Delay before a failed request is sent again. It doubles up to retry.backoff.max.ms.");
 /// `retry.backoff.max.ms`.
 pub const RETRY_BACKOFF_MAX_MS: Setting = Setting::new("retry.backoff.max.ms", Kind::Long, "1000")
     .low()
     .valid(Valid::AtLeast(0))
-    .doc("Longest pause before a failed request is sent again.");
+    .doc("Maximum pause before a failed request is sent again.");
 /// `reconnect.backoff.ms`.
 pub const RECONNECT_BACKOFF_MS: Setting = Setting::new("reconnect.backoff.ms", Kind::Long, "50")
     .low()
     .valid(Valid::AtLeast(0))
-    .doc("Pause before a broker that could not be reached is tried again. It doubles up to reconnect.backoff.max.ms.");
+    .doc("Delay before a broker that could not be reached is tried again. It doubles up to reconnect.backoff.max.ms.");
 /// `reconnect.backoff.max.ms`.
 pub const RECONNECT_BACKOFF_MAX_MS: Setting = Setting::new("reconnect.backoff.max.ms", Kind::Long, "1000")
     .low()
     .valid(Valid::AtLeast(0))
-    .doc("Longest pause before a broker that could not be reached is tried again.");
+    .doc("Maximum pause before a broker that could not be reached is tried again.");
 /// `socket.connection.setup.timeout.ms`.
 pub const SOCKET_CONNECTION_SETUP_TIMEOUT_MS: Setting =
     Setting::new("socket.connection.setup.timeout.ms", Kind::Long, "10000")
         .valid(Valid::AtLeast(1))
-        .doc("Time within which a broker has to accept a connection and to say which requests it serves.");
+        .doc("Timeout for connecting to a broker, including the exchange of API versions.");
 /// `metadata.max.age.ms`.
 pub const METADATA_MAX_AGE_MS: Setting = Setting::new("metadata.max.age.ms", Kind::Long, "300000")
     .low()
     .valid(Valid::AtLeast(0))
-    .doc("Time after which brokers, topics and leaders are asked for again, also if nothing has failed.");
+    .doc("Interval at which metadata is refreshed even if no request has failed.");
 /// `metadata.recovery.strategy`.
 pub const METADATA_RECOVERY_STRATEGY: Setting = Setting::new("metadata.recovery.strategy", Kind::String, "rebootstrap")
     .low()
@@ -81,7 +82,7 @@ pub const METADATA_REBOOTSTRAP_TRIGGER_MS: Setting =
 /// `security.protocol`.
 pub const SECURITY_PROTOCOL: Setting = Setting::new("security.protocol", Kind::String, "PLAINTEXT")
     .valid(Valid::OneOfAnyCase(&["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"]))
-    .doc("Protocol of the listener that bootstrap.servers name. With SASL the client logs in.");
+    .doc("Protocol for connections to brokers: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL.");
 
 /// Rows that producers, consumers and admin clients share.
 pub const ROWS: &[Setting] = &[
@@ -110,33 +111,33 @@ pub const ROWS: &[Setting] = &[
     Setting::new("sasl.jaas.config", Kind::Password, "")
         .null()
         .doc("Name and password, as in `org.apache.kafka.common.security.plain.PlainLoginModule required username=\"alice\" password=\"…\";`."),
-    Setting::new("sasl.username", Kind::String, "").null().doc("Name without a JAAS string, as in librdkafka."),
-    Setting::new("sasl.password", Kind::Password, "").null().doc("Password without a JAAS string, as in librdkafka."),
+    Setting::new("sasl.username", Kind::String, "").null().doc("SASL user name, instead of sasl.jaas.config, as in librdkafka."),
+    Setting::new("sasl.password", Kind::Password, "").null().doc("SASL password, instead of sasl.jaas.config, as in librdkafka."),
     Setting::new("sasl.client.callback.handler.class", Kind::Class, "").null().refused(CLASSES),
     Setting::new("sasl.login.callback.handler.class", Kind::String, "")
         .null()
         .valid(Valid::OneOf(TOKEN_HANDLERS))
-        .doc("Kafka's own handler of OAUTHBEARER. What it does is built in, with this setting and without."),
+        .doc("Accepts Kafka's own OAUTHBEARER handler, whose behaviour is built in and does not need this setting."),
     Setting::new("sasl.login.class", Kind::Class, "").null().refused(CLASSES),
     Setting::new("ssl.truststore.location", Kind::String, "")
         .null()
-        .doc("File with the authorities that brokers are trusted by: PEM, PKCS12 or JKS. Without one, those of the system."),
+        .doc("File with the CA certificates that are trusted for brokers: PEM, PKCS12 or JKS. Defaults to those of the system."),
     Setting::new("ssl.truststore.password", Kind::Password, "").null().doc("Password of `ssl.truststore.location`."),
     Setting::new("ssl.truststore.certificates", Kind::Password, "").null().doc("Trusted certificates as PEM."),
-    Setting::new("ssl.truststore.type", Kind::String, "JKS").doc("Files are told apart by their content."),
+    Setting::new("ssl.truststore.type", Kind::String, "JKS").doc("Format of the trust store. The format is detected from the file's content."),
     Setting::new("ssl.keystore.location", Kind::String, "")
         .null()
         .doc("File with the client's own certificate and key, for brokers that demand one."),
     Setting::new("ssl.keystore.password", Kind::Password, "").null().doc("Password of `ssl.keystore.location`."),
     Setting::new("ssl.keystore.certificate.chain", Kind::Password, "").null().doc("The client's certificate as PEM."),
     Setting::new("ssl.keystore.key", Kind::Password, "").null().doc("The client's key as PEM."),
-    Setting::new("ssl.keystore.type", Kind::String, "JKS").doc("Files are told apart by their content."),
-    Setting::new("ssl.key.password", Kind::Password, "").null().doc("Password of the key, if it is not that of the store."),
+    Setting::new("ssl.keystore.type", Kind::String, "JKS").doc("Format of the key store. The format is detected from the file's content."),
+    Setting::new("ssl.key.password", Kind::Password, "").null().doc("Password of the private key, if it differs from the key store's."),
     Setting::new("ssl.endpoint.identification.algorithm", Kind::String, "https")
         .low()
         .doc("Whether the certificate of a broker has to name its host; empty for no check."),
     Setting::new("ssl.enabled.protocols", Kind::List, "TLSv1.2,TLSv1.3").doc("Versions of TLS."),
-    Setting::new("ssl.cipher.suites", Kind::List, "").low().doc("Ciphers that are allowed; all that are safe if empty."),
+    Setting::new("ssl.cipher.suites", Kind::List, "").low().doc("Allowed cipher suites. If empty, all supported suites are allowed."),
     Setting::new("ssl.certificate.location", Kind::String, "").null().doc("PEM file with the client's certificate, as in librdkafka."),
     Setting::new("ssl.key.location", Kind::String, "").null().doc("PEM file with the client's key, as in librdkafka."),
     Setting::new("enable.ssl.certificate.verification", Kind::Boolean, "true")
@@ -174,6 +175,6 @@ pub const ROWS: &[Setting] = &[
     Setting::new("interceptor.classes", Kind::List, "").low().refused(CLASSES),
     Setting::new("config.providers", Kind::List, "")
         .low()
-        .doc("Names of the config providers whose texts settings may refer to."),
+        .doc("Names of the config providers that other settings may refer to."),
     Setting::new("security.providers", Kind::String, "").low().null().refused(CLASSES),
 ];

@@ -25,39 +25,39 @@ pub const GROUP_REMOTE_ASSIGNOR: Setting = Setting::new("group.remote.assignor",
 pub const SESSION_TIMEOUT_MS: Setting = Setting::new("session.timeout.ms", Kind::Int, "45000")
     .high()
     .valid(Valid::AtLeast(1))
-    .doc("Time after which the broker gives a silent member's partitions to others. Selects the classic protocol.");
+    .doc("The broker reassigns a member's partitions if it sends no heartbeat for this time. Setting it selects the classic protocol.");
 /// `heartbeat.interval.ms`.
 pub const HEARTBEAT_INTERVAL_MS: Setting = Setting::new("heartbeat.interval.ms", Kind::Int, "3000")
     .high()
     .valid(Valid::AtLeast(1))
-    .doc("Time between two heartbeats of a classic member.");
+    .doc("Interval between heartbeats of a classic member.");
 /// `max.poll.interval.ms`.
 pub const MAX_POLL_INTERVAL_MS: Setting = Setting::new("max.poll.interval.ms", Kind::Int, "300000")
     .valid(Valid::AtLeast(1))
-    .doc("Time that the work on records may take before the member leaves its group.");
+    .doc("Maximum time for processing records. A member that takes longer leaves its group.");
 /// `max.poll.records`.
 pub const MAX_POLL_RECORDS: Setting = Setting::new("max.poll.records", Kind::Int, "500")
     .valid(Valid::AtLeast(1))
-    .doc("Most records of a batch that is handed out.");
+    .doc("Maximum number of records that one call returns.");
 /// `partition.assignment.strategy`.
 pub const PARTITION_ASSIGNMENT_STRATEGY: Setting =
     Setting::new("partition.assignment.strategy", Kind::List, "range,cooperative-sticky")
         .doc("Assignors of a classic member, the preferred one first.");
 /// `enable.auto.commit`.
 pub const ENABLE_AUTO_COMMIT: Setting = Setting::new("enable.auto.commit", Kind::Boolean, "true")
-    .doc("Whether finished records are committed by themselves.");
+    .doc("Whether the offsets of finished records are committed automatically.");
 /// `auto.commit.interval.ms`.
 pub const AUTO_COMMIT_INTERVAL_MS: Setting = Setting::new("auto.commit.interval.ms", Kind::Int, "5000")
     .low()
     .valid(Valid::AtLeast(0))
-    .doc("Time between two automatic commits.");
+    .doc("Interval between automatic commits.");
 /// `auto.offset.reset`.
 pub const AUTO_OFFSET_RESET: Setting = Setting::new("auto.offset.reset", Kind::String, "latest")
     .doc("Where to begin without a committed offset: earliest, latest, by_duration:PnDTnHnMn.nS or none.");
 /// `isolation.level`.
 pub const ISOLATION_LEVEL: Setting = Setting::new("isolation.level", Kind::String, "read_uncommitted")
     .valid(Valid::OneOf(&["read_committed", "read_uncommitted"]))
-    .doc("Whether records of open and aborted transactions are left out.");
+    .doc("With `read_committed`, the consumer skips aborted records and waits for open transactions.");
 /// `fetch.min.bytes`.
 pub const FETCH_MIN_BYTES: Setting = Setting::new("fetch.min.bytes", Kind::Int, "1")
     .high()
@@ -66,7 +66,7 @@ pub const FETCH_MIN_BYTES: Setting = Setting::new("fetch.min.bytes", Kind::Int, 
 /// `fetch.max.bytes`.
 pub const FETCH_MAX_BYTES: Setting = Setting::new("fetch.max.bytes", Kind::Int, "52428800")
     .valid(Valid::AtLeast(0))
-    .doc("Most bytes of an answer to a fetch. A first batch that is larger comes anyway.");
+    .doc("Maximum size of a fetch response. The first batch is returned even if it is larger.");
 /// `fetch.max.wait.ms`.
 pub const FETCH_MAX_WAIT_MS: Setting = Setting::new("fetch.max.wait.ms", Kind::Int, "500")
     .low()
@@ -76,7 +76,7 @@ pub const FETCH_MAX_WAIT_MS: Setting = Setting::new("fetch.max.wait.ms", Kind::I
 pub const MAX_PARTITION_FETCH_BYTES: Setting = Setting::new("max.partition.fetch.bytes", Kind::Int, "1048576")
     .high()
     .valid(Valid::AtLeast(0))
-    .doc("Most bytes of one partition in an answer to a fetch. A first batch that is larger comes anyway.");
+    .doc("Maximum bytes of one partition in a fetch response. The first batch is returned even if it is larger.");
 /// `check.crcs`.
 pub const CHECK_CRCS: Setting =
     Setting::new("check.crcs", Kind::Boolean, "true").low().doc("Whether the checksums of batches are checked.");

@@ -5,19 +5,19 @@ use ottla_host::setting::{Kind, Setting, Valid};
 /// `acks`.
 pub const ACKS: Setting = Setting::new("acks", Kind::String, "all")
     .valid(Valid::OneOf(&["all", "-1", "0", "1"]))
-    .doc("Who has to have a record before it counts as written: all replicas in sync, the leader (1) or nobody (0).");
+    .doc("Replicas that must have a record before it is acknowledged: all in-sync replicas (`all`), the leader (`1`) or none (`0`).");
 /// `enable.idempotence`.
-pub const ENABLE_IDEMPOTENCE: Setting = Setting::new("enable.idempotence", Kind::Boolean, "true")
-    .low()
-    .doc("Whether records that are sent again are written once and in order. Needs acks=all and at most 5 requests in flight.");
+pub const ENABLE_IDEMPOTENCE: Setting = Setting::new("enable.idempotence", Kind::Boolean, "true").low().doc(
+    "Whether retries are free of duplicates and keep the order. Requires acks=all and at most 5 requests in flight.",
+);
 /// `linger.ms`.
 pub const LINGER_MS: Setting = Setting::new("linger.ms", Kind::Long, "5").valid(Valid::AtLeast(0)).doc(
-    "Time that a batch waits for more records. If it is not set, a batch leaves at once unless its partition has one on the way.",
+    "Time for which a batch waits for more records. If unset, a batch is sent at once unless its partition has a batch in flight.",
 );
 /// `batch.size`.
-pub const BATCH_SIZE: Setting = Setting::new("batch.size", Kind::Int, "16384").valid(Valid::AtLeast(0)).doc(
-    "Bytes at which a batch is full. If it is not set, a batch that waits for its turn grows up to max.request.size.",
-);
+pub const BATCH_SIZE: Setting = Setting::new("batch.size", Kind::Int, "16384")
+    .valid(Valid::AtLeast(0))
+    .doc("Size at which a batch is full. If unset, a batch that cannot be sent yet grows up to max.request.size.");
 /// `compression.type`.
 pub const COMPRESSION_TYPE: Setting = Setting::new("compression.type", Kind::String, "none")
     .high()
@@ -26,11 +26,11 @@ pub const COMPRESSION_TYPE: Setting = Setting::new("compression.type", Kind::Str
 /// `compression.level` of librdkafka.
 pub const COMPRESSION_LEVEL: Setting = Setting::new("compression.level", Kind::Int, "-1")
     .valid(Valid::Between(-1, 12))
-    .doc("Strength of gzip or Zstandard if the codec's own setting is not given; -1 and 0 are the codec's default.");
+    .doc("Level of gzip or Zstandard if the codec's own setting is unset; -1 and 0 select the codec's default.");
 /// `compression.gzip.level`.
 pub const COMPRESSION_GZIP_LEVEL: Setting = Setting::new("compression.gzip.level", Kind::Int, "-1")
     .valid(Valid::BetweenOrMinusOne(1, 9))
-    .doc("Strength of gzip; -1 is its own default.");
+    .doc("Compression level of gzip; -1 selects gzip's default.");
 /// `compression.lz4.level`.
 pub const COMPRESSION_LZ4_LEVEL: Setting = Setting::new("compression.lz4.level", Kind::Int, "9")
     .valid(Valid::Between(1, 17))
@@ -38,16 +38,16 @@ pub const COMPRESSION_LZ4_LEVEL: Setting = Setting::new("compression.lz4.level",
 /// `compression.zstd.level`.
 pub const COMPRESSION_ZSTD_LEVEL: Setting = Setting::new("compression.zstd.level", Kind::Int, "3")
     .valid(Valid::Between(-131_072, 22))
-    .doc("Strength of Zstandard.");
+    .doc("Compression level of Zstandard.");
 /// `buffer.memory`.
 pub const BUFFER_MEMORY: Setting = Setting::new("buffer.memory", Kind::Long, "33554432")
     .high()
     .valid(Valid::AtLeast(0))
-    .doc("Bytes of records that may wait for their acknowledgement. Beyond them, enqueue waits.");
+    .doc("Maximum size of all unacknowledged records. At the limit, enqueue waits.");
 /// `max.block.ms`.
 pub const MAX_BLOCK_MS: Setting = Setting::new("max.block.ms", Kind::Long, "60000")
     .valid(Valid::AtLeast(0))
-    .doc("Time that enqueue and send wait for room and for the partitions of a new topic.");
+    .doc("Maximum time for which enqueue and send wait for buffer memory or for the metadata of a new topic.");
 /// `delivery.timeout.ms`.
 pub const DELIVERY_TIMEOUT_MS: Setting = Setting::new("delivery.timeout.ms", Kind::Int, "120000")
     .valid(Valid::AtLeast(0))
@@ -55,17 +55,17 @@ pub const DELIVERY_TIMEOUT_MS: Setting = Setting::new("delivery.timeout.ms", Kin
 /// `max.request.size`.
 pub const MAX_REQUEST_SIZE: Setting = Setting::new("max.request.size", Kind::Int, "1048576")
     .valid(Valid::AtLeast(0))
-    .doc("Largest record and largest request in bytes. The topic's max.message.bytes bounds batches too.");
+    .doc("Maximum size of a record and of a request. The topic's max.message.bytes bounds batches too.");
 /// `max.in.flight.requests.per.connection`.
 pub const MAX_IN_FLIGHT: Setting = Setting::new("max.in.flight.requests.per.connection", Kind::Int, "5")
     .low()
     .valid(Valid::AtLeast(1))
-    .doc("Produce requests on their way to one broker.");
+    .doc("Maximum number of unanswered produce requests to one broker.");
 /// `retries`.
 pub const RETRIES: Setting = Setting::new("retries", Kind::Int, "2147483647")
     .high()
     .valid(Valid::Between(0, i32::MAX as i64))
-    .doc("How often a batch is sent again. Rather set delivery.timeout.ms.");
+    .doc("Maximum number of times that a batch is retried. Prefer delivery.timeout.ms.");
 /// `partitioner` of librdkafka.
 pub const PARTITIONER: Setting = Setting::new("partitioner", Kind::String, "murmur2_random")
     .valid(Valid::OneOf(&[
@@ -85,7 +85,7 @@ pub const PARTITIONER_IGNORE_KEYS: Setting = Setting::new("partitioner.ignore.ke
 pub const PARTITIONER_ADAPTIVE: Setting =
     Setting::new("partitioner.adaptive.partitioning.enable", Kind::Boolean, "true")
         .low()
-        .doc("Whether partitions whose batches wait get fewer of the records without a key (KIP-794).");
+        .doc("Whether records without a key are sent less often to partitions that have a backlog (KIP-794).");
 /// `partitioner.rack.aware`.
 pub const PARTITIONER_RACK_AWARE: Setting = Setting::new("partitioner.rack.aware", Kind::Boolean, "false")
     .low()

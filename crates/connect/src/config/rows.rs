@@ -42,7 +42,7 @@ settings! {
         pub(crate) class: String = CLASS,
         _version: Option<String> = VERSION,
         pub(crate) tasks_max: usize = Setting::new("tasks.max", Kind::Int, "1").valid(Valid::AtLeast(1)).high()
-            .form(COMMON, 4, Short, "Tasks max").doc("Tasks of a sink; most tasks of a source."),
+            .form(COMMON, 4, Short, "Tasks max").doc("Number of tasks of a sink, and maximum number of tasks of a source."),
         ;
         Setting::new("tasks.max.enforce", Kind::Boolean, "true").low().form(COMMON, 5, Short, "Enforce tasks max")
             .without_effect("the worker makes the tasks, and never more than tasks.max"),
@@ -66,17 +66,17 @@ settings! {
     pub(crate) struct Errors {
         pub(crate) retry_timeout_ms: i64 = Setting::new("errors.retry.timeout", Kind::Long, "0")
             .form(ERRORS, 1, Medium, "Retry Timeout for Errors")
-            .doc("Milliseconds for which a converter repeats a lookup before the task restarts; -1 is without end."),
+            .doc("Milliseconds for which a converter retries a failed schema lookup before the task restarts; -1 for no limit."),
         pub(crate) retry_delay_max: Duration = Setting::new("errors.retry.delay.max.ms", Kind::Long, "60000")
             .form(ERRORS, 2, Medium, "Maximum Delay Between Retries for Errors")
-            .doc("Longest wait between those lookups."),
+            .doc("Maximum delay between a converter's attempts to look up a schema."),
         pub(crate) tolerance: String = Setting::new("errors.tolerance", Kind::String, "none")
             .valid(Valid::OneOf(&["none", "all"])).form(ERRORS, 3, Short, "Error Tolerance")
             .doc("With `none` a bad record fails the task; with `all` it is skipped."),
         pub(crate) is_logged: bool = Setting::new("errors.log.enable", Kind::Boolean, "false")
             .form(ERRORS, 4, Short, "Log Errors").doc("Whether each bad record is logged."),
         pub(crate) logs_records: bool = Setting::new("errors.log.include.messages", Kind::Boolean, "false")
-            .form(ERRORS, 5, Short, "Log Error Details").doc("Whether that line shows a source's key and value."),
+            .form(ERRORS, 5, Short, "Log Error Details").doc("Whether the log line of a bad source record includes its key and value."),
     }
 }
 
@@ -84,13 +84,13 @@ settings! {
     /// When a task counts as failed, and when it starts again.
     pub(crate) struct Limits {
         pub(crate) backoff: Duration = Setting::new("errors.restart.backoff.ms", Kind::Long, "1000")
-            .valid(Valid::AtLeast(1)).internal().doc("Wait before the first restart. It doubles with each fault."),
+            .valid(Valid::AtLeast(1)).internal().doc("Delay before the first restart of a failed task. It doubles with each fault."),
         pub(crate) backoff_max: Duration = Setting::new("errors.restart.backoff.max.ms", Kind::Long, "300000")
-            .valid(Valid::AtLeast(1)).internal().doc("Longest wait before a restart."),
+            .valid(Valid::AtLeast(1)).internal().doc("Maximum delay before a failed task restarts."),
         pub(crate) restarts_max: i64 = Setting::new("errors.restart.max", Kind::Long, "-1")
-            .valid(Valid::AtLeast(-1)).internal().doc("Most restarts in a row; -1 is without end, 0 is as in Kafka."),
+            .valid(Valid::AtLeast(-1)).internal().doc("Maximum number of consecutive restarts of a task; -1 for no limit. With 0, a failed task stays failed, as in Kafka."),
         pub(crate) progress_timeout: Duration = Setting::new("task.progress.timeout.ms", Kind::Long, "60000")
-            .valid(Valid::AtLeast(1)).internal().doc("A call of the connector that takes longer is a fault."),
+            .valid(Valid::AtLeast(1)).internal().doc("A task fails if a call into its connector takes longer than this."),
         pub(crate) buffer_bytes: usize = Setting::new("task.buffer.bytes", Kind::Int, "33554432")
             .valid(Valid::AtLeast(2 << 20)).internal()
             .doc("Bounds a task's polled records, and is the default of `buffer.memory` and `fetch.max.bytes`."),
@@ -107,7 +107,7 @@ settings! { pub(crate) struct SourceSettings {
         .doc("`poll` commits when no further poll is ready, or after 100 ms. `interval` commits by time."),
     pub(crate) interval: Option<Duration> = Setting::new("transaction.boundary.interval.ms", Kind::Long, "").null()
         .valid(Valid::AtLeast(0)).low().form(EXACTLY_ONCE, 4, Short, "Transaction boundary interval")
-        .doc("That time; by default the worker's `offset.flush.interval.ms`."),
+        .doc("Interval between commits with `transaction.boundary=interval`. Defaults to the worker's `offset.flush.interval.ms`."),
     ;
     Setting::new("offsets.storage.topic", Kind::String, "").null().valid(Valid::NotEmpty).low()
         .form("offsets.topic", 1, Long, "Offsets topic").doc("An offsets topic for this connector alone."),
@@ -119,10 +119,10 @@ settings! { pub(crate) struct SinkSettings {
     pub(crate) pattern: String = Setting::new("topics.regex", Kind::String, "").high()
         .form(COMMON, 4, Long, "Topics regex").doc("Regular expression for the topics to read, in place of `topics`."),
     pub(crate) dead_topic: String = Setting::new("errors.deadletterqueue.topic.name", Kind::String, "")
-        .form(ERRORS, 6, Medium, "Dead Letter Queue Topic Name").doc("Topic for the records that are skipped."),
+        .form(ERRORS, 6, Medium, "Dead Letter Queue Topic Name").doc("Dead letter topic for the records that a sink skips."),
     pub(crate) dead_replicas: i16 = Setting::new("errors.deadletterqueue.topic.replication.factor", Kind::Short, "3")
         .form(ERRORS, 7, Medium, "Dead Letter Queue Topic Replication Factor")
-        .doc("Replicas of that topic if the task creates it."),
+        .doc("Replication factor with which a task creates the dead letter topic."),
     pub(crate) has_context: bool = Setting::new("errors.deadletterqueue.context.headers.enable", Kind::Boolean, "false")
         .form(ERRORS, 8, Medium, "Enable Error Context Headers")
         .doc("Whether dead letters get the headers `__connect.errors.*` with origin and reason."),
@@ -134,7 +134,7 @@ settings! {
     /// The settings of a worker that its tasks read.
     pub struct TaskDefaults {
         pub(crate) flush_interval: Duration = Setting::new("offset.flush.interval.ms", Kind::Long, "60000").low()
-            .doc("Longest time between commits of offsets. Outside of transactions, tasks commit at least each second."),
+            .doc("Maximum time between commits of offsets. Outside of transactions, tasks commit at least each second."),
         pub(crate) grace: Duration = Setting::new("task.shutdown.graceful.timeout.ms", Kind::Long, "5000").low()
             .doc("Time in which a stopping task may finish its writes and commit."),
         pub(crate) creates_topics: bool = Setting::new("topic.creation.enable", Kind::Boolean, "true").low()
@@ -142,16 +142,16 @@ settings! {
         pub(crate) policy: String = Setting::new("connector.client.config.override.policy", Kind::String, "All")
             .doc("Client settings that connectors may override: `All`, `None`, `Principal` or `Allowlist`."),
         pub(crate) allowlist: Vec<String> = Setting::new("connector.client.config.override.allowlist", Kind::List, "")
-            .doc("The settings that `Allowlist` allows."),
+            .doc("Client settings that connectors may override if the override policy is `Allowlist`."),
         ;
-        Setting::new("key.converter", Kind::Class, "").required().high().doc("Format of keys."),
-        Setting::new("value.converter", Kind::Class, "").required().high().doc("Format of values."),
-        Setting::new("header.converter", Kind::Class, SIMPLE_HEADER.name).low().doc("Format of headers."),
+        Setting::new("key.converter", Kind::Class, "").required().high().doc("Default converter for record keys."),
+        Setting::new("value.converter", Kind::Class, "").required().high().doc("Default converter for record values."),
+        Setting::new("header.converter", Kind::Class, SIMPLE_HEADER.name).low().doc("Default converter for record headers."),
     }
 }
 
 /// Returns the rows that the runtime reads for a source or a sink.
-pub(crate) fn shared(kind: PluginType) -> impl Iterator<Item = &'static Setting> {
+pub fn shared(kind: PluginType) -> impl Iterator<Item = &'static Setting> {
     let special = if kind == PluginType::Source { SourceSettings::ROWS } else { SinkSettings::ROWS };
     [Common::ROWS, Errors::ROWS, special, Limits::ROWS].into_iter().flatten()
 }

@@ -10,7 +10,7 @@ use ottla_client::config::client;
 use ottla_host::setting::{Fault, Setting, Settings, nearest};
 
 /// All settings of workers that have a fixed name, apart from those of their connections.
-const WORKER_SETTINGS: [&[Setting]; 4] =
+pub const WORKER_SETTINGS: [&[Setting]; 4] =
     [WorkerSettings::ROWS, TaskDefaults::ROWS, GroupSettings::ROWS, StandaloneSettings::ROWS];
 
 /// Settings with these prefixes are passed on to those who check them.
@@ -126,28 +126,5 @@ fn warn_if_unknown(name: &str) {
         Some(known) => tracing::warn!("the worker does not know the setting {name}. Did you mean {known}?"),
         None if PREFIXES.iter().any(|prefix| name.starts_with(prefix)) => {}
         None => tracing::warn!("the worker does not know the setting {name}, so it has no effect"),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::WORKER_SETTINGS;
-    use ottla_host::setting::{Default, Setting};
-
-    #[test]
-    fn manual_has_the_row_of_each_setting() {
-        let page =
-            std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/connect/workers.md")).unwrap();
-        let row = |setting: &Setting| {
-            let default = match setting.default {
-                Default::Text("") | Default::Null => "none".to_owned(),
-                Default::Text(text) => format!("`{text}`"),
-                Default::Required => "required".to_owned(),
-            };
-            format!("| `{}` | {default} | {} |\n", setting.name, setting.help())
-        };
-        let missing: String =
-            WORKER_SETTINGS.into_iter().flatten().map(row).filter(|row| !page.contains(row)).collect();
-        assert!(missing.is_empty(), "docs/connect/workers.md lacks these rows:\n{missing}");
     }
 }

@@ -25,15 +25,15 @@ settings! {
         pub(crate) advertised_port: Option<u16> = Setting::new("rest.advertised.port", Kind::Int, "").null()
             .doc("Port at which other workers reach this one."),
         pub(crate) advertised_scheme: Option<String> = Setting::new("rest.advertised.listener", Kind::String, "").null()
-            .valid(Valid::OneOfAnyCase(&["http", "https"])).doc("Whether other workers use `http` or `https`."),
+            .valid(Valid::OneOfAnyCase(&["http", "https"])).doc("Protocol by which other workers reach this one: `http` or `https`."),
         pub(crate) origins: Vec<String> = Setting::new("access.control.allow.origin", Kind::List, "")
-            .doc("Origins of web pages that may call the REST interface: `*`, or regular expressions."),
+            .doc("Origins that may make cross-origin requests to the REST interface: `*`, or regular expressions."),
         pub(crate) methods: Vec<String> = Setting::new("access.control.allow.methods", Kind::List, "")
-            .doc("Methods that those pages may use. Without any, they are GET, POST and HEAD."),
+            .doc("HTTP methods that are allowed in cross-origin requests. If empty: GET, POST and HEAD."),
         pub(crate) headers: String = Setting::new("response.http.headers.config", Kind::String, "")
             .doc("Headers of every response: `set NAME: VALUE` or `add NAME: VALUE`, separated by commas."),
         pub(crate) extensions: Vec<String> = Setting::new("rest.extension.classes", Kind::List, "")
-            .valid(Valid::Several(&[BASIC_AUTH])).doc("Kafka's `BasicAuthSecurityRestExtension`. Another class stops the start."),
+            .valid(Valid::Several(&[BASIC_AUTH])).doc("REST extensions. Only Kafka's `BasicAuthSecurityRestExtension` is accepted."),
         pub(crate) has_kafka_logins: bool = KAFKA_LOGINS,
         pub(crate) node_secret: String = NODE_SECRET,
         pub(crate) hosts: Vec<String> = ALLOWED_HOSTS,
@@ -42,7 +42,7 @@ settings! {
         pub(crate) tracks_topics: bool = Setting::new("topic.tracking.enable", Kind::Boolean, "true")
             .doc("Whether the topics that each connector uses are recorded."),
         pub(crate) may_reset_topics: bool = Setting::new("topic.tracking.allow.reset", Kind::Boolean, "true")
-            .doc("Whether that list may be reset."),
+            .doc("Whether the list of the topics that a connector has used may be reset."),
         ;
         Setting::new("offset.flush.timeout.ms", Kind::Long, "5000").without_effect("the clients' timeouts bound a commit"),
         version("key.converter.plugin.version"),
@@ -71,28 +71,28 @@ settings! {
         pub(crate) config_topic: String = Setting::new("config.storage.topic", Kind::String, "").required()
             .valid(Valid::NotEmpty).doc("Topic with the configs of connectors and tasks."),
         pub(crate) config_replicas: i16 = Setting::new("config.storage.replication.factor", Kind::Short, "3").valid(COUNT)
-            .doc("Replicas with which the config topic is created."),
+            .doc("Replication factor with which the config topic is created."),
         pub(crate) offset_topic: String = Setting::new("offset.storage.topic", Kind::String, "").required()
             .valid(Valid::NotEmpty).doc("Topic with the offsets of sources."),
         pub(crate) offset_partitions: i32 = Setting::new("offset.storage.partitions", Kind::Int, "25").valid(COUNT)
-            .doc("Partitions with which the offsets topic is created."),
+            .doc("Number of partitions with which the offsets topic is created."),
         pub(crate) offset_replicas: i16 = Setting::new("offset.storage.replication.factor", Kind::Short, "3").valid(COUNT)
-            .doc("Replicas with which the offsets topic is created."),
+            .doc("Replication factor with which the offsets topic is created."),
         pub(crate) status_topic: String = Setting::new("status.storage.topic", Kind::String, "").required()
             .valid(Valid::NotEmpty).doc("Topic with the states of connectors and tasks."),
         pub(crate) status_partitions: i32 = Setting::new("status.storage.partitions", Kind::Int, "5").valid(COUNT)
-            .doc("Partitions with which the status topic is created."),
+            .doc("Number of partitions with which the status topic is created."),
         pub(crate) status_replicas: i16 = Setting::new("status.storage.replication.factor", Kind::Short, "3").valid(COUNT)
-            .doc("Replicas with which the status topic is created."),
+            .doc("Replication factor with which the status topic is created."),
         pub(crate) creates_topics: bool = Setting::new("internal.topics.automatic.creation.enable", Kind::Boolean, "true")
-            .doc("Whether these topics are created if they are missing."),
+            .doc("Whether the worker creates missing config, offset and status topics."),
         pub(crate) exactly_once: Option<String> = Setting::new("exactly.once.source.support", Kind::String, "").null()
             .valid(Valid::OneOfAnyCase(&["disabled", "preparing", "enabled"]))
-            .doc("Whether sources write in transactions. Without a value they do if the broker allows it."),
+            .doc("Whether source connectors write in transactions: `enabled`, `preparing` or `disabled`. If unset, they do if the broker allows it."),
         pub(crate) session_timeout: Duration = Setting::new("session.timeout.ms", Kind::Int, "10000")
-            .valid(Valid::AtLeast(1)).doc("Time without heartbeats after which a worker counts as lost."),
+            .valid(Valid::AtLeast(1)).doc("A worker is removed from its group if it sends no heartbeat for this time."),
         pub(crate) heartbeat_interval: Duration = Setting::new("heartbeat.interval.ms", Kind::Int, "3000")
-            .valid(Valid::AtLeast(1)).doc("Longest time between heartbeats. A worker sends at least two each second."),
+            .valid(Valid::AtLeast(1)).doc("Maximum time between heartbeats. A worker sends at least two each second."),
         pub(crate) rebalance_timeout: Duration = Setting::new("rebalance.timeout.ms", Kind::Int, "60000")
             .valid(Valid::AtLeast(1)).doc("Time that each worker has to join a rebalance."),
         pub(crate) rebalance_delay: Duration = Setting::new("scheduled.rebalance.max.delay.ms", Kind::Int, "0")
@@ -100,14 +100,14 @@ settings! {
         pub(crate) key_ttl_ms: i64 = Setting::new("inter.worker.key.ttl.ms", Kind::Int, "3600000").valid(Valid::AtLeast(0))
             .doc("Age at which the key for calls between workers is replaced; 0 for never."),
         pub(crate) key_algorithm: String = Setting::new("inter.worker.key.generation.algorithm", Kind::String, "HmacSHA256")
-            .valid(Valid::OneOf(ALGORITHMS)).doc("Algorithm for which that key is made."),
+            .valid(Valid::OneOf(ALGORITHMS)).doc("Algorithm of the key that signs requests between workers."),
         pub(crate) key_bits: Option<usize> = Setting::new("inter.worker.key.size", Kind::Int, "").null()
-            .valid(Valid::Between(40, 65536)).doc("Bits of that key, if not those of the algorithm."),
+            .valid(Valid::Between(40, 65536)).doc("Size in bits of the key that signs requests between workers. Defaults to the algorithm's size."),
         pub(crate) signature_algorithm: String = Setting::new("inter.worker.signature.algorithm", Kind::String, "HmacSHA256")
-            .valid(Valid::OneOf(ALGORITHMS)).doc("Algorithm with which this worker signs."),
+            .valid(Valid::OneOf(ALGORITHMS)).doc("Algorithm with which this worker signs its requests to other workers."),
         pub(crate) accepted_algorithms: Vec<String> =
             Setting::new("inter.worker.verification.algorithms", Kind::List, "HmacSHA256")
-            .valid(Valid::Several(ALGORITHMS)).doc("Algorithms with which other workers may sign."),
+            .valid(Valid::Several(ALGORITHMS)).doc("Signature algorithms that this worker accepts from other workers."),
         ;
         Setting::new("connect.protocol", Kind::String, "sessioned")
             .without_effect("rebalances are always cooperative, and calls are always signed"),

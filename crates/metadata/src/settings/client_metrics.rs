@@ -7,9 +7,10 @@ use super::describe::{Configs, Described, Source, Synonym};
 
 /// The rows.
 pub const ROWS: [Setting; 3] = [
-    Setting::new("interval.ms", Kind::Int, "300000").doc("Time between two reports of a client."),
-    Setting::new("match", Kind::List, "").doc("Which clients are meant: patterns such as client_id=a.*"),
-    Setting::new("metrics", Kind::List, "").doc("Which metrics are meant: beginnings of their names, or *."),
+    Setting::new("interval.ms", Kind::Int, "300000").doc("Interval between reports of a client."),
+    Setting::new("match", Kind::List, "")
+        .doc("Clients that the subscription selects, as patterns such as client_id=a.*"),
+    Setting::new("metrics", Kind::List, "").doc("Prefixes of the names of the subscribed metrics, or *."),
 ];
 
 /// What a client may be chosen by.

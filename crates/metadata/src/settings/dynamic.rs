@@ -15,9 +15,9 @@ const FIXED: [&str; 4] =
 /// Settings that exist only as dynamic ones, not in a broker's file.
 #[rustfmt::skip]
 pub const RATES: &[Setting] = &[
-    rate("leader.replication.throttled.rate").doc("Bytes a second that a leader sends of `leader.replication.throttled.replicas`."),
-    rate("follower.replication.throttled.rate").doc("Bytes a second that a follower copies of `follower.replication.throttled.replicas`."),
-    rate("replica.alter.log.dirs.io.max.bytes.per.second").doc("Bytes a second that a broker copies between its log directories."),
+    rate("leader.replication.throttled.rate").doc("Limit in bytes per second on what this broker sends for the replicas in `leader.replication.throttled.replicas`."),
+    rate("follower.replication.throttled.rate").doc("Limit in bytes per second on what this broker fetches for the replicas in `follower.replication.throttled.replicas`."),
+    rate("replica.alter.log.dirs.io.max.bytes.per.second").doc("Limit on the rate at which a broker moves replicas between its log directories."),
 ];
 
 /// Limits that a listener may have of its own.

@@ -5,13 +5,9 @@ mod proxy;
 mod script;
 mod streams;
 
-use ottla_proxy::RestConfig;
+use ottla_proxy::openapi_description;
 use proxy::Proxy;
 use serde_json::Value;
-
-const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/develop/rest-proxy.md");
-const TABLE: &str = "<!-- A test writes this table from the settings' rows. -->\n";
-const DESCRIPTION: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/develop/rest-proxy.openapi.json");
 
 macro_rules! scripts {
     ($($name:ident),*) => {
@@ -26,38 +22,14 @@ macro_rules! scripts {
 scripts!(topics, configs, acls, produce, schemas, consumers, groups, guards, logins);
 
 #[tokio::test]
-async fn description_in_the_docs_is_that_of_the_routes() {
+async fn description_of_the_routes_is_served() {
     let served = Proxy::start(&[], &[]).await.call("GET /openapi.json", &[], "").await.text;
-    check_fresh(DESCRIPTION, &served);
-}
-
-#[test]
-fn page_has_each_setting() {
-    let page = std::fs::read_to_string(PAGE).unwrap();
-    let (before, rest) = page.split_once(TABLE).unwrap();
-    let rows = RestConfig::rows()
-        .iter()
-        .map(|row| format!("| `{}` | {} | {} |\n", row.name, row.default.text().unwrap_or_default(), row.help()));
-    let after = &rest[rest.find("\n## ").unwrap()..];
-    check_fresh(
-        PAGE,
-        &format!("{before}{TABLE}\n| setting | default | |\n|---|---|---|\n{}{after}", rows.collect::<String>()),
-    );
-}
-
-fn check_fresh(file: &str, text: &str) {
-    if std::env::var_os("OTTLA_REWRITE_DOCS").is_some() {
-        std::fs::write(file, text).expect("the docs can be written");
-    }
-    assert!(
-        std::fs::read_to_string(file).is_ok_and(|found| found == text),
-        "{file} is stale: run this test with OTTLA_REWRITE_DOCS=1"
-    );
+    assert_eq!(served, openapi_description());
 }
 
 #[test]
 fn scripts_call_every_operation() {
-    let description: Value = serde_json::from_str(&std::fs::read_to_string(DESCRIPTION).unwrap()).unwrap();
+    let description: Value = serde_json::from_str(&openapi_description()).unwrap();
     let lines = SCRIPTS.iter().flat_map(|script| script.lines()).map(|line| line.replacen('~', "/v3/clusters/C", 1));
     let lines: Vec<String> = lines.map(|line| line.replacen('@', "/consumers/g/instances/i", 1)).collect();
     for (path, operations) in description["paths"].as_object().unwrap() {

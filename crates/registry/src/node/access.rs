@@ -9,17 +9,17 @@ use ottla_web::{ALLOWED_HOSTS, Access, Credentials, KAFKA_LOGINS, NODE_SECRET, O
 use std::collections::BTreeMap;
 
 ottla_host::settings! { #[derive(Clone)] pub(super) struct AccessSettings {
-    method: String = Setting::new("authentication.method", Kind::String, "NONE").valid(Valid::OneOf(&["NONE", "BASIC"])).doc("`NONE` or `BASIC`."),
+    method: String = Setting::new("authentication.method", Kind::String, "NONE").valid(Valid::OneOf(&["NONE", "BASIC"])).doc("`BASIC` requires a login from the password file of `authentication.realm`; `NONE` does not."),
     realm: String = Setting::new("authentication.realm", Kind::String, "").doc("Section of the JAAS file that names the password file."),
     roles: Vec<String> = Setting::new("authentication.roles", Kind::List, "*").doc("Roles that are admitted; `*` admits every user."),
     open_paths: Vec<String> = Setting::new("authentication.skip.paths", Kind::List, "").doc("Paths without authentication, such as `/` or `/schemas/*`."),
     has_kafka_logins: bool = KAFKA_LOGINS,
     _secret: String = NODE_SECRET,
     hosts: Vec<String> = ALLOWED_HOSTS,
-    origins: Vec<String> = Setting::new("access.control.allow.origin", Kind::List, "").doc("Origins of web pages that may call, or `*`."),
-    methods: String = Setting::new("access.control.allow.methods", Kind::String, "GET,POST,HEAD").doc("Methods that those pages may use."),
+    origins: Vec<String> = Setting::new("access.control.allow.origin", Kind::List, "").doc("Origins that may make cross-origin requests, or `*`."),
+    methods: String = Setting::new("access.control.allow.methods", Kind::String, "GET,POST,HEAD").doc("HTTP methods that are allowed in cross-origin requests."),
     headers: String = Setting::new("access.control.allow.headers", Kind::String, "X-Requested-With,Content-Type,Accept,Origin")
-        .doc("Headers that those pages may send."),
+        .doc("HTTP headers that are allowed in cross-origin requests."),
     ;
     Setting::new("csrf.prevention.enable", Kind::Boolean, "false").refused("there are no CSRF tokens; remove the setting"),
 } }

@@ -35,37 +35,37 @@ ottla_host::settings! { #[derive(Clone)] pub(super) struct NodeSettings {
     pub(super) port: u16 = Setting::new("port", Kind::Int, "8081").valid(Valid::Between(0, 65535)).doc("Port on all addresses if `listeners` is empty."),
     pub(super) protocols: Vec<String> = Setting::new("listener.protocol.map", Kind::List, "").doc("Schemes of named listeners, such as `internal:https`."),
     pub(super) host_name: String = Setting::new("host.name", Kind::String, "")
-        .doc("Host at which other nodes reach this one. If empty: that of the listener, else the name of the machine."),
+        .doc("Host at which other nodes reach this one. Defaults to the listener's host, or else to the machine's name."),
     pub(super) host_port: Option<u16> = Setting::new("host.port", Kind::Int, "").null().valid(Valid::Between(1, 65535))
-        .doc("Port at which other nodes reach this one, if not that of the listener."),
+        .doc("Port at which other nodes reach this one. Defaults to the listener's port."),
     pub(super) inner_scheme: String = Setting::new("inter.instance.protocol", Kind::String, "")
         .doc("Scheme of the listener for other nodes. If empty: `http` if there is such a listener."),
     pub(super) inner_listener: String = Setting::new("inter.instance.listener.name", Kind::String, "").doc("Name of the listener for other nodes."),
     bootstrap: Vec<String> = Setting::new("kafkastore.bootstrap.servers", Kind::List, "").required().doc("Brokers, as `host:port` or `PROTOCOL://host:port`."),
-    pub(super) topic: String = Setting::new("kafkastore.topic", Kind::String, "_schemas").valid(Valid::NotEmpty).doc("Topic of the schemas."),
+    pub(super) topic: String = Setting::new("kafkastore.topic", Kind::String, "_schemas").valid(Valid::NotEmpty).doc("Topic that stores the schemas."),
     pub(super) replicas: i16 = Setting::new("kafkastore.topic.replication.factor", Kind::Short, "3").valid(Valid::AtLeast(1))
-        .doc("Replicas of a new topic, or as many as there are brokers."),
+        .doc("Replication factor with which the schemas topic is created. It is lowered to the number of brokers."),
     pub(super) replicas_min: i16 = Setting::new("ottla.topic.replication.factor.min", Kind::Short, "1").valid(Valid::AtLeast(1))
-        .doc("Brokers that must run before the topic is created. Inside a broker: `offsets.topic.replication.factor`."),
+        .doc("Number of brokers that must be running before the schemas topic is created. Inside a broker, the default is `offsets.topic.replication.factor`."),
     pub(super) skips_validation: bool = Setting::new("kafkastore.topic.skip.validation", Kind::Boolean, "false")
-        .doc("Whether to start without reading the topic's `cleanup.policy`."),
+        .doc("Whether the registry starts without checking the `cleanup.policy` of the schemas topic."),
     pub(super) record_bytes_max: usize = Setting::new("kafkastore.max.request.size", Kind::Int, "1048576").valid(Valid::AtLeast(1))
-        .doc("Largest record of the topic. A schema that is larger without its white space is refused before it is parsed."),
-    pub(super) write_timeout: Duration = millis("kafkastore.timeout.ms", "15000").doc("Time for each record of a write."),
-    pub(super) init_timeout: Duration = millis("kafkastore.init.timeout.ms", "60000").doc("Time for reading the topic at the start."),
+        .doc("Maximum size of a record in the schemas topic. A schema that exceeds it even without white space is refused before it is parsed."),
+    pub(super) write_timeout: Duration = millis("kafkastore.timeout.ms", "15000").doc("Timeout for writing one record to the schemas topic."),
+    pub(super) init_timeout: Duration = millis("kafkastore.init.timeout.ms", "60000").doc("Timeout for reading the schemas topic at startup."),
     pub(super) group: String = Setting::new("schema.registry.group.id", Kind::String, "schema-registry").valid(Valid::NotEmpty)
         .doc("Group in which the nodes elect their leader."),
-    pub(super) session: Duration = millis("kafkagroup.session.timeout.ms", "10000").doc("Time after which a silent leader is replaced."),
-    pub(super) heartbeat: Duration = millis("kafkagroup.heartbeat.interval.ms", "500").doc("Time between heartbeats, by which a node learns of an election."),
-    pub(super) rebalance: Duration = millis("kafkagroup.rebalance.timeout.ms", "300000").doc("Time that an election waits for a live node."),
-    pub(super) is_eligible: bool = Setting::new("leader.eligibility", Kind::Boolean, "true").doc("Whether this node may lead."),
+    pub(super) session: Duration = millis("kafkagroup.session.timeout.ms", "10000").doc("The leader is replaced if it sends no heartbeat for this time."),
+    pub(super) heartbeat: Duration = millis("kafkagroup.heartbeat.interval.ms", "500").doc("Interval between a node's heartbeats to the group. It determines how soon a node notices an election."),
+    pub(super) rebalance: Duration = millis("kafkagroup.rebalance.timeout.ms", "300000").doc("Maximum time for which an election waits for a live node to join."),
+    pub(super) is_eligible: bool = Setting::new("leader.eligibility", Kind::Boolean, "true").doc("Whether this node may become the leader."),
     pub(super) is_sticky: bool = Setting::new("leader.election.sticky", Kind::Boolean, "false").doc("Whether the leader stays when a node with a smaller URL joins."),
-    pub(super) forward_timeout: Duration = millis("leader.read.timeout.ms", "60000").doc("Time for a write that is forwarded to the leader."),
-    pub(super) limits_bodies: bool = Setting::new("size.limit.filter.enabled", Kind::Boolean, "false").doc("Whether the next setting replaces the limit of 16 MiB."),
+    pub(super) forward_timeout: Duration = millis("leader.read.timeout.ms", "60000").doc("Timeout of a write request that is forwarded to the leader."),
+    pub(super) limits_bodies: bool = Setting::new("size.limit.filter.enabled", Kind::Boolean, "false").doc("Whether `size.limit.filter.max.request.body.size` replaces the default limit of 16 MiB for request bodies."),
     pub(super) body_bytes_max: usize = Setting::new("size.limit.filter.max.request.body.size", Kind::Int, "1048576").valid(Valid::AtLeast(1))
-        .doc("Largest request body in bytes."),
+        .doc("Maximum size of a request body if `size.limit.filter.enabled` is true."),
     extensions: Vec<String> = Setting::new("resource.extension.class", Kind::List, "")
-        .doc("Any class stops the start, except Confluent's `DekRegistryResourceExtension`, which causes a warning."),
+        .doc("Java extensions cannot be loaded. Confluent's `DekRegistryResourceExtension` causes a warning, and any other class stops the start."),
     ;
     Setting::new("init.resource.extension.class", Kind::List, "").refused(NO_JAVA),
     Setting::new("resource.extension.classes", Kind::List, "").refused(NO_JAVA),

@@ -13,20 +13,20 @@ const fn limit(name: &'static str, default: &'static str) -> Setting {
 
 ottla_host::settings! { #[derive(Clone)] pub(crate) struct Options {
     pub(super) level: Level = Setting::new("schema.compatibility.level", Kind::String, "backward").valid(Valid::OneOfAnyCase(LEVELS))
-        .doc("Compatibility level where no config sets one."),
+        .doc("Compatibility level that applies if neither the subject nor the global config sets one."),
     pub(super) validates: bool = Setting::new("schema.validate.new.schemas", Kind::Boolean, "true")
         .doc("Whether new schemas pass stricter checks, such as those of Avro's defaults."),
-    pub(super) is_mode_mutable: bool = Setting::new("mode.mutability", Kind::Boolean, "true").doc("Whether modes may be changed."),
+    pub(super) is_mode_mutable: bool = Setting::new("mode.mutability", Kind::Boolean, "true").doc("Whether `/mode` may change the mode of the registry or of a subject."),
     pub(super) encoder_secret: String = Setting::new("metadata.encoder.secret", Kind::Password, "")
         .doc("If set, new schemas with sensitive metadata are refused, because this registry would store it unencrypted."),
-    pub(super) schemas: usize = limit("schema.search.default.limit", "1000").doc("Schemas in a list without `limit`."),
-    pub(super) schemas_max: usize = limit("schema.search.max.limit", "1000").doc("Highest `limit` for schemas."),
-    pub(super) subjects: usize = limit("subject.search.default.limit", UNLIMITED).doc("Subjects in a list without `limit`."),
-    pub(super) subjects_max: usize = limit("subject.search.max.limit", UNLIMITED).doc("Highest `limit` for subjects."),
-    pub(super) versions: usize = limit("subject.version.search.default.limit", UNLIMITED).doc("Versions in a list without `limit`."),
-    pub(super) versions_max: usize = limit("subject.version.search.max.limit", UNLIMITED).doc("Highest `limit` for versions."),
-    pub(super) contexts: usize = limit("context.search.default.limit", UNLIMITED).doc("Contexts in a list without `limit`."),
-    pub(super) contexts_max: usize = limit("context.search.max.limit", UNLIMITED).doc("Highest `limit` for contexts."),
+    pub(super) schemas: usize = limit("schema.search.default.limit", "1000").doc("Number of schemas that a list returns if the request has no `limit`."),
+    pub(super) schemas_max: usize = limit("schema.search.max.limit", "1000").doc("Maximum `limit` of a request that lists schemas."),
+    pub(super) subjects: usize = limit("subject.search.default.limit", UNLIMITED).doc("Number of subjects that a list returns if the request has no `limit`."),
+    pub(super) subjects_max: usize = limit("subject.search.max.limit", UNLIMITED).doc("Maximum `limit` of a request that lists subjects."),
+    pub(super) versions: usize = limit("subject.version.search.default.limit", UNLIMITED).doc("Number of versions that a list returns if the request has no `limit`."),
+    pub(super) versions_max: usize = limit("subject.version.search.max.limit", UNLIMITED).doc("Maximum `limit` of a request that lists versions."),
+    pub(super) contexts: usize = limit("context.search.default.limit", UNLIMITED).doc("Number of contexts that a list returns if the request has no `limit`."),
+    pub(super) contexts_max: usize = limit("context.search.max.limit", UNLIMITED).doc("Maximum `limit` of a request that lists contexts."),
     ;
     Setting::new("schema.validate.fields", Kind::Boolean, "false").refused("reserved fields are not checked; remove the setting"),
     Setting::new("schema.providers", Kind::List, "").refused("Java classes cannot run here; Avro, Protobuf and JSON Schema are built in"),

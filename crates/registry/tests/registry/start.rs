@@ -30,15 +30,3 @@ async fn refusal_names_the_fault_and_the_remedy() {
         assert!(error.contains(text), "{name}={value}: {error}");
     }
 }
-
-#[test]
-fn manual_has_every_setting_with_its_default() {
-    let page =
-        std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/connect/schema-registry.md")).unwrap();
-    let rows = RegistryConfig::rows().map(|row| {
-        let default = row.default.text().filter(|text| !text.is_empty()).map(|text| format!("`{text}`"));
-        format!("| `{}` | {} | {} |\n", row.name, default.unwrap_or_default(), row.help())
-    });
-    let table: String = rows.collect();
-    assert!(page.contains(&table), "docs/connect/schema-registry.md needs this table:\n{table}");
-}

@@ -16,25 +16,25 @@ const PREFIX_ONLY: &str = "remove it: the id is written before the payload, wher
 
 settings! { pub(super) struct ClientSettings {
     pub(super) urls: Vec<String> = Setting::new("schema.registry.url", Kind::List, "").required().high()
-        .doc("URLs of the registry's nodes, which are tried in turn."),
+        .doc("URLs of the registry's nodes, which are tried in turn. A URL may hold `user:password@` and end with `/contexts/NAME`."),
     pub(super) registers: bool = Setting::new("auto.register.schemas", Kind::Boolean, "true")
         .doc("Whether a new schema is registered. Otherwise its subject must have it already."),
     pub(super) normalizes: bool = Setting::new("normalize.schemas", Kind::Boolean, "false")
         .doc("Whether the registry normalizes a schema before it stores or looks for it."),
     pub(super) fixed_id: i32 = Setting::new("use.schema.id", Kind::Int, "-1")
-        .doc("The schema to write with, if schemas are not registered."),
+        .doc("Id of the schema to write with if auto.register.schemas is false."),
     pub(super) checks_fixed: bool = Setting::new("id.compatibility.strict", Kind::Boolean, "true")
-        .doc("Whether the schema of use.schema.id must be able to read that of the data."),
+        .doc("Whether the schema of use.schema.id must be able to read data of the record's own schema."),
     pub(super) uses_latest: bool = Setting::new("use.latest.version", Kind::Boolean, "false")
-        .doc("Whether to write with the subject's latest schema, if schemas are not registered."),
+        .doc("Whether to write with the subject's latest schema if auto.register.schemas is false."),
     pub(super) checks_latest: bool = Setting::new("latest.compatibility.strict", Kind::Boolean, "true")
-        .doc("Whether the latest schema must be able to read that of the data."),
+        .doc("Whether the latest schema must be able to read data of the record's own schema."),
     pub(super) key_strategy: String = Setting::new("key.subject.name.strategy", Kind::String, BY_TOPIC)
-        .valid(STRATEGIES).doc("How the subject of a key is named."),
+        .valid(STRATEGIES).doc("Class that names the subject of a key: Confluent's TopicNameStrategy, RecordNameStrategy or TopicRecordNameStrategy."),
     pub(super) value_strategy: String = Setting::new("value.subject.name.strategy", Kind::String, BY_TOPIC)
-        .valid(STRATEGIES).doc("How the subject of a value is named."),
+        .valid(STRATEGIES).doc("Class that names the subject of a value: Confluent's TopicNameStrategy, RecordNameStrategy or TopicRecordNameStrategy."),
     _login_source: String = Setting::new("basic.auth.credentials.source", Kind::String, "URL")
-        .valid(Valid::OneOf(&["URL", "USER_INFO"])).doc("Where the user and the password are given."),
+        .valid(Valid::OneOf(&["URL", "USER_INFO"])).doc("Source of the user name and password: `URL`, or `USER_INFO` for basic.auth.user.info."),
     pub(super) login: Option<String> = Setting::new("basic.auth.user.info", Kind::Password, "").null()
         .doc("user:password for basic authentication."),
     pub(super) old_login: Option<String> = Setting::new("schema.registry.basic.auth.user.info", Kind::Password, "")
@@ -42,11 +42,11 @@ settings! { pub(super) struct ClientSettings {
     pub(super) token: Option<String> = Setting::new("bearer.auth.token", Kind::Password, "").null()
         .doc("A token that is sent with each request."),
     pub(super) timeout: Duration = Setting::new("http.read.timeout.ms", Kind::Int, "15000")
-        .doc("Longest time for a request to one node."),
+        .doc("Maximum time for a request to one node."),
     pub(super) retries: u32 = Setting::new("max.retries", Kind::Int, "3")
         .doc("How often all nodes are tried again if none is available."),
     pub(super) retry_wait: Duration = Setting::new("retries.wait.ms", Kind::Int, "1000")
-        .doc("Pause before the nodes are tried again."),
+        .doc("Delay before the nodes are tried again."),
     ;
     Setting::new("bearer.auth.credentials.source", Kind::String, "STATIC_TOKEN")
         .refused("use bearer.auth.token or basic.auth.user.info"),

@@ -12,8 +12,7 @@ ottla_host::settings! {
     /// The checked settings.
     pub struct LoginOptions {
         pub(super) editors: Vec<String> = Setting::new("ottla.console.editors", Kind::List, "").doc(
-            "The people who may change things after a login, or `*` for all. If it is empty, ACLs decide on a cluster with \
-             SASL, and nobody may on a cluster without."),
+            "Users who may make changes after logging in, or `*` for all. If empty, ACLs decide on a cluster with SASL, and no user may make changes on a cluster without SASL."),
         pub(super) mechanisms: Vec<String> =
             Setting::new("ottla.console.login.mechanisms", Kind::List, "SCRAM-SHA-512,SCRAM-SHA-256,PLAIN")
                 .valid(Valid::Several(&["SCRAM-SHA-512", "SCRAM-SHA-256", "PLAIN"]))
@@ -26,20 +25,20 @@ ottla_host::settings! {
         /// The time after which an unused session ends.
         pub session_idle: Duration = Setting::new("ottla.console.session.idle.ms", Kind::Long, "1800000")
             .valid(Valid::AtLeast(1))
-            .doc("Time without a click after which a session ends. A page that refreshes itself does not count."),
+            .doc("A session ends if it is not used for this time. Automatic page refreshes do not count as use."),
         /// The time after which every session ends.
         pub session_max: Duration = Setting::new("ottla.console.session.max.ms", Kind::Long, "43200000")
             .valid(Valid::AtLeast(1))
-            .doc("Time after which every session ends."),
+            .doc("Maximum lifetime of a session."),
         pub(super) issuer: String = Setting::new("ottla.console.oidc.issuer", Kind::String, "")
             .doc("URL of an OpenID Connect provider, as its tokens name it in `iss`."),
         pub(super) client_id: String = Setting::new("ottla.console.oidc.client.id", Kind::String, "")
-            .doc("The name under which the console is registered at the provider."),
+            .doc("Client id under which the console is registered at the OpenID Connect provider."),
         pub(super) client_secret: Option<String> = Setting::new("ottla.console.oidc.client.secret", Kind::Password, "")
             .null()
-            .doc("The secret of that registration. A public client has none."),
+            .doc("Client secret at the OpenID Connect provider. Leave it unset for a public client."),
         pub(super) scopes: Vec<String> = Setting::new("ottla.console.oidc.scopes", Kind::List, "openid,profile,email")
-            .doc("The scopes that the console asks for."),
+            .doc("Scopes that the console requests from the OpenID Connect provider."),
         pub(super) user_claim: String = Setting::new("ottla.console.oidc.user.claim", Kind::String, "sub")
             .valid(Valid::NotEmpty)
             .doc("The claim that names the person and the Kafka user. Choose one that people cannot change themselves."),
@@ -49,7 +48,7 @@ ottla_host::settings! {
             "Pairs `group:user`. The first pair with a group of the person names the Kafka user, and people without such a \
              group are refused."),
         pub(super) audiences: Vec<String> = Setting::new("ottla.console.oidc.audiences", Kind::List, "")
-            .doc("The audiences of which a Bearer token of the HTTP interface must name one. The default is the client id."),
+            .doc("Accepted audiences of Bearer tokens. Defaults to `ottla.console.oidc.client.id`."),
     }
 }
 
