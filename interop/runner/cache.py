@@ -69,6 +69,17 @@ def classes(directory, kind):
     return f"{classpath}:{target}"
 
 
+def project_classes(directory: pathlib.Path) -> str:
+    """Classpath of the Java programs in a directory and of the libraries in its pom.xml."""
+    pom = directory / "pom.xml"
+    sources = sorted(directory.glob("*.java"))
+    libraries = _made(f"jars-{directory.parent.name}-{_digest([pom])}", f"fetching the libraries of {pom}", lambda partial: _run(
+        ["mvn", "-q", "-B", "-f", str(pom), "dependency:copy-dependencies", f"-DoutputDirectory={partial}"]))
+    target = _made(f"classes-{directory.parent.name}-{_digest([pom, *sources])}", f"compiling {directory} with javac", lambda partial: _run(
+        ["javac", "-proc:none", "-cp", f"{libraries}/*", "-d", str(partial), *map(str, sources)]))
+    return f"{libraries}/*:{target}"
+
+
 def java_program(directory, main, kind="broker", options=()):
     """Command line that runs one of our own Java programs on Apache Kafka's jars."""
     log4j = INTEROP / "kafka" / "log4j2.properties"

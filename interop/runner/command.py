@@ -19,6 +19,7 @@ from .console import run as run_console
 from .console import run_short as run_console_short
 from .console import scale as console_scale
 from .growing import run as growing
+from .manual import book, examples, picture, tutorial
 from .servers import Node
 from .tally import Tally
 from .team import run as run_team
@@ -160,6 +161,10 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "console-kafka": console_releases.run,
     "console-scale": console_scale.run,
     "console-team": run_team,
+    "book": book.run,
+    "tutorial": tutorial.run,
+    "examples": examples.run,
+    "readme-picture": picture.run,
     "golden": _golden_lane,
     "packages": packages.run,
     "packages-short": packages.run_short,
@@ -195,11 +200,11 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
 
 # Lanes that look for new differences, measure, or are a part of another. They run only if they are named, so that the gate has the same result for the same tree.
 SEARCHES = {name for name in LANES if name.endswith(("figures", "-short"))} | {
-    "streams-random", "connect-java", "databases-debezium", "console-scale"}
+    "streams-random", "connect-java", "databases-debezium", "console-scale", "readme-picture"}
 
 # The lanes of `.ci/run`, the longest first. docs/internals/testing.md has the reasons.
 GATE = ["console-short", "answers", "connect", "packages-short", "image-short", "databases-short", "registry", "rest-short", "java",
-        "librdkafka", "kill9", "monitoring-short", "stored", "promises"]
+        "librdkafka", "kill9", "examples", "tutorial", "monitoring-short", "stored", "promises", "book"]
 
 
 def _parse(arguments):

@@ -7,8 +7,8 @@ from .servers import REPOSITORY, cargo_profile, ottla_binary
 
 PAGE = REPOSITORY / "docs" / "develop/client.md"
 # The dependency as the page has it, and what projects elsewhere write.
-ON_PAGE = 'path = "crates/client"'
-WAYS = {"path": f'path = "{REPOSITORY}/crates/client"', "git": f'git = "file://{REPOSITORY}"'}
+ON_PAGE = r'path = "\.\./ottla/(crates/\w+)"'
+WAYS = {"path": rf'path = "{REPOSITORY}/\1"', "git": f'git = "file://{REPOSITORY}"'}
 PRINTED = re.compile(r"greetings-\d+ at offset \d+\n")
 
 
@@ -20,7 +20,7 @@ def run(node, folder, tally):
 
 def _run(way, node, project):
     page = PAGE.read_text()
-    _write(project, f"greeting-by-{way}", _block(page, "toml").replace(ON_PAGE, WAYS[way]),
+    _write(project, f"greeting-by-{way}", re.sub(ON_PAGE, WAYS[way], _block(page, "toml")),
            _block(page, "rust").replace("localhost:9092", node.address))
     # What the build of the server has compiled is used again: the folder, the profile and the versions are the same.
     target = REPOSITORY / (os.environ.get("CARGO_TARGET_DIR") or "target")

@@ -13,7 +13,11 @@ pub(crate) fn main() -> Result<(), Box<dyn std::error::Error>> {
         .to_stream()
         .map_values(|_, count| count.unwrap_or_default().to_string())
         .to("word-counts");
-    // Counts are written at each commit, by default every 30 s.
-    let streams = Streams::new("word-count", builder.build()?).set("commit.interval.ms", 500);
-    Ok(streams.bootstrap("localhost:9092").run()?)
+    Streams::new("word-count", builder.build()?)
+        .bootstrap("localhost:9092")
+        .set("state.dir", "ottla-state")
+        // Counts are written at each commit, by default every 30 s.
+        .set("commit.interval.ms", 500)
+        .run()?;
+    Ok(())
 }

@@ -177,10 +177,15 @@ class Postgres(Database):
         return {"PGDATA": str(self.data), "PGHOST": "127.0.0.1", "PGPORT": str(self.port), "PGUSER": self.USER,
                 "PGPASSWORD": self.PASSWORD, "PGDATABASE": self.DATABASE, "PATH": os.defpath}
 
-    def _path(self, program: str) -> str:
+    @classmethod
+    def programs(cls) -> pathlib.Path:
+        """Returns the folder of PostgreSQL's programs."""
         # No other user can read root's cache.
         parent = pathlib.Path("/var/cache/ottla") if IS_ROOT else None
-        return str(cache.conda_package(self.PACKAGE, parent) / "bin" / program)
+        return pathlib.Path(cache.conda_package(cls.PACKAGE, parent)) / "bin"
+
+    def _path(self, program: str) -> str:
+        return str(self.programs() / program)
 
 
 class MySql(Database):

@@ -1,0 +1,59 @@
+"""The lane `tutorial`: types docs/start/tutorial.md, and compares the output with what the page shows."""
+import argparse
+import dataclasses
+import functools
+import html
+import pathlib
+import re
+
+from .. import cache
+from ..databases.servers import Postgres
+from ..servers import REPOSITORY
+from ..tally import Tally
+from ..waiting import until
+from .terminal import Terminal, expect, missing_lines, terminal
+
+PAGE = REPOSITORY / "docs" / "start/tutorial.md"
+# A block of commands or a link to a search, and the block of output that may follow.
+STEP = re.compile(r"(?:```sh\n(?P<commands>.*?)```|<(?P<link>http://\S+\?\S+)>[^\n]*)(?:\n\n```text\n(?P<output>.*?)```)?", re.DOTALL)
+
+
+@dataclasses.dataclass(frozen=True)
+class Step:
+    """Commands to type or a link to open, and lines of the result."""
+
+    commands: str
+    link: str
+    output: str
+
+
+def run(_options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
+    """Follows the page from section to section."""
+    cache.debian_program("curl", "curl")
+    cache.debian_program("jq", "jq")
+    sections = [section.split("\n", 1) for section in PAGE.read_text().split("\n## ")[1:]]
+    with terminal(folder, Postgres.programs()) as user:
+        return all(tally.check(f"tutorial: {heading}", functools.partial(_follow, user, text))
+                   for heading, text in sections if "```" in text)
+
+
+def _follow(user: Terminal, section: str) -> None:
+    steps = [Step(**found.groupdict("")) for found in STEP.finditer(section)]
+    assert sum(bool(step.commands) + bool(step.output) for step in steps) == section.count("```") // 2, "a block is not checked"
+    for step in steps:
+        _take(user, step)
+
+
+def _take(user: Terminal, step: Step) -> None:
+    if step.link:
+        page = user.run(f"curl -sSf '{step.link}'")
+        expect(step.output, " ".join(html.unescape(re.sub("<[^>]*>", "", page)).split()))
+    elif step.commands.startswith("ottla --nodes"):
+        expect(step.output, user.start_ottla(step.commands))
+    elif step.commands.startswith("ottla explain"):
+        # A person types more slowly than the controller notices a dead node.
+        until("the dead node is named", lambda: not missing_lines(step.output, user.run(f"{step.commands.strip()} || true")),
+              lambda: user.read("typed.out"))
+    else:
+        node_3 = re.findall(r"node 3 .*process (\d+)", user.read("ottla.out"))[0]
+        expect(step.output, user.run(step.commands.replace("PID", node_3)))
