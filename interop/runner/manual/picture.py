@@ -12,9 +12,9 @@ from ..tally import Tally
 from .terminal import terminal
 
 PICTURE = REPOSITORY / "docs" / "console.png"
-VIEWPORT = {"width": 1200, "height": 620}
-# The plots begin at the first visit.
-TRAFFIC_S = 120
+VIEWPORT = {"width": 1440, "height": 600}
+# The plots begin at the first visit, and show ten minutes.
+TRAFFIC_S = 600
 BYTES_MAX = 60_000
 
 
