@@ -17,7 +17,7 @@ pub enum SearchError {
 #[derive(Clone, Debug, thiserror::Error)]
 #[expect(missing_docs, reason = "each variant has its text")]
 pub enum InputError {
-    #[error("There is no format {0}. Use json, text, int, long, double, protobuf or bytes.")]
+    #[error("There is no format {0}. Use json, text, int, long, double, protobuf, msgpack or bytes.")]
     UnknownFormat(String),
     #[error("The text is not JSON: {0}.")]
     NotJson(String),
@@ -25,6 +25,8 @@ pub enum InputError {
     NotHexadecimal,
     #[error("{typed} is not a {kind}.")]
     NotNumber { typed: String, kind: &'static str },
+    #[error("{field} {why}.")]
+    Misfit { field: String, why: String },
     #[error("There is no isolation {0}. Use read_committed or read_uncommitted.")]
     UnknownIsolation(String),
     #[error("{topic} has no partition {partition}. Its last one is {last}.")]

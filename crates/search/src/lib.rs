@@ -1,4 +1,4 @@
-//! Finds records in a topic by key, time, offset and content.
+//! Finds records in a topic by key, time, offset and content, and encodes the records that a person types.
 //!
 //! ```text
 //! query ─► run ─► plan: which window of which partition is next, and which hits are due
@@ -7,6 +7,7 @@
 //! A search keeps no state. It ends at a limit and returns a cursor, with which any node goes on.
 #![forbid(unsafe_code)]
 
+mod compose;
 mod cursor;
 pub mod display;
 mod error;
@@ -17,11 +18,14 @@ mod plan;
 mod query;
 mod run;
 mod spans;
+mod value;
 
+pub use compose::sample;
 pub use cursor::Cursor;
 pub use error::{InputError, SearchError};
 pub use filter::Marks;
 pub use matcher::Matcher;
 pub use originals::{Correction, ORIGINALS_MAX, Original};
-pub use query::{Query, Start, time};
+pub use query::{KeyScope, Query, Start, time};
 pub use run::{Found, Limits, Searches};
+pub use value::Audience;

@@ -3,6 +3,8 @@
 use super::cursor::Cursor;
 use super::error::{InputError, SearchError};
 use crate::display::Format;
+use crate::filter::hint;
+use crate::value::Audience;
 use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
@@ -19,8 +21,8 @@ pub struct Query {
     pub partition: Option<i32>,
     /// The whole key, as it is typed in `key_format`.
     pub key: Option<String>,
-    /// Whether the key is looked for also outside of the partition that murmur2 gives it.
-    pub is_key_anywhere: bool,
+    /// Where the key is looked for, if `partition` names none.
+    pub key_scope: KeyScope,
     /// Plain text or an expression. The empty filter takes every record.
     pub filter: String,
     /// How keys are decoded.
@@ -33,6 +35,20 @@ pub struct Query {
     pub rest: Option<Cursor>,
     /// The ends that an earlier search has seen. Only later records are searched.
     pub since: Option<Cursor>,
+    /// Who reads the hits.
+    pub audience: Audience,
+}
+
+/// The partitions in which a key is looked for. Its likely partition is the one that Java's partitioner (murmur2) chooses.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub enum KeyScope {
+    /// The likely partition, and the others if that has no hit.
+    #[default]
+    LikelyFirst,
+    /// Only the likely partition.
+    Likely,
+    /// All partitions at once.
+    All,
 }
 
 /// Where a search begins. Only a search from the newest record goes backwards.
@@ -62,7 +78,11 @@ impl Query {
             start: start(&text("from"), text("at").trim())?,
             partition: given("partition").map(partition).transpose()?,
             key: given("key"),
-            is_key_anywhere: text("partitions") == "all",
+            key_scope: match text("partitions").as_str() {
+                "all" => KeyScope::All,
+                "key" => KeyScope::Likely,
+                _ => KeyScope::LikelyFirst,
+            },
             filter: text("filter").trim().to_owned(),
             key_format: Format::named(&text("key_format"))?,
             value_format: Format::named(&text("value_format"))?,
@@ -73,12 +93,26 @@ impl Query {
             },
             rest: given("rest").map(|text| text.parse()).transpose()?,
             since: given("since").map(|text| text.parse()).transpose()?,
+            audience: Audience::Programs,
         })
     }
 
-    /// Returns the bytes of the key that is looked for.
+    /// Returns the bytes of the key that is looked for. A person may also paste a key as a page shows it, which has none.
     pub(super) fn key_bytes(&self) -> Result<Option<Vec<u8>>, InputError> {
+        match (self.encoded_key(), self.audience) {
+            (Err(_), Audience::People) => Ok(None),
+            (key, _) => key,
+        }
+    }
+
+    fn encoded_key(&self) -> Result<Option<Vec<u8>>, InputError> {
         self.key.as_deref().map(|key| self.key_format.encode(key)).transpose()
+    }
+
+    /// Returns sentences about a key or a filter that is probably not read as it was meant.
+    pub fn hints(&self) -> Vec<String> {
+        let key = self.encoded_key().err().map(|why| format!("{why} Keys are compared as the list shows them."));
+        key.into_iter().chain(hint(&self.filter)).collect()
     }
 
     /// Returns true if it has a key or a filter.
@@ -86,15 +120,15 @@ impl Query {
         self.key.is_some() || !self.filter.is_empty()
     }
 
-    /// Returns true if the key alone chooses the partition.
-    pub fn is_by_key(&self) -> bool {
-        self.key.is_some() && !self.is_key_anywhere && self.partition.is_none()
+    /// Returns the partition that is searched first for the key, of a topic that has `count`.
+    pub(super) fn likely_partition(&self, count: i32) -> Result<Option<i32>, InputError> {
+        let is_by_key = self.key_scope != KeyScope::All && self.partition.is_none();
+        Ok(self.key_bytes()?.filter(|_| is_by_key).and_then(|key| partition_of_key(&key, count)))
     }
 
-    /// Returns the partitions to search, of a topic that has `count`.
+    /// Returns the partitions to search first, of a topic that has `count`.
     pub fn partitions(&self, count: i32) -> Result<Vec<i32>, SearchError> {
-        let of_key = self.key_bytes()?.filter(|_| self.is_by_key()).and_then(|key| partition_of_key(&key, count));
-        match self.partition.or(of_key) {
+        match self.partition.or(self.likely_partition(count)?) {
             None => Ok((0..count).collect()),
             Some(partition) if (0..count).contains(&partition) => Ok(vec![partition]),
             Some(partition) => {

@@ -1,18 +1,21 @@
 //! Runs searches: fetches the windows that the plan names, and has them searched on threads of their own.
 
+use super::compose::compose;
 use super::cursor::Cursor;
-use super::error::SearchError;
+use super::error::{InputError, SearchError};
 use super::matcher::{Matcher, Pass};
 use super::plan::{Plan, Searched, Window};
-use super::query::{Query, Start};
-use super::spans::{logs, spans};
+use super::query::{KeyScope, Query, Start};
+use super::spans::{Spans, logs, spans};
 use crate::display::{Decoder, Hit, Mask, Masks};
 use ottla_client::consume::ReadRange;
-use ottla_client::{Batch, Client, RequestError, TopicPartition};
-use ottla_host::Host;
-use ottla_schema::client::SchemaCache;
+use ottla_client::data::Part;
+use ottla_client::{Batch, Client, RequestError, Topic, TopicPartition};
+use ottla_host::{Host, Monotonic};
+use ottla_schema::client::{SchemaCache, SubjectVersion};
 use ottla_wire::ErrorCode;
 use parking_lot::Mutex;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{Semaphore, SemaphorePermit, oneshot};
@@ -63,6 +66,18 @@ pub struct Found {
     pub is_full: bool,
     /// Sentences about records that are left out.
     pub remarks: Vec<String>,
+    /// The partition that was searched first for a key.
+    pub likely_partition: Option<i32>,
+    /// Whether that partition has no hit, so that the search has gone on to the others.
+    pub is_widened: bool,
+}
+
+/// What stays the same during one request.
+struct Search<'s> {
+    client: &'s Client,
+    query: &'s Query,
+    matcher: Arc<Matcher>,
+    hits_max: usize,
 }
 
 /// The right to use one of the threads.
@@ -94,41 +109,51 @@ impl Searches {
         Matcher::new(query, self.mask(&query.topic)).map(Arc::new)
     }
 
+    /// Returns the schemas of the registry, if there is one.
+    pub fn schemas(&self) -> Option<&SchemaCache> {
+        self.schemas.as_deref()
+    }
+
     /// Searches with the rights of `client`. Dropping the future stops the search.
+    ///
+    /// As long as the likely partition of a key has no hit, the rest has the other partitions too. Its first hit takes
+    /// them out, so the rest alone tells a later request whether they are still to be searched.
     pub async fn find(&self, client: &Client, query: &Query, limits: Limits) -> Result<Found, SearchError> {
-        let matcher = self.matcher(query)?;
-        let spans = Box::pin(spans(&client.admin(), query)).await?;
-        let (total, mut remarks) = (spans.wanted.count(), spans.remarks);
-        let mut plan = match query.start {
-            Start::Newest => Plan::backwards(spans.wanted, limits.hits),
-            Start::Oldest | Start::Time(_) | Start::Offset(_) => Plan::forwards(spans.wanted, limits.hits),
-        };
-        if query.is_narrowed() {
-            plan.expect_few_hits();
-        }
+        let search = Search { client, query, matcher: self.matcher(query)?, hits_max: limits.hits };
+        let admin = client.admin();
+        let topic = Box::pin(admin.describe(Topic::named(&query.topic))).await?;
+        let count = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
+        let first = Box::pin(spans(&admin, query, &topic, query.partitions(count)?)).await?;
         let turn = self.turn().await;
         let deadline = self.host.clock.monotonic() + limits.time;
-        while let Some(window) = plan.next_window() {
-            let now = self.host.clock.monotonic();
-            if now >= deadline + OVERTIME || now >= deadline && plan.has_seen_all_partitions() {
-                break;
-            }
-            match Box::pin(turn.search(client, query, &matcher, &window)).await {
-                Ok((searched, remark)) => {
-                    remarks.extend(remark.filter(|remark| !remarks.contains(remark)));
-                    remarks.truncate(REMARKS_MAX);
-                    plan.take(&window, searched);
-                }
-                Err(error) if error.code() == Some(ErrorCode::OFFSET_OUT_OF_RANGE) => {
-                    let logs = Box::pin(logs(&client.admin(), query, &[window.partition])).await?;
-                    logs.first().filter(|log| plan.keep_within(window.partition, log)).ok_or(error)?;
-                }
-                Err(error) => return Err(error.into()),
-            }
+        let likely_partition = query.likely_partition(count)?;
+        let found = Found { likely_partition, ..Box::pin(turn.run(&search, first, deadline)).await? };
+        let others = other_partitions(query, likely_partition, count);
+        if !found.hits.is_empty() || others.is_empty() {
+            return Ok(found);
         }
-        let (is_full, (hits, rest)) = (plan.is_full(), plan.finish());
-        remarks.truncate(REMARKS_MAX);
-        Ok(Found { hits, searched: total - rest.count(), total, rest, ends: spans.ends, is_full, remarks })
+        let others = Box::pin(spans(&admin, query, &topic, others)).await?;
+        if found.rest.is_empty() {
+            return Ok(Found { is_widened: true, ..found.and(Box::pin(turn.run(&search, others, deadline)).await?) });
+        }
+        let Spans { wanted, ends, remarks } = others;
+        Ok(found.and(Found { total: wanted.count(), rest: wanted, ends, remarks, ..Found::default() }))
+    }
+
+    /// Returns the bytes of a key or value that a person has typed as JSON, with the id of its schema.
+    pub async fn compose(
+        &self,
+        version: Arc<SubjectVersion>,
+        part: Part,
+        typed: String,
+    ) -> Result<Vec<u8>, InputError> {
+        let turn = self.turn().await;
+        let (sender, receiver) = oneshot::channel();
+        let work = move || drop(sender.send(compose(&version.codec, version.id, part, &typed)));
+        self.host.tasks.offload(turn.thread, Box::new(work)).await;
+        let failed =
+            || InputError::Misfit { field: part.to_string(), why: "cannot be written with this schema".into() };
+        receiver.await.unwrap_or_else(|_| Err(failed()))
     }
 
     /// Returns the hits among records that the caller has read.
@@ -153,14 +178,69 @@ impl Searches {
     }
 }
 
+/// Returns the partitions in which a key is looked for after its likely one.
+fn other_partitions(query: &Query, likely: Option<i32>, count: i32) -> Vec<i32> {
+    let Some(likely) = likely.filter(|_| query.key_scope == KeyScope::LikelyFirst) else { return Vec::new() };
+    let left: Option<BTreeSet<i32>> = query.rest.as_ref().map(|rest| rest.0.iter().map(|(it, _)| *it).collect());
+    (0..count).filter(|it| *it != likely && left.as_ref().is_none_or(|left| left.contains(it))).collect()
+}
+
+impl Found {
+    /// Adds the result of other partitions to one without hits.
+    fn and(mut self, other: Found) -> Found {
+        self.rest.0.extend(other.rest.0.into_iter().filter(|(_, range)| !range.is_empty()));
+        self.ends.0.extend(other.ends.0);
+        self.add_remarks(other.remarks);
+        self.searched += other.searched;
+        self.total += other.total;
+        Found { hits: other.hits, is_full: other.is_full, ..self }
+    }
+
+    fn add_remarks(&mut self, remarks: impl IntoIterator<Item = String>) {
+        for remark in remarks {
+            if self.remarks.len() < REMARKS_MAX && !self.remarks.contains(&remark) {
+                self.remarks.push(remark);
+            }
+        }
+    }
+}
+
 impl Turn<'_> {
-    async fn search(
-        &self,
-        client: &Client,
-        query: &Query,
-        matcher: &Arc<Matcher>,
-        window: &Window,
-    ) -> Result<(Searched, Option<String>), RequestError> {
+    async fn run(&self, search: &Search<'_>, spans: Spans, deadline: Monotonic) -> Result<Found, RequestError> {
+        let Search { client, query, hits_max, .. } = *search;
+        let mut found = Found { total: spans.wanted.count(), ends: spans.ends, ..Found::default() };
+        found.add_remarks(spans.remarks);
+        let mut plan = match query.start {
+            Start::Newest => Plan::backwards(spans.wanted, hits_max),
+            Start::Oldest | Start::Time(_) | Start::Offset(_) => Plan::forwards(spans.wanted, hits_max),
+        };
+        if query.is_narrowed() {
+            plan.expect_few_hits();
+        }
+        while let Some(window) = plan.next_window() {
+            let now = self.searches.host.clock.monotonic();
+            if now >= deadline + OVERTIME || now >= deadline && plan.has_seen_all_partitions() {
+                break;
+            }
+            match Box::pin(self.search(search, &window)).await {
+                Ok((searched, remark)) => {
+                    found.add_remarks(remark);
+                    plan.take(&window, searched);
+                }
+                Err(error) if error.code() == Some(ErrorCode::OFFSET_OUT_OF_RANGE) => {
+                    let logs = Box::pin(logs(&client.admin(), query, &[window.partition])).await?;
+                    logs.first().filter(|log| plan.keep_within(window.partition, log)).ok_or(error)?;
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        let is_full = plan.is_full();
+        let (hits, rest) = plan.finish();
+        Ok(Found { hits, searched: found.total - rest.count(), rest, is_full, ..found })
+    }
+
+    async fn search(&self, search: &Search<'_>, window: &Window) -> Result<(Searched, Option<String>), RequestError> {
+        let Search { client, query, matcher, .. } = search;
         let Window { partition, offsets, bytes_max, .. } = window.clone();
         let (place, clock) = (TopicPartition::new(&query.topic, partition), &self.searches.host.clock);
         let range = ReadRange { offsets: offsets.clone(), bytes_max, is_committed: query.is_committed };

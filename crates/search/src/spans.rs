@@ -1,10 +1,9 @@
 //! Finds the offsets that a search has to read.
 
 use super::cursor::Cursor;
-use super::error::SearchError;
 use super::query::{Query, Start};
-use ottla_client::admin::LogOffsets;
-use ottla_client::{Admin, At, RequestError, Topic, TopicPartition};
+use ottla_client::admin::{LogOffsets, TopicDescription};
+use ottla_client::{Admin, At, RequestError, TopicPartition};
 use std::ops::Range;
 
 /// Where a search reads.
@@ -18,10 +17,13 @@ pub(super) struct Spans {
     pub(super) remarks: Vec<String>,
 }
 
-/// Returns the offsets that the query names and the logs have.
-pub(super) async fn spans(admin: &Admin, query: &Query) -> Result<Spans, SearchError> {
-    let topic = admin.describe(Topic::named(&query.topic)).await?;
-    let mut partitions = query.partitions(i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX))?;
+/// Returns the offsets that the query names and the logs have, in these partitions in ascending order.
+pub(super) async fn spans(
+    admin: &Admin,
+    query: &Query,
+    topic: &TopicDescription,
+    mut partitions: Vec<i32>,
+) -> Result<Spans, RequestError> {
     let mut spans = Spans::default();
     for offline in topic.partitions.iter().filter(|own| own.leader.is_none()).map(|own| own.partition) {
         if let Ok(at) = partitions.binary_search(&offline) {

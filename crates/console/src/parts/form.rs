@@ -114,7 +114,7 @@ pub(crate) fn post(action: impl AsRef<str>, fields: Markup, submit: Submit<'_>) 
 
 /// Renders the command that does the same as a page or an action.
 pub(crate) fn shell(command: impl AsRef<str>) -> Markup {
-    html! { details.shell { summary { "Shell command" } pre { (lines(command.as_ref())) } } }
+    html! { details.shell { summary { "Shell command" } pre { (lines(command.as_ref())) } (super::copy::previous("the command")) } }
 }
 
 /// Returns a word as a POSIX shell needs it.

@@ -1,6 +1,9 @@
 //! What pages are made of. Each part is a pure function that returns markup.
 
 mod address;
+pub(crate) mod copy;
+pub(crate) mod csv;
+pub(crate) mod export;
 pub(crate) mod form;
 pub(crate) mod number;
 pub(crate) mod picture;

@@ -10,19 +10,19 @@ const DAY_MS: i64 = 86_400_000;
 /// The calendar repeats every 400 years, so the timestamp of any record can be shifted into the range of jiff.
 const CYCLE_MS: i64 = 146_097 * DAY_MS;
 
-/// A quantity as text. In markup, its units are quieter than its digits.
+/// A quantity as text. In markup, its units are quieter than its digits. A rounded one also has its exact number, for downloads.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct Figure(String);
+pub(crate) struct Figure(String, Option<i64>);
 
 impl Figure {
     /// Returns the figure of a value that is not known.
     pub(crate) fn unknown() -> Figure {
-        Figure("–".to_owned())
+        Figure("–".to_owned(), None)
     }
 
     /// Appends a unit such as ` records`.
     pub(crate) fn unit(self, unit: &str) -> Figure {
-        Figure(self.0 + unit)
+        Figure(self.0 + unit, None)
     }
 
     /// Appends `/s`.
@@ -41,7 +41,9 @@ impl fmt::Display for Figure {
 impl Render for Figure {
     fn render(&self) -> Markup {
         let is_value = |word: &str| word.starts_with(|first: char| first.is_ascii_digit() || first == '-');
-        html! { @for word in self.0.split_inclusive(' ') { @if is_value(word) { (word) } @else { i { (word) } } } }
+        let words =
+            html! { @for word in self.0.split_inclusive(' ') { @if is_value(word) { (word) } @else { i { (word) } } } };
+        html! { @if let Some(number) = self.1 { data value=(number) { (words) } } @else { (words) } }
     }
 }
 
@@ -55,7 +57,7 @@ pub(crate) fn exact(number: i64) -> Figure {
         }
         text.push(digit);
     }
-    Figure(text)
+    Figure(text, None)
 }
 
 /// Returns a count that is rounded from 10,000 on: `8.7 M`.
@@ -63,34 +65,34 @@ pub(crate) fn count(number: i64) -> Figure {
     if number.unsigned_abs() < 10_000 {
         exact(number)
     } else {
-        scaled(number as f64, &["", "k", "M", "G", "T", "P", "E"])
+        Figure(scaled(number as f64, &["", "k", "M", "G", "T", "P", "E"]), Some(number))
     }
 }
 
 /// Returns a size in powers of 1,000: `3.6 GB`.
 pub(crate) fn bytes(number: i64) -> Figure {
     if number.unsigned_abs() < 1000 {
-        return exact(number).unit(" B");
+        return Figure(format!("{number} B"), Some(number));
     }
-    scaled(number as f64, &["B", "kB", "MB", "GB", "TB", "PB", "EB"])
+    Figure(scaled(number as f64, &["B", "kB", "MB", "GB", "TB", "PB", "EB"]), Some(number))
 }
 
 /// Returns a rate without its unit of time. Only a rate below 10 has a fraction.
 pub(crate) fn rate(number: f64) -> Figure {
     match number {
         ..=0.0 => exact(0),
-        ..0.095 => Figure(format!("{:.2}", number.max(0.01))),
-        ..9.95 => Figure(format!("{number:.1}")),
+        ..0.095 => Figure(format!("{:.2}", number.max(0.01)), None),
+        ..9.95 => Figure(format!("{number:.1}"), None),
         _ => count(number.round() as i64),
     }
 }
 
-fn scaled(mut number: f64, units: &[&str; 7]) -> Figure {
+fn scaled(mut number: f64, units: &[&str; 7]) -> String {
     let mut unit = 0;
     while number.abs() >= 999.95 && unit < 6 {
         (number, unit) = (number / 1000.0, unit + 1);
     }
-    Figure(format!("{number:.1} {}", units[unit]))
+    format!("{number:.1} {}", units[unit])
 }
 
 /// Returns a length of time in at most two units: `2 h 10 min`.
@@ -101,14 +103,17 @@ pub(crate) fn span_ms(ms: i64) -> Figure {
         _ if unit == "d" => format!("{large} {unit} {small} {next}"),
         _ => format!("{large} {unit} {small:02} {next}"),
     };
-    Figure(match seconds {
-        _ if ms <= 0 => "0 s".to_owned(),
-        0 => format!("{ms} ms"),
-        ..60 => format!("{seconds} s"),
-        60..3600 => two(seconds / 60, "min", seconds % 60, "s"),
-        3600..172_800 => two(seconds / 3600, "h", seconds / 60 % 60, "min"),
-        _ => two(seconds / 86_400, "d", seconds / 3600 % 24, "h"),
-    })
+    Figure(
+        match seconds {
+            _ if ms <= 0 => "0 s".to_owned(),
+            0 => format!("{ms} ms"),
+            ..60 => format!("{seconds} s"),
+            60..3600 => two(seconds / 60, "min", seconds % 60, "s"),
+            3600..172_800 => two(seconds / 3600, "h", seconds / 60 % 60, "min"),
+            _ => two(seconds / 86_400, "d", seconds / 3600 % 24, "h"),
+        },
+        None,
+    )
 }
 
 /// Returns a short length of time: `4.1 ms`.
@@ -118,12 +123,12 @@ pub(crate) fn latency_ms(ms: f64) -> Figure {
 
 /// Returns a time in UTC: `23 Dec 02:57:17.204`.
 pub(crate) fn time(at: WallClock) -> Figure {
-    Figure(format!("{}.{:03}", second(at), at.0.rem_euclid(1000)))
+    Figure(format!("{}.{:03}", second(at), at.0.rem_euclid(1000)), None)
 }
 
 /// Returns a time in UTC without its milliseconds.
 pub(crate) fn second(at: WallClock) -> Figure {
-    Figure(within_cycle(at).strftime("%-d %b %H:%M:%S").to_string())
+    Figure(within_cycle(at).strftime("%-d %b %H:%M:%S").to_string(), None)
 }
 
 /// Returns the year in UTC.

@@ -8,6 +8,11 @@ use std::cmp::Ordering;
 /// Rows of one page of a list.
 const ROWS_MAX: usize = 50;
 
+/// Returns whether the request is for the page's list as a CSV file, which has all rows.
+pub(crate) fn is_download(place: &PageAddress) -> bool {
+    place.parameter("download") == "csv"
+}
+
 /// The heading of a column.
 #[derive(Clone, Copy)]
 pub(crate) struct Column {
@@ -101,7 +106,7 @@ fn choose(place: &PageAddress, rows: &[&dyn Row], default_sort: &str) -> (Vec<us
     let name = |position: usize| rows[found[position].1].name();
     let after = place.query.get("after").and_then(|after| (0..found.len()).find(|&position| name(position) == after));
     let first = after.map_or(0, |position| position + 1);
-    let end = found.len().min(first + ROWS_MAX);
+    let end = if is_download(place) { found.len() } else { found.len().min(first + ROWS_MAX) };
     let previous = (first > 0).then(|| first.checked_sub(ROWS_MAX + 1).map_or("", name).to_owned());
     let next = (end < found.len()).then(|| name(end - 1).to_owned());
     let range = Range { total: rows.len(), found: found.len(), first, previous, next };
@@ -130,7 +135,7 @@ pub(crate) fn bar(place: &PageAddress, range: &Range, placeholder: &str, extra: 
     }
 }
 
-/// Renders the position in a list, and the links to its other pages.
+/// Renders the position in a list, the links to its other pages, and its download.
 pub(crate) fn pager(place: &PageAddress, range: &Range) -> Markup {
     let figure = |number: usize| exact(number as i64);
     html! {
@@ -140,11 +145,12 @@ pub(crate) fn pager(place: &PageAddress, range: &Range) -> Markup {
             } @else if range.found < range.total { small { (figure(range.found)) " of " (figure(range.total)) } }
             @if let Some(after) = &range.previous { " " a.link rel="prev" href=(place.with(&[("after", after)])) { "Previous" } }
             @if let Some(after) = &range.next { " " a.link rel="next" href=(place.with(&[("after", after)])) { "Next" } }
+            @if range.found > 0 { " " a.link href=(place.with(&[("after", ""), ("download", "csv")])) { "Download CSV" } }
         }
     }
 }
 
-/// Renders a table whose headings sort it.
+/// Renders the list of a page: a table whose headings sort it, and which can be downloaded.
 pub(crate) fn table(place: &PageAddress, columns: &[Column], default_sort: &str, rows: Markup) -> Markup {
     let (sort, is_descending) = order(place, default_sort);
     let heading = |column: &Column| {
@@ -160,12 +166,12 @@ pub(crate) fn table(place: &PageAddress, columns: &[Column], default_sort: &str,
     };
     let head =
         html! { @for column in columns { @if column.sort.is_empty() { (fixed(column)) } @else { (heading(column)) } } };
-    framed(&head, rows)
+    html! { div.table { table data-list { (content(&head, rows)) } } }
 }
 
 /// Renders a table in the order of its rows.
 pub(crate) fn plain(columns: &[Column], rows: Markup) -> Markup {
-    framed(&html! { @for column in columns { (fixed(column)) } }, rows)
+    html! { div.table { table { (content(&html! { @for column in columns { (fixed(column)) } }, rows)) } } }
 }
 
 fn fixed(column: &Column) -> Markup {
@@ -173,8 +179,8 @@ fn fixed(column: &Column) -> Markup {
 }
 
 #[expect(clippy::needless_pass_by_value, reason = "callers pass the result of html!")]
-fn framed(head: &Markup, rows: Markup) -> Markup {
-    html! { div.table { table { thead { tr { (head) } } tbody { (rows) } } } }
+fn content(head: &Markup, rows: Markup) -> Markup {
+    html! { thead { tr { (head) } } tbody { (rows) } }
 }
 
 #[cfg(test)]

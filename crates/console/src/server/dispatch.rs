@@ -157,7 +157,7 @@ impl Site {
 
     fn finish(&self, cx: &PageContext, outcome: Outcome) -> Response {
         let is_action = cx.request.method() == Method::POST;
-        let page = match outcome {
+        let page = match outcome.map(|answer| answer.or_its_list(&cx.place)) {
             // A refresh would send a GET to the address of the action.
             Ok(Answer::Page(page)) if is_action => page.still(),
             Ok(Answer::Page(page)) => page,

@@ -1,4 +1,6 @@
 //! The requests of the pages to a schema registry, with the console's login.
+//!
+//! They list, check, register and delete. The schemas of records come from the client in `ottla_schema`, which only finds schemas.
 
 use super::service::{Call, Kind, Service, ServiceError, items, text};
 use ottla_host::Host;
@@ -13,6 +15,14 @@ pub(crate) const KIND: Kind =
 /// Returns the request that adds a schema to a subject.
 pub(crate) fn registration(subject: &str, schema: &Schema) -> Call {
     Call::new(Method::POST, "/subjects/*/versions", &[subject]).with(json!(schema))
+}
+
+/// Returns the request for the soft deletion of a version, or of the whole subject.
+pub(crate) fn deletion(subject: &str, version: Option<i32>) -> Call {
+    match version {
+        Some(number) => Call::new(Method::DELETE, "/subjects/*/versions/*", &[subject, &number.to_string()]),
+        None => Call::new(Method::DELETE, "/subjects/*", &[subject]),
+    }
 }
 
 /// The nodes of one registry.

@@ -1,6 +1,7 @@
 //! What a handler returns: a page, another address, a file, or a problem.
 
 use crate::cluster::ViewError;
+use crate::parts::{PageAddress, export, table};
 use bytes::Bytes;
 use maud::Markup;
 use ottla_client::{ConnectError, RequestError};
@@ -66,6 +67,13 @@ impl Answer {
 
     pub(crate) fn download(name: impl Into<String>, bytes: impl Into<Bytes>) -> Answer {
         Answer::Download { name: name.into(), bytes: bytes.into() }
+    }
+
+    /// Returns the list of a page as a file if the request asks for that.
+    pub(crate) fn or_its_list(self, place: &PageAddress) -> Answer {
+        let Answer::Page(page) = &self else { return self };
+        let csv = table::is_download(place).then(|| export::list_as_csv(&page.body)).flatten();
+        csv.map(|csv| Answer::download(format!("{}.csv", page.title), csv)).unwrap_or(self)
     }
 }
 

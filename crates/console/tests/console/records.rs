@@ -5,8 +5,10 @@ use crate::site::{Got, Site};
 use ottla_client::consume::ReadRange;
 use ottla_client::{NewRecord, Topic, TopicPartition, partition_of_key};
 use ottla_net::http::{Method, escape, request};
+use ottla_search::display::Masks;
+use ottla_search::{Found, Limits, Query, Searches};
 use ottla_testing::Broker;
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
 
 type Stored = (Option<Vec<u8>>, Option<Vec<u8>>, Vec<String>);
 
@@ -33,7 +35,7 @@ fn record<'a>(topic: &'a str, value: &'a [u8]) -> NewRecord<'a, &'a [u8], &'a [u
     NewRecord::to(topic).key(b"k".as_slice()).value(value)
 }
 
-async fn stored(site: &Site, topic: &str) -> Vec<Stored> {
+pub(crate) async fn stored(site: &Site, topic: &str) -> Vec<Stored> {
     let range = ReadRange { offsets: 0..i64::MAX, bytes_max: 1 << 20, is_committed: true };
     let mut all = Vec::new();
     for batch in site.client.read_range(&TopicPartition::new(topic, 0), &range).await.unwrap() {
@@ -92,13 +94,106 @@ async fn each_start_finds_its_records_once_and_in_order() {
 }
 
 #[tokio::test]
-async fn key_is_looked_for_in_its_own_partition_unless_all_are_asked_for() {
+async fn key_is_looked_for_in_the_other_partitions_if_its_likely_one_has_no_hit() {
     let site = Site::start().await;
-    create(&site, "orders", 2).await;
-    let own = partition_of_key(b"k", 2).unwrap();
-    write(&site, record("orders", br#"{"id":"order-1"}"#).partition(1 - own)).await;
-    assert!(site.get("/topics/orders/records?key=k").await.words().contains(&format!("belongs to partition {own}")));
-    assert_eq!((found(&site, "key=k").await, found(&site, "key=k&partitions=all").await), (vec![], vec![1]));
+    create(&site, "orders", 3).await;
+    let own = partition_of_key(b"k", 3).unwrap();
+    write(&site, record("orders", br#"{"id":"order-1"}"#).partition((own + 1) % 3)).await;
+    let words = site.get("/topics/orders/records?key=k").await.words();
+    assert!(
+        words.contains(&format!("Nothing in partition {own}")) && words.contains("1 of 1 records searched, 1 found")
+    );
+    assert!(site.get("/topics/orders/download?key=k").await.text.contains("order-1"));
+    assert!(found(&site, "key=k&partitions=key").await.is_empty());
+    write(&site, record("orders", br#"{"id":"order-2"}"#)).await;
+    assert_eq!(found(&site, "key=k").await, [2]);
+    assert_eq!(found(&site, "key=k&partitions=all").await, [2, 1]);
+    assert_eq!(found(&site, "key=k&filter=order-1").await, [1]);
+    assert_eq!(numbers(&site.get("/topics/orders/records?key=k&follow=true").await), [2, 1]);
+}
+
+#[tokio::test]
+async fn search_for_a_key_that_is_continued_after_each_window_reaches_the_other_partitions() {
+    let site = Site::start().await;
+    orders(&site, 13_000).await;
+    let own = partition_of_key(b"k", 3).unwrap();
+    write(&site, record("orders", b"lost").partition((own + 1) % 3).timestamp(1)).await;
+    let searches = Searches::new(site.host.clone(), Masks::default(), None);
+    let mut query = Query { topic: "orders".into(), key: Some("k".into()), ..Query::default() };
+    let mut parts: Vec<Found> = Vec::new();
+    while parts.last().is_none_or(|found| !found.rest.is_empty()) {
+        query.rest = parts.last().map(|found| found.rest.clone());
+        parts.push(searches.find(&site.client, &query, Limits { hits: 9, time: Duration::ZERO }).await.unwrap());
+    }
+    assert!(!parts[0].is_widened && parts[0].total == 13_001, "{:?}", parts[0]);
+    assert_eq!(parts.iter().map(|found| found.searched).sum::<i64>(), 13_001);
+    assert_eq!(parts.iter().map(|found| found.hits.len()).sum::<usize>(), 1);
+}
+
+#[tokio::test]
+async fn cells_of_the_list_are_found_when_they_are_pasted() {
+    let site = Site::start().await;
+    create(&site, "t", 4).await;
+    let long = "ö".repeat(300);
+    let texts = ["{\n \"city\": \"K\\u00f6ln\"}", "a\u{202e}b\n", "offset=5 <b>", "offset > 5", "", &long];
+    let contents = texts.map(str::as_bytes).into_iter().chain([&b"\xca\xfe"[..], b"\0\0\x01\0", b"\x81\xa1n\x07"]);
+    for (partition, content) in (0..4).cycle().zip(contents) {
+        write(&site, NewRecord::to("t").key(content).value(content).partition(partition)).await;
+    }
+    let list = site.get("/topics/t/records").await.text;
+    assert_eq!(list.matches("<details class=\"record\">").count(), 9);
+    for row in list.split("<details class=\"record\">").skip(1) {
+        let address = row.split("data-from=\"").nth(1).unwrap().split('"').next().unwrap();
+        for (field, start, end) in [("key", "\"key\">", "<span class=\"format"), ("filter", "\"mono\">", "</summary>")]
+        {
+            let cell = format!("<b>{}", row.split(start).nth(1).unwrap().split(end).next().unwrap());
+            let pasted = Got { status: 200, headers: Default::default(), text: cell }.words();
+            let hits = site.get(&format!("/topics/t/records?{field}={}", escape(&pasted))).await;
+            assert!(hits.text.contains(address), "{field} {pasted}: {}", hits.words());
+        }
+    }
+}
+
+#[tokio::test]
+async fn filter_that_only_looks_like_an_expression_gets_a_hint() {
+    let site = Site::start().await;
+    create(&site, "t", 1).await;
+    for (search, hint) in [
+        ("filter=value.a+%3D+1", "searched as plain text: write == to compare"),
+        ("filter=amount+%3E+900", "write value.amount > 900"),
+        ("key=x&key_format=long", "x is not a 64-bit integer"),
+    ] {
+        let words = site.get(&format!("/topics/t/records?{search}")).await.words();
+        assert!(words.contains(hint), "{words}");
+    }
+}
+
+#[tokio::test]
+async fn downloads_and_copies_keep_all_digits_and_run_no_formula() {
+    let site = Site::with(&[], &[("ottla.console.mask", "t:value.card")]).await;
+    create(&site, "t", 1).await;
+    let numbers = r#""a":1.10,"b":1e400,"c":12345678901234567890123"#;
+    let value = format!(r#"{{{numbers},"card":1}}"#);
+    write(&site, record("t", value.as_bytes()).key(b"=1+1".as_slice()).timestamp(1_700_000_000_000)).await;
+    for path in ["records", "download", "records/0/0/value/text"] {
+        let text = site.get(&format!("/topics/t/{path}")).await.text.replace("&quot;", "\"");
+        assert!(text.contains(&format!(r#"{numbers},"card":"••••""#)), "{text}");
+    }
+    let csv = site.get("/topics/t/download?as=csv").await.text;
+    let row = format!(r#""2023-11-14T22:13:20.000Z",0,0,"'=1+1","text","{{{}"#, numbers.replace('"', "\"\""));
+    assert!(csv.starts_with("\u{feff}\"time\",") && csv.lines().nth(1).unwrap().starts_with(&row), "{csv}");
+}
+
+#[tokio::test]
+async fn list_of_a_page_is_downloaded_with_all_its_rows() {
+    let site = Site::start().await;
+    create(&site, "t", 60).await;
+    let page = site.until("/topics/t/partitions", "of 60").await;
+    assert!(page.text.contains("/topics/t/partitions?download=csv"));
+    let got = site.get("/topics/t/partitions?download=csv&sort=-partition").await;
+    let lines: Vec<&str> = got.text.lines().collect();
+    assert!(got.header("content-disposition").ends_with(".csv") && lines.len() == 61, "{}", got.text);
+    assert!(lines[0].starts_with("\u{feff}\"Partition\",") && lines[1].starts_with("59,"), "{}", got.text);
 }
 
 #[tokio::test]
@@ -142,10 +237,8 @@ async fn wrong_search_keeps_its_form_and_names_the_remedy() {
     let site = Site::start().await;
     create(&site, "orders", 1).await;
     let cases = [
-        ("filter=value.a+%3D+1", "write == to compare"),
         ("from=time&at=noon", "Give the time as"),
         ("partition=4", "Its last one is 0"),
-        ("key=x&key_format=long", "x is not a 64-bit integer"),
         ("rest=0.7fffffffffffffff.9", "Begin the search again"),
     ];
     for (search, remedy) in cases {
@@ -268,6 +361,8 @@ async fn masked_values_are_on_no_page_and_stay_in_topics_with_the_same_mask() {
         "records?value_format=bytes",
         "records/0/0",
         "records/0/0/value",
+        "records/0/0/value/text",
+        "download?as=csv",
         "download",
         "send-again",
     ] {

@@ -110,7 +110,11 @@ impl Got {
         let mut text = String::new();
         for (tag, after) in self.text.split('<').filter_map(|part| part.split_once('>')) {
             let name = tag.trim_start_matches('/').split(' ').next().unwrap_or_default();
-            text.push_str(if ["a", "b", "i", "small", "span", "mark", "code"].contains(&name) { "" } else { " " });
+            text.push_str(if ["a", "b", "i", "small", "span", "mark", "code", "data"].contains(&name) {
+                ""
+            } else {
+                " "
+            });
             text.push_str(after);
         }
         let text = text.split_whitespace().collect::<Vec<_>>().join(" ");

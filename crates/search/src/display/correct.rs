@@ -1,10 +1,11 @@
 //! Changes one field of a key or value, and keeps all else as it is stored.
 
-use super::decode::{Decoder, Payload, TREE_BYTES_MAX};
+use super::decode::{Decoder, Payload};
 use super::format::Format;
 use super::record::RawRecord;
-use super::{avro, json, protobuf};
+use crate::compose::{avro_field, protobuf_field};
 use crate::error::InputError;
+use crate::value::json;
 use ottla_client::data::Part;
 use serde_json::Value;
 use std::ops::Range;
@@ -35,9 +36,9 @@ pub(crate) fn correct(
     let (place, new) = match decoder.payload(record, part) {
         Some((_, Ok((payload, bytes)))) => {
             let (place, new) = match payload {
-                Payload::Avro(schema) => avro::replacement(schema, bytes, path, typed),
+                Payload::Avro(schema) => avro_field::replacement(schema, bytes, path, typed),
                 Payload::Protobuf(message) => {
-                    protobuf::replaced(message, bytes, path, typed).map(|new| (0..bytes.len(), new))
+                    protobuf_field::replaced(message, bytes, path, typed).map(|new| (0..bytes.len(), new))
                 }
                 Payload::Json => in_json(bytes, path, typed),
             }
@@ -60,7 +61,7 @@ pub(crate) fn correct(
 
 /// A string stays a string, unless the typed value is `null`. Anything else takes JSON, or text as a string.
 fn in_json(bytes: &[u8], path: &[&str], typed: &str) -> Result<(Range<usize>, Vec<u8>), &'static str> {
-    let is_json = |text: &&str| text.len() <= TREE_BYTES_MAX && serde_json::from_str::<Value>(text).is_ok();
+    let is_json = |text: &&str| json::read(text).is_ok();
     let text = std::str::from_utf8(bytes).ok().filter(is_json).ok_or("it is not JSON and names no schema")?;
     let place = json::locate(text, path).ok_or("it has no such field")?;
     let is_string = text[place.clone()].starts_with('"') && typed.trim() != "null" || !is_json(&typed);

@@ -1,21 +1,21 @@
 //! Detects the format of a key or value and decodes it. Everything that leaves this file is masked.
 
 use super::format::Format;
+use super::line::without_escapes;
 use super::mask::Mask;
 use super::record::{Body, Hit, MASKED, RawRecord, Shown};
-use super::{avro, internal, members, protobuf, workers};
+use super::{internal, workers};
+use crate::value::{Audience, Tree, avro, json, members, message_pack, protobuf};
 use ottla_client::data::Part;
 use ottla_schema::avro::AvroSchema;
 use ottla_schema::client::{CacheError, ClientError, KnownSchemas, SchemaId, read_message_path};
 use ottla_schema::protobuf::message_at;
-use ottla_schema::value::{Codec, read_protobuf_fields};
+use ottla_schema::value::Codec;
+use ottla_wire::batch::Header;
 use prost_reflect::MessageDescriptor;
-use serde_json::Value;
 use std::borrow::Cow;
 use std::cell::RefCell;
 
-/// Larger keys and values are shown as text or bytes, because a tree can take fifty times their memory.
-pub(super) const TREE_BYTES_MAX: usize = 2 << 20;
 /// The most schemas that one pass over some records asks for.
 const MISSING_MAX: usize = 16;
 
@@ -24,6 +24,7 @@ pub(crate) struct Decoder<'d> {
     pub(crate) topic: &'d str,
     pub(crate) key_format: Format,
     pub(crate) value_format: Format,
+    pub(crate) audience: Audience,
     pub(crate) mask: &'d Mask,
     /// None if there is no registry.
     pub(crate) schemas: Option<&'d KnownSchemas>,
@@ -36,6 +37,7 @@ pub(crate) struct Decoder<'d> {
 pub(crate) struct Decoded<'a> {
     pub(crate) content: Content<'a>,
     format: Cow<'static, str>,
+    has_schema: bool,
     remark: Option<String>,
 }
 
@@ -44,7 +46,7 @@ pub(crate) struct Decoded<'a> {
 pub(crate) enum Content<'a> {
     Null,
     /// Fields or a number, with the stored text if that is JSON and nothing in it is masked.
-    Tree(Value, Option<&'a str>),
+    Tree(Tree, Option<&'a str>),
     Text(&'a str),
     Bytes(&'a [u8]),
     Masked,
@@ -71,7 +73,7 @@ impl<'d> Decoder<'d> {
     pub(crate) fn is_literal(&self, record: &RawRecord<'_>, part: Part) -> bool {
         let bytes = record.part(part).unwrap_or_default();
         // Schema ids, the records of internal topics, numbers and Protobuf are detected only if they begin with one of these bytes.
-        let is_binary = matches!(bytes.first(), Some(..b' ' | 0xff));
+        let is_binary = matches!(bytes.first(), Some(..b' ' | 0xff)) || self.may_be_message_pack(bytes);
         matches!(self.format(part), Format::Detect | Format::Json | Format::Text)
             && !is_binary
             && !self.mask.touches(part)
@@ -80,9 +82,14 @@ impl<'d> Decoder<'d> {
             && record.schema_header(part).is_none()
     }
 
+    /// A program gets MessagePack as bytes unless it chooses the format.
+    fn may_be_message_pack(&self, bytes: &[u8]) -> bool {
+        self.audience == Audience::People && message_pack::begins_as_record(bytes)
+    }
+
     /// Returns these members of a value that is a plain JSON object. For any other value, the caller must use `decode`.
-    pub(crate) fn members(&self, record: &RawRecord<'_>, names: &[String]) -> Option<Value> {
-        let bytes = record.value.filter(|bytes| bytes.len() <= TREE_BYTES_MAX)?;
+    pub(crate) fn members(&self, record: &RawRecord<'_>, names: &[String]) -> Option<Tree> {
+        let bytes = record.value.filter(|bytes| bytes.len() <= json::BYTES_MAX)?;
         if self.value_format == Format::Text || !self.is_literal(record, Part::Value) {
             return None;
         }
@@ -98,14 +105,25 @@ impl<'d> Decoder<'d> {
     /// Decodes and masks a whole record.
     pub(crate) fn hit(&self, record: &RawRecord<'_>) -> Hit {
         let RawRecord { partition, offset, timestamp, .. } = *record;
-        let [key, value] = [Part::Key, Part::Value]
-            .map(|part| self.decode(record, part).into_shown(record.part(part).map_or(0, <[u8]>::len)));
-        let headers = record.headers().map(|header| {
-            let body = header.value.map_or(Body::Null, Body::of);
-            let name = String::from_utf8_lossy(header.key).into_owned();
-            (name, if self.mask.hides_header(header.key) { Body::Masked } else { body })
+        let [key, value] = [Part::Key, Part::Value].map(|part| {
+            let Decoded { content, format, has_schema, remark } = self.decode(record, part);
+            let size = record.part(part).map_or(0, <[u8]>::len);
+            Shown { body: content.into_body(self.audience), format: format.into_owned(), has_schema, size, remark }
         });
-        Hit { partition, offset, timestamp, key, value, headers: headers.collect() }
+        let headers = record.headers().map(|header| self.shown_header(header)).collect();
+        Hit { partition, offset, timestamp, key, value, headers }
+    }
+
+    /// Returns the key or the value as a page shows it.
+    pub(crate) fn body(&self, record: &RawRecord<'_>, part: Part) -> Body {
+        self.decode(record, part).content.into_body(self.audience)
+    }
+
+    /// Returns the name and the value of a header as a page shows them.
+    pub(crate) fn shown_header(&self, header: Header<'_>) -> (String, Body) {
+        let body =
+            if self.mask.hides_header(header.key) { Body::Masked } else { header.value.map_or(Body::Null, Body::of) };
+        (String::from_utf8_lossy(header.key).into_owned(), body)
     }
 
     /// Returns the value of a header as a filter may see it.
@@ -127,19 +145,17 @@ impl<'d> Decoder<'d> {
             };
         }
         // A mask names fields. In any format without names, those fields could be anywhere, so all is hidden.
-        let Decoded { content, format, remark } = self.detect(record, part, bytes);
+        let Decoded { content, format, has_schema, remark } = self.detect(record, part, bytes);
         let content = match if has_secrets { workers::without_secrets(content) } else { content } {
-            Content::Tree(mut tree, _)
-                if (tree.is_object() || tree.is_array()) && format != Format::Protobuf.label() =>
-            {
+            Content::Tree(mut tree, _) if tree.has_parts() && format != Format::Protobuf.label() => {
                 self.mask.apply(part, &mut tree);
-                if tree == MASKED { Content::Masked } else { Content::Tree(tree, None) }
+                if tree.as_str() == Some(MASKED) { Content::Masked } else { Content::Tree(tree, None) }
             }
             Content::Tree(..) | Content::Null | Content::Text(_) | Content::Bytes(_) | Content::Masked => {
                 Content::Masked
             }
         };
-        Decoded { content, format, remark }
+        Decoded { content, format, has_schema, remark }
     }
 
     fn detect<'a>(&self, record: &RawRecord<'a>, part: Part, bytes: &'a [u8]) -> Decoded<'a> {
@@ -147,13 +163,15 @@ impl<'d> Decoder<'d> {
             return Decoded::new(Content::Tree(tree, None), name);
         }
         let remark = match self.with_schema(record, part) {
-            Some(Ok(decoded)) => return decoded,
+            Some(Ok(decoded)) => return Decoded { has_schema: true, ..decoded },
             Some(Err(remark)) => Some(remark),
             None => None,
         };
-        let guessed = guess(bytes);
+        let packed = self.may_be_message_pack(bytes).then(|| read_as(Format::MessagePack, bytes));
+        let guessed = packed.flatten().unwrap_or_else(|| guess(bytes));
         // Most numbers of 8 bytes begin as a schema id does.
-        Decoded { remark: remark.filter(|_| guessed.format != Format::Long.label()), ..guessed }
+        let remark = remark.filter(|_| guessed.format != Format::Long.label());
+        Decoded { has_schema: remark.is_some() && bytes.starts_with(&[0]), remark, ..guessed }
     }
 
     fn with_schema<'a>(&self, record: &RawRecord<'a>, part: Part) -> Option<Result<Decoded<'a>, String>> {
@@ -165,8 +183,8 @@ impl<'d> Decoder<'d> {
         let read = framed.and_then(|(payload, bytes)| {
             let tree = |tree| Content::Tree(tree, None);
             let (language, content) = match payload {
-                Payload::Avro(schema) => ("Avro", avro::read(schema, bytes).map(tree)),
-                Payload::Protobuf(message) => ("Protobuf", read_protobuf_fields(message, bytes).ok().map(tree)),
+                Payload::Avro(schema) => ("Avro", avro::read(schema, bytes, self.audience).map(tree)),
+                Payload::Protobuf(message) => ("Protobuf", protobuf::read(&message, bytes, self.audience).map(tree)),
                 Payload::Json => ("JSON", read_as(Format::Json, bytes).map(|decoded| decoded.content)),
             };
             Ok(Decoded::new(content.ok_or("its bytes do not follow that schema")?, format!("{language}, {name}")))
@@ -184,7 +202,7 @@ impl<'d> Decoder<'d> {
         let (bytes, header) = (record.part(part)?, record.schema_header(part));
         let mut frame = header.unwrap_or(bytes);
         let id = SchemaId::read(&mut frame).ok().filter(|id| !matches!(id, SchemaId::Number(..=0)))?;
-        if bytes.len() > TREE_BYTES_MAX {
+        if bytes.len() > json::BYTES_MAX {
             return Some((id, Err("it is too large to be decoded".to_owned())));
         }
         let payload = self.schema(id).and_then(|schema| match schema {
@@ -218,7 +236,7 @@ impl<'d> Decoder<'d> {
 
 impl<'a> Decoded<'a> {
     fn new(content: Content<'a>, format: impl Into<Cow<'static, str>>) -> Decoded<'a> {
-        Decoded { content, format: format.into(), remark: None }
+        Decoded { content, format: format.into(), has_schema: false, remark: None }
     }
 
     /// Returns the content as one text, as `keyAsText` and `valueAsText` have it.
@@ -226,25 +244,26 @@ impl<'a> Decoded<'a> {
         Some(match &self.content {
             Content::Null => return None,
             Content::Tree(_, Some(text)) | Content::Text(text) => Cow::Borrowed(*text),
-            Content::Tree(Value::String(text), None) => Cow::Borrowed(text),
-            Content::Tree(tree, None) => tree.to_string().into(),
+            Content::Tree(tree, None) => tree.as_str().map_or_else(|| tree.to_string().into(), Cow::Borrowed),
             Content::Bytes(bytes) => String::from_utf8_lossy(bytes),
             Content::Masked => MASKED.into(),
         })
     }
+}
 
-    fn into_shown(self, size: usize) -> Shown {
-        let body = match self.content {
+impl Content<'_> {
+    fn into_body(self, audience: Audience) -> Body {
+        match self {
             Content::Null => Body::Null,
-            // The stored text keeps what a tree loses: the digits of long numbers, and names that repeat.
+            Content::Tree(_, Some(text)) if audience == Audience::People => Body::Json(without_escapes(text)),
             Content::Tree(_, Some(text)) => Body::Json(text.to_owned()),
-            Content::Tree(Value::String(text), None) => Body::Text(text),
-            Content::Tree(tree, None) => Body::Json(tree.to_string()),
+            Content::Tree(tree, None) => {
+                tree.as_str().map_or_else(|| Body::Json(tree.to_string()), |text| Body::Text(text.to_owned()))
+            }
             Content::Text(text) => Body::Text(text.to_owned()),
             Content::Bytes(bytes) => Body::Bytes(bytes.to_vec()),
             Content::Masked => Body::Masked,
-        };
-        Shown { body, format: self.format.into_owned(), size, remark: self.remark }
+        }
     }
 }
 
@@ -266,16 +285,17 @@ fn guess(bytes: &[u8]) -> Decoded<'_> {
 
 fn read_as(format: Format, bytes: &[u8]) -> Option<Decoded<'_>> {
     let content = match format {
-        Format::Json | Format::Protobuf if bytes.len() > TREE_BYTES_MAX => return None,
+        Format::Json | Format::Protobuf | Format::MessagePack if bytes.len() > json::BYTES_MAX => return None,
         Format::Json => {
             let text = std::str::from_utf8(bytes).ok()?;
-            Content::Tree(serde_json::from_str(text).ok()?, Some(text))
+            Content::Tree(json::read(text).ok()?, Some(text))
         }
         Format::Text => Content::Text(std::str::from_utf8(bytes).ok()?),
-        Format::Int => Content::Tree(i32::from_be_bytes(bytes.try_into().ok()?).into(), None),
+        Format::Int => Content::Tree(i64::from(i32::from_be_bytes(bytes.try_into().ok()?)).into(), None),
         Format::Long => Content::Tree(i64::from_be_bytes(bytes.try_into().ok()?).into(), None),
-        Format::Double => Content::Tree(super::json::float(f64::from_be_bytes(bytes.try_into().ok()?)), None),
+        Format::Double => Content::Tree(Tree::float(f64::from_be_bytes(bytes.try_into().ok()?)), None),
         Format::Protobuf => Content::Tree(protobuf::read_without_schema(bytes)?, None),
+        Format::MessagePack => Content::Tree(message_pack::read(bytes)?, None),
         Format::Detect | Format::Bytes => Content::Bytes(bytes),
     };
     Some(Decoded::new(content, format.label()))

@@ -1,6 +1,8 @@
 //! The formats that a person can choose for keys and values.
 
 use crate::error::InputError;
+use crate::value::{json, message_pack};
+use serde::de::IgnoredAny;
 
 /// How bytes are read.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -20,13 +22,15 @@ pub enum Format {
     Double,
     /// Protobuf without a schema.
     Protobuf,
+    /// MessagePack.
+    MessagePack,
     /// Hexadecimal bytes.
     Bytes,
 }
 
 impl Format {
     /// Each format with its name in a URL and its label.
-    pub const ALL: [(Format, &str, &str); 8] = [
+    pub const ALL: [(Format, &str, &str); 9] = [
         (Format::Detect, "", "detected"),
         (Format::Json, "json", "JSON"),
         (Format::Text, "text", "text"),
@@ -34,6 +38,7 @@ impl Format {
         (Format::Long, "long", "64-bit integer"),
         (Format::Double, "double", "64-bit float"),
         (Format::Protobuf, "protobuf", "Protobuf without schema"),
+        (Format::MessagePack, "msgpack", "MessagePack"),
         (Format::Bytes, "bytes", "bytes"),
     ];
 
@@ -48,18 +53,28 @@ impl Format {
         Format::ALL.iter().find(|(format, ..)| *format == self).map_or("", |(.., label)| label)
     }
 
-    /// Returns the bytes of a key or value that a person has typed. Bytes and Protobuf are typed in hexadecimal.
+    /// Returns the bytes of a key or value that a person has typed. Bytes and Protobuf are typed in hexadecimal,
+    /// and MessagePack as JSON.
     pub fn encode(self, typed: &str) -> Result<Vec<u8>, InputError> {
         let word = typed.trim();
         let bytes = match self {
             Format::Detect | Format::Text => Some(typed.into()),
-            Format::Json => match serde_json::from_str::<serde_json::Value>(typed) {
-                Ok(_) => Some(typed.into()),
-                Err(error) => return Err(InputError::NotJson(error.to_string())),
-            },
+            Format::Json => {
+                serde_json::from_str::<IgnoredAny>(typed).map_err(|error| InputError::NotJson(error.to_string()))?;
+                Some(typed.into())
+            }
+            Format::MessagePack => {
+                let tree = json::read(typed).map_err(InputError::NotJson)?;
+                let too_large = |number| InputError::NotNumber { typed: format!("{number}"), kind: "64-bit number" };
+                return message_pack::write(&tree).map_err(too_large);
+            }
             Format::Int => word.parse().ok().map(|number: i32| number.to_be_bytes().into()),
             Format::Long => word.parse().ok().map(|number: i64| number.to_be_bytes().into()),
-            Format::Double => word.parse().ok().map(|number: f64| number.to_be_bytes().into()),
+            Format::Double => {
+                // A number that is too large would become infinite.
+                let fits = |number: &f64| number.is_finite() || !word.contains(char::is_numeric);
+                word.parse().ok().filter(fits).map(|number| number.to_be_bytes().into())
+            }
             Format::Protobuf | Format::Bytes => {
                 return from_hex(word).ok_or(InputError::NotHexadecimal);
             }

@@ -2,9 +2,9 @@
 
 use super::record::MASKED;
 use crate::error::InputError;
+use crate::value::Tree;
 use ottla_client::data::Part;
 use regex_lite::Regex;
-use serde_json::Value;
 
 /// All rules of a cluster.
 #[derive(Clone, Debug, Default)]
@@ -86,7 +86,7 @@ impl Mask {
     }
 
     /// Replaces the hidden fields of a key or value.
-    pub(super) fn apply(&self, part: Part, tree: &mut Value) {
+    pub(super) fn apply(&self, part: Part, tree: &mut Tree) {
         for hidden in &self.0 {
             match hidden {
                 Hidden::Field(own, path) if *own == part => hide(tree, path),
@@ -97,10 +97,10 @@ impl Mask {
 }
 
 /// The decoders limit the depth of a tree, and so that of this recursion.
-fn hide(tree: &mut Value, path: &[String]) {
+fn hide(tree: &mut Tree, path: &[String]) {
     let Some((step, rest)) = path.split_first() else { return *tree = MASKED.into() };
     match tree {
-        Value::Object(members) => {
+        Tree::Object(members) => {
             for (name, member) in members {
                 // A flattened record has the name `card.number` for the two steps.
                 let steps = name.split('.').count().min(path.len());
@@ -112,7 +112,7 @@ fn hide(tree: &mut Value, path: &[String]) {
                 }
             }
         }
-        Value::Array(items) => {
+        Tree::List(items) => {
             for item in items {
                 hide(item, path);
                 if step == "*" {
@@ -120,8 +120,15 @@ fn hide(tree: &mut Value, path: &[String]) {
                 }
             }
         }
+        Tree::Logical(logical) => {
+            let mut stored = logical.stored.clone();
+            hide(&mut stored, path);
+            if stored != logical.stored {
+                *tree = stored;
+            }
+        }
         // A string may hold JSON that has the field.
-        Value::String(text) if text.contains('{') => *tree = MASKED.into(),
-        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
+        Tree::Text(text) if text.contains('{') => *tree = MASKED.into(),
+        Tree::Null | Tree::Bool(_) | Tree::Number(_) | Tree::Text(_) => {}
     }
 }

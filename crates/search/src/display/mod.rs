@@ -1,22 +1,21 @@
 //! Turns the bytes of a record into what a person reads: detects the format, decodes, and masks.
 
-mod avro;
 mod correct;
 mod decode;
 mod format;
 mod internal;
-pub mod json;
+mod line;
 mod mask;
-mod members;
-mod protobuf;
 mod record;
 #[cfg(test)]
 mod tests;
 mod workers;
 
+pub use crate::value::json::tokens as json_tokens;
 pub(crate) use correct::correct;
 pub(crate) use decode::{Content, Decoder};
 pub use format::Format;
+pub use line::{LINE_BYTES, is_hidden, with_codes};
 pub(crate) use mask::Mask;
 pub use mask::Masks;
 pub(crate) use record::RawRecord;

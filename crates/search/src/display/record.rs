@@ -46,6 +46,8 @@ pub struct Shown {
     pub body: Body,
     /// The format in which it was read.
     pub format: String,
+    /// Whether it begins with the id of a schema, even if that schema cannot be used.
+    pub has_schema: bool,
     /// Its stored size in bytes.
     pub size: usize,
     /// Why it was not read in the format that was chosen, or that it seems to have.

@@ -1,4 +1,5 @@
 use super::{Body, Decoder, Format, Hit, Masks, RawRecord, correct};
+use crate::Audience;
 use ottla_schema::client::{KnownSchemas, SchemaId};
 use ottla_schema::value::Codec;
 use ottla_schema::{Format as Language, Schema};
@@ -31,7 +32,15 @@ fn masks(rules: &str) -> Result<Masks, String> {
 
 fn with<T>(rules: &str, value_format: Format, work: impl FnOnce(Decoder<'_>) -> T) -> T {
     let (mask, missing) = (&masks(rules).unwrap().of("t"), RefCell::default());
-    work(Decoder { topic: "t", key_format: Format::Detect, value_format, mask, schemas: Some(&SCHEMAS), missing })
+    work(Decoder {
+        topic: "t",
+        key_format: Format::Detect,
+        value_format,
+        audience: Audience::People,
+        mask,
+        schemas: Some(&SCHEMAS),
+        missing,
+    })
 }
 
 fn record(value: &[u8]) -> RawRecord<'_> {
@@ -64,8 +73,17 @@ fn field_with_endless_steps_is_refused() {
 
 #[test]
 fn formats_are_detected() {
-    let cases: [(&[u8], &str); 12] = [
+    let cases: [(&[u8], &str); 15] = [
         (br#"{"n":1.10,"big":12345678901234567890123}"#, r#"JSON: {"n":1.10,"big":12345678901234567890123}"#),
+        (
+            br#"[1e400,"K\u00f6ln \ud83d\ude00 a\/b \\u00f6 \u202e\u0022\n"]"#,
+            r#"JSON: [1e400,"Köln 😀 a/b \\u00f6 \u202e\u0022\n"]"#,
+        ),
+        (
+            b"\x83\xa1n\xcf\xff\xff\xff\xff\xff\xff\xff\xff\xa1t\xd6\xff\0\0\0\x01\x07\xc4\x01a",
+            r#"MessagePack: {"n":18446744073709551615,"t":"1970-01-01T00:00:01Z","7":"YQ=="}"#,
+        ),
+        (b"\x81\xa1n\x01\x01", "bytes: Bytes([129, 161, 110, 1, 1])"),
         (b"{broken", "text: {broken"),
         (b"", "text: "),
         (b"a\0b\x1b[31m", "text: a\0b\x1b[31m"),
@@ -107,6 +125,32 @@ fn endless_nesting_and_endless_lists_are_not_followed() {
 }
 
 #[test]
+fn hostile_message_pack_is_shown_as_bytes() {
+    let keys_in_keys = [[0x81; 40].as_slice(), b"\xa1\"", &[0xc0; 40]].concat();
+    let deep = [[0x91; 100_000].as_slice(), &[0]].concat();
+    let long = [b"\xdd\0\x30\0\0".as_slice(), &vec![0; 3 << 20]].concat();
+    for value in [b"\xdd\xff\xff\xff\xff".as_slice(), b"\xdb\xff\xff\xff\xffa", &keys_in_keys, &deep, &long] {
+        assert_eq!(hit("", Format::MessagePack, value).value.remark.unwrap(), "It cannot be read as MessagePack.");
+    }
+}
+
+#[test]
+fn message_pack_is_written_from_json_without_rounding() {
+    let json = r#"{"a":[-1,18446744073709551615,1.0,null,true,"ö"]}"#;
+    assert_eq!(shown("", &Format::MessagePack.encode(json).unwrap()), format!("MessagePack: {json}"));
+    assert!(["18446744073709551616", "1e400"].iter().all(|number| Format::MessagePack.encode(number).is_err()));
+}
+
+#[test]
+fn program_gets_escapes_and_undeclared_message_pack_as_they_are_stored() {
+    let value = |bytes| {
+        with("", Format::Detect, |it| Decoder { audience: Audience::Programs, ..it }.hit(&record(bytes))).value.body
+    };
+    assert_eq!(value(br#"["\u00f6"]"#), Body::Json(r#"["\u00f6"]"#.into()));
+    assert_eq!(value(b"\x81\xa1n\x01"), Body::Bytes(b"\x81\xa1n\x01".into()));
+}
+
+#[test]
 fn committed_offsets_are_decoded() {
     let (key, value) = (b"\0\x01\0\x01g\0\x01t\0\0\0\x02", b"\0\x03\0\0\0\0\0\0\0\x2a\0\0\0\0\0\0\0\0\0\0\0\0\0\x01");
     let record = RawRecord { key: Some(key), ..record(value) };
@@ -120,13 +164,14 @@ fn committed_offsets_are_decoded() {
 
 #[test]
 fn masked_field_is_hidden_in_every_shape_and_format() {
-    let values: [&[u8]; 10] = [
+    let values: [&[u8]; 11] = [
         br#"{"card":{"number":"4111"}}"#,
         br#"[{"Card":[{"number":4111}]}]"#,
         br#"{"card":{"number":"4111"},"card":{"n\u0075mber":"4111"}}"#,
         br#"{"card.number":"4111"}"#,
         br#"{"card":"{\"number\":\"4111\"}"}"#,
         br#"{"card":{"number":"4111""#,
+        b"\x81\xa4card\x81\xa6number\xa44111",
         b"card number 4111",
         b"\0\0\x10\x0f",
         PROTOBUF_ORDER,

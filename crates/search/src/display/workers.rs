@@ -4,9 +4,9 @@
 
 use super::decode::Content;
 use super::record::MASKED;
+use crate::value::Tree;
 use memchr::memmem;
 use ottla_host::secrets::Secrets;
-use serde_json::Value;
 
 /// How a worker begins each value that may hold a secret, and a member that tells it from the records of others.
 const SHAPES: [(&str, &str); 4] = [
@@ -38,24 +38,24 @@ pub fn may_have_secrets(value: &[u8]) -> bool {
 
 /// Returns such a value without all that may be secret.
 pub(super) fn without_secrets(content: Content<'_>) -> Content<'_> {
-    let Content::Tree(Value::Object(mut members), _) = content else { return Content::Masked };
+    let Content::Tree(Tree::Object(mut members), _) = content else { return Content::Masked };
     for (name, member) in &mut members {
         match (name.as_str(), member) {
-            ("properties", Value::Object(config)) => {
+            ("properties", Tree::Object(config)) => {
                 config
                     .iter_mut()
                     .filter(|(name, value)| !is_open(name, value))
                     .for_each(|(_, value)| *value = MASKED.into());
             }
             // A trace may repeat any secret of its connector.
-            ("key" | "trace", member @ Value::String(_)) => *member = MASKED.into(),
+            ("key" | "trace", member @ Tree::Text(_)) => *member = MASKED.into(),
             _ => {}
         }
     }
-    Content::Tree(members.into(), None)
+    Content::Tree(Tree::Object(members), None)
 }
 
-fn is_open(name: &str, value: &Value) -> bool {
+fn is_open(name: &str, value: &Tree) -> bool {
     let config = |value: &str| [(name.to_owned(), value.to_owned())].into();
     OF_WORKER.contains(&name) && value.as_str().is_some_and(|value| !Secrets::of(&config(value), &[]).has(name))
 }

@@ -5,15 +5,19 @@
 use super::TooCostly;
 use super::expression::{Comparison, Expression, Function, Property};
 use crate::display::{Content, Decoder, RawRecord};
+use crate::value::logical::moment;
+use crate::value::{Number, Tree};
 use ottla_client::data::Part;
-use serde_json::Value;
+use ottla_wire::batch::Header;
 use std::borrow::Cow;
 use std::cell::{Cell, OnceCell};
 use std::cmp::Ordering;
+use std::collections::BTreeMap;
 
 /// The steps for one record. Each node of the expression takes one, and so do `BYTES_PER_STEP` bytes of a text.
 const STEPS_MAX: usize = 1 << 20;
 const BYTES_PER_STEP: usize = 64;
+const NAMES_PER_STEP: usize = 16;
 const MATCHED_BYTES_PER_STEP: usize = 2;
 
 struct Evaluation<'e> {
@@ -22,11 +26,11 @@ struct Evaluation<'e> {
     /// The members of the value that are read. None stands for all of it.
     members: Option<&'e [String]>,
     /// The key, the value, both as text, and the headers. Each is made when it is first read.
-    properties: [OnceCell<Value>; 5],
+    properties: [OnceCell<Tree>; 5],
     steps: Cell<usize>,
 }
 
-type Outcome<'v> = Option<Cow<'v, Value>>;
+type Outcome<'v> = Option<Cow<'v, Tree>>;
 
 /// Returns true if the expression is true for the record. An error counts as false.
 pub(super) fn is_true(
@@ -41,19 +45,21 @@ pub(super) fn is_true(
 }
 
 impl Evaluation<'_> {
-    fn truth(&self, expression: &Expression, variables: &[&Value]) -> Option<bool> {
+    fn truth(&self, expression: &Expression, variables: &[&Tree]) -> Option<bool> {
         self.value(expression, variables)?.as_bool()
     }
 
-    fn value<'v>(&'v self, expression: &'v Expression, variables: &[&'v Value]) -> Outcome<'v> {
+    fn value<'v>(&'v self, expression: &'v Expression, variables: &[&'v Tree]) -> Outcome<'v> {
         self.spend(1)?;
         let (value, truth) = (|inner| self.value(inner, variables), |inner| self.truth(inner, variables));
-        let made: Value = match expression {
+        let made: Tree = match expression {
             Expression::Literal(literal) => return Some(Cow::Borrowed(literal)),
             Expression::Record(property) => return Some(self.property(*property)),
             Expression::Variable(at) => return variables.get(*at).map(|variable| Cow::Borrowed(*variable)),
-            Expression::Member(outer, name) => return member(value(outer)?, &*value(name)?),
-            Expression::List(items) => items.iter().map(|item| self.scalar(value(item)?)).collect::<Option<_>>()?,
+            Expression::Member(outer, name) => return self.member(value(outer)?, &*value(name)?),
+            Expression::List(items) => {
+                Tree::List(items.iter().map(|item| self.scalar(value(item)?)).collect::<Option<_>>()?)
+            }
             Expression::Has(field) => value(field).is_some().into(),
             Expression::Not(inner) => (!truth(inner)?).into(),
             Expression::All(all) => (!any(&mut all.iter().map(|inner| truth(inner).map(|truth| !truth)))?).into(),
@@ -73,18 +79,20 @@ impl Evaluation<'_> {
         Some(Cow::Owned(made))
     }
 
-    fn exists(&self, list: &Value, condition: &Expression, variables: &[&Value]) -> Option<bool> {
-        let items = list.as_array()?.iter().take_while(|_| self.steps.get() <= STEPS_MAX);
+    fn exists(&self, list: &Tree, condition: &Expression, variables: &[&Tree]) -> Option<bool> {
+        let items = list.as_list()?.iter().take_while(|_| self.steps.get() <= STEPS_MAX);
         any(&mut items.map(|item| self.truth(condition, &[variables, &[item]].concat())))
     }
 
-    fn property(&self, property: Property) -> Cow<'_, Value> {
-        let text = |part| self.decoder.decode(self.record, part).text().map_or(Value::Null, Value::from);
+    fn property(&self, property: Property) -> Cow<'_, Tree> {
+        let text = |part| self.decoder.decode(self.record, part).text().as_deref().map_or(Tree::Null, Tree::from);
         let decoded = |part| {
             let decoded = self.decoder.decode(self.record, part);
             match decoded.content {
                 Content::Tree(tree, _) => tree,
-                Content::Null | Content::Text(_) | Content::Bytes(_) | Content::Masked => decoded.text().into(),
+                Content::Null | Content::Text(_) | Content::Bytes(_) | Content::Masked => {
+                    decoded.text().as_deref().map_or(Tree::Null, Tree::from)
+                }
             }
         };
         let [key, value, key_text, value_text, headers] = &self.properties;
@@ -97,36 +105,42 @@ impl Evaluation<'_> {
             Property::Text(Part::Key) => key_text.get_or_init(|| text(Part::Key)),
             Property::Text(Part::Value) => value_text.get_or_init(|| text(Part::Value)),
             Property::Headers => headers.get_or_init(|| self.headers()),
-            Property::Partition => return Cow::Owned(self.record.partition.into()),
+            Property::Partition => return Cow::Owned(i64::from(self.record.partition).into()),
             Property::Offset => return Cow::Owned(self.record.offset.into()),
             Property::Timestamp => return Cow::Owned(self.record.timestamp.into()),
         })
     }
 
-    fn headers(&self) -> Value {
-        let headers = self.record.headers();
-        headers
-            .map(|header| (String::from_utf8_lossy(header.key), self.decoder.header(header.key, header.value)))
-            .collect()
+    fn headers(&self) -> Tree {
+        let header = |header: Header<'_>| {
+            let value = self.decoder.header(header.key, header.value);
+            (String::from_utf8_lossy(header.key).into_owned(), value.as_deref().map_or(Tree::Null, Tree::from))
+        };
+        Tree::Object(self.record.headers().map(header).collect::<BTreeMap<_, _>>().into_iter().collect())
     }
 
-    fn compare(&self, how: Comparison, left: &Value, right: &Value) -> Option<bool> {
-        self.spend(left.as_str().map_or(0, str::len) / BYTES_PER_STEP)?;
+    fn member<'v>(&self, outer: Cow<'v, Tree>, name: &Tree) -> Outcome<'v> {
+        fn get<'o>(outer: &'o Tree, name: &Tree) -> Option<&'o Tree> {
+            name.as_str()
+                .map_or_else(|| outer.as_list()?.get(name.as_number()?.whole::<usize>()?), |name| outer.get(name))
+        }
+        self.spend(lookup_steps(&outer) + size(name) / BYTES_PER_STEP)?;
+        match outer {
+            Cow::Borrowed(outer) => get(outer, name).map(Cow::Borrowed),
+            Cow::Owned(outer) => get(&outer, name).cloned().map(Cow::Owned),
+        }
+    }
+
+    fn compare(&self, how: Comparison, left: &Tree, right: &Tree) -> Option<bool> {
+        self.spend((size(left) + right.as_number().map_or(0, Number::size)) / BYTES_PER_STEP)?;
         let order = match (left, right) {
-            (Value::Number(left), Value::Number(right)) => match left.as_i128().zip(right.as_i128()) {
-                Some((left, right)) => Some(left.cmp(&right)),
-                None => left.as_f64().partial_cmp(&right.as_f64()),
-            },
-            (Value::String(left), Value::String(right)) => Some(left.cmp(right)),
-            (Value::Bool(left), Value::Bool(right)) => Some(left.cmp(right)),
-            (Value::Null, Value::Null) => Some(Ordering::Equal),
-            (Value::Array(left), Value::Array(right)) if left.len() == right.len() => {
+            (Tree::List(left), Tree::List(right)) if left.len() == right.len() => {
                 let mut differs =
                     left.iter().zip(right).map(|(left, right)| self.compare(Comparison::Unequal, left, right));
                 self.spend(left.len())?;
                 (!any(&mut differs)?).then_some(Ordering::Equal)
             }
-            _ => None,
+            _ => order(left, right),
         };
         match how {
             Comparison::Equal => Some(order == Some(Ordering::Equal)),
@@ -140,19 +154,21 @@ impl Evaluation<'_> {
     }
 
     /// Returns true if a list has the item, or an object has the name.
-    fn holds(&self, container: &Value, item: &Value) -> Option<bool> {
-        let Some(items) = container.as_array() else {
-            return Some(container.as_object()?.contains_key(item.as_str()?));
+    fn holds(&self, container: &Tree, item: &Tree) -> Option<bool> {
+        let Some(items) = container.as_list() else {
+            container.as_object()?;
+            self.spend(lookup_steps(container))?;
+            return Some(container.get(item.as_str()?).is_some());
         };
         self.spend(items.len())?;
         any(&mut items.iter().map(|own| self.compare(Comparison::Equal, own, item)))
     }
 
     /// `argument` is `receiver` again for a function without one.
-    fn call(&self, function: Function, receiver: &Value, argument: &Value) -> Option<Value> {
+    fn call(&self, function: Function, receiver: &Tree, argument: &Tree) -> Option<Tree> {
         let text = receiver.as_str();
-        self.spend(text.map_or(0, str::len) / BYTES_PER_STEP)?;
-        let number = || receiver.as_f64().or_else(|| text?.parse().ok());
+        self.spend(size(receiver) / BYTES_PER_STEP)?;
+        let number = || receiver.as_number().map(Number::nearest).or_else(|| text?.parse().ok());
         Some(match function {
             Function::Contains => match text {
                 Some(text) => text.contains(argument.as_str()?).into(),
@@ -160,16 +176,18 @@ impl Evaluation<'_> {
             },
             Function::StartsWith => text?.starts_with(argument.as_str()?).into(),
             Function::EndsWith => text?.ends_with(argument.as_str()?).into(),
-            Function::Size => match receiver {
-                Value::Array(items) => items.len().into(),
-                Value::Object(members) => members.len().into(),
-                _ => text?.chars().count().into(),
-            },
-            Function::LowerAscii => text?.to_ascii_lowercase().into(),
-            Function::Int => {
-                receiver.as_i64().or_else(|| text?.parse().ok()).or_else(|| Some(number()? as i64))?.into()
+            Function::Size => {
+                let parts = receiver.as_list().map(<[_]>::len).or_else(|| receiver.as_object().map(<[_]>::len));
+                i64::try_from(parts.or_else(|| Some(text?.chars().count()))?).ok()?.into()
             }
-            Function::Double => number()?.into(),
+            Function::LowerAscii => text?.to_ascii_lowercase().into(),
+            Function::Int => receiver
+                .as_number()
+                .and_then(Number::whole::<i64>)
+                .or_else(|| text?.parse().ok())
+                .or_else(|| Some(number()? as i64))?
+                .into(),
+            Function::Double => Tree::float(number()?),
             Function::String => match text {
                 Some(text) => text.into(),
                 None => self.scalar(Cow::Borrowed(receiver))?.to_string().into(),
@@ -178,9 +196,9 @@ impl Evaluation<'_> {
     }
 
     /// Returns a copy of a value that is neither a list nor an object, whose copy would have no known cost.
-    fn scalar(&self, value: Cow<'_, Value>) -> Option<Value> {
-        self.spend(value.as_str().map_or(0, str::len) / MATCHED_BYTES_PER_STEP)?;
-        (!value.is_array() && !value.is_object()).then(|| value.into_owned())
+    fn scalar(&self, value: Cow<'_, Tree>) -> Option<Tree> {
+        self.spend(size(&value) / MATCHED_BYTES_PER_STEP)?;
+        (!value.has_parts()).then(|| value.into_owned())
     }
 
     fn spend(&self, steps: usize) -> Option<()> {
@@ -189,13 +207,28 @@ impl Evaluation<'_> {
     }
 }
 
-fn member<'v>(outer: Cow<'v, Value>, name: &Value) -> Outcome<'v> {
-    fn get<'o>(outer: &'o Value, name: &Value) -> Option<&'o Value> {
-        name.as_str().map_or_else(|| outer.get(usize::try_from(name.as_u64()?).ok()?), |name| outer.get(name))
-    }
-    match outer {
-        Cow::Borrowed(outer) => get(outer, name).map(Cow::Borrowed),
-        Cow::Owned(outer) => get(&outer, name).cloned().map(Cow::Owned),
+/// Returns the bytes of a text or a number.
+fn size(tree: &Tree) -> usize {
+    tree.as_str().map_or(0, str::len) + tree.as_number().map_or(0, Number::size)
+}
+
+fn lookup_steps(object: &Tree) -> usize {
+    object.as_object().map_or(0, <[_]>::len) / NAMES_PER_STEP
+}
+
+/// Orders two values without parts. A logical type is compared in the form that the other value has.
+fn order(left: &Tree, right: &Tree) -> Option<Ordering> {
+    match (left, right) {
+        (Tree::Number(left), Tree::Number(right)) => Some(left.compare(right)),
+        (Tree::Text(left), Tree::Text(right)) => Some(left.cmp(right)),
+        (Tree::Bool(left), Tree::Bool(right)) => Some(left.cmp(right)),
+        (Tree::Null, Tree::Null) => Some(Ordering::Equal),
+        (Tree::Logical(logical), _) => {
+            let in_time = || Some(moment(logical.meant.as_str()?)?.cmp(&moment(right.as_str()?)?));
+            in_time().or_else(|| order(&logical.meant, right)).or_else(|| order(&logical.stored, right))
+        }
+        (_, Tree::Logical(_)) => order(right, left).map(Ordering::reverse),
+        _ => None,
     }
 }
 

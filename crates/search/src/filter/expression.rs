@@ -1,13 +1,13 @@
 //! The tree of an expression.
 
+use crate::value::Tree;
 use ottla_client::data::Part;
 use regex_lite::Regex;
-use serde_json::Value;
 
 /// An expression. The parser limits its depth.
 #[derive(Debug)]
 pub(crate) enum Expression {
-    Literal(Value),
+    Literal(Tree),
     List(Vec<Expression>),
     Record(Property),
     /// The variable of the nth enclosing `exists` or `all`, counted from the outermost.
@@ -63,7 +63,7 @@ pub(crate) enum Function {
 impl Expression {
     /// Returns the text if it is a literal string.
     pub(super) fn text(&self) -> Option<&str> {
-        if let Expression::Literal(Value::String(text)) = self { Some(text) } else { None }
+        if let Expression::Literal(Tree::Text(text)) = self { Some(text) } else { None }
     }
 
     /// Returns the part of the record if the expression is that part or a field of it.

@@ -2,23 +2,35 @@
 
 mod evaluate;
 mod expression;
+mod hint;
 mod parse;
+mod pasted;
 #[cfg(test)]
 mod tests;
 mod tokens;
 
+pub(crate) use hint::hint;
+pub(crate) use pasted::Pasted;
+
 use crate::display::{Content, Decoder, RawRecord};
 use crate::error::InputError;
+use crate::value::{Audience, Tree};
 use expression::{Comparison, Expression, Function};
 use memchr::memmem::Finder;
 use ottla_client::data::Part;
-use serde_json::Value;
 
 const BYTES_MAX: usize = 2000;
 
 /// What a record must hold.
 #[derive(Debug)]
-pub(super) enum Filter {
+pub(super) struct Filter {
+    test: Test,
+    /// What was typed, if a person may have copied it from a page.
+    pasted: Option<Pasted>,
+}
+
+#[derive(Debug)]
+enum Test {
     All,
     /// The text is in the key, the value or a header.
     Text(String, Box<Finder<'static>>),
@@ -49,32 +61,59 @@ pub struct Marks {
 }
 
 impl Filter {
-    /// Reads what a person has typed. It is an expression if it begins as one. Quotes make anything plain text.
-    pub(super) fn parse(typed: &str) -> Result<Filter, InputError> {
+    /// Reads a filter. A wrong expression is an error for a program. For a person it is plain text, with a [`hint`].
+    pub(super) fn parse(typed: &str, audience: Audience) -> Result<Filter, InputError> {
         if typed.len() > BYTES_MAX {
             return Err(InputError::LongFilter { bytes_max: BYTES_MAX });
         }
-        let text = |text: &str| Filter::Text(text.to_owned(), Box::new(Finder::new(text).into_owned()));
+        let test = match (Test::parse(typed), audience) {
+            (Err(why), Audience::Programs) => return Err(InputError::Filter(why)),
+            (test, _) => test.unwrap_or_else(|_| Test::text(typed)),
+        };
+        Ok(Filter {
+            test,
+            pasted: (audience == Audience::People).then(|| Pasted::new(typed)).filter(Pasted::may_be_respelled),
+        })
+    }
+
+    /// Returns true if the record passes, or if a page shows the filter itself in the record.
+    pub(super) fn takes(&self, decoder: &Decoder<'_>, record: &RawRecord<'_>) -> Result<bool, TooCostly> {
+        if self.test.holds(decoder, record)? {
+            return Ok(true);
+        }
+        let Some(pasted) = &self.pasted else { return Ok(false) };
+        let is_expression = matches!(self.test, Test::Expression(..));
+        Ok((!is_expression || pasted.may_be_stored_in(record)) && pasted.is_in(decoder, record))
+    }
+}
+
+impl Test {
+    /// It is an expression if it begins as one. Quotes make anything plain text.
+    fn parse(typed: &str) -> Result<Test, String> {
         match parse::parse(typed) {
-            _ if typed.is_empty() => Ok(Filter::All),
-            Ok(Expression::Literal(Value::String(quoted))) => Ok(text(&quoted)),
+            _ if typed.is_empty() => Ok(Test::All),
+            Ok(Expression::Literal(Tree::Text(quoted))) => Ok(Test::text(&quoted)),
             Ok(expression) if expression.is_condition() && expression.reads_record() => {
                 let mut needed = Vec::new();
                 collect_needed(&expression, &mut needed);
                 let members = expression.members_of_value();
-                Ok(Filter::Expression(expression, Shortcuts { needed, members }))
+                Ok(Test::Expression(expression, Shortcuts { needed, members }))
             }
-            Err(why) if parse::begins_as_expression(typed) => Err(InputError::Filter(why)),
-            Ok(_) | Err(_) => Ok(text(typed)),
+            Err(why) if parse::begins_as_expression(typed) => Err(why),
+            Ok(_) | Err(_) => Ok(Test::text(typed)),
         }
     }
 
-    /// Returns true if the record passes. It decodes only if the raw bytes do not decide.
-    pub(super) fn takes(&self, decoder: &Decoder<'_>, record: &RawRecord<'_>) -> Result<bool, TooCostly> {
+    fn text(text: &str) -> Test {
+        Test::Text(text.to_owned(), Box::new(Finder::new(text).into_owned()))
+    }
+
+    /// It decodes only if the raw bytes do not decide.
+    fn holds(&self, decoder: &Decoder<'_>, record: &RawRecord<'_>) -> Result<bool, TooCostly> {
         let is_in = |finder: &Finder<'_>, part| finder.find(record.part(part).unwrap_or_default()).is_some();
         match self {
-            Filter::All => Ok(true),
-            Filter::Text(text, finder) => {
+            Test::All => Ok(true),
+            Test::Text(text, finder) => {
                 let has = |part| match decoder.is_literal(record, part) {
                     true => is_in(finder, part),
                     false => decoded_has(decoder, record, part, text),
@@ -84,7 +123,7 @@ impl Filter {
                 };
                 Ok(has(Part::Value) || has(Part::Key) || record.headers().any(in_header))
             }
-            Filter::Expression(expression, Shortcuts { needed, members }) => {
+            Test::Expression(expression, Shortcuts { needed, members }) => {
                 if needed.iter().any(|(part, finder)| !is_in(finder, *part) && decoder.is_literal(record, *part)) {
                     return Ok(false);
                 }
@@ -98,14 +137,14 @@ impl Marks {
     /// Returns what to highlight for a filter.
     pub fn of(typed: &str) -> Marks {
         let mut marks = Marks::default();
-        match Filter::parse(typed) {
-            Ok(Filter::Text(text, _)) => marks.text = text,
-            Ok(Filter::Expression(expression, _)) => expression.visit(&mut |inner| {
+        match Filter::parse(typed, Audience::People).map(|filter| filter.test) {
+            Ok(Test::Text(text, _)) => marks.text = text,
+            Ok(Test::Expression(expression, _)) => expression.visit(&mut |inner| {
                 if let Expression::Member(_, name) = inner {
                     marks.fields.extend(name.text().map(str::to_owned));
                 }
             }),
-            Ok(Filter::All) | Err(_) => {}
+            Ok(Test::All) | Err(_) => {}
         }
         marks
     }
@@ -117,13 +156,14 @@ fn decoded_has(decoder: &Decoder<'_>, record: &RawRecord<'_>, part: Part, text: 
         || decoded.text().is_some_and(|whole| whole.contains(text))
 }
 
-/// Finds a text that JSON spells with escapes.
-fn tree_has(tree: &Value, text: &str) -> bool {
+/// Finds a text that JSON spells with escapes, and the stored form of a logical type.
+fn tree_has(tree: &Tree, text: &str) -> bool {
     match tree {
-        Value::String(own) => own.contains(text),
-        Value::Array(items) => items.iter().any(|item| tree_has(item, text)),
-        Value::Object(members) => members.iter().any(|(name, member)| name.contains(text) || tree_has(member, text)),
-        Value::Null | Value::Bool(_) | Value::Number(_) => false,
+        Tree::Text(own) => own.contains(text),
+        Tree::List(items) => items.iter().any(|item| tree_has(item, text)),
+        Tree::Object(members) => members.iter().any(|(name, member)| name.contains(text) || tree_has(member, text)),
+        Tree::Logical(logical) => logical.stored.to_string().contains(text),
+        Tree::Null | Tree::Bool(_) | Tree::Number(_) => false,
     }
 }
 

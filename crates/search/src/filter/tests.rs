@@ -1,11 +1,13 @@
-use super::{Filter, Marks, TooCostly, evaluate};
+use super::{Filter, Marks, Test, TooCostly, evaluate, hint};
 use crate::display::{Decoder, Format, Masks, RawRecord};
+use crate::value::json;
+use crate::{Audience, InputError};
 use ottla_schema::client::KnownSchemas;
 use proptest::prelude::{prop, proptest};
 use std::cell::RefCell;
 
 const ORDER: &str = r#"{"id":"order-7","amount":903,"price":1.5,"status":"paid","city":"K\u00f6ln","note":null,
-    "big":9007199254740993,"card":{"number":"4111"},"items":[{"sku":"A-1","n":2},{"sku":"B-2","n":1}],"tags":["x"]}"#;
+    "big":9007199254740993,"huge":12345678901234567890123,"far":1e400,"card":{"number":"4111"},"items":[{"sku":"A-1","n":2},{"sku":"B-2","n":1}],"tags":["x"]}"#;
 
 fn with<T>(rules: &[&str], value: &[u8], work: impl FnOnce(&Decoder<'_>, &RawRecord<'_>) -> T) -> T {
     let rules: Vec<String> = rules.iter().map(|rule| (*rule).to_owned()).collect();
@@ -13,11 +15,26 @@ fn with<T>(rules: &[&str], value: &[u8], work: impl FnOnce(&Decoder<'_>, &RawRec
     let (key_format, value_format, missing) = (Format::Detect, Format::Detect, RefCell::default());
     let record =
         RawRecord { partition: 3, offset: 40, key: Some(b"customer-1"), value: Some(value), ..Default::default() };
-    work(&Decoder { topic: "t", key_format, value_format, mask: &mask, schemas: Some(&schemas), missing }, &record)
+    work(
+        &Decoder {
+            topic: "t",
+            key_format,
+            value_format,
+            audience: Audience::Programs,
+            mask: &mask,
+            schemas: Some(&schemas),
+            missing,
+        },
+        &record,
+    )
+}
+
+fn parse(typed: &str) -> Result<Filter, InputError> {
+    Filter::parse(typed, Audience::Programs)
 }
 
 fn takes(filter: &str, rules: &[&str]) -> bool {
-    with(rules, ORDER.as_bytes(), |decoder, record| Filter::parse(filter).unwrap().takes(decoder, record).unwrap())
+    with(rules, ORDER.as_bytes(), |decoder, record| parse(filter).unwrap().takes(decoder, record).unwrap())
 }
 
 #[test]
@@ -32,6 +49,7 @@ fn true_filters_take_the_record() {
         value.missing > 1 || value.price < 2 && value.amount > -1e3
         value.big != 9007199254740992 && value.tags == ['x'] && size(headers) == 0
         int(value.card.number) == 4111 && string(value.amount) == '903' && value.city.lowerAscii() == 'köln'
+        value.huge > 12345678901234567890122 && value.far > 9e399 && value.price == 1.50
         value.city == 'Köln'
         Köln
         customer-1
@@ -73,14 +91,32 @@ fn wrong_expression_is_explained() {
         (&"x".repeat(2001), "longer than 2000 bytes"),
     ];
     for (filter, expected) in cases {
-        let error = Filter::parse(filter).unwrap_err().to_string();
+        let error = parse(filter).unwrap_err().to_string();
         assert!(error.contains(expected), "{filter}: {error}");
     }
 }
 
 #[test]
+fn only_a_text_that_looks_like_an_expression_gets_a_hint() {
+    for (filter, expected) in [
+        ("amount>900", "write value.amount>900"),
+        ("$.status = 'paid'", "write value.status == 'paid'"),
+        ("name.contains('a')", "write value.name.contains('a')"),
+        ("status LIKE 'a%'", "An expression looks like this"),
+        ("value.a > 1 and value.b > 1", "&& or || is missing before and"),
+    ] {
+        assert!(hint(filter).is_some_and(|hint| hint.contains(expected)), "{filter}: {:?}", hint(filter));
+    }
+    for filter in
+        ["", "paid", "value.a > 1", "<a>1</a>", "status=paid", r#""amount":903"#, "'a > 1'", "a.b.c", "sent in May"]
+    {
+        assert_eq!(hint(filter), None, "{filter}");
+    }
+}
+
+#[test]
 fn nested_loops_end_at_the_budget() {
-    let filter = Filter::parse("value.exists(a, value.exists(b, value.exists(c, value.contains(-1))))").unwrap();
+    let filter = parse("value.exists(a, value.exists(b, value.exists(c, value.contains(-1))))").unwrap();
     let value = format!("[{}0]", "0,".repeat(2000));
     assert_eq!(with(&[], value.as_bytes(), |decoder, record| filter.takes(decoder, record)), Err(TooCostly));
 }
@@ -91,7 +127,7 @@ fn only_the_members_that_a_filter_names_are_decoded() {
     assert_eq!(members("value.a > 1 && value['b'].c == key.d"), Some(vec!["a".to_owned(), "b".to_owned()]));
     assert_eq!([members("size(value) > value.a"), members("value[key] == 1")], [None, None]);
     let read = |rules| with(rules, br#"{"a":1,"b":2}"#, |decoder, record| decoder.members(record, &["b".to_owned()]));
-    assert_eq!([read(&[]), read(&["t:value.b"])], [Some(serde_json::json!({"b": 2})), None]);
+    assert_eq!([read(&[]), read(&["t:value.b"])], [json::read(r#"{"b":2}"#).ok(), None]);
 }
 
 #[test]
@@ -108,8 +144,8 @@ proptest! {
         test in prop::sample::select(vec![" == '_'", ".contains('_')", ".startsWith('_')"]),
         text in "[ab17]{1,2}",
     ) {
-        let filter = Filter::parse(&format!("{field}{}", test.replace('_', &text))).unwrap();
-        let Filter::Expression(expression, shortcuts) = &filter else { panic!("{filter:?}") };
+        let filter = parse(&format!("{field}{}", test.replace('_', &text))).unwrap();
+        let Test::Expression(expression, shortcuts) = &filter.test else { panic!("{filter:?}") };
         assert_eq!(shortcuts.needed.len(), 1);
         with(&[], value.as_bytes(), |decoder, record| {
             assert_eq!(filter.takes(decoder, record), evaluate::is_true(expression, None, decoder, record));
@@ -124,8 +160,8 @@ proptest! {
             "'c' in value || value.a == 1", "value.a[0] == 1", "value[string(value.b)] == 1",
         ]),
     ) {
-        let filter = Filter::parse(typed).unwrap();
-        let Filter::Expression(expression, _) = &filter else { panic!("{filter:?}") };
+        let filter = parse(typed).unwrap();
+        let Test::Expression(expression, _) = &filter.test else { panic!("{filter:?}") };
         with(&[], value.as_bytes(), |decoder, record| {
             assert_eq!(filter.takes(decoder, record), evaluate::is_true(expression, None, decoder, record));
         });
@@ -133,7 +169,7 @@ proptest! {
 
     #[test]
     fn no_filter_panics(typed in r#"(value|has|size|exists|in|a|1|ö|-|[.,()\[\]!<=&|'"\\ ]){0,14}"#) {
-        if let Ok(filter) = Filter::parse(&typed) {
+        if let Ok(filter) = parse(&typed) {
             let _ = with(&[], ORDER.as_bytes(), |decoder, record| filter.takes(decoder, record));
         }
     }

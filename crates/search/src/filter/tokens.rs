@@ -1,6 +1,6 @@
 //! Splits an expression into words, literals and signs.
 
-use serde_json::Value;
+use crate::value::{Tree, json};
 
 /// The longer of two signs with the same start comes first.
 const SIGNS: [&str; 15] = ["==", "!=", "<=", ">=", "&&", "||", "<", ">", "!", "(", ")", "[", "]", ",", "."];
@@ -10,7 +10,7 @@ const SIGNS: [&str; 15] = ["==", "!=", "<=", ">=", "&&", "||", "<", ">", "!", "(
 pub(super) struct Token<'t> {
     pub(super) text: &'t str,
     /// The value, if it is a literal.
-    pub(super) literal: Option<Value>,
+    pub(super) literal: Option<Tree>,
 }
 
 /// Returns the tokens.
@@ -24,7 +24,7 @@ pub(super) fn split(typed: &str) -> Result<Vec<Token<'_>>, String> {
             '0'..='9' | '-' if !is_name => number(rest).map(|(length, number)| (length, Some(number)))?,
             _ if is_in_word(first) => {
                 let length = rest.find(|letter| !is_in_word(letter)).unwrap_or(rest.len());
-                (length, serde_json::from_str(&rest[..length]).ok().filter(|_| !is_name))
+                (length, json::read(&rest[..length]).ok().filter(|_| !is_name))
             }
             _ => match SIGNS.iter().find(|sign| rest.starts_with(**sign)) {
                 Some(sign) => (sign.len(), None),
@@ -43,10 +43,10 @@ pub(super) fn is_in_word(letter: char) -> bool {
     letter.is_alphanumeric() || letter == '_'
 }
 
-fn number(rest: &str) -> Result<(usize, Value), String> {
+fn number(rest: &str) -> Result<(usize, Tree), String> {
     let length = rest.find(|letter| !is_in_word(letter) && !".+-".contains(letter)).unwrap_or(rest.len());
     let word = &rest[..length];
-    serde_json::from_str(word).map(|number| (length, number)).map_err(|_| format!("{word} is not a number"))
+    json::read(word).map(|number| (length, number)).map_err(|_| format!("{word} is not a number"))
 }
 
 /// A backslash before any other letter stays, so that regular expressions can be typed as they are.

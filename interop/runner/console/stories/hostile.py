@@ -24,7 +24,7 @@ RECORD_BYTES_MAX = 100_000_000
 SHOWN_BYTES_MAX = 16 << 20
 # Returns each path of elements from the root, with the names of the attributes. It is null if the page has hidden characters.
 TREE = r"""() => {
-    const text = "span.ctl, span.k, span.s, mark, i, small, p.warn, svg, .findings"
+    const text = "span.ctl, span.k, span.s, mark, i, data, small, p.warn, svg, .findings"
     const name = element => [element.localName, ...element.getAttributeNames().filter(name => name != "class").sort()].join("@")
     const path = element => element ? path(element.parentElement) + "/" + name(element) : ""
     const strange = "script:not([src='/console.js']), img, base, style, iframe, plaintext, [onload], [onerror], [onfocus]"

@@ -3,6 +3,7 @@
 //! The form names the records by their offsets, so exactly those are sent that the page has counted. The server copies
 //! their stored bytes. It prepares and checks all of them before it sends the first.
 
+use super::formats::Usual;
 use super::source::{self, READING, passing};
 use super::{content, letters, one};
 use crate::pages::heads::TopicHead;
@@ -15,7 +16,7 @@ use maud::{Markup, html};
 use ottla_client::admin::Operation;
 use ottla_client::{NewRecord, Receipt};
 use ottla_net::http::{escape, unescape};
-use ottla_search::display::Hit;
+use ottla_search::display::{Hit, LINE_BYTES};
 use ottla_search::{Correction, Cursor, Limits, Marks, ORIGINALS_MAX, Original, Searches, Start};
 use std::collections::BTreeSet;
 
@@ -38,7 +39,7 @@ pub(super) async fn show(cx: &PageContext) -> Outcome {
         // The oldest go first, so that a second round keeps the order of each partition.
         query.start = if query.start == Start::Newest { Start::Oldest } else { query.start };
         let found = source::find(cx, &query, Limits { hits: ORIGINALS_MAX, ..Limits::PAGE }).await?;
-        Chosen { hits: found.hits, rest: found.rest, remarks: found.remarks }
+        Chosen { hits: found.hits, rest: found.rest, remarks: [query.hints(), found.remarks].concat() }
     } else {
         Chosen {
             hits: vec![one::load(cx, cx.number("partition")?, cx.number("offset")?).await?],
@@ -51,6 +52,7 @@ pub(super) async fn show(cx: &PageContext) -> Outcome {
 
 pub(super) fn render(place: &PageAddress, head: &TopicHead, Chosen { hits, rest, remarks }: &Chosen) -> Page {
     let marks = Marks::default();
+    let usual = Usual::of(&head.name, hits, "");
     let further = place.with(&[("rest", &rest.to_string())]);
     let body = html! {
         @for remark in remarks { p.warn { (visible(remark)) } }
@@ -58,17 +60,17 @@ pub(super) fn render(place: &PageAddress, head: &TopicHead, Chosen { hits, rest,
             [] => { h2 { "Send again" } p.empty { "No record was found." } }
             [hit] => {
                 h2 { "Send again " small { "offset " (exact(hit.offset)) " of partition " (hit.partition) } }
-                div.again { (form(place, &head.name, hits, rest)) (content::parts(hit, &marks, 4096)) }
+                div.again { (form(place, &head.name, hits, rest)) (content::parts(place, &head.name, hit, &marks, 4096)) }
             }
             _ => {
                 h2 { "Send " (counted(hits.len(), "record")) " again " small { "oldest first" } }
-                @for hit in hits.iter().take(PREVIEWED) { div.record-line { (content::cells(hit, &marks)) } }
+                @for hit in hits.iter().take(PREVIEWED) { div.record-line { (content::cells(hit, &marks, &usual)) } }
                 @if hits.len() > PREVIEWED { p.quiet { "and " (exact((hits.len() - PREVIEWED) as i64)) " more" } }
                 (form(place, &head.name, hits, rest))
             }
         }
         @if !rest.is_empty() {
-            p.warn { (counted(rest.count(), "further record")) " were not searched yet. They are offered next. " a.link href=(further) { "Skip to them" } }
+            p.warn { (counted(rest.count(), "further record")) " have not been searched yet. The search continues there after you send these. " a.link href=(further) { "Skip to them" } }
         }
     };
     head.page(place, body).still()
@@ -79,20 +81,28 @@ fn form(place: &PageAddress, topic: &str, hits: &[Hit], rest: &Cursor) -> Markup
     let named: Vec<&str> = origins.iter().flatten().take(NAMES_MAX).map(|name| content::start(name, 249)).collect();
     let (to, hint) = match named[..] {
         [] => (topic, String::new()),
-        [origin] if origins.len() == 1 => (origin, "A header names this topic as the origin.".to_owned()),
-        _ => ("", format!("Leave it empty to send each dead letter to the topic that it names: {}.", named.join(", "))),
+        [origin] if origins.len() == 1 => {
+            (origin, "The headers of the dead letter name this topic as its source.".to_owned())
+        }
+        _ => (
+            "",
+            format!(
+                "Leave it empty to send each dead letter back to the topic named in its headers: {}.",
+                named.join(", ")
+            ),
+        ),
     };
     let names: BTreeSet<&str> = hits.iter().flat_map(|hit| &hit.headers).map(|(name, _)| name.as_str()).collect();
     let offsets = Cursor::of_offsets(hits.iter().map(|hit| (hit.partition, hit.offset)).collect());
     let fields = html! {
         (hidden("records", &offsets.to_string()))
         (Field::new("to", "To topic").value(to).hint(&crate::parts::text::plain(&hint)).text())
-        (Field::new("field", "Field to correct").placeholder("value.amount").hint("If it is empty, key and value are copied byte for byte.").text())
+        (Field::new("field", "Field to correct").placeholder("value.amount").hint("Leave it empty to copy the key and the value unchanged.").text())
         (Field::new("typed", "New value").text())
         @if !names.is_empty() {
             fieldset {
                 legend { "Leave out headers" }
-                @for name in names.iter().filter(|name| name.len() <= content::LINE_BYTES).take(NAMES_MAX) {
+                @for name in names.iter().filter(|name| name.len() <= LINE_BYTES).take(NAMES_MAX) {
                     label.check { input type="checkbox" name="without" value=(escape(name)) checked[letters::tells_of_failure(name)]; " " (visible(name)) }
                 }
             }
@@ -122,7 +132,7 @@ pub(super) async fn send(cx: &PageContext) -> Outcome {
         check(cx, &searches, target).await?;
     }
     let (count, names) = (counted(originals.len(), "record"), distinct.join(", "));
-    cx.audit(format_args!("{count} to {names}, from {}", content::start(cx.field("records"), content::LINE_BYTES)));
+    cx.audit(format_args!("{count} to {names}, from {}", content::start(cx.field("records"), LINE_BYTES)));
     let receipts = Box::pin(produce(cx, &originals, &targets, keeps_key)).await?;
     let sentence = match &receipts[..] {
         [receipt] => format!("Sent the record to {receipt}."),

@@ -1,5 +1,6 @@
 //! Writes the same record as a shell command, and as a program in Rust, Python and Java.
 
+use crate::parts::copy;
 use crate::parts::form::quoted;
 use crate::parts::text::{is_hidden, lines};
 use crate::visit::PageContext;
@@ -41,11 +42,11 @@ pub(super) fn same_step(connection: &Connection, topic: &str, hit: &Hit) -> Mark
     ];
     let shell = example.shell(&connection.producer).map(|command| ("Shell", command));
     html! {
-        section.code aria-label="The same step from a program" {
-            span.quiet { "The same step in" }
+        section.code aria-label="Code that writes this record" {
+            span.quiet { "Write this record from" }
             @for (at, (language, text)) in shell.iter().chain(&programs).enumerate() {
                 label { input type="radio" name="language" checked[at == 0]; " " (language) }
-                pre { (lines(text)) }
+                pre { (lines(text)) } (copy::previous("the code"))
             }
         }
     }

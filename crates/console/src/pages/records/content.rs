@@ -1,24 +1,26 @@
 //! Renders keys, values and headers, in a line or in full.
 
+use super::formats::Usual;
+use super::source::{READING, passing};
 use crate::parts::number::{bytes, exact, time};
 use crate::parts::text::{lines, visible};
+use crate::parts::{PageAddress, copy};
 use maud::{Markup, html};
 use ottla_host::WallClock;
 use ottla_search::Marks;
-use ottla_search::display::{Body, Hit, Shown, hex, json};
+use ottla_search::display::{Body, Hit, LINE_BYTES, Shown, hex, json_tokens};
 
-/// Bytes of a text in one line.
-pub(super) const LINE_BYTES: usize = 240;
 const HEADERS_SHOWN_MAX: usize = 100;
 const BYTES_PER_ROW: usize = 16;
 
-/// Renders the cells of a row: time, partition, offset, key and value.
-pub(super) fn cells(hit: &Hit, marks: &Marks) -> Markup {
+/// Renders the cells of a row: time, partition, offset, key, format and value.
+pub(super) fn cells(hit: &Hit, marks: &Marks, usual: &Usual<'_>) -> Markup {
     html! {
         span.when { (when(hit)) }
         span.n { (hit.partition) }
         span.n { (exact(hit.offset)) }
         span.key { (line(&hit.key.body, marks)) }
+        (usual.cell(hit))
         span.mono { (line(&hit.value.body, marks)) }
     }
 }
@@ -29,11 +31,15 @@ pub(super) fn when(hit: &Hit) -> Markup {
 }
 
 /// Renders key, value and headers, each up to `bytes_max` bytes.
-pub(super) fn parts(hit: &Hit, marks: &Marks, bytes_max: usize) -> Markup {
+pub(super) fn parts(place: &PageAddress, topic: &str, hit: &Hit, marks: &Marks, bytes_max: usize) -> Markup {
+    let button = |name: &str| {
+        let link = format!("{}/records/{}/{}/{name}/text", place.topic(topic), hit.partition, hit.offset);
+        copy::fetched(&format!("the {name}"), &passing(place, link, &READING))
+    };
     html! {
         dl.parts {
-            (part("Key", &hit.key, marks, bytes_max))
-            (part("Value", &hit.value, marks, bytes_max))
+            (part("Key", &hit.key, &button("key"), marks, bytes_max))
+            (part("Value", &hit.value, &button("value"), marks, bytes_max))
             @if !hit.headers.is_empty() {
                 dt { "Headers" }
                 dd {
@@ -47,22 +53,19 @@ pub(super) fn parts(hit: &Hit, marks: &Marks, bytes_max: usize) -> Markup {
     }
 }
 
-fn part(name: &str, shown: &Shown, marks: &Marks, bytes_max: usize) -> Markup {
+fn part(name: &str, shown: &Shown, copy: &Markup, marks: &Marks, bytes_max: usize) -> Markup {
     html! {
-        dt { (name) @if shown.body != Body::Null { " " small { (shown.format) ", " (bytes(shown.size as i64)) } } }
+        dt { (name) @if shown.body != Body::Null { " " small { (shown.format) ", " (bytes(shown.size as i64)) } " " (copy) } }
         dd { pre { (block(&shown.body, marks, bytes_max)) } @if let Some(remark) = &shown.remark { p.warn { (visible(remark)) } } }
     }
 }
 
 /// Renders the start of a body in one line.
 pub(super) fn line(body: &Body, marks: &Marks) -> Markup {
-    match body {
-        Body::Json(text) => json_text(start(text, LINE_BYTES), marks, None),
-        Body::Text(text) if !text.is_empty() => marked(start(text, LINE_BYTES), marks, visible),
-        Body::Bytes(all) => html! { (hex(&all[..all.len().min(LINE_BYTES / 3)])) },
-        Body::Text(_) => html! { small { "empty" } },
-        Body::Null => html! { small { "null" } },
-        Body::Masked => html! { small { "masked" } },
+    match (body.placeholder(), body) {
+        (Some(word), _) => html! { small { (word) } },
+        (None, Body::Json(_)) => json_text(&body.line(), marks, None),
+        (None, _) => marked(&body.line(), marks, visible),
     }
 }
 
@@ -102,7 +105,7 @@ fn marked(text: &str, marks: &Marks, render: fn(&str) -> Markup) -> Markup {
 
 /// Renders JSON that may be cut off: with a line for each value if there is a `depth`, and else in one line.
 fn json_text(text: &str, marks: &Marks, mut depth: Option<usize>) -> Markup {
-    let tokens: Vec<&str> = json::tokens(text).map(|place| &text[place]).collect();
+    let tokens: Vec<&str> = json_tokens(text).map(|place| &text[place]).collect();
     let token = |at: Option<usize>| at.and_then(|at| tokens.get(at)).copied().unwrap_or_default();
     html! {
         @for (at, own) in tokens.iter().copied().enumerate() {

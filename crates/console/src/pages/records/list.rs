@@ -5,6 +5,7 @@
 
 use super::code::{self, Connection};
 use super::content;
+use super::formats::Usual;
 use super::source::{self, CHOOSING, READING, passing};
 use crate::pages::heads::TopicHead;
 use crate::parts::PageAddress;
@@ -16,7 +17,7 @@ use maud::{Markup, html};
 use ottla_client::admin::Operation;
 use ottla_net::http::StatusCode;
 use ottla_search::display::{Format, Hit};
-use ottla_search::{Found, Limits, Marks, Query, Start};
+use ottla_search::{Found, KeyScope, Limits, Marks, Query, Start};
 use std::time::Duration;
 
 const FIRST_SLICE: Duration = Duration::from_millis(400);
@@ -26,14 +27,16 @@ const FOLLOW_PAUSE: Duration = Duration::from_secs(1);
 const UNFOLDED_BYTES: usize = 2048;
 const STARTS: [(&str, &str); 4] =
     [("newest", "newest first"), ("oldest", "oldest first"), ("time", "from a time"), ("offset", "from an offset")];
+const KEY_SCOPES: [(&str, &str); 3] =
+    [("", "in its likely partition first"), ("key", "only in its likely partition"), ("all", "in all partitions")];
 
 /// A search so far. The URL of its rest carries the sums.
 #[derive(Default)]
 pub(super) struct Progress {
     pub(super) query: Query,
     pub(super) found: Found,
-    /// The offsets of the whole search.
-    pub(super) total: i64,
+    /// The offsets that were searched, with those of earlier requests.
+    pub(super) searched: i64,
     /// The hits on this page and the time for them, with those of earlier requests.
     pub(super) hits: usize,
     pub(super) spent: Duration,
@@ -79,6 +82,8 @@ async fn search(cx: &PageContext) -> Result<Progress, Problem> {
     let (mut limits, earlier) = (Limits::PAGE, sum("found") as usize);
     if is_following(&cx.place) {
         query.start = Start::Newest;
+        // The next record with the key may arrive in any partition.
+        query.key_scope = if query.key_scope == KeyScope::Likely { KeyScope::Likely } else { KeyScope::All };
     } else {
         limits.hits = limits.hits.saturating_sub(earlier).max(1);
     }
@@ -91,8 +96,8 @@ async fn search(cx: &PageContext) -> Result<Progress, Problem> {
     let began = cx.host.clock.monotonic();
     let found = source::find(cx, &query, limits).await?;
     let spent = Duration::from_millis(sum("spent").into()) + cx.host.clock.monotonic().since(began);
-    let total = cx.query("total").parse().unwrap_or(0).max(found.total);
-    Ok(Progress { query, total, hits: earlier + found.hits.len(), spent, found })
+    let searched = found.searched.saturating_add(cx.query("searched").parse().unwrap_or(0).max(0));
+    Ok(Progress { query, searched, hits: earlier + found.hits.len(), spent, found })
 }
 
 pub(super) fn render(
@@ -107,6 +112,7 @@ pub(super) fn render(
         @match progress {
             Ok(progress) => {
                 @if let Some(hit) = progress.found.hits.iter().find(is_written) { (code::same_step(connection, &head.name, hit)) }
+                @for hint in progress.query.hints() { p.warn role="note" { (visible(&hint)) } }
                 (results(place, progress))
             }
             Err(problem) => p.problem.bad role="alert" { (visible(&problem.text)) },
@@ -130,13 +136,13 @@ fn form(place: &PageAddress) -> Markup {
                 button.scripted name="follow" value="true" { "Follow" }
             }
             details open[has_more] {
-                summary { "Partition, formats, transactions" }
+                summary { "Partition, formats, isolation level" }
                 div.bar {
                     (Field::new("partition", "Partition").value(given("partition")).placeholder("any").number())
-                    (Field::new("partitions", "Look for the key").value(given("partitions")).select(&[("", "in its own partition"), ("all", "in all partitions")]))
+                    (Field::new("partitions", "Look for the key").value(given("partitions")).select(&KEY_SCOPES))
                     (Field::new("key_format", "Format of keys").value(given("key_format")).select(&formats))
                     (Field::new("value_format", "Format of values").value(given("value_format")).select(&formats))
-                    (Field::new("isolation", "Aborted and open transactions").value(given("isolation")).select(&[("", "left out"), ("read_uncommitted", "shown")]))
+                    (Field::new("isolation", "Isolation level").value(given("isolation")).select(&[("", "read_committed"), ("read_uncommitted", "read_uncommitted")]))
                 }
             }
         }
@@ -145,28 +151,36 @@ fn form(place: &PageAddress) -> Markup {
 
 fn results(place: &PageAddress, progress: &Progress) -> Markup {
     let marks = Marks::of(&progress.query.filter);
+    let usual = Usual::of(&progress.query.topic, &progress.found.hits, place.parameter("usual"));
     html! {
         div #progress .bar data-status { @if is_following(place) { (following(place, progress)) } @else { (status(place, progress)) } }
         div #remarks data-status[!progress.found.remarks.is_empty()] { @for remark in &progress.found.remarks { p.warn { (visible(remark)) } } }
-        div.record-heads aria-hidden="true" { span.when { "Time, UTC" } span.n { "Partition" } span.n { "Offset" } span { "Key" } span.value { "Value" } }
-        div #hits data-more=[more(place, progress)] data-at=[is_following(place).then_some("start")] {
-            @for hit in &progress.found.hits { (row(place, &progress.query.topic, hit, &marks)) }
+        div.record-heads aria-hidden="true" { span.when { "Time, UTC" } span.n { "Partition" } span.n { "Offset" } span { "Key" } span { "Format" } span.value { "Value" } }
+        div #hits data-more=[more(place, progress, usual.value)] data-at=[is_following(place).then_some("start")] {
+            @for hit in &progress.found.hits { (row(place, &progress.query.topic, hit, &marks, &usual)) }
         }
         div #further .bar data-status { @if !is_following(place) { (further(place, progress)) } }
     }
 }
 
 /// Returns the URL that the script fetches next.
-fn more(place: &PageAddress, Progress { found, total, hits, spent, .. }: &Progress) -> Option<String> {
+fn more(place: &PageAddress, Progress { found, searched, hits, spent, .. }: &Progress, usual: &str) -> Option<String> {
     if is_following(place) {
-        return Some(place.with(&[("since", &found.ends.to_string()), ("found", &hits.to_string())]));
+        return Some(place.with(&[("since", &found.ends.to_string()), ("found", &hits.to_string()), ("usual", usual)]));
     }
     let goes_on = !found.rest.is_empty() && *hits < Limits::PAGE.hits && *spent < Limits::PAGE.time;
-    let [rest, total, hits, spent] =
-        [found.rest.to_string(), total.to_string(), hits.to_string(), spent.as_millis().to_string()];
+    let [rest, searched, hits, spent] =
+        [found.rest.to_string(), searched.to_string(), hits.to_string(), spent.as_millis().to_string()];
+    let sums = [
+        ("rest", &*rest),
+        ("searched", &searched),
+        ("found", &hits),
+        ("spent", &spent),
+        ("usual", usual),
+        ("wait", ""),
+    ];
     // Hits that fill the memory of one request fill the page too.
-    (goes_on && !found.is_full)
-        .then(|| place.with(&[("rest", &rest), ("total", &total), ("found", &hits), ("spent", &spent), ("wait", "")]))
+    (goes_on && !found.is_full).then(|| place.with(&sums))
 }
 
 fn following(place: &PageAddress, progress: &Progress) -> Markup {
@@ -175,31 +189,36 @@ fn following(place: &PageAddress, progress: &Progress) -> Markup {
         button.running type="button" data-stop { "Stop" }
         small.running role="status" {
             "Following. New records appear at the top."
-            @if skipped > 0 { " They come too fast to show all: " (count(skipped)) " were just left out." }
+            @if skipped > 0 { " Records arrive faster than the page shows them: " (count(skipped)) " were skipped." }
         }
         small.stopped { "Stopped. " a.link href=(place.with(&[("since", ""), ("found", "")])) { "Follow again" } }
     }
 }
 
 fn status(place: &PageAddress, progress: &Progress) -> Markup {
-    let Progress { query, found, total, hits, .. } = progress;
-    let (searched, is_narrowed) = (total - found.rest.count(), query.is_narrowed());
+    let Progress { query, found, searched, hits, .. } = progress;
+    let total = searched.saturating_add(found.rest.count());
+    let is_narrowed = query.is_narrowed();
     let link = |path: &str| passing(place, passing(place, place.topic(&query.topic) + path, &CHOOSING), &READING);
-    let anew = ["rest", "total", "found", "spent", "wait"].map(|name| (name, ""));
+    let anew = ["rest", "searched", "usual", "found", "spent", "wait"].map(|name| (name, ""));
     html! {
-        @if is_narrowed && *total > 0 { progress value=(searched) max=(total) aria-label="Searched" {} }
+        @if is_narrowed && total > 0 { progress value=(searched) max=(total) aria-label="Searched" {} }
         button.running type="button" data-stop { "Stop" }
         small role="status" {
-            @if let ([(partition, _)], true) = (&found.ends.0[..], query.is_by_key()) { "This key belongs to partition " (partition) ": " }
-            @if *total == 0 { "no records here yet" }
+            @if let Some(partition) = found.likely_partition {
+                @if found.is_widened { "Nothing in partition " (partition) ", where Java's partitioner puts this key. In all partitions: " }
+                @else { "Java's partitioner puts this key in partition " (partition) ": " }
+            }
+            @if total == 0 { @if found.remarks.is_empty() { "no records" } @else { "no records could be read" } }
             @else if !is_narrowed && found.rest.is_empty() { (counted(*hits, "record")) }
-            @else if !is_narrowed { (exact(*hits as i64)) " of " (count(*total)) " records" }
-            @else { (count(searched)) " of " (count(*total)) " records searched, " (exact(*hits as i64)) " found" }
+            @else if !is_narrowed { (exact(*hits as i64)) " of " (count(total)) " records" }
+            @else { (count(*searched)) " of " (count(total)) " records searched, " (exact(*hits as i64)) " found" }
         }
-        @if query.is_by_key() { a.link href=(place.with(&[&anew[..], &[("partitions", "all")]].concat())) { "Search all partitions" } }
+        @if found.likely_partition.is_some() && !found.is_widened { a.link href=(place.with(&[&anew[..], &[("partitions", "all")]].concat())) { "Search all partitions" } }
         @if *hits > 0 {
             span.end {
-                a.link href=(link("/download")) { "Download" }
+                a.link href=(link("/download")) { "Download JSON" }
+                a.link href=(link("/download?as=csv")) { "Download CSV" }
                 @if place.may_change { a.link href=(link("/send-again")) { @if is_narrowed { "Send all hits again…" } @else { "Send all again…" } } }
             }
         }
@@ -207,25 +226,28 @@ fn status(place: &PageAddress, progress: &Progress) -> Markup {
 }
 
 /// Renders the link to the next page. Without script, that page takes its whole time in one request.
-fn further(place: &PageAddress, Progress { found, total, .. }: &Progress) -> Markup {
-    let (rest, total) = (found.rest.to_string(), total.to_string());
-    let link = |wait| place.with(&[("rest", &rest), ("total", &total), ("found", ""), ("spent", ""), ("wait", wait)]);
+fn further(place: &PageAddress, Progress { found, searched, .. }: &Progress) -> Markup {
+    let rest = found.rest.to_string();
+    let searched = searched.to_string();
+    let link =
+        |wait| place.with(&[("rest", &rest), ("searched", &searched), ("found", ""), ("spent", ""), ("wait", wait)]);
     html! {
         @if !found.rest.is_empty() {
             a.button.stopped.scripted href=(link("")) { "Continue" }
             a.button.unscripted href=(link("true")) { "Continue" }
-            small.stopped { (counted(found.rest.count(), "record")) " to go" }
+            small.stopped { (counted(found.rest.count(), "record")) " not searched yet" }
         }
     }
 }
 
-fn row(place: &PageAddress, topic: &str, hit: &Hit, marks: &Marks) -> Markup {
-    let (Hit { partition, offset, .. }, topic) = (hit, place.topic(topic));
+fn row(place: &PageAddress, name: &str, hit: &Hit, marks: &Marks, usual: &Usual<'_>) -> Markup {
+    let Hit { partition, offset, .. } = hit;
+    let topic = place.topic(name);
     let link = |path: String| passing(place, path, &READING);
     html! {
         details.record {
-            summary { (content::cells(hit, marks)) }
-            (content::parts(hit, marks, UNFOLDED_BYTES))
+            summary { (content::cells(hit, marks, usual)) }
+            (content::parts(place, name, hit, marks, UNFOLDED_BYTES))
             div.bar {
                 @if place.may_change { a.button href=(link(format!("{topic}/send-again?partition={partition}&offset={offset}"))) { "Send again…" } }
                 a.link href=(link(format!("{topic}/records/{partition}/{offset}"))) { "Open this record" }

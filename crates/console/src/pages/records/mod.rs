@@ -4,6 +4,7 @@ mod again;
 mod code;
 mod content;
 mod download;
+mod formats;
 mod letters;
 mod list;
 mod one;
@@ -24,10 +25,13 @@ pub(crate) const ROUTES: &[Route] = &[
     Route::reading("/topics/{name}/records/{partition}/{offset}/{part}", "download record", |cx| {
         Box::pin(download::part(cx))
     }),
+    Route::reading("/topics/{name}/records/{partition}/{offset}/{part}/text", "copy record", |cx| {
+        Box::pin(download::text(cx))
+    }),
     Route::reading("/topics/{name}/download", "download records", |cx| Box::pin(download::hits(cx))),
     Route::reading("/topics/{name}/send-again", "read records", |cx| Box::pin(again::show(cx))),
     Route::action("/topics/{name}/send-again", "send records again", |cx| Box::pin(again::send(cx))),
-    Route::page("/topics/{name}/write", |cx| Box::pin(write::show(cx))),
+    Route::page("/topics/{name}/write", |cx| Box::pin(write::form::show(cx))),
     Route::action("/topics/{name}/write", "write record", |cx| Box::pin(write::write(cx))),
     Route::action("/first-record", "write first record", |cx| Box::pin(write::write_first(cx))),
 ];

@@ -47,12 +47,12 @@ pub(super) fn render(place: &PageAddress, head: &TopicHead, hit: &Hit, is_unmask
         }
         div.bar {
             @if place.may_change { a.button href=(link(format!("{topic}/send-again?partition={partition}&offset={offset}"))) { "Send again…" } }
-            a.link href=(link(format!("{topic}/records?from=offset&at={offset}&partition={partition}"))) { "Records from here on" }
+            a.link href=(link(format!("{topic}/records?from=offset&at={offset}&partition={partition}"))) { "List the records from this offset" }
             @for (name, shown) in [("key", &hit.key), ("value", &hit.value)] {
-                @if is_unmasked && shown.body != Body::Null { a.link href=(link(format!("{}/{name}", place.here()))) { "Download the " (name) } }
+                @if is_unmasked && shown.body != Body::Null { a.link href=(link(format!("{}/{name}", place.here()))) { "Download the raw " (name) } }
             }
         }
-        (content::parts(hit, &Marks::default(), SHOWN_BYTES))
+        (content::parts(place, &head.name, hit, &Marks::default(), SHOWN_BYTES))
     };
     head.page(place, body).still()
 }

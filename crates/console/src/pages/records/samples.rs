@@ -3,7 +3,8 @@
 use super::again::{self, Chosen};
 use super::code::Connection;
 use super::list::{self, Progress};
-use super::{one, write};
+use super::one;
+use super::write::form::{self, Data, Schema};
 use crate::pages::gallery::Sample;
 use crate::pages::heads::TopicHead;
 use crate::parts::PageAddress;
@@ -27,18 +28,14 @@ pub(crate) const SAMPLES: &[Sample] = &[
         url: "/topics/orders/records/7/8734112",
         render: |place| one::render(place, &TopicHead::sample(), &letter(0), true),
     },
-    Sample {
-        name: "record-write",
-        url: "/topics/orders/write",
-        render: |place| write::render(place, &TopicHead::sample()),
-    },
+    Sample { name: "record-write", url: "/topics/orders/write", render: written },
     Sample { name: "record-again", url: "/topics/orders/send-again", render: |place| chosen(place, 1) },
     Sample { name: "records-again", url: "/topics/orders/send-again", render: |place| chosen(place, 214) },
 ];
 
 fn shown(body: Body, format: &str) -> Shown {
     let size = if let Body::Json(text) | Body::Text(text) = &body { text.len() } else { 6 };
-    Shown { body, format: format.to_owned(), size, remark: None }
+    Shown { body, format: format.to_owned(), has_schema: format.contains("schema"), size, remark: None }
 }
 
 fn order(number: i64) -> Hit {
@@ -75,10 +72,12 @@ fn hits() -> Vec<Hit> {
 fn records(place: &PageAddress, hits: Vec<Hit>, left: i64) -> Page {
     let query =
         Query::parse("orders", &|name| Some(place.parameter(name).to_owned())).expect("the samples have right URLs");
-    let (total, count) = (if left > 0 { 8_700_000 } else { 1 }, hits.len());
-    let found = Found { hits, rest: Cursor(vec![(7, 0..left)]), ends: Cursor(vec![(7, 0..0)]), ..Found::default() };
+    let searched = if left > 0 { 8_700_000 - left } else { 1 };
+    let count = hits.len();
+    let likely_partition = query.key.as_ref().map(|_| 7);
+    let found = Found { hits, rest: Cursor(vec![(7, 0..left)]), likely_partition, ..Found::default() };
     let producer = "ottla console-producer --bootstrap-server localhost:9092".to_owned();
-    let progress = Ok(Progress { query, found, total, hits: count, ..Progress::default() });
+    let progress = Ok(Progress { query, found, searched, hits: count, ..Progress::default() });
     list::render(
         place,
         &TopicHead::sample(),
@@ -90,4 +89,11 @@ fn records(place: &PageAddress, hits: Vec<Hit>, left: i64) -> Page {
 fn chosen(place: &PageAddress, count: i64) -> Page {
     let hits = (0..count).rev().map(letter).collect();
     again::render(place, &TopicHead::sample(), &Chosen { hits, rest: Cursor::default(), remarks: Vec::new() })
+}
+
+fn written(place: &PageAddress) -> Page {
+    let sample = serde_json::json!({"id": "", "amount": 0.0, "placed": "2026-12-23T03:00:00Z", "items": [{"sku": ""}]});
+    let label = "Avro shop.Order, version 2".to_owned();
+    let value = Schema::Found { subject: "orders-value".to_owned(), label, sample: format!("{sample:#}") };
+    form::render(place, &TopicHead::sample(), &Data { value, has_registry: true, ..Data::default() })
 }

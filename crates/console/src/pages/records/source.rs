@@ -6,7 +6,7 @@ use ottla_client::{Producer, SendError};
 use ottla_net::http::escape;
 use ottla_schema::client::{RegistryClient, SchemaCache};
 use ottla_search::display::Masks;
-use ottla_search::{Cursor, Found, InputError, Limits, Query, SearchError, Searches, Start};
+use ottla_search::{Audience, Cursor, Found, InputError, Limits, Query, SearchError, Searches, Start};
 use ottla_wire::ErrorCode;
 use std::sync::{Arc, OnceLock};
 
@@ -49,14 +49,16 @@ pub(super) fn searches(cx: &PageContext) -> Result<Arc<Searches>, Problem> {
 
 /// Reads the search in the URL.
 pub(super) fn query(cx: &PageContext) -> Result<Query, Problem> {
-    Ok(Query::parse(cx.name(), &|name| cx.place.query.get(name).map(str::to_owned))?)
+    let query = Query::parse(cx.name(), &|name| cx.place.query.get(name).map(str::to_owned))?;
+    Ok(Query { audience: Audience::People, ..query })
 }
 
 /// Returns the search for exactly these offsets.
 pub(super) fn query_of(cx: &PageContext, partition: i32, offset: i64) -> Result<Query, Problem> {
     let reading = |name: &str| READING.contains(&name).then(|| cx.query(name).to_owned());
     let rest = Some(Cursor(vec![(partition, offset..offset.saturating_add(1))]));
-    Ok(Query { start: Start::Oldest, partition: Some(partition), rest, ..Query::parse(cx.name(), &reading)? })
+    let query = Query::parse(cx.name(), &reading)?;
+    Ok(Query { start: Start::Oldest, partition: Some(partition), rest, audience: Audience::People, ..query })
 }
 
 /// Searches as the user.

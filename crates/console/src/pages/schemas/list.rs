@@ -1,12 +1,13 @@
 //! All subjects, and the tab Schemas of a topic.
 
-use super::subject::{format, link, text, topic_of};
+use super::difference::in_lines;
+use super::subject::{format_label, link, text, topic_of};
 use crate::pages::heads::TopicHead;
 use crate::pages::sections::guard;
-use crate::parts::PageAddress;
 use crate::parts::number::counted;
 use crate::parts::table::{self, Column, Cut, Key, Row};
 use crate::parts::text::visible;
+use crate::parts::{PageAddress, copy};
 use crate::visit::{Outcome, Page, PageContext};
 use maud::html;
 use ottla_net::http::escape;
@@ -64,14 +65,14 @@ pub(super) fn render(place: &PageAddress, data: &Data) -> Page {
         Column::text("Topic").wide(),
         Column::text("Format"),
         Column::number("Latest version"),
-        Column::number("Its id").wide(),
+        Column::number("Schema id").wide(),
     ];
     let rows = html! {
         @for Subject { name, latest, topic } in &data.cut.rows {
             tr {
                 td.name { a href=(link(place, name)) { (visible(name)) } }
                 td.wide { @if let Some(topic) = topic { a href=(place.topic(topic)) { (visible(topic)) } } }
-                td { @if let Some(latest) = latest { (format(latest.schema.format.name())) } }
+                td { @if let Some(latest) = latest { (format_label(latest.schema.format)) } }
                 td.n { @if let Some(latest) = latest { (latest.number) } }
                 td.n.wide { @if let Some(latest) = latest { (latest.id) } }
             }
@@ -100,7 +101,7 @@ pub(crate) async fn show_of_topic(cx: &PageContext) -> Outcome {
     let body = html! {
         @for (title, latest, subject) in parts {
             @if let Some(Version { number, schema, .. }) = latest {
-                h2 { (title) " " small { a.link href=(link(place, &subject)) { (visible(&subject)) } ", version " (number) } }
+                h2 { (title) " " small { a.link href=(link(place, &subject)) { (visible(&subject)) } ", version " (number) } " " (copy::text("the schema", &in_lines(&schema.text))) }
                 (text(&schema.text, &schema.text))
             } @else {
                 h2 { (title) }

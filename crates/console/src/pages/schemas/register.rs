@@ -1,7 +1,7 @@
 //! A new version of a subject: the registry checks it, the page shows what changes, and then it is registered.
 
 use super::difference::in_lines;
-use super::subject::{FORMATS, link, text};
+use super::subject::{format_label, link, text};
 use crate::pages::sections::guard;
 use crate::parts::PageAddress;
 use crate::parts::form::{self, Field, Submit};
@@ -38,7 +38,7 @@ pub(super) async fn ask(cx: &PageContext) -> Outcome {
 fn read(cx: &PageContext) -> Result<(&str, Schema), Problem> {
     let mut references = Vec::new();
     for line in cx.field("imports").lines().filter(|line| !line.trim().is_empty()) {
-        let malformed = || Problem::bad(format!("The import \"{line}\" must have the form name=subject:version."));
+        let malformed = || Problem::bad(format!("The reference \"{line}\" must have the form name=subject:version."));
         references.push(reference(line).ok_or_else(malformed)?);
     }
     let subject = cx.field("subject").trim();
@@ -72,22 +72,23 @@ pub(super) async fn register(cx: &PageContext) -> Outcome {
     let (subject, schema) = read(cx)?;
     let call = registration(subject, &schema);
     let id = registry.service.send(&cx.host, &call).await?["id"].to_string();
-    let sentence = format!("{subject} has the schema, with the id {id}.");
+    let sentence = format!("The schema is registered under {subject}, with the id {id}.");
     Ok(Answer::done(link(&cx.place, subject), sentence, guard::curl(registry.service, &call)))
 }
 
 pub(super) fn render(place: &PageAddress, data: &Data) -> Page {
     let import = |Reference { name, subject, version }: &Reference| format!("{name}={subject}:{version}\n");
     let imports: String = data.schema.references.iter().map(import).collect();
+    let formats = [Format::Avro, Format::Json, Format::Protobuf].map(|format| (format.name(), format_label(format)));
     let fields = html! {
         (Field::new("subject", "Subject").value(&data.subject).required().hint("For the values of the topic orders: orders-value.").text())
-        (Field::new("format", "Format").value(data.schema.format.name()).select(&FORMATS))
+        (Field::new("format", "Format").value(data.schema.format.name()).select(&formats))
         div.tall { (Field::new("schema", "Schema").value(&data.schema.text).required().area()) }
-        (Field::new("imports", "Imports").value(&imports).hint("One a line, as name=subject:version.").area())
+        (Field::new("imports", "References").value(&imports).hint("The schemas that this one imports, one on each line, as name=subject:version.").area())
     };
     let body = html! {
         h1 { "Register a schema" }
-        @if let Some(check) = &data.check { section.action { (verdict(place, data, check, &imports)) } h2 { "Change it" } }
+        @if let Some(check) = &data.check { section.action { (verdict(place, data, check, &imports)) } h2 { "Edit the schema" } }
         section.action {
             @if place.may_change {
                 (form::post(place.link("/new-schema"), fields, Submit::Go("Check")))

@@ -1,7 +1,7 @@
 //! These pages with fixed data.
 
 use super::list::{self, Subject};
-use super::{register, subject};
+use super::{delete, register, subject};
 use crate::pages::gallery::Sample;
 use crate::parts::{PageAddress, table};
 use crate::visit::Page;
@@ -18,6 +18,7 @@ pub(in crate::pages) const SAMPLES: &[Sample] = &[
     Sample { name: "schemas", url: "/schemas", render: subjects },
     Sample { name: "schema", url: "/schemas/orders-value", render: subject },
     Sample { name: "schema-check", url: "/new-schema", render: check },
+    Sample { name: "schema-delete", url: "/schemas/orders-value/versions/2/delete", render: deletion },
 ];
 
 fn version(number: usize) -> Version {
@@ -59,4 +60,10 @@ fn check(place: &PageAddress) -> Page {
     let conflicts = vec!["The field 'country' at path '/fields/2' in the new schema has no default value and is missing in the old schema".into()];
     let check = Some(register::Check { latest: Some(version(2)), conflicts, command: String::new() });
     register::render(place, &register::Data { subject: "orders-value".into(), schema: version(3).schema, check })
+}
+
+fn deletion(place: &PageAddress) -> Page {
+    let command = "curl -X DELETE http://localhost:8081/subjects/orders-value/versions/2".to_owned();
+    let subject = "orders-value".to_owned();
+    delete::render(place, &delete::Data { subject, version: Some(2), numbers: vec![1, 2], may_write: true, command })
 }

@@ -5,13 +5,13 @@ use crate::cluster::facts::Facts;
 use crate::pages::sections::guard;
 use crate::parts::number::counted;
 use crate::parts::text::{lines, visible};
-use crate::parts::{PageAddress, segment};
+use crate::parts::{PageAddress, copy, segment};
 use crate::visit::{Outcome, Page, PageContext, Problem};
 use maud::{Markup, html};
 use ottla_net::http::escape;
+use ottla_schema::Format;
 use ottla_schema::client::stored::Version;
 
-pub(super) const FORMATS: [(&str, &str); 3] = [("AVRO", "Avro"), ("JSON", "JSON Schema"), ("PROTOBUF", "Protobuf")];
 /// Versions that the page links to, around the one that it shows.
 const LINKS_MAX: usize = 30;
 
@@ -25,12 +25,16 @@ pub(super) struct Data {
     pub(super) may_write: bool,
 }
 
-pub(super) fn link(place: &PageAddress, subject: &str) -> String {
+pub(crate) fn link(place: &PageAddress, subject: &str) -> String {
     place.link(&format!("/schemas/{}", segment(subject)))
 }
 
-pub(super) fn format(name: &str) -> Markup {
-    visible(FORMATS.iter().find(|(known, _)| *known == name).map_or(name, |(_, label)| label))
+pub(crate) fn format_label(format: Format) -> &'static str {
+    match format {
+        Format::Avro => "Avro",
+        Format::Json => "JSON Schema",
+        Format::Protobuf => "Protobuf",
+    }
 }
 
 /// Returns the topic that a subject is named after: `TOPIC-key`, `TOPIC-value` or `TOPIC-full.record.Name`.
@@ -61,21 +65,25 @@ pub(super) async fn show(cx: &PageContext) -> Outcome {
 pub(super) fn render(place: &PageAddress, data: &Data) -> Page {
     let Version { subject, number, id, schema, .. } = &data.version;
     let body = html! {
-        div.title { h1 { (visible(subject)) " " small { (format(schema.format.name())) ", " (counted(data.numbers.len(), "version")) } }
+        div.title { h1 { (visible(subject)) " " small { (format_label(schema.format)) ", " (counted(data.numbers.len(), "version")) } }
         @if place.may_change && data.may_write {
-            a.button href={ (place.link("/new-schema")) "?subject=" (escape(subject)) } { "New version…" }
+            div.buttons {
+                a.button href={ (place.link("/new-schema")) "?subject=" (escape(subject)) } { "New version…" }
+                a.button href={ (link(place, subject)) "/versions/" (number) "/delete" } { "Delete version " (number) "…" }
+                a.button href={ (link(place, subject)) "/delete" } { "Delete the subject…" }
+            }
         } }
         dl.facts {
             dt { "Topic" }
-            dd { @if let Some(topic) = &data.topic { a href=(place.topic(topic)) { (visible(topic)) } } @else { i { "none is named like it" } } }
-            dt { "A new version" } dd { (rule(&data.compatibility)) " " i { "(" (visible(&data.compatibility)) ")" } }
+            dd { @if let Some(topic) = &data.topic { a href=(place.topic(topic)) { (visible(topic)) } } @else { i { "no topic matches the name of this subject" } } }
+            dt { "Compatibility" } dd { (visible(&data.compatibility)) " " i { (rule(&data.compatibility)) } }
             dt { "Version" } dd.versions { (versions(place, data, "version", *number)) }
             @if data.numbers.len() > 1 {
                 dt { "Compared with" }
                 dd.versions { (versions(place, data, "against", data.earlier.as_ref().unwrap_or(&data.version).number)) }
             }
             @for reference in &schema.references {
-                dt { "Imports" }
+                dt { "Reference" }
                 dd {
                     (visible(&reference.name)) " from "
                     a href={ (link(place, &reference.subject)) "?version=" (reference.version) } {
@@ -87,6 +95,7 @@ pub(super) fn render(place: &PageAddress, data: &Data) -> Page {
         h2 {
             "Version " (number) " "
             small { "id " (id) @if let Some(earlier) = &data.earlier { ", with the changes from version " (earlier.number) } }
+            " " (copy::text("the schema", &difference::in_lines(&schema.text)))
         }
         (text(&data.earlier.as_ref().unwrap_or(&data.version).schema.text, &schema.text))
     };
@@ -95,13 +104,14 @@ pub(super) fn render(place: &PageAddress, data: &Data) -> Page {
 
 fn rule(compatibility: &str) -> &'static str {
     match compatibility {
-        "BACKWARD" => "must read the records of the version before it",
-        "BACKWARD_TRANSITIVE" => "must read the records of all earlier versions",
-        "FORWARD" => "must be readable by the version before it",
-        "FORWARD_TRANSITIVE" => "must be readable by all earlier versions",
-        "FULL" => "must read and be readable by the version before it",
-        "FULL_TRANSITIVE" => "must read and be readable by all earlier versions",
-        _ => "is not compared with earlier ones",
+        "BACKWARD" => "A new version must be able to read data written with the previous version.",
+        "BACKWARD_TRANSITIVE" => "A new version must be able to read data written with any earlier version.",
+        "FORWARD" => "The previous version must be able to read data written with a new version.",
+        "FORWARD_TRANSITIVE" => "Every earlier version must be able to read data written with a new version.",
+        "FULL" => "A new version and the previous version must be able to read each other's data.",
+        "FULL_TRANSITIVE" => "A new version and every earlier version must be able to read each other's data.",
+        "NONE" => "New versions are not checked for compatibility.",
+        _ => "",
     }
 }
 

@@ -1,6 +1,7 @@
 //! Schemas, with a real registry.
 
 use super::{AUTHORIZER, USER, filled, shows, submit};
+use crate::records::stored;
 use crate::site::{Got, Site};
 use ottla_client::admin::{Acl, Operation, ResourceKind};
 use ottla_registry::Registry;
@@ -60,6 +61,7 @@ async fn rights_on_the_topic_of_schemas_decide() {
     assert!(!site.until("/schemas", "0 subjects").await.text.contains("/new-schema"));
     let fields = [("subject", "a"), ("format", "AVRO"), ("schema", "\"int\"")];
     shows(&site.post("/new-schema/register", &fields).await, 403, "takes the right Write");
+    shows(&site.post("/schemas/a/delete", &[("confirm", "a")]).await, 403, "takes the right Write");
 }
 
 #[tokio::test]
@@ -68,4 +70,76 @@ async fn missing_or_stopped_registry_names_its_setting() {
     let (site, registry) = start(&[]).await;
     registry.stop().await;
     shows(&site.get("/schemas").await, 503, "Start it, or correct ottla.console.schema.registry.url.");
+}
+
+async fn register(site: &Site, subject: &str, format: &str, schema: &str) {
+    let fields = [("subject", subject), ("format", format), ("schema", schema)];
+    shows(&site.post("/new-schema/register", &fields).await, 200, "with the id");
+}
+
+const ORDER: &str = r#"{"type":"record","name":"Order","fields":[{"name":"id","type":"long"}]}"#;
+
+#[tokio::test]
+async fn record_is_written_with_the_schemas_of_its_topic() {
+    let (site, _registry) = start(&[]).await;
+    filled(&site, "t", 0).await;
+    register(&site, "t-key", "PROTOBUF", "syntax = \"proto3\"; message Key { string name = 1; }").await;
+    register(&site, "t-value", "AVRO", ORDER).await;
+    shows(&site.get("/topics/t/write").await, 200, r#"{ "id": 0 } Format of the value Avro Order, version 1"#);
+    let refused = site.post("/topics/t/write", &[("value", r#"{"id":"seven"}"#), ("headers", "a: 1")]).await;
+    shows(&refused, 400, r#"does not fit t-value, version 1: value.id must be a 64-bit integer, not "seven"."#);
+    assert!(refused.words().contains(r#"{"id":"seven"}"#) && refused.words().contains("a: 1"));
+    let written = site.post("/topics/t/write", &[("key", r#"{"name":"k"}"#), ("value", r#"{"id":7}"#)]).await;
+    shows(&written, 200, "Its value has the schema t-value, version 1.");
+    let expected = (Some(b"\0\0\0\0\x01\0\x0a\x01k".into()), Some(b"\0\0\0\0\x02\x0e".into()), vec![]);
+    assert_eq!(stored(&site, "t").await, [expected]);
+    let plain = site.post("/topics/t/write", &[("value", r#"{"id":8}"#), ("value_format", "text")]).await;
+    shows(&plain, 200, r#"≠ JSON{"id":8}"#);
+    assert_eq!(plain.text.matches('≠').count(), 1);
+}
+
+#[tokio::test]
+async fn text_is_written_only_on_request_if_the_registry_cannot_tell() {
+    let (site, registry) = start(&[]).await;
+    filled(&site, "t", 0).await;
+    shows(
+        &site.post("/topics/t/write", &[("value", "1"), ("value_format", "schema")]).await,
+        400,
+        "no subject t-value",
+    );
+    let url = format!("{}/elsewhere", registry.url());
+    let astray = Site::with(&[], &[("ottla.console.schema.registry.url", &url)]).await;
+    filled(&astray, "t", 0).await;
+    shows(&astray.post("/topics/t/write", &[("value", "1")]).await, 503, "Nothing was written");
+    registry.stop().await;
+    shows(&site.get("/topics/t/write").await, 200, "The schema registry does not respond");
+    shows(&site.post("/topics/t/write", &[("value", "1")]).await, 503, "Nothing was written");
+    shows(&site.post("/topics/t/write", &[("value", "2"), ("value_format", "text")]).await, 200, "at offset 0");
+}
+
+#[tokio::test]
+async fn topic_whose_subject_has_another_name_asks_for_it() {
+    let (site, _registry) = start(&[]).await;
+    filled(&site, "t", 0).await;
+    register(&site, "Order", "AVRO", ORDER).await;
+    shows(&site.post("/topics/t/write?value_subject=Order", &[("value", r#"{"id":1}"#)]).await, 200, "Avro, schema 1");
+    shows(&site.get("/topics/t/write").await, 200, "written with a schema, but the registry has no subject t-value");
+    shows(&site.post("/topics/t/write?value_subject=Odrer", &[("value", "1")]).await, 400, "no subject Odrer");
+}
+
+#[tokio::test]
+async fn version_and_subject_are_deleted_after_a_confirmation_and_their_records_stay_readable() {
+    let (site, registry) = start(&[]).await;
+    filled(&site, "t", 0).await;
+    register(&site, "t-value", "AVRO", "\"int\"").await;
+    register(&site, "t-value", "AVRO", "\"long\"").await;
+    site.post("/topics/t/write", &[("value", "4711")]).await;
+    let confirm = [("confirm", "t-value")];
+    shows(&site.get("/schemas/t-value/versions/2/delete").await, 200, "Version 1 becomes the latest");
+    shows(&site.post("/schemas/t-value/versions/2/delete", &[]).await, 400, "Type t-value to confirm");
+    shows(&site.post("/schemas/t-value/versions/latest/delete", &confirm).await, 404, "A version is a number");
+    shows(&site.post("/schemas/t-value/versions/2/delete", &confirm).await, 200, "Avro, 1 version");
+    shows(&site.post("/schemas/t-value/delete", &confirm).await, 200, "0 subjects");
+    let later = Site::before(site.broker, &[("ottla.console.schema.registry.url", registry.url())]).await;
+    shows(&later.get("/topics/t/records").await, 200, "Avro4711");
 }

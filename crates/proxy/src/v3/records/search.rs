@@ -29,7 +29,8 @@ pub(in crate::v3) async fn search(call: &Call) -> Outcome {
             escape(&found.rest.to_string())
         )
     });
-    let head = json!({"kind": "KafkaRecordList", "metadata": {"self": own, "next": next}, "searched": found.searched, "total": found.total, "remarks": found.remarks});
+    let remarks = [query.hints(), found.remarks].concat();
+    let head = json!({"kind": "KafkaRecordList", "metadata": {"self": own, "next": next}, "searched": found.searched, "total": found.total, "remarks": remarks});
     let (mut text, data) = (head.to_string(), found.hits.iter().map(|hit| hit.to_json()).collect::<Vec<_>>().join(","));
     text.pop();
     Ok(Answer::Raw(response(StatusCode::OK, "application/json", format!(r#"{text},"data":[{data}]}}"#))))

@@ -1,19 +1,16 @@
-//! Reads Protobuf without a schema, and replaces one field of a message.
+//! Replaces one field of a Protobuf message.
 
-use super::json::unquoted;
+use super::misfit::{FLOAT_MAX, real};
+use crate::value::json::{readings, unquoted};
+use crate::value::well_known::WellKnown;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use ottla_schema::protobuf::{constant_named, decode_message, field_named};
 use ottla_schema::value::protobuf_key_text;
 use prost_reflect::prost::Message;
-use prost_reflect::prost::encoding::decode_varint;
-use prost_reflect::{Kind, MessageDescriptor, ReflectMessage, Value as Field};
-use serde_json::{Map, Value};
-
-/// The deepest nesting that is guessed without a schema.
-const GUESSED_DEPTH_MAX: usize = 16;
+use prost_reflect::{DynamicMessage, Kind, MessageDescriptor, ReflectMessage, Value as Field};
 
 /// Returns the message with the typed value in the field at `path`. Fields that the schema lacks are kept.
-pub(super) fn replaced(
+pub(crate) fn replaced(
     message: MessageDescriptor,
     bytes: &[u8],
     path: &[&str],
@@ -47,54 +44,23 @@ fn child<'f>(field: &'f mut Field, kind: &mut Kind, step: &str) -> Option<&'f mu
 
 fn parse(old: &Field, kind: &Kind, typed: &str) -> Option<Field> {
     let word = typed.trim();
+    let float = |max| readings(typed).find_map(|tree| real(&tree, max)).map(|_| unquoted(word));
     Some(match old {
         Field::Bool(_) => Field::Bool(word.parse().ok()?),
         Field::I32(_) => Field::I32(word.parse().ok()?),
         Field::I64(_) => Field::I64(word.parse().ok()?),
         Field::U32(_) => Field::U32(word.parse().ok()?),
         Field::U64(_) => Field::U64(word.parse().ok()?),
-        Field::F32(_) => Field::F32(word.parse().ok()?),
-        Field::F64(_) => Field::F64(word.parse().ok()?),
+        Field::F32(_) => Field::F32(float(FLOAT_MAX)?.parse().ok()?),
+        Field::F64(_) => Field::F64(float(f64::MAX)?.parse().ok()?),
         Field::String(_) => Field::String(unquoted(typed)),
         Field::Bytes(_) => Field::Bytes(BASE64_STANDARD.decode(unquoted(word)).ok()?.into()),
         Field::EnumNumber(_) => Field::EnumNumber(constant_named(kind.as_enum()?, &unquoted(word))?.number()),
-        Field::Message(_) | Field::List(_) | Field::Map(_) => return None,
-    })
-}
-
-/// Returns the fields under their numbers, or None unless all bytes are fields.
-pub(super) fn read_without_schema(bytes: &[u8]) -> Option<Value> {
-    guess_message(bytes, 0)
-}
-
-fn guess_message(mut bytes: &[u8], depth: usize) -> Option<Value> {
-    let mut members = Map::new();
-    while !bytes.is_empty() {
-        let tag = decode_varint(&mut bytes).ok().filter(|tag| (8..1 << 32).contains(tag))?;
-        let value: Value = match tag & 7 {
-            0 => decode_varint(&mut bytes).ok()?.cast_signed().into(),
-            1 => i64::from_le_bytes(bytes.split_off(..8)?.try_into().ok()?).into(),
-            2 => {
-                let length = usize::try_from(decode_varint(&mut bytes).ok()?).ok()?;
-                guess_bytes(bytes.split_off(..length)?, depth)
-            }
-            5 => i32::from_le_bytes(bytes.split_off(..4)?.try_into().ok()?).into(),
-            _ => return None,
-        };
-        match members.entry((tag >> 3).to_string()).or_insert(Value::Null) {
-            first @ Value::Null => *first = value,
-            Value::Array(items) => items.push(value),
-            single => *single = vec![single.take(), value].into(),
+        Field::Message(old) => {
+            let known = WellKnown::of(&old.descriptor())?;
+            let mapped = readings(typed).find_map(|tree| known.mapped(&tree))?;
+            Field::Message(DynamicMessage::deserialize(old.descriptor(), mapped).ok()?)
         }
-    }
-    Some(members.into())
-}
-
-fn guess_bytes(bytes: &[u8], depth: usize) -> Value {
-    let text = std::str::from_utf8(bytes).ok();
-    if let Some(text) = text.filter(|text| !text.contains(char::is_control)) {
-        return text.into();
-    }
-    let message = if depth < GUESSED_DEPTH_MAX { guess_message(bytes, depth + 1) } else { None };
-    message.or(text.map(Value::from)).unwrap_or_else(|| BASE64_STANDARD.encode(bytes).into())
+        Field::List(_) | Field::Map(_) => return None,
+    })
 }

@@ -1,10 +1,11 @@
 //! Finds the hits among the records of one fetch.
 
 use super::error::{InputError, SearchError};
-use super::filter::{Filter, TooCostly};
+use super::filter::{Filter, Pasted, TooCostly};
 use super::plan::{HITS_BYTES_MAX, Searched, Window};
 use super::query::Query;
 use crate::display::{Decoder, Format, Hit, Mask, RawRecord};
+use crate::value::Audience;
 use ottla_client::consume::RangeRecords;
 use ottla_client::data::Part;
 use ottla_client::{Batch, ConsumeError};
@@ -13,11 +14,16 @@ use ottla_wire::batch::BatchError;
 use std::cell::RefCell;
 use std::collections::VecDeque;
 
+#[cfg(test)]
+mod tests;
+
 /// The key, the filter, the formats and the mask of a search.
 #[derive(Debug)]
 pub struct Matcher {
     query: Query,
     key: Option<Vec<u8>>,
+    /// The key, if a person may have copied it from a page.
+    pasted_key: Option<Pasted>,
     filter: Filter,
     mask: Mask,
 }
@@ -38,14 +44,17 @@ impl Matcher {
         if query.key.is_some() && mask.touches(Part::Key) {
             return Err(InputError::MaskedKey { topic: query.topic.clone() }.into());
         }
-        Ok(Matcher { query: query.clone(), key: query.key_bytes()?, filter: Filter::parse(&query.filter)?, mask })
+        let pasted_key = query.key.as_deref().filter(|_| query.audience == Audience::People).map(Pasted::new);
+        let filter = Filter::parse(&query.filter, query.audience)?;
+        Ok(Matcher { query: query.clone(), key: query.key_bytes()?, pasted_key, filter, mask })
     }
 
     /// Begins a pass.
     pub(super) fn pass<'p>(&'p self, schemas: Option<&'p KnownSchemas>, is_dropped: &'p dyn Fn() -> bool) -> Pass<'p> {
         let Query { topic, key_format, value_format, .. } = &self.query;
         let (key_format, value_format, missing) = (*key_format, *value_format, RefCell::default());
-        let decoder = Decoder { topic, key_format, value_format, mask: &self.mask, schemas, missing };
+        let audience = self.query.audience;
+        let decoder = Decoder { topic, key_format, value_format, audience, mask: &self.mask, schemas, missing };
         Pass { matcher: self, decoder, is_dropped, remark: None }
     }
 }
@@ -126,11 +135,14 @@ impl Pass<'_> {
 
     /// A key also counts if it is shown as the typed text, as a string in Avro or a number is.
     fn has_key(&self, record: &RawRecord<'_>) -> bool {
-        let Some(key) = &self.matcher.key else { return true };
-        record.key == Some(key)
-            || self.decoder.key_format == Format::Detect
+        let Matcher { query, key, pasted_key, .. } = self.matcher;
+        query.key.is_none()
+            || key.is_some() && record.key == key.as_deref()
+            || pasted_key.as_ref().is_some_and(|pasted| pasted.is_key(&self.decoder, record))
+            || pasted_key.is_none()
+                && self.decoder.key_format == Format::Detect
                 && !self.decoder.is_literal(record, Part::Key)
-                && self.decoder.decode(record, Part::Key).text().as_deref() == self.matcher.query.key.as_deref()
+                && self.decoder.decode(record, Part::Key).text().as_deref() == query.key.as_deref()
     }
 
     /// Notes records that cannot be read, and returns the offset behind them.

@@ -1,0 +1,24 @@
+//! Reads the encodings of keys and values into one kind of tree, which keeps every digit of a number.
+
+pub(crate) mod avro;
+pub(crate) mod json;
+pub(crate) mod logical;
+pub(crate) mod members;
+pub(crate) mod message_pack;
+mod number;
+pub(crate) mod protobuf;
+mod tree;
+pub(crate) mod well_known;
+
+pub(crate) use number::Number;
+pub(crate) use tree::Tree;
+
+/// Who reads the result of a search.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub enum Audience {
+    /// A program gets a time as the number that is stored, and JSON as it is stored.
+    #[default]
+    Programs,
+    /// A person gets logical types and escapes spelled out, and may search for anything that a page shows.
+    People,
+}
