@@ -6,8 +6,13 @@ use ottla_host::secrets::{Config, Secrets, is_secret_name};
 use ottla_net::http::Method;
 use serde_json::{Value, json};
 
-pub(super) const KIND: Kind =
-    Kind { title: "Connect", prefix: "ottla.console.connect.", probe: "/connector-plugins", page: "/connectors" };
+pub(super) const KIND: Kind = Kind {
+    title: "Connect",
+    prefix: "ottla.console.connect.",
+    probe: "/connector-plugins",
+    page: "/connectors",
+    has_own_codes: false,
+};
 pub(crate) const CLASS: &str = "connector.class";
 const FAILED: &str = "FAILED";
 

@@ -9,8 +9,13 @@ use ottla_schema::client::stored::{Schema, Version};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-pub(crate) const KIND: Kind =
-    Kind { title: "The schema registry", prefix: "ottla.console.schema.registry.", probe: "/config", page: "/schemas" };
+pub(crate) const KIND: Kind = Kind {
+    title: "The schema registry",
+    prefix: "ottla.console.schema.registry.",
+    probe: "/config",
+    page: "/schemas",
+    has_own_codes: true,
+};
 
 /// Returns the request that adds a schema to a subject.
 pub(crate) fn registration(subject: &str, schema: &Schema) -> Call {

@@ -26,6 +26,8 @@ pub(crate) struct Kind {
     pub(crate) probe: &'static str,
     /// The console's page about it.
     pub(crate) page: &'static str,
+    /// Whether a missing object has an `error_code` such as 40401. A plain 404 then means that the URL is wrong.
+    pub(crate) has_own_codes: bool,
 }
 
 /// The nodes of a service, with the console's login to them.
@@ -154,6 +156,9 @@ impl Service {
             return Ok(body);
         }
         let message = body["message"].as_str().ok_or_else(foreign)?.to_owned();
+        if status == StatusCode::NOT_FOUND && self.kind.has_own_codes && body["error_code"].as_u64() < Some(40400) {
+            return Err(foreign());
+        }
         Err(if status == StatusCode::NOT_FOUND {
             ServiceError::Missing(message)
         } else {

@@ -115,7 +115,7 @@ async fn key_is_looked_for_in_the_other_partitions_if_its_likely_one_has_no_hit(
 #[tokio::test]
 async fn search_for_a_key_that_is_continued_after_each_window_reaches_the_other_partitions() {
     let site = Site::start().await;
-    orders(&site, 13_000).await;
+    orders(&site, 15_000).await;
     let own = partition_of_key(b"k", 3).unwrap();
     write(&site, record("orders", b"lost").partition((own + 1) % 3).timestamp(1)).await;
     let searches = Searches::new(site.host.clone(), Masks::default(), None);
@@ -125,8 +125,8 @@ async fn search_for_a_key_that_is_continued_after_each_window_reaches_the_other_
         query.rest = parts.last().map(|found| found.rest.clone());
         parts.push(searches.find(&site.client, &query, Limits { hits: 9, time: Duration::ZERO }).await.unwrap());
     }
-    assert!(!parts[0].is_widened && parts[0].total == 13_001, "{:?}", parts[0]);
-    assert_eq!(parts.iter().map(|found| found.searched).sum::<i64>(), 13_001);
+    assert!(!parts[0].is_widened && parts[0].total == 15_001, "{:?}", parts[0]);
+    assert_eq!(parts.iter().map(|found| found.searched).sum::<i64>(), 15_001);
     assert_eq!(parts.iter().map(|found| found.hits.len()).sum::<usize>(), 1);
 }
 

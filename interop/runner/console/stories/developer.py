@@ -43,8 +43,8 @@ def _(stage: Stage) -> None:
     me.press("Find")
     while stage.way is Way.NO_SCRIPT and me.page.get_by_role("link", name="Continue").count():
         me.follow("Continue")
-    me.sees(re.compile(r"belongs to partition (\d): ([\d,]+) of \2 records searched, 1 found"))
-    partition = int(re.findall(r"belongs to partition (\d)", me.page.inner_text("main"))[0])
+    me.sees(re.compile(r"puts this key in partition (\d): ([\d,]+) of \2 records searched, 1 found"))
+    partition = int(re.findall(r"puts this key in partition (\d)", me.page.inner_text("main"))[0])
     stage.visit(site.url, me.page.url).sees("order-lost")
     me.unfold("order-lost")
     me.follow("Send again…")
@@ -84,7 +84,7 @@ def _(stage: Stage) -> None:
     me.press("Find")
     me.sees("found")
     with me.page.expect_download() as download:
-        me.use(me.page.get_by_role("link", name="Download"))
+        me.use(me.page.get_by_role("link", name="Download JSON"))
     assert len([json.loads(line) for line in download.value.path().read_text().splitlines()]) == 150
     me.follow("Send all hits again…")
     me.fill("Type payments.dead", "payments.dead")

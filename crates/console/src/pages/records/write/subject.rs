@@ -39,22 +39,18 @@ pub(super) async fn latest(cx: &PageContext, topic: &str, part: Part) -> Result<
     };
     let subject = name(cx, topic, part);
     // The cache keeps the latest version for some seconds, and a person expects the one that was just registered.
-    let listed = Registry { host: &cx.host, service }.latest(&subject).await?;
-    let wanted = listed.as_ref().map_or(Wanted::Latest, |version| Wanted::Number(version.number));
-    match Box::pin(schemas.writer((topic, part), Some(&Naming::Subject(subject.clone())), &wanted)).await {
-        Ok(version) if listed.is_some() => Ok(Some(version)),
-        Ok(_) | Err(CacheError::Registry(ClientError::Refused(_))) if listed.is_none() => {
-            if is_chosen {
-                Err(Problem::bad(format!("The registry has no subject {subject}.")))
-            } else {
-                Ok(None)
-            }
-        }
-        Err(error @ CacheError::Registry(ClientError::Unavailable(_))) => {
-            Err(Problem::unavailable(format!("The subject {subject} cannot be read: {error}.")))
-        }
-        result => {
-            result.map(Some).map_err(|error| Problem::bad(format!("The subject {subject} cannot be used: {error}.")))
-        }
-    }
+    let Some(listed) = (Registry { host: &cx.host, service }).latest(&subject).await? else {
+        return if is_chosen { Err(missing(&subject)) } else { Ok(None) };
+    };
+    let naming = Naming::Subject(subject.clone());
+    let version = Box::pin(schemas.writer((topic, part), Some(&naming), &Wanted::Number(listed.number))).await;
+    version.map(Some).map_err(|error| {
+        let text = format!("The subject {subject} cannot be used: {error}.");
+        let is_outage = matches!(error, CacheError::Registry(ClientError::Unavailable(_)));
+        if is_outage { Problem::unavailable(text) } else { Problem::bad(text) }
+    })
+}
+
+pub(super) fn missing(subject: &str) -> Problem {
+    Problem::bad(format!("The registry has no subject {subject}. Name another subject, or choose a format."))
 }
