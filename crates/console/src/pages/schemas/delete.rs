@@ -46,7 +46,7 @@ pub(super) fn render(place: &PageAddress, data: &Data) -> Page {
     let consequence = html! {
         p {
             @match (data.version, &data.numbers[..]) {
-                (None, numbers) => { "The subject and its " (counted(numbers.len(), "version")) " are deleted." },
+                (None, numbers) => { "This deletes the subject, which has " (counted(numbers.len(), "version")) "." },
                 (Some(_), [_]) => "This is the only version, so the subject is deleted with it.",
                 (Some(number), [.., before, last]) if number == *last => { "Version " (before) " becomes the latest version." },
                 (Some(_), _) => "The other versions keep their numbers.",

@@ -97,7 +97,7 @@ async fn encoded(cx: &PageContext, topic: &str, part: Part) -> Result<Encoded, P
     };
     let Some(version) = version else {
         if format == SCHEMA {
-            return Err(subject::missing(&subject::name(cx, topic, part)));
+            return Err(subject::missing(cx, &subject::name(cx, topic, part)));
         }
         let bytes =
             Format::named(format)?.encode(&typed).map_err(|why| Problem::bad(format!("The {part} is wrong. {why}")))?;

@@ -40,7 +40,7 @@ pub(super) async fn latest(cx: &PageContext, topic: &str, part: Part) -> Result<
     let subject = name(cx, topic, part);
     // The cache keeps the latest version for some seconds, and a person expects the one that was just registered.
     let Some(listed) = (Registry { host: &cx.host, service }).latest(&subject).await? else {
-        return if is_chosen { Err(missing(&subject)) } else { Ok(None) };
+        return if is_chosen { Err(missing(cx, &subject)) } else { Ok(None) };
     };
     let naming = Naming::Subject(subject.clone());
     let version = Box::pin(schemas.writer((topic, part), Some(&naming), &Wanted::Number(listed.number))).await;
@@ -51,6 +51,11 @@ pub(super) async fn latest(cx: &PageContext, topic: &str, part: Part) -> Result<
     })
 }
 
-pub(super) fn missing(subject: &str) -> Problem {
+pub(super) fn missing(cx: &PageContext, subject: &str) -> Problem {
+    if cx.cluster.config.services.registry.is_none() {
+        return Problem::bad(
+            "No schema registry is configured. Set ottla.console.schema.registry.url, or choose a format.",
+        );
+    }
     Problem::bad(format!("The registry has no subject {subject}. Name another subject, or choose a format."))
 }
