@@ -32,13 +32,3 @@
     setTimeout(() => delete button.dataset.result, SHOWN_MS)
   })
 }
-
-// A time that is pasted from a list of records gets the form that the search reads. Without a year, it is the latest such day.
-addEventListener("input", ({ target }) => {
-  const LISTED = /^\s*(\d\d?) ([A-Z][a-z]{2}) (?:(\d{4}) )?(\d\d:\d\d:\d\d\.\d{3})\s*$/
-  const [, day, name, year, time] = target.matches(".search .at") && target.value.match(LISTED) || []
-  const month = "Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec".split(" ").indexOf(name) + 1
-  if (!month) return
-  const date = `${String(month).padStart(2, "0")}-${day.padStart(2, "0")}`, tomorrow = new Date(Date.now() + 86400000)
-  target.value = `${year ?? tomorrow.getUTCFullYear() - (date > tomorrow.toISOString().slice(5, 10))}-${date} ${time}`
-})

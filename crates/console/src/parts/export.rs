@@ -1,7 +1,6 @@
 //! The list of a page as CSV. It is read from the page's own markup, so it has no cell that the page hides.
 
 use super::csv;
-use jiff::Timestamp;
 use maud::Markup;
 
 /// How the list begins in the markup.
@@ -48,8 +47,7 @@ fn value(cell: &str) -> String {
     };
     let is_figure =
         cell.contains("<td class=\"n") && shown.chars().all(|it| it.is_ascii_digit() || matches!(it, ',' | '-'));
-    let time = || Some(format!("{:.3}", Timestamp::from_millisecond(exact("span", "data-ms")?.parse().ok()?).ok()?));
-    let exact = exact("data", "value").or_else(time);
+    let exact = exact("data", "value").or_else(|| exact("time", "datetime"));
     exact.unwrap_or_else(|| if is_figure { shown.replace(',', "") } else { shown.clone() })
 }
 

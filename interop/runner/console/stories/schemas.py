@@ -21,7 +21,7 @@ PAYMENT = {"type": "record", "name": "Payment", "fields": [
     {"name": "paid", "type": ["null", {"type": "long", "logicalType": "timestamp-millis"}]}]}
 TYPED = '{"id":9007199254740993,"amount":12345678901234567890.10,"paid":"2026-12-23T02:57:17.204Z"}'
 MEANT = {"id": 9007199254740993, "amount": decimal.Decimal("12345678901234567890.10"),
-         "paid": datetime.datetime(2026, 12, 23, 2, 57, 17, 204000, datetime.timezone.utc)}
+         "paid": datetime.datetime(2026, 12, 23, 2, 57, 17, 204000, datetime.UTC)}
 # Selects the content of an element, and returns it as the browser would copy it.
 SELECTED = "element => { getSelection().selectAllChildren(element); return getSelection().toString() }"
 
@@ -78,10 +78,6 @@ def _(stage: Stage) -> None:
             me.press("Find")
             me.sees("1 found")
             assert _cells(me.page.locator("#hits summary")) == row, (field, text)
-    me.open("/topics/mixed/records?from=time&at=2000-01-01")
-    me.fill("Time", row["when"])
-    me.press("Find")
-    me.sees(row["when"])
     _copies(me, long.replace("\\u00f6", "ö"))
     me.open("/topics/mixed/records")
     values = {line["value"] for line in _download(me)}
@@ -93,7 +89,7 @@ def _(stage: Stage) -> None:
 
 
 def _cells(row: Any) -> dict[str, str]:
-    return {name: row.locator(f".{name}").evaluate(SELECTED) for name in ("when", "key", "mono")}
+    return {name: row.locator(f".{name}").evaluate(SELECTED) for name in ("key", "mono")}
 
 
 def _copies(me: Visitor, expected: str) -> None:

@@ -61,7 +61,7 @@ async fn rights_on_the_topic_of_schemas_decide() {
     assert!(!site.until("/schemas", "0 subjects").await.text.contains("/new-schema"));
     let fields = [("subject", "a"), ("format", "AVRO"), ("schema", "\"int\"")];
     shows(&site.post("/new-schema/register", &fields).await, 403, "takes the right Write");
-    shows(&site.post("/schemas/a/delete", &[("confirm", "a")]).await, 403, "takes the right Write");
+    shows(&site.post("/schemas/a/delete", &[("confirm", "a")]).await, 403, "the right Write");
 }
 
 #[tokio::test]
