@@ -20,4 +20,4 @@ pub use error::Error;
 pub use explain::Explanation;
 pub use plan::{Racks, Refusal};
 pub use run::ways::{Assignment, FOLLOWER_RATE, FOLLOWER_REPLICAS, LEADER_RATE, LEADER_REPLICAS, Moving, Ways};
-pub use run::{BALANCER_ENABLE, Balancer, Job, explain};
+pub use run::{BALANCER_ENABLE, Balancer, FactorPlan, FactorStep, Job, explain};

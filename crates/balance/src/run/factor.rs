@@ -2,13 +2,50 @@
 
 use super::job::Job;
 use super::observe::{measured, min_isr, settings};
-use crate::cluster::Owner;
+use crate::cluster::{Cluster, Owner};
 use crate::error::Error;
 use crate::facts::Facts;
-use crate::plan;
+use crate::plan::{self, Move, Refusal};
 use crate::words::counted;
 use ottla_client::TopicPartition;
+use ottla_wire::ids::BrokerId;
 use std::time::Duration;
+
+/// The reassignments that give a topic another replication factor.
+#[derive(Clone, Debug)]
+pub struct FactorPlan {
+    /// One for each partition that changes.
+    pub steps: Vec<FactorStep>,
+    /// Why each of the other partitions with a different factor cannot change.
+    pub refusals: Vec<Refusal>,
+}
+
+/// The reassignment of one partition.
+#[derive(Clone, Debug)]
+pub struct FactorStep {
+    /// The partition.
+    pub place: TopicPartition,
+    /// Its replicas now.
+    pub from: Vec<BrokerId>,
+    /// Its new replicas.
+    pub to: Vec<BrokerId>,
+    /// Bytes that its new replicas have to copy.
+    pub copied_bytes: u64,
+}
+
+impl FactorPlan {
+    /// Returns what [`Job::replicate`] would do, and changes nothing. Fails if a request fails or the topic does not exist.
+    pub fn of(cluster: &dyn Cluster, topic: &str, factor: usize) -> Result<FactorPlan, Error> {
+        let facts = measured(cluster, Duration::ZERO)?;
+        let first = TopicPartition::new(topic, 0);
+        if facts.partition(&first).is_none() {
+            return Err(Error::UnknownPartition(first));
+        }
+        let plan = plan::replicate(&facts, &[topic.to_owned()], factor);
+        let step = |one: Move| FactorStep { copied_bytes: one.copied(), place: one.place, from: one.from, to: one.to };
+        Ok(FactorPlan { steps: plan.moves.into_iter().map(step).collect(), refusals: plan.stuck })
+    }
+}
 
 impl Job<'_> {
     /// Gives each partition of the topics `factor` replicas. It changes the partitions that it can, and fails for the others.

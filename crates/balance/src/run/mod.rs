@@ -10,6 +10,7 @@ mod throttles;
 pub(crate) mod ways;
 
 pub use balancer::Balancer;
+pub use factor::{FactorPlan, FactorStep};
 pub use inspect::explain;
 pub use job::Job;
 pub use observe::BALANCER_ENABLE;
