@@ -12,6 +12,7 @@
       // The session has ended, and the login page is at another address.
       if (response.status == 401 || response.redirected && new URL(response.url).pathname != new URL(url, location).pathname) location.reload()
       const page = new DOMParser().parseFromString(await response.text(), "text/html")
+      dispatchEvent(new CustomEvent("ottla:markup", { detail: page }))
       root.toggleAttribute("data-stale", !page.querySelector("main"))
       return page.querySelector("main") && page
     } catch {
@@ -28,6 +29,7 @@
     // An error page has given way to a page that takes care of itself.
     if (page?.body.hasAttribute("data-still")) return location.reload()
     if (page) patch(document.querySelector("main"), page.querySelector("main"))
+    dispatchEvent(new Event("ottla:refreshed"))
     waiting = setTimeout(refresh, REFRESH_MS)
   }
 
@@ -38,7 +40,7 @@
   function patch(old, next) {
     if (old.isEqualNode(next)) return
     if (!old.matches) return void (isSelected(old) || (old.data = next.data))
-    if (old.matches("form, details[open], dialog") || old == document.activeElement && old.matches("a, button, summary")) return
+    if (old.matches("form, details[open], dialog, .readout") || old == document.activeElement && old.matches("a, button, summary")) return
     if (old.matches("tbody") && (old.matches(":hover, :focus-within") || isSelected(old))) return patchRows(old, next)
     if (old.matches(".move")) slide(old, next)
     for (const { name } of [...old.attributes]) if (!next.hasAttribute(name)) old.removeAttribute(name)

@@ -11,6 +11,7 @@ use std::sync::Arc;
 
 const LISTENERS: &str = "ottla.console.listeners";
 pub(crate) const ALLOWED_HOSTS: &str = "ottla.console.allowed.hosts";
+pub(crate) const BASE_PATH: &str = "ottla.console.base.path";
 /// Begins the settings of a cluster with a name.
 const CLUSTER_PREFIX: &str = "ottla.console.cluster.";
 const BOOTSTRAP: &str = "bootstrap.servers";
@@ -22,6 +23,8 @@ ottla_host::settings! { #[derive(Clone)] pub(crate) struct Options {
     listeners: Vec<String> = Setting::new(LISTENERS, Kind::List, "http://localhost:8080")
         .doc("URLs of the console; empty for none. If the default port is taken, the next free one is used. A server that starts from a file has a console only if the file sets this."),
     hosts: Vec<String> = Setting { name: ALLOWED_HOSTS, ..ottla_web::ALLOWED_HOSTS },
+    base_path: String = Setting::new(BASE_PATH, Kind::String, "")
+        .doc("The path below which a reverse proxy serves the console, such as /kafka. The proxy may pass that path on or remove it."),
     pub(crate) title: String = Setting::new("ottla.console.title", Kind::String, "").doc("What the top of each page calls the cluster."),
     pub(crate) keeps_history: bool = Setting::new("ottla.console.history.enable", Kind::Boolean, "true")
         .doc("Whether the console keeps the lag of groups in the topic `__ottla_console`, which it creates. A read-only console does not."),
@@ -55,6 +58,8 @@ pub struct ConsoleConfig {
     /// Whether the user has named the listeners, so that no other port may be taken.
     pub(crate) is_listener_set: bool,
     pub(crate) hosts: Vec<String>,
+    /// Empty, or a path without a slash at its end.
+    pub(crate) base_path: String,
     /// The cluster without a name comes first.
     pub(crate) clusters: Vec<ClusterConfig>,
     /// All settings as they were given.
@@ -98,6 +103,7 @@ impl ConsoleConfig {
             listeners: options.listeners.iter().map(origin).collect::<Result<_, _>>()?,
             is_listener_set: given.contains_key(LISTENERS),
             hosts: options.hosts.clone(),
+            base_path: base_path(&options.base_path)?,
             clusters: clusters(given, &options)?,
             given: given.clone(),
             stored_users: None,
@@ -137,6 +143,20 @@ fn read(given: &BTreeMap<String, String>) -> Result<Options, ConsoleError> {
     let options = Options::read(given).map_err(|fault| ConsoleError(fault.0))?;
     Masks::parse(&options.masks).map_err(|error| ConsoleError(error.to_string()))?;
     Ok(options)
+}
+
+fn base_path(given: &str) -> Result<String, ConsoleError> {
+    let path = given.trim_end_matches('/');
+    let is_plain = |segment: &str| {
+        !segment.trim_matches('.').is_empty()
+            && segment.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte))
+    };
+    if path.is_empty() || path.strip_prefix('/').is_some_and(|path| path.split('/').all(is_plain)) {
+        return Ok(path.to_owned());
+    }
+    Err(ConsoleError(format!(
+        "{BASE_PATH} has {given:?}; write a path of letters, digits, '-', '_' and '.', such as /kafka"
+    )))
 }
 
 fn has_row(name: &str) -> bool {
@@ -263,6 +283,8 @@ mod tests {
             ("ottla.console.readonly=true", "did you mean ottla.console.read.only?"),
             ("ottla.console.cluster.eu.readonly=true", "did you mean ottla.console.cluster.eu.read.only?"),
             ("ottla.console.cluster.eu.masks=a:key", "did you mean ottla.console.cluster.eu.mask?"),
+            ("ottla.console.base.path=https://example.com/kafka", "such as /kafka"),
+            ("ottla.console.base.path=//example.com", "such as /kafka"),
             ("ottla.console.listeners=8080", "such as http://localhost:8080"),
             ("ottla.console.cluster.eu.read.only=true", "set ottla.console.cluster.eu.bootstrap.servers"),
             ("ottla.console.cluster.e/u.bootstrap.servers=a:1", "letters, digits"),

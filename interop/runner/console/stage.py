@@ -116,9 +116,9 @@ class Stage:
         until(f"the console of {node.log}", lambda: _is_open(port))
         return f"http://127.0.0.1:{port}"
 
-    def visit(self, url: str, path: str = "/") -> Visitor:
-        """Opens a page in a browser without cookies."""
-        visitor = Visitor(self.browser, self.way, url)
+    def visit(self, url: str, path: str = "/", zone: str = "UTC") -> Visitor:
+        """Opens a page in a browser without cookies, on a computer in this time zone."""
+        visitor = Visitor(self.browser, self.way, url, zone)
         self.ending.callback(visitor.context.close)
         self._visitors.append(visitor)
         visitor.open(path)

@@ -12,9 +12,10 @@ TABS_MAX = 400
 class Visitor:
     """One tab. After each step it fails if the page has opened a dialog, broken its policy or turned to another host."""
 
-    def __init__(self, browser: Any, way: Way, url: str) -> None:
+    def __init__(self, browser: Any, way: Way, url: str, zone: str = "UTC") -> None:
         self.way, self.url = way, url
-        self.context = browser.new_context(java_script_enabled=way is not Way.NO_SCRIPT, viewport={"width": 1280, "height": 900})
+        self.context = browser.new_context(java_script_enabled=way is not Way.NO_SCRIPT, viewport={"width": 1280, "height": 900},
+                                           timezone_id=zone)
         self.context.set_default_timeout(PATIENCE_MS)
         self.page = self.context.new_page()
         # The origins that pages may turn to. A story adds that of its identity provider.

@@ -110,6 +110,6 @@ def _console(cluster: Watched) -> None:
         try:
             with load(cluster.address, "synced", 3):
                 until("Now names the follower", lambda: "Broker 3 is slow to copy" in page("/"), lambda: page("/"))
-                assert "Produce, slowest 1 %" in page("/") and "Producers wait for its copy" in page("/brokers")
+                assert "Produce time, slowest 1 %" in page("/") and "leaders wait for this follower" in page("/brokers")
         finally:
             console.kill()

@@ -2,7 +2,12 @@
 
 use ottla_net::http::header::{COOKIE, HOST, HeaderValue};
 use ottla_net::http::{Peer, Request};
+use std::sync::Arc;
 use std::time::Duration;
+
+/// `ottla.console.base.path`. It is an extension of each request.
+#[derive(Clone)]
+pub(crate) struct BasePath(pub(crate) Arc<str>);
 
 /// One cookie, as it is named for one request.
 pub(crate) struct Cookie<'r> {
@@ -12,10 +17,11 @@ pub(crate) struct Cookie<'r> {
 
 impl<'r> Cookie<'r> {
     /// Browsers share cookies among the ports of a host, so the name has the port. The prefix `__Host-` keeps other hosts of
-    /// the domain from setting it.
+    /// the domain from setting it, but browsers accept it only with `Path=/`.
     pub(super) fn of(request: &'r Request, purpose: &str, cluster: &str) -> Cookie<'r> {
         let port = header(request, HOST.as_str()).rsplit_once(':').and_then(|(_, port)| port.parse::<u16>().ok());
-        let prefix = if is_encrypted(request) { "__Host-" } else { "" };
+        let prefix = if path(request) == "/" { "__Host-" } else { "__Secure-" };
+        let prefix = if is_encrypted(request) { prefix } else { "" };
         Cookie { request, name: format!("{prefix}ottla-{purpose}-{cluster}-{}", port.unwrap_or_default()) }
     }
 
@@ -31,9 +37,14 @@ impl<'r> Cookie<'r> {
         let secure = if is_encrypted(self.request) { "; Secure" } else { "" };
         let age = age_max.map(|age| format!("; Max-Age={}", age.as_secs())).unwrap_or_default();
         // With Lax, a link in a chat opens its page. The check of Origin stops the forms of other sites.
-        let text = format!("{}={value}; Path=/; HttpOnly; SameSite=Lax{secure}{age}", self.name);
+        let text = format!("{}={value}; Path={}; HttpOnly; SameSite=Lax{secure}{age}", self.name, path(self.request));
         HeaderValue::try_from(text).expect("names of clusters and escaped values fit into a header")
     }
+}
+
+/// Returns the path of cookies. Other programs behind the same proxy must not receive them.
+fn path(request: &Request) -> &str {
+    request.extensions().get::<BasePath>().map(|base| &*base.0).filter(|base| !base.is_empty()).unwrap_or("/")
 }
 
 /// Returns the scheme, the host and the port that the browser has used.

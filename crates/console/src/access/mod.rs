@@ -6,7 +6,7 @@ mod gate;
 mod sessions;
 
 pub(crate) use audit::Entry;
-pub(crate) use cookies::site_of;
+pub(crate) use cookies::{BasePath, site_of};
 pub(crate) use gate::{Gate, User};
 
 use crate::cluster::Cluster;

@@ -1,11 +1,15 @@
 //! What one round of the survey has learned about a cluster. Facts never change.
 
+use super::Total;
 use ottla_balance::timings::Window;
 use ottla_host::WallClock;
 use ottla_wire::Uuid;
 use ottla_wire::ids::BrokerId;
 use std::collections::BTreeSet;
 use std::sync::Arc;
+
+/// The state of a group whose coordinator does not respond.
+pub(crate) const UNKNOWN: &str = "unknown";
 
 /// A cluster at one time.
 #[derive(Clone, Default, Debug)]
@@ -29,9 +33,11 @@ pub(crate) struct Facts {
     pub(crate) connect: ConnectFacts,
     /// The servers that need no login although the cluster has ACLs. Empty without the right to describe the cluster.
     pub(crate) without_login: Vec<&'static crate::services::Kind>,
+    /// Whether the schema registry has not responded in two rounds.
+    pub(crate) is_registry_silent: bool,
     /// What rounds have noticed, the newest first.
     pub(crate) changes: Vec<Change>,
-    /// Whether an earlier round has been there to compare with. Until then, all rates are zero.
+    /// Whether an earlier round has been there to compare with. Until then, all rates are unknown.
     pub(crate) has_rates: bool,
     /// Why the latest round has failed. The facts are then those of an earlier one.
     pub(crate) fault: Option<String>,
@@ -42,6 +48,8 @@ pub(crate) struct Facts {
 pub(crate) enum Gap {
     /// There are, or may be, other topics or groups.
     Names,
+    /// A coordinator has not listed its groups.
+    Groups,
     Disks,
     Quorum,
     Timings,
@@ -67,6 +75,8 @@ pub(crate) struct ConnectFacts {
     pub(crate) failed: Vec<FailedConnector>,
     /// Why no worker has listed the connectors.
     pub(crate) fault: Option<String>,
+    /// Whether the workers were too slow for this round.
+    pub(crate) is_late: bool,
 }
 
 /// A connector that has failed itself, or has a failed task.
@@ -131,6 +141,8 @@ pub(crate) struct TopicFacts {
     pub(crate) partitions: Vec<PartitionFacts>,
     /// None if the settings cannot be read.
     pub(crate) settings: Option<TopicSettings>,
+    /// Whether a round has seen a transaction in it, whose markers take offsets.
+    pub(crate) is_transactional: bool,
 }
 
 /// The settings of a topic that pages and findings need.
@@ -140,6 +152,10 @@ pub(crate) struct TopicSettings {
     pub(crate) retention_ms: Option<i64>,
     pub(crate) retention_bytes: Option<i64>,
     pub(crate) is_compacted: bool,
+    /// Whether `cleanup.policy` has `delete`. Brokers refuse DeleteRecords otherwise.
+    pub(crate) deletes: bool,
+    /// `remote.storage.enable`. Brokers report the size of only the local segments.
+    pub(crate) is_tiered: bool,
     pub(crate) min_isr: usize,
 }
 
@@ -151,10 +167,12 @@ pub(crate) struct PartitionFacts {
     pub(crate) isr: Vec<BrokerId>,
     /// None if no leader has responded.
     pub(crate) log: Option<LogFacts>,
-    /// Size of its largest replica.
+    /// The first offset on the leader's disk, if the topic is tiered.
+    pub(crate) local_start: Option<i64>,
+    /// Size of its largest replica on a disk.
     pub(crate) bytes: Option<i64>,
-    /// Records written per second.
-    pub(crate) rate: f32,
+    /// Records written per second. None until two rounds in a row have seen its end.
+    pub(crate) rate: Option<f32>,
     pub(crate) pace: Pace,
 }
 
@@ -193,7 +211,7 @@ pub(crate) struct GroupFacts {
     pub(crate) kind: GroupKind,
     /// What the members of a classic group are: `consumer`, `connect`, or nothing.
     pub(crate) protocol: String,
-    /// `stable`, `empty`, `rebalancing` and others, in lower case.
+    /// `stable`, `empty`, `rebalancing` and others, in lower case. [`UNKNOWN`] if its coordinator does not list it.
     pub(crate) state: String,
     /// None if the group could not be described.
     pub(crate) members: Option<usize>,
@@ -203,6 +221,8 @@ pub(crate) struct GroupFacts {
     pub(crate) is_unknown: bool,
     /// Sorted by topic and partition.
     pub(crate) positions: Vec<Position>,
+    /// For each topic that it reads, the partitions that have records but no committed offset.
+    pub(crate) uncommitted: Vec<(Arc<str>, usize)>,
 }
 
 /// Where a group reads in a partition.
@@ -214,13 +234,21 @@ pub(crate) struct Position {
     pub(crate) is_left: bool,
     /// The committed offset, or the start offset of a share group.
     pub(crate) next: i64,
-    /// Kept records that the group has not read. None if the end is unknown.
+    /// Kept offsets that the group has not read, or zero if they hold only markers. None if the end or `next` is not current.
     pub(crate) lag: Option<i64>,
     /// Age of the oldest of these records. None until it is known.
     pub(crate) behind_ms: Option<i64>,
     /// Records read per second. None until two rounds have seen the position.
     pub(crate) rate: Option<f32>,
     pub(crate) pace: Pace,
+}
+
+/// How far a group has read in some partitions.
+#[derive(Clone, Copy)]
+pub(crate) struct Progress<'a> {
+    pub(crate) positions: &'a [Position],
+    /// Whether further partitions have records but no committed offset.
+    is_partial: bool,
 }
 
 /// What a change or a finding is about. A user sees it only together with this.
@@ -254,6 +282,11 @@ impl Facts {
         self.groups.binary_search_by(|group| (*group.name).cmp(name)).ok().map(|index| &self.groups[index])
     }
 
+    /// Returns whether a broker has responded in this round.
+    pub(crate) fn responds(&self, id: BrokerId) -> bool {
+        self.broker(id.0).is_some_and(|broker| broker.response_ms.is_some())
+    }
+
     pub(crate) fn broker(&self, id: i32) -> Option<&BrokerFacts> {
         self.brokers.iter().find(|broker| broker.id == id)
     }
@@ -276,19 +309,25 @@ impl BrokerFacts {
 }
 
 impl TopicFacts {
-    /// Returns the number of kept offsets. Compaction and markers make the number of records smaller.
-    pub(crate) fn records(&self) -> i64 {
-        total(&mut self.partitions.iter().map(|partition| partition.log.map(|log| log.end - log.start))).unwrap_or(0)
+    /// Returns the number of kept records.
+    pub(crate) fn records(&self) -> Total<i64> {
+        Total::sum(self.partitions.iter().map(PartitionFacts::offsets)).sparse_if(self.is_sparse())
+    }
+
+    /// Returns whether compaction or transaction markers may have left offsets without a record.
+    pub(crate) fn is_sparse(&self) -> bool {
+        self.is_transactional || self.settings.is_some_and(|settings| settings.is_compacted)
     }
 
     /// Returns the size of one replica of each partition.
-    pub(crate) fn bytes(&self) -> Option<i64> {
-        total(&mut self.partitions.iter().map(|partition| partition.bytes))
+    pub(crate) fn bytes(&self) -> Total<i64> {
+        let has_remote = self.partitions.iter().any(|it| it.local_offsets() != it.offsets());
+        Total::sum(self.partitions.iter().map(|partition| partition.bytes)).partial_if(has_remote)
     }
 
     /// Returns the records written per second.
-    pub(crate) fn rate(&self) -> f64 {
-        self.partitions.iter().map(|partition| f64::from(partition.rate)).sum()
+    pub(crate) fn rate(&self) -> Total<f64> {
+        Total::sum(self.partitions.iter().map(|partition| partition.rate.map(f64::from)))
     }
 
     /// Returns the replicas that must be in sync for a write with `acks=all`.
@@ -302,20 +341,33 @@ impl TopicFacts {
     }
 }
 
+impl PartitionFacts {
+    /// Returns the number of kept offsets.
+    pub(crate) fn offsets(&self) -> Option<i64> {
+        self.log.map(|log| log.end - log.start)
+    }
+
+    /// Returns the number of offsets that `bytes` covers.
+    pub(crate) fn local_offsets(&self) -> Option<i64> {
+        self.log.map(|log| log.end - self.local_start.unwrap_or(log.start).clamp(log.start, log.end))
+    }
+}
+
 impl GroupFacts {
-    /// Returns the unread records of all partitions, None without a position.
-    pub(crate) fn lag(&self) -> Option<i64> {
-        total(&mut self.positions.iter().map(|position| position.lag))
+    /// Returns its progress in all topics.
+    pub(crate) fn progress(&self) -> Progress<'_> {
+        Progress { positions: &self.positions, is_partial: !self.uncommitted.is_empty() }
     }
 
-    /// Returns the age of the oldest unread record.
-    pub(crate) fn behind_ms(&self) -> Option<i64> {
-        behind_ms(&self.positions)
+    /// Returns its progress in one topic.
+    pub(crate) fn progress_in(&self, topic: &str) -> Progress<'_> {
+        let positions = self.by_topic().find(|positions| *positions[0].topic == *topic).unwrap_or_default();
+        Progress { positions, is_partial: self.uncommitted.iter().any(|(name, _)| **name == *topic) }
     }
 
-    /// Returns the records read per second.
-    pub(crate) fn rate(&self) -> Option<f64> {
-        self.positions.iter().filter_map(|position| position.rate).map(f64::from).reduce(|sum, rate| sum + rate)
+    /// Returns whether its coordinator has listed it in this round.
+    pub(crate) fn has_coordinator(&self) -> bool {
+        self.state != UNKNOWN
     }
 
     pub(crate) fn position(&self, topic: &str, partition: i32) -> Option<&Position> {
@@ -351,13 +403,29 @@ impl GroupKind {
     }
 }
 
-/// Returns the age of the oldest unread record. None while only positions without lag have a known one.
-pub(crate) fn behind_ms(positions: &[Position]) -> Option<i64> {
-    let oldest = positions.iter().filter_map(|position| position.behind_ms).max()?;
-    (oldest > 0 || positions.iter().all(|position| position.behind_ms.is_some())).then_some(oldest)
-}
+impl Progress<'_> {
+    /// Returns the unread offsets.
+    pub(crate) fn lag(self) -> Total<i64> {
+        Total::sum(self.positions.iter().map(|position| position.lag)).partial_if(self.lacks_partitions())
+    }
 
-/// Returns the sum of the known values, None if there is none.
-pub(crate) fn total(values: &mut dyn Iterator<Item = Option<i64>>) -> Option<i64> {
-    values.flatten().reduce(i64::saturating_add)
+    /// Returns the age of the oldest unread record.
+    pub(crate) fn behind_ms(self) -> Total<i64> {
+        Total::max(self.positions.iter().map(|position| position.behind_ms)).partial_if(self.lacks_partitions())
+    }
+
+    /// Returns the offsets per second by which the commits advance.
+    pub(crate) fn rate(self) -> Total<f64> {
+        let rates = self.positions.iter().map(|position| position.rate.map(f64::from));
+        Total::sum(rates).partial_if(self.positions.is_empty())
+    }
+
+    /// Returns the progress in only the partitions that have an offset.
+    pub(crate) fn committed(self) -> Self {
+        Progress { is_partial: false, ..self }
+    }
+
+    fn lacks_partitions(self) -> bool {
+        self.is_partial || self.positions.is_empty()
+    }
 }

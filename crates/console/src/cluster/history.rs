@@ -1,6 +1,7 @@
 //! Figures over time, in memory: one hour in steps of 10 s and one day in steps of 2 min, at two bytes a point.
 
-use super::facts::{Facts, Subject, TopicFacts};
+use super::Total;
+use super::facts::{Facts, Gap, PartitionFacts, Subject, TopicFacts};
 use ottla_host::WallClock;
 use std::collections::{BTreeMap, VecDeque};
 
@@ -195,7 +196,7 @@ impl Track {
     }
 }
 
-/// Returns the values that a round adds to the history.
+/// Returns the values that a round adds to the history. A figure that lacks a part is a gap, because a dip would be false.
 pub(crate) fn values(facts: &Facts) -> Vec<(Series, f32)> {
     let (mut values, traffic) = (Vec::new(), Traffic::of(facts));
     let mut add = |subject: Option<Subject>, figure: &'static str, value: Option<f64>| {
@@ -203,49 +204,68 @@ pub(crate) fn values(facts: &Facts) -> Vec<(Series, f32)> {
             values.push(((subject, figure), value.map_or(f32::NAN, |value| value as f32)));
         }
     };
-    add(None, WRITTEN, traffic.written);
-    add(None, READ, traffic.read);
-    add(None, LAG, Some(traffic.lag as f64));
+    add(None, WRITTEN, traffic.written.exact());
+    add(None, READ, traffic.read.exact());
+    add(None, LAG, traffic.lag.exact().map(|lag| lag as f64));
     add(None, PRODUCE, facts.produce_ms());
     for broker in &facts.brokers {
         add(Some(Subject::Broker(broker.id)), PRODUCE, broker.produce_ms());
         add(Some(Subject::Broker(broker.id)), RESPONSE, broker.response_ms);
     }
     for topic in &facts.topics {
-        add(Some(Subject::Topic(topic.name.clone())), WRITTEN, Some(topic.rate()));
+        add(Some(Subject::Topic(topic.name.clone())), WRITTEN, topic.rate().exact());
     }
     for group in facts.groups.iter().filter(|group| !group.positions.is_empty()) {
         let subject = || Some(Subject::Group(group.name.clone()));
-        add(subject(), BEHIND, group.behind_ms().map(|ms| ms as f64));
-        add(subject(), LAG, group.lag().map(|lag| lag as f64));
-        add(subject(), READ, Some(group.rate().unwrap_or(0.0)));
+        let progress = group.progress().committed();
+        add(subject(), BEHIND, progress.behind_ms().exact().map(|ms| ms as f64));
+        add(subject(), LAG, progress.lag().exact().map(|lag| lag as f64));
+        add(subject(), READ, progress.rate().exact());
     }
     values
 }
 
 /// What goes through a cluster, without its internal topics.
 pub(crate) struct Traffic {
-    /// Bytes per second, as records per second times the mean size of a kept record. None until two rounds have passed.
-    pub(crate) written: Option<f64>,
-    pub(crate) read: Option<f64>,
-    pub(crate) lag: i64,
+    /// Bytes per second, as records per second times the mean size of a kept record.
+    pub(crate) written: Total<f64>,
+    pub(crate) read: Total<f64>,
+    /// The lag of all committed offsets.
+    pub(crate) lag: Total<i64>,
 }
 
 impl Traffic {
     pub(crate) fn of(facts: &Facts) -> Traffic {
-        let size = |topic: &TopicFacts| topic.bytes().unwrap_or(0) as f64 / topic.records().max(1) as f64;
-        let written =
-            facts.topics.iter().filter(|topic| !topic.is_internal).map(|topic| topic.rate() * size(topic)).sum();
-        let (mut read, mut lag) = (0.0, 0_i64);
-        for positions in facts.groups.iter().flat_map(|group| group.by_topic()) {
-            let rate: f32 = positions.iter().filter_map(|position| position.rate).sum();
-            if rate > 0.0 {
-                read += f64::from(rate) * facts.topic(&positions[0].topic).map_or(0.0, |topic| size(topic));
-            }
-            lag = positions.iter().filter_map(|position| position.lag).fold(lag, i64::saturating_add);
+        let topics = facts.topics.iter().filter(|topic| !topic.is_internal);
+        let written = topics.flat_map(|topic| {
+            let size = record_bytes(topic);
+            topic.partitions.iter().map(move |partition| flow(partition.rate, size))
+        });
+        let read = facts.groups.iter().flat_map(|group| group.by_topic()).flat_map(|positions| {
+            let is_read = positions.iter().any(|position| position.rate > Some(0.0));
+            let size = is_read.then(|| record_bytes(facts.topic(&positions[0].topic)?)).flatten();
+            positions.iter().map(move |position| flow(position.rate, size))
+        });
+        let lags = facts.groups.iter().flat_map(|group| &group.positions).map(|position| position.lag);
+        let lacks_groups = facts.gaps.contains(&Gap::Groups);
+        Traffic {
+            written: Total::sum(written).partial_if(!facts.has_rates),
+            read: Total::sum(read).partial_if(!facts.has_rates || lacks_groups),
+            lag: Total::sum(lags).partial_if(lacks_groups),
         }
-        Traffic { written: facts.has_rates.then_some(written), read: facts.has_rates.then_some(read), lag }
     }
+}
+
+/// Returns bytes per second. No records are no bytes, whatever their size.
+fn flow(rate: Option<f32>, size: Option<f64>) -> Option<f64> {
+    let rate = f64::from(rate?);
+    if rate > 0.0 { Some(rate * size?) } else { Some(0.0) }
+}
+
+/// Returns the mean size of a kept record.
+fn record_bytes(topic: &TopicFacts) -> Option<f64> {
+    let offsets = Total::sum(topic.partitions.iter().map(PartitionFacts::local_offsets)).bound()?;
+    Some(topic.bytes().bound()? as f64 / offsets.max(1) as f64)
 }
 
 #[cfg(test)]
@@ -277,6 +297,16 @@ mod tests {
         record(&mut history, 33, &[]);
         assert_eq!(points(&history, "a", 35, 10_000), "[NaN, 4.0, 4.0, 6.0, 0.0]");
         assert_eq!(points(&history, "b", 35, 10_000), "[NaN, 0.0, 0.0, 1.0, 0.0]");
+    }
+
+    #[test]
+    fn traffic_counts_only_local_offsets_for_the_size_and_is_a_bound_without_a_leader() {
+        let written = |text| Traffic::of(&crate::cluster::sample::facts(text)).written;
+        assert_eq!(written("topic t\npartition log=0..1000 local=990 bytes=500 rate=2"), Total::Exactly(100.0));
+        assert_eq!(
+            written("topic t\npartition log=0..10 bytes=500 rate=2\npartition leaderless"),
+            Total::AtLeast(100.0)
+        );
     }
 
     #[test]

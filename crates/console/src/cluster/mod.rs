@@ -6,16 +6,18 @@ pub(crate) mod history;
 #[cfg(test)]
 pub(crate) mod sample;
 mod survey;
+mod total;
 mod view;
 
+pub(crate) use total::Total;
 pub(crate) use view::{Seen, View};
 
 use crate::settings::ClusterConfig;
 use facts::Facts;
 use ottla_client::admin::{Authorized, Operation, Topics};
-use ottla_client::{Client, ConnectError, Groups, RequestError};
-use ottla_host::Host;
+use ottla_client::{Client, ConnectError, RequestError};
 use ottla_host::tasks::TaskHandle;
+use ottla_host::{Host, WallClock};
 use parking_lot::Mutex;
 use std::any::Any;
 use std::sync::{Arc, OnceLock};
@@ -29,6 +31,8 @@ const FIRST_ROUND_MAX: Duration = Duration::from_secs(30);
 const CHANGED_ROUND_MAX: Duration = Duration::from_secs(10);
 /// A round that is overdue by this time was left out because nobody looked. A page waits as long for the next one.
 const OVERDUE: Duration = Duration::from_secs(2);
+/// Facts count as outdated when the next round is overdue by this time. A round waits 5 s for a silent broker.
+const OUTDATED: Duration = Duration::from_secs(8);
 
 /// A cluster. It has no connection and no task before the first visit.
 pub(crate) struct Cluster {
@@ -68,6 +72,15 @@ impl Cluster {
         if self.config.name.is_empty() { String::new() } else { format!("/{}", self.config.name) }
     }
 
+    /// Returns whether the facts of the time `at`, which a page has had for `held`, are no longer current.
+    pub(crate) fn is_outdated(&self, at: WallClock, held: Duration) -> bool {
+        let latest = self.survey.latest.borrow();
+        match &latest.facts {
+            Ok(facts) if facts.at == at => facts.fault.is_some() || self.host.clock.monotonic() - latest.due > OUTDATED,
+            Ok(_) | Err(_) => held > OUTDATED,
+        }
+    }
+
     /// Returns the settings of the console's own login. Later values replace them.
     pub(crate) fn client_config(&self) -> ottla_client::Config {
         client_config(&self.host, &self.config)
@@ -103,7 +116,9 @@ impl Cluster {
             return Ok(view);
         }
         let names = match user {
-            Some(user) => Some(Box::pin(names(user, &self.config)).await.map_err(ViewError::Names)?),
+            Some(user) => {
+                Some(Box::pin(names(&self.host, user, &self.config, &facts)).await.map_err(ViewError::Names)?)
+            }
             None => None,
         };
         let view = View::new(&facts, names.as_ref(), &self.survey.past);
@@ -121,7 +136,7 @@ impl Cluster {
         };
         self.task.get_or_init(|| {
             let (host, config, options) = (self.host.clone(), self.config.clone(), &self.config.options);
-            let connect = Box::new(move || client_config(&host, &config));
+            let connect = Box::new(move || survey_config(&host, &config));
             let run = self.survey.clone().run(
                 self.host.clone(),
                 connect,
@@ -167,12 +182,20 @@ fn client_config(host: &Host, cluster: &ClusterConfig) -> ottla_client::Config {
     cluster.client_settings().iter().fold(config, |config, (name, value)| config.set(name, value))
 }
 
-async fn names(user: &Client, config: &ClusterConfig) -> Result<Names, RequestError> {
+/// The client avoids a broker only after a request to it has timed out, so that must happen within one round.
+fn survey_config(host: &Host, cluster: &ClusterConfig) -> ottla_client::Config {
+    const TIMEOUT: &str = "request.timeout.ms";
+    let config = client_config(host, cluster);
+    if cluster.client.contains_key(TIMEOUT) { config } else { config.set(TIMEOUT, survey::REQUEST_TIMEOUT_MS) }
+}
+
+async fn names(host: &Host, user: &Client, config: &ClusterConfig, facts: &Facts) -> Result<Names, RequestError> {
     let admin = user.admin();
     let rights = admin.describe(Authorized::cluster()).await?;
+    let groups = Box::pin(survey::list_groups(host, user, &facts.brokers)).await.groups;
     Ok(Names {
         topics: admin.list(Topics::all()).await?.into_iter().map(|topic| topic.name).collect(),
-        groups: admin.list(Groups::all()).await?.into_iter().map(|group| group.name).collect(),
+        groups: groups.into_iter().map(|group| group.name).collect(),
         has_connect: config.services.connect.is_some(),
         sees_connectors: config.services.connect.is_some()
             && ottla_web::state_rights(&admin, Some(&config.options.connect_topic)).await?.allows(Operation::Read),

@@ -6,7 +6,7 @@
 use super::View;
 use super::facts::{
     BrokerFacts, Change, DiskFacts, EligibleLeaders, Facts, FailedConnector, GroupFacts, GroupKind, LogFacts,
-    PartitionFacts, Position, QuorumFacts, Subject, TopicFacts, TopicSettings,
+    PartitionFacts, Position, QuorumFacts, Subject, TopicFacts, TopicSettings, UNKNOWN,
 };
 use super::history::{self, History};
 use crate::parts::PageAddress;
@@ -85,6 +85,7 @@ pub(crate) fn facts(text: &str) -> Facts {
                 let [tasks, failed_tasks] = ["tasks", "failed"].map(|key| line.number(key).unwrap_or(0) as usize);
                 facts.connect.failed.push(FailedConnector { name: line.0[1].to_owned(), tasks, failed_tasks });
             }
+            "silent-registry" => facts.is_registry_silent = true,
             "workers" => facts.connect.fault = Some(line.0[1..].join(" ")),
             "open-registry" => facts.without_login.push(&crate::services::registry::KIND),
             "fault" => facts.fault = Some(line.0[1..].join(" ")),
@@ -132,12 +133,15 @@ fn topic(line: &Line<'_>) -> TopicFacts {
         retention_ms: line.number("retention"),
         retention_bytes: line.number("retention.bytes"),
         is_compacted: line.has("compacted"),
+        deletes: !line.has("compacted") || line.text("retention").is_some(),
+        is_tiered: false,
         min_isr: line.number("min.isr").unwrap_or(1) as usize,
     };
     TopicFacts {
         name: line.0[1].into(),
         is_internal: line.0[1].starts_with("__"),
         settings: Some(settings),
+        is_transactional: line.has("transactional"),
         ..TopicFacts::default()
     }
 }
@@ -148,14 +152,24 @@ fn partition(line: &Line<'_>) -> PartitionFacts {
     let (start, end) = line.text("log").unwrap_or("0..0").split_once("..").unwrap();
     let (start, end, leader) =
         (start.parse().unwrap(), end.parse().unwrap(), isr.first().copied().filter(|_| !line.has("leaderless")));
-    let log = leader.map(|_| LogFacts {
+    let log = leader.filter(|_| !line.has("silent")).map(|_| LogFacts {
         start,
         stable: line.number("stable").unwrap_or(end),
         end,
         held_ms: line.number("held"),
     });
-    let (bytes, rate) = (line.number("bytes"), line.number("rate").unwrap_or(0) as f32);
-    PartitionFacts { leader, replicas, isr, log, bytes, rate, ..PartitionFacts::default() }
+    let bytes = line.number("bytes");
+    let rate = log.map(|_| line.number("rate").unwrap_or(0) as f32);
+    PartitionFacts {
+        leader,
+        replicas,
+        isr,
+        log,
+        local_start: line.number("local"),
+        bytes,
+        rate,
+        ..PartitionFacts::default()
+    }
 }
 
 fn group(line: &Line<'_>) -> GroupFacts {
@@ -165,10 +179,11 @@ fn group(line: &Line<'_>) -> GroupFacts {
         kind: GroupKind::of(line.text("kind").unwrap_or_default()),
         protocol: line.text("protocol").unwrap_or("consumer").to_owned(),
         state: line.text("state").unwrap_or(if members == 0 { "empty" } else { "stable" }).to_owned(),
-        members: Some(members),
+        members: Some(members).filter(|_| line.text("state") != Some(UNKNOWN)),
         idle_members: line.number("idle").unwrap_or(0) as usize,
-        is_unknown: false,
+        is_unknown: line.text("state") == Some(UNKNOWN),
         positions: Vec::new(),
+        uncommitted: Vec::new(),
     }
 }
 
@@ -189,12 +204,17 @@ fn position(line: &Line<'_>, facts: &Facts) -> Position {
     }
 }
 
+/// Returns the view of facts without a history.
+pub(crate) fn view_of(facts: Facts) -> View {
+    View::sample(facts, History::default())
+}
+
 /// Returns the view of a shop in trouble, with an hour of history.
 pub(crate) fn view() -> View {
     let mut facts = facts(include_str!("sample.txt"));
     facts.cluster_id = "5L6g3nShT-eMCtK--X86sw".to_owned();
     for (minutes, subject, what) in [
-        (4, Subject::Group("mailer".into()), "has 5 members, before 2"),
+        (4, Subject::Group("mailer".into()), "has 5 members instead of 2"),
         (52, Subject::Broker(3), "is back"),
         (55, Subject::Broker(3), "went down"),
     ] {

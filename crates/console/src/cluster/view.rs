@@ -1,6 +1,6 @@
 //! The facts that one user may see. They are a reduced copy, so that no page or finding can reach another name.
 
-use super::facts::{Change, Facts, Gap, GroupFacts, Position, Subject};
+use super::facts::{Change, Facts, Gap, GroupFacts, Progress, Subject};
 use super::findings::{self, Finding};
 use super::history::{PRODUCE, Window};
 use super::survey::Past;
@@ -88,11 +88,11 @@ impl View {
         self.0.findings.get_or_init(|| findings::find(self))
     }
 
-    /// Returns the groups that read a topic, each with its positions there.
+    /// Returns the groups that read a topic, each with its progress there.
     pub(crate) fn readers<'a>(
         &'a self,
         topic: &'a str,
-    ) -> impl ExactSizeIterator<Item = (&'a GroupFacts, &'a [Position])> {
+    ) -> impl ExactSizeIterator<Item = (&'a GroupFacts, Progress<'a>)> {
         let index = |name: &str| self.topics.binary_search_by(|topic| (*topic.name).cmp(name)).ok();
         let readers = self.0.readers.get_or_init(|| {
             let mut readers = vec![Vec::new(); self.topics.len()];
@@ -103,7 +103,7 @@ impl View {
         });
         index(topic).map_or(&[][..], |index| &readers[index]).iter().map(move |&number| {
             let group = &*self.groups[number as usize];
-            (group, group.by_topic().find(|positions| *positions[0].topic == *topic).unwrap_or_default())
+            (group, group.progress_in(topic))
         })
     }
 
@@ -142,11 +142,13 @@ fn has(sorted: &[String], name: &str) -> bool {
 
 fn reduce(facts: &Facts, names: &Names) -> Facts {
     let group = |group: &Arc<GroupFacts>| {
-        if group.by_topic().all(|positions| has(&names.topics, &positions[0].topic)) {
+        let read = group.by_topic().map(|positions| &positions[0].topic);
+        if read.chain(group.uncommitted.iter().map(|(topic, _)| topic)).all(|topic| has(&names.topics, topic)) {
             return group.clone();
         }
         let mut group = GroupFacts::clone(group);
         group.positions.retain(|position| has(&names.topics, &position.topic));
+        group.uncommitted.retain(|(topic, _)| has(&names.topics, topic));
         Arc::new(group)
     };
     let is_seen = |change: &&Change| match &change.subject {
@@ -173,6 +175,7 @@ fn reduce(facts: &Facts, names: &Names) -> Facts {
         groups: facts.groups.iter().filter(|group| has(&names.groups, &group.name)).map(group).collect(),
         without_login: facts.without_login.iter().copied().filter(|_| names.describes_cluster).collect(),
         connect: Some(&facts.connect).filter(|_| names.sees_connectors).cloned().unwrap_or_default(),
+        is_registry_silent: facts.is_registry_silent,
         changes: facts.changes.iter().filter(is_seen).cloned().collect(),
         has_rates: facts.has_rates,
         fault: facts.fault.clone(),

@@ -3,9 +3,11 @@
 use super::menus::{SECTIONS, Section};
 use crate::parts::PageAddress;
 use crate::parts::form::shell;
+use crate::parts::number::second;
 use crate::parts::text::{lines, plain, visible};
 use crate::visit::{Notice, Page, Problem};
 use maud::{DOCTYPE, Markup, html};
+use ottla_host::WallClock;
 use ottla_net::http::StatusCode;
 
 /// What the layout shows beside a page.
@@ -16,6 +18,8 @@ pub(crate) struct Around {
     pub(crate) user: Option<String>,
     pub(crate) is_read_only: bool,
     pub(crate) notice: Option<Notice>,
+    /// The time of the survey's figures, if they are not current.
+    pub(crate) outdated: Option<WallClock>,
 }
 
 /// Renders a whole document.
@@ -27,16 +31,21 @@ pub(crate) fn document(place: &PageAddress, around: &Around, page: &Page) -> Mar
                 meta charset="utf-8";
                 meta name="viewport" content="width=device-width";
                 title { (plain(&page.title)) " · Ottla" }
-                link rel="icon" href="/icon.svg";
-                link rel="stylesheet" href="/console.css";
-                script defer src="/console.js" {}
+                link rel="icon" href=(place.root("/icon.svg"));
+                link rel="stylesheet" href=(place.root("/console.css"));
+                script defer src=(place.root("/console.js")) {}
             }
             body data-still[page.is_still] {
                 header { (top(place, around, page)) @if !page.is_bare { (navigation(place, page)) } }
                 @if let Some(notice) = &around.notice {
                     div.notice role="status" { p { (visible(&notice.sentence)) } @if !notice.command.is_empty() { (shell(&notice.command)) } }
                 }
-                main { (page.body) }
+                main {
+                    p.outdated role="status" { @if let Some(at) = around.outdated {
+                        "The figures on this page are from " (second(at)) ". Some brokers are slow or do not respond."
+                    } }
+                    (page.body)
+                }
                 @if !page.is_bare { (keys()) }
             }
         }
@@ -53,6 +62,7 @@ fn top(place: &PageAddress, around: &Around, page: &Page) -> Markup {
             @if around.is_read_only { small { "read-only" } }
             span.stale role="status" { "Not current: the console does not respond" }
             @if !page.is_bare {
+                small.zone { "Times in " span #zone { "UTC" } " " button #switch-zone type="button" hidden {} }
                 form action=(place.link("/jump")) role="search" {
                     input #jump type="search" name="to" placeholder="Jump to…" aria-label="Jump to a topic, group or broker" autocomplete="off";
                 }
@@ -109,7 +119,7 @@ pub(crate) fn problem(place: &PageAddress, problem: &Problem, is_action: bool) -
     let title = match problem.status {
         StatusCode::FORBIDDEN => "This is not allowed",
         StatusCode::NOT_FOUND => "This does not exist",
-        StatusCode::SERVICE_UNAVAILABLE => "A server does not respond",
+        StatusCode::SERVICE_UNAVAILABLE => "This is not available now",
         _ => "This did not work",
     };
     let may_pass = !is_action && matches!(problem.status, StatusCode::SERVICE_UNAVAILABLE | StatusCode::NOT_FOUND);

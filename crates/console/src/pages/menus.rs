@@ -59,12 +59,14 @@ pub(crate) const BROKER_TABS: &[Item] = &[
 pub(crate) const TOPIC_BUTTONS: &[Item] = &[
     Item { label: "Write a record…", path: "/write", needs: Some(Operation::Write) },
     Item { label: "Add partitions…", path: "/grow", needs: Some(Operation::Alter) },
+    Item { label: "Replication…", path: "/replication", needs: Some(Operation::Alter) },
     Item { label: "Empty…", path: "/empty", needs: Some(Operation::Delete) },
     Item { label: "Delete…", path: "/delete", needs: Some(Operation::Delete) },
 ];
 
 pub(crate) const GROUP_BUTTONS: &[Item] = &[
     Item { label: "Move offsets…", path: "/offsets", needs: Some(Operation::Read) },
+    Item { label: "Delete offsets…", path: "/delete-offsets", needs: Some(Operation::Delete) },
     Item { label: "Remove members…", path: "/members", needs: Some(Operation::Read) },
     Item { label: "Delete…", path: "/delete", needs: Some(Operation::Delete) },
 ];
@@ -88,6 +90,11 @@ pub(crate) fn of_kind(items: &[Item], kind: GroupKind) -> Vec<Item> {
         _ => true,
     };
     items.iter().filter(fits).copied().collect()
+}
+
+/// Returns the items whose path `is_offered` accepts.
+pub(crate) fn offered(items: &[Item], is_offered: impl Fn(&str) -> bool) -> Vec<Item> {
+    items.iter().filter(|item| is_offered(item.path)).copied().collect()
 }
 
 fn allowed(items: &[Item], rights: Rights) -> impl Iterator<Item = &Item> {

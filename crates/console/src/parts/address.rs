@@ -10,7 +10,9 @@ const NOTICE: &str = "notice";
 /// All that the rendering of a page knows about its request.
 #[derive(Clone)]
 pub(crate) struct PageAddress {
-    /// `/NAME` of the cluster, or empty.
+    /// `ottla.console.base.path`, or empty.
+    base: String,
+    /// The base path, and `/NAME` if the cluster has a name.
     prefix: String,
     /// The escaped path below the prefix.
     path: String,
@@ -29,7 +31,30 @@ impl PageAddress {
         // Two slashes at the start of a link would name another host.
         let path = format!("/{}", path.trim_start_matches(['/', '\\']));
         let query = Query::parse(Some(raw_query));
-        PageAddress { prefix: prefix.to_owned(), path, raw_query: raw_query.to_owned(), query, now, may_change: true }
+        PageAddress {
+            base: String::new(),
+            prefix: prefix.to_owned(),
+            path,
+            raw_query: raw_query.to_owned(),
+            query,
+            now,
+            may_change: true,
+        }
+    }
+
+    /// Returns the same place behind a proxy that serves the console below `base`.
+    pub(crate) fn below(self, base: &str) -> PageAddress {
+        PageAddress { base: base.to_owned(), prefix: format!("{base}{}", self.prefix), ..self }
+    }
+
+    /// Returns the escaped path of this page within its cluster.
+    pub(crate) fn path(&self) -> &str {
+        &self.path
+    }
+
+    /// Returns the link to a path of the console that belongs to no cluster.
+    pub(crate) fn root(&self, path: &str) -> String {
+        format!("{}{path}", self.base)
     }
 
     /// Returns a place at the fixed time of the samples, 2026-12-23 03:00:00 UTC.

@@ -1,7 +1,7 @@
 //! Numbers with their units, for markup and for sentences.
 
-use jiff::SignedDuration;
 use jiff::civil::DateTime;
+use jiff::{SignedDuration, Timestamp};
 use maud::{Markup, Render, html};
 use ottla_host::WallClock;
 use std::fmt;
@@ -14,10 +14,23 @@ const CYCLE_MS: i64 = 146_097 * DAY_MS;
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Figure(String);
 
+/// A point in time. As text it is in UTC. In markup, the script shows it in the zone that the person has chosen.
+#[derive(Clone, Copy)]
+pub(crate) struct Time {
+    at: WallClock,
+    /// As for `strftime`. `times.js` knows the same conversions.
+    format: &'static str,
+}
+
 impl Figure {
     /// Returns the figure of a value that is not known.
     pub(crate) fn unknown() -> Figure {
         Figure("–".to_owned())
+    }
+
+    /// Puts a sign or a word in front, such as `≥`.
+    pub(crate) fn after(self, word: &str) -> Figure {
+        Figure(format!("{word} {}", self.0))
     }
 
     /// Appends a unit such as ` records`.
@@ -42,6 +55,20 @@ impl Render for Figure {
     fn render(&self) -> Markup {
         let is_value = |word: &str| word.starts_with(|first: char| first.is_ascii_digit() || first == '-');
         html! { @for word in self.0.split_inclusive(' ') { @if is_value(word) { (word) } @else { i { (word) } } } }
+    }
+}
+
+impl fmt::Display for Time {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let year = i64::from(within_cycle(self.at).year()) + self.at.0.div_euclid(CYCLE_MS) * 400;
+        within_cycle(self.at).strftime(&self.format.replace("%Y", &year.to_string())).fmt(f)
+    }
+}
+
+impl Render for Time {
+    fn render(&self) -> Markup {
+        let instant = Timestamp::from_millisecond(self.at.0).ok();
+        html! { time datetime=[instant] data-ms=(self.at.0) data-format=(self.format) { (Figure(self.to_string())) } }
     }
 }
 
@@ -116,19 +143,37 @@ pub(crate) fn latency_ms(ms: f64) -> Figure {
     if ms < 1000.0 { rate(ms).unit(" ms") } else { rate(ms / 1000.0).unit(" s") }
 }
 
-/// Returns a time in UTC: `23 Dec 02:57:17.204`.
-pub(crate) fn time(at: WallClock) -> Figure {
-    Figure(format!("{}.{:03}", second(at), at.0.rem_euclid(1000)))
+/// Returns `23 Dec 02:57:17.204`.
+pub(crate) fn time(at: WallClock) -> Time {
+    Time { at, format: "%-d %b %H:%M:%S%.3f" }
 }
 
-/// Returns a time in UTC without its milliseconds.
-pub(crate) fn second(at: WallClock) -> Figure {
-    Figure(within_cycle(at).strftime("%-d %b %H:%M:%S").to_string())
+/// Returns `23 Dec 2026 02:57:17.204`.
+pub(crate) fn dated(at: WallClock) -> Time {
+    Time { at, format: "%-d %b %Y %H:%M:%S%.3f" }
 }
 
-/// Returns the year in UTC.
-pub(crate) fn year(at: WallClock) -> i64 {
-    i64::from(within_cycle(at).year()) + at.0.div_euclid(CYCLE_MS) * 400
+/// Returns `23 Dec 02:57:17`.
+pub(crate) fn second(at: WallClock) -> Time {
+    Time { at, format: "%-d %b %H:%M:%S" }
+}
+
+/// Returns `02:57`.
+pub(crate) fn minute(at: WallClock) -> Time {
+    Time { at, format: "%H:%M" }
+}
+
+/// Reads a time in UTC as a page shows it, and returns it as a URL has it. Without a year, it is the latest one up to tomorrow.
+pub(crate) fn as_parameter(shown: &str, now: WallClock) -> Option<String> {
+    const FORMAT: &str = "%d %b %Y %H:%M:%S%.f";
+    let (day, clock) = shown.trim().rsplit_once(' ')?;
+    let latest = within_cycle(WallClock(now.0 + DAY_MS));
+    // The 29th of February can be eight years ago.
+    let mut years = (latest.year() - 8..=latest.year()).rev();
+    let in_year =
+        |year| DateTime::strptime(FORMAT, format!("{day} {year} {clock}")).ok().filter(|time| *time <= latest);
+    let time = DateTime::strptime(FORMAT, shown.trim()).ok().or_else(|| years.find_map(in_year))?;
+    Some(format!("{} {}Z", time.date(), time.time()))
 }
 
 fn within_cycle(at: WallClock) -> DateTime {
@@ -157,13 +202,30 @@ mod tests {
             (span_ms(7_830_000), "2 h 10 min"),
             (span_ms(DAY_MS), "24 h"),
             (span_ms(7 * DAY_MS), "7 d"),
-            (time(WallClock(1_797_994_637_204)), "23 Dec 02:57:17.204"),
-            (time(WallClock(951_782_400_000)), "29 Feb 00:00:00.000"),
-            (time(WallClock(-1)), "31 Dec 23:59:59.999"),
         ] {
             assert_eq!(figure.to_string(), text);
         }
-        assert_eq!([-1, i64::MAX].map(|ms| year(WallClock(ms))), [1969, 292_278_994]);
         assert_eq!(span_ms(65_000).render().0, "1 <i>min </i>05 <i>s</i>");
+    }
+
+    #[test]
+    fn time_of_a_page_can_be_pasted() {
+        let read = |shown| as_parameter(shown, WallClock(1_797_994_800_000));
+        assert_eq!(read("23 Dec 02:57:17.204").as_deref(), Some("2026-12-23 02:57:17.204Z"));
+        assert_eq!(read("31 Dec 23:00:00").as_deref(), Some("2025-12-31 23:00:00Z"));
+        assert_eq!(read(" 3 Feb 2021 01:02:03.000").as_deref(), Some("2021-02-03 01:02:03Z"));
+        assert_eq!([read("2026-12-23 02:57"), read("17")], [None, None]);
+    }
+
+    #[test]
+    fn any_timestamp_has_a_text_in_utc() {
+        for (time, text) in [
+            (time(WallClock(1_797_994_637_204)), "23 Dec 02:57:17.204"),
+            (time(WallClock(951_782_400_000)), "29 Feb 00:00:00.000"),
+            (dated(WallClock(-1)), "31 Dec 1969 23:59:59.999"),
+            (dated(WallClock(i64::MAX)), "17 Aug 292278994 07:12:55.807"),
+        ] {
+            assert_eq!(time.to_string(), text);
+        }
     }
 }

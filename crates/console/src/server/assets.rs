@@ -12,6 +12,8 @@ const ASSETS: &[(&str, &str, &[u8])] = &[
     ("/console.css", CSS, include_bytes!("../../assets/records.css")),
     ("/console.css", CSS, include_bytes!("../../assets/team.css")),
     ("/console.js", SCRIPT, include_bytes!("../../assets/console.js")),
+    ("/console.js", SCRIPT, include_bytes!("../../assets/times.js")),
+    ("/console.js", SCRIPT, include_bytes!("../../assets/plots.js")),
     ("/icon.svg", "image/svg+xml", include_bytes!("../../assets/icon.svg")),
     ("/plex-400.woff2", "font/woff2", include_bytes!("../../assets/plex-400.woff2")),
     ("/plex-600.woff2", "font/woff2", include_bytes!("../../assets/plex-600.woff2")),

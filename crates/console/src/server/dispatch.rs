@@ -2,7 +2,7 @@
 
 use super::assets;
 use super::notices::Notices;
-use crate::access::{Access, Denial, Entry, ListenerIndex, User};
+use crate::access::{Access, BasePath, Denial, Entry, ListenerIndex, User};
 use crate::cluster::Cluster;
 use crate::pages::layout::{self, Around};
 use crate::parts::{PageAddress, name_of_segment};
@@ -34,6 +34,7 @@ pub(super) struct Site {
     pub(super) clusters: Vec<Arc<Cluster>>,
     pub(super) notices: Notices,
     pub(super) routes: Routes<Route>,
+    pub(super) base: BasePath,
 }
 
 /// One listener.
@@ -45,6 +46,7 @@ pub(super) struct Endpoint {
 impl Handler for Endpoint {
     async fn refusal(&self, head: &mut Head) -> Option<Response> {
         head.extensions.insert(self.index);
+        self.site.remove_base(head);
         let cluster = self.site.named_cluster(head.uri.path()).unwrap_or(&self.site.clusters[0]);
         let denial = self.site.access.check(head, cluster).err()?;
         Some(deny(&self.site.context(Request::from_parts(head.clone(), "".into())), denial))
@@ -63,6 +65,20 @@ impl Handler for Endpoint {
 }
 
 impl Site {
+    /// Removes the base path from a request, unless a proxy has done that.
+    fn remove_base(&self, head: &mut Head) {
+        head.extensions.insert(self.base.clone());
+        let target = head.uri.path_and_query().map_or("/", |target| target.as_str());
+        let shorter = match target.strip_prefix(&*self.base.0).filter(|_| !self.base.0.is_empty()) {
+            Some(rest) if rest.starts_with('/') => rest.to_owned(),
+            Some(rest) if rest.is_empty() || rest.starts_with('?') => format!("/{rest}"),
+            Some(_) | None => return,
+        };
+        if let Ok(uri) = shorter.parse() {
+            head.uri = uri;
+        }
+    }
+
     async fn visit(&self, request: Request) -> Response {
         let mut cx = self.context(request);
         if cx.request.uri().path() == "/" && !cx.cluster.prefix().is_empty() {
@@ -90,7 +106,7 @@ impl Site {
 
     /// Returns the row of a request, and puts the parameters of its path into `cx`.
     fn find(&self, cx: &mut PageContext) -> Result<&'static Route, Problem> {
-        let found = self.routes.find(cx.request.method(), &cx.place.here()[cx.cluster.prefix().len()..]);
+        let found = self.routes.find(cx.request.method(), cx.place.path());
         let found = found.map_err(|missing| match missing {
             NoRoute::Malformed | NoRoute::Path => Problem::missing("The console has no page at this address."),
             NoRoute::Method(methods) => {
@@ -108,7 +124,7 @@ impl Site {
         let named = self.named_cluster(request.uri().path());
         let cluster = named.unwrap_or(&self.clusters[0]).clone();
         let below = named.map_or(target, |named| &target[named.config.name.len() + 1..]);
-        let place = PageAddress::new(&cluster.prefix(), below, self.host.clock.wall());
+        let place = PageAddress::new(&cluster.prefix(), below, self.host.clock.wall()).below(&self.base.0);
         let form = Query::parse(std::str::from_utf8(request.body()).ok());
         let (host, access, user) = (self.host.clone(), self.access.clone(), User::default());
         PageContext {
@@ -121,6 +137,7 @@ impl Site {
             access,
             parameters: Default::default(),
             details: Default::default(),
+            viewed: Default::default(),
         }
     }
 
@@ -131,7 +148,7 @@ impl Site {
                 Err(Problem::forbidden("This console is read-only (ottla.console.read.only)."))
             }
             true if !cx.user.may_change => {
-                Err(Problem::forbidden("You may look, but not change (ottla.console.editors)."))
+                Err(Problem::forbidden("You are not among the users who may make changes (ottla.console.editors)."))
             }
             true | false => (route.handler)(cx).await,
         };
@@ -186,12 +203,13 @@ impl Site {
             let first_broker = config.bootstrap().split(',').next().filter(|_| !cx.user.principal.is_empty());
             let first_broker = first_broker.unwrap_or(if self.clusters.len() > 1 { "main cluster" } else { "" });
             let title = if config.options.title.is_empty() { first_broker } else { &config.options.title };
-            (title.to_owned(), cluster.prefix() + "/", Arc::ptr_eq(cluster, &cx.cluster))
+            (title.to_owned(), cx.place.root(&(cluster.prefix() + "/")), Arc::ptr_eq(cluster, &cx.cluster))
         };
         Around {
             clusters: self.clusters.iter().map(entry).collect(),
             user: cx.user.name.clone(),
             is_read_only: cx.options().is_read_only,
+            outdated: cx.outdated(),
             notice: self.notices.find(cx.query("notice"), cx.user.name.as_deref()),
         }
     }

@@ -4,10 +4,10 @@ mod assets;
 mod dispatch;
 mod notices;
 
-use crate::access::{Access, ListenerIndex};
+use crate::access::{Access, BasePath, ListenerIndex};
 use crate::cluster::Cluster;
 use crate::pages;
-use crate::settings::{ConsoleConfig, ConsoleError};
+use crate::settings::{BASE_PATH, ConsoleConfig, ConsoleError};
 use dispatch::{Endpoint, Site};
 use ottla_host::{Host, Tasks};
 use ottla_net::http::Origin;
@@ -53,7 +53,8 @@ impl Console {
         let access = Arc::new(Access::open(&host, config).map_err(ConsoleError)?);
         let clusters = config.clusters.iter().map(|config| Arc::new(Cluster::new(&host, config.clone()))).collect();
         let routes = Routes::new(pages::routes());
-        let site = Arc::new(Site { host: host.clone(), access, clusters, notices: Default::default(), routes });
+        let base = BasePath(config.base_path.as_str().into());
+        let site = Arc::new(Site { host: host.clone(), access, clusters, notices: Default::default(), routes, base });
         let mut ports = Ports::default();
         for (index, origin) in config.listeners.iter().enumerate() {
             let endpoint = Endpoint { site: site.clone(), index: ListenerIndex(index) };
@@ -92,6 +93,11 @@ impl Console {
 fn check_names(config: &ConsoleConfig) -> Result<(), ConsoleError> {
     let is_taken =
         |name: &str| !name.is_empty() && pages::routes().any(|route| route.path.split('/').nth(1) == Some(name));
+    // A path that a proxy has already shortened must not look like one that still begins with the base path.
+    let first = config.base_path.split('/').nth(1).filter(|first| !first.is_empty());
+    if let Some(first) = first.filter(|first| is_taken(first) || config.clusters.iter().any(|it| it.name == *first)) {
+        return Err(ConsoleError(format!("/{first} is a page or a cluster; begin {BASE_PATH} with another name")));
+    }
     match config.clusters.iter().find(|cluster| is_taken(&cluster.name)) {
         Some(cluster) => Err(ConsoleError(format!("/{} is a page; give the cluster another name", cluster.name))),
         None => Ok(()),

@@ -120,7 +120,7 @@ impl Problem {
 
 impl From<RequestError> for Problem {
     fn from(error: RequestError) -> Problem {
-        let text = error.to_string();
+        let text = super::refusal::explain(&error);
         match error.code() {
             Some(
                 ErrorCode::TOPIC_AUTHORIZATION_FAILED
@@ -134,6 +134,7 @@ impl From<RequestError> for Problem {
                 | ErrorCode::GROUP_ID_NOT_FOUND
                 | ErrorCode::TRANSACTIONAL_ID_NOT_FOUND,
             ) => Problem::missing(text),
+            Some(ErrorCode::BROKER_NOT_AVAILABLE) => Problem::unavailable(text),
             Some(code) if !code.retriable() => Problem::bad(text),
             Some(_) | None => Problem::unavailable(text),
         }

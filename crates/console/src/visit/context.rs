@@ -8,13 +8,13 @@ use crate::parts::{PageAddress, name_of_segment};
 use crate::settings::Options;
 use ottla_client::admin::Authorized;
 use ottla_client::{Admin, Client};
-use ottla_host::Host;
+use ottla_host::{Host, Monotonic, WallClock};
 use ottla_net::http::{Query, Request};
 use ottla_web::Parameters;
 use parking_lot::Mutex;
 use std::fmt::Display;
 use std::str::FromStr;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 /// The operations that brokers allow to a user.
 pub(crate) type Rights = ottla_client::admin::Operations;
@@ -32,6 +32,8 @@ pub(crate) struct PageContext {
     pub(crate) parameters: Parameters,
     /// What the handler adds to the audit.
     pub(crate) details: Mutex<Vec<String>>,
+    /// The time of the first facts that the page has used, and when it got them.
+    pub(crate) viewed: OnceLock<(WallClock, Monotonic)>,
 }
 
 /// What rights are about.
@@ -108,7 +110,15 @@ impl PageContext {
 
     /// Returns the latest facts, reduced to what the user may see.
     pub(crate) async fn view(&self) -> Result<View, Problem> {
-        Ok(Box::pin(self.cluster.view(self.user.client.as_ref(), &self.user.seen)).await?)
+        let view = Box::pin(self.cluster.view(self.user.client.as_ref(), &self.user.seen)).await?;
+        self.viewed.get_or_init(|| (view.at, self.host.clock.monotonic()));
+        Ok(view)
+    }
+
+    /// Returns the time of the page's facts if they are no longer current.
+    pub(crate) fn outdated(&self) -> Option<WallClock> {
+        let (at, since) = *self.viewed.get()?;
+        self.cluster.is_outdated(at, self.host.clock.monotonic() - since).then_some(at)
     }
 
     /// Returns the user's rights. Fails if the user may not describe the resource, or if a topic does not exist.

@@ -2,6 +2,7 @@
 
 mod answer;
 mod context;
+mod refusal;
 mod route;
 
 pub(crate) use answer::{Answer, Notice, Outcome, Page, Problem};

@@ -35,10 +35,10 @@ async fn shows_the_shop(site: &Site) {
     assert!(now.contains("behind in orders, which keeps records for 24 h."), "{now}");
     for (path, part) in [
         ("/topics", "orders in sync 2 1 22 "),
-        ("/topics/orders/partitions", "0 in sync Broker 1 1 0 22 22 "),
+        ("/topics/orders/partitions", "0 in sync Broker 1 Broker 1 0 22 22 "),
         ("/topics/orders/groups", "billing classic empty 21 h 3"),
         ("/groups?find=FAST", "fast classic empty 0 0 s 0 orders"),
-        ("/groups/billing", "behind. No member reads."),
+        ("/groups/billing", "behind. It has no members."),
         ("/brokers", "State up"),
         ("/brokers/1", "orders 2 2 0 "),
         ("/jump?to=bill", "billing classic group, 0 members, empty"),
@@ -139,12 +139,13 @@ async fn lag_in_the_topic_of_the_console_is_history_after_a_start() {
     site.client.admin().create(Topic::named("__ottla_console")).await.unwrap();
     let earlier = NewRecord::to("__ottla_console").timestamp(site.host.clock.wall().0 - 300_000).key("lag");
     site.client.producer().start().await.unwrap().send(earlier.value(r#"{"billing":[1000,4096]}"#)).await.unwrap();
-    site.until("/groups/billing", "4,096 at the upper line").await;
+    // The axis of the plot reaches above the earlier lag.
+    assert!(site.until("/groups/billing", "03,0006,000").await.text.contains("|about 4,096|"));
     site.until("/topics/__ottla_console/partitions", "1 partition, 2 records").await;
 }
 
 #[tokio::test]
-async fn marker_at_the_end_is_no_lag_in_time_and_an_open_transaction_is_a_finding() {
+async fn marker_at_the_end_is_no_lag_and_an_open_transaction_is_a_finding() {
     let site = Site::start().await;
     let (admin, hour_ago) = (site.client.admin(), site.host.clock.wall().0 - HOUR_MS);
     admin.create(vec![Topic::named("done"), Topic::named("open")]).await.unwrap();
@@ -155,8 +156,41 @@ async fn marker_at_the_end_is_no_lag_in_time_and_an_open_transaction_is_a_findin
     let open = producer.begin().await.unwrap();
     open.send(NewRecord::to("open").timestamp(hour_ago).value("b")).await.unwrap();
     admin.alter(Offsets::of("reader").partition(TopicPartition::new("done", 0), At::Offset(1))).await.unwrap();
-    site.until("/", "A transaction holds the readers of open back").await;
-    site.until("/groups", "reader classic empty 0 0 s 1 done").await;
+    site.until("/", "An open transaction blocks the consumers of open").await;
+    site.until("/groups", "reader classic empty 0 0 s 0 done").await;
+    site.until("/groups/reader", "The group has read all records.").await;
+    site.until("/topics/done/partitions", "1 partition, up to 2 records").await;
+}
+
+#[tokio::test]
+async fn topic_that_ends_with_a_marker_has_no_exact_number_of_records() {
+    let site = Site::start().await;
+    site.client.admin().create(Topic::named("paid")).await.unwrap();
+    let mut producer = site.client.transactional("tx").start().await.unwrap();
+    let transaction = producer.begin().await.unwrap();
+    transaction.send(NewRecord::to("paid").value("a")).await.unwrap();
+    assert!(matches!(transaction.commit().await.unwrap(), ottla_client::Outcome::Committed));
+    site.until("/topics", "paid in sync 1 1 ≤ 2 ").await;
+}
+
+#[tokio::test]
+async fn partition_without_a_commit_is_not_shown_as_read() {
+    let site = Site::start().await;
+    shop(&site).await;
+    site.client.producer().start().await.unwrap().send(NewRecord::to("orders").partition(1).value("a")).await.unwrap();
+    let page =
+        site.until("/groups/fast", "The lag is unknown. It has no committed offset in 1 partition").await.words();
+    assert!(page.contains("orders-0 0 s 0 22 22 none orders-1 no committed offset – – – 1 none"), "{page}");
+    assert!(site.get("/groups").await.words().contains(" ≥ 22 orders"));
+}
+
+#[tokio::test]
+async fn figures_of_a_cluster_that_has_stopped_have_their_time() {
+    let mut site = Site::with(&[], &[("default.api.timeout.ms", "2000"), ("request.timeout.ms", "2000")]).await;
+    shop(&site).await;
+    site.until("/groups", "billing").await;
+    site.broker.stop().await;
+    site.until("/groups", "The figures on this page are from").await;
 }
 
 #[tokio::test]

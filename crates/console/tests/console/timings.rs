@@ -7,10 +7,10 @@ use ottla_client::{NewRecord, Topic};
 async fn produce_requests_between_two_rounds_show_with_their_stages() {
     let site = Site::start().await;
     site.client.admin().create(Topic::named("orders")).await.unwrap();
-    site.until("/brokers", "Produce, slowest 1 % –").await;
+    site.until("/brokers", "Produce time, slowest 1 % –").await;
     site.client.producer().start().await.unwrap().send(NewRecord::to("orders").value("order")).await.unwrap();
-    let brokers = site.until("/brokers", "s … replicate").await.words();
-    assert!(!brokers.contains("Ottla's brokers only"), "{brokers}");
+    let brokers = site.until("/brokers", "s … waiting for followers").await.words();
+    assert!(!brokers.contains("Only Ottla's brokers"), "{brokers}");
     let now = site.get("/").await.words();
-    assert!(now.contains("Produce, slowest 1 %") && !now.contains("Produce, slowest 1 % –"), "{now}");
+    assert!(now.contains("Produce time, slowest 1 %") && !now.contains("Produce time, slowest 1 %–"), "{now}");
 }

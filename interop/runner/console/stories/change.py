@@ -65,12 +65,12 @@ def _(stage: Stage) -> None:
     _commit(site, "billing", "orders", 9)
     me = stage.visit(site.url, "/groups/billing")
     me.follow("Move offsets…")
-    me.choose("Move to", "a time, in UTC")
+    me.choose("Move to", "a time")
     me.fill("Value", "2023-11-14 22:18")
     me.press("Preview")
-    me.sees("The group reads 5 records again")
+    me.sees("The group reads 5 offsets again")
     confirm(me, "billing", "Move the offsets")
-    me.sees("billing has moved in 1 partition.")
+    me.sees("The offsets of billing have moved in 1 partition.")
     assert re.search(r"orders +0 +4 +10", tool(site.node.address, "consumer-groups", "--describe --group billing"))
 
 
@@ -134,10 +134,19 @@ def _(stage: Stage) -> None:
         _repeat(me, described, f"orders +0 +{offset} ")
     for twin in ("page", "tool"):
         _join_and_close(site, f"-{twin}")
+    me.sees("1 member")
     me.follow("Remove members…")
     me.tick("one")
     confirm(me, "-page", "Remove the chosen members")
     _repeat(me, lambda twin: tool(address, "consumer-groups", f"--describe --state --group=-{twin}"), "Empty")
+    site.create("old")
+    for twin in ("page", "tool"):
+        _commit(site, f"-{twin}", "old", 0)
+    me.sees("0 members")
+    me.follow("Delete offsets…")
+    me.choose("Topic", "old")
+    confirm(me, "-page", "Delete the offsets")
+    _repeat(me, described, r"\A(?![\s\S]* old )[\s\S]* orders ")
     me.follow("Delete…")
     confirm(me, "-page", "Delete the group")
     _repeat(me, lambda _: tool(address, "consumer-groups", "--list"), r"\A\s*\Z")
@@ -178,7 +187,7 @@ def _(stage: Stage) -> None:
     me.open("/leaders")
     me.sees("page-0")
     me.press("Elect the preferred leaders")
-    me.sees("The lead has changed in 2 partitions.")
+    me.sees("The leader has changed in 2 partitions.")
     _repeat(me, described, "Leader: 3")
     third.stop()
     until("broker 3 has left", lambda: all("Isr: 2\t" in described(twin) for twin in ("page", "tool")))
@@ -195,3 +204,30 @@ def _(stage: Stage) -> None:
     move("toolx", "2")
     me.press("Cancel")
     _repeat(me, lambda twin: described(f"{twin}x"), "Replicas: 1\t")
+
+
+@story("an operator raises and lowers a replication factor, and each rack gets a replica", ONCE)
+def _(stage: Stage) -> None:
+    cluster = Cluster(stage.folder, [stage.server, f"{stage.server}:broker", f"{stage.server}:broker"], {"min.insync.replicas": "1"})
+    stage.ending.callback(cluster.kill)
+    for node, rack in zip(cluster.nodes, "aab", strict=True):
+        with node.properties.open("a") as file:
+            file.write(f"broker.rack={rack}\n")
+    cluster.start()
+    first = cluster.nodes[0]
+    for twin in ("page", "tool"):
+        tool(first.address, "topics", f"--create --topic {twin} --replica-assignment 1,2")
+    Site(first, "").write("page", [{"value": "order"}] * 10)
+
+    def described(twin: str) -> str:
+        return tool(first.address, "topics", f"--describe --topic {twin}")
+
+    me = stage.visit(stage.console_of(first), "/topics/page/partitions")
+    for factor, wanted in [("2", r"Replicas: 1,3\t[\s\S]*Replicas: 2,3\t"), ("1", r"Replicas: 1\t[\s\S]*Replicas: 2\t")]:
+        me.follow("Replication…")
+        me.fill("New replication factor", factor)
+        me.press("Preview")
+        confirm(me, "page", "Change the replication factor")
+        _repeat(me, described, wanted)
+    me.open("/topics/page/replication?factor=4")
+    me.sees("page-0 cannot have 4 replicas")

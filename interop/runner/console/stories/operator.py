@@ -10,6 +10,7 @@ import time
 from ...servers import free_ports, ottla_binary
 from ...waiting import until
 from ..browser import Way, playwright
+from ..shell import tool
 from ..stage import PATIENCE_S, Site, Stage, kafka, story
 from ..visitor import PATIENCE_MS, Visitor
 
@@ -34,8 +35,8 @@ def _(stage: Stage) -> None:
     me.sees("1 thing needs you")
     me.sees(re.compile(r"It is 21 h 3\d min behind in orders, which keeps records for 24 h"))
     _follow(me, "billing loses records")
-    me.sees(re.compile(r"orders-0\s+0 s\s+0\s+22\s+billing-7"))
-    me.sees(re.compile(r"orders-1\s+21 h( \d\d min)?\s+22\s+0\s+billing-7 127\.0\.0\.1"))
+    me.sees(re.compile(r"orders-0\s+0 s\s+0\s+22\s+22\s+billing-7"))
+    me.sees(re.compile(r"orders-1\s+21 h( \d\d min)?\s+22\s+0\s+22\s+billing-7 127\.0\.0\.1"))
     me.follow("Keep records longer")
     me.sees("retention.ms")
     me.follow("Brokers")
@@ -44,7 +45,7 @@ def _(stage: Stage) -> None:
     me.sees(re.compile(r"orders\s+2\s+2\s+0"))
 
 
-@story("an operator sees a killed broker and its partitions", ways=[Way.MOUSE])
+@story("an operator sees one killed broker and then two, and no unknown figure as zero", ways=[Way.MOUSE])
 def _(stage: Stage) -> None:
     banner = _three_nodes(stage)
     [url], processes = re.findall(r"console +(http\S+)", banner), re.findall(r"process (\d+)", banner)
@@ -53,16 +54,31 @@ def _(stage: Stage) -> None:
     topics = [kafka().admin.NewTopic("orders", 3, 3), kafka().admin.NewTopic("logs", 1, replica_assignment=[[3]])]
     for created in admin.create_topics(topics).values():
         created.result(PATIENCE_S)
+    tool(brokers, "consumer-groups", "--group archive --reset-offsets --topic logs --to-earliest --execute")
     me = stage.visit(url)
     me.sees("1 partition has only one replica")
     os.kill(int(processes[2]), signal.SIGKILL)
     for sentence in ("Broker 3 is down", "1 partition has no leader", "The quorum cannot lose another controller", "Broker 3 went down"):
         me.sees(sentence)
+    me.sees("The leader gets no fetches from controller 3.")
     me.follow("See the quorum")
     me.sees(re.compile(r"State\s+up\s+up\s+down"))
-    me.sees(re.compile(r"Controller 3\s+does not follow"))
+    me.sees(re.compile(r"Controller 3\s+not fetching"))
     me.follow("Broker 3")
     me.sees(re.compile(r"orders\s+3\s+0\s+3"))
+    me.follow("logs")
+    me.sees("1 partition, number of records unknown")
+    for button in ("Write a record…", "Empty…", "Replication…"):
+        me.lacks(button)
+    me.open("/groups/archive")
+    me.sees("The lag is unknown. No leader reports the end offset of 1 partition.")
+    os.kill(int(processes[1]), signal.SIGKILL)
+    me.open("/")
+    me.sees("No active controller responds")
+    me.sees("Broker 2 does not respond")
+    me.follow("Topics")
+    me.sees(re.compile(r"orders\s+no response\s+3\s+3\s+–"))
+    me.lacks("New topic…")
 
 
 @story("an operator's list follows the search field and the cluster, and keeps what is focused", ways=[Way.KEYS])

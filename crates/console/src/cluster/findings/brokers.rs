@@ -1,10 +1,11 @@
 //! Rules about brokers, their disks, and the quorum.
 
-use super::{Finding, some_of};
+use super::{Finding, named};
 use crate::cluster::facts::{BrokerFacts, DiskFacts, EligibleLeaders, Facts, PartitionFacts, Subject};
-use crate::parts::number::{bytes, counted, second, span_ms};
+use crate::parts::number::{bytes, counted, span_ms};
 use crate::parts::picture::Tone;
 use ottla_wire::ids::BrokerId;
+use std::cmp::Ordering;
 
 const DAY_MS: i64 = 86_400_000;
 /// A disk that fills up sooner is the worst kind of finding.
@@ -26,7 +27,7 @@ pub(super) fn unreachable(facts: &Facts, findings: &mut Vec<Finding>) {
         tone: Tone::Bad,
         subject: None,
         sentence: "The cluster does not respond to the console".to_owned(),
-        evidence: format!("Figures may be as old as {} UTC. {fault}", second(facts.at)),
+        evidence: format!("All figures and findings are from before this failure: {fault}"),
         step: ("See the brokers", "/brokers".to_owned()),
     }));
 }
@@ -35,14 +36,14 @@ pub(super) fn down(facts: &Facts, findings: &mut Vec<Finding>) {
     for broker in facts.brokers.iter().filter(|broker| broker.response_ms.is_none()) {
         let (id, replicas) = (broker.id, on(facts, broker.id).count());
         findings.push(if !broker.is_down {
-            let evidence = format!("The cluster counts it as alive, but the console cannot reach {}.", broker.address);
+            let evidence = format!("It is not fenced, but the console gets no response from {}. Check its process and the network to it.", broker.address);
             about(broker, Tone::Bad, format!("Broker {id} does not respond"), evidence, "See its partitions")
         } else if replicas == 0 {
             let evidence = "It has no replicas that you can see. Start it again, or drain and unregister it if it is gone for good.".to_owned();
             about(broker, Tone::Warn, format!("Broker {id} is down"), evidence, "See the broker")
         } else {
             let evidence = format!(
-                "It has replicas of {}. Start it again, or move them to other brokers.",
+                "It holds replicas of {}. Start it again. If it is gone for good, ottla drain {id} replaces the replicas of partitions that have a leader.",
                 counted(replicas, "partition")
             );
             about(broker, Tone::Bad, format!("Broker {id} is down"), evidence, "See its partitions")
@@ -56,7 +57,7 @@ pub(super) fn out_of_sync(facts: &Facts, findings: &mut Vec<Finding>) {
             on(facts, broker.id).filter(|it| it.leader.is_some() && !it.isr.contains(&BrokerId(broker.id))).count();
         if behind > 0 {
             let sentence = format!("Broker {} is out of sync in {}", broker.id, counted(behind, "partition"));
-            let evidence = "That passes after a restart or a reassignment. If it stays, the broker copies too slowly.";
+            let evidence = "That is normal for a while after a restart or a reassignment. If it lasts, check the broker's disks and its network.";
             findings.push(about(broker, Tone::Warn, sentence, evidence.to_owned(), "See its partitions"));
         }
     }
@@ -70,7 +71,7 @@ pub(super) fn disks(facts: &Facts, findings: &mut Vec<Finding>) {
                 tone,
                 format!("A disk of broker {} {what}", broker.id),
                 evidence,
-                "See what is on it",
+                "See its topics",
             ));
         }
     }
@@ -87,8 +88,8 @@ fn trouble(disk: &DiskFacts) -> Option<(Tone, String, String)> {
     match left_ms {
         Some((rate, left_ms)) if left_ms < DAY_MS => Some((
             if left_ms < URGENT_MS { Tone::Bad } else { Tone::Warn },
-            format!("is full in {}", span_ms(left_ms)),
-            format!("{space}, and fills by {}.", bytes(rate as i64).per_second()),
+            format!("will be full in {}", span_ms(left_ms)),
+            format!("{space}, and fills at {}.", bytes(rate as i64).per_second()),
         )),
         Some(_) | None => {
             (free < total / FREE_SHARE_MIN).then(|| (Tone::Warn, "is almost full".to_owned(), format!("{space}.")))
@@ -100,8 +101,8 @@ pub(super) fn silent_quorum(facts: &Facts, findings: &mut Vec<Finding>) {
     findings.extend(facts.quorum_fault.as_ref().map(|fault| Finding {
         tone: Tone::Bad,
         subject: None,
-        sentence: "No leader of the controllers responds".to_owned(),
-        evidence: format!("Without one, no partition gets a new leader, and what brokers report may be old. {fault}"),
+        sentence: "No active controller responds".to_owned(),
+        evidence: format!("Without one, no partition gets a new leader, topics cannot change, and the leaders and in-sync replicas that brokers report may be outdated. Start the controllers that are down. {fault}"),
         step: ("See the brokers", "/brokers".to_owned()),
     }));
 }
@@ -130,16 +131,20 @@ pub(super) fn quorum(facts: &Facts, findings: &mut Vec<Finding>) {
     let silent: Vec<String> =
         quorum.voters.iter().filter(|(_, keeps_up)| !keeps_up).map(|(id, _)| id.to_string()).collect();
     let (voters, majority) = (quorum.voters.len(), quorum.voters.len() / 2 + 1);
-    if !silent.is_empty() && voters - silent.len() <= majority {
-        findings.push(Finding {
-            tone: Tone::Bad,
-            subject: None,
-            sentence: "The quorum cannot lose another controller".to_owned(),
-            evidence: format!(
-                "It needs {majority} of {voters} voters, and has lost {}. Stop no other controller.",
-                some_of(&silent)
-            ),
-            step: ("See the quorum", "/brokers".to_owned()),
-        });
+    if silent.is_empty() {
+        return;
     }
+    let in_sync = voters - silent.len();
+    let (tone, sentence, remedy) = match in_sync.cmp(&majority) {
+        Ordering::Less => (Tone::Bad, "The quorum has lost its majority", "Start the controllers that are down."),
+        Ordering::Equal => (Tone::Bad, "The quorum cannot lose another controller", "Stop no other controller."),
+        Ordering::Greater => (Tone::Warn, "The quorum is not complete", "Start the controllers that are down."),
+    };
+    let evidence = format!(
+        "It needs {majority} of its {voters} voters, and has {} left. The leader gets no fetches from {}. {remedy}",
+        counted(in_sync, "voter"),
+        named("controller", &silent)
+    );
+    let step = ("See the quorum", "/brokers".to_owned());
+    findings.push(Finding { tone, subject: None, sentence: sentence.to_owned(), evidence, step });
 }

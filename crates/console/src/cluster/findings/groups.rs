@@ -2,7 +2,7 @@
 
 use super::Finding;
 use crate::cluster::facts::{Facts, GroupFacts, GroupKind, Position, Subject};
-use crate::parts::number::{bytes, count, counted, rate, span_ms};
+use crate::parts::number::{bytes, counted, rate, span_ms};
 use crate::parts::picture::Tone;
 use crate::parts::segment;
 
@@ -37,7 +37,7 @@ fn keep_longer(position: &Position, setting: &str) -> (&'static str, String) {
 pub(super) fn behind(facts: &Facts, findings: &mut Vec<Finding>) {
     // Each run of the console consumer leaves a group behind that never reads again.
     let is_left = |group: &GroupFacts| group.members == Some(0) && group.name.starts_with("console-consumer-");
-    for group in facts.groups.iter().filter(|group| !is_left(group) && group.lag() > Some(0)) {
+    for group in facts.groups.iter().filter(|group| !is_left(group) && group.progress().lag().bound() > Some(0)) {
         let rules = [has_lost, loses_by_time, loses_by_size, falls_behind];
         findings.extend(rules.into_iter().find_map(|rule| rule(facts, group)));
     }
@@ -49,8 +49,8 @@ fn current(group: &GroupFacts) -> impl Iterator<Item = &Position> {
 
 /// Returns whether the group reads faster in this partition than records come.
 fn catches_up(facts: &Facts, position: &Position) -> bool {
-    let written = facts.partition(&position.topic, position.partition).map_or(0.0, |partition| partition.rate);
-    position.rate.is_some_and(|read| read > written)
+    let written = facts.partition(&position.topic, position.partition).and_then(|partition| partition.rate);
+    position.rate.zip(written).is_some_and(|(read, written)| read > written)
 }
 
 fn has_lost(facts: &Facts, group: &GroupFacts) -> Option<Finding> {
@@ -58,14 +58,17 @@ fn has_lost(facts: &Facts, group: &GroupFacts) -> Option<Finding> {
         |position: &Position| Some(facts.partition(&position.topic, position.partition)?.log?.start - position.next);
     let lost = |position: &Position| lost(position).filter(|lost| *lost > 0 && position.lag > Some(0));
     let first = current(group).find(|position| lost(position).is_some())?;
-    let total = current(group).filter(|it| it.topic == first.topic).filter_map(lost).fold(0, i64::saturating_add);
-    let evidence = format!(
-        "{} has deleted {} that the group had not read.",
-        first.topic,
-        count(total).unit(if total == 1 { " record" } else { " records" })
-    );
+    let gaps = || current(group).filter(|it| it.topic == first.topic).filter_map(lost);
+    let offsets = counted(gaps().fold(0, i64::saturating_add), "offset");
+    let evidence = format!("The topic {} has deleted {offsets} that the group had not read.", first.topic);
+    let step = keep_longer(first, "retention.ms");
+    // A consumer that has read all records of a transaction commits the offset of its marker.
+    if gaps().all(|gap| gap == 1) {
+        let evidence = evidence + " A single offset of a partition may have been a transaction marker.";
+        return Some(about(group, Tone::Warn, "may have lost records", evidence, step));
+    }
     let tone = if group.members == Some(0) { Tone::Warn } else { Tone::Bad };
-    Some(about(group, tone, "has lost records", evidence, keep_longer(first, "retention.ms")))
+    Some(about(group, tone, "has lost records", evidence, step))
 }
 
 fn loses_by_time(facts: &Facts, group: &GroupFacts) -> Option<Finding> {
@@ -78,7 +81,9 @@ fn loses_by_time(facts: &Facts, group: &GroupFacts) -> Option<Finding> {
         if left > 0 { format!("loses records in {}", span_ms(left)) } else { "is about to lose records".to_owned() };
     let evidence =
         format!("It is {} behind in {}, which keeps records for {}.", span_ms(behind), position.topic, span_ms(kept));
-    Some(about(group, Tone::Bad, &what, evidence, keep_longer(position, "retention.ms")))
+    let moves =
+        if left > 0 && position.rate > Some(0.0) { " The loss comes later if the group keeps reading." } else { "" };
+    Some(about(group, Tone::Bad, &what, evidence + moves, keep_longer(position, "retention.ms")))
 }
 
 /// Returns whether retention deletes a record of this age within a day, and within a quarter of its life.
@@ -90,12 +95,15 @@ fn loses_by_size(facts: &Facts, group: &GroupFacts) -> Option<Finding> {
     current(group).filter(|position| !catches_up(facts, position)).find_map(|position| {
         let limit = facts.topic(&position.topic)?.settings?.retention_bytes?;
         let partition = facts.partition(&position.topic, position.partition)?;
-        let kept = partition.log.map(|log| log.end - log.start).filter(|kept| *kept > 0)?;
+        let kept = partition.local_offsets().filter(|kept| *kept > 0)?;
         let unread = (partition.bytes? as f64 * position.lag? as f64 / kept as f64) as i64;
         (unread > limit / 10 * 9).then(|| {
             let Position { topic, partition, .. } = position;
-            let evidence =
-                format!("It has not read {} of {topic}-{partition}, which keeps {}.", bytes(unread), bytes(limit));
+            let evidence = format!(
+                "It has not read {} of {topic}-{partition}, whose retention.bytes is {}.",
+                bytes(unread),
+                bytes(limit)
+            );
             about(group, Tone::Bad, "is about to lose records", evidence, keep_longer(position, "retention.bytes"))
         })
     })
@@ -104,14 +112,14 @@ fn loses_by_size(facts: &Facts, group: &GroupFacts) -> Option<Finding> {
 /// A group without members is left out: it may be a job that runs once a day, and the rules above cover its loss.
 fn falls_behind(facts: &Facts, group: &GroupFacts) -> Option<Finding> {
     let slow = current(group).filter(|_| group.members != Some(0)).filter_map(|position| {
-        let (written, read) = (facts.partition(&position.topic, position.partition)?.rate, position.rate?);
+        let (written, read) = (facts.partition(&position.topic, position.partition)?.rate?, position.rate?);
         (position.behind_ms? >= BEHIND_MS && (read == 0.0 || read < written * KEEPING_UP))
             .then_some((position, read, written))
     });
     let (position, read, written) = slow.max_by_key(|(position, ..)| position.behind_ms)?;
     let (Position { topic, partition, .. }, behind) = (position, span_ms(position.behind_ms?));
     let (what, pace) = match read {
-        0.0 => ("does not move on", "It commits no new offset there.".to_owned()),
+        0.0 => ("makes no progress", "Its committed offset there does not advance.".to_owned()),
         _ => (
             "falls behind",
             format!("It reads {} records a second there, and {} are written.", rate(read.into()), rate(written.into())),
@@ -126,9 +134,9 @@ pub(super) fn one_partition(facts: &Facts, findings: &mut Vec<Finding>) {
     for group in facts.groups.iter().filter(|group| group.members > Some(1) && group.kind != GroupKind::Share) {
         let mut topics = group.by_topic().filter_map(|positions| facts.topic(&positions[0].topic));
         findings.extend(topics.find_map(|topic| {
-            let all = topic.rate() as f32;
+            let all = topic.rate().exact()? as f32;
             let is_only = |rate: f32| topic.partitions.len() > 1 && all >= ONE_RATE && rate >= all * ONE_SHARE;
-            let only = topic.partitions.iter().position(|partition| is_only(partition.rate))?;
+            let only = topic.partitions.iter().position(|partition| partition.rate.is_some_and(is_only))?;
             let evidence = format!(
                 "Partition {only} gets nearly all of the {} records a second of {}, so one member does the work. Producers may use one key.",
                 rate(all.into()),
@@ -145,8 +153,11 @@ pub(super) fn idle_members(facts: &Facts, findings: &mut Vec<Finding>) {
         let what = format!("has {} without a partition", counted(group.idle_members, "member"));
         let working = group.members.unwrap_or(0).saturating_sub(group.idle_members);
         let evidence = match working {
-            0 => "No member has one. The topics that they subscribe to may not exist.".to_owned(),
-            _ => format!("The work is done by {}. Add partitions, or run fewer members.", counted(working, "member")),
+            0 => "No member has an assignment. The topics that they subscribe to may not exist.".to_owned(),
+            _ => format!(
+                "All partitions are assigned to {}. Add partitions, or run fewer members.",
+                counted(working, "member")
+            ),
         };
         findings.push(about(group, Tone::Warn, &what, evidence, own_page(group, "See the members")));
     }

@@ -28,6 +28,7 @@ const RULES: &[fn(&Facts, &mut Vec<Finding>)] = &[
     topics::held_by_transaction,
     connectors::failed,
     connectors::unreachable,
+    connectors::silent_registry,
     connectors::without_login,
     brokers::out_of_sync,
     groups::one_partition,
@@ -60,14 +61,19 @@ pub(super) fn find(facts: &Facts) -> Vec<Finding> {
     worst
 }
 
-/// Returns the first names of a list: `a, b, c and 2 more`.
+/// Returns the first names of a list: `a, b, c and 2 others`.
 fn some_of(names: &[String]) -> String {
     match names {
         [] => String::new(),
         [only] => only.clone(),
         [first @ .., last] if names.len() <= 4 => format!("{} and {last}", first.join(", ")),
-        _ => format!("{} and {} more", names[..3].join(", "), crate::parts::number::exact(names.len() as i64 - 3)),
+        _ => format!("{} and {} others", names[..3].join(", "), crate::parts::number::exact(names.len() as i64 - 3)),
     }
+}
+
+/// Returns names or ids behind their noun, so that no id reads as a count: `broker 3`, `brokers 2 and 3`.
+fn named(noun: &str, names: &[String]) -> String {
+    format!("{noun}{} {}", if names.len() == 1 { "" } else { "s" }, some_of(names))
 }
 
 #[cfg(test)]
@@ -77,6 +83,7 @@ mod tests {
     /// A script has a title, facts, `----`, and three lines for each finding.
     #[test]
     fn rules_follow_their_scripts() {
+        let mut wrong = Vec::new();
         for script in include_str!("scripts.txt").split("\n# ").skip(1) {
             let (title, rest) = script.split_once('\n').unwrap();
             let (given, expected) = rest.split_once("----").unwrap();
@@ -84,7 +91,9 @@ mod tests {
                 let super::Finding { tone, sentence, evidence, step: (step, path), .. } = finding;
                 format!("{}: {sentence}\n  {evidence}\n  {step}: {path}\n", tone.class())
             });
-            assert_eq!(lines.collect::<String>().trim(), expected.trim(), "{title}");
+            let found: String = lines.collect();
+            wrong.extend((found.trim() != expected.trim()).then(|| format!("# {title}\n{found}")));
         }
+        assert!(wrong.is_empty(), "these scripts have other findings:\n{}", wrong.join("\n"));
     }
 }

@@ -2,7 +2,7 @@
 
 use super::Finding;
 use crate::cluster::facts::{Facts, Subject};
-use crate::parts::number::{second, span_ms};
+use crate::parts::number::span_ms;
 use crate::parts::picture::Tone;
 use ottla_balance::timings::{Measured, Response, causes};
 use ottla_wire::ids::BrokerId;
@@ -40,15 +40,14 @@ pub(super) fn certificates(facts: &Facts, findings: &mut Vec<Finding>) {
             if left_ms >= CERTIFICATE_DAYS * DAY_MS {
                 continue;
             }
-            let when = if left_ms > 0 { format!("ends in {}", span_ms(left_ms)) } else { "has ended".to_owned() };
+            let when = if left_ms > 0 { format!("expires in {}", span_ms(left_ms)) } else { "has expired".to_owned() };
             findings.push(Finding {
                 tone: if left_ms < URGENT_DAYS * DAY_MS { Tone::Bad } else { Tone::Warn },
                 subject: Some(Subject::Broker(broker.id)),
                 sentence: format!("A certificate of broker {} {when}", broker.id),
                 evidence: format!(
-                    "From {} UTC on, clients refuse listener {listener}. Renew it with ottla secure --renew or at your own \
-                     authority. The running broker takes the new file.",
-                    second(*end)
+                    "Clients refuse the listener {listener} while its certificate is expired. Renew it with ottla secure \
+                     --renew or at your own certificate authority. The broker loads the new file without a restart."
                 ),
                 step: ("Compare brokers", "/brokers".to_owned()),
             });

@@ -1,8 +1,8 @@
 //! Rules about topics. One finding stands for all topics with the same trouble, because one cause hits thousands.
 
-use super::{Finding, some_of};
+use super::{Finding, named};
 use crate::cluster::facts::{Facts, PartitionFacts, Subject, TopicFacts};
-use crate::parts::number::{count, counted, span_ms};
+use crate::parts::number::{counted, exact, span_ms};
 use crate::parts::picture::Tone;
 use crate::parts::segment;
 
@@ -41,7 +41,13 @@ impl Hit<'_> {
             _ if tone == Tone::Bad => (None, ("See the topics", "/topics?sort=-state".to_owned())),
             _ => (None, ("See the topics", "/topics?sort=replicas".to_owned())),
         };
-        Finding { tone, subject, sentence, evidence: format!("This is in {}. {evidence}", some_of(&self.topics)), step }
+        Finding {
+            tone,
+            subject,
+            sentence,
+            evidence: format!("This affects the {}. {evidence}", named("topic", &self.topics)),
+            step,
+        }
     }
 
     fn have(&self) -> String {
@@ -54,13 +60,14 @@ fn partitions(topic: &TopicFacts) -> String {
 }
 
 pub(super) fn without_leader(facts: &Facts, findings: &mut Vec<Finding>) {
-    let evidence = "Nobody can write or read there until a broker with a replica is back.";
+    let evidence = "Clients can neither produce to such a partition nor consume from it. Start the brokers that hold its replicas.";
     let found = hit(facts, |_, partition| partition.leader.is_none());
     findings.extend(found.map(|hit| hit.finding(Tone::Bad, format!("{} no leader", hit.have()), evidence)));
 }
 
 pub(super) fn below_min_isr(facts: &Facts, findings: &mut Vec<Finding>) {
-    let evidence = "Producers with acks=all are refused there until min.insync.replicas is reached.";
+    let evidence =
+        "Writes with acks=all fail while fewer than min.insync.replicas are in sync. Start the brokers that are down.";
     let found =
         hit(facts, |topic, partition| partition.leader.is_some() && partition.isr.len() < topic.min_isr(partition));
     findings
@@ -68,9 +75,14 @@ pub(super) fn below_min_isr(facts: &Facts, findings: &mut Vec<Finding>) {
 }
 
 pub(super) fn one_replica(facts: &Facts, findings: &mut Vec<Finding>) {
-    let evidence = "The loss of one disk loses these records, although the cluster has several brokers.";
+    let evidence = "If the disk of a single replica fails, its records are lost. Raise the replication factor.";
     let found = hit(facts, |_, partition| partition.replicas.len() == 1).filter(|_| facts.brokers.len() > 1);
-    findings.extend(found.map(|hit| hit.finding(Tone::Warn, format!("{} only one replica", hit.have()), evidence)));
+    let Some(hit) = found else { return };
+    let mut finding = hit.finding(Tone::Warn, format!("{} only one replica", hit.have()), evidence);
+    if hit.topics.len() == 1 && hit.first.partitions.iter().all(|partition| partition.log.is_some()) {
+        finding.step = ("Change the replication factor", format!("/topics/{}/replication", segment(&hit.first.name)));
+    }
+    findings.push(finding);
 }
 
 pub(super) fn held_by_transaction(facts: &Facts, findings: &mut Vec<Finding>) {
@@ -83,11 +95,12 @@ pub(super) fn held_by_transaction(facts: &Facts, findings: &mut Vec<Finding>) {
         findings.push(Finding {
             tone: if ms > HANGING_MS { Tone::Bad } else { Tone::Warn },
             subject: Some(Subject::Topic(topic.name.clone())),
-            sentence: format!("A transaction holds the readers of {} back", topic.name),
+            sentence: format!("An open transaction blocks the consumers of {}", topic.name),
             evidence: format!(
-                "It has been open for {} in partition {number}. Consumers with read_committed wait, {} before the end.",
+                "Its first record in partition {number} is {} old. Consumers with read_committed wait at offset {}, and the end offset is {}.",
                 span_ms(ms),
-                count(log.end - log.stable).unit(if log.end - log.stable == 1 { " record" } else { " records" })
+                exact(log.stable),
+                exact(log.end)
             ),
             step: ("See the transactions", "/transactions".to_owned()),
         });

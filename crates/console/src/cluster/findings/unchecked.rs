@@ -9,7 +9,7 @@ pub(crate) fn unchecked(facts: &Facts) -> Vec<&'static str> {
     let of_parts = [
         ("the settings of some topics", facts.topics.iter().any(|topic| topic.settings.is_none())),
         ("the offsets of some partitions", lacks_offsets),
-        ("the progress of some groups", facts.groups.iter().any(|group| group.is_unknown)),
+        ("the offsets of some groups", facts.groups.iter().any(|group| group.is_unknown)),
     ];
     let of_parts = of_parts.into_iter().filter_map(|(name, is_missing)| is_missing.then_some(name));
     facts.gaps.iter().map(|gap| name(*gap)).chain(of_parts).collect()
@@ -18,10 +18,11 @@ pub(crate) fn unchecked(facts: &Facts) -> Vec<&'static str> {
 fn name(gap: Gap) -> &'static str {
     match gap {
         Gap::Names => "topics and groups that you may not describe",
+        Gap::Groups => "groups whose coordinator is not available",
         Gap::Disks => "disks",
         Gap::Quorum => "the quorum",
         Gap::Timings => "request times and certificates",
-        Gap::Features => "the levels of features",
+        Gap::Features => "feature levels",
         Gap::Connectors => "connectors",
     }
 }

@@ -1,7 +1,8 @@
 //! What follows from two rounds: rates, lag, and the list of changes.
 
-use crate::cluster::facts::{Change, Facts, GroupFacts, GroupKind, Pace, Subject, TopicFacts};
+use crate::cluster::facts::{Change, Facts, Gap, GroupFacts, GroupKind, Pace, Subject, TopicFacts};
 use crate::parts::number::counted;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// A rate is the mean over at least this time, so that the interval of commits does not show in it.
@@ -18,16 +19,20 @@ pub(super) fn with(before: &Facts, facts: &mut Facts) {
     facts.has_rates = before.has_rates || !before.brokers.is_empty() && now - before.at.0 >= APART_MS;
     for topic in &mut facts.topics {
         let known = before.topic(&topic.name).filter(|known| known.id == topic.id);
-        for (number, partition) in Arc::make_mut(topic).partitions.iter_mut().enumerate() {
+        let topic = Arc::make_mut(topic);
+        topic.is_transactional |= topic.partitions.iter().filter_map(|it| it.log).any(|log| log.stable < log.end);
+        for (number, partition) in topic.partitions.iter_mut().enumerate() {
             let Some(log) = partition.log else { continue };
             let known = known.and_then(|known| known.partitions.get(number)).filter(|known| known.log.is_some());
             let (pace, rate) = Pace::next(known.map(|known| known.pace), (now, log.end), RATE_MS);
-            (partition.pace, partition.rate) = (pace, rate.unwrap_or(0.0));
+            (partition.pace, partition.rate) = (pace, rate);
         }
     }
     let mut groups = std::mem::take(&mut facts.groups);
     for group in &mut groups {
-        positions(before.group(&group.name).map(|known| &**known), Arc::make_mut(group), facts);
+        let group = Arc::make_mut(group);
+        positions(before.group(&group.name).map(|known| &**known), group, facts);
+        group.uncommitted = uncommitted(group, facts);
     }
     facts.groups = groups;
     disks(before, facts);
@@ -36,6 +41,10 @@ pub(super) fn with(before: &Facts, facts: &mut Facts) {
 
 fn positions(known: Option<&GroupFacts>, group: &mut GroupFacts, facts: &Facts) {
     for position in &mut group.positions {
+        if group.is_unknown {
+            (position.lag, position.rate) = (None, None);
+            continue;
+        }
         let known = known.and_then(|known| known.position(&position.topic, position.partition));
         (position.pace, position.rate) =
             Pace::next(known.map(|known| known.pace), (facts.at.0, position.next), RATE_MS);
@@ -44,6 +53,17 @@ fn positions(known: Option<&GroupFacts>, group: &mut GroupFacts, facts: &Facts) 
         // The coordinator of a share group knows the finished records behind its start.
         position.lag = position.lag.filter(|_| group.kind == GroupKind::Share).or(unread).min(unread);
     }
+}
+
+/// Counts the partitions with records but without an offset. `group.uncommitted` names the topics of its members.
+fn uncommitted(group: &GroupFacts, facts: &Facts) -> Vec<(Arc<str>, usize)> {
+    let committed = group.by_topic().filter(|positions| !positions[0].is_left).map(|positions| &positions[0].topic);
+    let names: BTreeSet<&Arc<str>> = committed.chain(group.uncommitted.iter().map(|(name, _)| name)).collect();
+    let count = |topic: &Arc<TopicFacts>| {
+        let filled = (0..).zip(&topic.partitions).filter(|(_, partition)| partition.offsets() != Some(0));
+        (topic.name.clone(), filled.filter(|(number, _)| group.position(&topic.name, *number).is_none()).count())
+    };
+    names.into_iter().filter_map(|name| facts.topic(name)).map(count).filter(|(_, count)| *count > 0).collect()
 }
 
 fn disks(before: &Facts, facts: &mut Facts) {
@@ -97,7 +117,7 @@ fn changes(before: &Facts, facts: &Facts) -> Vec<Change> {
     for topic in before.topics.iter().filter(|topic| facts.topic(&topic.name).is_none()) {
         add(Subject::Topic(topic.name.clone()), Some("was deleted".to_owned()));
     }
-    for group in facts.groups.iter().filter(|_| before.fault.is_none()) {
+    for group in facts.groups.iter().filter(|_| !before.gaps.contains(&Gap::Groups)) {
         add(Subject::Group(group.name.clone()), group_change(before.group(&group.name).map(|known| &**known), group));
     }
     changes.extend(before.changes.iter().take(CHANGES_MAX - changes.len()).cloned());
@@ -109,22 +129,23 @@ fn topic_change(known: Option<&TopicFacts>, topic: &TopicFacts) -> Option<String
     match known.filter(|known| known.id == topic.id) {
         None => Some(format!("was created with {}", partitions())),
         Some(known) if known.partitions.len() < topic.partitions.len() => Some(format!("grew to {}", partitions())),
-        Some(known) => (known.settings? != topic.settings?).then(|| "has new settings".to_owned()),
+        Some(known) => (known.settings? != topic.settings?).then(|| "has a changed configuration".to_owned()),
     }
 }
 
 fn group_change(known: Option<&GroupFacts>, group: &GroupFacts) -> Option<String> {
-    let Some(known) = known else { return Some("is a new group".to_owned()) };
+    let Some(known) = known else { return Some("was created as a group".to_owned()) };
     match (known.members?, group.members?) {
         (had, has) if had == has => None,
         (_, 0) => Some("has no members any more".to_owned()),
-        (had, has) => Some(format!("has {}, before {had}", counted(has, "member"))),
+        (had, has) => Some(format!("has {} instead of {had}", counted(has, "member"))),
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::with;
+    use crate::cluster::Total;
     use crate::cluster::facts::Facts;
     use crate::cluster::sample::facts;
 
@@ -146,19 +167,39 @@ mod tests {
     fn rates_are_means_over_the_last_rounds() {
         let facts = rounds(&[(0, &reading(1000, 500)), (5, &reading(1500, 500)), (10, &reading(2000, 700))]);
         let position = &facts.groups[0].positions[0];
-        assert_eq!((facts.topics[0].rate(), position.rate, position.lag), (100.0, Some(20.0), Some(1300)));
+        assert_eq!(
+            (facts.topics[0].rate(), position.rate, position.lag),
+            (Total::Exactly(100.0), Some(20.0), Some(1300))
+        );
     }
 
     #[test]
     fn rate_is_zero_half_a_minute_after_the_last_record() {
         let (first, later) = (reading(1000, 0), reading(2000, 0));
-        assert_eq!(rounds(&[(0, &first), (15, &later), (30, &later)]).topics[0].rate(), 0.0);
+        assert_eq!(rounds(&[(0, &first), (15, &later), (30, &later)]).topics[0].rate(), Total::Exactly(0.0));
     }
 
     #[test]
     fn reset_group_has_no_rate_and_deleted_records_are_no_lag() {
         let facts = rounds(&[(0, &reading(1000, 900)), (5, &reading(1000, 20))]);
-        assert_eq!((facts.groups[0].rate(), facts.groups[0].lag()), (None, Some(900)));
+        let progress = facts.groups[0].progress();
+        assert_eq!((progress.rate(), progress.lag()), (Total::Unknown, Total::Exactly(900)));
+    }
+
+    #[test]
+    fn first_round_and_a_partition_without_a_leader_have_no_rate() {
+        assert_eq!(rounds(&[(0, &reading(1000, 0))]).topics[0].rate(), Total::Unknown);
+        let facts = rounds(&[(0, &reading(1000, 0)), (5, "topic t\npartition leaderless")]);
+        assert_eq!((facts.topics[0].rate(), facts.topics[0].records()), (Total::Unknown, Total::Unknown));
+    }
+
+    #[test]
+    fn lag_is_not_exact_without_a_commit_or_a_coordinator() {
+        let lag = |text| rounds(&[(0, text)]).groups[0].progress().lag();
+        assert_eq!(lag("topic t\npartition log=0..9\npartition\ngroup g\nat t 0 next=9"), Total::Exactly(0));
+        assert_eq!(lag("topic t\npartition log=0..9 times=2\ngroup g\nat t 0 next=9"), Total::Unknown);
+        assert_eq!(lag("topic t\npartition log=0..9 times=2\ngroup g\nat t 0 next=5"), Total::AtLeast(4));
+        assert_eq!(lag("topic t\npartition log=0..9\ngroup g state=unknown\nat t 0 next=9"), Total::Unknown);
     }
 
     #[test]

@@ -12,22 +12,31 @@ use std::time::Duration;
 /// Longest time that a round waits for the workers.
 const WAIT_MAX: Duration = Duration::from_secs(3);
 
-/// Returns nothing without workers, or if the survey's login may not see connectors. Slow workers leave the facts of `before`.
-pub(super) async fn read(host: &Host, admin: &Admin, config: &ClusterConfig, before: &ConnectFacts) -> ConnectFacts {
-    let Some(service) = &config.services.connect else { return ConnectFacts::default() };
-    if !state_rights(admin, Some(&config.options.connect_topic))
+/// Returns None if the survey's login may not see connectors. Workers that are slow once leave the facts of `before`.
+pub(super) async fn read(
+    host: &Host,
+    admin: &Admin,
+    config: &ClusterConfig,
+    before: &ConnectFacts,
+) -> Option<ConnectFacts> {
+    let Some(service) = &config.services.connect else { return Some(ConnectFacts::default()) };
+    state_rights(admin, Some(&config.options.connect_topic))
         .await
-        .is_ok_and(|rights| rights.allows(Operation::Read))
-    {
-        return ConnectFacts::default();
-    }
-    match host.within(WAIT_MAX, Box::pin(Workers { host, service }.connectors())).await {
+        .ok()
+        .filter(|rights| rights.allows(Operation::Read))?;
+    let unknown = |fault| ConnectFacts { fault: Some(fault), ..ConnectFacts::default() };
+    Some(match host.within(WAIT_MAX, Box::pin(Workers { host, service }.connectors())).await {
         Some(Ok(all)) => {
-            ConnectFacts { failed: all.iter().filter(|it| it.has_failed()).map(failed).collect(), fault: None }
+            ConnectFacts { failed: all.iter().filter(|it| it.has_failed()).map(failed).collect(), ..Default::default() }
         }
-        Some(Err(error)) => ConnectFacts { failed: Vec::new(), fault: Some(error.to_string()) },
-        None => before.clone(),
-    }
+        Some(Err(error)) => unknown(error.to_string()),
+        None if before.is_late => {
+            let seconds = WAIT_MAX.as_secs();
+            let fault = format!("No worker has responded within {seconds} s. Check the workers' processes and logs.");
+            ConnectFacts { is_late: true, ..unknown(fault) }
+        }
+        None => ConnectFacts { is_late: true, ..before.clone() },
+    })
 }
 
 /// Leaves the traces out, because they may repeat secrets.

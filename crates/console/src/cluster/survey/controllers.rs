@@ -1,6 +1,6 @@
 //! The requests of a round about the cluster as a whole: its quorum, its features, and the rights of the login.
 
-use super::topics::RESPONSE_MAX;
+use super::RESPONSE_MAX;
 use crate::cluster::facts::{EligibleLeaders, Facts, Gap, QuorumFacts};
 use ottla_client::admin::{Authorized, FeatureLevels, Features, Operation, Quorum, QuorumDescription, QuorumReplica};
 use ottla_client::{Admin, CallError, RequestError};
@@ -18,9 +18,13 @@ pub(super) async fn fill(host: &Host, admin: &Admin, facts: &mut Facts) {
         Some(Ok(described)) => facts.quorum = Some(quorum(&described)),
         // A cluster with ZooKeeper has no quorum.
         Some(Err(RequestError::NoAnswer(CallError::Unsupported { .. }))) => {}
-        Some(Err(error)) if error.may_pass() => facts.quorum_fault = Some(error.to_string()),
+        Some(Err(error)) if error.may_pass() => {
+            facts.quorum_fault = Some(format!("DescribeQuorum has failed: {error}"))
+        }
         Some(Err(_)) => facts.lacks(Gap::Quorum, true),
-        None => facts.quorum_fault = Some(format!("The console has waited for {} s.", RESPONSE_MAX.as_secs())),
+        None => {
+            facts.quorum_fault = Some(format!("DescribeQuorum got no response within {} s.", RESPONSE_MAX.as_secs()))
+        }
     }
     let features = host.within(RESPONSE_MAX, admin.describe(Features)).await.and_then(Result::ok);
     facts.lacks(Gap::Features, features.is_none());

@@ -111,11 +111,19 @@ async fn load(client: &Client) -> Result<History, Failure> {
 }
 
 fn encode(facts: &Facts) -> String {
-    let is_kept = |group: &&GroupFacts| group.lag() > Some(0) && group.name.len() <= NAME_BYTES_MAX;
+    // A group that is left out counts as having no lag, so one whose lag is unknown stays in.
+    let is_kept = |group: &&GroupFacts| {
+        let has_no_lag = group.positions.iter().all(|position| position.lag == Some(0));
+        !has_no_lag && group.name.len() <= NAME_BYTES_MAX
+    };
     let mut groups: Vec<&GroupFacts> = facts.groups.iter().map(|group| &**group).filter(is_kept).collect();
     // Groups with members come first, because abandoned ones are always the furthest behind.
-    groups.sort_by_cached_key(|group| std::cmp::Reverse((group.members > Some(0), group.behind_ms())));
-    let entry = |group: &&GroupFacts| (group.name.to_string(), json!([group.behind_ms(), group.lag()]));
+    groups
+        .sort_by_cached_key(|group| std::cmp::Reverse((group.members > Some(0), group.progress().behind_ms().bound())));
+    let entry = |group: &&GroupFacts| {
+        let progress = group.progress().committed();
+        (group.name.to_string(), json!([progress.behind_ms().exact(), progress.lag().exact()]))
+    };
     Value::Object(groups.iter().take(GROUPS_MAX).map(entry).collect()).to_string()
 }
 

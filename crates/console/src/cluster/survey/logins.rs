@@ -1,6 +1,6 @@
-//! The servers beside the brokers that have no login although the cluster has ACLs.
+//! The servers beside the brokers that have no login although the cluster has ACLs, and a registry that does not respond.
 
-use crate::services::{Kind, Services};
+use crate::services::{Kind, Services, registry};
 use ottla_client::Admin;
 use ottla_host::{Host, Monotonic};
 use std::time::Duration;
@@ -13,9 +13,16 @@ const INTERVAL: Duration = Duration::from_secs(60);
 pub(super) struct WithoutLogin {
     found: Vec<&'static Kind>,
     checked: Option<Monotonic>,
+    /// Checks in a row to which the registry has not responded.
+    registry_silences: u32,
 }
 
 impl WithoutLogin {
+    /// One missed check may be a pause of the registry.
+    pub(super) fn is_registry_silent(&self) -> bool {
+        self.registry_silences >= 2
+    }
+
     /// Returns the servers, and checks them again when that is due.
     pub(super) async fn read(&mut self, host: &Host, admin: &Admin, services: &Services) -> Vec<&'static Kind> {
         let now = host.clock.monotonic();
@@ -27,6 +34,9 @@ impl WithoutLogin {
         for service in services.registry.iter().chain(&services.connect) {
             let is_open = service.is_open(host).await;
             is_known &= is_open.is_some();
+            if service.kind.prefix == registry::KIND.prefix {
+                self.registry_silences = if is_open.is_some() { 0 } else { self.registry_silences.saturating_add(1) };
+            }
             let was_open = self.found.iter().any(|kind| kind.prefix == service.kind.prefix);
             found.extend(is_open.unwrap_or(was_open).then_some(service.kind));
         }

@@ -7,24 +7,32 @@ mod controllers;
 mod groups;
 mod kept;
 mod logins;
+mod markers;
 mod timings;
 mod topics;
 
-use super::facts::{Facts, Subject};
+pub(super) use groups::listing as list_groups;
+
+use super::facts::{Facts, Gap, Subject};
 use super::history::{self, BEHIND, History, LAG, Series, Window};
 use super::view::Views;
 use crate::settings::ClusterConfig;
-use ages::Ages;
+use ages::{Ages, Found, MARKERS_MAX};
 use kept::Kept;
 use ottla_client::admin::ClusterId;
 use ottla_client::consume::ReadRange;
 use ottla_client::{Client, ConnectError, RequestError, TopicPartition};
 use ottla_host::{Host, Monotonic, WallClock};
 use parking_lot::Mutex;
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{Notify, watch};
 
+/// `request.timeout.ms` of the survey's client.
+pub(super) const REQUEST_TIMEOUT_MS: u64 = 5000;
+/// A broker that takes longer for a small request gets no other one in this round. The request times out first.
+const RESPONSE_MAX: Duration = Duration::from_millis(REQUEST_TIMEOUT_MS + 200);
 const PAUSE_MIN: Duration = Duration::from_secs(5);
 /// The least pause while nobody looks.
 const PAUSE_IDLE: Duration = Duration::from_secs(60);
@@ -82,6 +90,7 @@ pub(super) struct Past {
 struct Memory {
     facts: Arc<Facts>,
     ages: Ages,
+    probes: markers::Probes,
     readings: timings::Readings,
     /// The first topic whose settings the next round reads again.
     settings_from: usize,
@@ -124,11 +133,15 @@ impl Survey {
             let begun = host.clock.monotonic();
             let mut result = Box::pin(connected_round(&host, &connect, &mut client, &mut memory)).await;
             if let (Ok(facts), Some(client)) = (&mut result, &client) {
-                facts.connect =
-                    Box::pin(connectors::read(&host, &client.admin(), &config, &memory.facts.connect)).await;
+                let connect = Box::pin(connectors::read(&host, &client.admin(), &config, &memory.facts.connect)).await;
+                facts.lacks(Gap::Connectors, connect.is_none());
+                facts.connect = connect.unwrap_or_default();
                 facts.without_login = Box::pin(open.read(&host, &client.admin(), &config.services)).await;
+                facts.is_registry_silent = open.is_registry_silent();
             }
-            let (ended, is_good) = (host.clock.monotonic(), result.is_ok());
+            let ended = host.clock.monotonic();
+            // Without a quorum, a write to the console's topic would only hold up the next round.
+            let is_good = result.as_ref().is_ok_and(|facts| facts.quorum_fault.is_none());
             let facts = self.remember(&mut memory, result);
             let due = ended + pause(ended - begun, &memory.facts);
             self.views.begin(begun);
@@ -143,8 +156,10 @@ impl Survey {
     fn remember(&self, memory: &mut Memory, result: Result<Facts, ConnectError>) -> Result<Arc<Facts>, String> {
         memory.facts = Arc::new(match result {
             Ok(facts) => {
-                let values = history::values(&facts);
-                self.past.lock().own.record(facts.at, values);
+                if facts.has_rates {
+                    let values = history::values(&facts);
+                    self.past.lock().own.record(facts.at, values);
+                }
                 facts
             }
             Err(error) if memory.facts.brokers.is_empty() => return Err(error.to_string()),
@@ -196,46 +211,48 @@ async fn round(host: &Host, client: &Client, memory: &mut Memory) -> Result<Fact
     Box::pin(controllers::fill(host, &admin, &mut facts)).await;
     Box::pin(topics::settings(client, &mut topics, &before, &mut memory.settings_from)).await;
     // The ends are read after the groups, so that no group is ahead of an end.
-    match Box::pin(groups::list(&admin, &topics, &before)).await {
-        Ok(groups) => facts.groups = groups,
-        Err(error) => (facts.groups, facts.fault) = (before.groups.clone(), Some(error.to_string())),
-    }
+    Box::pin(groups::fill(host, client, &topics, &before, &mut facts)).await;
     facts.at = host.clock.wall();
     Box::pin(topics::offsets(&admin, &mut topics, &facts.brokers, &before)).await;
     facts.topics = topics.into_iter().map(Arc::new).collect();
     compare::with(&before, &mut facts);
     memory.ages.forget_deleted(&before, &facts);
-    Box::pin(fetch_times(host, client, &mut memory.ages, &facts)).await;
+    memory.probes.forget_deleted(&facts);
+    Box::pin(fetch_times(host, client, memory, &facts)).await;
     memory.ages.fill(&mut facts);
     Ok(facts)
 }
 
-async fn fetch_times(host: &Host, client: &Client, ages: &mut Ages, facts: &Facts) {
+async fn fetch_times(host: &Host, client: &Client, Memory { ages, probes, .. }: &mut Memory, facts: &Facts) {
     let deadline = host.clock.monotonic() + FETCHING_MAX;
-    for (place, offset) in ages.wanted(facts, FETCHES_MAX) {
-        ages.learn(&place, offset, time_of(client, &place, offset).await.ok_or(facts.at));
+    let mut topics = facts.topics.iter();
+    let mut unread = ages.wanted(facts, FETCHES_MAX).into_iter();
+    for _ in 0..FETCHES_MAX {
+        let next = unread.next().or_else(|| topics.find_map(|topic| probes.take(topic, facts.at)));
+        let Some((place, offset)) = next else { return };
+        let end = facts.partition(&place.topic, place.partition).and_then(|it| it.log).map_or(offset, |log| log.end);
+        let found = host.within(RESPONSE_MAX, Box::pin(find(client, &place, offset..end))).await;
+        ages.learn(&place, offset, found.flatten().ok_or(facts.at));
         if host.clock.monotonic() >= deadline {
             return;
         }
     }
 }
 
-/// Returns the timestamp of the first record at or behind an offset, or `i64::MAX` if only markers are there.
-async fn time_of(client: &Client, place: &TopicPartition, mut offset: i64) -> Option<i64> {
-    /// Batches of markers that are passed over.
-    const MARKERS_MAX: usize = 4;
+/// Returns what a consumer receives first from the rest of a log.
+async fn find(client: &Client, place: &TopicPartition, mut offsets: Range<i64>) -> Option<Found> {
     for _ in 0..MARKERS_MAX {
-        let range = ReadRange { offsets: offset..i64::MAX, bytes_max: 1, is_committed: false };
+        let range = ReadRange { offsets: offsets.clone(), bytes_max: 1, is_committed: false };
         let mut fetched = client.read_range(place, &range).await.ok()?;
-        if fetched.bytes == 0 {
-            return Some(i64::MAX);
-        }
         for batch in fetched.by_ref() {
-            if let Some(record) = batch.ok()?.records().find(|record| record.offset >= offset) {
-                return Some(record.timestamp).filter(|time| *time > 0);
+            if let Some(record) = batch.ok()?.records().find(|record| record.offset >= offsets.start) {
+                return (record.timestamp > 0).then_some(Found::Record(record.timestamp));
             }
         }
-        offset = fetched.reached;
+        if fetched.reached >= offsets.end {
+            return Some(Found::Markers(offsets.end));
+        }
+        offsets.start = fetched.reached;
     }
     None
 }

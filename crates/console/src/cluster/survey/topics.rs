@@ -1,19 +1,19 @@
 //! The requests of a round about brokers and topics.
 
+use super::RESPONSE_MAX;
 use crate::cluster::facts::{BrokerFacts, DiskFacts, Facts, Gap, LogFacts, PartitionFacts, TopicFacts, TopicSettings};
-use ottla_client::admin::{At, Brokers, LogDir, LogDirs, LogOffsets, Topics, Versions};
+use futures_util::future::join_all;
+use ottla_client::admin::{At, Broker, Brokers, LogDir, LogDirs, LogOffsets, Topics, Versions};
 use ottla_client::{Admin, Client, RequestError, Route, TopicPartition};
 use ottla_host::Host;
 use ottla_messages::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource, DescribeConfigsResult};
 use ottla_wire::ids::BrokerId;
 use std::sync::Arc;
-use std::time::Duration;
 
-/// A broker that takes longer for a small request gets no other one in this round.
-pub(super) const RESPONSE_MAX: Duration = Duration::from_secs(5);
 /// Topics in one request for settings. A round reads those of new topics, and one such part of the others.
 const SETTINGS_MAX: usize = 500;
-const SETTINGS: [&str; 4] = ["cleanup.policy", "min.insync.replicas", "retention.bytes", "retention.ms"];
+const SETTINGS: [&str; 5] =
+    ["cleanup.policy", "min.insync.replicas", "remote.storage.enable", "retention.bytes", "retention.ms"];
 /// DescribeConfigs' number for a topic.
 const TOPIC: i8 = 2;
 /// Partitions in one request for offsets.
@@ -44,6 +44,7 @@ pub(super) async fn list(admin: &Admin, before: &Facts) -> Result<Vec<TopicFacts
             is_internal: topic.is_internal || topic.name.starts_with("__"),
             partitions: partitions.collect(),
             settings: known.and_then(|known| known.settings),
+            is_transactional: known.is_some_and(|known| known.is_transactional),
             name: known.map_or_else(|| Arc::from(topic.name), |known| known.name.clone()),
         });
     }
@@ -63,13 +64,13 @@ pub(super) async fn brokers(
         Err(_) => admin.list(Brokers::all()).await?,
     };
     let mut brokers: Vec<BrokerFacts> = Vec::new();
-    for found in listed {
+    let responses: Vec<_> = listed.iter().map(|found| response_ms(host, admin, found)).collect();
+    let responses = join_all(responses).await;
+    for (found, response_ms) in listed.into_iter().zip(responses) {
         let address = format!("{}:{}", found.host, found.port);
         let mut broker =
             BrokerFacts { id: found.id.0, address, rack: found.rack, is_down: found.is_fenced, ..Default::default() };
-        if !broker.is_down {
-            broker.response_ms = host.within(RESPONSE_MAX, response_ms(host, admin, found.id)).await.flatten();
-        }
+        broker.response_ms = response_ms;
         if broker.response_ms.is_some() {
             let dirs = admin.describe(LogDirs::of([found.id])).await.into_iter().flat_map(|dirs| dirs.into_values());
             let dirs: Vec<LogDir> = dirs.flatten().flatten().collect();
@@ -91,11 +92,17 @@ pub(super) async fn brokers(
 }
 
 /// Measures the second of two requests, because the first may have to connect and to log in.
-async fn response_ms(host: &Host, admin: &Admin, id: BrokerId) -> Option<f64> {
-    admin.describe(Versions::of(id)).await.ok()?;
-    let since = host.clock.monotonic();
-    admin.describe(Versions::of(id)).await.ok()?;
-    Some((host.clock.monotonic() - since).as_secs_f64() * 1000.0)
+async fn response_ms(host: &Host, admin: &Admin, broker: &Broker) -> Option<f64> {
+    if broker.is_fenced {
+        return None;
+    }
+    let measure = async {
+        admin.describe(Versions::of(broker.id)).await.ok()?;
+        let since = host.clock.monotonic();
+        admin.describe(Versions::of(broker.id)).await.ok()?;
+        Some((host.clock.monotonic() - since).as_secs_f64() * 1000.0)
+    };
+    host.within(RESPONSE_MAX, measure).await.flatten()
 }
 
 fn disk(dir: LogDir, topics: &mut [TopicFacts]) -> DiskFacts {
@@ -142,13 +149,15 @@ pub(super) async fn settings(client: &Client, topics: &mut [TopicFacts], before:
 
 fn settings_of(result: &DescribeConfigsResult<'_>) -> TopicSettings {
     let text = |name| result.configs.iter().find(|found| found.name == name).and_then(|found| found.value.as_deref());
-    let [policy, min_isr, bytes, ms] = SETTINGS.map(|name| text(name).unwrap_or_default());
+    let [policy, min_isr, remote, bytes, ms] = SETTINGS.map(|name| text(name).unwrap_or_default());
     let limit =
         |text: &str| text.parse().ok().filter(|limit| (0..i64::MAX).contains(limit) && policy.contains("delete"));
     TopicSettings {
         retention_ms: limit(ms),
         retention_bytes: limit(bytes),
         is_compacted: policy.contains("compact"),
+        deletes: policy.contains("delete"),
+        is_tiered: remote == "true",
         min_isr: min_isr.parse().unwrap_or(1),
     }
 }
@@ -180,6 +189,20 @@ pub(super) async fn offsets(admin: &Admin, topics: &mut [TopicFacts], brokers: &
         set(topics, starts, |log, start| {
             (log.start, log.stable) = (start.min(log.end), log.stable.max(start.min(log.end)))
         });
+        Box::pin(local_starts(admin, topics, some)).await;
+    }
+}
+
+/// Reads where the local segments of tiered topics begin.
+async fn local_starts(admin: &Admin, topics: &mut [TopicFacts], places: &[TopicPartition]) {
+    let is_tiered = |place: &&TopicPartition| {
+        find(topics, &place.topic).and_then(|index| topics[index].settings).is_some_and(|settings| settings.is_tiered)
+    };
+    let tiered: Vec<TopicPartition> = places.iter().filter(is_tiered).cloned().collect();
+    for (place, start) in read(admin, LogOffsets::of(tiered, At::EarliestLocal)).await {
+        if let Some(partition) = partition(topics, &place) {
+            partition.local_start = Some(start);
+        }
     }
 }
 

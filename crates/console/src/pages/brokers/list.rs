@@ -1,13 +1,13 @@
 //! *Brokers*: a column for each broker, so that the odd one stands out, and the quorum.
 
-use crate::cluster::View;
-use crate::cluster::facts::{BrokerFacts, Subject, total};
+use crate::cluster::facts::{BrokerFacts, Subject};
 use crate::cluster::history::{PRODUCE, RESPONSE};
-use crate::pages::menus::{BROKERS_BUTTONS, buttons};
+use crate::cluster::{Total, View};
+use crate::pages::menus::{BROKERS_BUTTONS, buttons, offered};
 use crate::pages::sections::cells::{self, known};
-use crate::pages::sections::past;
+use crate::pages::sections::{obstacles, past};
 use crate::parts::PageAddress;
-use crate::parts::number::{bytes, exact, latency_ms, rate, span_ms};
+use crate::parts::number::{bytes, counted, exact, latency_ms, span_ms};
 use crate::parts::picture::{Tone, spark};
 use crate::parts::text::visible;
 use crate::visit::{Outcome, Page, PageContext, Resource, Rights};
@@ -28,42 +28,44 @@ const ROWS: &[(&str, Cell)] = &[
     }),
     ("Address", |_, it| visible(&it.broker.address)),
     ("Rack", |_, it| visible(it.broker.rack.as_deref().unwrap_or_default())),
-    ("Responds to the console in", |_, it| html! { (known(it.broker.response_ms, latency_ms)) }),
-    (past::SPARK_LABEL, |view, it| {
+    ("Response time to the console", |_, it| html! { (known(it.broker.response_ms, latency_ms)) }),
+    ("… last 5 min", |view, it| {
         spark(&view.past(Some(Subject::Broker(it.broker.id)), RESPONSE, past::SPARK), Tone::Calm)
     }),
-    ("Produce, on average", |_, it| timed(it, |window| Some(window.produce?.average.iter().sum()))),
-    ("Produce, slowest 1 %", |_, it| timed(it, |_| it.broker.produce_ms())),
-    ("… read from the socket", |_, it| stage(it, 0)),
-    ("… queue behind other requests", |_, it| stage(it, 1)),
-    ("… append", |_, it| stage(it, 2)),
-    ("… replicate", |_, it| stage(it, 3)),
-    ("… send the response", |_, it| stage(it, 4)),
-    ("… over the last 5 min", |view, it| {
+    ("Produce time, average", |_, it| timed(it, |window| Some(window.produce?.average.iter().sum()))),
+    ("Produce time, slowest 1 %", |_, it| timed(it, |_| it.broker.produce_ms())),
+    ("… reading the request", |_, it| stage(it, 0)),
+    ("… waiting in the queue", |_, it| stage(it, 1)),
+    ("… appending to the log", |_, it| stage(it, 2)),
+    ("… waiting for followers", |_, it| stage(it, 3)),
+    ("… sending the response", |_, it| stage(it, 4)),
+    ("… last 5 min", |view, it| {
         let points = || view.past(Some(Subject::Broker(it.broker.id)), PRODUCE, past::SPARK);
         html! { @if it.broker.timings.is_some() { (spark(&points(), Tone::Calm)) } }
     }),
-    ("Fetch, slowest 1 %", |_, it| timed(it, |window| Some(window.fetch?.slowest_ms()))),
-    ("Producers wait for its copy", awaited),
-    ("Its write of a copy", |_, it| timed(it, |window| average_ms(window.copies))),
-    ("Leads partitions", |_, it| html! { (exact(it.leads)) }),
-    ("Preferred leader, but follows", |_, it| trouble(it.displaced)),
-    ("Follows partitions", |_, it| html! { (exact(it.replicas - it.leads)) }),
-    ("Out of sync", |_, it| trouble(it.out_of_sync)),
-    ("Records written to it", |_, it| html! { (rate(it.written).per_second()) }),
-    (
-        "Size of its replicas",
-        |_, it| html! { (known(total(&mut it.broker.disks.iter().map(|disk| Some(disk.used_bytes))), bytes)) },
-    ),
-    ("Free on its fullest disk", |_, it| {
+    ("Fetch time, slowest 1 %", |_, it| timed(it, |window| Some(window.fetch?.slowest_ms()))),
+    ("Time that leaders wait for this follower", awaited),
+    ("Append time as a follower", |_, it| timed(it, |window| average_ms(window.copies))),
+    ("Partitions that it leads", |_, it| html! { (exact(it.leads)) }),
+    ("Preferred leader, but not the leader", |_, it| trouble(it.displaced)),
+    ("Replicas", |_, it| html! { (exact(it.replicas)) }),
+    ("Replicas out of sync", |_, it| trouble(it.out_of_sync)),
+    ("Records produced to it", |_, it| {
+        cells::per_second(Total::sum(it.written.iter().copied()).partial_if(it.broker.response_ms.is_none())).render()
+    }),
+    ("Size of its replicas", |_, it| {
+        let used = it.broker.disks.iter().map(|disk| (!disk.has_failed).then_some(disk.used_bytes));
+        cells::total(Total::sum(used).partial_if(it.broker.disks.is_empty()), bytes).render()
+    }),
+    ("Free space on its fullest disk", |_, it| {
         html! {
             @if it.broker.disks.iter().any(|disk| disk.has_failed) { span.bad { "a disk has failed" } }
             @else { (known(it.broker.disks.iter().filter_map(|disk| disk.free_bytes).min(), bytes)) }
         }
     }),
-    ("First certificate ends in", |view, it| {
+    ("Next certificate expires in", |view, it| {
         let end = it.broker.certificates.iter().map(|(_, end)| end.0).min();
-        html! { @if let Some(end) = end { (span_ms(end.saturating_sub(view.at.0))) } }
+        html! { @match end { Some(end) if end <= view.at.0 => span.bad { "expired" }, Some(end) => (span_ms(end.saturating_sub(view.at.0))), None => {} } }
     }),
 ];
 
@@ -74,8 +76,8 @@ struct Load<'a> {
     leads: i64,
     displaced: i64,
     out_of_sync: i64,
-    /// Records per second in the partitions that it leads.
-    written: f64,
+    /// Records per second in each partition that it leads.
+    written: Vec<Option<f64>>,
 }
 
 pub(super) async fn show(cx: &PageContext) -> Outcome {
@@ -87,10 +89,11 @@ pub(super) async fn show(cx: &PageContext) -> Outcome {
 pub(super) fn render(place: &PageAddress, view: &View, rights: Rights) -> Page {
     let loads = loads(view);
     let about_brokers = view.findings().iter().filter(|finding| finding.step.1.starts_with("/brokers"));
+    let changes = offered(BROKERS_BUTTONS, |_| obstacles::of_metadata(view).is_none());
     let body = html! {
         div.title {
-            h1 { "Brokers " small { (view.brokers.len()) " in cluster " (visible(&view.cluster_id)) } }
-            (buttons(place, &place.link(""), BROKERS_BUTTONS, rights))
+            h1 { "Brokers " small { (counted(view.brokers.len(), "broker")) " in the cluster " (visible(&view.cluster_id)) } }
+            (buttons(place, &place.link(""), &changes, rights))
         }
         (cells::findings(place, &about_brokers.collect::<Vec<_>>()))
         div.table.beside { table {
@@ -101,7 +104,7 @@ pub(super) fn render(place: &PageAddress, view: &View, rights: Rights) -> Page {
             } }
         } }
         @if view.brokers.iter().any(|broker| broker.response_ms.is_some() && broker.timings.is_none()) {
-            p.quiet { "The stages of requests and the end of certificates come from Ottla's brokers only, and take the right DescribeConfigs on the cluster." }
+            p.quiet { "Only Ottla's brokers report request times and the expiry of certificates. Seeing them requires the right DescribeConfigs on the cluster." }
         }
         (quorum(view))
     };
@@ -109,7 +112,7 @@ pub(super) fn render(place: &PageAddress, view: &View, rights: Rights) -> Page {
 }
 
 fn loads(view: &View) -> Vec<Load<'_>> {
-    let empty = |broker| Load { broker, replicas: 0, leads: 0, displaced: 0, out_of_sync: 0, written: 0.0 };
+    let empty = |broker| Load { broker, replicas: 0, leads: 0, displaced: 0, out_of_sync: 0, written: Vec::new() };
     let mut loads: Vec<Load<'_>> = view.brokers.iter().map(empty).collect();
     for partition in view.topics.iter().flat_map(|topic| &topic.partitions) {
         for (rank, id) in partition.replicas.iter().enumerate() {
@@ -119,7 +122,7 @@ fn loads(view: &View) -> Vec<Load<'_>> {
             load.leads += i64::from(leads);
             load.displaced += i64::from(rank == 0 && !leads);
             load.out_of_sync += i64::from(!partition.isr.contains(id));
-            load.written += if leads { partition.rate.into() } else { 0.0 };
+            load.written.extend(leads.then(|| partition.rate.map(f64::from)));
         }
     }
     loads
@@ -154,8 +157,11 @@ fn quorum(view: &View) -> Markup {
             h2 { "Quorum " small { "the controllers that vote on the metadata" } }
             dl.facts { @for (id, keeps_up) in &quorum.voters {
                 dt { "Controller " (id) }
-                dd { @if *id == quorum.leader { "leads" } @else if *keeps_up { "follows" } @else { span.bad { "does not follow" } } }
+                dd { @if *id == quorum.leader { "leader" } @else if *keeps_up { "follower" } @else { span.bad { "not fetching from the leader" } } }
             } }
+        } @else if view.quorum_fault.is_some() {
+            h2 { "Quorum" }
+            p.bad { "Its state is unknown, because no active controller responds." }
         }
     }
 }

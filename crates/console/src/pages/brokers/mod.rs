@@ -3,7 +3,7 @@
 mod leaders;
 mod list;
 mod page;
-mod replicas;
+pub(super) mod replicas;
 #[cfg(test)]
 mod samples;
 

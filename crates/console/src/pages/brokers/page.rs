@@ -1,11 +1,11 @@
 //! One broker: its disks, and the topics that have replicas on it.
 
-use crate::cluster::View;
 use crate::cluster::facts::{DiskFacts, Subject, TopicFacts};
+use crate::cluster::{Total, View};
 use crate::pages::heads::BrokerHead;
 use crate::pages::sections::cells::{self, known};
 use crate::parts::PageAddress;
-use crate::parts::number::{bytes, exact, rate};
+use crate::parts::number::{bytes, exact};
 use crate::parts::table::{self, Column, Key, Row};
 use crate::parts::text::visible;
 use crate::visit::{Outcome, Page, PageContext};
@@ -14,29 +14,28 @@ use ottla_wire::ids::BrokerId;
 
 const DISKS: [Column; 5] = [
     Column::text("Log directory"),
-    Column::number("Replicas take"),
+    Column::number("Used by replicas"),
     Column::number("Free"),
-    Column::number("Size").wide(),
-    Column::number("Fills by").wide(),
+    Column::number("Disk size").wide(),
+    Column::number("Fill rate").wide(),
 ];
 const TOPICS: [Column; 6] = [
     Column::text("Topic").sorted("name"),
     Column::number("Replicas").sorted("replicas").wide(),
-    Column::number("Leads").sorted("leads"),
+    Column::number("Leaders").sorted("leads"),
     Column::number("Out of sync").sorted("behind"),
     Column::number("Size").sorted("size"),
-    Column::number("Written").sorted("rate").wide(),
+    Column::number("Produced").sorted("rate").wide(),
 ];
 
 /// The part of a topic that is on one broker.
-#[derive(Default)]
 struct Share<'a> {
     name: &'a str,
     replicas: i64,
     leads: i64,
     out_of_sync: i64,
-    bytes: Option<i64>,
-    written: f64,
+    bytes: Total<i64>,
+    written: Total<f64>,
 }
 
 pub(super) async fn show(cx: &PageContext) -> Outcome {
@@ -46,13 +45,13 @@ pub(super) async fn show(cx: &PageContext) -> Outcome {
 fn render(place: &PageAddress, head: &BrokerHead, view: &View) -> Page {
     let disks = view.broker(head.id.0).map_or(&[][..], |broker| &broker.disks);
     let shares: Vec<_> =
-        view.topics.iter().map(|topic| Share::of(topic, head.id)).filter(|it| it.replicas > 0).collect();
+        view.topics.iter().map(|topic| Share::of(view, topic, head.id)).filter(|it| it.replicas > 0).collect();
     let sort = if shares.iter().any(|share| share.out_of_sync > 0) { "-behind" } else { "-size" };
     let cut = table::cut(place, shares, sort);
     let body = html! {
         (cells::findings_about(place, view, &Subject::Broker(head.id.0)))
         @if !disks.is_empty() { (table::plain(&DISKS, html! { @for it in disks { (disk(it)) } })) }
-        h2 { "Topics on it " small { (exact(cut.range.total as i64)) } }
+        h2 { "Topics with replicas here " small { (exact(cut.range.total as i64)) } }
         (table::bar(place, &cut.range, "Part of a name", html! {}))
         (table::table(place, &TOPICS, sort, html! { @for share in &cut.rows { (share.render(place)) } }))
     };
@@ -63,7 +62,7 @@ fn disk(disk: &DiskFacts) -> Markup {
     html! {
         tr {
             td.name { (visible(&disk.path)) @if disk.has_failed { " " span.bad { "has failed" } } }
-            td.n { (bytes(disk.used_bytes)) }
+            td.n { (known((!disk.has_failed).then_some(disk.used_bytes), bytes)) }
             td.n { (known(disk.free_bytes, bytes)) }
             td.n.wide { (known(disk.total_bytes, bytes)) }
             td.n.wide { (known(disk.fill_rate, |rate| bytes(rate as i64).per_second())) }
@@ -71,17 +70,19 @@ fn disk(disk: &DiskFacts) -> Markup {
     }
 }
 
-impl Share<'_> {
-    fn of(topic: &TopicFacts, id: BrokerId) -> Share<'_> {
-        let mut share = Share { name: &topic.name, ..Share::default() };
-        for partition in topic.partitions.iter().filter(|partition| partition.replicas.contains(&id)) {
-            share.replicas += 1;
-            share.leads += i64::from(partition.leader == Some(id));
-            share.out_of_sync += i64::from(!partition.isr.contains(&id));
-            share.bytes = partition.bytes.map(|bytes| bytes.saturating_add(share.bytes.unwrap_or(0))).or(share.bytes);
-            share.written += f64::from(partition.rate);
+impl<'a> Share<'a> {
+    fn of(view: &View, topic: &'a TopicFacts, id: BrokerId) -> Share<'a> {
+        let held = || topic.partitions.iter().filter(|partition| partition.replicas.contains(&id));
+        // The figures of a partition come from its other brokers while this one is away.
+        let responds = view.responds(id);
+        Share {
+            name: &topic.name,
+            replicas: held().count() as i64,
+            leads: held().filter(|partition| partition.leader == Some(id)).count() as i64,
+            out_of_sync: held().filter(|partition| !partition.isr.contains(&id)).count() as i64,
+            bytes: Total::sum(held().map(|partition| partition.bytes.filter(|_| responds))),
+            written: Total::sum(held().map(|partition| partition.rate.filter(|_| responds).map(f64::from))),
         }
-        share
     }
 
     fn render(&self, place: &PageAddress) -> Markup {
@@ -91,8 +92,8 @@ impl Share<'_> {
                 td.n.wide { (exact(self.replicas)) }
                 td.n { (exact(self.leads)) }
                 td.n.warn[self.out_of_sync > 0].quiet[self.out_of_sync == 0] { (exact(self.out_of_sync)) }
-                td.n { (known(self.bytes, bytes)) }
-                td.n.wide.quiet[self.written == 0.0] { (rate(self.written).per_second()) }
+                td.n { (cells::total(self.bytes, bytes)) }
+                td.n.wide.quiet[self.written.exact() == Some(0.0)] { (cells::per_second(self.written)) }
             }
         }
     }
@@ -108,8 +109,8 @@ impl Row for Share<'_> {
             "replicas" => self.replicas,
             "leads" => self.leads,
             "behind" => self.out_of_sync,
-            "size" => self.bytes.unwrap_or(-1),
-            "rate" => (self.written * 1000.0) as i64,
+            "size" => self.bytes.bound().unwrap_or(-1),
+            "rate" => cells::rate_key(self.written),
             _ => return Key::Text(self.name),
         })
     }

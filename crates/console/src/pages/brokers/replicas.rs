@@ -1,6 +1,7 @@
 //! The replicas of a topic's partitions move to other brokers, and moves are cancelled.
 
 use crate::pages::sections::action::{Command, Question, all_done, lacks};
+use crate::pages::sections::obstacles::{self, unless};
 use crate::parts::PageAddress;
 use crate::parts::form::{self, Field, Submit};
 use crate::parts::number::counted;
@@ -25,13 +26,19 @@ pub(super) struct Data {
     pub(super) topic: Option<TopicDescription>,
 }
 
-/// Returns `1, 2, 3`.
-pub(super) fn listed(brokers: &[BrokerId]) -> String {
+/// Returns `1, 2, 3`, or `none`.
+pub(in crate::pages) fn listed(brokers: &[BrokerId]) -> String {
+    if brokers.is_empty() {
+        return "none".to_owned();
+    }
     brokers.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
 }
 
 pub(super) async fn ask(cx: &PageContext) -> Outcome {
     let admin = cx.admin().await?;
+    if let Some(obstacle) = obstacles::of_metadata(&*cx.view().await?) {
+        return Err(Problem::unavailable(obstacle));
+    }
     let topic = match cx.query("topic").trim() {
         "" => None,
         name => Some(admin.describe(Topic::named(name)).await?),
@@ -52,7 +59,7 @@ pub(super) fn render(place: &PageAddress, data: &Data) -> Page {
     let name = data.topic.as_ref().map_or("", |topic| &topic.name);
     let body = html! {
         h1 { "Move replicas" }
-        @if !data.moves.is_empty() { h2 { "Moves under way" } (moves(place, data)) }
+        @if !data.moves.is_empty() { h2 { "Reassignments in progress" } (moves(place, data)) }
         section.action {
             @if !data.moves.is_empty() { h2 { "Another move" } }
             p { "This page moves the partitions of one topic. " code { "ottla balance" } " and " code { "ottla drain" }
@@ -71,8 +78,8 @@ pub(super) fn render(place: &PageAddress, data: &Data) -> Page {
 fn moves(place: &PageAddress, data: &Data) -> Markup {
     let columns = [
         Column::text("Partition"),
-        Column::text("Copied to"),
-        Column::text("Then removed from"),
+        Column::text("Adding brokers"),
+        Column::text("Removing brokers"),
         Column::text("Action"),
     ];
     let rows = html! {
@@ -102,8 +109,8 @@ fn moves(place: &PageAddress, data: &Data) -> Markup {
 fn editor(place: &PageAddress, data: &Data, topic: &TopicDescription) -> Markup {
     let columns = [
         Column::text("Partition"),
-        Column::text("Replicas now"),
-        Column::text("In sync").wide(),
+        Column::text("Replicas on brokers"),
+        Column::text("In sync on brokers").wide(),
         Column::text("New replicas"),
     ];
     let rows = html! {
@@ -113,22 +120,27 @@ fn editor(place: &PageAddress, data: &Data, topic: &TopicDescription) -> Markup 
                 td { (listed(&found.replicas)) }
                 td.wide { (listed(&found.isr)) }
                 td {
-                    input name={ "p" (found.partition) } placeholder="unchanged"
-                        aria-label={ "New replicas of partition " (found.partition) };
+                    @if found.leader.is_none() { span.bad { "no leader to copy from" } } @else {
+                        input name={ "p" (found.partition) } placeholder="unchanged"
+                            aria-label={ "New replicas of partition " (found.partition) };
+                    }
                 }
             }
         }
     };
     let fields =
         html! { (table::plain(&columns, rows)) (form::hidden("topic", &topic.name)) (form::confirm(&topic.name)) };
+    let is_offline = topic.partitions.iter().all(|found| found.leader.is_none());
+    let offline =
+        is_offline.then_some("No partition of this topic has a leader to copy from. Start the brokers that are down.");
     let question = Question {
         title: &format!("Replicas of {}", topic.name),
         consequence: html! {
-            p { "List brokers with commas, the preferred leader first. The running brokers are " (listed(&data.brokers)) "." }
+            p { "List the ids of brokers with commas, the preferred leader first. The running brokers have the ids " (listed(&data.brokers)) "." }
             p { "New replicas copy all records at full speed, unless a throttle is set. Old ones are removed afterwards." }
         },
         lacks: lacks(data.may_alter, "Alter on the cluster"),
-        form: form::post(place.here(), fields, Submit::Danger("Move the replicas")),
+        form: unless(offline, form::post(place.here(), fields, Submit::Danger("Move the replicas"))),
         command: "",
     };
     question.render(place)

@@ -40,7 +40,16 @@ fn elections(place: &PageAddress) -> Page {
     let partitions = partitions.map(|(topic, found)| (topic.to_owned(), found)).into();
     let command =
         "ottla leader-election --bootstrap-server localhost:9092 --election-type preferred --all-topic-partitions";
-    leaders::render(place, &leaders::Data { may_alter: true, partitions, command: command.to_owned() })
+    leaders::render(
+        place,
+        &leaders::Data {
+            may_alter: true,
+            partitions,
+            running: brokers(&[1, 2]),
+            obstacle: None,
+            command: command.to_owned(),
+        },
+    )
 }
 
 fn moves(place: &PageAddress) -> Page {

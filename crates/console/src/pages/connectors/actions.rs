@@ -11,22 +11,25 @@ use maud::html;
 use ottla_net::http::Method;
 
 pub(super) async fn pause(cx: &PageContext) -> Outcome {
-    steer(cx, Method::PUT, "/connectors/*/pause", "pauses").await
+    steer(cx, Method::PUT, "/connectors/*/pause", "is being paused").await
 }
 
 pub(super) async fn resume(cx: &PageContext) -> Outcome {
-    steer(cx, Method::PUT, "/connectors/*/resume", "resumes").await
+    steer(cx, Method::PUT, "/connectors/*/resume", "is being resumed").await
 }
 
 pub(super) async fn restart(cx: &PageContext) -> Outcome {
     match cx.field("only") {
-        "" => steer(cx, Method::POST, "/connectors/*/restart?includeTasks=true", "restarts with its tasks").await,
+        "" => {
+            steer(cx, Method::POST, "/connectors/*/restart?includeTasks=true", "is being restarted with its tasks")
+                .await
+        }
         _ => {
             steer(
                 cx,
                 Method::POST,
                 "/connectors/*/restart?includeTasks=true&onlyFailed=true",
-                "restarts what has failed",
+                "is being restarted where it has failed",
             )
             .await
         }

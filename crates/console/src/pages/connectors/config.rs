@@ -159,7 +159,7 @@ pub(super) async fn ask_change(cx: &PageContext) -> Outcome {
 /// A validation makes the worker connect to what the config names, so even the form is only for those who may change it.
 async fn writable(cx: &PageContext) -> Result<Workers<'_>, Problem> {
     if !cx.place.may_change {
-        return Err(Problem::forbidden("You can only read in this console."));
+        return Err(Problem::forbidden("You cannot make changes in this console."));
     }
     guard::workers(cx).await?.writable()
 }
@@ -195,7 +195,7 @@ pub(super) fn render_plugins(place: &PageAddress, plugins: &[Plugin]) -> Page {
         @for Plugin { class, kind, version } in plugins {
             tr {
                 td.name { a.link href=(place.with(&[("class", class)])) { (visible(class.rsplit('.').next().unwrap_or(class))) } }
-                td { @if kind == "sink" { "writes records to another system" } @else { "reads records into topics" } }
+                td { @if kind == "sink" { "writes from topics to another system" } @else { "reads from another system into topics" } }
                 td.wide.quiet { (visible(class)) }
                 td.wide.quiet { (visible(version)) }
             }
@@ -235,7 +235,7 @@ pub(super) fn render(place: &PageAddress, data: &Data) -> Page {
                 (form::hidden("class", &data.class))
                 @for row in first { (field(row, data.stage)) }
                 details { summary { "Other settings (" (others.len()) ")" } @for row in others { (field(row, data.stage)) } }
-                (Field::new("further", "Settings without a field").hint("One a line, as name=value.").area())
+                (Field::new("further", "Settings without a field").hint("One per line, as name=value.").area())
                 div.bar { button.go { "Save" } button name="check" value="only" { "Only check" } }
             }
         }
@@ -260,7 +260,7 @@ fn field(Row { setting, value }: &Row, stage: Stage) -> Markup {
             },
             Some(Value::TypedSecret) => {
                 (field.required().password())
-                p.warn { "Type this secret again, because no page holds a secret." }
+                p.warn { "Type this secret again, because the console never sends a secret back to the browser." }
             },
             None if setting.is_password => (field.password()),
             Some(Value::Text(_)) | None => @if text.contains(['\n', '\r']) {

@@ -57,11 +57,12 @@ pub(super) async fn show(cx: &PageContext) -> Outcome {
 
 pub(super) fn render(place: &PageAddress, data: &Data) -> Page {
     let connector = &data.connector;
+    let failed = connector.tasks().filter(|task| task.has_failed()).count();
     let body = html! {
         div.title { h1 {
             (visible(&connector.name)) " "
             small { (visible(&connector.kind)) " connector, " (counted(connector.tasks().count(), "task")) ", " (state(&connector.state()))
-                @if connector.tasks().any(Job::has_failed) { span.bad { " with a failed task" } } }
+                @if failed > 0 { span.bad { " with " (counted(failed, "failed task")) } } }
         }
         @if place.may_change && data.may_write { (buttons(place, connector)) } }
         @for job in connector.jobs.iter().filter(|job| !job.trace.is_empty()) { (trace(job)) }
@@ -71,7 +72,7 @@ pub(super) fn render(place: &PageAddress, data: &Data) -> Page {
             h2 { "Topics" }
             p { @for (at, topic) in data.topics.iter().enumerate() { @if at > 0 { ", " } a.link href=(place.topic(topic)) { (visible(topic)) } } }
         }
-        h2 { "Offsets " small { "where it continues" } }
+        h2 { "Offsets" }
         @match &data.offsets {
             Ok(offsets) if offsets.is_empty() => p.empty { "It has committed no offset yet." },
             Ok(offsets) => (pairs(["Partition", "Offset"], offsets.iter().take(OFFSETS_MAX).map(|(place, offset)| (place, offset)))),
@@ -97,7 +98,7 @@ fn buttons(place: &PageAddress, connector: &Connector) -> Markup {
             } @else {
                 (button("pause", "Pause", html! {}))
             }
-            (button("restart", "Restart", html! {}))
+            @if connector.state() != "stopped" { (button("restart", "Restart", html! {})) }
             a.button href={ (base) "/config" } { "Change the config…" }
             a.button href={ (base) "/delete" } { "Delete…" }
         }
@@ -114,7 +115,7 @@ fn trace(job: &Job) -> Markup {
     let cause = job.trace.lines().rev().find_map(|line| line.strip_prefix("Caused by: "));
     let reason: String = cause.or(trace.lines().next()).unwrap_or_default().chars().take(TRACE_CHARS).collect();
     html! {
-        h2.bad { (title(job)) " has failed" }
+        h2.bad { (title(job)) @if job.has_failed() { " has failed" } @else { " has reported an error" } }
         p.reason { (visible(&reason)) }
         @if trace.trim_end() != reason { details { summary { "Whole trace" } pre.text { (lines(&trace)) } } }
     }
@@ -124,7 +125,7 @@ fn jobs(connector: &Connector) -> Markup {
     let rows = html! {
         @for job in &connector.jobs { tr { td { (title(job)) } td { (state(&job.state)) } td { (visible(&job.worker)) } } }
     };
-    table::plain(&[Column::text("Part"), Column::text("State"), Column::text("Worker")], rows)
+    table::plain(&[Column::text("Instance"), Column::text("State"), Column::text("Worker")], rows)
 }
 
 fn pairs<'a>(titles: [&'static str; 2], rows: impl Iterator<Item = (&'a String, &'a String)>) -> Markup {

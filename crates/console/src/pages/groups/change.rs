@@ -3,6 +3,7 @@
 use crate::cluster::facts::GroupKind;
 use crate::pages::heads::GroupHead;
 use crate::pages::sections::action::{Command, Question, lacks};
+use crate::pages::sections::obstacles::unless;
 use crate::parts::PageAddress;
 use crate::parts::form::{self, Submit};
 use crate::parts::number::counted;
@@ -32,6 +33,13 @@ pub(super) async fn member_count(admin: &Admin, name: &str, kind: GroupKind) -> 
     })
 }
 
+/// Returns the obstacle to a change that only a group without members allows.
+pub(super) fn running(members: usize) -> Option<String> {
+    (members > 0).then(|| {
+        format!("The group has {}. Stop all of its consumers, and load this page again.", counted(members, "member"))
+    })
+}
+
 pub(super) async fn ask_remove(cx: &PageContext) -> Outcome {
     let head = GroupHead::load(cx, cx.name()).await?;
     let members = cx.admin().await?.describe(Group::named(cx.name())).await?.members;
@@ -56,7 +64,7 @@ pub(super) fn render_remove(place: &PageAddress, data: &Removal) -> Page {
     let question = Question {
         title: "Remove members",
         consequence: html! {
-            p { "The other members get the partitions of a removed one at once, without the wait for its session timeout." }
+            p { "The other members get the partitions of a removed one at once, instead of after its session timeout." }
             p { "A member that still runs joins again." }
         },
         lacks: lacks(data.head.rights.allows(Operation::Read), "Read on the group"),
@@ -83,17 +91,21 @@ pub(super) async fn remove(cx: &PageContext) -> Outcome {
         command = command.option("--remove-member", member.instance.as_ref().unwrap_or(&member.id));
     }
     admin.delete(chosen.iter().fold(Members::of(name), Members::with)).await?;
-    let sentence = format!("{name} has lost {}.", counted(chosen.len(), "member"));
+    let sentence = format!("The coordinator has removed {} from {name}.", counted(chosen.len(), "member"));
     Ok(Answer::done(cx.place.group(name), sentence, command.text(cx)))
 }
 
-fn deleting(name: &str, kind: GroupKind) -> Command {
-    let tool = match kind {
+/// Returns the tool for groups of a kind.
+pub(super) fn tool(kind: GroupKind) -> &'static str {
+    match kind {
         GroupKind::Classic | GroupKind::Consumer => "consumer-groups",
         GroupKind::Share => "share-groups",
         GroupKind::Streams => "streams-groups",
-    };
-    Command::new(tool, &["--delete"]).option("--group", name)
+    }
+}
+
+fn deleting(name: &str, kind: GroupKind) -> Command {
+    Command::new(tool(kind), &["--delete"]).option("--group", name)
 }
 
 pub(super) async fn ask_delete(cx: &PageContext) -> Outcome {
@@ -107,13 +119,13 @@ pub(super) fn render_delete(place: &PageAddress, data: &Deletion) -> Page {
     let question = Question {
         title: "Delete the group",
         consequence: html! {
-            p { "Its offsets are deleted for good. If it starts again, it begins where its reset policy says. No record is deleted." }
-            @if data.members > 0 {
-                p.warn { "The group has " (counted(data.members, "member")) ". It can be deleted only after all have stopped." }
-            }
+            p { "Its offsets are deleted permanently. If it starts again, auto.offset.reset decides where it begins. No record is deleted." }
         },
         lacks: lacks(data.head.rights.allows(Operation::Delete), "Delete on the group"),
-        form: form::post(place.here(), form::confirm(&data.head.name), Submit::Danger("Delete the group")),
+        form: unless(
+            running(data.members).as_deref(),
+            form::post(place.here(), form::confirm(&data.head.name), Submit::Danger("Delete the group")),
+        ),
         command: &data.command,
     };
     data.head.page(place, question.render(place)).still()

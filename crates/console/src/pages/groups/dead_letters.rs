@@ -79,7 +79,9 @@ pub(super) async fn show(cx: &PageContext) -> Outcome {
     let preview = match sent {
         Some(Ok(sent)) => Ok(Report { sent, ..report }),
         Some(Err(error)) => Err(problem(error).text),
-        None => Err("The letters are too many to count here. The shell command below sends them all.".to_owned()),
+        None => {
+            Err("There are too many dead letters to count here. The shell command below sends them all.".to_owned())
+        }
     };
     Ok(render(&cx.place, &Data { head, topic, preview, command: command.text(cx) }).into())
 }
@@ -101,7 +103,7 @@ pub(super) fn render(place: &PageAddress, data: &Data) -> Page {
     let question = Question {
         title: "Dead letters",
         consequence: html! {
-            p { "Records that were rejected or failed too often have a letter in " a.link href=(place.topic(topic)) { (visible(topic)) } "." }
+            p { "Records that were rejected or failed too often are written to " a.link href=(place.topic(topic)) { (visible(topic)) } "." }
             @match &data.preview {
                 Ok(report) => (preview(place, report)),
                 Err(text) => p.bad role="alert" { (visible(text)) },
@@ -110,7 +112,7 @@ pub(super) fn render(place: &PageAddress, data: &Data) -> Page {
                 details open[!to.is_empty()] {
                     summary { "Send them to another topic" }
                     form.fields method="get" action=(place.here()) {
-                        (Field::new("to", "Topic").value(to).placeholder("where they come from").text())
+                        (Field::new("to", "Topic").value(to).placeholder("their original topic").text())
                         div { button { "Preview" } }
                     }
                 }
@@ -142,13 +144,13 @@ fn preview(place: &PageAddress, report: &Report) -> Markup {
     };
     html! {
         @if report.sent.is_empty() {
-            p.empty { "No record waits to be sent back." }
+            p.empty { "There are no records to send back." }
         } @else {
-            (table::plain(&[Column::text("Would go to"), Column::number("Records"), Column::text("Also read again by")], sent))
+            (table::plain(&[Column::text("Target topic"), Column::number("Records"), Column::text("Other groups that get them again")], sent))
         }
         @if report.not_sent_count > 0 {
             h2 { "Left out " small { (counted(report.not_sent_count, "letter")) } }
-            @let columns = [Column::text("Partition"), Column::number("Offset"), Column::text("Letter").wide(), Column::text("Reason")];
+            @let columns = [Column::text("Partition"), Column::number("Offset"), Column::text("Dead letter").wide(), Column::text("Reason")];
             (table::plain(&columns, not_sent))
         }
     }
@@ -171,7 +173,9 @@ pub(super) async fn send_back(cx: &PageContext) -> Outcome {
     check_masks(cx, name, cx.field("to").trim()).await?;
     let ((letters, command), mut report) = (letters(name, cx.field("to").trim()), Report::default());
     let sent = cx.host.within(RUN_MAX, letters.redrive(&admin, &mut |letter| report.note(letter))).await;
-    let cut = || Problem::unavailable("The time is over, and a part of the records is sent. Send again to continue.");
+    let cut = || {
+        Problem::unavailable("The time limit was reached after some of the records were sent. Send again to continue.")
+    };
     report.sent = sent.ok_or_else(cut)?.map_err(problem)?;
     let mut sentence = format!("{} went back.", counted(report.records(), "record"));
     if report.not_sent_count > 0 {

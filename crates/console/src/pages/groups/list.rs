@@ -1,7 +1,7 @@
 //! *Groups*: classic, consumer, share and streams groups in one list.
 
 use crate::cluster::View;
-use crate::cluster::facts::{GroupFacts, GroupKind, Subject};
+use crate::cluster::facts::{Gap, GroupFacts, GroupKind, Subject};
 use crate::cluster::history::BEHIND;
 use crate::pages::sections::cells::{self, known};
 use crate::pages::sections::past;
@@ -20,10 +20,10 @@ pub(crate) const COLUMNS: [Column; 8] = [
     Column::text("Kind").sorted("kind").wide(),
     Column::text("State").sorted("state"),
     Column::number("Members").sorted("members").wide(),
-    Column::number("Behind").sorted("behind"),
-    Column::number("Records").sorted("records"),
+    Column::number("Time behind").sorted("behind"),
+    Column::number("Lag").sorted("records"),
     Column::text(past::SPARK_LABEL).wide(),
-    Column::text("Reads").wide(),
+    Column::text("Topics").wide(),
 ];
 const STATES: [(&str, &str); 4] =
     [("", "any state"), ("stable", "stable"), ("rebalancing", "rebalancing"), ("empty", "empty")];
@@ -49,7 +49,8 @@ pub(super) fn render(place: &PageAddress, view: &View) -> Page {
         h1 { "Groups " small { (exact(view.groups.len() as i64)) } }
         (table::bar(place, &cut.range, "Part of a name or of a topic", filters))
         (table::table(place, &COLUMNS, SORT, html! { @for group in &cut.rows { (row(place, view, group)) } }))
-        @if view.groups.is_empty() { p.empty { "A group appears here when its first consumer joins." } }
+        @if view.gaps.contains(&Gap::Groups) { p.empty { "A group coordinator is not available, so groups may be missing here." } }
+        @else if view.groups.is_empty() { p.empty { "A group appears here when its first consumer joins." } }
         @else if cut.rows.is_empty() { p.empty { "No group matches." } }
     };
     Page::new("Groups", body)
@@ -62,10 +63,10 @@ pub(crate) fn row(place: &PageAddress, view: &View, group: &GroupFacts) -> Marku
         tr {
             td.name { a href=(place.group(&group.name)) { @if group.name.is_empty() { i { "no name" } } (visible(&group.name)) } }
             td.wide { (visible(group.kind_name())) }
-            td.quiet[group.state == "stable"] { (visible(&group.state)) }
+            td.quiet[group.state == "stable"].warn[!group.has_coordinator()] { (visible(&group.state)) }
             td.n.wide { (known(group.members.map(|members| members as i64), exact)) }
-            (cells::behind(group.behind_ms(), tone))
-            (cells::lag(group.lag()))
+            (cells::behind(group.progress().behind_ms(), tone))
+            (cells::lag(group.progress().lag()))
             td.wide { @if !topics.is_empty() { (spark(&view.past(Some(Subject::Group(group.name.clone())), BEHIND, past::SPARK), tone)) } }
             td.names.wide { (cells::names(&topics, &|name| place.topic(name))) }
         }
@@ -82,9 +83,13 @@ impl Row for &GroupFacts {
             "kind" => Key::Text(self.kind_name()),
             "state" => Key::Text(&self.state),
             "members" => Key::Number(self.members.map_or(-1, |members| members as i64)),
-            // A lag whose age is not known yet comes before no lag.
-            "behind" => Key::Number(self.behind_ms().or(self.lag().map(i64::signum)).unwrap_or(-1)),
-            "records" => Key::Number(self.lag().unwrap_or(-1)),
+            // A lag that is unknown, or whose age is, comes before no lag.
+            "behind" => Key::Number(self.progress().behind_ms().bound().unwrap_or(if self.positions.is_empty() {
+                -1
+            } else {
+                1
+            })),
+            "records" => Key::Number(self.progress().lag().bound().unwrap_or(-1)),
             _ => Key::Text(&self.name),
         }
     }

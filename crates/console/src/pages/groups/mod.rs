@@ -2,6 +2,7 @@
 
 mod change;
 mod dead_letters;
+mod delete_offsets;
 pub(super) mod list;
 mod offsets;
 mod page;
@@ -23,6 +24,8 @@ pub(super) const ROUTES: &[Route] = &[
     Route::action("/groups/{name}/settings/reset", "reset group setting", |cx| Box::pin(settings::reset(cx, Group))),
     Route::page("/groups/{name}/offsets", |cx| Box::pin(offsets::ask(cx))),
     Route::action("/groups/{name}/offsets", "move offsets", |cx| Box::pin(offsets::commit(cx))),
+    Route::page("/groups/{name}/delete-offsets", |cx| Box::pin(delete_offsets::ask(cx))),
+    Route::action("/groups/{name}/delete-offsets", "delete offsets", |cx| Box::pin(delete_offsets::delete(cx))),
     Route::page("/groups/{name}/members", |cx| Box::pin(change::ask_remove(cx))),
     Route::action("/groups/{name}/members", "remove members", |cx| Box::pin(change::remove(cx))),
     Route::page("/groups/{name}/delete", |cx| Box::pin(change::ask_delete(cx))),

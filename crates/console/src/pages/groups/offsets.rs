@@ -1,11 +1,13 @@
 //! A group's offsets are moved: GET plans and shows the move, and POST commits exactly the offsets that were shown.
 
+use super::change::{member_count, running};
 use crate::cluster::facts::GroupKind;
 use crate::pages::heads::GroupHead;
 use crate::pages::sections::action::{Command, Question, lacks};
+use crate::pages::sections::obstacles::unless;
 use crate::parts::PageAddress;
 use crate::parts::form::{self, Field, Submit};
-use crate::parts::number::{count, counted, exact};
+use crate::parts::number::{counted, exact};
 use crate::parts::picture::{Tone, strip};
 use crate::parts::table::{self, Column};
 use crate::parts::text::visible;
@@ -23,10 +25,10 @@ const ROWS_MAX: usize = 200;
 /// The last one is not for share groups, whose tool lacks it.
 const TARGETS: [(&str, &str); 5] = [
     ("oldest", "the oldest record"),
-    ("newest", "the end, behind the newest record"),
-    ("time", "a time, in UTC"),
+    ("newest", "the end, after the newest record"),
+    ("time", "a time"),
     ("offset", "an offset"),
-    ("shift", "so many records forward, or back if negative"),
+    ("shift", "a number of offsets forward, or back if negative"),
 ];
 
 /// Where offsets move to.
@@ -141,11 +143,13 @@ fn time(text: &str) -> Option<Target> {
     Timestamp::from_millisecond(ottla_search::time(text)?).ok().map(Target::Time)
 }
 
-pub(super) async fn ask(cx: &PageContext) -> Outcome {
-    let (name, admin) = (cx.name(), cx.admin().await?);
-    let head = GroupHead::load(cx, name).await?;
-    let kind = head.kind;
-    let now = match kind {
+/// Returns where a group reads next.
+pub(super) async fn current(
+    admin: &Admin,
+    name: &str,
+    kind: GroupKind,
+) -> Result<BTreeMap<TopicPartition, i64>, Problem> {
+    Ok(match kind {
         GroupKind::Share => {
             let starts = admin.describe(ShareOffsets::of(name)).await?.into_iter();
             starts.filter_map(|(place, offset)| Some((place, offset.start?))).collect()
@@ -154,8 +158,15 @@ pub(super) async fn ask(cx: &PageContext) -> Outcome {
             let offsets = admin.describe(Offsets::of(name)).await?.into_iter();
             offsets.map(|(place, committed)| (place, committed.offset)).collect()
         }
-    };
-    let members = super::change::member_count(&admin, name, kind).await?;
+    })
+}
+
+pub(super) async fn ask(cx: &PageContext) -> Outcome {
+    let (name, admin) = (cx.name(), cx.admin().await?);
+    let head = GroupHead::load(cx, name).await?;
+    let kind = head.kind;
+    let now = current(&admin, name, kind).await?;
+    let members = member_count(&admin, name, kind).await?;
     let mut data = Data { head, members, now, plan: None, command: String::new() };
     if !cx.query("to").is_empty() {
         data.plan = Some(match Wanted::read(&cx.place.query) {
@@ -176,14 +187,14 @@ pub(super) fn render(place: &PageAddress, data: &Data) -> Page {
     let body = html! {
         section.action {
             h2 { @if is_share { "Move the start" } @else { "Move offsets" } }
-            @if data.members > 0 {
+            @if data.members > 0 && !matches!(data.plan, Some(Ok(_))) {
                 p.warn { "The group has " (counted(data.members, "member")) ". Offsets can move only after all have stopped." }
             }
             form.fields.paired method="get" action=(place.here()) {
                 (Field::new("topic", "Topic").value(given("topic")).placeholder("all that it reads").text())
                 (Field::new("partition", "Partition").value(given("partition")).placeholder("all").number())
                 (Field::new("to", "Move to").value(given("to")).select(&TARGETS[..TARGETS.len() - usize::from(is_share)]))
-                (Field::new("at", "Value").value(given("at")).hint("Such as 2026-11-24 03:00, or a number.").text())
+                (Field::new("at", "Value").value(given("at")).hint("A number, or a time such as 2026-11-24 03:00 in the zone that the top of the page names.").text())
                 div { button.go[data.plan.is_none()] { "Preview" } }
             }
         }
@@ -213,8 +224,8 @@ fn preview(place: &PageAddress, data: &Data, plan: &BTreeMap<TopicPartition, Pla
     };
     let columns = [
         Column::text("Partition"),
-        Column::text("Kept records, and the new place").wide(),
-        Column::number("Offset now"),
+        Column::text("New position").wide(),
+        Column::number("Current offset"),
         Column::number("New offset"),
         Column::text("Effect"),
     ];
@@ -222,7 +233,7 @@ fn preview(place: &PageAddress, data: &Data, plan: &BTreeMap<TopicPartition, Pla
         @for row @ (partition, planned) in plan.iter().take(ROWS_MAX) {
             tr {
                 td { (visible(&partition.to_string())) }
-                td.wide.fill { (strip(planned.start, planned.end, Some(planned.offset), Tone::Calm)) }
+                td.wide.fill { (strip(planned.start, planned.end, planned.offset, Tone::Calm)) }
                 td.n { @if let Some(now) = data.now.get(partition) { (exact(*now)) } @else { i { "none" } } }
                 td.n { (exact(planned.offset)) }
                 td.wrap { (effect(step(row), planned.correction)) }
@@ -230,13 +241,14 @@ fn preview(place: &PageAddress, data: &Data, plan: &BTreeMap<TopicPartition, Pla
         }
     };
     let consequence = html! {
-        p { "The group reads " b { (count(again)) } " records again, and skips " b.warn[skipped > 0] { (count(skipped)) } "." }
-        @if data.head.kind == GroupKind::Share { p { "Records behind the new start are delivered again, also finished ones." } }
+        p { "The group reads " b { (counted(again, "offset")) } " again, and skips " b.warn[skipped > 0] { (exact(skipped)) } "." }
+        @if data.head.kind == GroupKind::Share { p { "Records after the new start are delivered again, also finished ones." } }
         (table::plain(&columns, rows))
         @if plan.len() > ROWS_MAX { p.quiet { (counted(plan.len() - ROWS_MAX, "further partition")) " will move too." } }
     };
     let lacks = lacks(data.head.rights.allows(Operation::Read), "Read on the group");
     let form = form::post(place.here(), fields, Submit::Danger("Move the offsets"));
+    let form = unless(running(data.members).as_deref(), form);
     Question { title: "Preview", consequence, lacks, form, command: &data.command }.render(place)
 }
 
@@ -245,8 +257,8 @@ fn effect(step: Option<i64>, correction: Option<Correction>) -> Markup {
         @match step {
             None => "begins here",
             Some(0) => "stays",
-            Some(step) if step < 0 => { "reads " (count(step.saturating_neg())) " again" },
-            Some(step) => span.warn { "skips " (count(step)) },
+            Some(step) if step < 0 => { "reads " (exact(step.saturating_neg())) " again" },
+            Some(step) => span.warn { "skips " (exact(step)) },
         }
         @match correction {
             Some(Correction::BeforeStart(_)) => i { ", because no older record is kept" },
@@ -282,7 +294,7 @@ pub(super) async fn commit(cx: &PageContext) -> Outcome {
         )));
     }
     moved?;
-    let sentence = format!("{name} has moved in {}.", counted(count, "partition"));
+    let sentence = format!("The offsets of {name} have moved in {}.", counted(count, "partition"));
     Ok(Answer::done(cx.place.group(name), sentence, wanted.command(name, kind).text(cx)))
 }
 

@@ -1,6 +1,6 @@
 //! These pages with fixed data.
 
-use super::{change, dead_letters, list, offsets, page};
+use super::{change, dead_letters, delete_offsets, list, offsets, page};
 use crate::cluster::facts::{GroupFacts, GroupKind};
 use crate::cluster::sample::view;
 use crate::pages::gallery::Sample;
@@ -15,6 +15,7 @@ pub(in crate::pages) const SAMPLES: &[Sample] = &[
     Sample { name: "groups", url: "/groups", render: |place| list::render(place, &view()) },
     Sample { name: "group", url: "/groups/billing", render: page::sample },
     Sample { name: "group-offsets", url: "/groups/billing/offsets?to=time&at=2026-12-23+01:00", render: |place| offsets::render(place, &offsets::sample()) },
+    Sample { name: "group-delete-offsets", url: "/groups/billing/delete-offsets", render: offset_deletion },
     Sample { name: "group-members", url: "/groups/billing/members", render: members },
     Sample { name: "group-delete", url: "/groups/billing/delete", render: group_deletion },
     Sample { name: "group-dead-letters", url: "/groups/workers/dead-letters", render: letters },
@@ -32,6 +33,16 @@ fn members(place: &PageAddress) -> Page {
         is_modern: None,
     };
     change::render_remove(place, &change::Removal { head: GroupHead::sample(), members: (1..4).map(member).collect() })
+}
+
+fn offset_deletion(place: &PageAddress) -> Page {
+    let data = delete_offsets::Data {
+        head: GroupHead::sample(),
+        free: vec!["orders.v1".into()],
+        in_use: vec!["orders".into()],
+        members: 6,
+    };
+    delete_offsets::render(place, &data)
 }
 
 fn group_deletion(place: &PageAddress) -> Page {

@@ -1,14 +1,14 @@
 //! *Now*: what needs a person, the traffic, the groups furthest behind, and recent changes.
 
-use crate::cluster::View;
 use crate::cluster::facts::{Change, Gap, GroupFacts, Subject};
 use crate::cluster::findings::unchecked;
 use crate::cluster::history::{LAG, PRODUCE, READ, Traffic, WRITTEN};
+use crate::cluster::{Total, View};
 use crate::pages::groups;
 use crate::pages::sections::{cells, past};
 use crate::pages::topics::welcome;
-use crate::parts::number::{Figure, bytes, count, counted, exact, latency_ms, second};
-use crate::parts::picture::{Plot, plot};
+use crate::parts::number::{counted, exact, second};
+use crate::parts::picture::{Plot, Scale, plot};
 use crate::parts::text::visible;
 use crate::parts::{PageAddress, table};
 use crate::visit::{Outcome, Page, PageContext, Resource, Rights};
@@ -43,7 +43,7 @@ pub(super) fn render(place: &PageAddress, view: &View, rights: Rights) -> Page {
         h1 { (headline) " " small { "in " (counted(topics, "topic")) ", " (counted(view.groups.len(), "group")) ", " (counted(view.brokers.len(), "broker")) } }
         (cells::findings(place, &view.findings().iter().take(shown).collect::<Vec<_>>()))
         @if shown == FINDINGS_SHOWN && view.findings().len() > shown { p.empty { a.link href=(place.with(&[("all", "true")])) { "Show more" } } }
-        @if !unchecked.is_empty() { p.quiet { "Not checked, for lack of a right or a response: " (unchecked.join("; ")) "." } }
+        @if !unchecked.is_empty() { p.quiet { "Not checked, because a right is missing or a request has failed: " (unchecked.join("; ")) "." } }
         section { (past::heading(place, "Cluster")) (plots(place, view)) }
         section { (furthest_behind(place, view)) }
         section { (changes(place, view)) }
@@ -53,18 +53,20 @@ pub(super) fn render(place: &PageAddress, view: &View, rights: Rights) -> Page {
 
 fn plots(place: &PageAddress, view: &View) -> Markup {
     let (traffic, window) = (Traffic::of(view), past::window(place));
-    let flow: fn(f64) -> Figure = |rate| bytes(rate as i64).per_second();
     let one = |title, figure, value, scale| {
         let points = &view.past(None, figure, window);
-        plot(&Plot { title, value: cells::known(value, scale), points, step_ms: window.step_ms, scale })
+        plot(&Plot { title, value, points, step_ms: window.step_ms, now: view.at, scale })
     };
+    let flow = |bytes: Total<f64>| cells::total(bytes, |bytes| Scale::BytesPerSecond.figure(bytes));
+    let lag = traffic.lag.partial_if(view.groups.iter().any(|group| !group.uncommitted.is_empty()));
+    let produce = cells::known(view.produce_ms(), |ms| Scale::LatencyMs.figure(ms));
     html! {
         div.plots {
-            (one("Written", WRITTEN, traffic.written, flow))
-            (one("Read by groups", READ, traffic.read, flow))
-            (one("Unread records", LAG, Some(traffic.lag as f64), |lag| count(lag as i64)))
+            (one("Produced", WRITTEN, flow(traffic.written), Scale::BytesPerSecond))
+            (one("Consumed by groups", READ, flow(traffic.read), Scale::BytesPerSecond))
+            (one("Lag of all groups", LAG, cells::total(lag, exact), Scale::Records))
             @if view.brokers.iter().any(|broker| broker.timings.is_some()) {
-                (one("Produce, slowest 1 %", PRODUCE, view.produce_ms(), latency_ms))
+                (one("Produce time, slowest 1 %", PRODUCE, produce, Scale::LatencyMs))
             }
         }
     }
@@ -72,8 +74,8 @@ fn plots(place: &PageAddress, view: &View) -> Markup {
 
 fn furthest_behind(place: &PageAddress, view: &View) -> Markup {
     let mut worst: Vec<(Option<i64>, &GroupFacts)> = Vec::new();
-    for group in view.groups.iter().filter(|group| group.lag() > Some(0)) {
-        let behind = group.behind_ms();
+    for group in view.groups.iter().filter(|group| group.progress().lag().bound() > Some(0)) {
+        let behind = group.progress().behind_ms().bound();
         worst.insert(worst.partition_point(|(other, _)| *other >= behind), (behind, group));
         worst.truncate(GROUPS_SHOWN);
     }
@@ -89,22 +91,25 @@ fn furthest_behind(place: &PageAddress, view: &View) -> Markup {
 
 /// Returns the sentence in place of a list of groups that are behind.
 fn none_behind(view: &View) -> &'static str {
-    let is_unknown = |group: &GroupFacts| group.is_unknown || group.positions.iter().any(|it| it.lag.is_none());
-    if view.groups.iter().any(|group| is_unknown(group)) {
-        "The lag of some groups is unknown. The others have read all of their records."
+    let is_unknown = |group: &GroupFacts| {
+        let reads = !group.positions.is_empty() || !group.uncommitted.is_empty();
+        group.is_unknown || reads && group.progress().lag() == Total::Unknown
+    };
+    if view.gaps.contains(&Gap::Groups) || view.groups.iter().any(|group| is_unknown(group)) {
+        "The lag of some groups is unknown. No other group is behind."
     } else if view.gaps.contains(&Gap::Names) {
         "No group that you can see is behind."
     } else if view.groups.is_empty() {
-        "No group reads here yet."
+        "The cluster has no groups yet."
     } else {
-        "Every group has read all of its records."
+        "No group is behind."
     }
 }
 
 fn changes(place: &PageAddress, view: &View) -> Markup {
     html! {
         @if !view.changes.is_empty() {
-            h2 { "Recent changes " small { "UTC" } }
+            h2 { "Recent changes" }
             dl.facts {
                 @for Change { at, subject, what } in view.changes.iter().take(CHANGES_SHOWN) {
                     dt { (second(*at)) }

@@ -59,7 +59,11 @@ pub(super) async fn show(cx: &PageContext) -> Outcome {
 }
 
 /// Returns the URL without the fields that a form has sent empty, so that it is short enough to pass on.
+/// A time that was copied from the list gets its year.
 fn without_defaults(place: &PageAddress) -> Option<String> {
+    if let Some(at) = crate::parts::number::as_parameter(place.parameter("at"), place.now) {
+        return Some(place.with(&[("at", &at)]));
+    }
     let has_no_at = matches!(place.parameter("from"), "newest" | "oldest");
     let is_default = |name: &&str| match (*name, place.query.get(name)) {
         ("at", Some(_)) if has_no_at => true,
@@ -123,7 +127,7 @@ fn form(place: &PageAddress) -> Markup {
         form.search action=(place.here()) {
             div.bar {
                 select name="from" aria-label="Order" { (choices(&STARTS, given("from"))) }
-                input.at name="at" value=(given("at")) placeholder="2026-12-23 02:57, or offset" aria-label="Time in UTC, or offset";
+                input.at name="at" value=(given("at")) placeholder="2026-12-23 02:57, or offset" aria-label="Time, or offset";
                 input name="key" value=(given("key")) placeholder="Whole key" aria-label="Key" spellcheck="false";
                 input type="search" name="filter" value=(given("filter")) placeholder="Any text, or value.amount > 900" aria-label="Filter" spellcheck="false";
                 button.go { "Find" }
@@ -148,7 +152,7 @@ fn results(place: &PageAddress, progress: &Progress) -> Markup {
     html! {
         div #progress .bar data-status { @if is_following(place) { (following(place, progress)) } @else { (status(place, progress)) } }
         div #remarks data-status[!progress.found.remarks.is_empty()] { @for remark in &progress.found.remarks { p.warn { (visible(remark)) } } }
-        div.record-heads aria-hidden="true" { span.when { "Time, UTC" } span.n { "Partition" } span.n { "Offset" } span { "Key" } span.value { "Value" } }
+        div.record-heads aria-hidden="true" { span.when { "Time" } span.n { "Partition" } span.n { "Offset" } span { "Key" } span.value { "Value" } }
         div #hits data-more=[more(place, progress)] data-at=[is_following(place).then_some("start")] {
             @for hit in &progress.found.hits { (row(place, &progress.query.topic, hit, &marks)) }
         }

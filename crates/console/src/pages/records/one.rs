@@ -4,7 +4,7 @@ use super::content;
 use super::source::{self, READING, passing};
 use crate::pages::heads::TopicHead;
 use crate::parts::PageAddress;
-use crate::parts::number::{exact, year};
+use crate::parts::number::{dated, exact};
 use crate::visit::{Outcome, Page, PageContext, Problem};
 use maud::html;
 use ottla_host::WallClock;
@@ -43,7 +43,7 @@ pub(super) fn render(place: &PageAddress, head: &TopicHead, hit: &Hit, is_unmask
     let body = html! {
         h2 {
             "Offset " (exact(*offset)) " of partition " (partition) " "
-            small { @if *timestamp >= 0 { (year(WallClock(*timestamp))) ", " (content::when(hit)) " UTC" } }
+            small { @if *timestamp >= 0 { (dated(WallClock(*timestamp))) } }
         }
         div.bar {
             @if place.may_change { a.button href=(link(format!("{topic}/send-again?partition={partition}&offset={offset}"))) { "Send again…" } }

@@ -26,9 +26,9 @@ impl Question<'_> {
                 h2 { (visible(self.title)) }
                 (self.consequence)
                 @if !place.may_change {
-                    p.empty { "You can only read in this console." }
+                    p.empty { "You cannot make changes in this console." }
                 } @else if let Some(right) = self.lacks {
-                    p.empty { "This takes the right " (right) ", which you do not have." }
+                    p.empty { "This requires the right " (right) ", which you do not have." }
                 } @else {
                     (self.form)
                 }

@@ -1,11 +1,11 @@
 //! What several of these pages show in the same way: findings, links to names, and figures that may be unknown.
 
-use crate::cluster::View;
 use crate::cluster::facts::{Facts, Position, Subject};
 use crate::cluster::findings::{Finding, is_near_loss};
+use crate::cluster::{Total, View};
 use crate::parts::PageAddress;
-use crate::parts::number::{Figure, count, counted, span_ms};
-use crate::parts::picture::Tone;
+use crate::parts::number::{Figure, counted, exact, rate, span_ms};
+use crate::parts::picture::{self, Tone};
 use crate::parts::text::visible;
 use maud::{Markup, html};
 use ottla_wire::ids::BrokerId;
@@ -61,6 +61,51 @@ pub(crate) fn known<T>(value: Option<T>, figure: fn(T) -> Figure) -> Figure {
     value.map_or_else(Figure::unknown, figure)
 }
 
+/// Returns a figure for a cell, with a sign if it is only a bound.
+pub(crate) fn total<T>(total: Total<T>, figure: impl FnOnce(T) -> Figure) -> Figure {
+    match total {
+        Total::Unknown => Figure::unknown(),
+        Total::AtLeast(value) => figure(value).after("≥"),
+        Total::Exactly(value) => figure(value),
+        Total::AtMost(value) => figure(value).after("≤"),
+    }
+}
+
+/// Returns a figure for a sentence, or None if it is unknown.
+pub(crate) fn in_words<T>(total: Total<T>, words: impl FnOnce(T) -> String) -> Option<String> {
+    match total {
+        Total::Unknown => None,
+        Total::AtLeast(value) => Some(format!("at least {}", words(value))),
+        Total::Exactly(value) => Some(words(value)),
+        Total::AtMost(value) => Some(format!("up to {}", words(value))),
+    }
+}
+
+/// Returns records per second.
+pub(crate) fn per_second(records: Total<f64>) -> Figure {
+    total(records, |records| rate(records).per_second())
+}
+
+/// Returns the key by which a rate is sorted. An unknown one is below zero.
+pub(crate) fn rate_key(records: Total<f64>) -> i64 {
+    records.bound().map_or(-1, |records| (records * 1000.0) as i64)
+}
+
+/// Renders where a group reads in a partition, or why that is not known.
+pub(crate) fn strip(facts: &Facts, position: Option<&Position>, tone: Tone) -> Markup {
+    let Some(position) = position else { return html! { small { "no committed offset" } } };
+    let partition = facts.partition(&position.topic, position.partition);
+    match (partition.and_then(|partition| partition.log), position.lag) {
+        (Some(log), Some(0)) => picture::strip(log.start, log.end, log.end, tone),
+        (Some(log), Some(_)) => picture::strip(log.start, log.end, position.next, tone),
+        (Some(_), None) => html! { span.warn { "offset not current" } },
+        (None, _) if partition.is_some_and(|partition| partition.leader.is_none()) => {
+            html! { span.bad { "no leader" } }
+        }
+        (None, _) => html! { span.bad { "no response" } },
+    }
+}
+
 /// Returns the colour of the worst lag among some positions.
 pub(crate) fn tone(facts: &Facts, positions: &[Position]) -> Tone {
     let tone = |position: &Position| {
@@ -75,15 +120,15 @@ pub(crate) fn tone(facts: &Facts, positions: &[Position]) -> Tone {
 }
 
 /// Renders the cell of a lag in time. Less than a second counts as one.
-pub(crate) fn behind(ms: Option<i64>, tone: Tone) -> Markup {
-    html! { td.n.quiet[ms == Some(0)].warn[tone == Tone::Warn].bad[tone == Tone::Bad] { (known(ms, age)) } }
+pub(crate) fn behind(ms: Total<i64>, tone: Tone) -> Markup {
+    html! { td.n.quiet[ms.exact() == Some(0)].warn[tone == Tone::Warn].bad[tone == Tone::Bad] { (total(ms, age)) } }
 }
 
 pub(crate) fn age(ms: i64) -> Figure {
     span_ms(if ms > 0 { ms.max(1000) } else { 0 })
 }
 
-/// Renders the cell of a lag in records.
-pub(crate) fn lag(records: Option<i64>) -> Markup {
-    html! { td.n.quiet[records == Some(0)] { (known(records, count)) } }
+/// Renders the cell of a lag in offsets, with all digits.
+pub(crate) fn lag(records: Total<i64>) -> Markup {
+    html! { td.n.quiet[records.exact() == Some(0)] { (total(records, exact)) } }
 }

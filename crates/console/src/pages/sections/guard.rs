@@ -19,7 +19,7 @@ pub(crate) struct Guarded<T> {
 impl<T> Guarded<T> {
     /// Returns the service for a change.
     pub(crate) fn writable(self) -> Result<T, Problem> {
-        let text = format!("Changing {} takes the right Write on the topic that stores them.", self.noun);
+        let text = format!("Changing {} requires the right Write on the topic that stores them.", self.noun);
         self.may_write.then_some(self.service).ok_or_else(|| Problem::forbidden(text))
     }
 }
@@ -39,7 +39,9 @@ pub(crate) async fn registry(cx: &PageContext) -> Result<Guarded<Registry<'_>>, 
 async fn guard<T>(cx: &PageContext, service: T, noun: &'static str, topic: &str) -> Result<Guarded<T>, Problem> {
     let rights = ottla_web::state_rights(&cx.admin().await?, Some(topic)).await?;
     if !rights.allows(Operation::Read) {
-        return Err(Problem::forbidden(format!("Seeing {noun} takes the right Read on the topic that stores them.")));
+        return Err(Problem::forbidden(format!(
+            "Seeing {noun} requires the right Read on the topic that stores them."
+        )));
     }
     Ok(Guarded { service, may_write: rights.allows(Operation::Write), noun })
 }

@@ -3,5 +3,6 @@
 pub(super) mod action;
 pub(super) mod cells;
 pub(super) mod guard;
+pub(super) mod obstacles;
 pub(super) mod past;
 pub(super) mod settings;

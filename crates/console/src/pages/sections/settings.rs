@@ -2,6 +2,7 @@
 
 use crate::pages::heads::{BrokerHead, GroupHead, TopicHead};
 use crate::pages::sections::action::{Command, Question, lacks};
+use crate::pages::sections::obstacles;
 use crate::parts::PageAddress;
 use crate::parts::form::{self, Field, Submit};
 use crate::parts::number::{bytes, span_ms};
@@ -33,6 +34,8 @@ pub(crate) struct Data {
     pub(crate) owner: Owner,
     pub(crate) name: String,
     pub(crate) may_alter: bool,
+    /// Why no setting can change now.
+    pub(crate) obstacle: Option<String>,
     /// Without the values of secrets.
     pub(crate) settings: Vec<DocumentedSetting>,
 }
@@ -80,10 +83,17 @@ pub(crate) async fn show(cx: &PageContext, owner: Owner) -> Outcome {
         BrokerHead::load(cx, name).await?;
     }
     let settings = describe(cx, owner).await?;
+    let obstacle = obstacles::of_metadata(&*cx.view().await?);
     let body = |rights: Rights| {
         render(
             place,
-            &Data { owner, name: name.to_owned(), may_alter: rights.allows(Operation::AlterConfigs), settings },
+            &Data {
+                owner,
+                name: name.to_owned(),
+                may_alter: rights.allows(Operation::AlterConfigs),
+                obstacle,
+                settings,
+            },
         )
     };
     let page = match owner {
@@ -133,8 +143,8 @@ fn render_list(place: &PageAddress, data: &Data) -> Markup {
         Column::text("Value"),
         Column::text("Set by").sorted(SORT),
         Column::text("Default").wide(),
-        Column::text("A change").wide(),
-        Column::text("Meaning").wide(),
+        Column::text("Takes effect").wide(),
+        Column::text("Description").wide(),
     ];
     let rows = html! {
         @for DocumentedSetting { setting, doc, .. } in &cut.rows {
@@ -143,7 +153,7 @@ fn render_list(place: &PageAddress, data: &Data) -> Markup {
                 td.value { (value(setting, setting.value.as_deref(), setting.source)) }
                 td.quiet[setting.source == SettingSource::Default] { (source(setting.source)) }
                 td.wide.quiet.value { @if setting.source != SettingSource::Default { (default(setting)) } }
-                td.wide.quiet { @if setting.is_read_only { "needs a restart" } @else { "holds at once" } }
+                td.wide.quiet { @if setting.is_read_only { "after a restart" } @else { "immediately" } }
                 td.wide.quiet.meaning { (visible(&without_tags(doc))) }
             }
         }
@@ -162,14 +172,14 @@ fn render_one(place: &PageAddress, data: &Data, DocumentedSetting { setting, doc
                 dd { (visible(name)) " = " (visible(other.as_deref().unwrap_or(HIDDEN))) ", set by " (source(*from)) }
             }
             dt { "Default" } dd { (default(setting)) }
-            dt { "A change" }
-            dd { @if setting.is_read_only { "needs a restart" } @else { "holds at once" } }
+            dt { "Takes effect" }
+            dd { @if setting.is_read_only { "after a restart" } @else { "immediately" } }
         }
     };
     let right = if data.owner == Owner::Broker { "AlterConfigs on the cluster" } else { "AlterConfigs" };
     let form = match setting.is_read_only {
         true => html! { p.empty { "Change it in the broker's properties file, and restart the broker." } },
-        false => forms(place, data, setting),
+        false => obstacles::unless(data.obstacle.as_deref(), forms(place, data, setting)),
     };
     Question { title: &setting.name, consequence, lacks: lacks(data.may_alter, right), form, command: "" }.render(place)
 }
@@ -198,9 +208,9 @@ fn forms(place: &PageAddress, data: &Data, setting: &Setting) -> Markup {
         (form::post(place.here(), change, Submit::Go("Change")))
         @if may_reset {
             h2 { "Reset" }
-            p { "The value of " (source(setting.source)) " is removed. "
+            p { "The value set by " (source(setting.source)) " is removed. "
                 @if let Some((name, Some(next), from)) = setting.synonyms.get(1) {
-                    "Then " (visible(name)) " = " (visible(next)) " holds, set by " (source(*from)) "."
+                    "Then " (visible(name)) " = " (visible(next)) " applies, set by " (source(*from)) "."
                 } }
             @let fields = html! { (form::hidden("scope", scope)) (shared) };
             (form::post(format!("{}/reset", place.here()), fields, Submit::Go("Reset")))

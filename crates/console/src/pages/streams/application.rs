@@ -1,6 +1,7 @@
 //! What the cluster knows of one Streams application.
 
 use super::owners;
+use crate::cluster::Total;
 use crate::cluster::facts::GroupKind;
 use crate::visit::{PageContext, Problem};
 use ottla_client::admin::{Group, StreamsGroup, StreamsGroupDescription, Tasks};
@@ -18,6 +19,8 @@ pub(super) struct Application {
     pub(super) restores: Vec<Restore>,
     /// Records that are not processed yet, in each partition with an offset. None while its end is unknown.
     pub(super) lag: BTreeMap<TopicPartition, Option<i64>>,
+    /// The topics with a partition that has records but no offset.
+    pub(super) uncommitted: Vec<String>,
     /// The internal topics that it uses.
     pub(super) internal: Vec<String>,
     /// Topics with the names of its internal topics that its topology does not use.
@@ -59,20 +62,30 @@ pub(super) struct Restore {
 impl Application {
     pub(super) async fn load(cx: &PageContext) -> Result<Application, Problem> {
         let (name, admin, view) = (cx.name(), cx.admin().await?, cx.view().await?);
-        let kind = view.group(name).ok_or_else(|| Problem::missing(format!("There is no application {name}.")))?.kind;
+        let group = view.group(name).ok_or_else(|| Problem::missing(format!("There is no application {name}.")))?;
+        if !group.has_coordinator() {
+            let text = format!(
+                "The group coordinator of {name} is not available. The page Brokers shows which brokers are down."
+            );
+            return Err(Problem::unavailable(text));
+        }
         let lag = |(place, committed): (TopicPartition, Committed)| {
             let log = view.partition(&place.topic, place.partition).and_then(|partition| partition.log);
-            (place, log.map(|log| log.end.saturating_sub(committed.offset.max(log.start)).max(0)))
+            // The survey knows whether only transaction markers follow an offset.
+            let surveyed = group.position(&place.topic, place.partition).filter(|it| it.next == committed.offset);
+            let unread = log.map(|log| log.end.saturating_sub(committed.offset.max(log.start)).max(0));
+            (place, surveyed.and_then(|position| position.lag).or(unread))
         };
         let named = owners::internal_topics(&view).filter(|(_, owner)| *owner == Some(name));
         let mut application = Application {
             name: name.to_owned(),
             state: String::new(),
-            has_topology: kind == GroupKind::Streams,
+            has_topology: group.kind == GroupKind::Streams,
             steps: Vec::new(),
             members: Vec::new(),
             restores: Vec::new(),
             lag: admin.describe(Offsets::of(name)).await?.into_iter().map(lag).collect(),
+            uncommitted: group.uncommitted.iter().map(|(topic, _)| topic.to_string()).collect(),
             internal: named.map(|(topic, _)| topic.name.to_string()).collect(),
             orphans: Vec::new(),
             bytes: BTreeMap::new(),
@@ -93,7 +106,8 @@ impl Application {
             application.steps.push(application.whole());
         }
         let topics = application.internal.iter().chain(&application.orphans);
-        application.bytes = topics.filter_map(|topic| Some((topic.clone(), view.topic(topic)?.bytes()?))).collect();
+        application.bytes =
+            topics.filter_map(|topic| Some((topic.clone(), view.topic(topic)?.bytes().exact()?))).collect();
         Ok(application)
     }
 
@@ -106,10 +120,11 @@ impl Application {
         read.into_iter().filter(is_input).map(String::as_str).collect()
     }
 
-    /// Returns the records of a topic that are not processed; None without an offset.
-    pub(super) fn behind(&self, topic: &str) -> Option<i64> {
-        let lags = self.lag.iter().filter(|(place, _)| place.topic == topic);
-        lags.filter_map(|(_, records)| *records).reduce(i64::saturating_add)
+    /// Returns the lag in a topic; None without an offset.
+    pub(super) fn behind(&self, topic: &str) -> Option<Total<i64>> {
+        let mut lags = self.lag.iter().filter(|(place, _)| place.topic == topic).map(|(_, lag)| *lag).peekable();
+        lags.peek()?;
+        Some(Total::sum(lags).partial_if(self.uncommitted.iter().any(|name| name == topic)))
     }
 
     fn whole(&self) -> Step {
@@ -204,6 +219,7 @@ pub(super) fn sample() -> Application {
             end: 940_000,
         }],
         lag: lag.into_iter().map(|(topic, records)| (TopicPartition::new(topic, 0), Some(records))).collect(),
+        uncommitted: Vec::new(),
         internal: names(&[by_customer, seen, totals]),
         orphans: names(&[old]),
         bytes: [(totals, 412_000_000), (seen, 9_100_000), (old, 88_000_000)]

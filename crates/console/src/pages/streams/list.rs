@@ -1,9 +1,11 @@
 //! All Streams applications, and the internal topics that no application owns.
 
 use super::{owners, page};
-use crate::cluster::facts::{Facts, GroupFacts, GroupKind};
+use crate::cluster::Total;
+use crate::cluster::facts::{Facts, Gap, GroupFacts, GroupKind, TopicFacts};
+use crate::pages::sections::cells;
 use crate::parts::PageAddress;
-use crate::parts::number::{bytes, count, counted};
+use crate::parts::number::{bytes, counted};
 use crate::parts::table::{self, Column, Key, Row};
 use crate::parts::text::visible;
 use crate::visit::{Outcome, Page, PageContext};
@@ -18,7 +20,7 @@ struct Listed<'a> {
     group: &'a GroupFacts,
     /// Its internal topics.
     topics: usize,
-    bytes: i64,
+    bytes: Total<i64>,
 }
 
 impl Row for Listed<'_> {
@@ -28,8 +30,8 @@ impl Row for Listed<'_> {
 
     fn key(&self, sort: &str) -> Key<'_> {
         match sort {
-            "behind" => Key::Number(self.group.lag().unwrap_or(-1)),
-            "size" => Key::Number(self.bytes),
+            "behind" => Key::Number(self.group.progress().lag().bound().unwrap_or(-1)),
+            "size" => Key::Number(self.bytes.bound().unwrap_or(-1)),
             _ => Key::Text(self.name()),
         }
     }
@@ -42,22 +44,19 @@ pub(super) async fn show(cx: &PageContext) -> Outcome {
 
 /// A classic group counts as an application if it has internal topics.
 pub(super) fn render(place: &PageAddress, facts: &Facts) -> Page {
-    let (mut owned, mut unowned) = (BTreeMap::<&str, (usize, i64)>::new(), Vec::new());
+    let (mut owned, mut unowned) = (BTreeMap::<&str, Vec<&TopicFacts>>::new(), Vec::new());
     for (topic, owner) in owners::internal_topics(facts) {
         let Some(owner) = owner else {
-            unowned.push((&*topic.name, topic.bytes()));
+            unowned.push((&*topic.name, topic.bytes().exact()));
             continue;
         };
-        let (topics, bytes) = owned.entry(owner).or_default();
-        (*topics, *bytes) = (*topics + 1, bytes.saturating_add(topic.bytes().unwrap_or(0)));
+        owned.entry(owner).or_default().push(topic);
     }
     let listed = facts.groups.iter().filter_map(|group| {
-        let own = owned
-            .get(&*group.name)
-            .copied()
-            .filter(|_| group.kind == GroupKind::Classic || group.kind == GroupKind::Streams);
-        let (topics, bytes) = own.or((group.kind == GroupKind::Streams).then_some((0, 0)))?;
-        Some(Listed { group, topics, bytes })
+        let own = owned.get(&*group.name).map_or(&[][..], Vec::as_slice);
+        let is_application = group.kind == GroupKind::Streams || group.kind == GroupKind::Classic && !own.is_empty();
+        let sizes = own.iter().flat_map(|topic| &topic.partitions).map(|partition| partition.bytes);
+        is_application.then(|| Listed { group, topics: own.len(), bytes: Total::sum(sizes) })
     });
     let listed: Vec<Listed<'_>> = listed.collect();
     let body = html! {
@@ -67,8 +66,10 @@ pub(super) fn render(place: &PageAddress, facts: &Facts) -> Page {
         } @else {
             (applications(place, listed))
         }
-        @if !unowned.is_empty() {
-            h2 { "Orphaned topics " small { "named like internal topics, but after no group that you can see" } }
+        @if facts.gaps.contains(&Gap::Groups) {
+            p.empty { "A group coordinator is not available, so applications may be missing here, and orphaned topics are not listed." }
+        } @else if !unowned.is_empty() {
+            h2 { "Orphaned topics " small { "named like internal topics, but no group that you can see has their application id" } }
             (orphans(place, &unowned))
         }
     };
@@ -81,9 +82,9 @@ fn applications(place: &PageAddress, listed: Vec<Listed<'_>>) -> Markup {
         Column::text("Application").sorted("name"),
         Column::text("State"),
         Column::text("Protocol").wide(),
-        Column::number("Records behind").sorted("behind"),
+        Column::number("Lag").sorted("behind"),
         Column::number("Internal topics").wide(),
-        Column::number("Their size").sorted("size").wide(),
+        Column::number("Size of internal topics").sorted("size").wide(),
     ];
     let rows = html! {
         @for Listed { group, topics, bytes: size } in &cut.rows {
@@ -91,9 +92,9 @@ fn applications(place: &PageAddress, listed: Vec<Listed<'_>>) -> Markup {
                 td.name { a href=(page::link(place, &group.name)) { (visible(&group.name)) } }
                 td { (visible(&group.state)) }
                 td.wide { @if group.kind == GroupKind::Streams { "streams" } @else { "classic" } }
-                td.n { @if let Some(lag) = group.lag() { (count(lag)) } }
+                (cells::lag(group.progress().lag()))
                 td.n.wide { (topics) }
-                td.n.wide { (bytes(*size)) }
+                td.n.wide { (cells::total(*size, bytes)) }
             }
         }
     };
@@ -106,7 +107,7 @@ pub(super) fn orphans(place: &PageAddress, topics: &[(&str, Option<i64>)]) -> Ma
         @for (topic, size) in topics.iter().take(ORPHANS_MAX) {
             tr {
                 td.wrap { a href=(place.topic(topic)) { (visible(topic)) } }
-                td.n { @if let Some(size) = size { (bytes(*size)) } }
+                td.n { (cells::known(*size, bytes)) }
             }
         }
     };

@@ -2,7 +2,9 @@
 
 use super::application::{Application, Step};
 use super::list::orphans;
-use crate::parts::number::{bytes, count, counted};
+use crate::cluster::Total;
+use crate::pages::sections::cells;
+use crate::parts::number::{bytes, count, counted, exact};
 use crate::parts::table::{self, Column};
 use crate::parts::text::visible;
 use crate::parts::topology::{Node, Shape, Topology};
@@ -41,9 +43,9 @@ pub(super) fn render(place: &PageAddress, Data { application, may_reset }: &Data
     let body = html! {
         div.title { (heading(application)) div.buttons {
             a.button href=(place.group(&application.name)) { "Offsets and lag" }
-            @if place.may_change && *may_reset { a.button href={ (link(place, &application.name)) "/reset" } { "Reset…" } }
+            @if place.may_change && *may_reset && application.members.is_empty() { a.button href={ (link(place, &application.name)) "/reset" } { "Reset…" } }
         } }
-        h2 { "Topology " small { "as far as brokers know it, without the topics of results" } }
+        h2 { "Topology " small { "as the brokers know it, without output topics" } }
         (topology(place, application).render())
         @if application.steps.len() > STEPS_MAX { p.quiet { "The picture has the first " (STEPS_MAX) " sub-topologies." } }
         @if !application.has_topology {
@@ -101,12 +103,12 @@ fn step_node(application: &Application, step: &Step) -> Node {
 fn topic_node(place: &PageAddress, application: &Application, topic: &str) -> Node {
     let behind = application.behind(topic);
     let note = match behind {
-        None => "not read yet".to_owned(),
-        Some(0) => "all processed".to_owned(),
-        Some(records) => format!("{} behind", count(records)),
+        None => "no committed offset".to_owned(),
+        Some(Total::Unknown) => "lag unknown".to_owned(),
+        Some(lag) => format!("lag {}", cells::total(lag, exact)),
     };
     let (label, link) = (short(application, topic).to_owned(), Some(place.topic(topic)));
-    Node { shape: Shape::Topic, label, note, is_trouble: behind > Some(BEHIND_RECORDS), link }
+    Node { shape: Shape::Topic, label, note, is_trouble: behind.and_then(Total::bound) > Some(BEHIND_RECORDS), link }
 }
 
 /// Returns the name of an internal topic without the application's id.
@@ -119,18 +121,18 @@ fn restores(application: &Application) -> Markup {
     let columns = [
         Column::text("Task"),
         Column::text("Member").wide(),
-        Column::text("Read").wide(),
+        Column::text("Progress").wide(),
         Column::number("Records left"),
-        Column::text("Meanwhile"),
+        Column::text("Processing"),
     ];
     let rows = html! {
         @for restore in &application.restores {
             tr {
                 td { (visible(&restore.task)) }
                 td.wide { (visible(&restore.client)) }
-                td.wide { progress value=(restore.offset) max=(restore.end) aria-label="Part that is read" {} }
+                td.wide { progress value=(restore.offset) max=(restore.end) aria-label="Restored part" {} }
                 td.n { (count(restore.end - restore.offset)) }
-                td.wrap.warn[restore.is_active] { @if restore.is_active { "it processes nothing" } @else { "another member processes" } }
+                td.wrap.warn[restore.is_active] { @if restore.is_active { "waits for the restore" } @else { "runs on another member" } }
             }
         }
     };

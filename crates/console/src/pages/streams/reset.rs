@@ -3,6 +3,7 @@
 use super::application::Application;
 use super::page::{heading, link};
 use crate::pages::sections::action::{Command, Question, lacks};
+use crate::pages::sections::obstacles::unless;
 use crate::parts::PageAddress;
 use crate::parts::form::{self, Submit};
 use crate::parts::text::visible;
@@ -61,18 +62,19 @@ pub(super) async fn ask(cx: &PageContext) -> Outcome {
 pub(super) fn render(place: &PageAddress, Data { application, may_reset, command }: &Data) -> Page {
     let internal: Vec<&str> = application.internal.iter().map(String::as_str).collect();
     let fields = html! { (form::hidden("topics", &internal.join(","))) (form::confirm(&application.name)) };
+    let running = (!application.members.is_empty())
+        .then_some("The application is running. Stop all of its instances, and load this page again.");
     let question = Question {
         title: "Reset the application",
         consequence: html! {
             dl.facts {
                 dt { "Read again from the start" } dd { (topics(place, &application.inputs())) }
-                dt { "Deleted for good" } dd { (topics(place, &internal)) }
+                dt { "Deleted permanently" } dd { (topics(place, &internal)) }
             }
             p { "Its results are written a second time. Delete the state directory of each instance before it starts again." }
-            @if !application.members.is_empty() { p.warn { "It is running. It can be reset only after all instances have stopped." } }
         },
         lacks: lacks(*may_reset, RIGHTS),
-        form: form::post(place.here(), fields, Submit::Danger("Reset the application")),
+        form: unless(running, form::post(place.here(), fields, Submit::Danger("Reset the application"))),
         command,
     };
     Page::new(&application.name, html! { (heading(application)) (question.render(place)) }).still()
@@ -98,7 +100,7 @@ pub(super) async fn reset(cx: &PageContext) -> Outcome {
         return Err(Problem::bad("The internal topics have changed since the page was shown. Open it again."));
     }
     if !may_reset(cx, &application).await? {
-        return Err(Problem::forbidden(format!("A reset takes the rights {RIGHTS}.")));
+        return Err(Problem::forbidden(format!("A reset requires the rights {RIGHTS}.")));
     }
     cx.audit(format_args!("deletes {}", cx.field("topics")));
     let inputs = application.inputs();

@@ -28,5 +28,6 @@ fn one_application(place: &PageAddress) -> Page {
 fn reset(place: &PageAddress) -> Page {
     let command = "ottla streams-groups --bootstrap-server localhost:9092 --reset-offsets --all-input-topics --to-earliest \
                    --delete-all-internal-topics --execute --group fraud";
-    reset::render(place, &reset::Data { application: application::sample(), may_reset: true, command: command.into() })
+    let application = application::Application { members: Vec::new(), state: "Empty".into(), ..application::sample() };
+    reset::render(place, &reset::Data { application, may_reset: true, command: command.into() })
 }

@@ -110,7 +110,7 @@ pub(super) async fn create(cx: &PageContext) -> Outcome {
     ];
     let markup = html! {
         h1 { "The token is created" }
-        p { "It speaks for " b { (visible(who(&token.owner))) } " until " (number::time(WallClock(token.expires))) " UTC." }
+        p { "It speaks for " b { (visible(who(&token.owner))) } " until " (number::second(WallClock(token.expires))) "." }
         p { "Copy this line into the settings of a client with SCRAM. The console does not show the password again." }
         pre.secret { (visible(&login)) }
         (form::shell(cx.shell("delegation-tokens", &arguments)))
@@ -130,7 +130,7 @@ pub(super) async fn renew(cx: &PageContext) -> Outcome {
     let expires = cx.admin().await?.alter(TokenExpiry::renewed(token.hmac, -1)).await?;
     tabs::settle(cx, &|| Box::pin(async { find(cx, &token.id).await.map_or(true, |shown| shown.expires == expires) }))
         .await;
-    let sentence = format!("The token holds until {} UTC.", number::time(WallClock(expires)));
+    let sentence = format!("The token expires in {}.", number::span_ms(expires.saturating_sub(cx.place.now.0)));
     let shell = cx.shell("delegation-tokens", &["--renew", "--renew-time-period", "-1", "--hmac", "HMAC"]);
     Ok(Answer::done(cx.place.link(LIST), sentence, shell))
 }

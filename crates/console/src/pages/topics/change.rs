@@ -2,6 +2,7 @@
 
 use crate::pages::heads::TopicHead;
 use crate::pages::sections::action::{Command, Question, all_done, lacks};
+use crate::pages::sections::obstacles::{self, unless};
 use crate::parts::PageAddress;
 use crate::parts::form::{self, Field, Submit};
 use crate::parts::number::counted;
@@ -16,12 +17,12 @@ use serde_json::{Value, json};
 const READERS_SHOWN: usize = 10;
 /// The value of `retention.ms` and the label of each choice.
 const RETENTIONS: [(&str, &str); 7] = [
-    ("", "as the cluster's default"),
+    ("", "for the cluster's default time"),
     ("3600000", "for 1 hour"),
     ("86400000", "for 1 day"),
     ("604800000", "for 7 days"),
     ("2592000000", "for 30 days"),
-    ("-1", "for ever"),
+    ("-1", "forever"),
     (COMPACT, "the last one of each key (compaction)"),
 ];
 const COMPACT: &str = "compact";
@@ -36,25 +37,25 @@ pub(super) struct Data {
 }
 
 pub(super) async fn ask_new(cx: &PageContext) -> Outcome {
-    Ok(render_new(&cx.place).into())
+    Ok(render_new(&cx.place, obstacles::of_metadata(&*cx.view().await?).as_deref()).into())
 }
 
 /// The form is shown to each user, because the right to create may hold for some names only.
-pub(super) fn render_new(place: &PageAddress) -> Page {
+pub(super) fn render_new(place: &PageAddress, obstacle: Option<&str>) -> Page {
     let by_cluster = "the cluster's default";
     let fields = html! {
         (Field::new("name", "Name").required().hint("Letters, digits, dots, dashes and underscores.").text())
         (Field::new("partitions", "Partitions").placeholder(by_cluster)
-            .hint("So many members of a group can read at once. The number can grow, but never shrink.").number())
-        (Field::new("replicas", "Replicas").placeholder(by_cluster)
-            .hint("So many brokers keep a copy of each record.").number())
+            .hint("Each partition is read by one member of a consumer group. You can add partitions later, but not remove any.").number())
+        (Field::new("replicas", "Replication factor").placeholder(by_cluster)
+            .hint("The number of brokers that store each partition.").number())
         (Field::new("keep", "Keep records").select(&RETENTIONS))
-        (Field::new("settings", "Further settings").hint("One a line, such as min.insync.replicas=2.").area())
+        (Field::new("settings", "Further settings").hint("One per line, such as min.insync.replicas=2.").area())
     };
-    let form = form::post(place.link("/new-topic"), fields, Submit::Go("Create"));
+    let form = unless(obstacle, form::post(place.link("/new-topic"), fields, Submit::Go("Create")));
     let body = html! {
         h1 { "New topic" }
-        section.action { @if place.may_change { (form) } @else { p.empty { "You can only read in this console." } } }
+        section.action { @if place.may_change { (form) } @else { p.empty { "You cannot make changes in this console." } } }
     };
     Page::new("New topic", body).section("/topics").still()
 }
@@ -112,7 +113,7 @@ async fn partitions(cx: &PageContext, name: &str) -> Result<usize, Problem> {
 }
 
 /// `ottla topics` reads the name of an existing topic as a regular expression, in which a dot would match other topics.
-fn of_existing(action: &str, name: &str) -> Command {
+pub(super) fn of_existing(action: &str, name: &str) -> Command {
     Command::new("topics", &[action]).option("--topic", &name.replace('.', "[.]"))
 }
 
@@ -123,7 +124,7 @@ pub(super) async fn ask_grow(cx: &PageContext) -> Outcome {
 pub(super) fn render_grow(place: &PageAddress, data: &Data) -> Page {
     let more = (data.partitions + 1).to_string();
     let fields = html! {
-        (Field::new("partitions", "Partitions in all").value(&more).required().number())
+        (Field::new("partitions", "New number of partitions").value(&more).required().number())
         (form::confirm(&data.head.name))
     };
     let question = Question {
@@ -133,7 +134,7 @@ pub(super) fn render_grow(place: &PageAddress, data: &Data) -> Page {
             p { "Most keys then go to another partition, so a group may read a key's new records before its old ones." }
         },
         lacks: lacks(data.head.rights.allows(Operation::Alter), "Alter on the topic"),
-        form: form::post(place.here(), fields, Submit::Danger("Add partitions")),
+        form: unless(data.head.obstacle("/grow"), form::post(place.here(), fields, Submit::Danger("Add partitions"))),
         command: "",
     };
     data.head.page(place, question.render(place)).still()
@@ -158,9 +159,8 @@ pub(super) async fn ask_empty(cx: &PageContext) -> Outcome {
 }
 
 pub(super) fn render_empty(place: &PageAddress, data: &Data) -> Page {
-    let consequence =
-        "All records are deleted for good. The topic keeps its partitions and settings, and offsets count on.";
-    render_loss(place, data, "Empty the topic", consequence)
+    let consequence = "All records are deleted permanently. The topic keeps its partitions and settings, and new records get the next offsets.";
+    render_loss(place, data, "/empty", "Empty the topic", consequence)
 }
 
 pub(super) async fn empty(cx: &PageContext) -> Outcome {
@@ -183,8 +183,8 @@ pub(super) async fn ask_delete(cx: &PageContext) -> Outcome {
 
 pub(super) fn render_delete(place: &PageAddress, data: &Data) -> Page {
     let consequence =
-        "The topic is deleted for good, with its records, its settings and the offsets that groups have in it.";
-    render_loss(place, data, "Delete the topic", consequence)
+        "The topic is deleted permanently, with its records, its settings and the offsets that groups have in it.";
+    render_loss(place, data, "/delete", "Delete the topic", consequence)
 }
 
 pub(super) async fn delete(cx: &PageContext) -> Outcome {
@@ -196,14 +196,14 @@ pub(super) async fn delete(cx: &PageContext) -> Outcome {
 }
 
 /// Returns the page of an action that deletes records.
-fn render_loss(place: &PageAddress, data: &Data, title: &str, consequence: &str) -> Page {
+fn render_loss(place: &PageAddress, data: &Data, path: &str, title: &str, consequence: &str) -> Page {
     let question = Question {
         title,
         consequence: html! {
             p { (consequence) }
             @if !data.readers.is_empty() {
                 p.warn {
-                    "It is read by "
+                    "These groups have offsets in it: "
                     @for (at, group) in data.readers.iter().take(READERS_SHOWN).enumerate() {
                         @if at > 0 { ", " }
                         a href=(place.group(group)) { (visible(group)) }
@@ -214,7 +214,10 @@ fn render_loss(place: &PageAddress, data: &Data, title: &str, consequence: &str)
             }
         },
         lacks: lacks(data.head.rights.allows(Operation::Delete), "Delete on the topic"),
-        form: form::post(place.here(), form::confirm(&data.head.name), Submit::Danger(title)),
+        form: unless(
+            data.head.obstacle(path),
+            form::post(place.here(), form::confirm(&data.head.name), Submit::Danger(title)),
+        ),
         command: &data.command,
     };
     data.head.page(place, question.render(place)).still()

@@ -3,6 +3,7 @@
 pub(super) mod change;
 mod list;
 mod page;
+mod replication;
 #[cfg(test)]
 mod samples;
 pub(super) mod welcome;
@@ -24,6 +25,8 @@ pub(super) const ROUTES: &[Route] = &[
     Route::action("/new-topic", "create topic", |cx| Box::pin(change::create(cx))),
     Route::page("/topics/{name}/grow", |cx| Box::pin(change::ask_grow(cx))),
     Route::action("/topics/{name}/grow", "add partitions", |cx| Box::pin(change::grow(cx))),
+    Route::page("/topics/{name}/replication", |cx| Box::pin(replication::ask(cx))),
+    Route::action("/topics/{name}/replication", "change replication factor", |cx| Box::pin(replication::change(cx))),
     Route::page("/topics/{name}/empty", |cx| Box::pin(change::ask_empty(cx))),
     Route::action("/topics/{name}/empty", "empty topic", |cx| Box::pin(change::empty(cx))),
     Route::page("/topics/{name}/delete", |cx| Box::pin(change::ask_delete(cx))),

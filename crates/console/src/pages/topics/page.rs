@@ -1,17 +1,17 @@
 //! One topic: its partitions, and the groups that read it.
 
 use super::list::State;
-use crate::cluster::View;
-use crate::cluster::facts::{GroupFacts, PartitionFacts, Position, Subject, TopicFacts, behind_ms, total};
+use crate::cluster::facts::{GroupFacts, PartitionFacts, Progress, Subject, TopicFacts};
 use crate::cluster::history::WRITTEN;
+use crate::cluster::{Total, View};
 use crate::pages::heads::TopicHead;
 use crate::pages::menus::TOPIC_TABS;
 use crate::pages::sections::cells::{self, known};
 use crate::pages::sections::past;
 use crate::parts::PageAddress;
 use crate::parts::form::shell;
-use crate::parts::number::{bytes, count, exact, rate};
-use crate::parts::picture::{Plot, plot, strip};
+use crate::parts::number::{bytes, count, exact};
+use crate::parts::picture::{Plot, Scale, plot};
 use crate::parts::table::{self, Column, Key, Row};
 use crate::parts::text::visible;
 use crate::visit::{Answer, Outcome, Page, PageContext, Problem};
@@ -24,20 +24,20 @@ const PARTITIONS: [Column; 9] = [
     Column::text("State").sorted("state"),
     Column::text("Leader").sorted("leader"),
     Column::text("Replicas").wide(),
-    Column::number("First offset").wide(),
+    Column::number("Start offset").wide(),
     Column::number("End offset").wide(),
     Column::number("Records").sorted("records"),
     Column::number("Size").sorted("size").wide(),
-    Column::number("Written").sorted("rate"),
+    Column::number("Produced").sorted("rate"),
 ];
 const READERS: [Column; 7] = [
     Column::text("Group").sorted("name"),
     Column::text("Kind").wide(),
     Column::text("State").wide(),
-    Column::text("Its slowest partition, oldest to newest").wide(),
-    Column::number("Behind").sorted("behind"),
-    Column::number("Records").sorted("records"),
-    Column::number("Read").sorted("rate").wide(),
+    Column::text("Position in its slowest partition").wide(),
+    Column::number("Time behind").sorted("behind"),
+    Column::number("Lag").sorted("records"),
+    Column::number("Consumed").sorted("rate").wide(),
 ];
 
 struct Loaded {
@@ -48,7 +48,7 @@ struct Loaded {
 
 struct PartitionRow<'a>(String, &'a TopicFacts, &'a PartitionFacts);
 
-struct ReaderRow<'a>(&'a GroupFacts, &'a [Position]);
+struct ReaderRow<'a>(&'a GroupFacts, Progress<'a>);
 
 pub(super) async fn show_first_tab(cx: &PageContext) -> Outcome {
     let notice = cx.place.query.get("notice").map(|id| format!("?notice={}", escape(id)));
@@ -79,21 +79,21 @@ async fn load(cx: &PageContext) -> Result<Loaded, Problem> {
     let topic = view.topic(&head.name).cloned();
     let topic =
         topic.ok_or_else(|| Problem::unavailable(format!("The console has no figures of {} yet.", head.name)))?;
-    Ok(Loaded { head: TopicHead::of(&topic, head.rights), view, topic })
+    Ok(Loaded { head: TopicHead::of(&view, &topic, head.rights), view, topic })
 }
 
 fn partitions(place: &PageAddress, loaded: &Loaded, points: &[f32], command: &str) -> Page {
     let Loaded { head, view, topic } = loaded;
     let rows = topic.partitions.iter().enumerate().map(|(number, it)| PartitionRow(number.to_string(), topic, it));
     let cut = table::cut(place, rows.collect(), "partition");
-    let scale = |records| rate(records).unit(" records/s");
+    let value = cells::per_second(topic.rate());
     let step_ms = past::window(place).step_ms;
     let body = html! {
         (cells::findings_about(place, view, &Subject::Topic(topic.name.clone())))
         (table::table(place, &PARTITIONS, "partition", html! { @for row in &cut.rows { (row.render(place)) } }))
         div.bar { (table::pager(place, &cut.range)) }
         (past::heading(place, "Over time"))
-        div.plots { (plot(&Plot { title: "Written", value: scale(topic.rate()), points, step_ms, scale })) }
+        div.plots { (plot(&Plot { title: "Records produced", value, points, step_ms, now: view.at, scale: Scale::RecordsPerSecond })) }
         (shell(command))
     };
     head.page(place, body)
@@ -118,16 +118,16 @@ impl PartitionRow<'_> {
             tr {
                 td.name { (number) }
                 td { (State::of(topic, partition).render()) }
-                td { @if let Some(id) = partition.leader { a href=(place.broker(id)) { small { "Broker " } (id) } } }
-                td.wide { @for (index, id) in partition.replicas.iter().enumerate() {
+                td { @if let Some(id) = partition.leader { a href=(place.broker(id)) { small { "Broker " } (id) } } @else { small { "none" } } }
+                td.wide { small { @if partition.replicas.len() == 1 { "Broker " } @else { "Brokers " } } @for (index, id) in partition.replicas.iter().enumerate() {
                     @if index > 0 { small { ", " } }
                     @if partition.isr.contains(id) { (id) } @else { span.warn { (id) " (not in sync)" } }
                 } }
                 td.n.wide { (known(log.map(|log| log.start), exact)) }
                 td.n.wide { (known(log.map(|log| log.end), exact)) }
-                td.n { (known(log.map(|log| log.end - log.start), count)) }
+                td.n { (cells::total(Total::from(partition.offsets()).sparse_if(topic.is_sparse()), count)) }
                 td.n.wide { (known(partition.bytes, bytes)) }
-                td.n.quiet[partition.rate == 0.0] { (rate(partition.rate.into()).per_second()) }
+                td.n.quiet[partition.rate == Some(0.0)] { (cells::per_second(partition.rate.map(f64::from).into())) }
             }
         }
     }
@@ -143,36 +143,30 @@ impl Row for PartitionRow<'_> {
         Key::Number(match sort {
             "state" => State::of(topic, partition) as i64,
             "leader" => partition.leader.map_or(-1, |id| id.0.into()),
-            "records" => partition.log.map_or(-1, |log| log.end - log.start),
+            "records" => partition.offsets().unwrap_or(-1),
             "size" => partition.bytes.unwrap_or(-1),
-            "rate" => (partition.rate * 1000.0) as i64,
+            "rate" => cells::rate_key(partition.rate.map(f64::from).into()),
             _ => number.parse().unwrap_or(0),
         })
     }
 }
 
 impl ReaderRow<'_> {
-    fn lag(&self) -> Option<i64> {
-        total(&mut self.1.iter().map(|position| position.lag))
-    }
-
-    fn rate(&self) -> f64 {
-        self.1.iter().filter_map(|position| position.rate).map(f64::from).sum()
-    }
-
     fn render(&self, place: &PageAddress, view: &View) -> Markup {
-        let ReaderRow(group, positions) = *self;
-        let (tone, slowest) = (cells::tone(view, positions), positions.iter().max_by_key(|it| (it.behind_ms, it.lag)));
-        let slowest = slowest.and_then(|it| Some((view.partition(&it.topic, it.partition)?.log?, it.next)));
+        let ReaderRow(group, progress) = *self;
+        let tone = cells::tone(view, progress.positions);
+        // A partition whose lag is unknown, or that has no offset, may be the slowest one.
+        let slowest = progress.positions.iter().max_by_key(|it| (it.lag.is_none(), it.behind_ms, it.lag));
+        let slowest = slowest.filter(|it| it.lag != Some(0) || progress.lag().exact().is_some());
         html! {
             tr {
                 td.name { a href=(place.group(&group.name)) { (visible(&group.name)) } }
                 td.wide { (visible(group.kind_name())) }
                 td.wide.quiet[group.state == "stable"] { (visible(&group.state)) }
-                td.fill.wide { @if let Some((log, next)) = slowest { (strip(log.start, log.end, Some(next), tone)) } }
-                (cells::behind(behind_ms(positions), tone))
-                (cells::lag(self.lag()))
-                td.n.wide { (rate(self.rate()).per_second()) }
+                td.fill.wide { (cells::strip(view, slowest, tone)) }
+                (cells::behind(progress.behind_ms(), tone))
+                (cells::lag(progress.lag()))
+                td.n.wide { (cells::per_second(progress.rate())) }
             }
         }
     }
@@ -185,9 +179,9 @@ impl Row for ReaderRow<'_> {
 
     fn key(&self, sort: &str) -> Key<'_> {
         match sort {
-            "behind" => Key::Number(behind_ms(self.1).unwrap_or(-1)),
-            "records" => Key::Number(self.lag().unwrap_or(-1)),
-            "rate" => Key::Number((self.rate() * 1000.0) as i64),
+            "behind" => Key::Number(self.1.behind_ms().bound().unwrap_or(-1)),
+            "records" => Key::Number(self.1.lag().bound().unwrap_or(-1)),
+            "rate" => Key::Number(cells::rate_key(self.1.rate())),
             _ => Key::Text(&self.0.name),
         }
     }
@@ -197,7 +191,7 @@ impl Row for ReaderRow<'_> {
 fn sample() -> Loaded {
     let view = crate::cluster::sample::view();
     let topic = view.topic("orders").unwrap().clone();
-    Loaded { head: TopicHead::of(&topic, crate::visit::Rights::ALL), view, topic }
+    Loaded { head: TopicHead::of(&view, &topic, crate::visit::Rights::ALL), view, topic }
 }
 
 #[cfg(test)]

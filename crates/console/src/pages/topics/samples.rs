@@ -1,6 +1,6 @@
 //! These pages with fixed data.
 
-use super::{change, list, page, welcome};
+use super::{change, list, page, replication, welcome};
 use crate::cluster::sample::view;
 use crate::pages::gallery::Sample;
 use crate::pages::heads::TopicHead;
@@ -17,8 +17,9 @@ pub(in crate::pages) const SAMPLES: &[Sample] = &[
     Sample { name: "topics", url: "/topics", render: |place| list::render(place, &view(), Rights::ALL) },
     Sample { name: "topic-partitions", url: "/topics/orders/partitions", render: page::sample_partitions },
     Sample { name: "topic-groups", url: "/topics/orders/groups", render: page::sample_groups },
-    Sample { name: "topic-new", url: "/new-topic", render: change::render_new },
+    Sample { name: "topic-new", url: "/new-topic", render: |place| change::render_new(place, None) },
     Sample { name: "topic-grow", url: "/topics/orders/grow", render: |place| change::render_grow(place, &change::sample("")) },
+    Sample { name: "topic-replication", url: "/topics/orders/replication?factor=3", render: replication::sample },
     Sample { name: "topic-delete", url: "/topics/orders/delete", render: |place| change::render_delete(place, &change::sample(COMMAND)) },
     Sample { name: "topic-settings", url: "/topics/orders/settings", render: topic_settings },
     Sample { name: "topic-setting", url: "/topics/orders/settings?name=retention.ms", render: topic_settings },
@@ -69,6 +70,12 @@ fn topic_settings(place: &PageAddress) -> Page {
             "Size at which a new segment begins.",
         ),
     ];
-    let data = settings::Data { owner: settings::Owner::Topic, name: "orders".to_owned(), may_alter: true, settings };
+    let data = settings::Data {
+        owner: settings::Owner::Topic,
+        name: "orders".to_owned(),
+        may_alter: true,
+        obstacle: None,
+        settings,
+    };
     TopicHead::sample().page(place, settings::render(place, &data).unwrap()).still()
 }

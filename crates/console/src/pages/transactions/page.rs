@@ -1,6 +1,7 @@
 //! Open transactions by age, those that hang, and how each kind is aborted.
 
 use crate::pages::sections::action::{Command, Question, lacks};
+use crate::pages::sections::cells::known;
 use crate::parts::form::{self, Submit};
 use crate::parts::number::{counted, exact, span_ms};
 use crate::parts::table::{self, Column, Key, Row};
@@ -41,6 +42,8 @@ pub(super) struct Data {
     /// Whether the user may write markers.
     pub(super) may_abort_hanging: bool,
     pub(super) timeout_max: Duration,
+    /// Partitions without a leader, which could not be searched. Those of the transaction log hide their open transactions.
+    pub(super) offline: usize,
 }
 
 impl Row for &Open {
@@ -63,11 +66,20 @@ impl Row for &Open {
 
 pub(super) async fn show(cx: &PageContext) -> Outcome {
     let admin = cx.admin().await?;
+    let view = cx.view().await?;
+    if let Some(broker) = view.brokers.iter().find(|broker| !broker.is_down && broker.response_ms.is_none()) {
+        let text = format!(
+            "Broker {} does not respond, so the transactions that it coordinates are unknown. Check its process.",
+            broker.id
+        );
+        return Err(Problem::unavailable(text));
+    }
+    let offline = view.topics.iter().flat_map(|topic| &topic.partitions).filter(|it| it.leader.is_none()).count();
     let (open, listed) = open(&admin).await?;
     let timeout_max = timeout_max(&admin).await;
     let hanging = hanging(&admin, held_back(&admin).await?, timeout_max).await?;
     let may_abort_hanging = may_write_markers(cx).await?;
-    Ok(render(&cx.place, &Data { open, listed, hanging, may_abort_hanging, timeout_max }).into())
+    Ok(render(&cx.place, &Data { open, listed, hanging, may_abort_hanging, timeout_max, offline }).into())
 }
 
 async fn may_write_markers(cx: &PageContext) -> Result<bool, Problem> {
@@ -139,17 +151,20 @@ pub(super) fn render(place: &PageAddress, data: &Data) -> Page {
     let timeout = span_ms(i64::try_from(data.timeout_max.as_millis()).unwrap_or(i64::MAX));
     let body = html! {
         h1 { "Transactions " small { (data.listed) " open, " (data.hanging.len()) " hanging" } }
-        p { "Readers with read_committed wait in each partition for its oldest open transaction." }
+        p { "Consumers with read_committed wait in each partition for its oldest open transaction." }
+        @if data.offline > 0 {
+            p.warn { "Transactions may be missing here, because " (counted(data.offline, "partition")) " without a leader could not be checked." }
+        }
         @if !data.hanging.is_empty() {
             h2.bad { "Hanging " small { "no coordinator will end them" } }
             (hanging_table(place, data))
         }
         h2 { "Open " small { "the coordinator aborts each after its timeout" } }
-        @if data.open.is_empty() { p.empty { "No transaction is open." } } @else { (open_table(place, data)) }
+        @if data.open.is_empty() { p.empty { "The coordinators list no open transaction." } } @else { (open_table(place, data)) }
         @if data.listed > DESCRIBED_MAX { p.quiet { "The table has " (data.open.len()) " of them." } }
         p.empty {
             "A transaction counts as hanging after " (timeout) " without a record, if no coordinator knows it. "
-            a.link href=(place.with(&[])) { "Look again" }
+            a.link href=(place.with(&[])) { "Reload" }
         }
     };
     Page::new("Transactions", body).still()
@@ -161,17 +176,17 @@ fn open_table(place: &PageAddress, data: &Data) -> Markup {
         Column::text("Transactional id").sorted("name"),
         Column::number("Open for").sorted("age"),
         Column::number("Timeout").wide(),
-        Column::number("Producer").wide(),
+        Column::number("Producer id").wide(),
         Column::text("State").wide(),
         Column::text("Partitions"),
     ];
     let rows = html! {
         @for Open { id, found } in &cut.rows {
-            @let age = found.started_ms.map_or(0, |start| place.now.0.saturating_sub(start).max(0));
+            @let age = age_ms(place, found);
             @let timeout = i64::try_from(found.timeout.as_millis()).unwrap_or(i64::MAX);
             tr {
                 td.name { a.link href=(place.link(&format!("/transactions/{}", segment(id)))) { (visible(id)) } }
-                td.n.warn[age > timeout / 2] { (span_ms(age)) }
+                td.n.warn[age > Some(timeout / 2)] { (known(age, span_ms)) }
                 td.n.wide { (span_ms(timeout)) }
                 td.n.wide { (found.producer.0) i { " epoch " (found.producer_epoch) } }
                 td.wide { (visible(&found.state)) }
@@ -180,6 +195,10 @@ fn open_table(place: &PageAddress, data: &Data) -> Markup {
         }
     };
     html! { (table::bar(place, &cut.range, "Find an id or a topic", html! {})) (table::table(place, &columns, SORT, rows)) }
+}
+
+fn age_ms(place: &PageAddress, found: &TransactionDescription) -> Option<i64> {
+    found.started_ms.map(|start| place.now.0.saturating_sub(start).max(0))
 }
 
 fn partitions(place: &PageAddress, found: &TransactionDescription, shown: usize) -> Markup {
@@ -195,9 +214,9 @@ fn partitions(place: &PageAddress, found: &TransactionDescription, shown: usize)
 fn hanging_table(place: &PageAddress, data: &Data) -> Markup {
     let columns = [
         Column::text("Partition"),
-        Column::number("Silent for"),
-        Column::number("Readers wait at offset"),
-        Column::number("Producer").wide(),
+        Column::number("Last record"),
+        Column::number("Consumers wait at offset"),
+        Column::number("Producer id").wide(),
         Column::text("Action"),
     ];
     let rows = html! {
@@ -206,7 +225,7 @@ fn hanging_table(place: &PageAddress, data: &Data) -> Markup {
             @let path = format!("/transactions/{}/{}/{start}", segment(&partition.topic), partition.partition);
             tr {
                 td.name { a href=(place.topic(&partition.topic)) { (visible(&partition.to_string())) } }
-                td.n.bad { (span_ms(place.now.0.saturating_sub(producer.last_timestamp_ms))) }
+                td.n.bad { (span_ms(place.now.0.saturating_sub(producer.last_timestamp_ms))) i { " ago" } }
                 td.n { (exact(start)) }
                 td.n.wide { (producer.producer.0) i { " epoch " (producer.producer_epoch) } }
                 td { @if place.may_change && data.may_abort_hanging { a.button href=(place.link(&path)) { "Abort…" } } }
@@ -231,7 +250,7 @@ pub(super) fn render_terminate(place: &PageAddress, Open { id, found }: &Open, c
     let fields = html! { (form::hidden("started", &started(found))) (form::confirm(id)) };
     let question = Question {
         title: "Abort the transaction",
-        consequence: html! { p { "Its records are never delivered to readers with read_committed. Its producer is fenced, and must start again." } },
+        consequence: html! { p { "Its records are never delivered to consumers with read_committed. Its producer is fenced, and must start again." } },
         lacks: None,
         form: form::post(place.here(), fields, Submit::Danger("Abort the transaction")),
         command,
@@ -240,9 +259,9 @@ pub(super) fn render_terminate(place: &PageAddress, Open { id, found }: &Open, c
         h1 { (visible(id)) " " small { "transactional id" } }
         dl.facts {
             dt { "State" } dd { (visible(&found.state)) }
-            dt { "Producer" } dd { (found.producer.0) i { " epoch " (found.producer_epoch) } }
+            dt { "Producer id" } dd { (found.producer.0) i { " epoch " (found.producer_epoch) } }
             @if OPEN.contains(&found.state.as_str()) {
-                dt { "Open for" } dd { (span_ms(found.started_ms.map_or(0, |start| place.now.0.saturating_sub(start).max(0)))) }
+                dt { "Open for" } dd { (known(age_ms(place, found), span_ms)) }
                 dt { "Partitions" } dd { (partitions(place, found, usize::MAX)) }
             }
         }
@@ -290,7 +309,7 @@ pub(super) async fn ask_abort(cx: &PageContext) -> Outcome {
     let question = Question {
         title: &format!("Abort the transaction of producer {} in {name}", hanging.producer),
         consequence: html! {
-            p { "The leader writes an abort marker. Readers with read_committed skip the records of the transaction, and go on." }
+            p { "The leader writes an abort marker. Consumers with read_committed skip the records of the transaction, and go on." }
         },
         lacks: lacks(may_write_markers(cx).await?, "Alter on the cluster"),
         form: form::post(place.here(), form::confirm(&name), Submit::Danger("Abort the transaction")),

@@ -39,7 +39,7 @@ fn all_transactions(place: &PageAddress) -> Page {
     let (open, hanging) =
         (vec![open(place, 1, 48_000), open(place, 2, 300)], vec![(TopicPartition::new("orders", 7), producer)]);
     let timeout_max = Duration::from_secs(900);
-    page::render(place, &page::Data { open, listed: 2, hanging, may_abort_hanging: true, timeout_max })
+    page::render(place, &page::Data { open, listed: 2, hanging, may_abort_hanging: true, timeout_max, offline: 0 })
 }
 
 fn one_transaction(place: &PageAddress) -> Page {

@@ -75,7 +75,7 @@ async fn pages_have_no_secret_and_no_markup_of_the_worker() {
         (site.get("/connectors").await, site.get(PAGE).await, site.get(&format!("{PAGE}/config")).await);
     shows(&list, 200, "<img>/a running 1 of 1 failed");
     shows(&page, 200, "Task 0 has failed login [hidden]/[hidden] </pre><img> refused");
-    shows(&site.until("/", "The connector <img>/a has failed").await, 200, "It has lost 1 of 1 task.");
+    shows(&site.until("/", "The connector <img>/a has failed").await, 200, "Its task is in the state FAILED.");
     let refused = submit(&site, &form, &format!("{PAGE}/config"), &[("set.size", "big"), ("set.pin", "hunter3")]).await;
     shows(&refused, 400, "<img> big with \"[hidden]\"");
     shows(&refused, 400, "Type this secret again");
@@ -117,7 +117,7 @@ async fn each_action_is_one_request_and_takes_the_right_write() {
     }
     let acl = Acl::allow(USER).to(Operation::Read).on(ResourceKind::Topic, "connect-configs");
     site.client.admin().create(acl).await.unwrap();
-    site.until("/new-connector", "takes the right Write").await;
+    site.until("/new-connector", "the right Write").await;
     assert!(!site.get(PAGE).await.text.contains("method=\"post\""));
     assert_eq!(site.post(&format!("{PAGE}/pause"), &[]).await.status, 403);
     let requests: Vec<String> = worker.0.lock().iter().map(|(line, _)| line.replace(PAGE, "…")).collect();

@@ -39,8 +39,14 @@ async fn group_with_a_member_changes_only_after_its_removal() {
     // A static member stays in its group.
     consumer.close().await.unwrap();
     let preview = site.until("/groups/billing/offsets?to=oldest&topic=orders", "has 1 member").await;
-    shows(&submit(&site, &preview, "/groups/billing/offsets", &[("confirm", "billing")]).await, 400, "has members");
-    shows(&site.post("/groups/billing/delete", &[("confirm", "billing")]).await, 400, "NON_EMPTY_GROUP");
+    assert!(!preview.text.contains("method=\"post\"") && !preview.words().contains("Delete…"));
+    let earlier = [("to", "oldest"), ("offsets", "orders:0:0"), ("confirm", "billing")];
+    shows(&site.post("/groups/billing/offsets", &earlier).await, 400, "has members");
+    shows(
+        &site.post("/groups/billing/delete", &[("confirm", "billing")]).await,
+        400,
+        "Stop its consumers first. (NON_EMPTY_GROUP)",
+    );
     let member = site.client.admin().describe(Group::named("billing")).await.unwrap().members.remove(0);
     let removed = site.post("/groups/billing/members", &[("member", &member.id), ("confirm", "billing")]).await;
     assert!(removed.words().contains("--group billing --remove-member one"));
@@ -71,4 +77,23 @@ async fn dead_letter_goes_back_once_and_the_start_moves() {
     submit(&site, &preview, "/groups/workers/offsets", &[("confirm", "workers")]).await;
     // The record, its copy, and the marker of the copy's transaction.
     assert_eq!(admin.describe(ShareOffsets::of("workers")).await.unwrap().pop_first().unwrap().1.start, Some(3));
+}
+
+#[tokio::test]
+async fn offsets_of_one_topic_are_deleted_and_the_others_stay() {
+    let (site, path) = (Site::start().await, "/groups/billing/delete-offsets");
+    for (topic, offset) in [("old", 1), ("orders", 2)] {
+        filled(&site, topic, 2).await;
+        commit(&site, "billing", topic, offset).await;
+        site.client.admin().alter(ShareOffsets::of("workers").topic(topic, At::Earliest)).await.unwrap();
+    }
+    shows(&site.get(path).await, 200, "Topic old orders");
+    shows(&site.post(path, &[("topic", "old")]).await, 400, "Type billing to confirm");
+    shows(&site.post(path, &[("topic", "none"), ("confirm", "billing")]).await, 400, "no offsets in the topic none");
+    let deleted = site.post(path, &[("topic", "old"), ("confirm", "billing")]).await;
+    shows(&deleted, 200, "--delete-offsets --group billing --topic old");
+    assert_eq!(committed(&site, "billing").await, [2]);
+    site.post("/groups/workers/delete-offsets", &[("topic", "old"), ("confirm", "workers")]).await;
+    let starts = site.client.admin().describe(ShareOffsets::of("workers")).await.unwrap();
+    assert_eq!(starts.keys().map(|place| place.topic.as_str()).collect::<Vec<_>>(), ["orders"]);
 }

@@ -55,11 +55,11 @@ async fn rights_on_the_topic_of_schemas_decide() {
         site.client.admin().create(Acl::allow(USER).to(operation).on(ResourceKind::Topic, "_schemas")).await.unwrap();
     };
     grant(Operation::Describe).await;
-    assert_eq!(site.until("/schemas", "takes the right Read").await.status, 403);
+    assert_eq!(site.until("/schemas", "the right Read").await.status, 403);
     grant(Operation::Read).await;
     assert!(!site.until("/schemas", "0 subjects").await.text.contains("/new-schema"));
     let fields = [("subject", "a"), ("format", "AVRO"), ("schema", "\"int\"")];
-    shows(&site.post("/new-schema/register", &fields).await, 403, "takes the right Write");
+    shows(&site.post("/new-schema/register", &fields).await, 403, "the right Write");
 }
 
 #[tokio::test]

@@ -59,11 +59,13 @@ async fn streams_group_shows_its_topology_and_is_reset_after_it_has_stopped() {
         ..Default::default()
     };
     heartbeat(&site, join).await;
-    let page = site.until("/streams/shop", "orders 1 behind").await;
+    let page = site.until("/streams/shop", "orders lag 1").await;
     ["Sub-topology 0", "sums store", "Topic Size shop-old-changelog"].iter().for_each(|part| shows(&page, 200, part));
     let form = site.get("/streams/shop/reset").await;
-    shows(&submit(&site, &form, "/streams/shop/reset", &[("confirm", "shop")]).await, 400, "shop is running");
+    assert!(form.words().contains("The application is running.") && !form.text.contains("method=\"post\""));
+    shows(&site.post("/streams/shop/reset", &[("confirm", "shop")]).await, 400, "shop is running");
     heartbeat(&site, StreamsGroupHeartbeatRequest { member_epoch: -1, ..Default::default() }).await;
+    let form = site.get("/streams/shop/reset").await;
     shows(&submit(&site, &form, "/streams/shop/reset", &[("confirm", "shop")]).await, 200, "shop is reset");
     assert_eq!(committed(&site, "shop").await, [0]);
     assert_eq!(topics(&site).await, ["orders", "shop-old-changelog"]);

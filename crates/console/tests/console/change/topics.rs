@@ -64,7 +64,7 @@ async fn settings_of_topics_groups_and_brokers_are_changed_and_reset() {
     }
     let shorter = site.post("/topics/orders/settings", &[("name", "retention.ms"), ("value", "1")]).await;
     shows(&shorter, 400, "Type orders to confirm");
-    shows(&site.get(&format!("/brokers/{id}/settings?name=log.dirs")).await, 200, "needs a restart");
+    shows(&site.get(&format!("/brokers/{id}/settings?name=log.dirs")).await, 200, "after a restart");
 }
 
 #[tokio::test]
@@ -83,7 +83,7 @@ async fn form_follows_the_rights_and_the_broker_has_the_last_word() {
     let site = Site::with(&AUTHORIZER, &[]).await;
     filled(&site, "orders", 0).await;
     site.client.admin().create(Acl::allow(USER).to(Operation::Read).on(ResourceKind::Topic, "orders")).await.unwrap();
-    let page = site.until("/topics/orders/delete", "takes the right Delete on the topic").await;
+    let page = site.until("/topics/orders/delete", "requires the right Delete on the topic").await;
     assert!(!page.text.contains("method=\"post\"") && !page.words().contains("Delete…"));
     shows(&site.post("/topics/orders/empty", &[("confirm", "orders")]).await, 403, "TOPIC_AUTHORIZATION_FAILED");
 }
@@ -99,6 +99,20 @@ async fn replicas_move_only_to_brokers_that_exist() {
     shows(&moved("one").await, 400, "needs ids of brokers");
     shows(&moved(&id).await, 200, "The move of 1 partition of orders has begun.");
     shows(&site.post("/replicas/cancel", &[("topic", "orders"), ("partition", "0")]).await, 400, "not moving");
-    shows(&site.post("/leaders", &[]).await, 200, "The lead has changed in 0 partitions.");
+    shows(&site.post("/leaders", &[]).await, 200, "The leader has changed in 0 partitions.");
     assert!(site.post("/leaders/unclean", &[("partition", "orders-0")]).await.words().contains("ELECTION_NOT_NEEDED"));
+}
+
+#[tokio::test]
+async fn replication_factor_beyond_the_brokers_is_not_offered() {
+    let (site, path) = (Site::start().await, "/topics/orders/replication");
+    filled(&site, "orders", 0).await;
+    for (factor, part) in
+        [("2", "orders-0 cannot have 2 replicas"), ("1", "has 1 replica already"), ("0", "whole number")]
+    {
+        let page = site.get(&format!("{path}?factor={factor}")).await;
+        shows(&page, 200, part);
+        assert!(!page.text.contains("method=\"post\""));
+    }
+    shows(&site.post(path, &[("factor", "2"), ("confirm", "orders")]).await, 400, "Nothing was changed");
 }

@@ -92,7 +92,7 @@ async fn password_of_a_token_is_shown_once() {
     let created = alice.post("/access/new-token", &[("hours", "1")]).await.words();
     let [id, password] = [1, 3].map(|at| created.split('"').nth(at).unwrap());
     let list = alice.post("/access/renew-token", &[("id", id)]).await;
-    shows(&list, &["The token holds until", id]);
+    shows(&list, &["The token expires in", id]);
     assert!(password.len() == 88 && !list.text.contains(password));
     shows(
         &click_through(&mut alice, &list, "end-token").await,

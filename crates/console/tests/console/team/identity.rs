@@ -76,3 +76,19 @@ async fn console_without_the_form_takes_no_password() {
     let got = Browser::at(console.url()).log_in("admin", PASSWORD).await;
     assert!(got.status == 401 && got.words().contains("Log in with 127.0.0.1") && !got.text.contains("<form"));
 }
+
+#[tokio::test]
+async fn login_behind_a_proxy_stays_below_the_base_path() {
+    let (world, provider) = (World::start().await, Provider::start().await);
+    let console = world.console(&[settings(&provider), vec![("base.path", "/kafka")]].concat()).await;
+    let mut browser = Browser::at(console.url());
+    browser.headers.push(("x-forwarded-proto", "https".to_owned()));
+    assert_eq!(browser.get_once("/groups").await.header("location"), "/kafka/login?next=%2Fkafka%2Fgroups");
+    let left = browser.get_once("/kafka/login/provider?next=%2Fkafka%2Fgroups").await;
+    let back = provider.approve(left.header("location"), json!({"sub": "alice"}));
+    assert!(back.starts_with("/kafka/login/done?"), "{back}");
+    let entered = browser.get_once(&back).await;
+    let cookie = entered.header("set-cookie");
+    assert!(cookie.starts_with("__Secure-ottla-session") && cookie.contains("; Path=/kafka;"), "{cookie}");
+    assert_eq!((entered.header("location"), browser.is_logged_in().await), ("/kafka/groups", true));
+}

@@ -1,0 +1,54 @@
+
+// A plot shows the value under the pointer or the finger. With the focus, the arrow keys move from point to point.
+{
+  /** For each plot that shows a value, the index of its point. */
+  const chosen = new Map()
+  const values = frame => frame.dataset.values.split("|")
+
+  function show(frame, index) {
+    const all = values(frame), at = Math.max(0, Math.min(all.length - 1, index)), share = at / (all.length - 1)
+    const { now, step } = frame.dataset, back = all.length - 1 - at
+    const time = document.createElement("span"), value = document.createElement("b"), text = document.createElement("span")
+    // A point stands for one step of time, and is named after its start.
+    Object.assign(time.dataset, { ms: (Math.floor(now / step) - back) * step, format: step < 60000 ? "%H:%M:%S" : "%-d %b %H:%M" })
+    value.textContent = all[at] || "unknown"
+    text.append(time, " ", value)
+    dispatchEvent(new CustomEvent("ottla:markup", { detail: text }))
+    const output = frame.querySelector("output"), cursor = frame.querySelector(".cursor")
+    if (output.textContent != text.textContent) output.replaceChildren(text)
+    output.style.left = cursor.style.left = `${share * 100}%`
+    output.style.translate = `${-share * 100}%`
+    cursor.hidden = false
+    chosen.set(frame, at)
+  }
+
+  function hide(frame) {
+    frame.querySelector("output").replaceChildren()
+    frame.querySelector(".cursor").hidden = true
+    chosen.delete(frame)
+  }
+
+  const on = (name, handle) => document.addEventListener(name, event => {
+    const frame = event.target.closest?.(".frame")
+    if (frame) handle(frame, event)
+  }, true)
+
+  function point(frame, { clientX }) {
+    const { left, width } = frame.getBoundingClientRect()
+    show(frame, Math.round((clientX - left) / width * (values(frame).length - 1)))
+  }
+
+  on("pointerdown", point)
+  on("pointermove", point)
+  // A finger leaves when it is lifted, and its value stays until the plot loses the focus.
+  on("pointerleave", (frame, { target, pointerType }) => target == frame && pointerType != "touch" && hide(frame))
+  on("focus", frame => show(frame, chosen.get(frame) ?? Infinity))
+  on("blur", hide)
+  on("keydown", (frame, event) => {
+    const by = { ArrowLeft: -1, ArrowRight: 1, Home: -Infinity, End: Infinity }[event.key]
+    if (!by) return
+    event.preventDefault()
+    show(frame, (chosen.get(frame) ?? values(frame).length - 1) + by)
+  })
+  addEventListener("ottla:refreshed", () => chosen.forEach((at, frame) => frame.isConnected ? show(frame, at) : chosen.delete(frame)))
+}

@@ -1,0 +1,86 @@
+//! Why an action cannot work now. Its button is then left out, and its page has the reason in place of the form.
+
+use crate::cluster::facts::{Facts, GroupFacts, GroupKind, TopicFacts};
+use crate::parts::number::counted;
+use maud::{Markup, html};
+
+/// Brokers refuse the records of clients in these topics.
+const BROKERS_OWN: [&str; 3] = ["__consumer_offsets", "__share_group_state", "__transaction_state"];
+
+/// Renders `form` unless there is an obstacle.
+pub(crate) fn unless(obstacle: Option<&str>, form: Markup) -> Markup {
+    obstacle.map_or(form, |obstacle| html! { p.warn { (obstacle) } })
+}
+
+/// Returns the obstacle to any change of the metadata.
+pub(crate) fn of_metadata(facts: &Facts) -> Option<String> {
+    let text = "This is not possible now, because no active controller responds. Start the controllers that are down.";
+    facts.quorum_fault.as_ref().map(|_| text.to_owned())
+}
+
+/// Returns the obstacle to the action at `path` below a topic.
+pub(crate) fn of_topic(facts: &Facts, topic: &TopicFacts, path: &str) -> Option<String> {
+    let offline = topic.partitions.iter().filter(|it| !it.leader.is_some_and(|id| facts.responds(id))).count();
+    let leaderless = || {
+        let partitions = counted(offline, "partition");
+        format!(
+            "This is not possible now, because no leader responds in {partitions}. Start the brokers that are down."
+        )
+    };
+    match path {
+        "/write" if BROKERS_OWN.contains(&&*topic.name) => Some("Only brokers write to this topic.".to_owned()),
+        "/write" => (offline == topic.partitions.len()).then(leaderless),
+        "/empty" if topic.settings.is_some_and(|settings| !settings.deletes) => {
+            Some("Brokers delete records only from a topic whose cleanup.policy includes delete.".to_owned())
+        }
+        "/empty" => (offline > 0).then(leaderless),
+        "/replication" => of_metadata(facts).or_else(|| (offline > 0).then(leaderless)),
+        _ => of_metadata(facts),
+    }
+}
+
+/// Returns whether the button for the action at `path` below a group leads to something that can work.
+pub(crate) fn is_open_to(group: &GroupFacts, path: &str) -> bool {
+    let may_be_empty = group.members.is_none_or(|members| members == 0);
+    let is_consumers = matches!(group.kind, GroupKind::Classic | GroupKind::Consumer);
+    match path {
+        "/members" => group.members != Some(0),
+        "/delete" => may_be_empty,
+        "/delete-offsets" => group.positions.iter().any(|position| may_be_empty || is_consumers && position.is_left),
+        // The preview of a move is of use while the group still runs. Connect's workers and others have no offsets.
+        _ => group.kind != GroupKind::Classic || group.kind_name() == "classic",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{is_open_to, of_topic};
+    use crate::cluster::sample::facts;
+
+    #[test]
+    fn topic_offers_only_what_its_leaders_and_the_controller_can_do() {
+        let offered = |text: &str| {
+            let facts = facts(&format!("broker 1\nbroker 2 silent\n{text}"));
+            let paths = ["/write", "/grow", "/replication", "/empty", "/delete"].into_iter();
+            paths.filter(|path| of_topic(&facts, &facts.topics[0], path).is_none()).collect::<String>()
+        };
+        assert_eq!(offered("topic t\npartition"), "/write/grow/replication/empty/delete");
+        assert_eq!(offered("topic t compacted\npartition"), "/write/grow/replication/delete");
+        assert_eq!(offered("topic t\npartition\npartition replicas=2"), "/write/grow/delete");
+        assert_eq!(offered("topic t\npartition leaderless"), "/grow/delete");
+        assert_eq!(offered("controllers silent\ntopic t\npartition"), "/write/empty");
+    }
+
+    #[test]
+    fn group_offers_only_what_its_members_allow() {
+        let offered = |text: &str| {
+            let facts = facts(&format!("topic t\npartition\n{text}"));
+            let paths = ["/offsets", "/delete-offsets", "/members", "/delete"].into_iter();
+            paths.filter(|path| is_open_to(&facts.groups[0], path)).collect::<String>()
+        };
+        assert_eq!(offered("group g\nat t 0 next=0"), "/offsets/delete-offsets/delete");
+        assert_eq!(offered("group g members=1\nat t 0 next=0"), "/offsets/members");
+        assert_eq!(offered("group g members=1\nat t 0 next=0 left"), "/offsets/delete-offsets/members");
+        assert_eq!(offered("group g members=1 protocol=connect"), "/members");
+    }
+}
