@@ -53,7 +53,7 @@ def _shown_flags(command: list[str]) -> Iterator[str]:
     text = cache.output([ottla_binary(), *command, "--help"])
     for flags in re.findall(r"^ {2,6}((?:-\w, )?--?[\w.-]+)", text, re.M):
         yield from (" ".join(["ottla", *command, flag]) for flag in flags.split(", "))
-    commands = text.partition("Commands:\n")[2].partition("\n\n")[0]
+    commands = "".join(re.findall(r"^Commands.*:\n((?:.+\n)+)", text, re.M))
     for name in re.findall(r"^  (?!help )(\S+)", commands, re.M):
         yield from _shown_flags([*command, name])
 

@@ -2,6 +2,7 @@
 
 mod classes;
 mod dashes;
+mod help;
 pub(crate) mod shell;
 
 use crate::output;
@@ -131,7 +132,8 @@ pub(crate) enum Unparsed {
 /// Parses the arguments, the program's own name included.
 pub(crate) fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<Arguments, Unparsed> {
     let arguments = classes::as_script(arguments.into_iter().collect()).map_err(Unparsed::NoClass)?;
-    let (command, mut arguments) = (Arguments::command(), by_script_name(arguments)?);
+    let mut arguments = by_script_name(arguments)?;
+    let command = help::grouped(Arguments::command());
     dashes::double(&command, &mut arguments);
     let is_tool = arguments.get(1).is_some_and(|first| !first.as_encoded_bytes().starts_with(b"-"));
     let parsed = command.try_get_matches_from(arguments);

@@ -17,7 +17,8 @@ pub(super) fn page(root: &Path, program: &Path) -> Result<String, String> {
 }
 
 fn command_names(help: &str) -> impl Iterator<Item = &str> {
-    let listed = help.lines().skip_while(|line| *line != "Commands:").skip(1).take_while(|line| !line.is_empty());
+    let groups = help.split("\n\n").filter(|paragraph| paragraph.starts_with("Commands"));
+    let listed = groups.flat_map(|group| group.lines().skip(1));
     listed.filter_map(|line| line.split_whitespace().next()).filter(|name| *name != "help")
 }
 
@@ -53,8 +54,8 @@ mod tests {
 
     #[test]
     fn help_text_cannot_become_a_roff_request() {
-        let help = "Usage: x\n\nCommands:\n  start  Starts…\n  help   Prints\n\n.so \\file\n";
-        assert_eq!(command_names(help).collect::<Vec<_>>(), ["start"]);
+        let help = "Usage: x\n\nCommands to run:\n  start  Starts…\n\nCommands to end:\n  stop  Stops\n  help   Prints\n\n.so \\file\n";
+        assert_eq!(command_names(help).collect::<Vec<_>>(), ["start", "stop"]);
         let text = section("x", help);
         assert!(text.contains("\\&.so \\efile") && text.contains("\\fBstart\\fR\n\\&Starts\\[u2026]"), "{text}");
     }
