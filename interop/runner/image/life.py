@@ -36,7 +36,7 @@ WRONG = [
     (NODE | {"KAFKA_CREATE_TOPICS": "orders"}, "name:partitions:replicas"),
     (NODE | {"KAFKA_LOG_DIRS": "/usr/share"}, "not writable for user 1000"),
     (NODE | {"CLUSTER_ID": "two\nlines"}, "control character"),
-    ({"KAFKA_ZOOKEEPER_CONNECT": "zookeeper:2181"}, "uses no ZooKeeper"),
+    ({"KAFKA_ZOOKEEPER_CONNECT": "zookeeper:2181", "KAFKA_BROKER_ID": "2"}, "each would become a separate cluster"),
 ]
 
 
@@ -125,6 +125,27 @@ def _named_ports(image: Image, folder: pathlib.Path) -> None:
         assert container.wait() == 0, container.errors()
 
 
+def _written_for_zookeeper(image: Image, folder: pathlib.Path) -> None:
+    with engine(image, folder) as docker:
+        old = docker.volume("old")
+        files = {"1/meta.properties": "version=0\nbroker.id=1\n", "1/orders-0/00000000000000000000.log": "records"}
+        for name, text in files.items():
+            (old / name).parent.mkdir(parents=True, exist_ok=True)
+            (old / name).write_text(text)
+        debezium = {"ZOOKEEPER_CONNECT": "zookeeper:2181", "CREATE_TOPICS": "history:1:1"}
+        for mounts in ({"/kafka/data": old}, {"/kafka": old}, {DATA: old / "1"}):
+            _refused(docker, Spec(environment=debezium, mounts=mounts), "a broker that ran with ZooKeeper")
+        assert {str(path.relative_to(old)): path.read_text() for path in old.rglob("*") if path.is_file()} == files
+        spec = Spec(environment=debezium, mounts={"/kafka/data": docker.volume("empty")})
+        first = _started(docker, spec)
+        assert "WARN Ottla uses no ZooKeeper" in first.errors(), first.errors()
+        first.shell("echo hello | kafka-console-producer.sh --bootstrap-server kafka:9092 --topic history")
+        first.send(signal.SIGKILL)
+        first.wait()
+        read = _started(docker, spec).shell("kafka-get-offsets.sh --bootstrap-server kafka:9092 --topic history")
+        assert read == "history:0:1\n", read
+
+
 def _wrong_input(image: Image, folder: pathlib.Path) -> None:
     with engine(image, folder) as docker:
         for variables, words in WRONG:
@@ -138,5 +159,6 @@ CHECKS = [
     ("container: without a quorum it reports no start, and still stops at SIGTERM", _stop_without_quorum),
     ("container: it starts as any user of the group root, with service links and its HTTP ports taken", _in_a_foreign_pod),
     ("container: metrics, the schema registry and the console listen where variables name them", _named_ports),
+    ("container: one broker of ZooKeeper starts on an empty volume, and leaves ZooKeeper's data as it is", _written_for_zookeeper),
     ("container: wrong input ends with 1 and names what is wrong", _wrong_input),
 ]

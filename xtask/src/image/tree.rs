@@ -9,22 +9,24 @@ use std::process::Command;
 pub(super) const USER: u32 = 1000;
 
 /// Folders that belong to the user, with their content. The group root may write there too, so any user id can run the image.
-const WRITABLE: [&str; 9] = [
+const WRITABLE: [&str; 10] = [
     "bitnami/kafka",
     "etc/confluent",
     "etc/kafka",
     "home/appuser",
+    "kafka",
     "mnt/shared/config",
     "opt/bitnami/kafka",
     "opt/kafka",
     "usr/logs",
     "var/lib/kafka",
 ];
-const EMPTY: [&str; 15] = [
+const EMPTY: [&str; 16] = [
     "bitnami/kafka/config",
     "bitnami/kafka/data",
     "dev",
     "etc/kafka/secrets",
+    "kafka/data",
     "mnt/shared/config",
     "opt/bitnami/kafka/config",
     "opt/kafka/config",

@@ -4,6 +4,7 @@ use super::single::ONE_REPLICA;
 use super::sources::{BITNAMI_FILE, Sources};
 use super::variables::{Settings, items, pasted, set_default};
 use crate::failure::Failure;
+use ottla_host::java::SystemProperties;
 use ottla_metadata::settings::SecurityProtocol;
 use std::path::Path;
 
@@ -19,6 +20,7 @@ const ALIASES: &str = "ADVERTISED_LISTENERS AUTO_CREATE_TOPICS_ENABLE BROKER_ID 
 const RENAMED: [(&str, &str); 3] =
     [("LOGS_DIRS", "LOG_DIRS"), ("SEGMENT_BYTES", "LOG_SEGMENT_BYTES"), ("MAX_MESSAGE_BYTES", "MESSAGE_MAX_BYTES")];
 const CERTIFICATE_DIRS: [&str; 2] = ["/bitnami/kafka/config/certs", "/opt/bitnami/kafka/config/certs"];
+const PASSWORDS: [&str; 3] = ["KAFKA_CLIENT_PASSWORDS", "KAFKA_INTER_BROKER_PASSWORD", "KAFKA_CONTROLLER_PASSWORD"];
 const MECHANISMS: &str = "sasl.enabled.mechanisms";
 const DEFAULT_MECHANISMS: &str = "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512";
 
@@ -150,10 +152,30 @@ fn add_stores(sources: &Sources<'_>, settings: &mut Settings) -> Result<(), Fail
     Ok(())
 }
 
+/// Returns the JAAS file that `KAFKA_OPTS` names.
+fn jaas_file(sources: &Sources<'_>) -> Option<String> {
+    let options = SystemProperties::parse(sources.variables.get("KAFKA_OPTS")?);
+    let path = options.get("java.security.auth.login.config")?.trim_start_matches('=');
+    Some(path.trim_start_matches("file://").trim_start_matches("file:").to_owned())
+}
+
+/// Returns whether the variables take the place of a JAAS file. Bitnami's image writes the file from them unless it is mounted.
+fn replaces(sources: &Sources<'_>, file: &str) -> bool {
+    let is_set =
+        |name: &&str| [(*name).to_owned(), format!("{name}_FILE")].iter().any(|it| sources.variables.get(it).is_some());
+    !sources.files.exists(file.as_ref()) && PASSWORDS.iter().any(is_set)
+}
+
+/// Returns a warning if the variables take the place of a JAAS file, whose mount may have been forgotten.
+pub(super) fn jaas_warning(sources: &Sources<'_>) -> Option<String> {
+    let file = jaas_file(sources).filter(|file| replaces(sources, file))?;
+    Some(format!("{file} of KAFKA_OPTS does not exist, so the users are those of KAFKA_CLIENT_USERS and the like"))
+}
+
 /// Returns the listeners with SASL whose logins are neither in the settings nor in a JAAS file.
 fn logins(sources: &Sources<'_>, settings: &Settings) -> Result<Vec<Logins>, Failure> {
     let mut all = Vec::new();
-    if sources.variables.get("KAFKA_OPTS").is_some_and(|options| options.contains("java.security.auth.login.config")) {
+    if jaas_file(sources).is_some_and(|file| !replaces(sources, &file)) {
         return Ok(all);
     }
     let text = |name: &str, default: &'static str| settings.get(name).map_or(default, String::as_str);

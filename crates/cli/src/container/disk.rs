@@ -6,7 +6,7 @@ use crate::text;
 use rustix::fs::{Access, access};
 use std::io::Write;
 use std::os::unix::fs::OpenOptionsExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// The real file system.
 pub(super) struct Disk;
@@ -19,6 +19,12 @@ impl Files for Disk {
 
     fn is_writable(&self, path: &Path) -> bool {
         access(path, Access::WRITE_OK).is_ok()
+    }
+
+    fn list(&self, dir: &Path) -> Vec<PathBuf> {
+        let mut paths: Vec<_> = dir.read_dir().into_iter().flatten().flatten().map(|entry| entry.path()).collect();
+        paths.sort();
+        paths
     }
 
     fn read(&self, path: &Path) -> Result<String, Failure> {

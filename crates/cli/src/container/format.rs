@@ -1,7 +1,7 @@
 //! Formats the log directories at the first start of a container.
 
-use super::bitnami;
 use super::sources::{Image, Sources};
+use super::{bitnami, zookeeper};
 use crate::failure::{Failure, While};
 use crate::tools::storage;
 use crate::{configuration, output};
@@ -17,6 +17,7 @@ const DEFAULT_CLUSTER_ID: &str = "5L6g3nShT-eMCtK--X86sw";
 /// An empty directory beside a formatted one is left alone, because it may be a disk that is not mounted.
 pub(super) fn if_new(sources: &Sources<'_>, image: Image, file: &Path) -> Result<(), Failure> {
     let config = configuration::load(file, &[])?;
+    zookeeper::refuse_data(sources, &config)?;
     let wanted = cluster_id(sources, image)?;
     for dir in config.log_dirs.iter().chain([&config.metadata_log_dir]) {
         if sources.files.exists(dir.as_ref()) && !sources.files.is_writable(dir.as_ref()) {

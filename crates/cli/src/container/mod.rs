@@ -11,6 +11,7 @@ mod single;
 mod sources;
 mod topics;
 mod variables;
+mod zookeeper;
 
 use crate::failure::Failure;
 use crate::output;
@@ -100,7 +101,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
     let Some(server) = arguments.server() else { return Ok(()) };
     let (levels, warnings) = levels::directives(&variables);
     warn(&warnings);
-    let expects_zookeeper = single::expects_zookeeper(&variables);
+    let expects_zookeeper = zookeeper::is_expected(&variables);
     let announce: OnReady = Box::new(move |node, id| ready::announce(node, id, &topics, expects_zookeeper));
     server::from_file_with(&server, &levels, Some(announce))
 }

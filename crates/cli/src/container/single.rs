@@ -3,7 +3,9 @@
 //! Kafka 4 refuses such settings. They come from users of ZooKeeper, as most Testcontainers modules are by default, and
 //! from users of `confluentinc/confluent-local`, which has defaults.
 
-use super::variables::{Settings, Variables, items, set_default};
+use super::sources::Sources;
+use super::variables::{Settings, items, set_default};
+use super::zookeeper;
 use crate::failure::Failure;
 
 /// Settings that let one broker hold Kafka's own topics.
@@ -21,14 +23,11 @@ const VOTERS: &str = "controller.quorum.voters";
 /// The first port that is tried for the controller.
 const CONTROLLER_PORT: u16 = 9093;
 
-/// Returns whether the container was set up for a broker with ZooKeeper.
-pub(super) fn expects_zookeeper(variables: &Variables) -> bool {
-    ["KAFKA_ZOOKEEPER_CONNECT", "KAFKA_CFG_ZOOKEEPER_CONNECT"].iter().any(|name| variables.get(name).is_some())
-}
-
 /// Adds what the node lacks to be the only broker and controller. Returns a warning that says so.
-pub(super) fn complete(settings: &mut Settings) -> Result<String, Failure> {
-    refuse_clusters(settings)?;
+pub(super) fn complete(sources: &Sources<'_>, settings: &mut Settings) -> Result<String, Failure> {
+    refuse_quorum(settings)?;
+    let warning = zookeeper::check_alone(settings)?;
+    zookeeper::modernize(sources, settings);
     settings.insert("process.roles".to_owned(), "broker,controller".to_owned());
     let id = settings.get("node.id").or(settings.get("broker.id")).map_or("1", |id| id.trim()).to_owned();
     set_default(settings, "node.id", &id);
@@ -41,20 +40,14 @@ pub(super) fn complete(settings: &mut Settings) -> Result<String, Failure> {
     for name in ONE_REPLICA {
         set_default(settings, name, "1");
     }
-    Ok("process.roles is not set, so this node is a cluster of its own, with a controller and without ZooKeeper".into())
+    let plain =
+        "process.roles is not set, so this node is a cluster of its own, with a controller and without ZooKeeper";
+    Ok(warning.unwrap_or_else(|| plain.to_owned()))
 }
 
-/// Refuses settings that other brokers may share. Each of them would silently become a separate cluster.
-fn refuse_clusters(settings: &Settings) -> Result<(), Failure> {
+/// Refuses a quorum that other nodes may share. Each of them would silently become a separate cluster.
+fn refuse_quorum(settings: &Settings) -> Result<(), Failure> {
     let listed = |name: &str| items(settings.get(name).map_or("", String::as_str));
-    let is_local = |server: &str| matches!(server.split([':', '/']).next(), Some("localhost" | "127.0.0.1"));
-    if let Some(server) = listed("zookeeper.connect").find(|server| !is_local(server)) {
-        return Err(Failure::new(format!(
-            "zookeeper.connect names {server}, but Ottla uses no ZooKeeper. If this is the only broker, remove the \
-             setting (KAFKA_ZOOKEEPER_CONNECT). For a cluster, set KAFKA_PROCESS_ROLES and \
-             KAFKA_CONTROLLER_QUORUM_VOTERS"
-        )));
-    }
     if listed(VOTERS).count() > 1 || listed("controller.quorum.bootstrap.servers").count() > 0 {
         let text = "Missing required configuration \"process.roles\": set KAFKA_PROCESS_ROLES to broker, controller or \
                     broker,controller";

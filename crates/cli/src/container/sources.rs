@@ -11,6 +11,8 @@ pub(super) const BITNAMI_FILE: &str = "/bitnami/kafka/config/server.properties";
 pub(super) trait Files {
     fn exists(&self, path: &Path) -> bool;
     fn is_writable(&self, path: &Path) -> bool;
+    /// Returns the entries of a directory, sorted; none if it cannot be read.
+    fn list(&self, dir: &Path) -> Vec<PathBuf>;
     fn read(&self, path: &Path) -> Result<String, Failure>;
 }
 

@@ -6,6 +6,10 @@ use std::collections::BTreeMap;
 /// Settings by Kafka's names.
 pub(super) type Settings = BTreeMap<String, String>;
 
+/// The variables of Debezium's image that mean the same as with `KAFKA_` before them.
+const DEBEZIUM: [&str; 6] =
+    ["ZOOKEEPER_CONNECT", "BROKER_ID", "HOST_NAME", "ADVERTISED_HOST_NAME", "ADVERTISED_PORT", "CREATE_TOPICS"];
+
 /// Environment variables, without those that Kubernetes adds for its services.
 #[derive(Clone, Debug)]
 pub(super) struct Variables(BTreeMap<String, String>);
@@ -17,6 +21,8 @@ impl Variables {
     }
 
     /// Removes service links: a service `kafka-ui` adds `KAFKA_UI_SERVICE_HOST`, `KAFKA_UI_PORT` and others to each pod.
+    ///
+    /// `ZOOKEEPER_CONNECT` marks a container for Debezium's image, whose variables get their usual names.
     pub(super) fn new(mut all: BTreeMap<String, String>) -> Variables {
         let services: Vec<String> =
             all.keys().filter_map(|name| name.strip_suffix("_SERVICE_HOST")).map(str::to_owned).collect();
@@ -25,6 +31,13 @@ impl Variables {
                 || ["_SERVICE_PORT_", "_PORT_"].iter().any(|start| rest.starts_with(start))
         };
         all.retain(|name, _| !services.iter().any(|service| name.strip_prefix(service).is_some_and(is_link)));
+        if all.contains_key(DEBEZIUM[0]) && !all.keys().any(|name| name.ends_with("PROCESS_ROLES")) {
+            for name in DEBEZIUM {
+                if let Some(value) = all.remove(name) {
+                    all.entry(format!("KAFKA_{name}")).or_insert(value);
+                }
+            }
+        }
         Variables(all)
     }
 

@@ -2,12 +2,14 @@ use super::{Files, Image, Plan, Settings, Sources, plan, text};
 use crate::configuration;
 use crate::container::bitnami::scram_users;
 use crate::container::variables::Variables;
+use crate::container::zookeeper::refuse_data;
 use crate::failure::Failure;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 const NODE: &str = "KAFKA_PROCESS_ROLES=broker";
 const BITNAMI: &str = "KAFKA_CFG_PROCESS_ROLES=broker,controller KAFKA_CFG_NODE_ID=0 \
     KAFKA_CFG_CONTROLLER_QUORUM_VOTERS=0@kafka:9093 KAFKA_CFG_CONTROLLER_LISTENER_NAMES=CONTROLLER";
+const ZOOKEEPER: &str = "KAFKA_ZOOKEEPER_CONNECT=zookeeper:2181/kafka";
 const MOUNTED: &str = "/mnt/shared/config/server.properties";
 
 /// Paths with their content. A directory with the content `read-only` cannot be written.
@@ -20,6 +22,11 @@ impl Files for Fake<'_> {
 
     fn is_writable(&self, path: &Path) -> bool {
         !self.read(path).is_ok_and(|content| content == "read-only")
+    }
+
+    fn list(&self, dir: &Path) -> Vec<PathBuf> {
+        let folders = self.0.iter().filter_map(|(name, _)| Path::new(name).parent());
+        folders.filter(|folder| folder.parent() == Some(dir)).map(Path::to_owned).collect()
     }
 
     fn read(&self, path: &Path) -> Result<String, Failure> {
@@ -177,10 +184,80 @@ fn node_without_roles_is_a_cluster_of_its_own() {
 
 #[test]
 fn node_without_roles_never_splits_a_cluster() {
-    assert!(tried("KAFKA_ZOOKEEPER_CONNECT=zookeeper:2181/kafka", &[]).unwrap_err().contains("uses no ZooKeeper"));
+    for sign in ["BROKER_ID=2", "BROKER_ID=1003", "OFFSETS_TOPIC_REPLICATION_FACTOR=3", "MIN_INSYNC_REPLICAS=2"] {
+        let error = tried(&format!("{ZOOKEEPER} KAFKA_{sign}"), &[]).unwrap_err();
+        assert!(error.contains("each would become a separate cluster"), "{error}");
+    }
     for quorum in ["VOTERS=1@a:1,2@b:1", "BOOTSTRAP_SERVERS=a:1"] {
         assert!(tried(&format!("KAFKA_CONTROLLER_QUORUM_{quorum}"), &[]).unwrap_err().contains("KAFKA_PROCESS_ROLES"));
     }
+}
+
+#[test]
+fn single_broker_of_zookeeper_starts_with_a_warning() {
+    for (given, id) in [("", "1"), ("-1", "1"), ("0", "0"), ("42", "42"), ("1001", "1001")] {
+        let Plan { settings, warnings } = tried(&format!("{ZOOKEEPER} KAFKA_BROKER_ID={given}"), &[]).unwrap();
+        assert_eq!(configuration::checked(&settings).unwrap().node_id.to_string(), id);
+        assert!(warnings[0].contains("are NOT in this cluster"), "{warnings:?}");
+    }
+}
+
+#[test]
+fn host_and_port_of_old_releases_become_listeners() {
+    let hosts = [("/etc/hosts", "127.0.0.1\tlocalhost\n172.18.0.3\t4f2a\n")];
+    for (variables, bound, advertised) in [
+        (format!("{ZOOKEEPER} KAFKA_ADVERTISED_HOST_NAME=kafka KAFKA_PORT=9094"), 9094, "kafka:9094"),
+        (format!("{ZOOKEEPER} KAFKA_ADVERTISED_HOST_NAME=a KAFKA_ADVERTISED_PORT=1 KAFKA_PORT=tcp://a:2"), 9092, "a:1"),
+        ("ZOOKEEPER_CONNECT=zookeeper:2181 HOSTNAME=4f2a".to_owned(), 9092, "172.18.0.3:9092"),
+        ("ZOOKEEPER_CONNECT=zookeeper:2181 HOST_NAME=kafka".to_owned(), 9092, "kafka:9092"),
+    ] {
+        let settings = settings(&variables, &hosts);
+        assert!(settings["listeners"].starts_with(&format!("PLAINTEXT://:{bound},")), "{variables}");
+        assert_eq!(settings["advertised.listeners"], format!("PLAINTEXT://{advertised}"));
+        assert_eq!(configuration::checked(&settings).unwrap().warnings, [""; 0], "{variables}");
+    }
+}
+
+#[test]
+fn data_is_on_the_volume_of_an_older_image() {
+    let dir = |mount: &str, data: &str| {
+        let files = [("/proc/self/mounts", &*format!("/dev/sda {mount} ext4 rw 0 0")), (data, "")];
+        settings(ZOOKEEPER, &files).remove("log.dirs").unwrap()
+    };
+    assert_eq!(dir("/bitnami", ""), "/bitnami/kafka/data");
+    assert_eq!(dir("/kafka", ""), "/kafka/ottla-logs");
+    assert_eq!(dir("/kafka/data", "/kafka/data/1/meta.properties"), "/kafka/data/1");
+    assert_eq!(dir("/kafka/logs", ""), "/var/lib/kafka/data");
+}
+
+#[test]
+fn no_controller_starts_on_the_data_of_zookeepers_broker() {
+    let is_refused = |variables: &str, files: &[(&str, &str)]| {
+        let config = configuration::checked(&settings(&format!("{variables} KAFKA_LOG_DIRS=/a,/b"), files)).unwrap();
+        with(variables, files, |sources| refuse_data(sources, &config)).is_err()
+    };
+    let old = ("/b/meta.properties", "version=0\nbroker.id=1");
+    let metadata = ("/a/__cluster_metadata-0", "");
+    assert!(is_refused(ZOOKEEPER, &[old]) && is_refused("", &[old]) && is_refused(BITNAMI, &[old]));
+    assert!(
+        is_refused(ZOOKEEPER, &[old, metadata]) && is_refused(ZOOKEEPER, &[("/a/replication-offset-checkpoint", "")])
+    );
+    assert!(!is_refused(ZOOKEEPER, &[]) && !is_refused(ZOOKEEPER, &[("/a/meta.properties", "version=1\nnode.id=1")]));
+    let migrated = "KAFKA_PROCESS_ROLES=broker KAFKA_NODE_ID=1 KAFKA_CONTROLLER_QUORUM_VOTERS=9@c:1 \
+        KAFKA_CONTROLLER_LISTENER_NAMES=CONTROLLER";
+    assert!(!is_refused(migrated, &[old, metadata]));
+}
+
+#[test]
+fn bitnamis_users_apply_unless_the_jaas_file_is_mounted() {
+    let variables = format!(
+        "{BITNAMI} KAFKA_CFG_LISTENERS=SASL_PLAINTEXT://:1 KAFKA_CLIENT_PASSWORDS=x \
+         KAFKA_OPTS=-Xmx1g~-Djava.security.auth.login.config=/jaas.conf"
+    );
+    let name = "listener.name.sasl_plaintext.plain.sasl.jaas.config";
+    let Plan { settings: generated, warnings } = tried(&variables, &[]).unwrap();
+    assert!(generated[name].contains("user_user=") && warnings[0].starts_with("/jaas.conf of KAFKA_OPTS"));
+    assert!(!settings(&variables, &[("/jaas.conf", "")]).contains_key(name));
 }
 
 #[test]
