@@ -29,7 +29,8 @@ pub(crate) struct Arguments {
     /// The folder to make. It must not exist, so that no key is ever replaced; --join and --renew read it.
     #[arg(long, default_value = "ottla-secure")]
     dir: PathBuf,
-    /// A name or address at which clients reach this machine; may be repeated. Clients are told the first.
+    /// A name or address at which clients reach this machine; may be repeated. Clients are told the first, which may
+    /// have a port.
     #[arg(long, default_value = "localhost")]
     host: Vec<String>,
     /// The machines of a new cluster, `host,…` or `host:port,…`. Each gets a folder to copy and start.
@@ -62,15 +63,22 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
     }
     let cluster_id = random_uuid(&*host.chance).to_string();
     let roster = match arguments.nodes.as_slice() {
-        [] => Roster::alone(cluster_id, arguments.host.clone()),
+        [] => Roster::of_hosts(cluster_id, &arguments.host)?,
         addresses => Roster::of(cluster_id, addresses)?,
     };
-    Folder::create(host, &arguments.dir)?.found(&roster)
+    create_dir(&arguments.dir)?;
+    let founded = Folder::create(host, &arguments.dir).and_then(|folder| folder.found(&roster));
+    // The folder is from this call, and half of it would block the next one.
+    founded.map_err(|failure| match fs::remove_dir_all(&arguments.dir) {
+        Ok(()) => failure,
+        Err(error) => {
+            Failure::new(format!("{failure}. Remove {} before you try again: {error}", arguments.dir.display()))
+        }
+    })
 }
 
 impl Folder {
     fn create(host: Host, dir: &Path) -> Result<Folder, Failure> {
-        create_dir(dir)?;
         let dir = dir.canonicalize().during(|| format!("find {}", dir.display()))?;
         let authority = Authority::new("ottla", host.clock.wall()).during(|| "make the authority".to_owned())?;
         write(&dir.join("ca.pem"), &authority.certificate)?;

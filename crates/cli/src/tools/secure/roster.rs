@@ -84,6 +84,17 @@ impl Address {
         self.at(self.port + 2)
     }
 
+    fn check_reachable(&self) -> Result<(), Failure> {
+        if self.host.parse::<IpAddr>().is_ok_and(|address| address.is_unspecified()) {
+            return Err(Failure::new(format!(
+                "clients cannot connect to {}: give the name or address at which they reach the machine. The node \
+                 listens on all addresses in any case",
+                self.host
+            )));
+        }
+        Ok(())
+    }
+
     fn at(&self, port: u16) -> String {
         if self.host.contains(':') { format!("[{}]:{port}", self.host) } else { format!("{}:{port}", self.host) }
     }
@@ -113,10 +124,29 @@ impl Machine {
 
 impl Roster {
     /// Returns a cluster of this machine alone. Clients are told the first name.
-    pub(super) fn alone(cluster_id: String, aliases: Vec<String>) -> Roster {
+    fn alone(cluster_id: String, aliases: Vec<String>) -> Roster {
         let address = Address { host: aliases.first().map_or("localhost", String::as_str).to_owned(), port: PORT };
         let machine = Machine { id: 1, address, is_controller: true, is_in_root: true, aliases };
         Roster { cluster_id, replicas: 1, machines: vec![machine] }
+    }
+
+    /// Returns the cluster of `--host`. Its port is that of the first name.
+    pub(super) fn of_hosts(cluster_id: String, hosts: &[String]) -> Result<Roster, Failure> {
+        // A certificate may have names that no machine can have, such as `*.example.com`.
+        let read = |host: &String| match host.parse::<Address>() {
+            Err(_) if !host.contains(':') => Ok(Address { host: host.clone(), port: PORT }),
+            parsed => parsed.map_err(|reason| Failure::new(format!("--host {host}: {reason}"))),
+        };
+        let addresses = hosts.iter().map(read).collect::<Result<Vec<Address>, Failure>>()?;
+        let first = addresses.first().ok_or_else(|| Failure::new("--host names this machine"))?;
+        first.check_reachable()?;
+        if let Some(other) = addresses.iter().find(|other| other.port != PORT && other.port != first.port) {
+            let other = other.clients();
+            return Err(Failure::new(format!("--host {other}: the node has one port, which the first --host names")));
+        }
+        let mut roster = Roster::alone(cluster_id, addresses.iter().map(|address| address.host.clone()).collect());
+        roster.machines[0].address = first.clone();
+        Ok(roster)
     }
 
     /// Returns a new cluster, whose first machines are controllers too.
@@ -153,6 +183,7 @@ impl Roster {
     }
 
     fn add(&mut self, address: &Address) -> Result<Machine, Failure> {
+        address.check_reachable()?;
         let is_near =
             |other: &&Machine| other.address.host == address.host && other.address.port.abs_diff(address.port) < PORTS;
         if let Some(other) = self.machines.iter().find(is_near) {

@@ -120,3 +120,15 @@ fn key_of_another_authority_is_refused() {
     fs::copy(other.join("ca.key"), one.join("ca.key")).unwrap();
     assert!(secure(&one, "--join b").unwrap_err().contains("does not belong to"));
 }
+
+#[test]
+fn host_may_have_a_port_and_a_refused_one_leaves_no_folder() {
+    let outer = tempfile::tempdir().unwrap();
+    let dir = outer.path().join("made");
+    for wrong in ["--host 0.0.0.0", "--nodes 0.0.0.0", "--host a:x", "--host a:1 --host b:2", "--host a,b"] {
+        assert!(secure(&dir, wrong).is_err() && !dir.exists(), "{wrong}");
+    }
+    secure(&dir, "--host kafka1:19092 --host *.example.com").unwrap();
+    let settings = std::fs::read_to_string(dir.join("server.properties")).unwrap();
+    assert!(settings.contains("advertised.listeners=CLIENTS://kafka1:19092,BROKERS://kafka1:19094,"), "{settings}");
+}
