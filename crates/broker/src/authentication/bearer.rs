@@ -53,7 +53,14 @@ impl Validator {
         module: Option<&LoginModule>,
     ) -> Result<Validator, SecurityError> {
         const HANDLER: &str = "sasl.server.callback.handler.class";
-        let class = setting(HANDLER).unwrap_or_default();
+        let Some(class) = setting(HANDLER).filter(|class| !class.trim().is_empty()) else {
+            let reason = format!(
+                "is missing: set it to {} to check the tokens of an identity provider. Without it, Kafka accepts unsigned \
+                 tokens, which anybody can make. To allow that in a test, set it to {UNSECURED}",
+                VALIDATORS[0]
+            );
+            return Err(SecurityError::Bearer { setting: name(HANDLER), reason });
+        };
         if class == UNSECURED {
             return Ok(Validator { expected: unsecured(module), keys: Keys::None });
         }
