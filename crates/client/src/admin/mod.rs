@@ -22,7 +22,9 @@ pub use configs::features::{Downgrade, Feature, FeatureLevels, Features, Rehears
 pub use configs::versions::{ServedApi, Versions, VersionsDescription};
 pub use configs::{ConfigKind, ConfigResources, Configs, Setting, SettingSource};
 pub use groups::coordinators::Coordinator;
-pub use groups::dead_letters::{DeadLetters, LeftOut, NotSent, Obstacle, RedriveError, SentBack, WhyNotSent};
+pub use groups::dead_letters::{
+    DeadLetters, LeftOut, NotSent, Obstacle, RedriveError, RedriveProgress, SentBack, WhyNotSent,
+};
 pub use groups::lag::{Lag, PartitionLag};
 pub use groups::members::Members;
 pub use groups::offsets::Offsets;

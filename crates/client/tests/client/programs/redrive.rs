@@ -185,3 +185,17 @@ async fn other_topic_gets_neither_records_that_the_group_does_not_read_nor_inval
     let listed = vec![(0, Obstacle::Foreign), (0, Obstacle::Invalid)];
     assert_eq!(queue.redrive(queue.all().to("table")).await, (0, listed));
 }
+
+#[tokio::test]
+async fn run_that_its_watcher_ends_is_continued_by_the_next() {
+    let Some(queue) = Queue::new("watched").await else { return };
+    queue.produce(&["a"; 101]).await;
+    queue.reject(101).await;
+    let until_first_chunk = queue.all().watch(|progress| {
+        assert_eq!(progress.total, 101);
+        if progress.done < 100 { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+    });
+    assert_eq!(queue.redrive(until_first_chunk).await, (100, Vec::new()));
+    assert_eq!(queue.redrive(queue.all()).await, (1, Vec::new()));
+    assert_eq!(queue.initials().await.len(), 202);
+}

@@ -8,10 +8,12 @@ mod redrive;
 mod target;
 
 pub use aliases::{NotSent, WhyNotSent};
-pub use outcome::{LeftOut, Obstacle, RedriveError, SentBack};
+pub use outcome::{LeftOut, Obstacle, RedriveError, RedriveProgress, SentBack};
 
 use crate::admin::Admin;
-use redrive::{Mode, Redrive};
+use redrive::{Mode, Redrive, Watcher};
+use std::ops::ControlFlow;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// How long a partition may take to yield its next record, unless the caller says otherwise.
@@ -23,12 +25,13 @@ pub struct DeadLetters {
     group: String,
     to: Option<String>,
     timeout: Duration,
+    watcher: Option<Watcher>,
 }
 
 impl DeadLetters {
     /// The dead letters of this share group.
     pub fn of(group: impl Into<String>) -> DeadLetters {
-        DeadLetters { group: group.into(), to: None, timeout: TIMEOUT }
+        DeadLetters { group: group.into(), to: None, timeout: TIMEOUT, watcher: None }
     }
 
     /// Sends the records to this topic instead of the partitions that they come from.
@@ -41,6 +44,13 @@ impl DeadLetters {
     #[must_use]
     pub fn timeout(self, timeout: Duration) -> DeadLetters {
         DeadLetters { timeout, ..self }
+    }
+
+    /// Shows `watcher` the progress whenever no transaction is open. If it breaks, the run returns what it has sent so far,
+    /// and the next run continues there.
+    #[must_use]
+    pub fn watch(self, watcher: impl Fn(RedriveProgress) -> ControlFlow<()> + Send + Sync + 'static) -> DeadLetters {
+        DeadLetters { watcher: Some(Watcher(Arc::new(watcher))), ..self }
     }
 
     /// Returns what [`redrive`](DeadLetters::redrive) would do, and writes nothing.
@@ -74,7 +84,9 @@ impl DeadLetters {
         mode: Mode,
         not_sent: &mut (dyn FnMut(LeftOut) + Send),
     ) -> Result<Vec<SentBack>, RedriveError> {
-        let wanted = redrive::Wanted { group: &self.group, to: self.to.as_deref(), timeout: self.timeout, mode };
+        let watcher = self.watcher.as_ref();
+        let wanted =
+            redrive::Wanted { group: &self.group, to: self.to.as_deref(), timeout: self.timeout, mode, watcher };
         Box::pin(Redrive::run(admin, wanted, not_sent)).await
     }
 }

@@ -19,6 +19,16 @@ pub struct SentBack {
     pub other_readers: Vec<String>,
 }
 
+/// How far a run is. It counts offsets of the dead letter topic, so letters of other groups in that topic count too.
+#[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
+#[non_exhaustive]
+pub struct RedriveProgress {
+    /// Letters that this run has sent back or left out.
+    pub done: u64,
+    /// Letters that were waiting when it began.
+    pub total: u64,
+}
+
 /// A letter whose record is not sent back.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct LeftOut {

@@ -11,7 +11,7 @@
 
 use super::letter::{self, COUNT, Content, LETTER, Letter, Origin, Original, REMEMBERED, Seen};
 use super::originals::{Originals, find_topic};
-use super::outcome::{COUNT_MAX, LeftOut, Obstacle, RedriveError, SentBack};
+use super::outcome::{COUNT_MAX, LeftOut, Obstacle, RedriveError, RedriveProgress, SentBack};
 use super::target::{self, RECORD_BYTES_MAX, Rules};
 use crate::admin::Admin;
 use crate::admin::configs::Configs;
@@ -27,7 +27,9 @@ use crate::produce::{NewRecord, SendError};
 use crate::transaction::{Outcome, Transaction, Transactional};
 use ottla_wire::error::ErrorCode;
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 use std::ops::{ControlFlow, Range};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// Letters in one transaction.
@@ -44,12 +46,23 @@ pub(super) enum Mode {
     Send,
 }
 
+/// Sees the progress, and decides whether the run goes on.
+#[derive(Clone)]
+pub(super) struct Watcher(pub(super) Arc<dyn Fn(RedriveProgress) -> ControlFlow<()> + Send + Sync>);
+
+impl fmt::Debug for Watcher {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Watcher")
+    }
+}
+
 /// What a run is to do.
 pub(super) struct Wanted<'a> {
     pub(super) group: &'a str,
     pub(super) to: Option<&'a str>,
     pub(super) timeout: Duration,
     pub(super) mode: Mode,
+    pub(super) watcher: Option<&'a Watcher>,
 }
 
 /// A letter, and the record that is sent for it.
@@ -86,13 +99,15 @@ pub(super) struct Redrive<'a> {
     producer: Option<Transactional>,
     /// Records for each topic.
     sent: BTreeMap<String, i64>,
+    watcher: Option<&'a Watcher>,
+    worked: RedriveProgress,
 }
 
 impl Redrive<'_> {
     /// Sends the dead letters back that exist when it starts.
     pub(super) async fn run(
         admin: &Admin,
-        Wanted { group, to, timeout, mode }: Wanted<'_>,
+        Wanted { group, to, timeout, mode, watcher }: Wanted<'_>,
         not_sent: &mut (dyn FnMut(LeftOut) + Send),
     ) -> Result<Vec<SentBack>, RedriveError> {
         let name = format!("{group}.redrive");
@@ -122,10 +137,19 @@ impl Redrive<'_> {
             sees_aborted,
             producer,
             sent: BTreeMap::new(),
+            watcher,
+            worked: RedriveProgress::default(),
         };
-        for partition in 0..partitions {
-            let place = TopicPartition::new(topic, partition);
-            redrive.partition(&place, progress.get(&place)).await?;
+        let places: Vec<_> = (0..partitions).map(|partition| TopicPartition::new(topic, partition)).collect();
+        for place in places.iter().filter(|_| watcher.is_some()) {
+            let extent = redrive.log.extent(place).await?;
+            let done = progress.get(place).map(|progress| progress.offset).filter(|offset| *offset <= extent.end);
+            redrive.worked.total += extent.end.abs_diff(done.unwrap_or_default().max(extent.start));
+        }
+        for place in &places {
+            if redrive.advance(0).is_break() || redrive.partition(place, progress.get(place)).await?.is_break() {
+                break;
+            }
         }
         let mut report = Vec::new();
         for (topic, records) in redrive.sent {
@@ -136,14 +160,24 @@ impl Redrive<'_> {
         Ok(report)
     }
 
-    /// Works off one partition of the dead letter topic.
-    async fn partition(&mut self, place: &TopicPartition, progress: Option<&Committed>) -> Result<(), RedriveError> {
+    /// Counts letters as done, and asks the watcher whether to go on.
+    fn advance(&mut self, letters: u64) -> ControlFlow<()> {
+        self.worked.done = self.worked.total.min(self.worked.done + letters);
+        self.watcher.map_or(ControlFlow::Continue(()), |watcher| watcher.0(self.worked))
+    }
+
+    /// Works off one partition of the dead letter topic, unless the watcher breaks.
+    async fn partition(
+        &mut self,
+        place: &TopicPartition,
+        progress: Option<&Committed>,
+    ) -> Result<ControlFlow<()>, RedriveError> {
         let extent = self.log.extent(place).await?;
         // An offset beyond the end belongs to an earlier topic of this name.
         let progress = progress.filter(|progress| progress.offset <= extent.end);
         let mut next = progress.map_or(extent.start, |progress| progress.offset.max(extent.start));
         if next == extent.end {
-            return Ok(());
+            return Ok(ControlFlow::Continue(()));
         }
         let mut seen = self.seen(place, extent.start.max(next - REMEMBERED as i64)..next).await?;
         let mut killed_at = progress.and_then(|progress| progress.metadata.strip_prefix(SENDING_SINCE)?.parse().ok());
@@ -157,9 +191,12 @@ impl Redrive<'_> {
                 self.drop_written(&mut parcels, since).await?;
             }
             self.send(&parcels, place, end..extent.end).await?;
+            if self.advance(end.abs_diff(next)).is_break() {
+                return Ok(ControlFlow::Break(()));
+            }
             next = end;
         }
-        Ok(())
+        Ok(ControlFlow::Continue(()))
     }
 
     async fn seen(&mut self, place: &TopicPartition, done: Range<i64>) -> Result<Seen, RedriveError> {
