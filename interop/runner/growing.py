@@ -121,7 +121,7 @@ class Story:
         drain = self.slow_drain()
         drain.send_signal(signal.SIGINT)
         said = drain.communicate(timeout=WITHIN_S)[0]
-        assert drain.returncode == 1 and "Cancelled" in said, said
+        assert drain.returncode == 1 and "Cancelled" in said and "Broker 4 stays cordoned" in said, said
         self.check_at_rest()
         assert "Broker 4 gets nothing" in self.tool("balance --sample-seconds 0")
         self.tool("drain 4 --undo")

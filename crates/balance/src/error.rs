@@ -26,6 +26,9 @@ pub enum Error {
     /// The topic or its partition does not exist.
     #[error("the cluster has no partition {0} that this user may describe; `ottla topics --describe` lists those")]
     UnknownPartition(TopicPartition),
+    /// The topic does not exist.
+    #[error("the cluster has no topic {0} that this user may describe; `ottla topics --list` lists those")]
+    UnknownTopic(String),
     /// A setting of a broker can only be changed while the broker runs.
     #[error("broker {0} is not running, so its cordon cannot be lifted: start it first")]
     NotRunning(BrokerId),
@@ -44,12 +47,10 @@ pub enum Error {
     )]
     Unseen(BrokerId),
     /// Some partitions could not get the replicas that were wanted. The others have them.
-    #[error("{} could not change; the lines above show each topic. {first}", counted(*left, "partition"))]
+    #[error("{} could not change; the lines above show why", counted(*left, "partition"))]
     Stuck {
         /// Number of partitions.
         left: usize,
-        /// The reason for one of them.
-        first: Refusal,
     },
     /// Partitions are still on a broker that is to be drained.
     #[error(
@@ -66,7 +67,7 @@ pub enum Error {
 impl Error {
     /// Fails if a plan has left partitions where they are.
     pub(crate) fn unless_all_move(stuck: &[Refusal]) -> Result<(), Error> {
-        stuck.first().map_or(Ok(()), |first| Err(Error::Stuck { left: stuck.len(), first: first.clone() }))
+        if stuck.is_empty() { Ok(()) } else { Err(Error::Stuck { left: stuck.len() }) }
     }
 
     /// Fails if fewer moves were made than planned.

@@ -1,8 +1,10 @@
 //! Why a partition is as it is, in one sentence, and what to do about it.
 
 mod choices;
+mod topic;
 
 pub(crate) use choices::Holding;
+pub(crate) use topic::Overview;
 
 use crate::facts::{Facts, Partition, State};
 use crate::words::{bytes, counted, factor_command, ids, seconds};
@@ -15,13 +17,13 @@ const FULL_BYTES: u64 = 128 << 20;
 
 /// The state of a partition.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Explanation {
+pub(crate) struct Explanation {
     /// What holds, and why.
-    pub sentence: String,
+    pub(crate) sentence: String,
     /// For a partition without a leader: what each replica holds, and what is lost if it is elected.
-    pub replicas: Vec<String>,
+    pub(crate) replicas: Vec<String>,
     /// What the operator should do; None if nothing.
-    pub advice: Option<String>,
+    pub(crate) advice: Option<String>,
 }
 
 /// What a running broker shows of its replica.

@@ -13,11 +13,10 @@ mod run;
 #[cfg(test)]
 mod tests;
 pub mod timings;
-mod words;
+pub mod words;
 
 pub use cluster::{Cluster, Edit, Owner, Remote};
 pub use error::Error;
-pub use explain::Explanation;
 pub use plan::{Racks, Refusal};
 pub use run::ways::{Assignment, FOLLOWER_RATE, FOLLOWER_REPLICAS, LEADER_RATE, LEADER_REPLICAS, Moving, Ways};
-pub use run::{BALANCER_ENABLE, Balancer, Job, explain};
+pub use run::{BALANCER_ENABLE, Balancer, Copied, Job, explain_name};

@@ -3,7 +3,8 @@
 use ottla_wire::ids::BrokerId;
 
 /// Returns bytes in decimal units: `1.2 GB`.
-pub(crate) fn bytes(count: u64) -> String {
+#[must_use]
+pub fn bytes(count: u64) -> String {
     let units = [("TB", 1e12), ("GB", 1e9), ("MB", 1e6), ("kB", 1e3)];
     match units.iter().find(|(_, size)| count as f64 >= *size) {
         Some((unit, size)) => format!("{:.1} {unit}", count as f64 / size),
@@ -12,7 +13,8 @@ pub(crate) fn bytes(count: u64) -> String {
 }
 
 /// Returns a time in the largest unit that it has twice.
-pub(crate) fn seconds(count: u64) -> String {
+#[must_use]
+pub fn seconds(count: u64) -> String {
     match count {
         0..120 => format!("{} s", count.max(1)),
         120..7200 => format!("{} min", count / 60),

@@ -9,11 +9,13 @@ pub mod connection;
 pub mod failure;
 mod groups;
 pub mod output;
+mod progress;
 pub mod properties;
 mod records;
 mod table;
 pub mod text;
 mod topics;
+pub mod units;
 pub mod when;
 
 pub use cluster::levels::{print_dependencies, print_mapping};

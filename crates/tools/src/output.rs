@@ -1,6 +1,7 @@
 //! Lines for the user: on standard output what was asked for, on standard error what there is to tell about it.
 
 use rustix::event::{PollFd, PollFlags, poll};
+use rustix::fs::fstat;
 use std::fmt;
 use std::io::{ErrorKind, Write};
 
@@ -34,6 +35,14 @@ pub(crate) fn until_unread() {
 /// Tells something beside the output; where nobody listens, nothing is lost.
 pub fn note(text: impl fmt::Display) {
     drop(writeln!(std::io::stderr().lock(), "{text}"));
+}
+
+/// Returns whether standard output and standard error lead to the same terminal, pipe or file.
+pub(crate) fn is_one_stream() -> bool {
+    match (fstat(std::io::stdout()), fstat(std::io::stderr())) {
+        (Ok(out), Ok(error)) => out.st_dev == error.st_dev && out.st_ino == error.st_ino,
+        (Err(_), _) | (_, Err(_)) => false,
+    }
 }
 
 /// Prints a table with a tab after each column, as Kafka's tools do.

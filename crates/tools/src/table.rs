@@ -86,7 +86,7 @@ tools! {
     Balance => cluster::balance,
     /// Move all leaders and replicas off a broker, so that it can be switched off.
     Drain => cluster::drain,
-    /// Say why a partition is under-replicated, offline or moving, and what to do.
+    /// Say why a topic or a partition is under-replicated, offline or moving, and what to do.
     Explain => cluster::explain,
     /// Say where the time of requests goes, and what to do about it.
     WhySlow => cluster::why_slow,

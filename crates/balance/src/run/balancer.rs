@@ -28,7 +28,8 @@ impl Balancer {
     /// Balances after each interval, until it is stopped.
     pub fn run(&self, cluster: &dyn Cluster) {
         let report = |line: &str| tracing::info!("balancer: {line}");
-        let job = Job { cluster, rate: self.rate, sample: self.interval.min(SAMPLE_MAX), report: &report };
+        let progress = &|copied| tracing::debug!(?copied, "balancer: progress");
+        let job = Job { cluster, rate: self.rate, sample: self.interval.min(SAMPLE_MAX), report: &report, progress };
         let (mut marks, mut reported) = (Marks::default(), String::new());
         while cluster.pause(self.interval).is_ok() {
             match self.round(&job, &mut marks) {

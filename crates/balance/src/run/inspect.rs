@@ -1,11 +1,12 @@
-//! Gathers what the explanation of a partition needs.
+//! Gathers what the explanation of a topic or a partition needs.
 
 use super::observe::{growth, items, min_isr, placement, settings, size, value};
 use super::ways::{FOLLOWER_RATE, FOLLOWER_REPLICAS, LEADER_RATE, LEADER_REPLICAS};
 use crate::cluster::{Cluster, Owner};
 use crate::error::Error;
-use crate::explain::{Explanation, Holding, Replica, Sight};
+use crate::explain::{Explanation, Holding, Overview, Replica, Sight};
 use crate::facts::{Facts, Partition};
+use crate::words::counted;
 use ottla_client::admin::Setting;
 use ottla_client::{RequestError, TopicPartition};
 use ottla_wire::ids::BrokerId;
@@ -14,9 +15,36 @@ use std::time::Duration;
 
 /// Time between the two looks at the sizes of replicas.
 const SAMPLE: Duration = Duration::from_secs(1);
+/// Partitions of a topic that are explained one by one. Each takes a [`SAMPLE`].
+const EXPLAINED_MAX: usize = 3;
+
+/// Explains a partition such as `orders-3`, or a topic, in paragraphs. A name that fits both gets both explanations.
+pub fn explain_name(cluster: &dyn Cluster, name: &str) -> Result<Vec<String>, Error> {
+    let facts = placement(cluster)?;
+    let place =
+        name.rsplit_once('-').and_then(|(topic, number)| Some(TopicPartition::new(topic, number.parse().ok()?)));
+    let mut paragraphs = Vec::new();
+    if let Some(place) = place.as_ref().filter(|place| facts.partition(place).is_some()) {
+        paragraphs.push(explain(cluster, place)?.to_string());
+    }
+    if let Some(Overview { sentence, troubled }) = Overview::of(name, &facts.partitions) {
+        paragraphs.push(format!("The topic {sentence}"));
+        for place in troubled.iter().take(EXPLAINED_MAX) {
+            paragraphs.push(explain(cluster, place)?.to_string());
+        }
+        if let Some(next) = troubled.get(EXPLAINED_MAX) {
+            let more = counted(troubled.len() - EXPLAINED_MAX, "more partition");
+            paragraphs.push(format!("Not shown: {more}. `ottla explain {next}` explains the next one."));
+        }
+    }
+    if paragraphs.is_empty() {
+        return Err(place.map_or_else(|| Error::UnknownTopic(name.to_owned()), Error::UnknownPartition));
+    }
+    Ok(paragraphs)
+}
 
 /// Explains the state of a partition. Fails if it does not exist.
-pub fn explain(cluster: &dyn Cluster, place: &TopicPartition) -> Result<Explanation, Error> {
+pub(crate) fn explain(cluster: &dyn Cluster, place: &TopicPartition) -> Result<Explanation, Error> {
     let fenced =
         || cluster.brokers().map(|all| all.iter().filter(|it| it.is_fenced).map(|it| it.id).collect::<BTreeSet<_>>());
     let before = fenced()?;

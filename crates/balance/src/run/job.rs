@@ -1,6 +1,6 @@
 //! The commands: balance a cluster, drain brokers, and take either back.
 
-use super::mover::Mover;
+use super::mover::{Copied, Mover};
 use super::observe::{CORDON, balancing_broker, items, measured, placement, settings};
 use super::throttles::Marks;
 use crate::cluster::{Cluster, Edit, Owner};
@@ -25,8 +25,10 @@ pub struct Job<'a> {
     pub rate: u64,
     /// How long traffic is measured before a plan.
     pub sample: Duration,
-    /// Takes the plan and the progress, line by line.
+    /// Takes the plan and the steps, line by line.
     pub report: &'a dyn Fn(&str),
+    /// Takes the progress of the moves every few seconds.
+    pub progress: &'a dyn Fn(Copied),
 }
 
 impl Job<'_> {
@@ -129,8 +131,27 @@ impl Job<'_> {
         Ok(())
     }
 
+    /// Reports the moves and the cordons that outlast a stopped command, with the commands that show and end them.
+    pub fn show_what_goes_on(&self) {
+        let follow = "`ottla reassign-partitions --list` shows all moves, and `ottla balance --cancel` cancels those of a \
+                      balance or a drain";
+        let facts = match placement(self.cluster) {
+            Ok(facts) => facts,
+            Err(error) => {
+                return self.say(&format!("It is unknown whether partitions are still moving: {error}. {follow}."));
+            }
+        };
+        match facts.moving().count() {
+            0 => self.say("No partition is moving now."),
+            count => self.say(&format!("Still moving: {}. {follow}.", counted(count, "partition"))),
+        }
+        for id in facts.serving().into_iter().filter(|id| facts.state(*id) == State::Cordoned) {
+            self.say(&format!("Broker {id} stays cordoned. `ottla drain {id} --undo` lifts that."));
+        }
+    }
+
     pub(super) fn mover(&self) -> Mover<'_> {
-        Mover::new(self.cluster, self.rate, self.report)
+        Mover::new(self.cluster, self.rate, self.report, self.progress)
     }
 
     /// Metadata leaves out the topics that the user may not describe. The log directories of a running broker do not.
@@ -195,7 +216,9 @@ impl Job<'_> {
         // Half a drain of a running broker gains nothing, and its cordon would bar every later move of the partitions that stay.
         // A dead broker is different: each move brings a missing replica back.
         if let Some(first) = plan.stuck.first().filter(|_| brokers.iter().any(|id| facts.state(*id).serves())) {
-            self.show_stuck(&plan.stuck);
+            // The error has the reason of the first topic.
+            let of_first = plan.stuck.iter().take_while(|one| one.place().topic == first.place().topic).count();
+            self.show_stuck(&plan.stuck[of_first..]);
             return Err(first.clone().into());
         }
         plan.moves.retain(|one| facts.partition(&one.place).is_some_and(|partition| !partition.is_pinned));

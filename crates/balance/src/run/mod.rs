@@ -10,8 +10,11 @@ mod throttles;
 pub(crate) mod ways;
 
 pub use balancer::Balancer;
-pub use inspect::explain;
+#[cfg(test)]
+pub(crate) use inspect::explain;
+pub use inspect::explain_name;
 pub use job::Job;
+pub use mover::Copied;
 pub use observe::BALANCER_ENABLE;
 #[cfg(test)]
 pub(crate) use observe::measured;

@@ -6,7 +6,7 @@ use crate::cluster::Cluster;
 use crate::error::Error;
 use crate::facts::{Facts, Partition, State};
 use crate::plan::{Move, Reason, next_group, summary};
-use crate::words::{bytes, counted, ids};
+use crate::words::{counted, ids};
 use ottla_client::{RequestError, TopicPartition};
 use ottla_host::Backoff;
 use ottla_wire::ids::BrokerId;
@@ -15,18 +15,32 @@ use std::time::Duration;
 
 /// The first and the longest pause between two looks at the reassignments.
 const POLL: Backoff = Backoff::up_to(Duration::from_millis(20), Duration::from_secs(1));
-/// Time between two reports of progress.
+/// Time between two reports of progress. Each lists the log directories of the brokers that get replicas.
+const MEASURE: Duration = Duration::from_secs(2);
+/// Time between two checks whether the moves can go on.
 const REVIEW: Duration = Duration::from_secs(10);
 /// A move is cancelled when it could not go on at so many reviews in a row. A restart of a broker takes fewer.
 const STUCK_REVIEWS: u32 = 6;
 /// Looks for the end of a group in the metadata of brokers, which lags behind the controller.
 const METADATA_LOOKS: u32 = 8;
 
+/// How far the moves of a plan are.
+#[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
+pub struct Copied {
+    /// Bytes that the new replicas have. A move that has ended counts in full, also if it was skipped.
+    pub bytes: u64,
+    /// Bytes that the plan copies, by the sizes of the partitions when it was made.
+    pub total_bytes: u64,
+}
+
 pub(super) struct Mover<'a> {
     cluster: &'a dyn Cluster,
     /// Bytes a second that each broker sends, and receives, for moves.
     rate: u64,
     report: &'a dyn Fn(&str),
+    progress: &'a dyn Fn(Copied),
+    /// The progress without the group that is under way.
+    settled: Cell<Copied>,
     has_reported_rates: Cell<bool>,
 }
 
@@ -34,8 +48,13 @@ pub(super) struct Mover<'a> {
 pub(super) type Guard<'a> = &'a dyn Fn(&Facts) -> Result<(), Error>;
 
 impl<'a> Mover<'a> {
-    pub(super) fn new(cluster: &'a dyn Cluster, rate: u64, report: &'a dyn Fn(&str)) -> Mover<'a> {
-        Mover { cluster, rate, report, has_reported_rates: Cell::new(false) }
+    pub(super) fn new(
+        cluster: &'a dyn Cluster,
+        rate: u64,
+        report: &'a dyn Fn(&str),
+        progress: &'a dyn Fn(Copied),
+    ) -> Mover<'a> {
+        Mover { cluster, rate, report, progress, settled: Cell::default(), has_reported_rates: Cell::new(false) }
     }
 
     /// Runs `work`, and then lifts our throttles, however it has ended.
@@ -72,6 +91,7 @@ impl<'a> Mover<'a> {
         let group = self.begun(facts)?;
         if !group.is_empty() {
             (self.report)(&format!("Going on with the moves of an earlier command: {}.", summary(&group)));
+            self.settled.set(Copied { bytes: 0, total_bytes: to_copy(&group) });
             self.see_through(&group, || self.limit(&group).map(|()| group.clone()))?;
         }
         self.wait_for_others()
@@ -80,6 +100,7 @@ impl<'a> Mover<'a> {
     /// Makes the moves, and returns those that were completed. A move is skipped if its partition has changed since the plan.
     pub(super) fn carry_out(&self, mut left: Vec<Move>, guard: Guard<'_>) -> Result<Vec<Move>, Error> {
         let (total, mut done) = (left.len(), Vec::new());
+        let total_bytes = to_copy(&left);
         while !left.is_empty() {
             self.cluster.pause(Duration::ZERO)?;
             let facts = placement(self.cluster)?;
@@ -91,10 +112,14 @@ impl<'a> Mover<'a> {
             let mut group = next_group(&mut left, self.rate);
             group.retain(|one| self.is_still_possible(&facts, one));
             if !group.is_empty() {
+                let bytes = total_bytes.saturating_sub(to_copy(&left)).saturating_sub(to_copy(&group));
+                self.settled.set(Copied { bytes, total_bytes });
+                self.show_progress(0);
                 (self.report)(&format!("Moving {}; {} of {total} partitions are done.", summary(&group), done.len()));
                 done.extend(self.see_through(&group, || self.begin(&group))?);
             }
         }
+        (self.progress)(Copied { bytes: total_bytes, total_bytes });
         Ok(done)
     }
 
@@ -121,6 +146,9 @@ impl<'a> Mover<'a> {
         begin: impl FnOnce() -> Result<Vec<Move>, RequestError>,
     ) -> Result<Vec<Move>, Error> {
         let ended = begin().map_err(Error::from).and_then(|begun| self.watch(&begun).map(|()| begun));
+        if ended.is_ok() {
+            self.show_progress(to_copy(group));
+        }
         // A move that cannot be cancelled keeps its throttle.
         let released = self.cancel(group).and_then(|()| {
             let running = self.running(group)?;
@@ -154,11 +182,16 @@ impl<'a> Mover<'a> {
     fn watch(&self, group: &[Move]) -> Result<(), Error> {
         let mut pauses = POLL.pauses();
         let mut unreviewed = Duration::ZERO;
+        let mut unmeasured = Duration::ZERO;
         let mut stuck_reviews = 0;
         loop {
             let running = self.running(group)?;
             if running.is_empty() {
                 return Ok(());
+            }
+            if unmeasured >= MEASURE {
+                self.show_progress(to_copy(group).saturating_sub(self.missing_bytes(&running)?));
+                unmeasured = Duration::ZERO;
             }
             if unreviewed >= REVIEW {
                 let stuck = self.review(&running)?;
@@ -172,31 +205,49 @@ impl<'a> Mover<'a> {
             let pause = pauses.next_pause();
             self.cluster.pause(pause)?;
             unreviewed += pause;
+            unmeasured += pause;
         }
     }
 
-    /// Reports the progress, and returns the moves that cannot go on. Sets the throttles again, if something has lifted them.
+    /// Reports the progress, given the bytes that the current group has copied.
+    fn show_progress(&self, of_group: u64) {
+        let settled = self.settled.get();
+        (self.progress)(Copied { bytes: settled.bytes.saturating_add(of_group), ..settled });
+    }
+
+    /// Returns the bytes that the new replicas lack. A replica on a broker that does not run lacks all.
+    fn missing_bytes(&self, running: &[Move]) -> Result<u64, RequestError> {
+        let mut missing = to_copy(running);
+        for broker in self.cluster.brokers()?.iter().filter(|broker| !broker.is_fenced) {
+            let coming: Vec<&Move> = running.iter().filter(|one| one.added().any(|id| id == broker.id)).collect();
+            if coming.is_empty() {
+                continue;
+            }
+            let replicas = self.cluster.log_dirs(broker.id)?.into_iter().flat_map(|dir| dir.replicas);
+            for replica in replicas.filter(|replica| !replica.is_future) {
+                let planned = coming.iter().find(|one| one.place == replica.place).map_or(0, |one| one.bytes);
+                missing = missing.saturating_sub(size(replica.bytes).min(planned));
+            }
+        }
+        // A partition may have grown since the plan, so a move that still runs never counts as complete.
+        Ok(missing.max(1))
+    }
+
+    /// Reports and returns the moves that cannot go on. Sets the throttles again, if something has lifted them.
     fn review(&self, running: &[Move]) -> Result<Vec<Move>, RequestError> {
         let facts = placement(self.cluster)?;
         self.limit(running)?;
-        let mut copied = 0;
-        for id in facts.serving() {
-            let is_coming =
-                |place: &TopicPartition| running.iter().any(|it| it.place == *place && it.added().any(|to| to == id));
-            if running.iter().any(|one| one.added().any(|to| to == id)) {
-                let replicas = self.cluster.log_dirs(id)?.into_iter().flat_map(|dir| dir.replicas);
-                copied += replicas.filter(|it| is_coming(&it.place)).map(|it| size(it.bytes)).sum::<u64>();
-            }
-        }
-        let total = running.iter().map(Move::copied).sum::<u64>().max(copied);
-        let (count, first) = (counted(running.len(), "partition"), &running[0].place);
-        (self.report)(&format!("Still moving {count}, such as {first}: {} of {} copied.", bytes(copied), bytes(total)));
         let is_stuck = |one: &&Move| {
             facts.partition(&one.place).is_none_or(|partition| partition.leader.is_none())
                 || one.added().any(|id| !facts.state(id).serves())
                 || (one.to.len() < one.from.len() && one.to.iter().any(|id| !facts.state(*id).serves()))
         };
-        Ok(running.iter().filter(is_stuck).cloned().collect())
+        let stuck: Vec<Move> = running.iter().filter(is_stuck).cloned().collect();
+        if let Some(Move { place, .. }) = stuck.first() {
+            let count = counted(stuck.len(), "move");
+            (self.report)(&format!("{count} cannot go on at the moment; see `ottla explain {place}`."));
+        }
+        Ok(stuck)
     }
 
     /// Returns the moves that are under way. A partition that the operator has sent elsewhere is not ours any more.
@@ -253,4 +304,8 @@ impl<'a> Mover<'a> {
         }
         is_possible
     }
+}
+
+fn to_copy(moves: &[Move]) -> u64 {
+    moves.iter().map(Move::copied).fold(0, u64::saturating_add)
 }

@@ -49,7 +49,7 @@ fn grown() -> World {
 }
 
 fn job(world: &World) -> Job<'_> {
-    Job { cluster: world, rate: 20 * GB, sample: SAMPLE, report: &|_| {} }
+    Job { cluster: world, rate: 20 * GB, sample: SAMPLE, report: &|_| {}, progress: &|_| {} }
 }
 
 fn held(world: &World, id: i32) -> usize {
@@ -175,6 +175,30 @@ fn throttles_of_the_operator_survive() {
 }
 
 #[test]
+fn progress_rises_over_all_groups_to_the_bytes_of_the_plan() {
+    let world = grown();
+    let seen = std::cell::RefCell::new(Vec::new());
+    let progress = &|copied: crate::Copied| seen.borrow_mut().push(copied);
+    Job { rate: GB / 100, sample: Duration::ZERO, progress, ..job(&world) }.balance().unwrap();
+    let total = world.0.borrow().logs.values().filter(|log| log.isr.contains(&BrokerId(7))).map(|log| log.bytes).sum();
+    let seen = seen.into_inner();
+    assert!(seen.is_sorted_by_key(|copied| copied.bytes) && seen.iter().all(|copied| copied.total_bytes >= total));
+    assert!(seen[0].bytes == 0 && seen.iter().any(|copied| (1..total).contains(&copied.bytes)));
+    assert_eq!(seen.last().map(|copied| copied.total_bytes - copied.bytes), Some(0));
+}
+
+#[test]
+fn name_is_explained_as_a_topic_or_as_a_partition() {
+    let world = with_single();
+    let explained = |name| crate::explain_name(&world, name).map(|paragraphs| paragraphs.join("|"));
+    assert!(explained("topic-000").unwrap().starts_with("The topic topic-000 is healthy"));
+    assert!(explained("single-0").unwrap().starts_with("single-0 is healthy"));
+    assert!(matches!(explained("other"), Err(Error::UnknownTopic(_))));
+    world.0.borrow_mut().fence(BrokerId(1));
+    assert!(explained("single").unwrap().contains("1 without a leader.|single-0 has no leader"));
+}
+
+#[test]
 fn moves_take_as_long_as_the_throttle_demands() {
     let world = grown();
     Job { rate: GB / 100, sample: Duration::ZERO, ..job(&world) }.balance().unwrap();
@@ -260,7 +284,7 @@ fn balance_plans_no_move_that_would_stop_producers() {
 fn explanation_is_not_older_than_the_fencing_that_it_has_waited_for() {
     let world = with_single();
     world.0.borrow_mut().silent = Some(BrokerId(1));
-    let explanation = crate::explain(&world, &TopicPartition::new("single", 0)).unwrap();
+    let explanation = crate::run::explain(&world, &TopicPartition::new("single", 0)).unwrap();
     assert!(explanation.sentence.contains("has no leader"), "{}", explanation.sentence);
 }
 

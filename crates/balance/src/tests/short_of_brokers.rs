@@ -24,9 +24,11 @@ fn replicate(world: &World, topics: &[&str], factor: usize) -> Result<(), Error>
 fn drain_of_a_dead_broker_moves_what_it_can_and_names_the_command_for_the_rest() {
     let world = three();
     world.0.borrow_mut().fence(BrokerId(3));
-    let error = job(&world).drain(&[BrokerId(3)], Racks::KeepApart).unwrap_err();
-    assert!(matches!(error, Error::Stuck { left: 20, .. }), "{error}");
-    assert!(error.to_string().ends_with("`ottla topics --alter --topic topic-000 --replication-factor 2`"), "{error}");
+    let said = std::cell::RefCell::new(String::new());
+    let told = crate::Job { report: &|line| said.borrow_mut().push_str(line), ..job(&world) };
+    let error = told.drain(&[BrokerId(3)], Racks::KeepApart).unwrap_err();
+    assert!(matches!(error, Error::Stuck { left: 20 }), "{error}");
+    assert!(said.borrow().contains("`ottla topics --alter --topic topic-000 --replication-factor 2`"), "{said:?}");
     assert_eq!(world.0.borrow().logs[&TopicPartition::new("pair", 0)].isr, [BrokerId(1), BrokerId(2)]);
     replicate(&world, &["topic-000"], 2).unwrap();
     job(&world).drain(&[BrokerId(3)], Racks::KeepApart).unwrap();
@@ -60,5 +62,5 @@ fn higher_factor_that_is_killed_at_any_request_ends_when_it_runs_again() {
 #[test]
 fn factor_of_a_topic_that_cannot_be_seen_or_placed_is_an_error() {
     assert!(matches!(replicate(&three(), &["other"], 2), Err(Error::UnknownPartition(_))));
-    assert!(matches!(replicate(&three(), &["pair"], 4), Err(Error::Stuck { left: 1, .. })));
+    assert!(matches!(replicate(&three(), &["pair"], 4), Err(Error::Stuck { left: 1 })));
 }

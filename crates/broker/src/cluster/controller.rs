@@ -61,7 +61,6 @@ impl Reader {
     async fn run(mut self, mut feed: Feed) {
         while let Some(item) = feed.next().await {
             if let Err(error) = self.take(item).await {
-                tracing::error!(%error, "metadata cannot be read");
                 return self.end(&error.to_string());
             }
         }

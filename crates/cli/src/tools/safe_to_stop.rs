@@ -10,6 +10,7 @@ use ottla_client::admin::{
     Brokers, Configs, LogDirs, PartitionDescription, QuorumDescription, QuorumReplica, TopicDescription, Topics,
 };
 use ottla_client::{Admin, RequestError, Topic, Wait};
+use ottla_tools::units;
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::BrokerId;
 use std::collections::BTreeSet;
@@ -37,9 +38,9 @@ pub(crate) struct Arguments {
     /// The node's server.properties, which gives its id, its address and the login of brokers.
     #[arg(long, conflicts_with_all = ["broker", "bootstrap_server", "command_config"])]
     server_config: Option<PathBuf>,
-    /// Wait up to this long for replicas and controllers that are missing. A partition with too few replicas is not waited for.
-    #[arg(long, default_value_t = 0)]
-    wait_seconds: u32,
+    /// Wait up to this long, such as 90 or 2min, for replicas and controllers that are missing. A partition with too few replicas is not waited for.
+    #[arg(long, default_value = "0", value_parser = units::seconds)]
+    wait_seconds: Duration,
 }
 
 /// What a partition lacks without the broker.
@@ -76,10 +77,14 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
         (None, Some(broker)) => (arguments.bootstrap.admin()?, BrokerId(broker)),
         (file, _) => own_node(file.as_deref().ok_or_else(|| Failure::new("name the id of a broker"))?)?,
     };
-    let deadline = Instant::now() + Duration::from_secs(arguments.wait_seconds.into());
+    let deadline = Instant::now() + arguments.wait_seconds;
     let mut found = objections(&admin, broker)?;
-    if let Some(first) = found.iter().find(|objection| objection.may_pass && arguments.wait_seconds > 0) {
-        output::note(format_args!("waiting for up to {} s, because {}", arguments.wait_seconds, first.text));
+    if let Some(first) = found.iter().find(|objection| objection.may_pass && !arguments.wait_seconds.is_zero()) {
+        output::note(format_args!(
+            "waiting for up to {} s, because {}",
+            arguments.wait_seconds.as_secs_f64(),
+            first.text
+        ));
     }
     while found.iter().any(|objection| objection.may_pass) && Instant::now() < deadline {
         std::thread::sleep(PAUSE);

@@ -2,6 +2,7 @@
 
 use super::process::Server;
 use super::{Consumer, said, tool};
+use std::fs::File;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpListener;
 use std::process::{Command, Stdio};
@@ -82,6 +83,16 @@ fn topic_that_exists_is_reported_on_standard_output() {
         "Error while executing topic command : Topic 'a' already exists.\n"
     );
     assert_eq!(done.status.code(), Some(1));
+}
+
+#[test]
+fn error_is_printed_once_where_both_outputs_meet() {
+    let server = Server::start_with(&[]);
+    let both = file("");
+    let mut command = tool(&server, "topics", &["--delete", "--topic", "absent"]);
+    command.stdout(both.reopen().unwrap()).stderr(File::options().append(true).open(both.path()).unwrap());
+    assert_eq!(command.status().unwrap().code(), Some(1));
+    assert_eq!(std::fs::read_to_string(both.path()).unwrap().matches("does not exist").count(), 1);
 }
 
 #[test]

@@ -14,6 +14,7 @@ const INTERRUPTED: i32 = 130;
 const LOOK_AGAIN: Duration = Duration::from_millis(100);
 
 /// Whether the user wants it to end.
+#[derive(Clone)]
 pub(crate) struct Stop {
     asked: Arc<AtomicBool>,
 }
@@ -21,6 +22,11 @@ pub(crate) struct Stop {
 impl Stop {
     /// Listens for signals and watches the output from now on. The second ends the process where it stands.
     pub(crate) fn listen() -> Result<Stop, Failure> {
+        Stop::listen_with_last_words("")
+    }
+
+    /// Like [`Stop::listen`]. The second signal prints `words`, which say what the command leaves unfinished.
+    pub(crate) fn listen_with_last_words(words: &'static str) -> Result<Stop, Failure> {
         let runtime = Runtime::start(1).during(|| "start threads".to_owned())?;
         let asked = Arc::new(AtomicBool::new(false));
         let shared = Arc::clone(&asked);
@@ -32,6 +38,9 @@ impl Stop {
                 // Where nobody listens any more, the system itself ends the process.
                 if let Ok(second) = stop_signal() {
                     second.await;
+                    if !words.is_empty() {
+                        output::note(format_args!("\n{words}"));
+                    }
                     std::process::exit(INTERRUPTED);
                 }
             });

@@ -1,29 +1,29 @@
-//! `ottla explain`: why a partition is as it is, and what to do.
+//! `ottla explain`: why a topic or a partition is as it is, and what to do.
 
-use super::moves::stoppable;
 use crate::connection::Bootstrap;
 use crate::failure::Failure;
 use crate::output;
-use ottla_client::TopicPartition;
+use ottla_balance::Remote;
 
-/// Say why a partition is under-replicated, offline or moving, and what to do.
+/// Say why a topic or a partition is under-replicated, offline or moving, and what to do.
 #[derive(clap::Args, Debug)]
 pub struct Arguments {
-    /// The partition, such as orders-3.
-    #[arg(value_name = "TOPIC-PARTITION", value_parser = parse)]
-    place: TopicPartition,
+    /// A topic, such as orders, or one of its partitions, such as orders-3.
+    #[arg(value_name = "TOPIC[-PARTITION]")]
+    name: String,
     #[command(flatten)]
     bootstrap: Bootstrap,
 }
 
 /// Prints a sentence, what each replica holds if there is no leader, and a piece of advice.
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
-    let admin = arguments.bootstrap.admin()?;
-    stoppable(admin, &|cluster| ottla_balance::explain(cluster, &arguments.place).map(output::line))
-}
-
-fn parse(text: &str) -> Result<TopicPartition, &'static str> {
-    let place =
-        text.rsplit_once('-').and_then(|(topic, number)| Some(TopicPartition::new(topic, number.parse().ok()?)));
-    place.ok_or("name the topic and the number of the partition, such as orders-3")
+    // The command changes nothing, so a signal may end it at any time.
+    let is_stopped_within = &|time| {
+        std::thread::sleep(time);
+        false
+    };
+    let cluster = Remote { admin: arguments.bootstrap.admin()?, is_stopped_within };
+    let paragraphs = ottla_balance::explain_name(&cluster, &arguments.name).map_err(Failure::of)?;
+    output::line(paragraphs.join("\n\n"));
+    Ok(())
 }

@@ -2,7 +2,7 @@
 
 use crate::connection::Bootstrap;
 use crate::failure::Failure;
-use crate::output;
+use crate::{output, units};
 use ottla_balance::timings::{Latency, Measured, Response, STAGES, Window, causes, millis};
 use ottla_client::admin::{Brokers, Timings, Topics};
 use ottla_client::{Admin, RequestError, Wait};
@@ -25,12 +25,16 @@ const FETCH_STAGES: [&str; 5] = ["read", "queue", "read the log", "", "send"];
 pub struct Arguments {
     #[command(flatten)]
     bootstrap: Bootstrap,
-    /// How long to watch.
-    #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u32).range(1..=3600))]
-    seconds: u32,
-    /// A stage is slow if the slowest hundredth of requests spends so many milliseconds in it.
-    #[arg(long, default_value_t = 50, value_parser = clap::value_parser!(u32).range(1..))]
-    slow_ms: u32,
+    /// How long to watch, such as 30s or 2min.
+    #[arg(long, default_value = "5", value_parser = watching_time)]
+    seconds: Duration,
+    /// A stage is slow if the slowest hundredth of requests spends so many milliseconds in it, or a time such as 0.5s.
+    #[arg(long, default_value = "50", value_parser = units::milliseconds)]
+    slow_ms: Duration,
+}
+
+fn watching_time(text: &str) -> Result<Duration, &'static str> {
+    Some(units::measuring_time(text)?).filter(|time| time.as_secs() > 0).ok_or("the shortest time is 1s")
 }
 
 /// Prints the causes, and then the figures of each broker.
@@ -45,14 +49,15 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
     let mut ids: Vec<BrokerId> = admin.list(Brokers::all()).wait()?.iter().map(|broker| broker.id).collect();
     ids.sort_unstable();
     let out_of_sync = out_of_sync(&admin)?;
-    output::line(format_args!("Watching {} for {} s.\n", named(&ids), arguments.seconds));
-    let brokers = watch_all(&admin, &ids, Duration::from_secs(arguments.seconds.into()))?;
-    let found = causes(&brokers, arguments.slow_ms.into());
+    output::line(format_args!("Watching {} for {} s.\n", named(&ids), arguments.seconds.as_secs_f64()));
+    let brokers = watch_all(&admin, &ids, arguments.seconds)?;
+    let slow_ms = u32::try_from(arguments.slow_ms.as_millis()).unwrap_or(u32::MAX);
+    let found = causes(&brokers, slow_ms.into());
     for cause in &found {
         output::line(format_args!("{}.\n  {}\n  {}\n", cause.sentence, cause.evidence, cause.remedy));
     }
     if found.is_empty() {
-        output::line(format_args!("{}\n", nothing_slow(&brokers, arguments.slow_ms)));
+        output::line(format_args!("{}\n", nothing_slow(&brokers, slow_ms)));
     }
     if !out_of_sync.is_empty() {
         let text = "are not in sync, so they delay no producer. ottla topics --describe --under-replicated-partitions";

@@ -26,7 +26,13 @@ pub fn client(properties: &Properties, timeout: Duration) -> Result<Client, Fail
             let limit =
                 if timeout == Duration::MAX { "until one is up".to_owned() } else { format!("for up to {timeout:?}") };
             output::note(format_args!("WARN Waiting for a broker {limit}: {error}"));
-            config(properties).connect_timeout(timeout.saturating_sub(begun.elapsed())).connect().wait()
+            match config(properties).connect_timeout(timeout.saturating_sub(begun.elapsed())).connect().wait() {
+                // The line above has the reason.
+                Err(last) if last.to_string() == error.to_string() && output::is_one_stream() => {
+                    return Err(Failure::new(format!("no broker has responded within {timeout:?}")));
+                }
+                connected => connected,
+            }
         }
         connected => connected,
     };

@@ -30,13 +30,11 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
     }
     let timeout = Duration::from_millis(arguments.options.timeout);
     let client = arguments.options.bootstrap.client(&arguments.options.properties()?, timeout)?;
-    for group in chosen(&client.admin(), arguments)? {
-        match arguments.inspect {
-            true => inspect::print(&client, &group, timeout)?,
-            false => redrive::run(&client, &group, arguments)?,
-        }
+    let groups = chosen(&client.admin(), arguments)?;
+    if arguments.redrive {
+        return redrive::run(&client, &groups, arguments);
     }
-    Ok(())
+    groups.iter().try_for_each(|group| inspect::print(&client, group, timeout))
 }
 
 fn act(arguments: &Arguments) -> Result<(), Ended> {

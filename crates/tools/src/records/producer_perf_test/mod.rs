@@ -130,6 +130,8 @@ struct Measured {
     warmup: u64,
     records: u64,
     interval: Duration,
+    /// An error that repeats for each record is printed once.
+    last_error: String,
 }
 
 impl Measured {
@@ -141,7 +143,14 @@ impl Measured {
             ));
         }
         let interval = Duration::from_millis(arguments.reporting_interval);
-        Measured { all: Stats::new(records, interval, "", Instant::now()), steady: None, warmup, records, interval }
+        Measured {
+            all: Stats::new(records, interval, "", Instant::now()),
+            steady: None,
+            warmup,
+            records,
+            interval,
+            last_error: String::new(),
+        }
     }
 
     /// Begins the second count with the first record after the warm-up.
@@ -162,7 +171,13 @@ impl Measured {
                     output::line(line);
                 }
             }
-            Err(trouble) => output::note(trouble),
+            Err(trouble) => {
+                let text = trouble.to_string();
+                if text != self.last_error {
+                    output::note(&text);
+                    self.last_error = text;
+                }
+            }
         }
     }
 

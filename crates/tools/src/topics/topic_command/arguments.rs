@@ -1,6 +1,8 @@
 //! The options of `ottla topics`, as `kafka-topics` has them.
 
+use crate::cluster::moves::THROTTLE;
 use crate::connection::Bootstrap;
+use crate::units;
 
 /// Create, delete, describe, or change a topic.
 #[derive(clap::Args, Debug)]
@@ -38,9 +40,9 @@ pub struct Arguments {
     /// Replicas of each partition: at creation, or after --alter.
     #[arg(long, allow_negative_numbers = true)]
     pub(crate) replication_factor: Option<i16>,
-    /// Bytes a second that each broker sends, and receives, for the new replicas of --alter; 52428800 without it.
-    #[arg(long, requires = "replication_factor", conflicts_with = "create", value_parser = clap::value_parser!(u64).range(1..))]
-    pub(crate) throttle: Option<u64>,
+    /// Bytes a second that each broker sends, and receives, for the new replicas of --alter, such as 50MB.
+    #[arg(long, requires = "replication_factor", conflicts_with = "create", default_value = THROTTLE, value_parser = units::rate)]
+    pub(crate) throttle: u64,
     /// Brokers of each partition's replicas, `1:2,2:3`: partitions by comma, replicas by colon.
     #[arg(long)]
     pub(crate) replica_assignment: Option<String>,

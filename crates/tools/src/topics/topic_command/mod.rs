@@ -9,7 +9,6 @@ pub(crate) use arguments::Arguments;
 
 use crate::failure::Failure;
 use crate::output;
-use std::io::{self, IsTerminal};
 
 /// Does what the one action option says. Kafka's tool prints every failure on standard output, where scripts look for it.
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
@@ -18,9 +17,8 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
     }
     act(arguments).map_err(|failure| {
         output::line(format_args!("Error while executing topic command : {failure}"));
-        // Kafka's tool also logs the reason to standard error. A terminal shows it once.
-        let is_shown = io::stdout().is_terminal() && io::stderr().is_terminal();
-        if is_shown { Failure::silent() } else { Failure::new(format!("ERROR {failure}")) }
+        // Kafka's tool also logs the reason to standard error. Whoever reads both in one place sees it once.
+        if output::is_one_stream() { Failure::silent() } else { Failure::new(format!("ERROR {failure}")) }
     })
 }
 
