@@ -38,12 +38,27 @@ POPULAR: Manifest = {
     "affinity": {"nodeAffinity": {}}, "topologySpreadConstraints": [{"maxSkew": 1, "topologyKey": "zone", "whenUnsatisfiable": "DoNotSchedule"}],
 }
 SMALLEST: Manifest = {"replicaCount": 1, "tls": {"enabled": False}, "persistence": {"enabled": False}}
+EVERYTHING: Manifest = {
+    "auth": {"mechanism": "SCRAM-SHA-512", "users": {"app": "secret"}, "authorizer": True, "superUsers": ["app"]},
+    "racks": {"enabled": True}, "schemaRegistry": {"enabled": True}, "connect": {"enabled": True, "replicaCount": 2},
+    "console": {"enabled": True}, "serviceMonitor": {"enabled": True, "labels": {"release": "prometheus"}},
+    "networkPolicy": {"enabled": True, "clients": []},
+}
+# Helm has these when the chart is a dependency, and `--set-string` gives numbers as text.
+UNUSUAL: Manifest = {"global": {"a": 1}, "enabled": True, "x-anchor": {}, "replicaCount": "3", "image": {"tag": 1.2}, "topics": None}
 WRONG: list[tuple[Manifest, str]] = [
     ({"controllerCount": 4}, "controllerCount"),
     ({"external": {"addresses": ["a:1"]}}, "one HOST:PORT for each"),
     ({"external": {"addresses": ["a:1", "b:1", "c"]}}, "c is not HOST:PORT"),
     ({"auth": {"users": {"app": "secret"}}, "tls": {"enabled": False}}, "auth needs tls.enabled"),
     ({"auth": {"users": {"app": ""}}}, "has no password"),
+    ({"replicas": 3}, "'replicas' not allowed"),
+    ({"persistence": {"storageclass": "fast"}}, "'storageclass' not allowed"),
+    ({"topics": [{"name": "a", "partition": 3}]}, "'partition' not allowed"),
+    ({"networkPolicy": {"clients": [{"podSelector": {"app": "shop"}}]}}, "'app' not allowed"),
+    ({"auth": {"mechanism": "SCRAM"}}, "SCRAM-SHA-512"),
+    ({"auth": {"mechanism": "SCRAM-SHA-256"}}, "auth.mechanism needs auth.users"),
+    ({"auth": {"authorizer": True}}, "auth.authorizer needs auth.users"),
 ]
 
 
@@ -58,7 +73,7 @@ def _offline(folder: pathlib.Path) -> dict[str, str]:
     return {"HOME": str(folder), "KUBECONFIG": str(folder / "no-cluster")}
 
 
-def _render(folder: pathlib.Path, values: Manifest) -> dict[tuple[str, str], Manifest]:
+def render(folder: pathlib.Path, values: Manifest) -> dict[tuple[str, str], Manifest]:
     """Returns the manifests by kind and name."""
     done = _helm(folder, values, "template", "shop")
     assert done.returncode == 0, done.stderr
@@ -68,28 +83,30 @@ def _render(folder: pathlib.Path, values: Manifest) -> dict[tuple[str, str], Man
 
 def _manifests_are_valid(_image: Image, folder: pathlib.Path) -> None:
     validator = cache.python_module("kubernetes_validate", "kubernetes-validate==1.37.0")
-    for values in ({}, POPULAR, SMALLEST):
+    for values in ({}, POPULAR, SMALLEST, EVERYTHING):
         linted = _helm(folder, values, "lint", "--strict")
         assert linted.returncode == 0, linted.stdout
-        manifests = _render(folder, values)
-        for manifest in manifests.values():
+        manifests = render(folder, values)
+        # Kubernetes has no schema of the Prometheus Operator's kinds.
+        for manifest in (manifest for manifest in manifests.values() if manifest["kind"] != "ServiceMonitor"):
             validator.validate(manifest, "1.34", strict=True)
         _selectors_find_the_pods(manifests)
         (folder / "kustomization.yaml").write_text("resources: [manifests.yaml]\n")
         read = subprocess.run([tool("kubernetes-client=1.34", "kubectl"), "kustomize", str(folder)], capture_output=True, text=True,
                               check=False, env=_offline(folder))
         assert len(list(yaml().safe_load_all(read.stdout))) == len(manifests), read.stderr
+    render(folder, UNUSUAL)
     for values, words in WRONG:
         assert words in _helm(folder, values, "template", "shop").stderr, values
 
 
 def _values_keep_the_cluster_whole(_image: Image, folder: pathlib.Path) -> None:
     def cluster_id(count: int) -> str:
-        [container] = _render(folder, {"replicaCount": count})["StatefulSet", NAME]["spec"]["template"]["spec"]["containers"]
+        [container] = render(folder, {"replicaCount": count})["StatefulSet", NAME]["spec"]["template"]["spec"]["containers"]
         return str(next(variable["value"] for variable in container["env"] if variable["name"] == "CLUSTER_ID"))
 
     assert cluster_id(1) != cluster_id(3) == cluster_id(5), "the id must follow the number of controllers"
-    manifests = _render(folder, {"config": {"super.users": "User:admin"}, "tls": {"days": 30}})
+    manifests = render(folder, {"config": {"super.users": "User:admin"}, "tls": {"days": 30}})
     settings = manifests["ConfigMap", NAME]["data"]["server.properties"]
     assert re.findall("super.users=(.*)", settings)[-1] == f"User:CN={NAME};User:admin", settings
     authority = base64.b64decode(manifests["Secret", f"{NAME}-tls"]["data"]["ca.crt"]).decode()
@@ -97,17 +114,29 @@ def _values_keep_the_cluster_whole(_image: Image, folder: pathlib.Path) -> None:
 
 
 def _selectors_find_the_pods(manifests: dict[tuple[str, str], Manifest]) -> None:
-    nodes = manifests["StatefulSet", NAME]["spec"]
-    labels, test_labels = nodes["template"]["metadata"]["labels"], manifests["Pod", f"{NAME}-test"]["metadata"]["labels"]
-    pods = [labels | {"statefulset.kubernetes.io/pod-name": f"{NAME}-{number}"} for number in range(nodes["replicas"])]
-    ports = [port["name"] for port in nodes["template"]["spec"]["containers"][0]["ports"]]
+    """Checks that each service, workload and budget selects the pods of its name and no others."""
+    workloads = {name: manifest["spec"] for (kind, name), manifest in manifests.items() if kind in ("StatefulSet", "Deployment", "Job")}
+    pods = [spec["template"]["metadata"]["labels"] | {"statefulset.kubernetes.io/pod-name": f"{name}-{number}", "owner": name}
+            for name, spec in workloads.items() for number in range(spec.get("replicas", 1))]
+    pods.append(manifests["Pod", f"{NAME}-test"]["metadata"]["labels"] | {"owner": "test"})
     for (kind, name), manifest in manifests.items():
-        if selector := manifest.get("spec", {}).get("selector"):
-            wanted = selector.get("matchLabels", selector).items()
-            count = sum(wanted <= pod.items() for pod in [*pods, test_labels])
-            assert count == (1 if name.endswith("external") else len(pods)), f"{kind} {name} selects {count} pods"
+        if kind != "ServiceMonitor" and (selector := manifest.get("spec", {}).get("selector")):
+            owner = name if name in workloads else NAME
+            selected = [pod["owner"] for pod in pods if selector.get("matchLabels", selector).items() <= pod.items()]
+            assert selected == [owner] * (1 if name.endswith("external") else workloads[owner]["replicas"]), f"{kind} {name}: {selected}"
+            ports = [port["name"] for port in workloads[owner]["template"]["spec"]["containers"][0]["ports"]]
             assert all(port["targetPort"] in ports for port in manifest["spec"].get("ports", [])), name
-    assert manifests["Service", nodes["serviceName"]]["spec"]["clusterIP"] == "None"
+    for name in (spec["serviceName"] for spec in workloads.values() if "serviceName" in spec):
+        assert manifests["Service", name]["spec"]["clusterIP"] == "None"
+    if policy := manifests.get(("NetworkPolicy", NAME)):
+        own, *others = policy["spec"]["ingress"]
+        assert all(own["from"][0]["podSelector"]["matchLabels"].items() <= pod.items() for pod in pods), own
+        assert others == [{"from": [{"namespaceSelector": {}}], "ports": [{"port": 9404}]}], "an empty list of clients admits some"
+    if monitor := manifests.get(("ServiceMonitor", NAME)):
+        wanted, [endpoint] = monitor["spec"]["selector"]["matchLabels"].items(), monitor["spec"]["endpoints"]
+        services = (found for (kind, _), found in manifests.items() if kind == "Service" and wanted <= found["metadata"]["labels"].items())
+        scraped = [found["metadata"]["name"] for found in services for port in found["spec"]["ports"] if port["name"] == endpoint["port"]]
+        assert scraped == [f"{NAME}-nodes"] and monitor["metadata"]["labels"]["release"] == "prometheus", scraped
 
 
 class Kubelet:
@@ -118,13 +147,17 @@ class Kubelet:
         self.pod = manifests["StatefulSet", NAME]["spec"]["template"]["spec"]
         [self.container] = self.pod["containers"]
 
-    def start(self, number: int) -> Container:
+    def start(self, number: int, zone: str = "") -> Container:
         """Starts a new pod of the StatefulSet. Only its claimed volume is left from the pod before it."""
-        return self._run(f"{NAME}-{number}", self.pod)
+        return self._run(f"{NAME}-{number}.{DOMAIN}", self.pod, zone)
+
+    def start_of(self, kind: str, name: str, host: str) -> Container:
+        """Starts a pod of another workload."""
+        return self._run(host, self.manifests[kind, name]["spec"]["template"]["spec"])
 
     def test(self) -> None:
         """Runs the pod of `helm test`."""
-        pod = self._run(f"{NAME}-test", self.manifests["Pod", f"{NAME}-test"]["spec"])
+        pod = self._run(f"{NAME}-test.{DOMAIN}", self.manifests["Pod", f"{NAME}-test"]["spec"])
         assert pod.wait() == 0 and "hello" in pod.output(), pod.output() + pod.errors()
 
     def probe(self, pod: Container, name: str) -> bool:
@@ -151,11 +184,12 @@ class Kubelet:
         data = self.manifests[kind, name]["data"]
         return {key: base64.b64decode(value).decode() if kind == "Secret" else value for key, value in data.items()}
 
-    def _run(self, name: str, pod: Manifest) -> Container:
-        [container], host = pod["containers"], f"{name}.{DOMAIN}"
+    def _run(self, host: str, pod: Manifest, zone: str = "") -> Container:
+        [container], name = pod["containers"], host.split(".")[0]
         spec = Spec(host, user=(pod["securityContext"]["runAsUser"], 1000))
         spec.read_only = {"/"} if container["securityContext"]["readOnlyRootFilesystem"] else set()
-        fields = {"metadata.name": name, "status.podIP": self.docker.network.addresses[host]}
+        fields = {"metadata.name": name, "status.podIP": self.docker.network.addresses[host],
+                  "metadata.labels['topology.kubernetes.io/zone']": zone}
         for variable in container.get("env", []):
             source = variable.get("valueFrom", {})
             if secret := source.get("secretKeyRef"):
@@ -197,7 +231,7 @@ def _hosts(count: int) -> list[str]:
 def _one_node(image: Image, folder: pathlib.Path) -> None:
     for number, values in enumerate([SMALLEST, {"replicaCount": 1}]):
         with engine(image, folder / str(number), _hosts(1)) as docker:
-            kubelet = Kubelet(docker, _render(folder, values))
+            kubelet = Kubelet(docker, render(folder, values))
             kubelet.until_ready(pod := kubelet.start(0))
             pod.shell(" ".join(SAFE_TO_STOP))
             kubelet.test()
@@ -207,7 +241,7 @@ def _cluster(image: Image, folder: pathlib.Path) -> None:
     password = 'a "secret" \\ $(HOME)'
     with engine(image, folder, _hosts(4)) as docker:
         ports = [docker.network.publish(host, 9095) for host in _hosts(4)[:4]]
-        kubelet = Kubelet(docker, _render(folder, {
+        kubelet = Kubelet(docker, render(folder, {
             "replicaCount": 4, "bindAddress": "$(POD_IP)", "auth": {"users": {"app": password}}, "logFormat": "json",
             "external": {"addresses": [f"localhost:{port}" for port in ports]},
             "config": {"offsets.topic.num.partitions": 1, "message.max.bytes": 10485760, "allow.everyone.if.no.acl.found": True,

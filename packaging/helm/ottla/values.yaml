@@ -37,10 +37,58 @@ tls:
   days: 3650
 
 auth:
-  # Names and passwords for SASL PLAIN, such as `app: secret`. Without users, clients do not log in.
+  # PLAIN, SCRAM-SHA-512 or SCRAM-SHA-256. With SCRAM, a job stores the users after each installation and upgrade.
+  mechanism: PLAIN
+  # Names and passwords, such as `app: secret`. Without users, clients do not log in.
   users: {}
-  # A secret whose key `jaas` has the users as a value of sasl.jaas.config.
+  # A secret in place of `users`. With PLAIN, its key `jaas` has a value of sasl.jaas.config.
+  # With SCRAM, each key is a user's name, and its value is the password.
   existingSecret: ""
+  # Users may do only what ACLs allow.
+  authorizer: false
+  # Names of users who may do everything.
+  superUsers: []
+  # A secret whose key `secret` has at least 16 characters. The console, the registry and Connect log in to each other with it.
+  # Without one, the chart makes it.
+  existingNodeSecret: ""
+
+# Each node takes its zone as broker.rack, and the nodes are spread evenly over the zones.
+# The zone is the pod's label topology.kubernetes.io/zone, which Kubernetes sets from 1.35 on.
+racks:
+  enabled: false
+
+# The schema registry runs inside each node, on port 8081 of the clients' service.
+schemaRegistry:
+  enabled: false
+  # Settings of schema-registry.properties.
+  config: {}
+
+# Connect workers, behind the service NAME-connect on port 8083.
+connect:
+  enabled: false
+  replicaCount: 1
+  # Settings of connect-distributed.properties.
+  config: {}
+  resources:
+    requests:
+      cpu: 100m
+      memory: 128Mi
+  extraEnv: []
+  extraVolumes: []
+  extraVolumeMounts: []
+
+# The web console, behind the service NAME-console on port 8080.
+console:
+  enabled: false
+  # Settings with their whole names, such as `ottla.console.read.only: true`.
+  config: {}
+  resources:
+    requests:
+      cpu: 50m
+      memory: 64Mi
+  extraEnv: []
+  extraVolumes: []
+  extraVolumeMounts: []
 
 # One service for each node, for clients outside of Kubernetes.
 external:
@@ -68,7 +116,25 @@ safeToStopSeconds: 120
 
 # Annotations by which Prometheus finds /metrics on port 9404.
 prometheusAnnotations: true
-# The address on which a node listens. Empty means all; "$(POD_IP)" leaves out loopback.
+# The same for the Prometheus Operator.
+serviceMonitor:
+  enabled: false
+  # The labels by which your Prometheus selects monitors, such as `release: prometheus`.
+  labels: {}
+  interval: 30s
+
+# Only pods of this release reach the ports between the nodes. The ports of `external` stay open to all.
+networkPolicy:
+  enabled: false
+  # Who else reaches the brokers, the registry, Connect and the console, as in `from` of a NetworkPolicy.
+  # The default is all pods of the namespace.
+  clients:
+    - podSelector: {}
+  # Who else reaches the nodes' metrics. The default is all pods of all namespaces.
+  monitoring:
+    - namespaceSelector: {}
+
+# The address on which a pod listens. Empty means all; "$(POD_IP)" leaves out loopback.
 bindAddress: ""
 
 extraEnv: []

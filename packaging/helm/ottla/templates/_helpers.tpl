@@ -13,17 +13,21 @@
 {{ include "ottla.name" . }}.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}:9092
 {{- end -}}
 
-{{- define "ottla.selector" -}}
+{{/* The labels of all pods and objects of the release. */}}
+{{- define "ottla.release" -}}
 app.kubernetes.io/name: ottla
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end -}}
+
+{{- define "ottla.selector" -}}
+{{ include "ottla.release" . }}
 app.kubernetes.io/component: node
 {{- end -}}
 
 {{- define "ottla.metadata" -}}
 namespace: {{ .Release.Namespace | quote }}
 labels:
-  app.kubernetes.io/name: ottla
-  app.kubernetes.io/instance: {{ .Release.Name | quote }}
+  {{- include "ottla.release" . | nindent 2 }}
   app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
   app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- end -}}
@@ -60,6 +64,24 @@ securityContext: {{ toJson .Values.securityContext }}
 {{ .Values.auth.existingSecret }}
 {{- else if .Values.auth.users -}}
 {{ include "ottla.name" . }}-users
+{{- end -}}
+{{- end -}}
+
+{{- define "ottla.mechanism" -}}
+{{ .Values.auth.mechanism | default "PLAIN" }}
+{{- end -}}
+
+{{/* Not empty if clients log in by SCRAM. */}}
+{{- define "ottla.hasScram" -}}
+{{- if ne (include "ottla.mechanism" .) "PLAIN" -}}
+{{ include "ottla.usersSecret" . | required "auth.mechanism needs auth.users or auth.existingSecret" }}
+{{- end -}}
+{{- end -}}
+
+{{/* The secret by which the console, the registry and Connect know each other, or nothing if none is needed. */}}
+{{- define "ottla.nodeSecret" -}}
+{{- if and (include "ottla.usersSecret" .) (or (.Values.schemaRegistry).enabled (.Values.connect).enabled) -}}
+{{ .Values.auth.existingNodeSecret | default (printf "%s-node" (include "ottla.name" .)) }}
 {{- end -}}
 {{- end -}}
 

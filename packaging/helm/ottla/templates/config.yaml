@@ -29,12 +29,29 @@ data:
     listener.name.controller.ssl.client.auth=required
     {{- end }}
     {{- if include "ottla.usersSecret" . }}
-    sasl.enabled.mechanisms=PLAIN
+    sasl.enabled.mechanisms={{ include "ottla.mechanism" . }}
+    {{- end }}
+    {{- if .Values.auth.authorizer }}
+    {{- $_ := include "ottla.usersSecret" . | required "auth.authorizer needs auth.users or auth.existingSecret" }}
+    authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
+    {{- end }}
+    {{- if (.Values.schemaRegistry).enabled }}
+    {{- if include "ottla.usersSecret" . }}
+    schema.registry.ottla.login.enable=true
+    {{- else }}
+    {{- include "ottla.prefixed" (list "schema.registry.kafkastore." (include "ottla.connection" .)) | nindent 4 }}
+    {{- if .Values.tls.enabled }}
+    {{- include "ottla.prefixed" (list "schema.registry." (include "ottla.keyAndTrust" .)) | nindent 4 }}
+    {{- end }}
+    {{- end }}
+    {{- include "ottla.properties" (dict "prefix" "schema.registry." "settings" .Values.schemaRegistry.config) | replace "schema.registry.schema.registry." "schema.registry." | nindent 4 }}
     {{- end }}
     {{- include "ottla.properties" (dict "prefix" "" "settings" .Values.config) | nindent 4 }}
     {{- if .Values.tls.enabled }}
     {{- $given := get .Values.config "super.users" | default (dig "super" "users" "" .Values.config) }}
-    super.users={{ list (printf "User:CN=%s" (include "ottla.name" .)) $given | compact | join ";" }}
+    {{- $users := list (printf "User:CN=%s" (include "ottla.name" .)) $given }}
+    {{- range .Values.auth.superUsers }}{{ $users = append $users (printf "User:%s" (trimPrefix "User:" .)) }}{{ end }}
+    super.users={{ $users | compact | join ";" }}
     {{- end }}
   # For tools inside of a pod, on port 9094.
   admin.properties: |

@@ -1,9 +1,17 @@
 {{- $name := include "ottla.name" . }}
 {{- if and .Values.tls.enabled (not .Values.tls.existingSecret) }}
 {{- $namespace := .Release.Namespace }}
-{{- $hosts := list "localhost" (printf "*.%s" (include "ottla.domain" .)) $name (printf "%s.%s" $name $namespace) }}
-{{- $hosts = append $hosts (printf "%s.%s.svc" $name $namespace) }}
-{{- $hosts = append $hosts (printf "%s.%s.svc.%s" $name $namespace .Values.clusterDomain) }}
+{{- $hosts := list "localhost" (printf "*.%s" (include "ottla.domain" .)) }}
+{{- $services := list $name }}
+{{- if (.Values.console).enabled }}{{ $services = append $services (printf "%s-console" $name) }}{{ end }}
+{{- if (.Values.connect).enabled }}
+{{- $services = append $services (include "ottla.connectName" .) }}
+{{- $hosts = append $hosts (printf "*.%s" (include "ottla.connectDomain" .)) }}
+{{- end }}
+{{- range $services }}
+{{- $short := printf "%s.%s" . $namespace }}
+{{- $hosts = concat $hosts (list . $short (printf "%s.svc" $short) (printf "%s.svc.%s" $short $.Values.clusterDomain)) }}
+{{- end }}
 {{- $ips := list "127.0.0.1" }}
 {{- range .Values.external.addresses }}
 {{- $host := regexReplaceAll ":[0-9]+$" . "" | trimAll "[]" }}
@@ -51,5 +59,26 @@ metadata:
   name: {{ $name }}-users
   {{- include "ottla.metadata" . | nindent 2 }}
 data:
+  {{- if include "ottla.hasScram" . }}
+  {{- range $user, $password := .Values.auth.users }}
+  {{- if not (regexMatch "^[A-Za-z0-9][-._A-Za-z0-9]*$" $user) }}
+  {{- fail (printf "auth.users.%s: with SCRAM a name is a key of a secret, so it has only letters, digits, -, . and _" $user) }}
+  {{- end }}
+  {{ quote $user }}: {{ include "ottla.text" $password | b64enc }}
+  {{- end }}
+  {{- else }}
   jaas: {{ printf "%s;" $jaas | b64enc }}
+  {{- end }}
+{{- end }}
+{{- if and (include "ottla.nodeSecret" .) (not .Values.auth.existingNodeSecret) }}
+{{- /* An upgrade keeps the secret, because pods that have not restarted still use it. */}}
+{{- $before := (lookup "v1" "Secret" .Release.Namespace (include "ottla.nodeSecret" .)).data | default dict }}
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  name: {{ include "ottla.nodeSecret" . }}
+  {{- include "ottla.metadata" . | nindent 2 }}
+data:
+  secret: {{ $before.secret | default (randAlphaNum 32 | b64enc) }}
 {{- end }}

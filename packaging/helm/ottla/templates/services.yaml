@@ -9,6 +9,9 @@ spec:
     {{- include "ottla.selector" . | nindent 4 }}
   ports:
     - {name: client, port: 9092, targetPort: client}
+    {{- if (.Values.schemaRegistry).enabled }}
+    - {name: registry, port: 8081, targetPort: registry}
+    {{- end }}
 ---
 apiVersion: v1
 kind: Service

@@ -3,6 +3,7 @@
 {{- $controllers := int (include "ottla.controllers" .) }}
 {{- $bind := .Values.bindAddress }}
 {{- $external := .Values.external.addresses }}
+{{- $hasScram := include "ottla.hasScram" . }}
 {{- $voters := list }}
 {{- range until $controllers }}
 {{- $voters = append $voters (printf "%d@%s-%d.%s:9093" . $name . $domain) }}
@@ -35,7 +36,9 @@ spec:
         ottla-controllers: "{{ $controllers }}"
         {{- with .Values.podLabels }}{{ toYaml . | nindent 8 }}{{ end }}
       annotations:
-        checksum/settings: {{ print (include (print .Template.BasePath "/config.yaml") .) (toJson .Values.auth) | sha256sum | quote }}
+        {{- /* The nodes read the users of PLAIN at their start. Those of SCRAM change without a restart. */}}
+        {{- $logins := ternary dict (pick .Values.auth "users" "existingSecret") (not (empty $hasScram)) }}
+        checksum/settings: {{ print (include (print .Template.BasePath "/config.yaml") .) (toJson $logins) | sha256sum | quote }}
         {{- if .Values.prometheusAnnotations }}
         prometheus.io/scrape: "true"
         prometheus.io/port: "9404"
@@ -49,7 +52,17 @@ spec:
       imagePullSecrets: {{ toJson .Values.image.pullSecrets }}
       nodeSelector: {{ toJson .Values.nodeSelector }}
       tolerations: {{ toJson .Values.tolerations }}
+      {{- if and (.Values.racks).enabled (not .Values.topologySpreadConstraints) }}
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: topology.kubernetes.io/zone
+          whenUnsatisfiable: DoNotSchedule
+          labelSelector:
+            matchLabels:
+              {{- include "ottla.selector" . | nindent 14 }}
+      {{- else }}
       topologySpreadConstraints: {{ toJson .Values.topologySpreadConstraints }}
+      {{- end }}
       priorityClassName: {{ quote .Values.priorityClassName }}
       affinity:
         {{- with .Values.affinity }}
@@ -81,6 +94,9 @@ spec:
               KAFKA_LISTENERS+=",EXTERNAL://{{ $bind }}:9095"
               KAFKA_ADVERTISED_LISTENERS+=",EXTERNAL://${addresses[KAFKA_NODE_ID]:?}"
               {{- end }}
+              {{- if (.Values.racks).enabled }}
+              : "${KAFKA_BROKER_RACK:?racks.enabled needs the label topology.kubernetes.io/zone on the pod, which Kubernetes copies from its node from 1.35 on}"
+              {{- end }}
               exec ottla container run --log-format {{ .Values.logFormat }}
           env:
             - name: POD_NAME
@@ -99,13 +115,27 @@ spec:
               value: "{{ $bind }}:9404"
             - name: KAFKA_LOG4J_ROOT_LOGLEVEL
               value: {{ quote .Values.logLevel }}
+            {{- if (.Values.racks).enabled }}
+            - name: KAFKA_BROKER_RACK
+              valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
+            {{- end }}
+            {{- if (.Values.schemaRegistry).enabled }}
+            - name: KAFKA_SCHEMA_REGISTRY_LISTENERS
+              value: "{{ include "ottla.listener" . }}:8081"
+            - name: KAFKA_SCHEMA_REGISTRY_HOST_NAME
+              value: "$(POD_NAME).{{ $domain }}"
+            {{- with include "ottla.nodeSecret" . }}
+            - name: KAFKA_SCHEMA_REGISTRY_OTTLA_LOGIN_NODE_SECRET
+              valueFrom: {secretKeyRef: {name: {{ . }}, key: secret}}
+            {{- end }}
+            {{- end }}
             {{- if $topics }}
             - name: KAFKA_CREATE_TOPICS
               value: {{ join ";" $topics | quote }}
             - name: KAFKA_CREATE_TOPICS_SEPARATOR
               value: ";"
             {{- end }}
-            {{- with $secret := include "ottla.usersSecret" . }}
+            {{- with $secret := and (not $hasScram) (include "ottla.usersSecret" .) }}
             {{- range list "CLIENT" "EXTERNAL" }}
             - name: KAFKA_LISTENER_NAME_{{ . }}_PLAIN_SASL_JAAS_CONFIG
               valueFrom: {secretKeyRef: {name: {{ $secret }}, key: jaas}}
@@ -118,6 +148,9 @@ spec:
             - {name: internal, containerPort: 9094}
             {{- if $external }}
             - {name: external, containerPort: 9095}
+            {{- end }}
+            {{- if (.Values.schemaRegistry).enabled }}
+            - {name: registry, containerPort: 8081}
             {{- end }}
             - {name: metrics, containerPort: 9404}
           startupProbe:
