@@ -65,7 +65,8 @@ const SCRIPT_FAMILIES: [&str; 5] = ["kafka-", "connect-", "schema-registry-", "z
 /// The version of Apache Kafka whose tools these are; scripts read it as the first word of `--version`.
 const KAFKA_VERSION: &str = "4.4.0";
 
-/// Apache Kafka's platform in one program. Without a command: a broker on 127.0.0.1:9092 in ./ottla-data.
+/// Apache Kafka's platform in one program. Without a command, it starts a broker on 127.0.0.1:9092 in ./ottla-data, with
+/// a schema registry, Connect, a REST proxy and the console.
 ///
 /// A link to this program with the name of one of Kafka's scripts, such as kafka-topics.sh, is that tool.
 #[derive(Parser, Debug)]
@@ -83,7 +84,7 @@ pub(crate) struct Arguments {
 /// The tools.
 #[derive(Subcommand, Debug)]
 pub(crate) enum Command {
-    /// Start a broker for this machine, formatting its directory on the first start (the same as no command).
+    /// Start the whole platform for this machine, formatting its directory on the first start (the same as no command).
     Start(QuickStart),
     /// Start a broker or controller from a Kafka server.properties.
     Server(ServerArguments),
