@@ -237,8 +237,9 @@ fn no_controller_starts_on_the_data_of_zookeepers_broker() {
         with(variables, files, |sources| refuse_data(sources, &config)).is_err()
     };
     let old = ("/b/meta.properties", "version=0\nbroker.id=1");
+    let combined = format!("{BITNAMI} KAFKA_CFG_LISTENERS=PLAINTEXT://:1,CONTROLLER://:9093");
     let metadata = ("/a/__cluster_metadata-0", "");
-    assert!(is_refused(ZOOKEEPER, &[old]) && is_refused("", &[old]) && is_refused(BITNAMI, &[old]));
+    assert!(is_refused(ZOOKEEPER, &[old]) && is_refused("", &[old]) && is_refused(&combined, &[old]));
     assert!(
         is_refused(ZOOKEEPER, &[old, metadata]) && is_refused(ZOOKEEPER, &[("/a/replication-offset-checkpoint", "")])
     );

@@ -129,6 +129,6 @@ fn host_may_have_a_port_and_a_refused_one_leaves_no_folder() {
         assert!(secure(&dir, wrong).is_err() && !dir.exists(), "{wrong}");
     }
     secure(&dir, "--host kafka1:19092 --host *.example.com").unwrap();
-    let settings = std::fs::read_to_string(dir.join("server.properties")).unwrap();
+    let settings = fs::read_to_string(dir.join("server.properties")).unwrap();
     assert!(settings.contains("advertised.listeners=CLIENTS://kafka1:19092,BROKERS://kafka1:19094,"), "{settings}");
 }
