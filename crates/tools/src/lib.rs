@@ -9,7 +9,6 @@ pub mod connection;
 pub mod failure;
 mod groups;
 pub mod output;
-mod progress;
 pub mod properties;
 mod records;
 mod table;

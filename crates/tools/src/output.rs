@@ -1,5 +1,7 @@
 //! Lines for the user: on standard output what was asked for, on standard error what there is to tell about it.
 
+pub(crate) mod progress;
+
 use rustix::event::{PollFd, PollFlags, poll};
 use rustix::fs::fstat;
 use std::fmt;

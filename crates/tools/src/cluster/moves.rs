@@ -3,7 +3,7 @@
 use crate::clients::Stop;
 use crate::connection::Bootstrap;
 use crate::failure::Failure;
-use crate::progress::{Amount, Progress};
+use crate::output::progress::{Amount, Progress};
 use crate::units;
 use ottla_balance::words::bytes;
 use ottla_balance::{Copied, Error, Job, Remote};

@@ -5,7 +5,7 @@ use crate::clients::Stop;
 use crate::failure::Failure;
 use crate::output;
 use crate::output::counted;
-use crate::progress::{Amount, Progress};
+use crate::output::progress::{Amount, Progress};
 use ottla_client::admin::{DeadLetters, LeftOut, RangeError, RedriveError, RedriveProgress, SentBack};
 use ottla_client::{Client, Wait};
 use std::ops::ControlFlow;
