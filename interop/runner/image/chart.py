@@ -59,6 +59,7 @@ WRONG: list[tuple[Manifest, str]] = [
     ({"auth": {"mechanism": "SCRAM"}}, "SCRAM-SHA-512"),
     ({"auth": {"mechanism": "SCRAM-SHA-256"}}, "auth.mechanism needs auth.users"),
     ({"auth": {"authorizer": True}}, "auth.authorizer needs auth.users"),
+    ({"tieredStorage": {"enabled": True, "region": "eu-central-1"}}, "needs tieredStorage.bucket"),
 ]
 
 
@@ -111,6 +112,18 @@ def _values_keep_the_cluster_whole(_image: Image, folder: pathlib.Path) -> None:
     assert re.findall("super.users=(.*)", settings)[-1] == f"User:CN={NAME};User:admin", settings
     authority = base64.b64decode(manifests["Secret", f"{NAME}-tls"]["data"]["ca.crt"]).decode()
     cache.output(["openssl", "x509", "-noout", "-checkend", str(3000 * 86400)], authority)
+
+
+def _tier_has_its_settings_and_keys(_image: Image, folder: pathlib.Path) -> None:
+    tier = {"enabled": True, "bucket": "archive", "region": "eu-central-1", "retentionMs": 31536000000, "localRetentionMs": 86400000,
+            "existingSecret": "s3"}
+    manifests = render(folder, {"tieredStorage": tier})
+    lines = manifests["ConfigMap", NAME]["data"]["server.properties"].splitlines()
+    assert {"remote.log.storage.system.enable=true", "rsm.config.storage.s3.bucket.name=archive", "rsm.config.storage.s3.region=eu-central-1",
+            "log.retention.ms=31536000000", "log.local.retention.ms=86400000"} <= set(lines), lines
+    [container] = manifests["StatefulSet", NAME]["spec"]["template"]["spec"]["containers"]
+    for key in ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"):
+        assert {"name": key, "valueFrom": {"secretKeyRef": {"name": "s3", "key": key}}} in container["env"], container["env"]
 
 
 def _selectors_find_the_pods(manifests: dict[tuple[str, str], Manifest]) -> None:
@@ -285,6 +298,7 @@ def _replace_pods(kubelet: Kubelet, pods: list[Container], ports: list[int], cli
 SHORT_CHECKS = [
     ("chart: helm, kubectl and the schemas of Kubernetes accept it with popular values, and wrong values are named", _manifests_are_valid),
     ("chart: no value loses the nodes' rights, their authority, or the volumes of another quorum", _values_keep_the_cluster_whole),
+    ("chart: the values of tiered storage become its settings, and its keys come from a secret", _tier_has_its_settings_and_keys),
     ("chart: one node passes `helm test`, without TLS and with it", _one_node),
 ]
 CHECKS = [*SHORT_CHECKS, ("chart: four nodes with TLS and logins; a pod that is asked to stop waits for a missing one", _cluster)]

@@ -103,6 +103,18 @@ persistence:
   size: 8Gi
   storageClass: ""
 
+# Topics with remote.storage.enable=true move their closed segments to an S3 bucket.
+tieredStorage:
+  enabled: false
+  bucket: ""
+  region: ""
+  # log.retention.ms. It holds for all topics, so a topic that is not tiered keeps this much on the volumes.
+  retentionMs: null
+  # log.local.retention.ms: how long tiered topics keep records on the volumes too.
+  localRetentionMs: null
+  # A secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+  existingSecret: ""
+
 resources:
   requests:
     cpu: 100m

@@ -35,6 +35,16 @@ data:
     {{- $_ := include "ottla.usersSecret" . | required "auth.authorizer needs auth.users or auth.existingSecret" }}
     authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
     {{- end }}
+    {{- if (.Values.tieredStorage).enabled }}
+    {{- $tier := .Values.tieredStorage }}
+    remote.log.storage.system.enable=true
+    rsm.config.storage.s3.bucket.name={{ required "tieredStorage.enabled needs tieredStorage.bucket" $tier.bucket }}
+    rsm.config.storage.s3.region={{ required "tieredStorage.enabled needs tieredStorage.region" $tier.region }}
+    rlmm.config.remote.log.metadata.topic.replication.factor={{ $replicas }}
+    rlmm.config.remote.log.metadata.topic.min.isr={{ $minIsr }}
+    {{- $retentions := dict "log.retention.ms" $tier.retentionMs "log.local.retention.ms" $tier.localRetentionMs }}
+    {{- include "ottla.properties" (dict "prefix" "" "settings" $retentions) | nindent 4 }}
+    {{- end }}
     {{- if (.Values.schemaRegistry).enabled }}
     {{- if include "ottla.usersSecret" . }}
     schema.registry.ottla.login.enable=true

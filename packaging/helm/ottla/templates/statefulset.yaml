@@ -129,6 +129,12 @@ spec:
               valueFrom: {secretKeyRef: {name: {{ . }}, key: secret}}
             {{- end }}
             {{- end }}
+            {{- with $secret := and (.Values.tieredStorage).enabled (.Values.tieredStorage).existingSecret }}
+            {{- range list "AWS_ACCESS_KEY_ID" "AWS_SECRET_ACCESS_KEY" }}
+            - name: {{ . }}
+              valueFrom: {secretKeyRef: {name: {{ $secret }}, key: {{ . }}}}
+            {{- end }}
+            {{- end }}
             {{- if $topics }}
             - name: KAFKA_CREATE_TOPICS
               value: {{ join ";" $topics | quote }}
