@@ -2,6 +2,7 @@
 
 mod classes;
 mod dashes;
+mod help;
 pub(crate) mod shell;
 
 use crate::output;
@@ -64,7 +65,8 @@ const SCRIPT_FAMILIES: [&str; 5] = ["kafka-", "connect-", "schema-registry-", "z
 /// The version of Apache Kafka whose tools these are; scripts read it as the first word of `--version`.
 const KAFKA_VERSION: &str = "4.4.0";
 
-/// Apache Kafka's platform in one program. Without a command: a broker on 127.0.0.1:9092 in ./ottla-data.
+/// Apache Kafka's platform in one program. Without a command, it starts a broker on 127.0.0.1:9092 in ./ottla-data, with
+/// a schema registry, Connect, a REST proxy and the console.
 ///
 /// A link to this program with the name of one of Kafka's scripts, such as kafka-topics.sh, is that tool.
 #[derive(Parser, Debug)]
@@ -82,7 +84,7 @@ pub(crate) struct Arguments {
 /// The tools.
 #[derive(Subcommand, Debug)]
 pub(crate) enum Command {
-    /// Start a broker for this machine, formatting its directory on the first start (the same as no command).
+    /// Start the whole platform for this machine, formatting its directory on the first start (the same as no command).
     Start(QuickStart),
     /// Start a broker or controller from a Kafka server.properties.
     Server(ServerArguments),
@@ -131,7 +133,8 @@ pub(crate) enum Unparsed {
 /// Parses the arguments, the program's own name included.
 pub(crate) fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<Arguments, Unparsed> {
     let arguments = classes::as_script(arguments.into_iter().collect()).map_err(Unparsed::NoClass)?;
-    let (command, mut arguments) = (Arguments::command(), by_script_name(arguments)?);
+    let mut arguments = by_script_name(arguments)?;
+    let command = help::grouped(Arguments::command());
     dashes::double(&command, &mut arguments);
     let is_tool = arguments.get(1).is_some_and(|first| !first.as_encoded_bytes().starts_with(b"-"));
     let parsed = command.try_get_matches_from(arguments);

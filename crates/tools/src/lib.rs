@@ -14,6 +14,7 @@ mod records;
 mod table;
 pub mod text;
 mod topics;
+pub mod units;
 pub mod when;
 
 pub use cluster::levels::{print_dependencies, print_mapping};
