@@ -10,9 +10,13 @@ const DAY_MS: i64 = 86_400_000;
 /// The calendar repeats every 400 years, so the timestamp of any record can be shifted into the range of jiff.
 const CYCLE_MS: i64 = 146_097 * DAY_MS;
 
-/// A quantity as text. In markup, its units are quieter than its digits. A rounded one also has its exact number, for downloads.
+/// A quantity as text. In markup, its units are quieter than its digits.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct Figure(String, Option<i64>);
+pub(crate) struct Figure {
+    text: String,
+    /// The number before rounding, for downloads.
+    exact: Option<i64>,
+}
 
 /// A point in time. As text it is in UTC. In markup, the script shows it in the zone that the person has chosen.
 #[derive(Clone, Copy)]
@@ -23,40 +27,43 @@ pub(crate) struct Time {
 }
 
 impl Figure {
+    fn new(text: String) -> Figure {
+        Figure { text, exact: None }
+    }
+
     /// Returns the figure of a value that is not known.
     pub(crate) fn unknown() -> Figure {
-        Figure("–".to_owned(), None)
+        Figure::new("–".to_owned())
     }
 
     /// Puts a sign or a word in front, such as `≥`.
     pub(crate) fn after(self, word: &str) -> Figure {
-        Figure(format!("{word} {}", self.0), None)
+        Figure::new(format!("{word} {}", self.text))
     }
 
     /// Appends a unit such as ` records`.
     pub(crate) fn unit(self, unit: &str) -> Figure {
-        Figure(self.0 + unit, None)
+        Figure::new(self.text + unit)
     }
 
     /// Appends `/s`.
     pub(crate) fn per_second(self) -> Figure {
-        let has_unit = self.0.ends_with(char::is_alphabetic);
+        let has_unit = self.text.ends_with(char::is_alphabetic);
         self.unit(if has_unit { "/s" } else { " /s" })
     }
 }
 
 impl fmt::Display for Figure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
+        f.write_str(&self.text)
     }
 }
 
 impl Render for Figure {
     fn render(&self) -> Markup {
         let is_value = |word: &str| word.starts_with(|first: char| first.is_ascii_digit() || first == '-');
-        let words =
-            html! { @for word in self.0.split_inclusive(' ') { @if is_value(word) { (word) } @else { i { (word) } } } };
-        html! { @if let Some(number) = self.1 { data value=(number) { (words) } } @else { (words) } }
+        let words = html! { @for word in self.text.split_inclusive(' ') { @if is_value(word) { (word) } @else { i { (word) } } } };
+        html! { @if let Some(number) = self.exact { data value=(number) { (words) } } @else { (words) } }
     }
 }
 
@@ -70,7 +77,7 @@ impl fmt::Display for Time {
 impl Render for Time {
     fn render(&self) -> Markup {
         let instant = Timestamp::from_millisecond(self.at.0).ok();
-        html! { time datetime=[instant] data-ms=(self.at.0) data-format=(self.format) { (Figure(self.to_string())) } }
+        html! { time datetime=[instant] data-ms=(self.at.0) data-format=(self.format) { (Figure::new(self.to_string())) } }
     }
 }
 
@@ -84,7 +91,7 @@ pub(crate) fn exact(number: i64) -> Figure {
         }
         text.push(digit);
     }
-    Figure(text, None)
+    Figure::new(text)
 }
 
 /// Returns a count that is rounded from 10,000 on: `8.7 M`.
@@ -92,24 +99,24 @@ pub(crate) fn count(number: i64) -> Figure {
     if number.unsigned_abs() < 10_000 {
         exact(number)
     } else {
-        Figure(scaled(number as f64, &["", "k", "M", "G", "T", "P", "E"]), Some(number))
+        Figure { text: scaled(number as f64, &["", "k", "M", "G", "T", "P", "E"]), exact: Some(number) }
     }
 }
 
 /// Returns a size in powers of 1,000: `3.6 GB`.
 pub(crate) fn bytes(number: i64) -> Figure {
     if number.unsigned_abs() < 1000 {
-        return Figure(format!("{number} B"), Some(number));
+        return Figure { text: format!("{number} B"), exact: Some(number) };
     }
-    Figure(scaled(number as f64, &["B", "kB", "MB", "GB", "TB", "PB", "EB"]), Some(number))
+    Figure { text: scaled(number as f64, &["B", "kB", "MB", "GB", "TB", "PB", "EB"]), exact: Some(number) }
 }
 
 /// Returns a rate without its unit of time. Only a rate below 10 has a fraction.
 pub(crate) fn rate(number: f64) -> Figure {
     match number {
         ..=0.0 => exact(0),
-        ..0.095 => Figure(format!("{:.2}", number.max(0.01)), None),
-        ..9.95 => Figure(format!("{number:.1}"), None),
+        ..0.095 => Figure::new(format!("{:.2}", number.max(0.01))),
+        ..9.95 => Figure::new(format!("{number:.1}")),
         _ => count(number.round() as i64),
     }
 }
@@ -130,17 +137,14 @@ pub(crate) fn span_ms(ms: i64) -> Figure {
         _ if unit == "d" => format!("{large} {unit} {small} {next}"),
         _ => format!("{large} {unit} {small:02} {next}"),
     };
-    Figure(
-        match seconds {
-            _ if ms <= 0 => "0 s".to_owned(),
-            0 => format!("{ms} ms"),
-            ..60 => format!("{seconds} s"),
-            60..3600 => two(seconds / 60, "min", seconds % 60, "s"),
-            3600..172_800 => two(seconds / 3600, "h", seconds / 60 % 60, "min"),
-            _ => two(seconds / 86_400, "d", seconds / 3600 % 24, "h"),
-        },
-        None,
-    )
+    Figure::new(match seconds {
+        _ if ms <= 0 => "0 s".to_owned(),
+        0 => format!("{ms} ms"),
+        ..60 => format!("{seconds} s"),
+        60..3600 => two(seconds / 60, "min", seconds % 60, "s"),
+        3600..172_800 => two(seconds / 3600, "h", seconds / 60 % 60, "min"),
+        _ => two(seconds / 86_400, "d", seconds / 3600 % 24, "h"),
+    })
 }
 
 /// Returns a short length of time: `4.1 ms`.
