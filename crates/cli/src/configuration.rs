@@ -9,7 +9,8 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 /// Begin the settings of the servers that run in a broker's process.
-const BESIDE: [&str; 3] = ["schema.registry.", "ottla.console.", "ottla.rest."];
+pub(crate) const BESIDE: [&str; 5] =
+    ["schema.registry.", "ottla.console.", "ottla.rest.", "ottla.connect.", "ottla.quick."];
 
 /// Reads a properties file, puts the overrides over it and checks every setting of the broker.
 pub(crate) fn load(file: &Path, overrides: &[String]) -> Result<BrokerConfig, Failure> {

@@ -14,4 +14,5 @@ mod settings;
 mod visit;
 
 pub use server::Console;
+pub use services::{Neighbour, Presence};
 pub use settings::{ConsoleConfig, ConsoleError};

@@ -1,6 +1,6 @@
 //! The settings of a console and of its clusters.
 
-use crate::services::Services;
+use crate::services::{Neighbour, Service, Services};
 use ottla_client::config::Given;
 use ottla_host::setting::{Kind, Setting, Settings, nearest};
 use ottla_net::http::Origin;
@@ -108,6 +108,23 @@ impl ConsoleConfig {
     #[must_use]
     pub fn with_users(self, users: StoredUsers) -> ConsoleConfig {
         ConsoleConfig { stored_users: Some(users), ..self }
+    }
+
+    /// Declares that the schema registry of the cluster without a name runs in this process.
+    pub fn set_own_registry(&self, registry: Neighbour) {
+        self.set_neighbour(|services| services.registry.as_ref(), registry);
+    }
+
+    /// Declares that the Connect worker of the cluster without a name runs in this process.
+    pub fn set_own_worker(&self, worker: Neighbour) {
+        self.set_neighbour(|services| services.connect.as_ref(), worker);
+    }
+
+    fn set_neighbour(&self, choose: fn(&Services) -> Option<&Service>, neighbour: Neighbour) {
+        let own = self.clusters.iter().find(|cluster| cluster.name.is_empty());
+        if let Some(service) = own.and_then(|cluster| choose(&cluster.services)) {
+            service.neighbour.get_or_init(|| neighbour);
+        }
     }
 
     /// Returns the declarations of all settings.

@@ -9,6 +9,7 @@ pub mod confluent;
 pub mod json;
 pub mod login;
 mod names;
+mod offers;
 mod parsers;
 mod passwords;
 mod ports;
@@ -17,6 +18,7 @@ mod routes;
 mod sites;
 
 pub use access::{Access, Credentials, KAFKA_LOGINS, NODE_SECRET, NODE_USER, Refusal, challenge};
+pub use offers::{PortOffer, PortRequest};
 pub use parsers::{ParseError, Parsers, threads_on_first_use};
 pub use passwords::{PasswordError, Passwords};
 pub use ports::{Limits, ListenError, Port, Ports};

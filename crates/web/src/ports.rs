@@ -1,5 +1,6 @@
 //! Opens and serves listeners.
 
+use crate::offers;
 use ottla_host::net::Listener;
 use ottla_host::tasks::TaskHandle;
 use ottla_host::{Host, Tasks};
@@ -41,7 +42,7 @@ pub enum ListenError {
 pub struct Ports(Vec<(String, Arc<dyn TaskHandle>)>);
 
 impl Port {
-    /// Opens a port. `tls` knows the `ssl.*` settings for `https`.
+    /// Opens a port. `tls` knows the `ssl.*` settings for `https`. A quick start that holds the port unasked gives it up.
     ///
     /// # Errors
     /// The address or the certificate cannot be used.
@@ -58,7 +59,12 @@ impl Port {
         if origin.is_encrypted {
             server = server.tls(TlsSettings::read(&tls as Lookup<'_>)?)?;
         }
-        let socket = origin.listen(host).await?;
+        let mut socket = origin.listen(host).await;
+        let is_taken = socket.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::AddrInUse);
+        if is_taken && offers::request(host, origin.port).await {
+            socket = origin.listen(host).await;
+        }
+        let socket = socket?;
         Ok(Port { origin: Origin { port: socket.local_addr()?.port(), ..origin.clone() }, server, socket })
     }
 }

@@ -30,6 +30,7 @@ const IMPORTS: &[(&str, &str)] = &[
     ("console", "java host net wire messages client metadata web schema search balance"),
     ("balance", "host wire client"),
     ("tools", "java host net wire messages client metadata balance"),
+    ("demo", "client registry streams"),
     ("logging", "host"),
     ("log", "host wire messages"),
     ("metadata", "java host wire messages"),

@@ -403,8 +403,8 @@ impl Broker {
     /// Hands over this broker's leaderships, if there are other brokers and a controller.
     async fn leave(&self) {
         let Some(registration) = self.registration.get() else { return };
-        if !self.server.cx.cluster.is_alone() && !registration.leave().await {
-            tracing::warn!("no controller lets this broker go: it stops, and others lead once it is missed");
+        if !self.server.cx.cluster.is_alone() {
+            registration.leave().await;
         }
         registration.end();
     }

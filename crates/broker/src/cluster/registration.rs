@@ -121,9 +121,8 @@ impl Registration {
     }
 
     /// Hands over this broker's leaderships, and waits until the broker may stop. The wait outlasts the election of a
-    /// new controller. Returns false if the time is up, or if too few voters run for an election, as when all nodes
-    /// stop together.
-    pub(crate) async fn leave(&self) -> bool {
+    /// new controller. It ends early if too few voters run for an election, as when all nodes stop together.
+    pub(crate) async fn leave(&self) {
         self.lifecycle.lock().leave();
         self.wished.notify_one();
         let quorum = &self.config.quorum;
@@ -131,9 +130,13 @@ impl Registration {
         let deadline = self.host.clock.monotonic() + LEAVE_MAX.max(Duration::from_millis(election_ms));
         tokio::select! {
             biased;
-            () = self.until(Phase::Gone) => true,
-            () = self.until_quorum_is_down() => false,
-            () = self.host.tasks.sleep_until(deadline) => false,
+            () = self.until(Phase::Gone) => {}
+            () = self.until_quorum_is_down() => {
+                tracing::info!("most controllers are down, so this broker stops without handing over its partitions");
+            }
+            () = self.host.tasks.sleep_until(deadline) => {
+                tracing::warn!("no controller lets this broker go: it stops, and others lead once it is missed");
+            }
         }
     }
 

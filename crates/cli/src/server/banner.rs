@@ -5,8 +5,57 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::time::Duration;
 
+/// The name of the registry's line.
+pub(super) const REGISTRY: &str = "registry";
+
+/// The line of `--demo`.
+pub(super) const DEMO: &str = "  demo        a shop writes an order to shop.orders each second";
+
+/// What the start says about one of the servers beside the broker.
+pub(super) struct Line {
+    name: &'static str,
+    state: State,
+}
+
+enum State {
+    /// Its URL, and what the banner shows for it.
+    Serving { url: String, shown: String },
+    /// The reason.
+    LeftOut(String),
+}
+
+impl Line {
+    pub(super) fn at(name: &'static str, url: &str) -> Line {
+        Line::showing(name, url, url.replace("//127.0.0.1:", "//localhost:"))
+    }
+
+    pub(super) fn showing(name: &'static str, url: &str, shown: String) -> Line {
+        Line { name, state: State::Serving { url: url.to_owned(), shown } }
+    }
+
+    pub(super) fn left_out(name: &'static str, why: &dyn fmt::Display) -> Line {
+        Line { name, state: State::LeftOut(why.to_string()) }
+    }
+
+    pub(super) fn log(&self) {
+        match &self.state {
+            State::Serving { url, .. } => tracing::info!("{} on {url}", self.name),
+            State::LeftOut(why) => tracing::info!("{} left out: {why}", self.name),
+        }
+    }
+}
+
+impl fmt::Display for Line {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.state {
+            State::Serving { shown, .. } => write!(f, "  {:<12}{shown}", self.name),
+            State::LeftOut(why) => write!(f, "  {:<12}left out: {why}", self.name),
+        }
+    }
+}
+
 /// What the banner says.
-pub(crate) struct Banner<'a> {
+pub(super) struct Banner<'a> {
     /// Time from the start of the process to the first accepted connection.
     pub(crate) ready_after: Duration,
     /// Resident memory in bytes.
@@ -25,10 +74,10 @@ pub(crate) struct Banner<'a> {
     pub(crate) durable: bool,
     /// Where metrics are served; None when the port was taken.
     pub(crate) metrics: Option<SocketAddr>,
-    /// The URL of the console.
-    pub(crate) console: Option<&'a str>,
-    /// The URL of the REST proxy.
-    pub(crate) rest: Option<&'a str>,
+    /// The servers beside the broker.
+    pub(super) beside: &'a [Line],
+    /// Whether the demo runs.
+    pub(super) has_demo: bool,
     /// The path that this program was started by.
     pub(crate) program: &'a str,
 }
@@ -39,19 +88,19 @@ impl fmt::Display for Banner<'_> {
         let version = env!("CARGO_PKG_VERSION");
         let ready = self.ready_after.as_millis();
         writeln!(f, "ottla {version} · Kafka 4.4 protocol · ready in {ready} ms · {megabytes} MB")?;
-        if let Some(console) = self.console {
-            writeln!(f, "  console     {console}   open it in a browser")?;
+        for line in self.beside {
+            writeln!(f, "{line}")?;
         }
         self.broker_line(f)?;
         if let Some(controller) = self.controller {
             writeln!(f, "  controller  {}   for brokers of the same cluster, not for clients", shown(controller))?;
         }
         self.data_line(f)?;
-        if let Some(rest) = self.rest {
-            writeln!(f, "  REST proxy  {rest}")?;
-        }
         if let Some(metrics) = self.metrics {
             writeln!(f, "  metrics     http://{}/metrics", shown(metrics))?;
+        }
+        if self.has_demo {
+            writeln!(f, "{DEMO}")?;
         }
         let at = if self.broker.port() == 9092 {
             String::new()
@@ -94,7 +143,7 @@ fn shown(address: SocketAddr) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::Banner;
+    use super::{Banner, Line};
     use std::path::Path;
     use std::time::Duration;
 
@@ -110,17 +159,20 @@ mod tests {
             cluster_id: "5L6g3nShT-eMCtK",
             durable: false,
             metrics: Some("127.0.0.1:9404".parse().unwrap()),
-            console: Some("http://localhost:8080"),
-            rest: Some("http://localhost:8082"),
+            beside: &[
+                Line::at("REST proxy", "http://127.0.0.1:8082"),
+                Line::left_out("Connect", &"java has port 8083"),
+            ],
+            has_demo: false,
             program: "target/release/ottla",
         };
         let expected = "\
 ottla 0.1.0 · Kafka 4.4 protocol · ready in 21 ms · 14 MB
-  console     http://localhost:8080   open it in a browser
+  REST proxy  http://localhost:8082
+  Connect     left out: java has port 8083
   broker      localhost:9092   this machine only; --listen 0.0.0.0:9092 opens it
   controller  localhost:9093   for brokers of the same cluster, not for clients
   data        ./ottla-data     new, cluster 5L6g3nShT-eMCtK; acks survive a crash, not power loss (--durable)
-  REST proxy  http://localhost:8082
   metrics     http://localhost:9404/metrics
 try   target/release/ottla console-producer --topic hello
       target/release/ottla console-consumer --topic hello --from-beginning

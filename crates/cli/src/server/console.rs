@@ -1,7 +1,8 @@
 //! The web console: `ottla console` as a process of its own, or inside a broker.
 
+use super::banner::Line;
 use super::logging::LogFormat;
-use super::service::{self, EMBEDDED_THREADS, Embedded, Service, Settings, admit_advertised, checked};
+use super::service::{self, EMBEDDED_THREADS, Embedded, Service, Settings, admit_advertised};
 use super::{logins, registry};
 use crate::failure::Failure;
 use crate::{configuration, connection, output};
@@ -9,10 +10,14 @@ use ottla_broker::Broker;
 use ottla_console::{Console, ConsoleConfig, ConsoleError};
 use ottla_host::{Host, Tasks};
 use ottla_metadata::BrokerConfig;
+use ottla_net::http::Origin;
 use ottla_web::login::StoredUsers;
+use std::io::Write;
 use std::time::Duration;
 
 pub(super) const LISTENERS: &str = "ottla.console.listeners";
+pub(super) const REGISTRY_URL: &str = "ottla.console.schema.registry.url";
+pub(super) const WORKER_URL: &str = "ottla.console.connect.url";
 const BOOTSTRAP: &str = "bootstrap.servers";
 const LOCAL: &str = "localhost:9092";
 
@@ -22,6 +27,10 @@ pub(crate) struct ConsoleArguments {
     /// Brokers to connect to, `host:port,…`; localhost:9092 if the file names none.
     #[arg(long, short = 'b')]
     bootstrap_server: Option<String>,
+    /// Where the console listens: `host:port` or a URL; localhost:8080 if the file names none. An address that other
+    /// machines reach demands a login, which is a link in the output if the brokers have no users.
+    #[arg(long, value_parser = listener)]
+    listen: Option<Origin>,
     /// Properties of the connection, and the settings `ottla.console.*`.
     #[arg(long, short = 'c', visible_alias = "config")]
     command_config: Option<String>,
@@ -58,7 +67,9 @@ impl Service for Console {
     }
 
     fn announce(&self, _: Duration) {
-        output::line(format_args!("ottla {} · console at {}\nCtrl-C stops it", env!("CARGO_PKG_VERSION"), self.url()));
+        output::line(format_args!("ottla {} · console at {}", env!("CARGO_PKG_VERSION"), self.url()));
+        show_links(&self.login_links());
+        output::line("Ctrl-C stops it");
     }
 
     async fn stop(self) {
@@ -71,6 +82,7 @@ pub(crate) fn run(arguments: &ConsoleArguments) -> Result<(), Failure> {
     let mut settings = connection::properties(arguments.command_config.as_deref())?;
     configuration::add(&mut settings, &arguments.overrides)?;
     settings.extend(arguments.bootstrap_server.clone().map(|brokers| (BOOTSTRAP.to_owned(), brokers)));
+    settings.extend(arguments.listen.as_ref().map(|origin| (LISTENERS.to_owned(), origin.to_string())));
     if !settings.keys().any(|name| name.ends_with(BOOTSTRAP)) {
         settings.insert(BOOTSTRAP.to_owned(), LOCAL.to_owned());
     }
@@ -78,6 +90,26 @@ pub(crate) fn run(arguments: &ConsoleArguments) -> Result<(), Failure> {
         return Err(Failure::new(format!("{LISTENERS} is empty; name a URL such as http://localhost:8080")));
     }
     service::run::<Console>(&configuration::resolved(&settings)?, arguments.log_format)
+}
+
+fn listener(text: &str) -> Result<Origin, &'static str> {
+    let origin = Origin::parse(text).or_else(|| Origin::parse(&format!("http://{text}")));
+    origin.ok_or("write host:port or a URL, such as 0.0.0.0:8080 or https://0.0.0.0:8443")
+}
+
+/// Returns the line of a console inside a broker. The banner shows its login links, if it has any.
+pub(super) fn line(console: &Console) -> Line {
+    let links = console.login_links().join(" ");
+    let shown = if links.is_empty() { console.url() } else { &links };
+    Line::showing("console", console.url(), format!("{shown}   open it in a browser"))
+}
+
+/// Prints the login links at every log level, because there is no other way in.
+pub(super) fn show_links(links: &[String]) {
+    for link in links {
+        // A console serves even if its output is closed.
+        drop(writeln!(std::io::stdout(), "Log in to the console with this link: {link}"));
+    }
 }
 
 fn is_off(settings: &Settings) -> bool {
@@ -96,25 +128,14 @@ pub(super) fn take(settings: &mut Settings, registry: Option<&Embedded>) -> Resu
     Ok((!is_off).then_some(console))
 }
 
-/// Opens the console's port. Only an address that the user has named is a reason to end the broker.
-pub(super) async fn start(
-    console: &Embedded,
-    own: &BrokerConfig,
-    broker: &Broker,
-    host: &Host,
-) -> Result<Option<Console>, Failure> {
+/// Returns the settings with what only the running broker knows, or None on a node that is no broker.
+pub(super) fn completed(console: &Embedded, own: &BrokerConfig, broker: &Broker) -> Option<Settings> {
     let Some(mut settings) = broker.own_client_settings() else {
         tracing::warn!("a node without the broker role has no console; set {LISTENERS} on a broker");
-        return Ok(None);
+        return None;
     };
     settings.extend(console.settings.clone());
     logins::complete(&mut settings, own, broker);
     admit_advertised(&mut settings, "ottla.console.allowed.hosts", own);
-    match console.open(&checked::<Console>(&settings, &console.source)?, broker, host).await {
-        Err(failure) if !console.settings.contains_key(LISTENERS) => {
-            tracing::warn!("{failure}; the broker runs without it");
-            Ok(None)
-        }
-        opened => opened.map(Some),
-    }
+    Some(settings)
 }

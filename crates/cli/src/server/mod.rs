@@ -6,6 +6,7 @@ mod beside;
 pub(crate) mod connect;
 pub(crate) mod console;
 mod daemon;
+mod demo;
 mod holder;
 mod logging;
 mod logins;
@@ -29,7 +30,7 @@ use rustix::process::{Pid, Signal, getppid, set_parent_process_death_signal};
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
-/// Start a broker for this machine.
+/// Start a broker, a schema registry, a Connect worker, a REST proxy and the console for this machine.
 #[derive(clap::Args, Debug)]
 pub(crate) struct QuickStart {
     /// Address that clients connect to.
@@ -50,6 +51,9 @@ pub(crate) struct QuickStart {
     /// Start a cluster of this many nodes, each a process with its own ports and directory.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u8).range(1..=nodes::NODES_MAX))]
     pub(crate) nodes: u8,
+    /// Also run a small shop: orders in Avro, a stream processor, a group that lags and a queue with a dead letter.
+    #[arg(long)]
+    pub(crate) demo: bool,
 }
 
 /// Start a broker or controller from a Kafka server.properties.
@@ -127,9 +131,7 @@ pub(crate) fn from_file_with(
     if let Some(parent) = arguments.parent {
         stop_with(parent)?;
     }
-    let mut settings = configuration::settings(arguments.file()?, &arguments.overrides)?;
-    beside::close_unnamed_ports(&mut settings);
-    let (config, beside) = beside::split(settings)?;
+    let (config, beside) = beside::split(configuration::settings(arguments.file()?, &arguments.overrides)?)?;
     if arguments.daemon {
         return daemon::start(arguments);
     }

@@ -1,6 +1,6 @@
 //! The configuration of a broker that was given none.
 
-use super::QuickStart;
+use super::{QuickStart, beside};
 use crate::configuration;
 use crate::failure::Failure;
 use std::collections::BTreeMap;
@@ -32,7 +32,16 @@ pub(super) fn settings(arguments: &QuickStart) -> Result<BTreeMap<String, String
         settings.insert("ottla.durable.acks".to_owned(), "true".to_owned());
     }
     configuration::add(&mut settings, &arguments.overrides)?;
+    add_kind(&mut settings, arguments);
     Ok(settings)
+}
+
+/// Adds the setting that runs the servers beside the broker. An empty `--override` of it leaves the broker alone.
+pub(super) fn add_kind(settings: &mut BTreeMap<String, String>, arguments: &QuickStart) {
+    let kind = settings.entry(beside::QUICK.to_owned()).or_insert_with(|| "local".to_owned());
+    if arguments.demo {
+        "demo".clone_into(kind);
+    }
 }
 
 /// The controller listens on this machine only, one port above the broker.

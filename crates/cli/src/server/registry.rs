@@ -2,7 +2,8 @@
 
 use super::logins;
 use super::service::{
-    self, EMBEDDED_THREADS, Embedded, Service, ServiceArguments, Settings, admit_advertised, checked, hidden,
+    self, EMBEDDED_THREADS, Embedded, RESTART_PAUSE, Service, ServiceArguments, Settings, admit_advertised, checked,
+    hidden,
 };
 use crate::configuration;
 use crate::failure::{Failure, While};
@@ -24,7 +25,6 @@ pub(super) const LISTENERS: &str = "schema.registry.listeners";
 /// This name has the prefix in the registry's own file too.
 const GROUP: &str = "schema.registry.group.id";
 const BOOTSTRAP: &str = "kafkastore.bootstrap.servers";
-const RESTART_PAUSE: Duration = Duration::from_secs(5);
 
 impl Service for Registry {
     const TITLE: &str = "schema registry";
@@ -66,11 +66,11 @@ pub(crate) fn run(arguments: &ServiceArguments) -> Result<(), Failure> {
     arguments.run::<Registry>("schema-registry")
 }
 
-/// Takes the registry's settings out of those of a broker. Returns None unless `schema.registry.listeners` is set.
+/// Takes the registry's settings out of those of a broker. Returns None if they turn it off.
 pub(super) fn take(all: &mut Settings) -> Result<Option<Embedded>, Failure> {
-    if all.get(LISTENERS).is_none_or(|listeners| listeners.trim().is_empty()) {
+    if all.get(LISTENERS).is_some_and(|listeners| listeners.trim().is_empty()) {
         // `ottla secure` writes these for the day on which the registry is turned on.
-        all.retain(|name, _| !name.starts_with("schema.registry.ottla.login."));
+        all.retain(|name, _| name != LISTENERS && !name.starts_with("schema.registry.ottla.login."));
         return Ok(None);
     }
     let source = configuration::resolved(all)?;
@@ -98,7 +98,7 @@ pub(super) fn warnings(registry: &Embedded, own: &BrokerConfig) -> Result<Vec<St
     registry.check::<Registry>(BOOTSTRAP)
 }
 
-fn plain_listener(own: &BrokerConfig) -> Option<&Listener> {
+pub(super) fn plain_listener(own: &BrokerConfig) -> Option<&Listener> {
     own.listeners.iter().find(|one| !one.controller && one.protocol == SecurityProtocol::Plaintext)
 }
 
@@ -106,16 +106,29 @@ fn has_logins(settings: &Settings) -> bool {
     KAFKA_LOGINS.field(settings).unwrap_or(false)
 }
 
+/// Returns the name of the topic with the schemas.
+pub(super) fn topic(registry: &Embedded) -> &str {
+    registry.settings.get("kafkastore.topic").map_or("_schemas", |topic| topic.trim())
+}
+
+/// Returns where this process reaches the first listener that the settings name.
+pub(super) fn named_origin(registry: &Embedded) -> Option<Origin> {
+    let first = Origin::parse(registry.settings.get("listeners")?.split(',').next()?)?;
+    (first.port != 0).then(|| reachable(first))
+}
+
+/// Returns where this machine reaches one of its listeners.
+pub(super) fn reachable(origin: Origin) -> Origin {
+    if is_everywhere(&origin.host) { Origin { host: "localhost".to_owned(), ..origin } } else { origin }
+}
+
 /// Gives the console or the proxy the registry of their process, unless they name one. Their settings begin with `prefix`.
 pub(super) fn introduce(registry: Option<&Embedded>, prefix: &str, settings: &mut Settings) {
-    let Some(Embedded { source, settings: own }) = registry else { return };
-    let first = own.get("listeners").and_then(|listeners| Origin::parse(listeners.split(',').next()?));
-    let Some(origin) = first.filter(|origin| origin.port != 0 && !settings.contains_key(&format!("{prefix}url")))
-    else {
+    let Some(registry @ Embedded { source, settings: own }) = registry else { return };
+    let Some(origin) = named_origin(registry).filter(|_| !settings.contains_key(&format!("{prefix}url"))) else {
         return;
     };
-    let host = if is_everywhere(&origin.host) { "localhost".to_owned() } else { origin.host };
-    let mut found = vec![("url", Origin { host, ..origin }.to_string())];
+    let mut found = vec![("url", origin.to_string())];
     if let Some(secret) = own.get(NODE_SECRET.name).filter(|_| has_logins(own)) {
         found.push(("basic.auth.user.info", format!("{NODE_USER}:{secret}")));
         if !has_own_key(own) {
@@ -168,7 +181,7 @@ pub(super) async fn serve(
 }
 
 /// Returns the settings with what only the running broker knows.
-fn completed(registry: &Embedded, own: &BrokerConfig, broker: &Broker) -> Settings {
+pub(super) fn completed(registry: &Embedded, own: &BrokerConfig, broker: &Broker) -> Settings {
     let mut settings = registry.settings.clone();
     if !settings.contains_key(BOOTSTRAP) {
         for (name, value) in connection(&settings, own, broker).unwrap_or_default() {
@@ -181,10 +194,14 @@ fn completed(registry: &Embedded, own: &BrokerConfig, broker: &Broker) -> Settin
             share_certificate(&mut settings, &registry.source.values, own);
         }
     }
+    let replicas = own.number("offsets.topic.replication.factor");
     if !broker.is_alone() {
         // The first broker of a new cluster must not create the topic with itself as the only replica.
-        let replicas = own.number("offsets.topic.replication.factor").to_string();
-        settings.entry("ottla.topic.replication.factor.min".to_owned()).or_insert(replicas);
+        settings.entry("ottla.topic.replication.factor.min".to_owned()).or_insert_with(|| replicas.to_string());
+    }
+    if (broker.is_alone() && replicas == 1) || replicas == 2 {
+        // The operator has chosen so few replicas for Kafka's own topics, and needs no warning about this one.
+        settings.entry("kafkastore.topic.replication.factor".to_owned()).or_insert_with(|| replicas.to_string());
     }
     admit_advertised(&mut settings, ALLOWED_HOSTS.name, own);
     settings
@@ -195,10 +212,15 @@ fn connection(settings: &Settings, own: &BrokerConfig, broker: &Broker) -> Optio
     if has_logins(settings) {
         return broker.own_client_settings();
     }
+    Some(Settings::from([("bootstrap.servers".to_owned(), plain_address(own, broker)?.to_string())]))
+}
+
+/// Returns where this process reaches its broker without a login.
+pub(super) fn plain_address(own: &BrokerConfig, broker: &Broker) -> Option<SocketAddr> {
     let plain = plain_listener(own)?;
     let (_, address) = broker.addresses().iter().find(|(name, _)| plain.name == **name)?;
     let ip = if address.ip().is_unspecified() { Ipv4Addr::LOCALHOST.into() } else { address.ip() };
-    Some(Settings::from([("bootstrap.servers".to_owned(), SocketAddr::new(ip, address.port()).to_string())]))
+    Some(SocketAddr::new(ip, address.port()))
 }
 
 /// Lets `https` use the broker's certificate. Other nodes then need a name that the certificate has.

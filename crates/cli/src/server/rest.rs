@@ -1,6 +1,6 @@
 //! The REST proxy: `ottla kafka-rest` as a process of its own, or inside a broker.
 
-use super::service::{Embedded, Service, ServiceArguments, Settings, admit_advertised, checked};
+use super::service::{Embedded, Service, ServiceArguments, Settings, admit_advertised};
 use super::{logins, registry};
 use crate::configuration;
 use crate::failure::Failure;
@@ -13,10 +13,10 @@ use std::time::Duration;
 
 /// Begins the proxy's settings in a broker's file.
 const PREFIX: &str = "ottla.rest.";
-const LISTENERS: &str = "listeners";
 pub(super) const EMBEDDED_LISTENERS: &str = "ottla.rest.listeners";
-/// What a quick start tries in turn. The port behind 8082 is that of Connect, so the second one is any free port.
-const QUICK_LISTENERS: [&str; 2] = ["http://localhost:8082", "http://localhost:0"];
+pub(super) const REGISTRY_URL: &str = "schema.registry.url";
+/// Begins the TLS settings of the proxy's listeners alone. Those without it also apply to its client of the registry.
+const HTTPS: &str = "listener.name.https.";
 
 impl Service for RestProxy {
     const TITLE: &str = "REST proxy";
@@ -66,7 +66,6 @@ pub(super) fn take(all: &mut Settings, registry: Option<&Embedded>) -> Result<Op
         settings.extend(name.strip_prefix(PREFIX).or(shared).map(|name| (name.to_owned(), value.clone())));
     }
     registry::introduce(registry, "schema.registry.", &mut settings);
-    settings.entry("schema.registry.url".to_owned()).or_default();
     Ok(Some(Embedded { source, settings }))
 }
 
@@ -74,48 +73,55 @@ pub(super) fn warnings(proxy: &Embedded) -> Result<Vec<String>, Failure> {
     proxy.check::<RestProxy>("bootstrap.servers")
 }
 
-/// Opens the proxy's port. Only an address that the user has named is a reason to end the broker.
-pub(super) async fn start(
-    proxy: &Embedded,
-    own: &BrokerConfig,
-    broker: &Broker,
-    host: &Host,
-) -> Result<Option<RestProxy>, Failure> {
+/// Returns the settings with what only the running broker knows, or None on a node that is no broker.
+pub(super) fn completed(proxy: &Embedded, own: &BrokerConfig, broker: &Broker) -> Option<Settings> {
     let Some(client) = broker.own_client_settings() else {
         tracing::warn!("a node without the broker role has no REST proxy; set {EMBEDDED_LISTENERS} on a broker");
-        return Ok(None);
+        return None;
     };
     let mut settings: Settings = client.into_iter().map(|(name, value)| (format!("client.{name}"), value)).collect();
     settings.extend(proxy.settings.clone());
     logins::complete(&mut settings, own, broker);
+    share_key(&mut settings);
     admit_advertised(&mut settings, ottla_web::ALLOWED_HOSTS.name, own);
-    let open =
-        async |settings: &Settings| proxy.open(&checked::<RestProxy>(settings, &proxy.source)?, broker, host).await;
-    if settings.contains_key(LISTENERS) {
-        return open(&settings).await.map(Some);
+    Some(settings)
+}
+
+/// Lets `https` use the broker's key, which the logins have put under the console's names, unless the proxy has its own.
+fn share_key(settings: &mut Settings) {
+    let is_own = |name: &String| {
+        name.starts_with("ssl.key") || (name.starts_with("listener.name.") && name.contains(".ssl.key"))
+    };
+    if !settings.keys().any(is_own) {
+        let shared = settings.iter().filter_map(|(name, value)| {
+            let name = name.strip_prefix("ottla.console.").filter(|name| name.starts_with("ssl.key"))?;
+            Some((format!("{HTTPS}{name}"), value.clone()))
+        });
+        let mut shared: Settings = shared.collect();
+        settings.append(&mut shared);
     }
-    let mut last = None;
-    for listener in QUICK_LISTENERS {
-        settings.insert(LISTENERS.to_owned(), listener.to_owned());
-        match open(&settings).await {
-            Ok(proxy) => return Ok(Some(proxy)),
-            Err(failure) => last = Some(failure),
-        }
-    }
-    last.inspect(|failure| tracing::warn!("{failure}; the broker runs without it"));
-    Ok(None)
 }
 
 #[cfg(test)]
 mod tests {
-    use super::take;
+    use super::{share_key, take};
     use ottla_host::properties::parse;
+    use ottla_web::confluent::tls_setting;
 
     #[test]
-    fn proxy_shares_the_logins_of_the_console_and_has_no_registry_by_default() {
+    fn proxy_shares_the_logins_of_the_console() {
         let mut all = parse("ottla.console.editors=alice\nottla.console.mask=a:b\nottla.rest.id=x").unwrap();
         let own = take(&mut all, None).unwrap().unwrap().settings;
-        assert_eq!(own, parse("ottla.console.editors=alice\nid=x\nschema.registry.url=").unwrap());
+        assert_eq!(own, parse("ottla.console.editors=alice\nid=x").unwrap());
         assert_eq!(all.len(), 2);
+    }
+
+    #[test]
+    fn https_has_the_key_of_the_broker_unless_the_proxy_has_its_own() {
+        for (own, expected) in [("", "/broker"), ("ssl.keystore.location=/own", "/own")] {
+            let mut settings = parse(&format!("ottla.console.ssl.keystore.location=/broker\n{own}")).unwrap();
+            share_key(&mut settings);
+            assert_eq!(tls_setting(&settings, "https", "ssl.keystore.location").unwrap(), expected);
+        }
     }
 }

@@ -1,21 +1,19 @@
 //! Runs a broker in the foreground: format if asked, start, tell, wait for a signal, stop.
 
-use super::balancer;
-use super::banner::Banner;
-use super::beside::Beside;
+use super::banner::{Banner, Line};
+use super::beside::{Beside, Node, Quick, Services};
+use super::demo::Demo;
 use super::holder::holder;
-use super::{console, registry, rest, systemd};
+use super::{console, registry, systemd};
 use crate::failure::{Failure, While};
 use crate::tools::storage;
 use ottla_broker::{Broker, StartError};
-use ottla_console::Console;
 use ottla_host::real::{ProcessMetrics, Runtime, raise_file_limit, stop_signal};
 use ottla_host::{Host, Loggers};
 use ottla_metadata::settings::BrokerConfig;
-use ottla_proxy::RestProxy;
 use ottla_wire::ids::BrokerId;
 use std::io::Write;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -41,14 +39,6 @@ pub(super) struct Start {
     pub(super) on_ready: Option<OnReady>,
 }
 
-/// What has been started beside a broker, and ends before it.
-#[derive(Default)]
-struct Services {
-    console: Option<Console>,
-    rest: Option<RestProxy>,
-    balancer: Option<balancer::Running>,
-}
-
 /// Serves until SIGTERM or Ctrl-C.
 pub(super) fn serve(config: BrokerConfig, start: &Start) -> Result<(), Failure> {
     for warning in &config.warnings {
@@ -58,7 +48,6 @@ pub(super) fn serve(config: BrokerConfig, start: &Start) -> Result<(), Failure> 
     let runtime = Runtime::start(0).during(|| "start threads".to_owned())?;
     let host = Host { loggers: start.loggers.clone(), ..runtime.host() };
     let formatted = if start.format_if_empty { storage::format_if_empty(&host, &config)? } else { false };
-    let (id, durable) = (config.node_id, config.durable_acks);
     let own = config.clone();
     let served = runtime.block_on(async {
         let signal = stop_signal().during(|| "listen for signals".to_owned())?;
@@ -73,32 +62,9 @@ pub(super) fn serve(config: BrokerConfig, start: &Start) -> Result<(), Failure> 
             started = Broker::start(host.clone(), config) => started.map_err(|error| explained(&error))?,
         };
         broker.add_metrics(Box::new(ProcessMetrics));
-        let mut services = Services::default();
-        if let Err(failure) = Box::pin(services.start(&start.beside, &own, &broker, &host)).await {
-            Box::pin(services.stop()).await;
-            broker.stop().await;
-            return Err(failure);
-        }
-        tell(&broker, start, formatted, durable, &services);
-        systemd::notify(systemd::READY);
-        start.on_ready.iter().for_each(|report| report(&broker, id));
-        // A broker that lost its metadata must not go on serving: the process ends, and says why.
-        let end = async {
-            tokio::select! {
-                biased;
-                name = &mut signal => {
-                    tracing::info!("{name}: stopping");
-                    Ok(())
-                }
-                fault = broker.failed() => Err(Failure::new(format!("the broker cannot go on: {fault}"))),
-            }
-        };
-        let ended = match &start.beside.registry {
-            Some(embedded) => Box::pin(registry::serve(embedded, &own, &broker, end)).await,
-            None => end.await,
-        };
+        let node = Node { config: &own, broker: &broker, host: &host };
+        let ended = Box::pin(serve_beside(node, start, formatted, signal)).await;
         systemd::notify(systemd::STOPPING);
-        Box::pin(services.stop()).await;
         broker.stop().await;
         ended
     });
@@ -106,62 +72,76 @@ pub(super) fn serve(config: BrokerConfig, start: &Start) -> Result<(), Failure> 
     served
 }
 
-impl Services {
-    async fn start(
-        &mut self,
-        beside: &Beside,
-        config: &BrokerConfig,
-        broker: &Broker,
-        host: &Host,
-    ) -> Result<(), Failure> {
-        if let Some(embedded) = &beside.console {
-            self.console = console::start(embedded, config, broker, host).await?;
-        }
-        if let Some(embedded) = &beside.rest {
-            self.rest = rest::start(embedded, config, broker, host).await?;
-        }
-        self.balancer = balancer::start(config, broker)?;
-        Ok(())
+/// Opens the servers beside a running broker, reports the start, and serves until a signal or a fault.
+async fn serve_beside(
+    node: Node<'_>,
+    start: &Start,
+    formatted: bool,
+    signal: impl Future<Output = &'static str>,
+) -> Result<(), Failure> {
+    let Node { config, broker, .. } = node;
+    let services = Box::pin(Services::open(node, &start.beside)).await?;
+    let mut demo = None;
+    // With `--nodes`, the demo runs in the process that has started the nodes.
+    if start.beside.quick == Quick::Demo && start.data.is_some() {
+        let brokers = registry::plain_address(config, broker).map(|address| address.to_string()).unwrap_or_default();
+        demo = Some(Demo::start(brokers, services.registry_url())?);
     }
-
-    async fn stop(self) {
-        if let Some(console) = self.console {
-            console.stop().await;
-        }
-        if let Some(rest) = self.rest {
-            rest.stop().await;
-        }
-        self.balancer.into_iter().for_each(balancer::Running::stop);
+    match &start.data {
+        Some(data) => show_banner(node, start, data, formatted, &services.lines),
+        None => log_start(broker, start, &services),
     }
+    systemd::notify(systemd::READY);
+    start.on_ready.iter().for_each(|report| report(broker, config.node_id));
+    // A broker that lost its metadata must not go on serving: the process ends, and says why.
+    let end = async {
+        let ended = tokio::select! {
+            biased;
+            name = signal => {
+                tracing::info!("{name}: stopping");
+                Ok(())
+            }
+            fault = broker.failed() => Err(Failure::new(format!("the broker cannot go on: {fault}"))),
+        };
+        if let Some(demo) = demo {
+            drop(tokio::task::spawn_blocking(|| demo.stop()).await);
+        }
+        ended
+    };
+    Box::pin(services.serve(end)).await
 }
 
-fn tell(broker: &Broker, start: &Start, formatted: bool, durable: bool, services: &Services) {
-    let (console, rest) = (services.console.as_ref().map(Console::url), services.rest.as_ref().map(RestProxy::url));
-    let ready_after = start.since.elapsed();
-    let cluster_id = broker.cluster_id();
-    let Some(data) = &start.data else {
-        for (name, address) in broker.addresses() {
-            tracing::info!("listener {name} on {address}");
-        }
-        console.inspect(|url| tracing::info!("console on {url}"));
-        rest.inspect(|url| tracing::info!("REST proxy on {url}"));
-        tracing::info!("ready in {} ms, cluster {cluster_id}", ready_after.as_millis());
-        return;
-    };
+fn log_start(broker: &Broker, start: &Start, services: &Services<'_>) {
+    for (name, address) in broker.addresses() {
+        tracing::info!("listener {name} on {address}");
+    }
+    if start.beside.quick.is_local() {
+        // The first node of `--nodes` prints its part of their banner. An empty line ends it.
+        let text: String = services.lines.iter().map(|line| line.to_string() + "\n").collect();
+        drop(writeln!(std::io::stdout(), "{text}"));
+    } else {
+        services.lines.iter().for_each(Line::log);
+        console::show_links(&services.login_links());
+    }
+    tracing::info!("ready in {} ms, cluster {}", start.since.elapsed().as_millis(), broker.cluster_id());
+}
+
+fn show_banner(node: Node<'_>, start: &Start, data: &Path, formatted: bool, beside: &[Line]) {
+    let broker = node.broker;
     let Some((_, address)) = broker.addresses().first() else { return };
     let program = std::env::args().next().unwrap_or_else(|| "ottla".to_owned());
     let banner = Banner {
-        ready_after,
+        ready_after: start.since.elapsed(),
         resident: resident(),
         broker: *address,
         controller: broker.addresses().get(1).map(|(_, address)| *address),
         data,
         formatted,
-        cluster_id,
-        durable,
+        cluster_id: broker.cluster_id(),
+        durable: node.config.durable_acks,
         metrics: broker.http_address(),
-        console,
-        rest: rest.as_deref(),
+        beside,
+        has_demo: start.beside.quick == Quick::Demo,
         program: &program,
     };
     // A broker that nobody watches serves all the same.

@@ -19,6 +19,9 @@ use std::time::{Duration, Instant};
 /// Threads of a server inside a broker. They are not the broker's, because a survey or a search has long turns.
 pub(super) const EMBEDDED_THREADS: usize = 2;
 
+/// The pause before such a server starts again after a fault.
+pub(super) const RESTART_PAUSE: Duration = Duration::from_secs(5);
+
 pub(super) type Settings = BTreeMap<String, String>;
 
 /// A running HTTP server.

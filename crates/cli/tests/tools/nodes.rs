@@ -43,7 +43,7 @@ impl Cluster {
         let mut child = ottla(&["--nodes", "3", "--listen", &listen, "--override", "ottla.http.listener="])
             // Two voters of three must keep their leader on a busy machine.
             .args(["--override", "controller.quorum.fetch.timeout.ms=6000"])
-            .args(["--override", "ottla.console.listeners=", "--data"])
+            .args(["--override", "ottla.quick.start=", "--data"])
             .arg(data.path().join("data"))
             .stdout(Stdio::piped())
             .stderr(File::create(data.path().join("log")).unwrap())

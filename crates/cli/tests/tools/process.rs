@@ -41,7 +41,7 @@ impl Server {
     fn start_in(data: tempfile::TempDir, environment: &[(&str, &str)], settings: &[&str]) -> Server {
         let mut child = Command::new(env!("CARGO_BIN_EXE_ottla"))
             .args(["start", "--listen", "127.0.0.1:0", "--override", "ottla.http.listener="])
-            .args(["--override", "ottla.console.listeners=", "--override", "ottla.rest.listeners=", "--data"])
+            .args(["--override", "ottla.quick.start=", "--data"])
             .arg(data.path().join("data"))
             .args(settings.iter().flat_map(|setting| ["--override", *setting]))
             .envs(environment.iter().copied())

@@ -143,6 +143,8 @@ settings! {
             .doc("Client settings that connectors may override: `All`, `None`, `Principal` or `Allowlist`."),
         pub(crate) allowlist: Vec<String> = Setting::new("connector.client.config.override.allowlist", Kind::List, "")
             .doc("The settings that `Allowlist` allows."),
+        pub(crate) registry_url: String = Setting::new("ottla.schema.registry.url", Kind::String, "")
+            .doc("The `schema.registry.url` of each converter that names none."),
         ;
         Setting::new("key.converter", Kind::Class, "").required().high().doc("Format of keys."),
         Setting::new("value.converter", Kind::Class, "").required().high().doc("Format of values."),

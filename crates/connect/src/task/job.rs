@@ -84,6 +84,9 @@ impl Shared {
         let config = if config.contains_key(&setting) { config } else { &self.worker.values };
         let mut settings = below(config, &format!("{setting}."));
         settings.insert(CONVERTER_TYPE.name.to_owned(), part.to_owned());
+        if !self.defaults.registry_url.is_empty() {
+            settings.entry("schema.registry.url".to_owned()).or_insert_with(|| self.defaults.registry_url.clone());
+        }
         Ok((class::find(self.catalogue.converters(part), &setting, config)?, settings))
     }
 

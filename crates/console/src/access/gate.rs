@@ -54,6 +54,7 @@ pub(crate) struct Gate {
 impl Gate {
     pub(super) fn new(host: &Host, console: &ConsoleConfig, cluster: &ClusterConfig) -> Result<Gate, String> {
         let logins = Logins::new(host, &cluster.client_settings(), &cluster.settings, console.stored_users.clone())?;
+        let logins = logins.with_link_for(&console.listeners);
         let requirements =
             console.listeners.iter().map(|listener| logins.requirement(listener)).collect::<Result<_, _>>()?;
         let sessions = Mutex::new(Sessions::new(logins.options().session_idle, logins.options().session_max));

@@ -49,7 +49,10 @@ impl Access {
                 |error| if cluster.name.is_empty() { error } else { format!("cluster {}: {error}", cluster.name) };
             gates.push(Arc::new(Gate::new(host, config, cluster).map_err(named)?));
         }
-        for listener in config.listeners.iter().filter(|one| !one.is_encrypted && !is_loopback(&one.host)) {
+        // Brokers behind a login link take anybody, and the link is a secret only for the console.
+        let has_passwords = gates.iter().any(|gate| gate.logins.link_token().is_none());
+        let plain = config.listeners.iter().filter(|one| !one.is_encrypted && !is_loopback(&one.host));
+        for listener in plain.filter(|_| has_passwords) {
             tracing::warn!(
                 "passwords and sessions cross the network unencrypted at {listener}: use https:// with \
                  ottla.console.ssl.keystore.location, or a proxy that encrypts"

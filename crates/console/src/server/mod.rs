@@ -9,6 +9,7 @@ use crate::cluster::Cluster;
 use crate::pages;
 use crate::settings::{ConsoleConfig, ConsoleError};
 use dispatch::{Endpoint, Site};
+use ottla_host::net::is_loopback;
 use ottla_host::{Host, Tasks};
 use ottla_net::http::Origin;
 use ottla_web::{Limits, ListenError, Port, Ports, Routes};
@@ -29,6 +30,8 @@ const STOP_MAX: Duration = Duration::from_secs(2);
 pub struct Console {
     site: Arc<Site>,
     ports: Ports,
+    /// The first listener that other machines can reach, as a browser on this machine names it.
+    open_origin: Option<Origin>,
 }
 
 impl Console {
@@ -55,11 +58,14 @@ impl Console {
         let routes = Routes::new(pages::routes());
         let site = Arc::new(Site { host: host.clone(), access, clusters, notices: Default::default(), routes });
         let mut ports = Ports::default();
+        let mut open_origin = None;
         for (index, origin) in config.listeners.iter().enumerate() {
             let endpoint = Endpoint { site: site.clone(), index: ListenerIndex(index) };
-            ports.serve(waiting, listen(&host, config, origin).await?, Arc::new(endpoint));
+            let port = listen(&host, config, origin).await?;
+            open_origin = open_origin.or_else(|| (!is_loopback(&origin.host)).then(|| for_browser(&port.origin)));
+            ports.serve(waiting, port, Arc::new(endpoint));
         }
-        Ok(Console { site, ports })
+        Ok(Console { site, ports, open_origin })
     }
 
     /// Returns the URL of the first listener with the port that it has got, or an empty text without a listener.
@@ -68,9 +74,14 @@ impl Console {
         self.ports.url()
     }
 
-    /// Returns the ports that a console without `ottla.console.listeners` tries, in their order.
-    pub fn default_ports() -> impl Iterator<Item = u16> {
-        ports_from(8080).take(PORTS_TRIED.into())
+    /// Returns the login link of each cluster that has no other way to log in. Whoever has a link can use that cluster.
+    #[must_use]
+    pub fn login_links(&self) -> Vec<String> {
+        let link = |cluster: &Arc<Cluster>| {
+            let token = self.site.access.gate(cluster).logins.link_token()?;
+            Some(format!("{}{}/login/link?token={token}", self.open_origin.as_ref()?, cluster.prefix()))
+        };
+        self.site.clusters.iter().filter_map(link).collect()
     }
 
     /// Returns the method and the path of each page and action.
@@ -122,6 +133,11 @@ async fn listen(host: &Host, config: &ConsoleConfig, origin: &Origin) -> Result<
         .map_err(ConsoleError)?;
     port.origin.host.clone_from(&origin.host);
     Ok(port)
+}
+
+fn for_browser(origin: &Origin) -> Origin {
+    let is_everywhere = matches!(origin.host.as_str(), "" | "0.0.0.0" | "::");
+    Origin { host: if is_everywhere { "localhost".to_owned() } else { origin.host.clone() }, ..*origin }
 }
 
 fn ports_from(first: u16) -> impl Iterator<Item = u16> {

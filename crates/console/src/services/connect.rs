@@ -1,6 +1,6 @@
 //! Connect's REST interface, as Ottla's and Java's workers serve it.
 
-use super::service::{Call, Kind, Service, ServiceError, items, text};
+use super::service::{Call, Kind, Presence, Service, ServiceError, items, text};
 use ottla_host::Host;
 use ottla_host::secrets::{Config, Secrets, is_secret_name};
 use ottla_net::http::Method;
@@ -99,6 +99,9 @@ impl Workers<'_> {
     }
 
     pub(crate) async fn connectors(self) -> Result<Vec<Connector>, ServiceError> {
+        if self.service.presence() == Presence::Unused {
+            return Ok(Vec::new());
+        }
         let all = self.get("/connectors?expand=status", &[]).await?;
         Ok(all.as_object().into_iter().flatten().map(|(name, parts)| Connector::read(name, &parts["status"])).collect())
     }

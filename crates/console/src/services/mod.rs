@@ -5,6 +5,7 @@ pub(crate) mod registry;
 mod service;
 
 pub(crate) use service::{Call, Kind, Service, ServiceError};
+pub use service::{Neighbour, Presence};
 
 use std::collections::BTreeMap;
 

@@ -1,6 +1,6 @@
 //! The requests of the pages to a schema registry, with the console's login.
 
-use super::service::{Call, Kind, Service, ServiceError, items, text};
+use super::service::{Call, Kind, Presence, Service, ServiceError, items, text};
 use ottla_host::Host;
 use ottla_net::http::Method;
 use ottla_schema::client::stored::{Schema, Version};
@@ -30,6 +30,9 @@ impl Registry<'_> {
     }
 
     pub(crate) async fn subjects(self) -> Result<Vec<String>, ServiceError> {
+        if self.service.presence() == Presence::Unused {
+            return Ok(Vec::new());
+        }
         self.get("/subjects", &[]).await
     }
 
@@ -44,6 +47,9 @@ impl Registry<'_> {
 
     /// Returns None if the subject has no version.
     pub(crate) async fn latest(self, subject: &str) -> Result<Option<Version>, ServiceError> {
+        if self.service.presence() == Presence::Unused {
+            return Ok(None);
+        }
         match self.get("/subjects/*/versions/latest", &[subject]).await {
             Err(ServiceError::Missing(_)) => Ok(None),
             latest => latest.map(Some),

@@ -5,6 +5,7 @@ use ottla_net::http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HeaderValue};
 use ottla_net::http::{Failover, Method, Nodes, NodesError, Response, StatusCode, basic, escape, request};
 use serde_json::Value;
 use std::collections::BTreeMap;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 const JSON: HeaderValue = HeaderValue::from_static("application/json");
@@ -28,11 +29,27 @@ pub(crate) struct Kind {
     pub(crate) page: &'static str,
 }
 
+/// The state of a registry or a worker that a quick start runs in the console's process.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Presence {
+    /// It has neither topics nor content. A request would start it, and create its topics.
+    Unused,
+    /// It has its topics.
+    Used,
+    /// It has given its port to another process.
+    Gone,
+}
+
+/// Returns the present state of such a server.
+pub type Neighbour = Arc<dyn Fn() -> Presence + Send + Sync>;
+
 /// The nodes of a service, with the console's login to them.
 pub(crate) struct Service {
     pub(crate) kind: &'static Kind,
     nodes: Nodes,
     authorization: Option<HeaderValue>,
+    /// Is set if the service runs in this process.
+    pub(crate) neighbour: OnceLock<Neighbour>,
 }
 
 /// Why a service has not done what was requested.
@@ -105,7 +122,12 @@ impl Service {
         let no_login = || format!("{}basic.auth.user.info must have the form user:password", kind.prefix);
         let login = login.as_deref().map(|login| login.split_once(':').ok_or_else(no_login)).transpose()?;
         let authorization = login.map(|(user, password)| basic(user, password));
-        Ok(nodes.url().is_some().then_some(Service { kind, nodes, authorization }))
+        Ok(nodes.url().is_some().then_some(Service { kind, nodes, authorization, neighbour: OnceLock::new() }))
+    }
+
+    /// Returns `Used` for the service of another process.
+    pub(crate) fn presence(&self) -> Presence {
+        self.neighbour.get().map_or(Presence::Used, |presence| presence())
     }
 
     /// Returns the JSON of the response, or null if it has no body. A change goes to the next node only if nothing was sent.
@@ -114,13 +136,20 @@ impl Service {
         if call.leaves_its_route() {
             return Err(unusable());
         }
+        let Kind { title, prefix, .. } = self.kind;
+        if self.presence() == Presence::Gone {
+            return Err(ServiceError::Unavailable(format!(
+                "{title} has given its port to another process. To see that one here, start again with --override \
+                 {prefix}url={}.",
+                self.nodes.url().unwrap_or_default()
+            )));
+        }
         let body = call.body.as_ref().map(Value::to_string).unwrap_or_default();
         let mut request = request(call.method.clone(), &call.target, body).ok_or_else(unusable)?;
         request.headers_mut().extend([(ACCEPT, JSON), (CONTENT_TYPE, JSON)]);
         request.headers_mut().extend(self.authorization.clone().map(|value| (AUTHORIZATION, value)));
         let failover =
             if call.method == Method::GET { Failover::Always(READ_TIMEOUT) } else { Failover::IfUnsent(WRITE_TIMEOUT) };
-        let Kind { title, prefix, .. } = self.kind;
         let called = self.nodes.call(host, &request, failover, |url, response| Ok(self.read(url, response))).await;
         called
             .map_err(|error| match error {

@@ -11,10 +11,13 @@ use ottla_host::{Host, Monotonic};
 use ottla_wire::ids::Offset;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::sync::{mpsc, watch};
 
 /// Upper limit of one read, whatever the settings allow, because many partitions load concurrently.
 const LOAD_BYTES_MAX: usize = 1 << 20;
+/// Replicas are missing for a moment whenever a cluster starts or stops. Only a longer lack needs an operator.
+const LACK_OF_REPLICAS_MAX: Duration = Duration::from_secs(10);
 
 /// The broker's order to a shard.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -73,6 +76,7 @@ where
         replies: BTreeMap::new(),
         next_ticket: 1,
         seen: Offset(0),
+        lack_is_reported_at: None,
     };
     driver.refresh_limits();
     driver.apply(effects).await;
@@ -92,6 +96,8 @@ struct Driver<M: Machine> {
     next_ticket: u64,
     /// The last high watermark that was passed to the state.
     seen: Offset,
+    /// None while enough replicas are in sync, and after the report.
+    lack_is_reported_at: Option<Monotonic>,
 }
 
 impl<M: Machine> Drop for Driver<M> {
@@ -223,10 +229,14 @@ where
         Now { monotonic: self.host.clock.monotonic(), wall: self.host.clock.wall() }
     }
 
-    fn refresh_limits(&self) {
+    fn refresh_limits(&mut self) {
         let limits = self.replica.limits();
         let previous = self.shared.with(|state| state.replace_limits(limits));
-        if limits.lacks_replicas && !previous.lacks_replicas {
+        if limits.lacks_replicas != previous.lacks_replicas {
+            self.lack_is_reported_at =
+                limits.lacks_replicas.then(|| self.host.clock.monotonic() + LACK_OF_REPLICAS_MAX);
+        }
+        if self.lack_is_reported_at.take_if(|due| *due <= self.host.clock.monotonic()).is_some() {
             tracing::warn!(
                 partition = self.name,
                 "the coordinator refuses writes: fewer replicas are in sync than min.insync.replicas; start the missing \

@@ -18,6 +18,7 @@ pub use settings::{LoginOptions, is_free_setting};
 pub use stored::{ScramUsers, StoredUsers};
 pub use user::{LoginError, User};
 
+use crate::passwords::is_same;
 use attempts::Attempts;
 use brokers::{Brokers, Entry};
 use headers::Cache;
@@ -41,6 +42,8 @@ const FAILURE_DELAY: Duration = Duration::from_millis(100);
 const TEXT_BYTES_MAX: usize = 1024;
 /// The same text for an unknown user and a wrong password, so that names cannot be guessed.
 const WRONG: &str = "The name or the password is wrong.";
+/// The name of whoever has logged in by the link.
+const LINK_USER: &str = "link";
 
 /// The ways to log in to one cluster.
 pub struct Logins {
@@ -49,6 +52,8 @@ pub struct Logins {
     brokers: Brokers,
     stored: Option<StoredUsers>,
     provider: Option<Provider>,
+    /// The token of the login link.
+    link: Option<String>,
     key: Key,
     /// A leaf lock.
     attempts: Mutex<Attempts>,
@@ -72,6 +77,7 @@ impl Logins {
             brokers: Brokers::new(host, client, settings, &options.mechanisms)?,
             stored,
             provider: Provider::new(&options, settings)?,
+            link: None,
             key: Key::new(host),
             attempts: Mutex::default(),
             cache: Cache::default(),
@@ -84,8 +90,37 @@ impl Logins {
     /// # Errors
     /// The address demands a login, and there is no way to log in. The text names the remedies.
     pub fn requirement(&self, listener: &Origin) -> Result<LoginRequirement, String> {
-        let has_users = self.stored.as_ref().is_some_and(|users| !users.is_empty());
-        requirement::requirement(listener, self.brokers.entry, has_users || self.provider.is_some())
+        requirement::requirement(listener, self.brokers.entry, self.can_check())
+    }
+
+    /// Returns whether people can be checked without the brokers' SASL.
+    fn can_check(&self) -> bool {
+        self.stored.as_ref().is_some_and(|users| !users.is_empty()) || self.provider.is_some() || self.link.is_some()
+    }
+
+    /// Adds a login by a link with a random token, if one of `listeners` demands a login and there is no other way to log in.
+    /// The brokers then take anybody, so the link gives no right that their own port does not give.
+    #[must_use]
+    pub fn with_link_for(mut self, listeners: &[Origin]) -> Logins {
+        if self.brokers.entry == Entry::Open && listeners.iter().any(|listener| self.requirement(listener).is_err()) {
+            self.link = Some(random_text(&self.host));
+        }
+        self
+    }
+
+    /// Returns the token of the login link, if there is one.
+    pub fn link_token(&self) -> Option<&str> {
+        self.link.as_deref()
+    }
+
+    /// Logs in with the token of the link. It has 256 random bits, so attempts need no limit.
+    pub async fn of_link(&self, token: &str) -> Result<Arc<User>, LoginError> {
+        if !self.link_token().is_some_and(|own| is_same(token.as_bytes(), own.as_bytes())) {
+            let text = "This token is not valid. Each start of the console prints a new link.";
+            return Err(LoginError::Refused(text.to_owned()));
+        }
+        let user = User::new(&self.host, LINK_USER, self.brokers.anonymous().await?, Proof::None);
+        Ok(Arc::new(User { may_change: self.options.editors.is_empty() || self.is_editor(LINK_USER), ..user }))
     }
 
     /// Returns whether the brokers check the logins, and so know each user.
@@ -210,7 +245,9 @@ impl Logins {
     pub fn takes_passwords(&self) -> bool {
         match self.brokers.entry {
             Entry::Sasl => self.options.has_password_form,
-            Entry::Open | Entry::Certificates => self.options.has_password_form && self.stored.is_some(),
+            Entry::Open | Entry::Certificates => {
+                self.options.has_password_form && self.stored.is_some() && self.link.is_none()
+            }
         }
     }
 

@@ -7,6 +7,7 @@ use ottla_host::{Host, Monotonic};
 use ottla_messages::records::metadata::{MetadataRecord, NoOpRecord};
 use ottla_metadata::controller::Command;
 use ottla_raft::VersionedRecord;
+use ottla_wire::ErrorCode;
 use ottla_wire::ids::BrokerId;
 use std::sync::Arc;
 use std::time::Duration;
@@ -45,6 +46,8 @@ async fn fence_silent(control: &Control) -> bool {
             Ok(_) => {
                 tracing::warn!(broker = id.0, "broker fenced: it has been silent too long, and others lead instead")
             }
+            // The next controller takes over this duty.
+            Err(refusal) if refusal.code == ErrorCode::NOT_CONTROLLER => return false,
             Err(refusal) => {
                 tracing::warn!(broker = id.0, %refusal, "a silent broker could not be fenced");
                 return false;

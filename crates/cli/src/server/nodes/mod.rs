@@ -7,22 +7,23 @@ mod report;
 
 pub(super) use plan::NODES_MAX;
 
-use super::{QuickStart, console, holder};
+use super::demo::Demo;
+use super::{QuickStart, banner, beside, holder, logging};
 use crate::failure::{Failure, While};
-use crate::{configuration, output, properties};
+use crate::{output, properties};
 use directories::Directories;
 use ottla_client::admin::Brokers;
 use ottla_client::{Client, Wait};
-use ottla_console::Console;
 use ottla_host::real::{Runtime, stop_signal};
 use plan::{CONTROLLERS, Node};
 use process::Process;
 use report::Banner;
 use rustix::process::Signal;
-use std::collections::BTreeMap;
 use std::fs;
+use std::io::{BufRead, BufReader};
 use std::net::{TcpListener, TcpStream, ToSocketAddrs};
 use std::path::{Path, PathBuf};
+use std::process::ChildStdout;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::{Duration, Instant};
 
@@ -33,8 +34,8 @@ const LOOK_AGAIN: Duration = Duration::from_millis(50);
 
 /// What the process waits for.
 enum Event {
-    /// All nodes serve clients.
-    Ready,
+    /// All nodes serve clients. Holds the first node's lines about the servers beside it.
+    Ready(Vec<String>),
     /// The process of the node with this index has closed its output.
     Ended(usize),
     /// The user wants the cluster to stop.
@@ -50,14 +51,14 @@ pub(super) fn run(arguments: &QuickStart, since: Instant) -> Result<(), Failure>
     // A node without metrics serves all the same.
     nodes.iter_mut().filter(|node| check_free(&node.metrics).is_err()).for_each(|node| node.metrics.clear());
     // A refused setting must leave no formatted directories, because they fix the ports of the controllers.
+    let mut has_servers = false;
     for node in &nodes {
-        node.settings(&nodes, arguments)?;
+        has_servers |= beside::split(node.settings(&nodes, arguments)?)?.1.quick.is_local();
     }
     let runtime = Runtime::start(1).during(|| "start a thread".to_owned())?;
     let directories = directories::prepare(&runtime.host(), &nodes)?;
-    let console = console_listeners(arguments)?;
-    for (index, node) in nodes.iter().enumerate() {
-        write_settings(node, &nodes, arguments, if index == 0 { &console } else { "" })?;
+    for node in &nodes {
+        write_settings(node, &nodes, arguments)?;
     }
     let (events, inbox) = channel();
     listen_for_signals(runtime, events.clone())?;
@@ -65,8 +66,8 @@ pub(super) fn run(arguments: &QuickStart, since: Instant) -> Result<(), Failure>
     for (index, node) in nodes.iter().enumerate() {
         processes.push(Process::start(node, &settings_file(node), arguments.log_format, index, events.clone())?);
     }
-    wait_until_ready(&nodes, events)?;
-    Running { nodes, processes, directories, arguments, console, since, is_ready: false, is_stopping: false }
+    wait_until_ready(&nodes, processes.first_mut().filter(|_| has_servers).and_then(Process::output), events)?;
+    Running { nodes, processes, directories, arguments, demo: None, since, is_ready: false, is_stopping: false }
         .supervise(&inbox)
 }
 
@@ -76,8 +77,7 @@ struct Running<'a> {
     processes: Vec<Process>,
     directories: Directories,
     arguments: &'a QuickStart,
-    /// The listeners of the first node's console, or empty.
-    console: String,
+    demo: Option<Demo>,
     since: Instant,
     is_ready: bool,
     is_stopping: bool,
@@ -90,13 +90,21 @@ impl Running<'_> {
             // This process holds a sender until it ends, so there is always another event to wait for.
             let Ok(event) = inbox.recv() else { break };
             match event {
-                Event::Ready => {
+                Event::Ready(_) if self.is_stopping => {}
+                Event::Ready(beside) => {
                     self.is_ready = true;
-                    output::line(self.banner());
+                    output::line(self.banner(&beside));
+                    if let Err(failure) = self.start_demo(&beside) {
+                        result = Err(failure);
+                        self.stop();
+                    }
                 }
                 Event::Ended(index) => {
                     let status = self.processes[index].wait()?;
                     if self.is_stopping {
+                        if index == 0 {
+                            self.send(Signal::TERM);
+                        }
                         continue;
                     }
                     if self.is_ready {
@@ -117,10 +125,30 @@ impl Running<'_> {
         result
     }
 
-    /// Stops all nodes; the second time it kills them.
+    fn start_demo(&mut self, beside: &[String]) -> Result<(), Failure> {
+        if self.arguments.demo {
+            logging::start(self.arguments.log_format, "warn");
+            let rest = beside.iter().find_map(|line| line.trim().strip_prefix(banner::REGISTRY));
+            let registry = rest.map(str::trim).filter(|url| url.starts_with("http"));
+            self.demo = Some(Demo::start(brokers(&self.nodes), registry.map(str::to_owned))?);
+        }
+        Ok(())
+    }
+
+    /// Stops all nodes; the second time it kills them. The first node goes first, because its Connect worker and its
+    /// registry need the others to commit their offsets and to leave their groups.
     fn stop(&mut self) {
-        let signal = if self.is_stopping { Signal::KILL } else { Signal::TERM };
-        self.is_stopping = true;
+        if std::mem::replace(&mut self.is_stopping, true) {
+            return self.send(Signal::KILL);
+        }
+        self.demo.take().into_iter().for_each(Demo::stop);
+        match self.processes.first_mut().filter(|first| self.is_ready && first.runs()) {
+            Some(first) => first.send(Signal::TERM),
+            None => self.send(Signal::TERM),
+        }
+    }
+
+    fn send(&mut self, signal: Signal) {
         for process in &mut self.processes {
             process.send(signal);
         }
@@ -131,14 +159,15 @@ impl Running<'_> {
         (0..self.nodes.len()).filter(|index| TcpStream::connect(&self.nodes[*index].broker).is_ok()).collect()
     }
 
-    fn banner(&self) -> Banner<'_> {
+    fn banner<'b>(&'b self, beside: &'b [String]) -> Banner<'b> {
         Banner {
             ready_after: self.since.elapsed(),
             nodes: &self.nodes,
             processes: self.processes.iter().map(Process::id).collect(),
             directories: &self.directories,
             durable: self.arguments.durable,
-            console: &self.console,
+            beside,
+            has_demo: self.arguments.demo,
             program: program(),
         }
     }
@@ -173,22 +202,9 @@ fn check_free(address: &str) -> Result<(), Failure> {
     Err(Failure::new(format!("cannot listen on {address}: {by}")))
 }
 
-/// Returns the listeners that `--override` names, or else the first free default one.
-fn console_listeners(arguments: &QuickStart) -> Result<String, Failure> {
-    let mut given = BTreeMap::new();
-    configuration::add(&mut given, &arguments.overrides)?;
-    let free = || Console::default_ports().find(|port| TcpListener::bind(("127.0.0.1", *port)).is_ok());
-    Ok(given
-        .remove(console::LISTENERS)
-        .or_else(|| free().map(|port| format!("http://localhost:{port}")))
-        .unwrap_or_default())
-}
-
-fn write_settings(node: &Node, nodes: &[Node], arguments: &QuickStart, console: &str) -> Result<(), Failure> {
+fn write_settings(node: &Node, nodes: &[Node], arguments: &QuickStart) -> Result<(), Failure> {
     let mut text = String::from("# Written by each start with --nodes; --override changes a setting of all nodes.\n");
-    let mut settings = node.settings(nodes, arguments)?;
-    settings.insert(console::LISTENERS.to_owned(), console.to_owned());
-    for (name, value) in settings {
+    for (name, value) in node.settings(nodes, arguments)? {
         text.push_str(&format!("{name}={}\n", value.replace('\\', "\\\\")));
     }
     let file = settings_file(node);
@@ -215,9 +231,11 @@ fn listen_for_signals(runtime: Runtime, events: Sender<Event>) -> Result<(), Fai
 
 /// Sends an event once each broker answers and lists all nodes. After a crash, the others still list brokers that have yet
 /// to start. The thread ends with the process.
-fn wait_until_ready(nodes: &[Node], events: Sender<Event>) -> Result<(), Failure> {
+fn wait_until_ready(nodes: &[Node], first: Option<ChildStdout>, events: Sender<Event>) -> Result<(), Failure> {
     let addresses: Vec<String> = nodes.iter().map(|node| node.broker.clone()).collect();
     let look = move || {
+        let lines = first.into_iter().flat_map(|output| BufReader::new(output).lines()).map_while(Result::ok);
+        let beside = lines.take_while(|line| !line.is_empty()).collect();
         let count = addresses.len();
         let connect =
             |broker: &str| Client::config().bootstrap(broker).connect_timeout(Duration::ZERO).connect().wait();
@@ -226,7 +244,7 @@ fn wait_until_ready(nodes: &[Node], events: Sender<Event>) -> Result<(), Failure
         while !addresses.iter().all(lists_all) {
             std::thread::sleep(LOOK_AGAIN);
         }
-        drop(events.send(Event::Ready));
+        drop(events.send(Event::Ready(beside)));
     };
     std::thread::Builder::new().name("ready".to_owned()).spawn(look).during(|| "start a thread".to_owned()).map(drop)
 }

@@ -2,7 +2,7 @@
 
 use crate::configuration;
 use crate::failure::Failure;
-use crate::server::{QuickStart, registry, rest};
+use crate::server::{QuickStart, quick};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
@@ -161,11 +161,10 @@ impl Node {
             );
             return Err(Failure::new(text));
         }
-        // Only one process can have a port.
-        given.retain(|name, _| {
-            self.id == 1 || ![rest::EMBEDDED_LISTENERS, registry::LISTENERS].contains(&name.as_str())
-        });
         settings.extend(given);
+        quick::add_kind(&mut settings, arguments);
+        // Only one process can have a port, so the servers beside the brokers run in the first node.
+        settings.retain(|name, _| self.id == 1 || !configuration::BESIDE.iter().any(|prefix| name.starts_with(prefix)));
         Ok(settings)
     }
 }

@@ -10,7 +10,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use std::io::{BufRead, BufReader};
 use std::os::unix::process::CommandExt;
 use std::path::Path;
-use std::process::{Child, Command, ExitStatus, Stdio};
+use std::process::{Child, ChildStdout, Command, ExitStatus, Stdio};
 use std::sync::mpsc::Sender;
 
 /// A node's process.
@@ -39,7 +39,7 @@ impl Process {
             command.env(LEVELS, "warn");
         }
         // Ctrl-C reaches this process alone, which then stops the nodes: a group of their own keeps the terminal's signals away.
-        command.process_group(0).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped());
+        command.process_group(0).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut child = command.spawn().during(doing)?;
         let lines = child.stderr.take().map(BufReader::new);
         // A line of JSON has to stay one.
@@ -53,6 +53,11 @@ impl Process {
         };
         std::thread::Builder::new().name(format!("node {}", node.id)).spawn(copy).during(doing)?;
         Ok(Process { child, has_ended: false })
+    }
+
+    /// Takes its standard output. The first node prints there where its servers are.
+    pub(super) fn output(&mut self) -> Option<ChildStdout> {
+        self.child.stdout.take()
     }
 
     /// The id of the process.

@@ -3,6 +3,7 @@
 use super::directories::Directories;
 use super::plan::Node;
 use super::{brokers, settings_file, typed};
+use crate::server::banner::DEMO;
 use std::fmt;
 use std::os::unix::process::ExitStatusExt;
 use std::process::ExitStatus;
@@ -20,8 +21,10 @@ pub(super) struct Banner<'a> {
     pub(super) directories: &'a Directories,
     /// Whether acknowledgements wait for the device.
     pub(super) durable: bool,
-    /// The URL of the first node's console, or empty.
-    pub(super) console: &'a str,
+    /// The first node's lines about the servers beside it.
+    pub(super) beside: &'a [String],
+    /// Whether the demo runs.
+    pub(super) has_demo: bool,
     /// The path that this program was started by.
     pub(super) program: String,
 }
@@ -31,24 +34,30 @@ impl fmt::Display for Banner<'_> {
         let (version, ready) = (env!("CARGO_PKG_VERSION"), self.ready_after.as_millis());
         let count = self.nodes.len();
         writeln!(f, "ottla {version} · Kafka 4.4 protocol · {count} nodes ready in {ready} ms")?;
-        if !self.console.is_empty() {
-            writeln!(f, "  console  {}   open it in a browser", self.console)?;
+        for line in self.beside {
+            writeln!(f, "{line}")?;
         }
         for (node, process) in self.nodes.iter().zip(&self.processes) {
             let (broker, data) = (local(&node.broker), node.data.display());
-            writeln!(f, "  node {}   {broker}   process {process}   {data}", node.id)?;
+            writeln!(f, "  node {}      {broker}   process {process}   {data}", node.id)?;
         }
         let Directories { cluster_id, is_new, joining } = self.directories;
         let age = if *is_new { "new" } else { "found" };
         let durable = if self.durable { "; acks survive power loss" } else { "" };
-        writeln!(f, "  cluster  {cluster_id}, {age}{durable}")?;
+        writeln!(f, "  cluster     {cluster_id}, {age}{durable}")?;
         for id in joining {
             writeln!(f, "  node {id} had no data: it copies that of the others and has no vote among the controllers")?;
         }
+        if self.has_demo {
+            writeln!(f, "{DEMO}")?;
+        }
         let at = local(&brokers(self.nodes));
         writeln!(f, "try   {} console-producer --topic hello --bootstrap-server {at}", self.program)?;
-        if let Some(last) = self.processes.last() {
-            writeln!(f, "      kill -9 {last}     the others go on")?;
+        // More than half of the controllers must run, so two nodes cannot lose one.
+        match self.processes.as_slice() {
+            [_, _, .., last] if joining.is_empty() => writeln!(f, "      kill -9 {last}     the others go on")?,
+            [_, _] => writeln!(f, "both nodes must run; --nodes 3 survives the loss of one")?,
+            _ => {}
         }
         write!(f, "Ctrl-C stops all of them cleanly")
     }
@@ -120,19 +129,22 @@ mod tests {
             processes: vec![4711, 4712, 4713],
             directories: &directories,
             durable: false,
-            console: "",
+            beside: &[],
+            has_demo: false,
             program: "ottla".to_owned(),
         };
         let expected = "\
 ottla 0.1.0 · Kafka 4.4 protocol · 3 nodes ready in 800 ms
-  node 1   localhost:9092   process 4711   ./ottla-data-1
-  node 2   localhost:9094   process 4712   ./ottla-data-2
-  node 3   localhost:9096   process 4713   ./ottla-data-3
-  cluster  5L6g3nShT-eMCtK, new
+  node 1      localhost:9092   process 4711   ./ottla-data-1
+  node 2      localhost:9094   process 4712   ./ottla-data-2
+  node 3      localhost:9096   process 4713   ./ottla-data-3
+  cluster     5L6g3nShT-eMCtK, new
 try   ottla console-producer --topic hello --bootstrap-server localhost:9092,localhost:9094,localhost:9096
       kill -9 4713     the others go on
 Ctrl-C stops all of them cleanly";
         assert_eq!(banner.to_string(), expected);
+        let of_two = Banner { nodes: &nodes[..2], processes: vec![4711, 4712], ..banner }.to_string();
+        assert!(of_two.contains("both nodes must run") && !of_two.contains("kill"), "{of_two}");
     }
 
     #[test]

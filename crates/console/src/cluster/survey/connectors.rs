@@ -1,6 +1,7 @@
 //! The connectors that have failed.
 
 use crate::cluster::facts::{ConnectFacts, FailedConnector};
+use crate::services::Presence;
 use crate::services::connect::{Connector, Workers};
 use crate::settings::ClusterConfig;
 use ottla_client::Admin;
@@ -14,7 +15,8 @@ const WAIT_MAX: Duration = Duration::from_secs(3);
 
 /// Returns nothing without workers, or if the survey's login may not see connectors. Slow workers leave the facts of `before`.
 pub(super) async fn read(host: &Host, admin: &Admin, config: &ClusterConfig, before: &ConnectFacts) -> ConnectFacts {
-    let Some(service) = &config.services.connect else { return ConnectFacts::default() };
+    let workers = config.services.connect.as_ref().filter(|service| service.presence() == Presence::Used);
+    let Some(service) = workers else { return ConnectFacts::default() };
     if !state_rights(admin, Some(&config.options.connect_topic))
         .await
         .is_ok_and(|rights| rights.allows(Operation::Read))

@@ -24,7 +24,8 @@ impl WithoutLogin {
         }
         let mut found = Vec::new();
         let mut is_known = true;
-        for service in services.registry.iter().chain(&services.connect) {
+        // A quick start runs its own only without an authorizer, and a request would start them.
+        for service in services.registry.iter().chain(&services.connect).filter(|it| it.neighbour.get().is_none()) {
             let is_open = service.is_open(host).await;
             is_known &= is_open.is_some();
             let was_open = self.found.iter().any(|kind| kind.prefix == service.kind.prefix);

@@ -1,4 +1,4 @@
-//! The login page, the way to an identity provider and back, and the logout.
+//! The login page, the login link, the way to an identity provider and back, and the logout.
 
 use super::tabs;
 use crate::access::{peer_of, site_of};
@@ -7,7 +7,7 @@ use crate::parts::form;
 use crate::parts::text::visible;
 use crate::visit::{Answer, Outcome, Page, PageContext};
 use maud::html;
-use ottla_net::http::header::{HeaderValue, LOCATION, SET_COOKIE};
+use ottla_net::http::header::{HeaderValue, LOCATION, REFERRER_POLICY, SET_COOKIE};
 use ottla_net::http::{Response, StatusCode, escape, response, unescape};
 use ottla_web::login::{self, LoginError, LoginRequirement, random_text};
 use ottla_wire::sasl::Secret;
@@ -22,6 +22,7 @@ const NEXT_BYTES_MAX: usize = 1200;
 /// What the page offers.
 struct Data<'a> {
     takes_passwords: bool,
+    has_link: bool,
     provider: Option<&'a str>,
     /// The name of the last attempt.
     name: &'a str,
@@ -36,6 +37,17 @@ fn render(place: &PageAddress, data: &Data<'_>) -> Page {
         @if let Some(error) = &data.error { p.bad role="alert" { (visible(error)) } }
         @if let Some(provider) = data.provider {
             a.button.go href=(tabs::link(place, "/login/provider", &[("next", data.next)])) { "Log in with " (provider) }
+        }
+        @if data.has_link {
+            p.quiet {
+                "Open the link that the console has printed at its start, or paste its token here. In a container, "
+                code { "docker logs" } " shows it."
+            }
+            form.fields method="post" action=(place.link("/login")) {
+                (form::hidden("next", data.next))
+                label.field { span { "Token" } input type="password" name="token" required autocomplete="off" autofocus; }
+                button.go { "Log in" }
+            }
         }
         @if data.takes_passwords {
             p.quiet { @if data.provider.is_some() { "Or use" } @else { "Use" } " your user of this Kafka cluster." }
@@ -57,9 +69,14 @@ fn render(place: &PageAddress, data: &Data<'_>) -> Page {
 
 fn page(cx: &PageContext, next: &str, error: Option<&LoginError>) -> Page {
     let logins = &cx.access.gate(&cx.cluster).logins;
-    let (takes_passwords, provider) = (logins.takes_passwords(), logins.provider_name());
-    let data =
-        Data { takes_passwords, provider, name: cx.field("name"), next, error: error.map(LoginError::to_string) };
+    let data = Data {
+        takes_passwords: logins.takes_passwords(),
+        has_link: logins.link_token().is_some(),
+        provider: logins.provider_name(),
+        name: cx.field("name"),
+        next,
+        error: error.map(LoginError::to_string),
+    };
     render(&cx.place, &data).status(match error {
         None => StatusCode::OK,
         Some(LoginError::Missing | LoginError::Refused(_)) => StatusCode::UNAUTHORIZED,
@@ -104,14 +121,38 @@ pub(super) async fn show(cx: &PageContext) -> Outcome {
     Ok(if needs_none { Answer::go(destination(&cx.place, next)) } else { page(cx, next, None).into() })
 }
 
-pub(super) async fn with_password(cx: &PageContext) -> Outcome {
-    let (logins, name) = (&cx.access.gate(&cx.cluster).logins, cx.field("name"));
+/// Takes the form of the login page.
+pub(super) async fn submit(cx: &PageContext) -> Outcome {
+    let logins = &cx.access.gate(&cx.cluster).logins;
+    if logins.link_token().is_some() {
+        cx.audit("token of the link");
+        // People paste the whole link too.
+        let token = cx.field("token").trim().rsplit('=').next().unwrap_or_default();
+        return Ok(enter(cx, cx.field("next"), logins.of_link(token).await));
+    }
+    let name = cx.field("name");
     cx.audit(format_args!("password of {name}"));
     let login = match logins.takes_passwords() {
         true => logins.of_password(name, Secret::new(cx.field("password")), peer_of(&cx.request)).await,
         false => Err(LoginError::Refused("This console takes no passwords.".to_owned())),
     };
     Ok(enter(cx, cx.field("next"), login))
+}
+
+/// A valid token always leads to a redirect, which takes it out of the address bar before any page can refer to it.
+pub(super) async fn by_link(cx: &PageContext) -> Outcome {
+    cx.audit("link");
+    let mut answer = match cx.access.gate(&cx.cluster).logins.of_link(cx.query("token")).await {
+        Err(error @ LoginError::Unavailable(_)) => {
+            cx.audit(&error);
+            return Ok(Answer::go(cx.place.link("/login")));
+        }
+        login => enter(cx, "", login),
+    };
+    if let Answer::Raw(response) = &mut answer {
+        response.headers_mut().insert(REFERRER_POLICY, HeaderValue::from_static("no-referrer"));
+    }
+    Ok(answer)
 }
 
 /// Returns the address to which the provider sends the browser back.
@@ -158,7 +199,8 @@ pub(super) async fn out(cx: &PageContext) -> Outcome {
 
 #[cfg(test)]
 pub(super) fn sample(place: &PageAddress) -> Page {
-    render(place, &Data { takes_passwords: true, provider: Some("id.example.com"), name: "", next: "/", error: None })
+    let provider = Some("id.example.com");
+    render(place, &Data { takes_passwords: true, has_link: false, provider, name: "", next: "/", error: None })
 }
 
 #[cfg(test)]

@@ -15,7 +15,8 @@ use crate::visit::Route;
 
 pub(crate) const ROUTES: &[Route] = &[
     Route::open_page("/login", |cx| Box::pin(login::show(cx))),
-    Route::open_action("/login", "log in", |cx| Box::pin(login::with_password(cx))),
+    Route::open_action("/login", "log in", |cx| Box::pin(login::submit(cx))),
+    Route { audit: Some("log in"), ..Route::open_page("/login/link", |cx| Box::pin(login::by_link(cx))) },
     Route::open_page("/login/provider", |cx| Box::pin(login::to_provider(cx))),
     Route { audit: Some("log in"), ..Route::open_page("/login/done", |cx| Box::pin(login::from_provider(cx))) },
     Route::open_action("/logout", "log out", |cx| Box::pin(login::out(cx))),

@@ -1,0 +1,243 @@
+//! Opens the ports of the servers beside a broker, tells each where the others are, and serves them.
+
+use super::part::{Due, Part};
+use super::port::with_ports;
+use super::{Beside, Quick};
+use crate::failure::Failure;
+use crate::server::banner::{self, Line};
+use crate::server::holder::holder;
+use crate::server::service::{Embedded, Settings, checked};
+use crate::server::{balancer, connect, console, registry, rest};
+use ottla_broker::Broker;
+use ottla_connect::RunningWorker;
+use ottla_console::Console;
+use ottla_host::Host;
+use ottla_metadata::settings::BrokerConfig;
+use ottla_net::http::Origin;
+use ottla_proxy::RestProxy;
+use ottla_registry::{Registry, RegistryConfig};
+use std::io;
+
+const LISTENERS: &str = "listeners";
+const CONSOLE_IN_CONTAINER: &str = "http://0.0.0.0:8080";
+
+/// A server's name in the banner, its usual port, and the setting that names another.
+struct Usual {
+    name: &'static str,
+    port: u16,
+    setting: &'static str,
+}
+
+const REGISTRY: Usual = Usual { name: banner::REGISTRY, port: 8081, setting: registry::LISTENERS };
+const PROXY: Usual = Usual { name: "REST proxy", port: 8082, setting: rest::EMBEDDED_LISTENERS };
+const WORKER: Usual = Usual { name: "Connect", port: 8083, setting: connect::LISTENERS };
+
+/// The running broker.
+#[derive(Clone, Copy)]
+pub(in crate::server) struct Node<'a> {
+    pub(in crate::server) config: &'a BrokerConfig,
+    pub(in crate::server) broker: &'a Broker,
+    pub(in crate::server) host: &'a Host,
+}
+
+/// What has been started beside a broker, and ends before it.
+pub(in crate::server) struct Services<'a> {
+    node: Node<'a>,
+    beside: &'a Beside,
+    /// Where each server is, or why it is left out.
+    pub(in crate::server) lines: Vec<Line>,
+    /// The registry, unless the settings name its port.
+    registry: Option<(Part, RegistryConfig)>,
+    worker: Option<(Part, Settings)>,
+    /// The proxy, with its port unless the settings name that.
+    rest: Option<(Option<Part>, RestProxy)>,
+    console: Option<Console>,
+    balancer: Option<balancer::Running>,
+}
+
+impl<'a> Services<'a> {
+    /// Opens the ports. Only an address that the user has named is a reason to end the broker.
+    pub(in crate::server) async fn open(node: Node<'a>, beside: &'a Beside) -> Result<Services<'a>, Failure> {
+        let lines = Vec::new();
+        let mut services =
+            Services { node, beside, lines, registry: None, worker: None, rest: None, console: None, balancer: None };
+        if let Some(embedded) = &beside.registry {
+            services.open_registry(embedded)?;
+        }
+        if let Some(embedded) = &beside.rest {
+            services.open_proxy(embedded).await?;
+        }
+        if let Some(settings) = &beside.worker {
+            services.open_worker(settings).await?;
+        }
+        if let Some(embedded) = &beside.console {
+            services.open_console(embedded).await?;
+        }
+        services.balancer = balancer::start(node.config, node.broker)?;
+        Ok(services)
+    }
+
+    /// Returns the URL of this node's schema registry.
+    pub(in crate::server) fn registry_url(&self) -> Option<String> {
+        match &self.registry {
+            Some((part, _)) => Some(part.origin.to_string()),
+            None => self.beside.registry.as_ref().and_then(registry::named_origin).map(|origin| origin.to_string()),
+        }
+    }
+
+    pub(in crate::server) fn login_links(&self) -> Vec<String> {
+        self.console.as_ref().map(Console::login_links).unwrap_or_default()
+    }
+
+    /// Serves until `end` ends. The registry stops last, because the others use it.
+    pub(in crate::server) async fn serve(self, end: impl Future<Output = Result<(), Failure>>) -> Result<(), Failure> {
+        let Node { config, broker, .. } = self.node;
+        let end = Box::pin(async {
+            match self.rest {
+                Some((Some(part), proxy)) => part.keep(proxy, end).await,
+                Some((None, proxy)) => {
+                    let ended = end.await;
+                    proxy.stop().await;
+                    ended
+                }
+                None => end.await,
+            }
+        });
+        let end = Box::pin(async {
+            let Some((part, settings)) = self.worker else { return end.await };
+            let has_state = broker.metadata().load().topic(connect::config_topic(&settings)).is_some();
+            let due = if has_state { Due::Now } else { Due::AtFirstConnection };
+            part.serve::<RunningWorker, _>(&settings, due, end).await
+        });
+        let named = self.beside.registry.as_ref().filter(|it| it.settings.contains_key(LISTENERS));
+        let ended = match (self.registry, named) {
+            (Some((part, config)), _) => {
+                Box::pin(part.serve::<Registry, _>(&config, Due::AtFirstConnection, end)).await
+            }
+            (None, Some(embedded)) => Box::pin(registry::serve(embedded, config, broker, end)).await,
+            (None, None) => end.await,
+        };
+        if let Some(console) = self.console {
+            console.stop().await;
+        }
+        self.balancer.into_iter().for_each(balancer::Running::stop);
+        ended
+    }
+
+    fn open_registry(&mut self, embedded: &Embedded) -> Result<(), Failure> {
+        if embedded.settings.contains_key(LISTENERS) {
+            self.lines
+                .extend(registry::named_origin(embedded).map(|origin| Line::at(REGISTRY.name, &origin.to_string())));
+            return Ok(());
+        }
+        let held = self.hold(&REGISTRY);
+        let held =
+            if self.beside.quick == Quick::Demo { held.or_else(|_| Part::unasked(self.node.host, 0)) } else { held };
+        let Some(part) = self.report(&REGISTRY, held) else { return Ok(()) };
+        let mut settings = registry::completed(embedded, self.node.config, self.node.broker);
+        settings.insert(LISTENERS.to_owned(), part.origin.to_string());
+        self.registry = Some((part, checked::<Registry>(&settings, &embedded.source)?));
+        Ok(())
+    }
+
+    async fn open_proxy(&mut self, embedded: &Embedded) -> Result<(), Failure> {
+        let Node { config, broker, host } = self.node;
+        let Some(mut settings) = rest::completed(embedded, config, broker) else { return Ok(()) };
+        let own_registry = self.registry.as_ref().map(|(part, _)| part.origin.to_string());
+        settings.entry(rest::REGISTRY_URL.to_owned()).or_insert_with(|| own_registry.unwrap_or_default());
+        if settings.contains_key(LISTENERS) {
+            let proxy: RestProxy =
+                embedded.open(&checked::<RestProxy>(&settings, &embedded.source)?, broker, host).await?;
+            self.lines.push(Line::at(PROXY.name, &proxy.url()));
+            self.rest = Some((None, proxy));
+            return Ok(());
+        }
+        let part = match self.hold(&PROXY).or_else(|_| Part::unasked(host, 0)) {
+            Ok(part) => part,
+            Err(error) => {
+                self.lines.push(Line::left_out(PROXY.name, &error));
+                return Ok(());
+            }
+        };
+        settings.insert(LISTENERS.to_owned(), part.origin.to_string());
+        let host = with_ports(host, [part.port.clone()]);
+        match embedded.open(&checked::<RestProxy>(&settings, &embedded.source)?, broker, &host).await {
+            Ok(proxy) => {
+                self.lines.push(Line::at(PROXY.name, &part.origin.to_string()));
+                self.rest = Some((Some(part), proxy));
+            }
+            Err(failure) => self.lines.push(Line::left_out(PROXY.name, &failure)),
+        }
+        Ok(())
+    }
+
+    async fn open_worker(&mut self, given: &Settings) -> Result<(), Failure> {
+        let held = match given.get(LISTENERS) {
+            Some(url) => {
+                let unusable = |why: String| Failure::new(format!("{}={url}: {why}", connect::LISTENERS));
+                let origin =
+                    Origin::parse(url).ok_or_else(|| unusable("name one URL, such as http://localhost:8083".into()))?;
+                Ok(Part::named(self.node.host, origin).await.map_err(|error| unusable(error.to_string()))?)
+            }
+            None => self.hold(&WORKER),
+        };
+        let Some(part) = self.report(&WORKER, held) else { return Ok(()) };
+        let mut settings = connect::completed(given, self.node.config, self.node.broker, self.registry_url());
+        settings.insert(LISTENERS.to_owned(), part.origin.to_string());
+        self.worker = Some((part, settings));
+        Ok(())
+    }
+
+    async fn open_console(&mut self, embedded: &Embedded) -> Result<(), Failure> {
+        let Node { config, broker, host } = self.node;
+        let Some(mut settings) = console::completed(embedded, config, broker) else { return Ok(()) };
+        if self.beside.quick == Quick::Container {
+            settings.entry(console::LISTENERS.to_owned()).or_insert_with(|| CONSOLE_IN_CONTAINER.to_owned());
+        }
+        let registry = self.registry.as_ref().filter(|_| !settings.contains_key(console::REGISTRY_URL));
+        let worker = self.worker.as_ref().filter(|_| !settings.contains_key(console::WORKER_URL));
+        let registry_topic = self.beside.registry.as_ref().map(registry::topic).unwrap_or_default();
+        if let Some((part, _)) = registry {
+            settings.insert(console::REGISTRY_URL.to_owned(), part.origin.to_string());
+        }
+        if let Some((part, worker)) = worker {
+            settings.insert(console::WORKER_URL.to_owned(), registry::reachable(part.origin.clone()).to_string());
+            settings.insert("ottla.console.connect.topic".to_owned(), connect::config_topic(worker).to_owned());
+        }
+        let own = checked::<Console>(&settings, &embedded.source)?;
+        if let Some((part, _)) = registry {
+            own.set_own_registry(part.neighbour(broker, registry_topic.to_owned()));
+        }
+        if let Some((part, worker)) = worker {
+            own.set_own_worker(part.neighbour(broker, connect::config_topic(worker).to_owned()));
+        }
+        let ports = [registry.map(|(part, _)| part.port.clone()), worker.map(|(part, _)| part.port.clone())];
+        let line = match embedded.open::<Console>(&own, broker, &with_ports(host, ports.into_iter().flatten())).await {
+            Ok(console) => console::line(self.console.insert(console)),
+            Err(failure) if embedded.settings.contains_key(console::LISTENERS) => return Err(failure),
+            Err(failure) => Line::left_out("console", &failure),
+        };
+        self.lines.insert(0, line);
+        Ok(())
+    }
+
+    fn hold(&self, usual: &Usual) -> io::Result<Part> {
+        Part::unasked(self.node.host, if self.beside.quick == Quick::Container { 0 } else { usual.port })
+    }
+
+    /// Adds the line that says where a server is, or why it is left out.
+    fn report(&mut self, usual: &Usual, held: io::Result<Part>) -> Option<Part> {
+        let Usual { name, port, setting } = *usual;
+        self.lines.push(match &held {
+            Ok(part) => Line::at(name, &part.origin.to_string()),
+            Err(error) => {
+                let why = match holder(port) {
+                    Some((program, id)) => format!("{program} (pid {id}) has port {port}"),
+                    None => format!("port {port}: {error}"),
+                };
+                Line::left_out(name, &format!("{why}; --override {setting}=http://localhost:PORT names another"))
+            }
+        });
+        held.ok()
+    }
+}

@@ -1,0 +1,40 @@
+//! `ottla --demo`: the thread of the small shop.
+
+use crate::failure::{Failure, While};
+use ottla_host::real::Runtime;
+use std::thread::JoinHandle;
+use tokio::sync::oneshot;
+
+/// A shop that runs.
+pub(super) struct Demo {
+    stop: oneshot::Sender<()>,
+    thread: JoinHandle<()>,
+}
+
+impl Demo {
+    /// Starts the shop and returns at once. The cluster goes on if the shop cannot.
+    pub(super) fn start(brokers: String, registry: Option<String>) -> Result<Demo, Failure> {
+        let registry = registry.ok_or_else(|| Failure::new("--demo needs a schema registry with a fixed port"))?;
+        let doing = || "start the demo".to_owned();
+        let (stop, stopped) = oneshot::channel();
+        let work = move || {
+            let until = async { stopped.await.unwrap_or_default() };
+            let ended = Runtime::start(1).map_err(ottla_demo::Failure::from).and_then(|runtime| {
+                let ended = runtime.block_on(Box::pin(ottla_demo::run(&brokers, &registry, until)));
+                runtime.abandon();
+                ended
+            });
+            if let Err(error) = ended {
+                tracing::warn!("the demo does not run: {error}");
+            }
+        };
+        Ok(Demo { stop, thread: std::thread::Builder::new().name("demo".to_owned()).spawn(work).during(doing)? })
+    }
+
+    /// Waits a few seconds at most until the shop has committed its offsets. The brokers must still serve.
+    pub(super) fn stop(self) {
+        drop(self.stop);
+        // A panic ends the process.
+        drop(self.thread.join());
+    }
+}
