@@ -10,7 +10,7 @@ import shutil
 import tempfile
 
 from . import (answers, cache, client, clients, cluster, compaction, connect, corpus, cuts, databases, dependency, elections, exchange,
-               figures, groups, image, members, monitoring, packages, promises, registry, registry_figures, rest, security, share, stored, streams,
+               figures, groups, image, members, monitoring, packages, promises, quick, registry, registry_figures, rest, security, share, stored, streams,
                streams_groups, streams_judge, streams_random, tools, transactions, typed)
 from .bench import bench
 from .console import figures as console_figures
@@ -176,6 +176,8 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "registry": registry.run,
     "stored": lambda _options, folder, tally: stored.run(folder, tally),
     "registry-figures": lambda _options, folder, tally: registry_figures.run(folder, tally),
+    "quick": quick.run,
+    "quick-short": quick.run_short,
     "rest": rest.run,
     "rest-short": _part(rest.run, "scripts"),
     "share": share.run,
@@ -198,7 +200,7 @@ SEARCHES = {name for name in LANES if name.endswith(("figures", "-short"))} | {
     "streams-random", "connect-java", "databases-debezium", "console-scale"}
 
 # The lanes of `.ci/run`, the longest first. docs/internals/testing.md has the reasons.
-GATE = ["console-short", "answers", "connect", "packages-short", "image-short", "databases-short", "registry", "rest-short", "java",
+GATE = ["console-short", "answers", "connect", "packages-short", "image-short", "databases-short", "registry", "rest-short", "quick-short", "java",
         "librdkafka", "kill9", "monitoring-short", "stored", "promises"]
 
 

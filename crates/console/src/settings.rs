@@ -20,7 +20,7 @@ const CLIENT_DEFAULTS: [(&str, &str); 3] =
 
 ottla_host::settings! { #[derive(Clone)] pub(crate) struct Options {
     listeners: Vec<String> = Setting::new(LISTENERS, Kind::List, "http://localhost:8080")
-        .doc("URLs of the console; empty for none. If the default port is taken, the next free one is used. A server that starts from a file has a console only if the file sets this."),
+        .doc("URLs of the console; empty for none. If the default port is taken, the next free one is used. A server that starts from a file has a console only if the file sets this. An address that other machines reach demands a login, by a link in the output if there is no other way."),
     hosts: Vec<String> = Setting { name: ALLOWED_HOSTS, ..ottla_web::ALLOWED_HOSTS },
     pub(crate) title: String = Setting::new("ottla.console.title", Kind::String, "").doc("What the top of each page calls the cluster."),
     pub(crate) keeps_history: bool = Setting::new("ottla.console.history.enable", Kind::Boolean, "true")

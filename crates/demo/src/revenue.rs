@@ -42,6 +42,7 @@ pub(crate) async fn run(brokers: &str, stop: &Stop) -> Result<(), Failure> {
     let streams = Streams::new(APPLICATION, topology()?)
         .bootstrap(brokers)
         .set("state.dir", directory.path().display())
+        .set("allow.auto.create.topics", false)
         .set("commit.interval.ms", 2000)
         // After a crash, the same name takes over at once. Another one would wait for the end of the session.
         .set("group.instance.id", "revenue-1")

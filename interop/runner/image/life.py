@@ -61,6 +61,8 @@ def _without_settings(image: Image, folder: pathlib.Path) -> None:
             container.shell(line)
         # The node reports its start after a short wait for its logs. /ready waits for all of them.
         container.until_succeeds("sh", "-c", "wget -qO- localhost:9404/ready | grep -x ready")
+        [link] = re.findall(r"http://localhost:8080/login/link\?token=[\w-]{43}", container.output())
+        assert "Log in" in container.shell("wget -qO- kafka:8080/topics"), link
         container.shell("! cub kafka-ready -b localhost:9092 2 0 && ! touch /usr/bin/x && ! test -w /etc/passwd")
         container.shell("grep -q BEGIN /etc/ssl/certs/ca-certificates.crt && test -f /usr/share/zoneinfo/Europe/Berlin")
         container.shell("echo hello | kafka-console-producer.sh --bootstrap-server localhost:9092 --topic a")

@@ -321,7 +321,12 @@ impl Control {
             Draft::Follower => false,
         };
         if is_leading {
-            tracing::error!(%error, "metadata records were not committed");
+            if matches!(error, AppendError::NotLeader(_)) {
+                // This is usual when the active controller stops. Those who have asked try its successor.
+                tracing::info!(%error, "metadata records were not committed");
+            } else {
+                tracing::error!(%error, "metadata records were not committed");
+            }
             self.stop_leading();
             if let Some(quorum) = self.quorum.get() {
                 quorum.resign().await;

@@ -66,6 +66,8 @@ pub(crate) struct Registration {
     is_cut_off: Watched<bool>,
     /// Why the last request had no success, and when that was logged. Lock order: a leaf.
     trouble: Mutex<Option<(String, Monotonic)>>,
+    /// When the controller has first refused this process for another one with its id.
+    rival_seen: OnceLock<Monotonic>,
     task: OnceLock<Arc<dyn TaskHandle>>,
 }
 
@@ -96,6 +98,7 @@ impl Registration {
             untold: Mutex::default(),
             is_cut_off: Watched::new(false),
             trouble: Mutex::default(),
+            rival_seen: OnceLock::new(),
             task: OnceLock::new(),
         });
         let task = host.tasks.spawn("broker registration", Box::pin(registration.clone().keep()));
@@ -219,13 +222,21 @@ impl Registration {
             }
             Ok((code, _)) => {
                 self.lifecycle.lock().failed(now);
-                self.tell(format!("the controller does not register this broker: {}", self.remedy(code)));
+                if !self.awaits_former_session(code, now) {
+                    self.tell(format!("the controller does not register this broker: {}", self.remedy(code)));
+                }
             }
             Err(error) => {
                 self.lifecycle.lock().failed(now);
                 self.tell(format!("no controller registers this broker: {error}"));
             }
         }
+    }
+
+    /// Returns whether a refusal may still be for the session of this broker's former process, which ends by itself.
+    fn awaits_former_session(&self, code: ErrorCode, now: Monotonic) -> bool {
+        let session = Duration::from_millis(self.config.quorum.session_timeout_ms);
+        code == ErrorCode::DUPLICATE_BROKER_REGISTRATION && now.since(*self.rival_seen.get_or_init(|| now)) <= session
     }
 
     fn request(&self) -> BrokerRegistrationRequest<'_> {
@@ -259,11 +270,9 @@ impl Registration {
     fn remedy(&self, code: ErrorCode) -> String {
         let node = self.config.node_id;
         match code {
-            ErrorCode::DUPLICATE_BROKER_REGISTRATION => format!(
-                "another process with node.id={node} is alive. If it is the former one of this broker, its session ends \
-                 within {} ms; else give one of the two another node.id",
-                self.config.quorum.session_timeout_ms
-            ),
+            ErrorCode::DUPLICATE_BROKER_REGISTRATION => {
+                format!("another process with node.id={node} is alive; stop it, or give one of the two another node.id")
+            }
             ErrorCode::INCONSISTENT_CLUSTER_ID => format!(
                 "it belongs to another cluster than {}, the one in meta.properties. Look at the addresses in \
                  controller.quorum.voters or controller.quorum.bootstrap.servers",

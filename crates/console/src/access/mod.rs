@@ -49,7 +49,7 @@ impl Access {
                 |error| if cluster.name.is_empty() { error } else { format!("cluster {}: {error}", cluster.name) };
             gates.push(Arc::new(Gate::new(host, config, cluster).map_err(named)?));
         }
-        // Brokers behind a login link take anybody, and the link is a secret only for the console.
+        // A login link involves no password that would outlive this process.
         let has_passwords = gates.iter().any(|gate| gate.logins.link_token().is_none());
         let plain = config.listeners.iter().filter(|one| !one.is_encrypted && !is_loopback(&one.host));
         for listener in plain.filter(|_| has_passwords) {

@@ -99,7 +99,7 @@ impl Logins {
     }
 
     /// Adds a login by a link with a random token, if one of `listeners` demands a login and there is no other way to log in.
-    /// The brokers then take anybody, so the link gives no right that their own port does not give.
+    /// Its user is as anonymous to the brokers as any other client of theirs.
     #[must_use]
     pub fn with_link_for(mut self, listeners: &[Origin]) -> Logins {
         if self.brokers.entry == Entry::Open && listeners.iter().any(|listener| self.requirement(listener).is_err()) {

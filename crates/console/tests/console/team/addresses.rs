@@ -29,14 +29,37 @@ impl ScramUsers for Stored {
 }
 
 #[tokio::test]
-async fn address_beyond_loopback_without_a_way_to_log_in_stops_the_start() {
+async fn login_link_exists_only_where_there_is_no_other_way_to_log_in() {
     let alone = config(&[("bootstrap.servers", "127.0.0.1:1")], &[EVERYWHERE]);
-    for config in [alone.clone(), alone.with_users(Arc::new(Stored(Mutex::default())))] {
-        let error = start(&config).await.err().unwrap().to_string();
-        assert!(
-            ["localhost", "SASL", "ottla.console.oidc.issuer", "ottla configs"].iter().all(|it| error.contains(it))
-        );
+    let with_users = |names| alone.clone().with_users(Arc::new(Stored(Mutex::new(names))));
+    let loopback = config(&[("bootstrap.servers", "127.0.0.1:1")], &[]);
+    for (config, count) in [(alone.clone(), 1), (with_users(vec![]), 1), (with_users(vec!["alice"]), 0), (loopback, 0)]
+    {
+        assert_eq!(start(&config).await.unwrap().login_links().len(), count);
     }
+    let world = World::start().await;
+    let console = world.console(&[EVERYWHERE]).await;
+    assert!(console.login_links().is_empty());
+    assert_eq!(Browser::at(console.url()).get_once("/login/link?token=").await.status, 401);
+}
+
+#[tokio::test]
+async fn only_the_whole_token_of_the_link_logs_in_and_it_leaves_the_address() {
+    let broker = Broker::start().await;
+    let console = start(&config(&[("bootstrap.servers", broker.address())], &[EVERYWHERE])).await.unwrap();
+    let link = console.login_links().remove(0);
+    let path = &link[link.find("/login").unwrap()..];
+    let mut browser = Browser::at(console.url());
+    for wrong in ["/login/link", &path[..path.len() - 1], &format!("{path}A")] {
+        assert_eq!(browser.get_once(wrong).await.status, 401);
+    }
+    assert!(!browser.is_logged_in().await);
+    let got = browser.get_once(path).await;
+    assert_eq!([got.header("location"), got.header("referrer-policy")], ["/", "no-referrer"]);
+    assert_eq!(browser.post("/access/quota", &[("user", "shop"), ("producer_byte_rate", "1000")]).await.status, 200);
+    let mut other = Browser::at(console.url());
+    other.post_once("/login", &[("token", &link)]).await;
+    assert!(other.is_logged_in().await, "the form takes a pasted link");
 }
 
 #[tokio::test]

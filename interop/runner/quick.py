@@ -1,0 +1,163 @@
+"""`ottla` without a command, on its usual ports in a network of its own: the servers beside the broker, and the demo."""
+import argparse
+import contextlib
+import functools
+import http.client
+import json
+import pathlib
+import re
+import subprocess
+from collections.abc import Callable, Iterator
+
+from .image.network import Network
+from .servers import ottla_binary
+from .tally import Tally
+from .waiting import PATIENCE_S, until
+
+CONSOLE = 8080
+REGISTRY = 8081
+PROXY = 8082
+CONNECT = 8083
+FILE_PLUGIN = ("--override", "ottla.connect.plugin.path=connect-file")
+PAST_ORDERS = 600
+SEPARATE = {
+    "schema-registry": "kafkastore.bootstrap.servers=localhost:9092\nkafkastore.topic=mine\nschema.registry.group.id=mine",
+    "kafka-rest": "bootstrap.servers=localhost:9092",
+    "connect-standalone": "bootstrap.servers=localhost:9092\noffset.storage.file.filename=offsets\n"
+                          "key.converter=StringConverter\nvalue.converter=StringConverter",
+}
+
+
+class Machine:
+    """A folder, and a network with only loopback."""
+
+    def __init__(self, folder: pathlib.Path, network: Network) -> None:
+        self.folder = folder
+        self._network = network
+
+    @contextlib.contextmanager
+    def running(self, *words: str, ready: str = "Ctrl-C", log: str = "ottla.log") -> Iterator[Callable[[], str]]:
+        """Runs a server, and yields a function that returns its output. The server must stop cleanly."""
+        file = self.folder / log
+        with file.open("wb") as output:
+            process = subprocess.Popen([*self._network.entered(), ottla_binary(), *words], cwd=self.folder, stdout=output, stderr=output)
+        try:
+            until(ready, lambda: ready in file.read_text() or process.poll() is not None, file.read_text)
+            yield file.read_text
+        finally:
+            process.terminate()
+            code = process.wait(PATIENCE_S)
+        assert code == 0, file.read_text()
+
+    def tool(self, *words: str, text: str = "") -> str:
+        command = [*self._network.entered(), ottla_binary(), *words]
+        return subprocess.run(command, input=text, capture_output=True, text=True, timeout=PATIENCE_S, check=False).stdout
+
+    def records(self, topic: str) -> int:
+        return sum(int(line.split(":")[2]) for line in self.tool("get-offsets", "--topic", topic).split())
+
+    def call(self, port: int, path: str, body: object = None, headers: dict[str, str] | None = None) -> tuple[int, str]:
+        """Returns the status and the text of a GET, or of a POST if there is a body."""
+        with contextlib.closing(http.client.HTTPConnection("localhost", port)) as connection:
+            connection.sock = self._network.connect("localhost", port)
+            connection.sock.settimeout(PATIENCE_S)
+            connection.request("POST" if body else "GET", path, json.dumps(body) if body else None,
+                               {"Content-Type": "application/json"} | (headers or {}))
+            response = connection.getresponse()
+            return response.status, response.read().decode()
+
+
+def _check_quiet(output: str) -> None:
+    assert not re.search("WARN|ERROR", output), output
+
+
+def _wired(machine: Machine) -> None:
+    lines = machine.folder / "lines.txt"
+    lines.write_text("one\n")
+    with machine.running(*FILE_PLUGIN) as output:
+        assert [machine.call(CONSOLE, page)[0] for page in ("/", "/schemas", "/connectors")] == [200] * 3
+        assert not machine.tool("topics", "--list").strip(), "a look at the console creates no topic"
+        config = {"connector.class": "FileStreamSource", "file": str(lines), "topic": "lines", "value.converter": "AvroConverter"}
+        assert machine.call(CONNECT, "/connectors", {"name": "reader", "config": config})[0] == 201
+        until("the converter's schema", lambda: "lines-value" in machine.call(CONSOLE, "/schemas")[1], output)
+        until("the first line", lambda: machine.records("lines"), output)
+        assert "reader" in machine.call(CONSOLE, "/connectors")[1]
+        avro = {"Content-Type": "application/vnd.kafka.avro.v2+json"}
+        assert machine.call(PROXY, "/topics/words", {"value_schema": '"string"', "records": [{"value": "a"}]}, avro)[0] == 200
+        for port in (REGISTRY, PROXY, CONNECT):
+            for foreign in ({"Origin": "http://other.example"}, {"Host": "other.example"}):
+                assert machine.call(port, "/", headers=foreign)[0] == 403, (port, foreign)
+    _check_quiet(output())
+    lines.write_text("one\ntwo\n")
+    with machine.running(*FILE_PLUGIN):
+        assert "two" in machine.tool("console-consumer", "--topic", "lines", "--from-beginning", "--max-messages", "2")
+    _check_quiet(output())
+
+
+def _separate(machine: Machine) -> None:
+    with contextlib.ExitStack() as servers, machine.running() as output:
+        assert machine.call(REGISTRY, "/subjects/built-in/versions", {"schema": '"int"'})[0] == 200
+        for command, settings in SEPARATE.items():
+            (machine.folder / command).write_text(settings)
+            servers.enter_context(machine.running(command, command, ready="http://", log=f"{command}.log"))
+        assert [machine.call(REGISTRY, "/subjects"), machine.call(CONNECT, "/connectors")] == [(200, "[]")] * 2
+        assert "has given its port" in machine.call(CONSOLE, "/schemas")[1]
+        assert output().count("has given port") == len(SEPARATE), output()
+        with machine.running("--listen", "127.0.0.1:19092", "--data", "second", log="second.log") as second:
+            assert re.search(r"registry +left out: .*8081.*\n(.*\n)*  Connect +left out: .*8083", second()), second()
+            assert "knows no schema registry" in machine.call(8084, "/schemas")[1]
+        servers.close()
+
+
+def _until_new_email(machine: Machine) -> None:
+    before = max(machine.records("shop.emails"), PAST_ORDERS)
+    until("a new email", lambda: machine.records("shop.emails") > before)
+
+
+def _shop(machine: Machine, *flags: str) -> None:
+    for _ in range(2):
+        with machine.running("--demo", *flags) as output:
+            _until_new_email(machine)
+            until("the letter and the revenue", lambda: machine.records("dlq.shop.emails") and machine.records("shop.revenue"), output)
+            assert machine.call(REGISTRY, "/subjects") == (200, '["shop.orders-value"]')
+            assert machine.call(CONNECT, "/connectors") == (200, "[]")
+            assert machine.records("shop.orders") < 2 * PAST_ORDERS, "the past is written once"
+        _check_quiet(output())
+
+
+def _topic_of_a_user(machine: Machine) -> None:
+    with machine.running():
+        machine.tool("console-producer", "--topic", "shop.emails", text="mine\n")
+    with machine.running("--demo", ready="shop.emails is not its own"):
+        assert (machine.tool("topics", "--list").split(), machine.records("shop.emails")) == (["shop.emails"], 1)
+
+
+SHORT: dict[str, Callable[[Machine], None]] = {
+    "the servers start when they are used, know each other, and resume": _wired,
+    "separate servers get their usual ports, and taken ports are left alone": _separate,
+    "the demo runs, and goes on after a restart": _shop,
+    "the demo leaves a user's topic alone": _topic_of_a_user,
+}
+LONG: dict[str, Callable[[Machine], None]] = {
+    "three nodes run the demo, and restart without a warning": lambda machine: _shop(machine, "--nodes", "3"),
+    "five nodes do the same": lambda machine: _shop(machine, "--nodes", "5"),
+}
+
+
+def run_short(_options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
+    return _run(SHORT, folder, tally)
+
+
+def run(_options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
+    return _run(SHORT | LONG, folder, tally)
+
+
+def _run(checks: dict[str, Callable[[Machine], None]], folder: pathlib.Path, tally: Tally) -> bool:
+    results = []
+    for number, (name, check) in enumerate(checks.items()):
+        with contextlib.closing(Network([])) as network:
+            network.addresses["localhost"] = "127.0.0.1"
+            machine = Machine(folder / str(number), network)
+            machine.folder.mkdir(parents=True)
+            results.append(tally.check(f"quick: {name}", functools.partial(check, machine)))
+    return all(results)
