@@ -15,6 +15,8 @@ const ENDED: Offset = Offset(i64::MAX);
 pub(crate) struct Membership {
     /// The last controller to respond belongs to another cluster.
     is_astray: AtomicBool,
+    /// The broker of this process has begun its controlled shutdown.
+    is_leaving: AtomicBool,
     /// Incarnation id of the broker in this process.
     incarnation: OnceLock<Uuid>,
     /// Epoch of this broker's registration; -1 before it has one.
@@ -29,6 +31,7 @@ impl Membership {
     pub(super) fn new() -> Membership {
         Membership {
             is_astray: AtomicBool::new(false),
+            is_leaving: AtomicBool::new(false),
             incarnation: OnceLock::new(),
             broker_epoch: AtomicI64::new(-1),
             followed: Watched::new(Offset(-1)),
@@ -39,6 +42,14 @@ impl Membership {
     /// Returns whether the contacted controllers belong to another cluster. If so, the mismatch has been logged.
     pub(crate) fn is_astray(&self) -> bool {
         self.is_astray.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn is_leaving(&self) -> bool {
+        self.is_leaving.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn begin_leaving(&self) {
+        self.is_leaving.store(true, Ordering::Relaxed);
     }
 
     pub(super) fn set_astray(&self, is_astray: bool) {

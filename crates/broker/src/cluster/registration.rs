@@ -126,6 +126,7 @@ impl Registration {
     /// Hands over this broker's leaderships, and waits until the broker may stop. The wait outlasts the election of a
     /// new controller. It ends early if too few voters run for an election, as when all nodes stop together.
     pub(crate) async fn leave(&self) {
+        self.control.membership.begin_leaving();
         self.lifecycle.lock().leave();
         self.wished.notify_one();
         let quorum = &self.config.quorum;

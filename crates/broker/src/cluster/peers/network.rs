@@ -260,7 +260,8 @@ impl Shared {
         let line = lines.entry(to.id).or_default();
         let since = *line.failing.get_or_insert(now);
         let is_lasting = is_foreign || now.since(since) >= PATIENCE;
-        if line.is_told || is_known || !is_lasting {
+        // When a whole cluster stops, the last nodes miss the first ones. A hand-over that fails has its own warning.
+        if line.is_told || is_known || !is_lasting || self.control.membership.is_leaving() {
             return;
         }
         (line.is_told, line.is_foreign) = (true, is_foreign);
