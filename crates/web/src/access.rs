@@ -1,7 +1,7 @@
 //! Who may call a server for programs: its sites, and the login that each request carries.
 
-use crate::login::{LoginError, LoginRequirement, Logins, basic_login};
-use crate::passwords::{Passwords, is_same};
+use crate::login::{LoginError, LoginRequirement, Logins, basic_login, is_same};
+use crate::passwords::Passwords;
 use crate::rights::{Caller, has_authorizer};
 use crate::sites::{Foreign, Sites, is_preflight};
 use ottla_client::Admin;

@@ -1,7 +1,6 @@
 //! Basic authentication against the password file that a JAAS file names, as in Kafka Connect and Confluent's registry.
 
-use crate::login::basic_login;
-use ctutils::CtEq;
+use crate::login::{basic_login, is_same};
 use md5::{Digest, Md5};
 use ottla_host::disk::Disk;
 use ottla_host::java::{JavaError, SystemProperties};
@@ -142,11 +141,6 @@ impl Password {
             }
         }
     }
-}
-
-/// Compares in a time that depends only on the lengths.
-pub(crate) fn is_same(one: &[u8], other: &[u8]) -> bool {
-    one.len() == other.len() && one.ct_eq(other).to_bool()
 }
 
 /// Reverses Jetty's `OBF:`. Four digits of base 36 hold 127 plus the sum, and 127 plus the difference, of a byte and another.

@@ -177,7 +177,8 @@ fn versions_are_compared_only_where_layouts_are_known() {
 
 #[test]
 fn tasks_and_channels_come_from_host() {
-    for name in crates().into_iter().filter(|name| name != "host" && name != "cli") {
+    // The demo is written as the programs of users are.
+    for name in crates().into_iter().filter(|name| !["host", "cli", "demo"].contains(&name.as_str())) {
         for source in sources(&name) {
             for word in ["tokio::spawn(", "tokio::task::spawn", "unbounded_channel(", "tokio::time::"] {
                 assert!(!source.code.contains(word), "{} says {word}, which belongs to host", source.path);

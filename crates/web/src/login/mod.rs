@@ -13,12 +13,12 @@ mod user;
 
 pub(crate) use headers::basic_login;
 pub use requirement::LoginRequirement;
+pub(crate) use secrets::is_same;
 pub use secrets::{Key, random_text};
 pub use settings::{LoginOptions, is_free_setting};
 pub use stored::{ScramUsers, StoredUsers};
 pub use user::{LoginError, User};
 
-use crate::passwords::is_same;
 use attempts::Attempts;
 use brokers::{Brokers, Entry};
 use headers::Cache;

@@ -1,7 +1,8 @@
-//! Random texts, and texts derived from a secret of this process.
+//! Random texts, texts derived from a secret of this process, and the comparison of secrets.
 
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
+use ctutils::CtEq;
 use ottla_host::Host;
 use sha2::{Digest, Sha512};
 
@@ -10,6 +11,11 @@ pub fn random_text(host: &Host) -> String {
     let mut bytes = [0; 32];
     host.chance.fill("login secret", &mut bytes);
     BASE64_URL_SAFE_NO_PAD.encode(bytes)
+}
+
+/// Compares in a time that depends only on the lengths.
+pub(crate) fn is_same(one: &[u8], other: &[u8]) -> bool {
+    one.len() == other.len() && one.ct_eq(other).to_bool()
 }
 
 /// A secret from which others derive.
