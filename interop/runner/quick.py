@@ -68,7 +68,7 @@ class Machine:
 
 
 def _check_quiet(output: str) -> None:
-    assert not re.search("WARN|ERROR", output), output
+    assert not re.search("WARN|ERROR|panicked", output), output
 
 
 def _wired(machine: Machine) -> None:
@@ -132,9 +132,18 @@ def _topic_of_a_user(machine: Machine) -> None:
         assert (machine.tool("topics", "--list").split(), machine.records("shop.emails")) == (["shop.emails"], 1)
 
 
+def _login_link(machine: Machine) -> None:
+    """The sessions of a login have a timer, which must not outlive the broker's."""
+    with machine.running("--override", "ottla.console.listeners=http://0.0.0.0:8080") as output:
+        [link] = re.findall(r"http://localhost:8080(/login/link\S+)", output())
+        assert [machine.call(CONSOLE, path)[0] for path in (link + "A", link)] == [401, 303]
+    _check_quiet(output())
+
+
 SHORT: dict[str, Callable[[Machine], None]] = {
     "the servers start when they are used, know each other, and resume": _wired,
     "separate servers get their usual ports, and taken ports are left alone": _separate,
+    "an open console has a login link, and stops cleanly after a login": _login_link,
     "the demo runs, and goes on after a restart": _shop,
     "the demo leaves a user's topic alone": _topic_of_a_user,
 }

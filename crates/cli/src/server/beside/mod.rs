@@ -3,6 +3,7 @@
 mod part;
 mod port;
 mod running;
+mod timers;
 
 pub(super) use running::{Node, Services};
 

@@ -2,6 +2,7 @@
 
 use super::part::{Due, Part};
 use super::port::with_ports;
+use super::timers::Timers;
 use super::{Beside, Quick};
 use crate::failure::Failure;
 use crate::server::banner::{self, Line};
@@ -53,14 +54,23 @@ pub(in crate::server) struct Services<'a> {
     rest: Option<(Option<Part>, RestProxy)>,
     console: Option<Console>,
     balancer: Option<balancer::Running>,
+    timers: Timers,
 }
 
 impl<'a> Services<'a> {
     /// Opens the ports. Only an address that the user has named is a reason to end the broker.
     pub(in crate::server) async fn open(node: Node<'a>, beside: &'a Beside) -> Result<Services<'a>, Failure> {
-        let lines = Vec::new();
-        let mut services =
-            Services { node, beside, lines, registry: None, worker: None, rest: None, console: None, balancer: None };
+        let mut services = Services {
+            node,
+            beside,
+            lines: Vec::new(),
+            registry: None,
+            worker: None,
+            rest: None,
+            console: None,
+            balancer: None,
+            timers: Timers::of(node.host),
+        };
         if let Some(embedded) = &beside.registry {
             services.open_registry(embedded)?;
         }
@@ -121,6 +131,7 @@ impl<'a> Services<'a> {
             console.stop().await;
         }
         self.balancer.into_iter().for_each(balancer::Running::stop);
+        drop(self.timers);
         ended
     }
 
@@ -141,7 +152,8 @@ impl<'a> Services<'a> {
     }
 
     async fn open_proxy(&mut self, embedded: &Embedded) -> Result<(), Failure> {
-        let Node { config, broker, host } = self.node;
+        let Node { config, broker, .. } = self.node;
+        let host = &self.timers.host.clone();
         let Some(mut settings) = rest::completed(embedded, config, broker) else { return Ok(()) };
         let own_registry = self.registry.as_ref().map(|(part, _)| part.origin.to_string());
         settings.entry(rest::REGISTRY_URL.to_owned()).or_insert_with(|| own_registry.unwrap_or_default());
@@ -189,7 +201,8 @@ impl<'a> Services<'a> {
     }
 
     async fn open_console(&mut self, embedded: &Embedded) -> Result<(), Failure> {
-        let Node { config, broker, host } = self.node;
+        let Node { config, broker, .. } = self.node;
+        let host = &self.timers.host.clone();
         let Some(mut settings) = console::completed(embedded, config, broker) else { return Ok(()) };
         if self.beside.quick == Quick::Container {
             settings.entry(console::LISTENERS.to_owned()).or_insert_with(|| CONSOLE_IN_CONTAINER.to_owned());
