@@ -1,6 +1,6 @@
 //! The settings of a console and of its clusters.
 
-use crate::services::Services;
+use crate::services::{Neighbour, Service, Services};
 use ottla_client::config::Given;
 use ottla_host::setting::{Kind, Setting, Settings, nearest};
 use ottla_net::http::Origin;
@@ -21,7 +21,7 @@ const CLIENT_DEFAULTS: [(&str, &str); 3] =
 
 ottla_host::settings! { #[derive(Clone)] pub(crate) struct Options {
     listeners: Vec<String> = Setting::new(LISTENERS, Kind::List, "http://localhost:8080")
-        .doc("URLs of the console; empty for none. If the default port is taken, the next free one is used. A server that starts from a file has a console only if the file sets this."),
+        .doc("URLs of the console; empty for none. If the default port is taken, the next free one is used. A server that starts from a file has a console only if the file sets this. An address that other machines reach demands a login, by a link in the output if there is no other way."),
     hosts: Vec<String> = Setting { name: ALLOWED_HOSTS, ..ottla_web::ALLOWED_HOSTS },
     base_path: String = Setting::new(BASE_PATH, Kind::String, "")
         .doc("The path below which a reverse proxy serves the console, such as /kafka. The proxy may pass that path on or remove it."),
@@ -114,6 +114,23 @@ impl ConsoleConfig {
     #[must_use]
     pub fn with_users(self, users: StoredUsers) -> ConsoleConfig {
         ConsoleConfig { stored_users: Some(users), ..self }
+    }
+
+    /// Declares that the schema registry of the cluster without a name runs in this process.
+    pub fn set_own_registry(&self, registry: Neighbour) {
+        self.set_neighbour(|services| services.registry.as_ref(), registry);
+    }
+
+    /// Declares that the Connect worker of the cluster without a name runs in this process.
+    pub fn set_own_worker(&self, worker: Neighbour) {
+        self.set_neighbour(|services| services.connect.as_ref(), worker);
+    }
+
+    fn set_neighbour(&self, choose: fn(&Services) -> Option<&Service>, neighbour: Neighbour) {
+        let own = self.clusters.iter().find(|cluster| cluster.name.is_empty());
+        if let Some(service) = own.and_then(|cluster| choose(&cluster.services)) {
+            service.neighbour.get_or_init(|| neighbour);
+        }
     }
 
     /// Returns the declarations of all settings.

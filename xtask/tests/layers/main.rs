@@ -30,6 +30,7 @@ const IMPORTS: &[(&str, &str)] = &[
     ("console", "java host net wire messages client metadata web schema search balance"),
     ("balance", "host wire client"),
     ("tools", "java host net wire messages client metadata balance"),
+    ("demo", "client registry streams"),
     ("logging", "host"),
     ("log", "host wire messages"),
     ("metadata", "java host wire messages"),
@@ -178,7 +179,8 @@ fn versions_are_compared_only_where_layouts_are_known() {
 
 #[test]
 fn tasks_and_channels_come_from_host() {
-    for name in crates().into_iter().filter(|name| name != "host" && name != "cli") {
+    // The demo is written as the programs of users are.
+    for name in crates().into_iter().filter(|name| !["host", "cli", "demo"].contains(&name.as_str())) {
         for source in sources(&name) {
             for word in ["tokio::spawn(", "tokio::task::spawn", "unbounded_channel(", "tokio::time::"] {
                 assert!(!source.code.contains(word), "{} says {word}, which belongs to host", source.path);

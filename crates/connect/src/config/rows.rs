@@ -143,6 +143,8 @@ settings! {
             .doc("Client settings that connectors may override: `All`, `None`, `Principal` or `Allowlist`."),
         pub(crate) allowlist: Vec<String> = Setting::new("connector.client.config.override.allowlist", Kind::List, "")
             .doc("Client settings that connectors may override if the override policy is `Allowlist`."),
+        pub(crate) registry_url: String = Setting::new("ottla.schema.registry.url", Kind::String, "")
+            .doc("Default `schema.registry.url` of converters."),
         ;
         Setting::new("key.converter", Kind::Class, "").required().high().doc("Default converter for record keys."),
         Setting::new("value.converter", Kind::Class, "").required().high().doc("Default converter for record values."),

@@ -2,7 +2,7 @@
 //!
 //! They list, check, register and delete. The schemas of records come from the client in `ottla_schema`, which only finds schemas.
 
-use super::service::{Call, Kind, Service, ServiceError, items, text};
+use super::service::{Call, Kind, Presence, Service, ServiceError, items, text};
 use ottla_host::Host;
 use ottla_net::http::Method;
 use ottla_schema::client::stored::{Schema, Version};
@@ -45,6 +45,9 @@ impl Registry<'_> {
     }
 
     pub(crate) async fn subjects(self) -> Result<Vec<String>, ServiceError> {
+        if self.service.presence() == Presence::Unused {
+            return Ok(Vec::new());
+        }
         self.get("/subjects", &[]).await
     }
 
@@ -59,6 +62,9 @@ impl Registry<'_> {
 
     /// Returns None if the subject has no version.
     pub(crate) async fn latest(self, subject: &str) -> Result<Option<Version>, ServiceError> {
+        if self.service.presence() == Presence::Unused {
+            return Ok(None);
+        }
         match self.get("/subjects/*/versions/latest", &[subject]).await {
             Err(ServiceError::Missing(_)) => Ok(None),
             latest => latest.map(Some),

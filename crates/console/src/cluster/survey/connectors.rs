@@ -1,6 +1,7 @@
 //! The connectors that have failed.
 
 use crate::cluster::facts::{ConnectFacts, FailedConnector};
+use crate::services::Presence;
 use crate::services::connect::{Connector, Workers};
 use crate::settings::ClusterConfig;
 use ottla_client::Admin;
@@ -19,7 +20,8 @@ pub(super) async fn read(
     config: &ClusterConfig,
     before: &ConnectFacts,
 ) -> Option<ConnectFacts> {
-    let Some(service) = &config.services.connect else { return Some(ConnectFacts::default()) };
+    let workers = config.services.connect.as_ref().filter(|service| service.presence() == Presence::Used);
+    let Some(service) = workers else { return Some(ConnectFacts::default()) };
     state_rights(admin, Some(&config.options.connect_topic))
         .await
         .ok()
