@@ -147,10 +147,26 @@ pub enum Bug {
     EarlyTask,
     /// A conversion between a classic group and a streams group loses its offsets.
     LostOffsets,
+    /// A segment counts as copied as soon as its copy has started.
+    EarlyLocalDeletion,
+    /// A copy is finished although its deletion has started.
+    LateFinish,
+    /// A segment above the last stable offset is copied.
+    UnstableCopy,
+    /// A remote segment is read whatever its leader epochs are.
+    IgnoredLineage,
+    /// Remote objects are deleted before the log start has risen.
+    HastyRemoteDeletion,
+    /// Objects are collected because an old image lacks their topic.
+    StaleCollection,
+    /// Copied segments count twice against `retention.bytes`.
+    DoubleCount,
+    /// A leader with an empty log starts at offset 0 although it has remote records.
+    EmptyLeader,
 }
 
 /// All of them.
-pub const ALL: [Bug; 67] = [
+pub const ALL: [Bug; 75] = [
     Bug::AckBeforeFlush,
     Bug::SkippedTruncate,
     Bug::LostSnapshot,
@@ -218,6 +234,14 @@ pub const ALL: [Bug; 67] = [
     Bug::EarlyKey,
     Bug::EarlyTask,
     Bug::LostOffsets,
+    Bug::EarlyLocalDeletion,
+    Bug::LateFinish,
+    Bug::UnstableCopy,
+    Bug::IgnoredLineage,
+    Bug::HastyRemoteDeletion,
+    Bug::StaleCollection,
+    Bug::DoubleCount,
+    Bug::EmptyLeader,
 ];
 
 /// Whether this build can plant bugs and play held locks: a debug build, or the tests of any build.

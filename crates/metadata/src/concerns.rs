@@ -4,6 +4,8 @@ use ottla_host::setting::Effect;
 
 use crate::features::{self, ELR_VERSION};
 use crate::image::{ConfigResource, Image};
+use crate::internal::REMOTE_LOG_METADATA;
+use crate::settings::config::tiering::TieringConfig;
 use crate::settings::describe::Configs;
 use crate::settings::topic_config;
 
@@ -37,6 +39,29 @@ pub fn overridden_minimum(image: &Image, file: &Configs) -> Option<String> {
         format!(
             "{NAME}={given} in the settings of this node has no effect, because the cluster has {NAME}={cluster}. To change \
              that, run `ottla configs --bootstrap-server HOST:PORT --alter --broker-defaults --add-config {NAME}={given}`"
+        )
+    })
+}
+
+/// Returns why a broker with these settings of tiered storage must not start: remote records would seem to be lost.
+#[must_use]
+pub fn unserved_tiering(image: &Image, config: Option<&TieringConfig>) -> Option<String> {
+    let Some(config) = config else {
+        let mut topics = image.all_configs().filter(|(resource, _)| resource.kind == ConfigResource::TOPIC);
+        let (topic, _) = topics.find(|(_, configs)| topic_config::is_tiered(configs))?;
+        return Some(format!(
+            "You have to delete all topics with the property remote.storage.enable=true before disabling tiered storage \
+             cluster-wide: topic {} has it. Set remote.log.storage.system.enable=true and the settings of the object store",
+            topic.name
+        ));
+    };
+    let count = image.topic(REMOTE_LOG_METADATA)?.partitions.len();
+    let topic = &config.metadata_topic;
+    (usize::try_from(topic.partitions) != Ok(count)).then(|| {
+        format!(
+            "{REMOTE_LOG_METADATA} has {count} partitions, but {}remote.log.metadata.topic.num.partitions is {}. Give \
+             every broker the number that the topic has",
+            topic.prefix, topic.partitions
         )
     })
 }
@@ -76,20 +101,16 @@ fn look_at_topics(image: &Image, concerns: &mut Concerns) {
             if row.setting.default.text() == Some(text.trim()) {
                 continue;
             }
-            let said = format!("topic {} has {name}={text}, which is not honoured: {remedy}", resource.name);
-            // Records that lie in object storage alone would seem to be lost.
-            if name == "remote.storage.enable" {
-                concerns.fatal.push(said);
-            } else {
-                concerns.warnings.push(said);
-            }
+            concerns
+                .warnings
+                .push(format!("topic {} has {name}={text}, which is not honoured: {remedy}", resource.name));
         }
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{ELR_VERSION, look, overridden_minimum};
+    use super::{ELR_VERSION, look, overridden_minimum, unserved_tiering};
     use crate::image::Image;
     use ottla_messages::records::metadata::{ConfigRecord, FeatureLevelRecord, MetadataRecord};
 
@@ -147,13 +168,10 @@ mod tests {
     }
 
     #[test]
-    fn tiered_topics_stop_the_start() {
-        let concerns = look(&image(&[
-            feature(ELR_VERSION, 1),
-            setting("remote.storage.enable", "true"),
-            setting("retention.ms", "5"),
-        ]));
-        assert!(concerns.fatal[0].starts_with("topic t has remote.storage.enable=true"), "{concerns:?}");
-        assert_eq!((concerns.fatal.len(), concerns.warnings.len()), (1, 0));
+    fn tiered_topic_stops_a_broker_without_the_switch() {
+        let image = image(&[setting("remote.storage.enable", "true")]);
+        let refusal = unserved_tiering(&image, None).unwrap();
+        assert!(refusal.starts_with("You have to delete all topics with the property") && refusal.contains("topic t"));
+        assert_eq!(look(&image).fatal, Vec::<String>::new());
     }
 }

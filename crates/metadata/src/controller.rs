@@ -92,6 +92,8 @@ pub struct Controller {
     topics: TopicDefaults,
     tokens: TokensConfig,
     given: Configs,
+    /// `ottla.remote.storage.default`.
+    tiers_by_default: bool,
     /// Names of the settings whose value a config provider gave.
     provided: BTreeSet<String>,
 }
@@ -105,6 +107,7 @@ impl Controller {
             topics: config.topics.clone(),
             tokens: config.tokens.clone(),
             given: config.given.clone(),
+            tiers_by_default: config.tiering.as_ref().is_some_and(|tiering| tiering.is_default),
             provided: config.provided.clone(),
         }
     }

@@ -2,6 +2,7 @@
 
 use crate::controller::NewTopic;
 use crate::settings::BrokerConfig;
+use crate::settings::config::tiering::MetadataTopic;
 
 /// A topic whose records only brokers write. Its fields are broker settings that describe it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -67,6 +68,38 @@ pub fn find(name: &str) -> Option<&'static InternalTopic> {
 #[must_use]
 pub fn is_internal_topic(name: &str) -> bool {
     find(name).is_some()
+}
+
+/// The topic with the metadata of remote segments (KIP-405). As in Kafka, clients do not see it as internal.
+pub const REMOTE_LOG_METADATA: &str = "__remote_log_metadata";
+
+/// Returns whether `remote.storage.enable` has an effect on a topic. The cluster's own topics stay on local disks.
+#[must_use]
+pub fn may_tier(name: &str) -> bool {
+    !is_internal_topic(name) && name != REMOTE_LOG_METADATA
+}
+
+/// Plans the creation of [`REMOTE_LOG_METADATA`]; see [`InternalTopic::creation`].
+#[must_use]
+pub fn remote_log_metadata(config: &MetadataTopic, is_alone: bool) -> NewTopic {
+    let replication_factor = config.replication_factor.unwrap_or(if is_alone { 1 } else { 3 });
+    let configs = [
+        ("cleanup.policy", "delete".to_owned()),
+        ("retention.ms", config.retention_ms.to_string()),
+        ("retention.bytes", "-1".to_owned()),
+        ("remote.storage.enable", "false".to_owned()),
+        ("min.insync.replicas", config.min_isr.unwrap_or(replication_factor.min(2)).to_string()),
+        ("unclean.leader.election.enable", "false".to_owned()),
+        // A local segment is deleted because of a record here, so the record must survive a power loss as well.
+        ("flush.messages", "1".to_owned()),
+    ];
+    NewTopic {
+        name: REMOTE_LOG_METADATA.to_owned(),
+        partitions: config.partitions,
+        replication_factor,
+        configs: configs.map(|(name, value)| (name.to_owned(), Some(value))).into(),
+        ..NewTopic::default()
+    }
 }
 
 /// How an internal topic is created.

@@ -16,7 +16,7 @@ pub use config::{BrokerConfig, ConfigErrors, ConfigFault};
 pub use describe::{Described, Layers, Source, Synonym};
 pub use listener::{Endpoint, Listener, SecurityProtocol};
 pub use replica_set::ReplicaSet;
-pub use topic_config::{TimestampType, TopicConfig};
+pub use topic_config::{TimestampType, TopicConfig, TopicTiering};
 
 /// How a broker setting's value becomes the topic setting's.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -1,1 +1,11 @@
 //! Tiered storage: the segments of a partition that are in an object store.
+
+pub mod record;
+
+mod lineage;
+mod remote_log;
+mod segment;
+
+pub use lineage::Lineage;
+pub use remote_log::{Held, RemoteLog};
+pub use segment::{RemoteSegment, SegmentState, TierPartition};

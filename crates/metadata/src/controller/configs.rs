@@ -320,7 +320,8 @@ fn check(
     match resource.kind {
         ConfigResource::TOPIC => check_change((before, after), |configs| {
             topic_config::check_overrides(&layers, configs).map_err(|fault| wrong(fault.0))
-        }),
+        })
+        .and_then(|()| topic_config::check_disabling(before, after).map_err(|fault| wrong(fault.0))),
         ConfigResource::GROUP => check_change((before, after), |configs| {
             group_config::check_overrides(&layers, configs).map_err(|fault| wrong(fault.0))
         }),

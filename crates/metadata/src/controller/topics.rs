@@ -14,6 +14,7 @@ use super::{
     Repeated, Repeats, TopicChoice, partitions,
 };
 use crate::image::{ConfigResource, Image};
+use crate::internal::may_tier;
 use crate::settings::describe::Configs;
 use crate::settings::topic_config;
 
@@ -104,7 +105,17 @@ impl<'a> Creation<'a> {
         let configs: Configs = given.collect();
         topic_config::check_overrides(&self.controller.layers(self.image), &configs)
             .map_err(|fault| wrong(fault.to_string()))?;
-        Ok(configs)
+        Ok(self.tiered_by_default(&topic.name, &configs).unwrap_or(configs))
+    }
+
+    /// Returns the settings with `remote.storage.enable=true`, if that is the default and they allow it.
+    fn tiered_by_default(&self, name: &str, configs: &Configs) -> Option<Configs> {
+        if !self.controller.tiers_by_default || !may_tier(name) || configs.contains_key(topic_config::REMOTE_STORAGE) {
+            return None;
+        }
+        let mut tiered = configs.clone();
+        tiered.insert(topic_config::REMOTE_STORAGE.to_owned(), "true".to_owned());
+        topic_config::check_overrides(&self.controller.layers(self.image), &tiered).is_ok().then_some(tiered)
     }
 
     fn place(&mut self, topic: &NewTopic) -> Result<Vec<Vec<BrokerId>>, Refusal> {

@@ -8,6 +8,7 @@ mod provided;
 mod quorum;
 mod quotas;
 pub mod shares;
+pub mod tiering;
 mod tokens;
 pub mod transactions;
 
@@ -107,6 +108,8 @@ pub struct BrokerConfig {
     pub transactions: transactions::TransactionsConfig,
     /// Log compaction.
     pub cleaner: cleaner::CleanerConfig,
+    /// Tiered storage; None without `remote.log.storage.system.enable`.
+    pub tiering: Option<tiering::TieringConfig>,
     /// Topic settings as they are without overrides.
     pub log: TopicConfig,
     /// `ottla.durable.acks`.
@@ -210,6 +213,7 @@ impl BrokerConfig {
         let mut faults = Vec::new();
         let mut warnings = Vec::new();
         let mut given = Configs::new();
+        let plugins = tiering::plugin_settings(texts);
         for (name, text) in texts {
             match known(name) {
                 Some(setting) if provided.contains(name) => {
@@ -221,7 +225,7 @@ impl BrokerConfig {
                     warnings.extend(lost_plugin(setting, text));
                     given.insert(name.clone(), text.clone());
                 }
-                None if is_plugin_config(name) => {}
+                None if is_plugin_config(name) || plugins.contains_key(name) => {}
                 None => warnings.push(format!("unknown setting {name} is ignored")),
             }
         }
@@ -230,7 +234,7 @@ impl BrokerConfig {
             return Err(ConfigErrors(faults));
         }
         let conceal = |text: &String| provided::conceal(text, texts, provided);
-        match build::build(&given, warnings).and_then(|config| config.check_cordoned().map(|()| config)) {
+        match build::build(&given, &plugins, warnings).and_then(|config| config.check_cordoned().map(|()| config)) {
             Ok(config) => {
                 let warnings = config.warnings.iter().map(conceal).collect();
                 Ok(BrokerConfig { warnings, provided: provided.clone(), ..config })
@@ -271,8 +275,9 @@ impl BrokerConfig {
 }
 
 /// The configuration that texts make which were checked one by one.
-pub(super) fn rebuild(given: &Configs) -> Result<BrokerConfig, Fault> {
-    build::build(given, Vec::new())
+pub(super) fn rebuild(former: &BrokerConfig, given: &Configs) -> Result<BrokerConfig, Fault> {
+    let plugins = former.tiering.as_ref().map(|tiering| tiering.plugin_settings.clone());
+    build::build(given, &plugins.unwrap_or_default(), Vec::new())
 }
 
 /// The setting that a name stands for: itself, or the one after `listener.name.<listener>.`.

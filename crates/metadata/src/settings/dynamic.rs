@@ -157,7 +157,7 @@ impl BrokerConfig {
             }
             given.insert(name.clone(), text.clone());
         }
-        Ok(BrokerConfig { provided: self.provided.clone(), warnings: Vec::new(), ..rebuild(&given)? })
+        Ok(BrokerConfig { provided: self.provided.clone(), warnings: Vec::new(), ..rebuild(self, &given)? })
     }
 }
 

@@ -4,8 +4,6 @@ use ottla_host::setting::{Kind, Setting, Valid};
 
 use super::Conversion::{self, Hours, Minutes, Same};
 
-const NO_TIERS: &str = "there is no tiered storage in this release";
-
 /// A topic setting and the broker settings that stand in for it, best first.
 #[derive(Clone, Copy, Debug)]
 pub struct TopicSetting {
@@ -51,13 +49,13 @@ pub const ROWS: &[TopicSetting] = &[
     row(Setting::new("message.timestamp.after.max.ms", Kind::Long, "3600000").valid(Valid::AtLeast(0)).doc("How far a record's timestamp may lie in the future, with CreateTime."), &[("log.message.timestamp.after.max.ms", Same)]),
     row(Setting::new("leader.replication.throttled.replicas", Kind::List, "").valid(Valid::ThrottledReplicas).doc("Replicas, as `partition:broker,…` or `*`, that send no more than leader.replication.throttled.rate to followers out of sync."), &[]),
     row(Setting::new("follower.replication.throttled.replicas", Kind::List, "").valid(Valid::ThrottledReplicas).doc("Replicas, as `partition:broker,…` or `*`, that copy no more than follower.replication.throttled.rate while they are out of sync."), &[]),
-    row(Setting::new("remote.storage.enable", Kind::Boolean, "false").refused("there is no tiered storage in this release"), &[]),
-    row(Setting::new("local.retention.ms", Kind::Long, "-2").valid(Valid::AtLeast(-2)).without_effect(NO_TIERS), &[("log.local.retention.ms", Same)]),
-    row(Setting::new("local.retention.bytes", Kind::Long, "-2").valid(Valid::AtLeast(-2)).without_effect(NO_TIERS), &[("log.local.retention.bytes", Same)]),
-    row(Setting::new("remote.log.copy.disable", Kind::Boolean, "false").without_effect(NO_TIERS), &[]),
-    row(Setting::new("remote.copy.lag.ms", Kind::Long, "0").valid(Valid::AtLeast(-1)).without_effect(NO_TIERS), &[("log.remote.copy.lag.ms", Same)]),
-    row(Setting::new("remote.copy.lag.bytes", Kind::Long, "-1").valid(Valid::AtLeast(-1)).without_effect(NO_TIERS), &[("log.remote.copy.lag.bytes", Same)]),
-    row(Setting::new("remote.log.delete.on.disable", Kind::Boolean, "false").without_effect(NO_TIERS), &[]),
+    row(Setting::new("remote.storage.enable", Kind::Boolean, "false").doc("Closed segments are copied to the object store, and the local disk keeps only the local retention."), &[]),
+    row(Setting::new("local.retention.ms", Kind::Long, "-2").valid(Valid::AtLeast(-2)).doc("Age at which a copied segment is deleted from the local disk; -2 for `retention.ms`."), &[("log.local.retention.ms", Same)]),
+    row(Setting::new("local.retention.bytes", Kind::Long, "-2").valid(Valid::AtLeast(-2)).doc("Bytes of a partition above which copied segments are deleted from the local disk; -2 for `retention.bytes`."), &[("log.local.retention.bytes", Same)]),
+    row(Setting::new("remote.log.copy.disable", Kind::Boolean, "false").doc("No more segments are copied. The remote ones stay readable until they expire."), &[]),
+    row(Setting::new("remote.copy.lag.ms", Kind::Long, "0").valid(Valid::AtLeast(-1)).doc("Age at which a closed segment is copied; 0 for at once, -1 for the local retention."), &[("log.remote.copy.lag.ms", Same)]),
+    row(Setting::new("remote.copy.lag.bytes", Kind::Long, "-1").valid(Valid::AtLeast(-1)).doc("Bytes of newer records at which a closed segment is copied; 0 for at once, -1 for the local retention. One of both lags suffices."), &[("log.remote.copy.lag.bytes", Same)]),
+    row(Setting::new("remote.log.delete.on.disable", Kind::Boolean, "false").doc("Allows `remote.storage.enable=false` on a tiered topic, which deletes its remote records."), &[]),
     row(Setting::new("errors.deadletterqueue.group.enable", Kind::Boolean, "false").doc("Whether share groups may write their dead letters to this topic."), &[]),
     row(Setting::new("internal.segment.bytes", Kind::Int, "").null().internal().without_effect("it serves Kafka's own tests"), &[]),
 ];

@@ -1,5 +1,7 @@
 //! The settings of one topic, typed, after every layer has had its say.
 
+mod tiering;
+
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
@@ -10,6 +12,8 @@ use ottla_wire::codec::{Codec, Compression};
 use super::describe::Layers;
 use super::replica_set::ReplicaSet;
 use super::topic::{self, TopicSetting};
+pub use tiering::TopicTiering;
+pub(crate) use tiering::{REMOTE_STORAGE, check_disabling, check_local_retention, is_tiered};
 
 /// Whose clock stamps records (`message.timestamp.type`).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -75,6 +79,8 @@ pub struct TopicConfig {
     pub timestamp_before_max_ms: i64,
     /// `message.timestamp.after.max.ms`.
     pub timestamp_after_max_ms: i64,
+    /// None without `remote.storage.enable`.
+    pub tiering: Option<TopicTiering>,
 }
 
 impl Default for TopicConfig {
@@ -90,6 +96,7 @@ impl TopicConfig {
     pub fn effective(layers: &Layers<'_>) -> TopicConfig {
         let read = Reader { layers };
         let policy = read.list("cleanup.policy");
+        let tiering = TopicTiering::read(&read);
         TopicConfig {
             segment_bytes: read.int("segment.bytes"),
             segment_ms: read.long("segment.ms"),
@@ -104,7 +111,8 @@ impl TopicConfig {
             index_interval_bytes: read.int("index.interval.bytes"),
             file_delete_delay_ms: read.long("file.delete.delay.ms"),
             delete: policy.iter().any(|one| one == "delete"),
-            compact: policy.iter().any(|one| one == "compact"),
+            // The default policy can change under a tiered topic. Compaction would then hide its remote records.
+            compact: policy.iter().any(|one| one == "compact") && tiering.is_none(),
             min_cleanable_dirty_ppm: match read.value("min.cleanable.dirty.ratio") {
                 Value::Fraction(ratio) => (ratio * 1e6) as u32,
                 Value::Boolean(_) | Value::Number(_) | Value::Text(_) | Value::List(_) => 0,
@@ -123,6 +131,7 @@ impl TopicConfig {
             },
             timestamp_before_max_ms: read.long("message.timestamp.before.max.ms"),
             timestamp_after_max_ms: read.long("message.timestamp.after.max.ms"),
+            tiering,
         }
     }
 }
@@ -168,6 +177,10 @@ impl Reader<'_> {
             Value::Number(number) => number,
             Value::Boolean(_) | Value::Fraction(_) | Value::Text(_) | Value::List(_) => 0,
         }
+    }
+
+    fn flag(&self, name: &'static str) -> bool {
+        self.value(name) == Value::Boolean(true)
     }
 
     fn int(&self, name: &'static str) -> i32 {
@@ -231,12 +244,6 @@ fn refuse_unhonoured(row: &TopicSetting, value: &Value) -> Result<(), Fault> {
     if Some(value.to_string().as_str()) == row.setting.default.text() {
         return Ok(());
     }
-    if row.setting.name == "remote.storage.enable" {
-        return Err(Fault(
-            "Tiered Storage functionality is disabled in the broker. Topic cannot be configured with remote log storage."
-                .to_owned(),
-        ));
-    }
     Err(Fault(format!("Invalid value {value} for configuration {}: {remedy}", row.setting.name)))
 }
 
@@ -248,5 +255,5 @@ fn check_together(layers: &Layers<'_>) -> Result<(), Fault> {
             "conflict topic config setting min.compaction.lag.ms ({min}) > max.compaction.lag.ms ({max})"
         )));
     }
-    Ok(())
+    tiering::check(&read)
 }

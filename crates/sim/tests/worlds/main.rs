@@ -239,6 +239,14 @@ const SEEDS_TO_CATCH: u64 = 1000;
 fn world_of(bug: Bug) -> Option<World> {
     Some(match bug {
         Bug::KeptEligible | Bug::HastyLastLeader | Bug::EarlyUnfence => return None,
+        Bug::EarlyLocalDeletion
+        | Bug::LateFinish
+        | Bug::UnstableCopy
+        | Bug::IgnoredLineage
+        | Bug::HastyRemoteDeletion
+        | Bug::StaleCollection
+        | Bug::DoubleCount
+        | Bug::EmptyLeader => return None,
         Bug::EarlyTask | Bug::LostOffsets => streams_world,
         Bug::EarlyFetch | Bug::KeptVoters => return None,
         Bug::UncountedMember

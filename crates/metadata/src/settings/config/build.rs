@@ -7,6 +7,7 @@ mod quorum;
 mod selection;
 mod shares;
 mod streams;
+mod tiering;
 mod transactions;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -79,7 +80,7 @@ pub(super) fn number(given: &Configs, name: &'static str) -> i64 {
 }
 
 /// Makes the configuration of values that were checked one by one; checks them against each other.
-pub(super) fn build(given: &Configs, mut warnings: Vec<String>) -> Result<BrokerConfig, Fault> {
+pub(super) fn build(given: &Configs, plugins: &Configs, mut warnings: Vec<String>) -> Result<BrokerConfig, Fault> {
     let read = &Given { given };
     let roles = quorum::roles(read);
     let (listeners, controller_names) = (read.list("listeners"), read.list("controller.listener.names"));
@@ -135,6 +136,7 @@ pub(super) fn build(given: &Configs, mut warnings: Vec<String>) -> Result<Broker
         shares: shares::shares(read)?,
         transactions: transactions::transactions(read),
         cleaner: cleaner::cleaner(read),
+        tiering: tiering::tiering(read, plugins, &mut warnings)?,
         log,
         durable_acks: read.flag("ottla.durable.acks"),
         http: HttpListener {

@@ -96,7 +96,6 @@ fn unknown_settings_warn_by_name() {
 fn settings_not_honoured_stop_the_start_with_key_value_and_remedy() {
     let text = refusal(&[("principal.builder.class", "com.example.Builder")]);
     assert!(text.starts_with("principal.builder.class=com.example.Builder is not honoured: "), "{text}");
-    assert!(refusal(&[("remote.log.storage.system.enable", "true")]).contains("remote.log.storage.system.enable=true"));
     assert!(refusal(&[("listener.name.plaintext.max.connections.per.ip", "9")]).contains("listener.name.plaintext"));
 }
 
