@@ -47,6 +47,19 @@ pub struct LogConfig {
     pub producer_expiration_ms: i64,
     /// `ottla.durable.acks`: appends and truncations are also written to the log directory's journal.
     pub journal: bool,
+    /// `remote.storage.enable`: older records may be in remote storage only (KIP-405).
+    pub tiering: Option<Tiering>,
+}
+
+/// Settings of a log with remote storage.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Tiering {
+    /// Closed segments are copied: `remote.log.copy.disable` is false.
+    pub copies: bool,
+    /// `local.retention.ms`, -1 for ever. The caller has replaced -2 with `retention.ms`.
+    pub local_retention_ms: i64,
+    /// `local.retention.bytes`, -1 for no limit. The caller has replaced -2 with `retention.bytes`.
+    pub local_retention_bytes: i64,
 }
 
 impl LogConfig {
@@ -85,6 +98,7 @@ impl Default for LogConfig {
             preallocate: false,
             producer_expiration_ms: 24 * 3_600_000,
             journal: false,
+            tiering: None,
         }
     }
 }

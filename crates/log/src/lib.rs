@@ -13,10 +13,10 @@ pub mod removed;
 mod segment;
 mod view;
 
-pub use config::LogConfig;
+pub use config::{LogConfig, Tiering};
 pub use dir::names::PartitionName;
 pub use dir::{Flush, LogDir, PendingDeletion, SyncFailed};
-pub use log::{Append, Appended, Log};
+pub use log::{Append, Appended, BehindError, Log, TierEnd};
 pub use producers::{FirstBatch, Guard, Origin, Refusal};
 pub use segment::aborted::AbortedTransaction;
-pub use view::{ReadError, Rest, Slice, TimestampOffset, View};
+pub use view::{ClosedSegment, LocalAborted, ReadError, Rest, Slice, TimestampOffset, View};

@@ -5,14 +5,19 @@
 //! log_start ≤ local_start ≤ end                    the records between both starts are in the tier
 //! ```
 
+mod aborted;
+mod closed;
 mod timestamps;
+
+pub use aborted::LocalAborted;
+pub(crate) use closed::marker_at;
+pub use closed::{ClosedSegment, SegmentFacts};
 
 use crate::dir::LogDir;
 use crate::dir::names::PartitionName;
 use crate::epochs::{EpochEnd, Epochs};
 use crate::home::Home;
 use crate::segment::Segment;
-use crate::segment::aborted::AbortedTransaction;
 use crate::segment::lookup::Found;
 use arc_swap::ArcSwap;
 use ottla_host::File;
@@ -20,7 +25,7 @@ use ottla_host::planted::{self, Bug};
 use ottla_wire::ids::{LeaderEpoch, Offset};
 use std::io;
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 /// Maximum number of attempts of a read that truncations or removals interrupt.
@@ -141,6 +146,9 @@ pub struct View {
     /// Segments below it were dropped although the log start had not passed them; 0 if there are none. The base of the
     /// first segment cannot tell that, because a follower of a compacted log may begin with a gap.
     tiered_end: AtomicI64,
+    /// Finished remote segments hold all records of this log below it; 0 if none is known.
+    copied_end: AtomicI64,
+    is_tiered: AtomicBool,
     end: AtomicI64,
     unstable: AtomicI64,
     journalled: AtomicI64,
@@ -167,6 +175,8 @@ impl View {
             epochs: ArcSwap::from_pointee(epochs),
             log_start: AtomicI64::new(log_start),
             tiered_end: AtomicI64::new(0),
+            copied_end: AtomicI64::new(0),
+            is_tiered: AtomicBool::new(false),
             end: AtomicI64::new(end),
             unstable: AtomicI64::new(STABLE),
             journalled: AtomicI64::new(end),
@@ -205,6 +215,35 @@ impl View {
     pub fn local_start(&self) -> Offset {
         let first = self.segments.load().first().map(|segment| segment.base());
         first.map_or_else(|| self.start(), |base| Offset(base).max(self.start()))
+    }
+
+    /// Returns whether the topic has remote storage enabled.
+    #[must_use]
+    pub fn is_tiered(&self) -> bool {
+        self.is_tiered.load(Ordering::Acquire)
+    }
+
+    /// Returns whether the log has records that are only in remote storage.
+    #[must_use]
+    pub fn has_remote_records(&self) -> bool {
+        self.is_remote(self.start())
+    }
+
+    /// Returns whether the segment with `offset` has left this disk.
+    #[must_use]
+    pub fn is_remote(&self, offset: Offset) -> bool {
+        offset.0 < self.tiered_end.load(Ordering::Acquire)
+    }
+
+    /// Returns the offset below which remote storage is known to hold all records; 0 if no copy is known.
+    #[must_use]
+    pub fn copied_end(&self) -> Offset {
+        Offset(self.copied_end.load(Ordering::Acquire))
+    }
+
+    /// Returns the log start, or the local start if the batches before it are in remote storage.
+    pub(crate) fn first_replayable(&self) -> Offset {
+        self.start().max(Offset(self.tiered_end.load(Ordering::Acquire)))
     }
 
     /// Offset after the last record.
@@ -366,27 +405,6 @@ impl View {
         }))
     }
 
-    /// Returns the aborted transactions in the range, sorted by their markers, for read_committed consumers.
-    pub fn aborted_transactions(&self, from: Offset, upto: Offset) -> Result<Vec<AbortedTransaction>, ReadError> {
-        let segments = self.segments.load();
-        let first = segments.partition_point(|segment| segment.base() <= from.0).saturating_sub(1);
-        let mut found = Vec::new();
-        for segment in segments.get(first..).unwrap_or_default() {
-            for entry in segment.all_aborted(&self.home)? {
-                if entry.last_offset >= from && entry.first_offset < upto {
-                    found.push(entry);
-                }
-                if entry.last_stable_offset >= upto {
-                    return Ok(found);
-                }
-            }
-        }
-        if planted::active(Bug::ForgottenAbort) {
-            found.pop();
-        }
-        Ok(found)
-    }
-
     pub(crate) fn home(&self) -> &Home {
         &self.home
     }
@@ -417,6 +435,14 @@ impl View {
         self.tiered_end.store(end, Ordering::Release);
     }
 
+    pub(crate) fn set_copied_end(&self, end: i64) {
+        self.copied_end.store(end, Ordering::Release);
+    }
+
+    pub(crate) fn set_tiered(&self, is_tiered: bool) {
+        self.is_tiered.store(is_tiered, Ordering::Release);
+    }
+
     pub(crate) fn set_end(&self, end: i64) {
         self.end.store(end, Ordering::Release);
     }
@@ -430,6 +456,8 @@ impl View {
     pub(crate) fn truncated(&self, end: i64) {
         self.generation.fetch_add(1, Ordering::SeqCst);
         self.journalled.fetch_min(end, Ordering::SeqCst);
+        // The records that are appended from here on differ from those in remote storage.
+        self.copied_end.fetch_min(end, Ordering::SeqCst);
     }
 
     /// Records that everything below `end` is journalled, unless the log was truncated after `generation`.

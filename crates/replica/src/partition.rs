@@ -15,6 +15,7 @@ mod reports;
 mod role;
 #[cfg(test)]
 mod tests;
+mod tier;
 mod waits;
 mod watch;
 mod write;
@@ -87,7 +88,9 @@ impl Partition {
         watermark: Offset,
     ) -> Arc<Partition> {
         let view = log.view().clone();
-        let watermark = watermark.clamp(view.start(), view.end());
+        // Only committed records leave the disk.
+        let least = if view.has_remote_records() { view.local_start() } else { view.start() };
+        let watermark = watermark.clamp(least, view.end());
         // It may never move again, and transactions that ended before it are stable.
         log.watermark_moved(watermark);
         let replica = Replica::new(context.broker, watermark, context.lag_max);
@@ -182,7 +185,7 @@ impl Partition {
     pub fn is_readable(&self) -> Result<(), Unavailable> {
         if self.published.is_deleted() {
             Err(Unavailable::Deleted)
-        } else if self.published.has_moved_away() {
+        } else if self.published.has_moved_away() || self.published.awaits_tier() {
             Err(Unavailable::NotLeader)
         } else if self.view.log_dir().is_offline() {
             Err(Unavailable::Offline)
@@ -218,6 +221,7 @@ impl Partition {
         let start = self.view.start();
         let done = work(&mut writer.log);
         self.publish_progress(&writer.log);
+        self.tell_rolled(writer);
         if self.view.start() != start {
             self.waiting.tell(Change::Trimmed);
         }
@@ -257,5 +261,8 @@ impl Partition {
     pub async fn set_config(&self, config: &Arc<LogConfig>) {
         self.durability.set_flush_messages(config.flush_messages);
         self.when_free(|log| log.set_config(config.clone())).await;
+        if config.tiering.is_none() {
+            self.published.set_awaits_tier(false);
+        }
     }
 }

@@ -232,6 +232,14 @@ impl Replica {
         }
     }
 
+    /// Takes in that the empty log of a leader continues at `end`, behind its remote records. Those are committed.
+    pub fn resumed(&mut self, end: Offset, out: &mut Vec<Effect>) {
+        let Role::Leader(leader) = &mut self.role else { return };
+        leader.resume_at(end);
+        out.push(Effect::BeginEpoch(leader.epoch()));
+        self.commit(end, out);
+    }
+
     /// A leader lets followers join that have reached the watermark, and then moves it to where its state says by now: the
     /// other way round it would run away from them.
     fn settle(&mut self, moment: &Moment, out: &mut Vec<Effect>) {

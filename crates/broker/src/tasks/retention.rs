@@ -3,7 +3,6 @@
 use super::facts::{InDir, by_dir};
 use crate::storage::Storage;
 use crate::threads::on_thread;
-use ottla_log::log::plan_retention;
 use ottla_log::{Log, removed};
 use ottla_replica::Partition;
 use std::io;
@@ -61,8 +60,7 @@ async fn delete(
                 if !is_due(partition, log) {
                     return Ok(None);
                 }
-                let plan = plan_retention(&log.segment_facts()?, log.config(), log.view().start(), watermark, now);
-                log.apply_retention(&plan, now).map(Some)
+                log.delete_old_segments(watermark, now).map(Some)
             });
             match deleted {
                 Ok(Some(doomed)) => own.doom(partition.view().log_dir(), doomed),

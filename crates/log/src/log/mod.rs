@@ -12,6 +12,7 @@ mod relocation;
 mod replay;
 mod retention;
 mod roll;
+mod tier;
 mod truncate;
 
 #[cfg(test)]
@@ -23,7 +24,10 @@ pub use flush::Writeback;
 pub use follow::{FollowError, Followed};
 pub use recover::{OpenError, Opening};
 pub use relocation::{MoveError, Relocation, finish_moves};
-pub use retention::{DeletePlan, DeleteReason, SegmentFacts, plan as plan_retention};
+pub use retention::{DeletePlan, DeleteReason, plan as plan_retention};
+pub use tier::{BehindError, TierEnd};
+
+pub use crate::view::SegmentFacts;
 
 use crate::config::LogConfig;
 use crate::dir::LogDir;
@@ -81,6 +85,8 @@ pub struct Log {
     /// Closed for a clean shutdown. Later appends are refused, because they would not be synced when the clean-shutdown
     /// marker is written.
     is_closed: bool,
+    /// A segment of a tiered log was closed since `take_rolled` was called.
+    has_rolled: bool,
 }
 
 /// State of a producer, as DescribeProducers returns it.
@@ -112,6 +118,7 @@ impl Log {
         let home = Home::new(Arc::clone(dir), name.clone(), &name.dir_name(DirKind::Current, ""));
         home.disk().create_dir_all(&home.path())?;
         let view = View::new(home, Vec::new(), Epochs::default(), 0, 0);
+        view.set_tiered(config.tiering.is_some());
         let mut log = Log {
             view: Arc::new(view),
             config,
@@ -131,6 +138,7 @@ impl Log {
             flush_limit: i64::MAX,
             is_removed: false,
             is_closed: false,
+            has_rolled: false,
         };
         log.entries.change();
         if let Some(topic_id) = topic_id {
@@ -152,8 +160,14 @@ impl Log {
         &self.config
     }
 
-    /// Replaces the settings. They apply from the next append on.
+    /// Replaces the settings. They apply from the next append on. If they end tiering, the log starts with its local
+    /// records.
     pub fn set_config(&mut self, config: Arc<LogConfig>) {
+        if self.config.tiering.is_some() && config.tiering.is_none() {
+            self.raise_start(self.view.local_start());
+            self.set_copied(Offset(0));
+        }
+        self.view.set_tiered(config.tiering.is_some());
         self.config = config;
     }
 
@@ -256,14 +270,16 @@ impl Log {
         }
     }
 
-    /// Writes the file of leader epochs if they changed.
+    /// Writes the file of leader epochs if they changed. The epochs of remote records cannot be rebuilt from local
+    /// batches, so a log with such records syncs the file.
     fn write_epochs(&mut self) -> io::Result<()> {
-        if !self.epochs_dirty {
-            return Ok(());
-        }
+        if self.epochs_dirty { self.replace_epochs(self.view.has_remote_records()) } else { Ok(()) }
+    }
+
+    fn replace_epochs(&mut self, durable: bool) -> io::Result<()> {
         let path = self.home().path().join(LEADER_EPOCHS);
         let text = checkpoint::write_epochs(self.view.epochs().entries());
-        self.home().disk().replace(&path, text.as_bytes(), false)?;
+        self.home().disk().replace(&path, text.as_bytes(), durable)?;
         self.epochs_dirty = false;
         self.entries.change();
         Ok(())

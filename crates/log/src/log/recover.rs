@@ -37,7 +37,7 @@ pub struct Opening {
     pub last_end: LastEnd,
     /// Recovery point: all records below it are synced; 0 if unknown.
     pub recovery_point: Offset,
-    /// First readable offset. If the first segment begins above it, the log starts there.
+    /// First readable offset. If the first segment begins above it, the log starts there, unless it is tiered.
     pub log_start: Offset,
     /// Whether a leader has all acknowledged records, and this replica must catch up before it can lead. A damaged end
     /// is then truncated even after a clean shutdown, so that the records are fetched again.
@@ -135,8 +135,15 @@ fn open_stored(
     let topic_id = read_topic_id(&home)?;
     let start = opening.log_start.0.max(0);
     let first = stored.first().map_or(start, |first| first.base);
+    let view = View::new(home, Vec::new(), epochs, start.max(first), start.max(first));
+    if config.tiering.is_some() {
+        // The checkpoint may be too low, but never too high. The leader raises the log start to the first remote record.
+        view.set_tiered(true);
+        view.set_start(start);
+        view.set_tiered_end(if first > start { first } else { 0 });
+    }
     let mut log = Log {
-        view: Arc::new(View::new(home, Vec::new(), epochs, start.max(first), start.max(first))),
+        view: Arc::new(view),
         config,
         topic_id,
         active: None,
@@ -154,6 +161,7 @@ fn open_stored(
         flush_limit: i64::MAX,
         is_removed: false,
         is_closed: false,
+        has_rolled: false,
     };
     if matches!(opening.last_end, LastEnd::Lost | LastEnd::SyncFailed) {
         log.drop_passed(&mut stored, now)?;
@@ -201,8 +209,9 @@ impl Log {
     /// Returns whether the leader epochs must be rebuilt, because none covers the log start. A power loss can leave an
     /// empty file, because its replacement is not synced at once. The file can also match a higher log start whose
     /// checkpoint was lost. But in a log that begins in format 0 or 1, the first epoch rightly starts later.
+    /// Batches tell nothing about remote records, so in a tiered log only the local start has to be covered.
     fn lacks_epochs(&self) -> io::Result<bool> {
-        if self.view.epoch_of(self.view.start()).is_some() {
+        if self.view.epoch_of(self.view.first_replayable()).is_some() {
             return Ok(false);
         }
         Ok(self.view.latest_epoch().is_none() || !self.begins_without_epoch()?)

@@ -120,7 +120,7 @@ impl Relocation {
     #[must_use]
     pub fn end(&self) -> Offset {
         let whole = self.copies.values().rev().find(|copy| copy.bytes == copy.of.size());
-        whole.map_or(self.view.start(), |copy| Offset(copy.of.end()))
+        whole.map_or(self.view.local_start(), |copy| Offset(copy.of.end()))
     }
 
     /// Bytes that are still to be copied.
@@ -306,6 +306,10 @@ impl Log {
         }
         for name in [LEADER_EPOCHS, PARTITION_METADATA, &FileKind::Snapshot.name(self.snapshot)] {
             relocation.copy_whole(name)?;
+        }
+        if let Some(first) = segments.first().filter(|_| self.view.has_remote_records()) {
+            // It has the producers of the remote records, which a replay of the first segment needs.
+            relocation.copy_whole(&FileKind::Snapshot.name(first.base()))?;
         }
         if relocation.left() > 0 {
             return Err(MoveError::From(io::ErrorKind::UnexpectedEof.into()));

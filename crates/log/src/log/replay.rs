@@ -9,9 +9,9 @@ use crate::segment::Segment;
 use crate::segment::aborted::AbortedTransaction;
 use crate::segment::lookup::Found;
 use crate::segment::scan::{REPLAY, Scan};
-use ottla_host::disk::read_exact_at;
+use crate::view::marker_at;
 use ottla_host::{File, WallClock};
-use ottla_wire::batch::{HEADER_SIZE, StoredHeader, ValidBatch};
+use ottla_wire::batch::{HEADER_SIZE, StoredHeader};
 use ottla_wire::ids::{LeaderEpoch, Offset, ProducerId};
 use std::io;
 
@@ -102,11 +102,11 @@ impl Log {
         Ok(scan.next()?.is_some_and(|(_, header)| header.leader_epoch() == LeaderEpoch::UNKNOWN))
     }
 
-    /// Rebuilds the leader epochs from the headers of all batches. The epoch of the first batch starts at the log
+    /// Rebuilds the leader epochs from the headers of all batches. The epoch of the first batch starts at the local
     /// start or at that batch, whichever is lower.
     pub(super) fn replay_epochs(&mut self) -> io::Result<()> {
         let mut epochs = Epochs::default();
-        let mut start = Some(self.view.start());
+        let mut start = Some(self.view.first_replayable());
         for segment in self.view.segments().iter().filter(|segment| segment.size() > 0) {
             let file = segment.log_file(self.home())?;
             let room = usize::try_from(segment.size()).unwrap_or(REPLAY).clamp(64, REPLAY);
@@ -164,10 +164,7 @@ impl Log {
         known: &mut Vec<AbortedTransaction>,
     ) -> io::Result<()> {
         if step.facts.is_control {
-            let mut bytes = vec![0; step.size];
-            read_exact_at(file, &mut bytes, step.at)?;
-            let read = ValidBatch::trusted(&bytes).and_then(|batch| Facts::of_batch(&batch, step.facts.timestamp));
-            step.facts = read.map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))?;
+            step.facts = marker_at(file, step.at, step.size, step.facts.timestamp)?;
         }
         let Some(completed) = self.producers.apply(&step.facts, step.base) else { return Ok(()) };
         let last_offset = Offset(completed.last_offset);

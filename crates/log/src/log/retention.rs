@@ -3,22 +3,10 @@
 use super::Log;
 use crate::config::LogConfig;
 use crate::dir::PendingDeletion;
+use crate::view::SegmentFacts;
 use ottla_host::WallClock;
 use ottla_wire::ids::Offset;
 use std::io;
-
-/// Data of a segment that retention needs.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct SegmentFacts {
-    /// First offset.
-    pub base: Offset,
-    /// Offset after the last: the base of the next segment, or the end of the log.
-    pub end: Offset,
-    /// Bytes.
-    pub size: u64,
-    /// Largest timestamp of a record, or the modification time of the file if no record has one. Ms since 1970.
-    pub largest_timestamp: i64,
-}
 
 /// Why segments are deleted.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -84,27 +72,21 @@ pub fn plan(
 impl Log {
     /// Returns the data of all segments that retention needs, the oldest segment first.
     pub fn segment_facts(&self) -> io::Result<Vec<SegmentFacts>> {
-        let segments = self.view.segments();
-        let ends = segments.iter().skip(1).map(|next| next.base()).chain([self.end()]);
-        segments
-            .iter()
-            .zip(ends)
-            .map(|(segment, end)| {
-                let largest = segment.max_timestamp(self.home())?;
-                let largest_timestamp = if largest >= 0 { largest } else { self.modified(segment.base())? };
-                Ok(SegmentFacts {
-                    base: Offset(segment.base()),
-                    end: Offset(end),
-                    size: segment.size(),
-                    largest_timestamp,
-                })
-            })
-            .collect()
+        self.view.segment_facts()
     }
 
-    fn modified(&self, base: i64) -> io::Result<i64> {
-        let path = self.home().file_path(base, crate::dir::names::FileKind::Log);
-        Ok(self.home().disk().stat(&path)?.map_or(i64::MAX, |stat| stat.modified_ms))
+    /// Deletes what the settings and the log start do not keep on this disk. Returns the files, which the caller removes
+    /// when they are due.
+    pub fn delete_old_segments(&mut self, high_watermark: Offset, now: WallClock) -> io::Result<PendingDeletion> {
+        match self.config.tiering {
+            Some(tiering) if tiering.copies || self.view.has_remote_records() => {
+                self.delete_copied(tiering, high_watermark, now)
+            }
+            Some(_) | None => {
+                let plan = plan(&self.segment_facts()?, &self.config, self.view.start(), high_watermark, now);
+                self.apply_retention(&plan, now)
+            }
+        }
     }
 
     /// Carries out a plan: removes the segments from the log and returns their files, which the caller removes when

@@ -78,6 +78,7 @@ impl Log {
         {
             active.seal(self.view.home())?;
             self.write_snapshot(base)?;
+            self.has_rolled = self.config.tiering.is_some();
         }
         let segment = Arc::new(Segment::empty(base));
         if self.config.preallocate {

@@ -30,7 +30,10 @@ impl Log {
         }
         let segments = self.view.segments();
         if segments.first().is_none_or(|first| first.base() > end.0) {
-            self.truncate_fully(end, now)?;
+            // The producer state at a remote offset is unknown here. So the log becomes empty at its start, and the
+            // follower takes that state from remote storage. The log start does not pass remote records.
+            let start = if self.view.has_remote_records() { self.view.start().min(end) } else { end };
+            self.truncate_fully(start, now)?;
             return Ok(true);
         }
         let kept = segments.partition_point(|segment| segment.base() <= end.0);
@@ -137,12 +140,28 @@ impl Log {
 
     /// Removes all records. The next record gets the offset `start`.
     pub fn truncate_fully(&mut self, start: Offset, now: WallClock) -> io::Result<()> {
+        self.remove_all(start)?;
+        // Create an empty segment file at the new start. Without one, the log could start at 0 again after a restart.
+        if start.0 > 0 {
+            self.roll_to(start.0, now)?;
+            if let Some(active) = &self.active {
+                active.segment.create_log_file(self.home())?;
+            }
+        }
+        self.journal_change(Kind::Restart, start.0, 0);
+        self.check();
+        Ok(())
+    }
+
+    /// Removes all segments, producers and leader epochs. The log then starts and ends at `start`.
+    pub(super) fn remove_all(&mut self, start: Offset) -> io::Result<()> {
         let segments = self.view.segments();
         for segment in segments.iter() {
             segment.cut(0);
         }
         self.view.set_segments(Vec::new());
         self.view.set_tiered_end(0);
+        self.view.set_copied_end(0);
         self.view.set_end(start.0);
         self.view.set_start(start.0);
         self.view.truncated(start.0);
@@ -156,17 +175,7 @@ impl Log {
         self.recovery_point = start.0;
         self.limit_flushes(start.0);
         self.update_epochs(Epochs::clear);
-        self.write_epochs()?;
-        // Create an empty segment file at the new start. Without one, the log could start at 0 again after a restart.
-        if start.0 > 0 {
-            self.roll_to(start.0, now)?;
-            if let Some(active) = &self.active {
-                active.segment.create_log_file(self.home())?;
-            }
-        }
-        self.journal_change(Kind::Restart, start.0, 0);
-        self.check();
-        Ok(())
+        self.write_epochs()
     }
 
     /// Raises the log start (for DeleteRecords, or to match the leader's log start). The caller ensures that `start` is
@@ -178,7 +187,12 @@ impl Log {
             return false;
         }
         self.view.set_start(start.0);
+        let was_dirty = self.epochs_dirty;
         self.update_epochs(|epochs| epochs.truncate_start(start));
+        if self.view.has_remote_records() {
+            // The next append that closes a segment would have to sync the file. A start removes the same entries.
+            self.epochs_dirty = was_dirty;
+        }
         self.watermark_moved(start);
         self.check();
         true

@@ -58,6 +58,9 @@ pub enum CopyError {
     /// The log could not be truncated; its directory is offline.
     #[error("truncate the log: {0}")]
     Truncate(#[from] std::io::Error),
+    /// The log cannot start behind this remote segment, and is unchanged.
+    #[error(transparent)]
+    Behind(ottla_log::BehindError),
 }
 
 /// Why a slice was not read.

@@ -7,6 +7,7 @@ use tokio::sync::oneshot;
 impl Partition {
     /// Starts writeback that is due, and removes what a new producer snapshot has replaced.
     pub(super) fn leave_aside(&self, writer: &mut Writer) {
+        self.tell_rolled(writer);
         if let Some(due) = writer.log.writeback_due(|| self.clock.monotonic()) {
             self.offload(move || {
                 if let Err(error) = due.file.start_writeback(due.at, due.len) {

@@ -6,6 +6,7 @@ use arc_swap::ArcSwap;
 use ottla_wire::ids::BrokerId;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
+use tokio::sync::Notify;
 
 /// Takes the ISRs that partitions propose to the controller (`AlterPartitionManager`).
 pub trait Proposals: Send + Sync {
@@ -22,6 +23,8 @@ pub struct BrokerContext {
     pub durable: bool,
     /// How long a follower in the ISR may lag (`replica.lag.time.max.ms`).
     pub lag_max: Duration,
+    /// Is notified when a tiered partition has closed a segment or has taken a decision of the controller.
+    pub tier_due: Notify,
     proposals: OnceLock<Arc<dyn Proposals>>,
     eligible: ArcSwap<Eligible>,
 }
@@ -31,7 +34,7 @@ impl BrokerContext {
     #[must_use]
     pub fn new(broker: BrokerId, durable: bool, lag_max: Duration) -> Arc<BrokerContext> {
         let (proposals, eligible) = (OnceLock::new(), ArcSwap::default());
-        Arc::new(BrokerContext { broker, durable, lag_max, proposals, eligible })
+        Arc::new(BrokerContext { broker, durable, lag_max, tier_due: Notify::new(), proposals, eligible })
     }
 
     /// The only broker of a cluster.

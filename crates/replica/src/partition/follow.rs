@@ -9,7 +9,7 @@ use super::{CopyError, Partition};
 use crate::fetch::{Position, common_end};
 use crate::state::{Event, Role};
 use bytes::Bytes;
-use ottla_log::dir::checkpoint::{CLEANER, RECOVERY_POINT};
+use ottla_log::dir::checkpoint::{CLEANER, LOG_START, RECOVERY_POINT};
 use ottla_log::epochs::EpochEnd;
 use ottla_wire::batch::{BatchHeader, StoredBatches};
 use ottla_wire::ids::{LeaderEpoch, Offset};
@@ -135,7 +135,7 @@ impl Partition {
         self.write_on_directory_thread(work).await
     }
 
-    async fn write_on_directory_thread<R: Send + 'static>(
+    pub(super) async fn write_on_directory_thread<R: Send + 'static>(
         self: &Arc<Self>,
         work: impl FnMut(&mut Writer) -> R + Send + 'static,
     ) -> R {
@@ -152,7 +152,7 @@ impl Partition {
 
     /// Truncates the log, and puts right what is known of it elsewhere before anything is appended. A checkpoint that lay
     /// beyond the new end would say of the records written there next that they are synced, or compacted.
-    fn truncate_writer(
+    pub(super) fn truncate_writer(
         &self,
         writer: &mut Writer,
         truncate: impl FnOnce(&mut ottla_log::Log, ottla_host::WallClock) -> io::Result<()>,
@@ -161,6 +161,10 @@ impl Partition {
         let truncated = truncate(&mut writer.log, self.clock.wall()).and_then(|()| {
             self.publish_progress(&writer.log);
             dir.lower_checkpoint(RECOVERY_POINT, self.view.name(), self.recovery_point())?;
+            if self.view.is_tiered() {
+                // A start that is too high would make the remote records before it expire.
+                dir.lower_checkpoint(LOG_START, self.view.name(), self.view.start())?;
+            }
             dir.lower_checkpoint(CLEANER, self.view.name(), self.cleaned().unwrap_or(Offset(0)))
         });
         if let Err(error) = truncated {
@@ -174,7 +178,7 @@ impl Partition {
         Ok(())
     }
 
-    fn check_follows(&self, writer: &Writer, epoch: LeaderEpoch) -> Result<(), CopyError> {
+    pub(super) fn check_follows(&self, writer: &Writer, epoch: LeaderEpoch) -> Result<(), CopyError> {
         self.is_readable()?;
         match writer.replica.role() {
             Role::Follower { epoch: own, .. } if *own == epoch => Ok(()),

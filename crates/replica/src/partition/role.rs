@@ -27,6 +27,8 @@ pub(super) struct Published {
     lacks_replicas: AtomicBool,
     deleted: AtomicBool,
     moved_away: AtomicBool,
+    /// It leads with an empty log, and remote storage may have records of the partition.
+    awaits_tier: AtomicBool,
 }
 
 impl Published {
@@ -41,6 +43,7 @@ impl Published {
             lacks_replicas: AtomicBool::new(false),
             deleted: AtomicBool::new(false),
             moved_away: AtomicBool::new(false),
+            awaits_tier: AtomicBool::new(false),
         }
     }
 
@@ -85,6 +88,14 @@ impl Published {
         self.moved_away.load(Ordering::SeqCst)
     }
 
+    pub(super) fn awaits_tier(&self) -> bool {
+        self.awaits_tier.load(Ordering::SeqCst)
+    }
+
+    pub(super) fn set_awaits_tier(&self, awaits: bool) {
+        self.awaits_tier.store(awaits, Ordering::SeqCst);
+    }
+
     pub(super) fn move_away(&self) {
         self.moved_away.store(true, Ordering::SeqCst);
     }
@@ -109,14 +120,18 @@ impl Partition {
         let event = Event::Assigned { assignment: assignment.clone(), ends: Ends { log, counted } };
         let moment = self.moment();
         writer.replica.step(&moment, event, &mut writer.effects);
+        self.await_tier_if_empty(writer);
         self.publish_role(writer);
         self.publish_followers(writer, &moment);
         self.do_effects(writer);
+        if self.view.is_tiered() {
+            self.context.tier_due.notify_one();
+        }
     }
 
     /// The role is published before the watermark moves in it: whoever waits for an offset of a former epoch must not take
     /// the new watermark for an answer.
-    fn publish_role(&self, writer: &Writer) {
+    pub(super) fn publish_role(&self, writer: &Writer) {
         let (epoch, since) = match writer.replica.role() {
             Role::Leader(leader) => {
                 self.reports.lead(Some(leader.epoch()), leader.followers());

@@ -248,6 +248,12 @@ impl Leader {
         self.end = end;
     }
 
+    /// Lets the epoch begin at `end`, because the records before it were found in remote storage.
+    pub(super) fn resume_at(&mut self, end: Offset) {
+        self.epoch_start = end;
+        self.end = end;
+    }
+
     /// The same epoch with another set of replicas, ISR or settings. `is_newer`: the partition's epoch has risen, so that no
     /// proposal for the former one can be applied any more.
     pub(super) fn adopt(&mut self, assignment: &Assignment, is_newer: bool) {
