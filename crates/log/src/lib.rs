@@ -19,4 +19,4 @@ pub use dir::{Flush, LogDir, PendingDeletion, SyncFailed};
 pub use log::{Append, Appended, BehindError, Log, TierEnd};
 pub use producers::{FirstBatch, Guard, Origin, Refusal};
 pub use segment::aborted::AbortedTransaction;
-pub use view::{ClosedSegment, LocalAborted, ReadError, Rest, Slice, TimestampOffset, View};
+pub use view::{ClosedSegment, LocalAborted, ReadError, Rest, SegmentSize, Slice, TimestampOffset, View};

@@ -11,7 +11,7 @@ mod timestamps;
 
 pub use aborted::LocalAborted;
 pub(crate) use closed::marker_at;
-pub use closed::{ClosedSegment, SegmentFacts};
+pub use closed::{ClosedSegment, SegmentFacts, SegmentSize};
 
 use crate::dir::LogDir;
 use crate::dir::names::PartitionName;

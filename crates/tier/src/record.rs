@@ -244,3 +244,6 @@ fn deletion_record(of: &TierPartition, deletion: Deletion) -> DeletionRecord<'_>
         remote_partition_delete_state: deletion.state as i8,
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -32,6 +32,17 @@ pub struct SegmentFacts {
     pub largest_timestamp: i64,
 }
 
+/// The offsets and bytes of a segment.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct SegmentSize {
+    /// First offset.
+    pub base: Offset,
+    /// Offset after the last: the base of the next segment, or the end of the log.
+    pub end: Offset,
+    /// Bytes.
+    pub size: u64,
+}
+
 /// A closed segment with all that remote storage keeps of it. It stays readable after its files are deleted or moved.
 #[derive(Clone, Debug)]
 pub struct ClosedSegment {
@@ -87,6 +98,17 @@ impl View {
             });
         }
         Ok(facts)
+    }
+
+    /// Returns the segment that holds `offset` and all later ones. The last one is active. No file is read.
+    pub fn sizes_from(&self, offset: Offset) -> impl ExactSizeIterator<Item = SegmentSize> + use<> {
+        let segments = self.segments();
+        let first = segments.partition_point(|segment| segment.base() <= offset.0).saturating_sub(1);
+        (first..segments.len()).map(move |at| SegmentSize {
+            base: Offset(segments[at].base()),
+            end: Offset(segments.get(at + 1).map_or_else(|| segments[at].end(), |next| next.base())),
+            size: segments[at].size(),
+        })
     }
 
     fn largest_timestamp(&self, segment: &Segment) -> io::Result<i64> {
