@@ -1,0 +1,104 @@
+//! The clients of one bucket, and the attempts of a request.
+
+use super::config::{ConfigError, S3Config};
+use super::connector::{Connector, origin};
+use super::credentials;
+use super::failure::Failure;
+use super::pace::Pace;
+use crate::store::StoreError;
+use object_store::RetryConfig;
+use object_store::aws::{AmazonS3, AmazonS3Builder, Checksum};
+use ottla_host::{Backoff, BoxFuture, Host};
+use ottla_net::tls::{Renewed, TlsSettings};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+/// Attempts of one request. Callers repeat whole operations.
+const ATTEMPTS_MAX: u32 = 5;
+const BACKOFF: Backoff = Backoff { first: Duration::from_millis(50), longest: Duration::from_secs(2) };
+
+/// One attempt of a request.
+pub(super) type Attempt<'a, T> = BoxFuture<'a, object_store::Result<T>>;
+
+pub(super) struct Client {
+    pub(super) host: Host,
+    pub(super) config: S3Config,
+    pub(super) origin: String,
+    /// Protects uploads with CRC-64/NVME.
+    with_crc: AmazonS3,
+    /// Protects them with the SHA-256 in the signature, which every server knows and which costs three times the CPU.
+    with_signature: AmazonS3,
+    knows_crc: AtomicBool,
+    pace: Pace,
+}
+
+impl Client {
+    pub(super) fn new(host: &Host, config: S3Config) -> Result<Client, ConfigError> {
+        let url = config.bucket_url()?;
+        let tls = TlsSettings::read(&|_| None).map_err(|error| ConfigError(error.to_string()))?;
+        let builder = AmazonS3Builder::new()
+            .with_bucket_name(&config.bucket)
+            .with_region(&config.region)
+            // With this flag the endpoint is taken as the URL of the bucket, in either style.
+            .with_virtual_hosted_style_request(true)
+            .with_endpoint(url.to_string().trim_end_matches('/'))
+            .with_disable_bulk_delete(true)
+            .with_retry(RetryConfig { max_retries: 0, ..RetryConfig::default() })
+            .with_http_connector(Connector::new(host, Renewed::client(tls), config.stall_timeout));
+        let build = |builder: AmazonS3Builder| builder.build().map_err(|error| ConfigError(error.to_string()));
+        let with_signature = build(credentials::apply(host, &config, builder.clone())?)?;
+        let builder = builder.with_credentials(with_signature.credentials().clone());
+        let with_crc = build(builder.with_checksum_algorithm(Checksum::CRC64NVME).with_unsigned_payload(true))?;
+        let knows_crc = AtomicBool::new(true);
+        Ok(Client { host: host.clone(), config, origin: origin(&url), with_crc, with_signature, knows_crc, pace: Pace::default() })
+    }
+
+    /// Returns the client for requests without a body.
+    pub(super) fn bucket(&self) -> &AmazonS3 {
+        &self.with_signature
+    }
+
+    /// Returns the client for an upload.
+    pub(super) fn uploader(&self) -> &AmazonS3 {
+        if self.knows_crc.load(Ordering::Relaxed) { &self.with_crc } else { &self.with_signature }
+    }
+
+    /// Sends a request until it succeeds, fails for good, or has used its attempts.
+    pub(super) async fn send<'a, T>(&self, attempt: impl Fn() -> Attempt<'a, T>) -> Result<T, Failure> {
+        let attempts = async {
+            let mut failures = 0;
+            loop {
+                match self.send_once(&attempt).await {
+                    Err(failure) if failure.is_transient() && failures + 1 < ATTEMPTS_MAX => failures += 1,
+                    result => return result,
+                }
+                self.host.sleep(BACKOFF.jittered(failures, &*self.host.chance)).await;
+            }
+        };
+        self.limited(self.config.call_timeout, Box::pin(attempts)).await
+    }
+
+    async fn send_once<'a, T>(&self, attempt: &impl Fn() -> Attempt<'a, T>) -> Result<T, Failure> {
+        let turn = self.pace.turn(&self.host).await;
+        let explained = async { attempt().await.map_err(|error| Failure::of(&error, &self.config, &self.origin)) };
+        let result = self.limited(self.config.attempt_timeout, Box::pin(explained)).await;
+        match &result {
+            Err(Failure::Other(StoreError::Busy)) => turn.was_busy(self.host.clock.monotonic()),
+            Err(Failure::Checksum(answer)) if self.knows_crc.swap(false, Ordering::Relaxed) => {
+                tracing::warn!("the store refuses CRC-64/NVME checksums, so uploads use SHA-256 signatures and more CPU: {answer}");
+            }
+            Ok(_) | Err(_) => {}
+        }
+        result
+    }
+
+    async fn limited<T>(
+        &self,
+        timeout: Option<Duration>,
+        work: impl Future<Output = Result<T, Failure>>,
+    ) -> Result<T, Failure> {
+        let Some(timeout) = timeout else { return work.await };
+        let late = || StoreError::Failed(format!("{}: no response within {} ms", self.origin, timeout.as_millis()));
+        self.host.within(timeout, work).await.unwrap_or_else(|| Err(late().into()))
+    }
+}

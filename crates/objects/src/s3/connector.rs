@@ -1,0 +1,240 @@
+//! HTTP for `object_store` over the sockets of `host`: connections are reused, and bodies are streamed.
+//!
+//! Redirections are not followed and no proxy is used, so only the configured addresses are contacted.
+
+use super::failure::{Answer, Broken};
+use async_trait::async_trait;
+use bytes::BytesMut;
+use http_body_util::{BodyExt, Limited};
+use hyper::Uri;
+use hyper::client::conn::http1::{self, SendRequest};
+use hyper::header::{CONTENT_LENGTH, HOST, RANGE};
+use object_store::ClientOptions;
+use object_store::client::{
+    HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpRequestBody, HttpResponse, HttpResponseBody,
+    HttpService,
+};
+use ottla_host::net::Stream;
+use ottla_host::{File, Host, Monotonic};
+use ottla_net::http::HttpStream;
+use ottla_net::tls::{ClientTls, Renewed};
+use parking_lot::Mutex;
+use std::fmt;
+use std::io::{self, IoSlice};
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+/// Most connections that are kept for further requests.
+const KEPT_MAX: usize = 32;
+/// An older idle connection is not used again, because servers close them after about 20 s.
+const IDLE_MAX: Duration = Duration::from_secs(15);
+/// Longest time for a connection and its TLS handshake.
+const CONNECT_MAX: Duration = Duration::from_secs(10);
+/// Bytes that are read from a socket at once.
+const READ_BYTES: usize = 128 << 10;
+/// Largest body of an error.
+const ERROR_BYTES_MAX: usize = 64 << 10;
+/// Largest body of a response that is no range of an object, such as a listing.
+const DOCUMENT_BYTES_MAX: usize = 8 << 20;
+
+/// Sends the requests of `object_store`. A status other than 2xx is returned as an [`Answer`] inside the error.
+#[derive(Clone)]
+pub(super) struct Connector(Arc<Pool>);
+
+struct Pool {
+    host: Host,
+    tls: Renewed<ClientTls>,
+    stall_timeout: Duration,
+    /// Lock order: a leaf.
+    kept: Mutex<Vec<Connection>>,
+}
+
+struct Connection {
+    origin: String,
+    sender: SendRequest<HttpRequestBody>,
+    progress: Arc<Progress>,
+}
+
+/// When a byte last passed a connection.
+#[derive(Default)]
+struct Progress {
+    at: AtomicU64,
+    has_stalled: AtomicBool,
+}
+
+/// A stream that records its progress.
+struct Watched {
+    stream: Box<dyn Stream>,
+    host: Host,
+    progress: Arc<Progress>,
+}
+
+impl Connector {
+    pub(super) fn new(host: &Host, tls: Renewed<ClientTls>, stall_timeout: Duration) -> Connector {
+        Connector(Arc::new(Pool { host: host.clone(), tls, stall_timeout, kept: Mutex::default() }))
+    }
+}
+
+impl HttpConnector for Connector {
+    fn connect(&self, _: &ClientOptions) -> object_store::Result<HttpClient> {
+        Ok(HttpClient::new(self.clone()))
+    }
+}
+
+#[async_trait]
+impl HttpService for Connector {
+    async fn call(&self, mut request: HttpRequest) -> Result<HttpResponse, HttpError> {
+        let uri = request.uri().clone();
+        let origin = origin(&uri);
+        let bytes_max = if request.headers().contains_key(RANGE) { usize::MAX } else { DOCUMENT_BYTES_MAX };
+        to_origin_form(&mut request).map_err(|error| broken(&origin, &error))?;
+        let mut connection = match self.0.take_idle(&origin) {
+            Some(connection) => connection,
+            None => self.0.open(&uri).await.map_err(|error| broken(&origin, &error))?,
+        };
+        let progress = connection.progress.clone();
+        let response = connection.sender.send_request(request).await;
+        let (head, body) = response.map_err(|error| progress.explain(&origin, &error))?.into_parts();
+        self.0.keep(connection);
+        if !head.status.is_success() {
+            let text = Limited::new(body, ERROR_BYTES_MAX).collect().await.map(|body| body.to_bytes());
+            return Err(HttpError::new(HttpErrorKind::Unknown, Answer::read(origin, &head, &text.unwrap_or_default())));
+        }
+        let body = Limited::new(body, bytes_max).map_err(move |error| progress.explain(&origin, &*error));
+        Ok(HttpResponse::from_parts(head, HttpResponseBody::new(body)))
+    }
+}
+
+impl fmt::Debug for Connector {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Connector")
+    }
+}
+
+impl Pool {
+    fn take_idle(&self, origin: &str) -> Option<Connection> {
+        let now = self.host.clock.monotonic();
+        let mut kept = self.kept.lock();
+        kept.retain(|one| !one.sender.is_closed() && now.since(one.progress.last()) < IDLE_MAX);
+        let found = kept.iter().rposition(|one| one.origin == origin && one.sender.is_ready())?;
+        let connection = kept.remove(found);
+        connection.progress.note(&self.host);
+        Some(connection)
+    }
+
+    /// Keeps a connection whose response may still be arriving. It becomes ready when that body was read.
+    fn keep(&self, connection: Connection) {
+        let mut kept = self.kept.lock();
+        if kept.len() < KEPT_MAX {
+            kept.push(connection);
+        }
+    }
+
+    async fn open(&self, uri: &Uri) -> io::Result<Connection> {
+        let stream = self.host.within(CONNECT_MAX, Box::pin(self.connect(uri))).await.ok_or(io::ErrorKind::TimedOut)??;
+        let progress = Arc::new(Progress::default());
+        progress.note(&self.host);
+        let watched = Watched { stream, host: self.host.clone(), progress: progress.clone() };
+        let mut builder = http1::Builder::new();
+        // Without vectored writes, hyper would copy each part of an upload into its own buffer.
+        let handshake = builder.writev(true).handshake(HttpStream::new(Box::new(watched)));
+        let (sender, connection) = handshake.await.map_err(io::Error::other)?;
+        let stalled = progress.clone().stalled(self.host.clone(), self.stall_timeout);
+        // The task ends with the connection. Its errors reach the request or the body that they concern.
+        let drive = async move {
+            tokio::select! {
+                _ = connection => {}
+                () = stalled => {}
+            }
+        };
+        self.host.tasks.spawn("object store connection", Box::pin(drive));
+        Ok(Connection { origin: origin(uri), sender, progress })
+    }
+
+    async fn connect(&self, uri: &Uri) -> io::Result<Box<dyn Stream>> {
+        let name = uri.host().unwrap_or_default().trim_matches(['[', ']']);
+        let is_plain = uri.scheme_str() == Some("http");
+        let stream = self.host.net.connect(name, uri.port_u16().unwrap_or(if is_plain { 80 } else { 443 })).await?;
+        if is_plain {
+            return Ok(stream);
+        }
+        let tls = self.tls.get(&self.host).map_err(io::Error::other)?;
+        Ok(Box::new(tls.connect(stream, name).await?))
+    }
+}
+
+impl Progress {
+    fn note(&self, host: &Host) {
+        self.at.store(host.clock.monotonic().0, Ordering::Relaxed);
+    }
+
+    fn last(&self) -> Monotonic {
+        Monotonic(self.at.load(Ordering::Relaxed))
+    }
+
+    /// Ends when no byte has passed for `timeout`.
+    async fn stalled(self: Arc<Self>, host: Host, timeout: Duration) {
+        while host.clock.monotonic() < self.last() + timeout {
+            host.tasks.sleep_until(self.last() + timeout).await;
+        }
+        self.has_stalled.store(true, Ordering::Release);
+    }
+
+    fn explain(&self, origin: &str, error: &(dyn std::error::Error + 'static)) -> HttpError {
+        match self.has_stalled.load(Ordering::Acquire) {
+            true => broken(origin, &"the request made no progress"),
+            false => broken(origin, &error.source().unwrap_or(error)),
+        }
+    }
+}
+
+impl Stream for Watched {
+    fn local_addr(&self) -> io::Result<SocketAddr> {
+        self.stream.local_addr()
+    }
+
+    fn peer_addr(&self) -> io::Result<SocketAddr> {
+        self.stream.peer_addr()
+    }
+
+    fn poll_read(&mut self, cx: &mut Context<'_>, buffer: &mut BytesMut) -> Poll<io::Result<usize>> {
+        buffer.reserve(READ_BYTES);
+        self.stream.poll_read(cx, buffer).map(|read| read.inspect(|_| self.progress.note(&self.host)))
+    }
+
+    fn poll_write(&mut self, cx: &mut Context<'_>, parts: &[IoSlice<'_>]) -> Poll<io::Result<usize>> {
+        self.stream.poll_write(cx, parts).map(|written| written.inspect(|_| self.progress.note(&self.host)))
+    }
+
+    fn poll_send_file(&mut self, cx: &mut Context<'_>, file: &dyn File, at: u64, len: usize) -> Poll<io::Result<usize>> {
+        self.stream.poll_send_file(cx, file, at, len)
+    }
+
+    fn poll_close(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        self.stream.poll_close(cx)
+    }
+}
+
+/// Returns scheme, host and port of a URL.
+pub(super) fn origin(uri: &Uri) -> String {
+    format!("{}://{}", uri.scheme_str().unwrap_or_default(), uri.authority().map_or("", |authority| authority.as_str()))
+}
+
+/// Moves the authority of a request into its `Host` header, unless the signature has set that.
+fn to_origin_form(request: &mut HttpRequest) -> Result<(), hyper::http::Error> {
+    let authority = request.uri().authority().map_or("", |authority| authority.as_str()).try_into()?;
+    request.headers_mut().entry(HOST).or_insert(authority);
+    if matches!(request.method().as_str(), "PUT" | "POST") {
+        let length = request.body().content_length().into();
+        request.headers_mut().entry(CONTENT_LENGTH).or_insert(length);
+    }
+    *request.uri_mut() = request.uri().path_and_query().map_or("/", |target| target.as_str()).parse()?;
+    Ok(())
+}
+
+fn broken(origin: &str, why: &dyn fmt::Display) -> HttpError {
+    HttpError::new(HttpErrorKind::Unknown, Broken { origin: origin.to_owned(), why: why.to_string() })
+}
