@@ -244,8 +244,10 @@ impl Root {
         }
         let mut entries = self.disk.list(&self.path.join(folder))?;
         entries.retain(|entry| !folder.is_empty() || ![PARTIAL, LOCK].contains(&entry.name.as_str()));
-        let mut names: Vec<String> =
-            entries.iter().map(|entry| format!("{folder}{}{}", entry.name, if entry.is_dir { "/" } else { "" })).collect();
+        let mut names: Vec<String> = entries
+            .iter()
+            .map(|entry| format!("{folder}{}{}", entry.name, if entry.is_dir { "/" } else { "" }))
+            .collect();
         names.sort();
         for name in names {
             let is_folder = name.ends_with('/');

@@ -114,7 +114,8 @@ impl Store for MemoryStore {
         after: Option<&'a Key>,
     ) -> BoxFuture<'a, Result<Vec<Listed>, StoreError>> {
         let objects = self.objects.lock();
-        let fitting = objects.iter().filter(|(key, _)| Some(*key) > after && folder.is_none_or(|folder| key.is_in(folder)));
+        let fitting =
+            objects.iter().filter(|(key, _)| Some(*key) > after && folder.is_none_or(|folder| key.is_in(folder)));
         let listed = fitting.map(|(key, bytes)| Listed { key: key.clone(), size: bytes.len() as u64 });
         Box::pin(ready(Ok(listed.take(LISTED_MAX).collect())))
     }
@@ -169,7 +170,11 @@ impl FaultyStore {
     }
 
     fn respond<T>(&self, rates: &Rates, result: Result<T, StoreError>) -> Result<T, StoreError> {
-        if self.hits(rates.lost_response) { Err(StoreError::Failed("the response was lost".to_owned())) } else { result }
+        if self.hits(rates.lost_response) {
+            Err(StoreError::Failed("the response was lost".to_owned()))
+        } else {
+            result
+        }
     }
 
     async fn change(&self, change: Change) -> Result<(), StoreError> {

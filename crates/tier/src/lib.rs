@@ -1,6 +1,8 @@
 //! Tiered storage: the segments of a partition that are in an object store.
 
+pub mod layout;
 pub mod record;
+pub mod storage;
 
 mod lineage;
 mod remote_log;

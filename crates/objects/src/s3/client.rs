@@ -50,7 +50,15 @@ impl Client {
         let builder = builder.with_credentials(with_signature.credentials().clone());
         let with_crc = build(builder.with_checksum_algorithm(Checksum::CRC64NVME).with_unsigned_payload(true))?;
         let knows_crc = AtomicBool::new(true);
-        Ok(Client { host: host.clone(), config, origin: origin(&url), with_crc, with_signature, knows_crc, pace: Pace::default() })
+        Ok(Client {
+            host: host.clone(),
+            config,
+            origin: origin(&url),
+            with_crc,
+            with_signature,
+            knows_crc,
+            pace: Pace::default(),
+        })
     }
 
     /// Returns the client for requests without a body.
@@ -85,7 +93,9 @@ impl Client {
         match &result {
             Err(Failure::Other(StoreError::Busy)) => turn.was_busy(self.host.clock.monotonic()),
             Err(Failure::Checksum(answer)) if self.knows_crc.swap(false, Ordering::Relaxed) => {
-                tracing::warn!("the store refuses CRC-64/NVME checksums, so uploads use SHA-256 signatures and more CPU: {answer}");
+                tracing::warn!(
+                    "the store refuses CRC-64/NVME checksums, so uploads use SHA-256 signatures and more CPU: {answer}"
+                );
             }
             Ok(_) | Err(_) => {}
         }

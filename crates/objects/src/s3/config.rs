@@ -57,14 +57,18 @@ impl S3Config {
     pub(super) fn bucket_url(&self) -> Result<Uri, ConfigError> {
         let S3Config { bucket, region, names, .. } = self;
         for (name, value) in [(names.bucket, bucket), (names.region, region)] {
-            if value.is_empty() || !value.chars().all(|letter| letter.is_ascii_alphanumeric() || "-._".contains(letter)) {
+            if value.is_empty() || !value.chars().all(|letter| letter.is_ascii_alphanumeric() || "-._".contains(letter))
+            {
                 return Err(ConfigError(format!("{name} is {value:?}; use only letters, digits, '-', '.' and '_'")));
             }
         }
         let domain = if region.starts_with("cn-") { "amazonaws.com.cn" } else { "amazonaws.com" };
         let endpoint = self.endpoint.clone().unwrap_or_else(|| format!("https://s3.{region}.{domain}"));
         let unusable = || {
-            ConfigError(format!("{} must be a URL such as https://s3.example.com, without user or query", names.endpoint))
+            ConfigError(format!(
+                "{} must be a URL such as https://s3.example.com, without user or query",
+                names.endpoint
+            ))
         };
         let uri: Uri = endpoint.parse().map_err(|_| unusable())?;
         let scheme = uri.scheme_str().filter(|scheme| ["http", "https"].contains(scheme)).ok_or_else(unusable)?;

@@ -134,7 +134,8 @@ impl Pool {
     }
 
     async fn open(&self, uri: &Uri) -> io::Result<Connection> {
-        let stream = self.host.within(CONNECT_MAX, Box::pin(self.connect(uri))).await.ok_or(io::ErrorKind::TimedOut)??;
+        let stream =
+            self.host.within(CONNECT_MAX, Box::pin(self.connect(uri))).await.ok_or(io::ErrorKind::TimedOut)??;
         let progress = Arc::new(Progress::default());
         progress.note(&self.host);
         let watched = Watched { stream, host: self.host.clone(), progress: progress.clone() };
@@ -209,7 +210,13 @@ impl Stream for Watched {
         self.stream.poll_write(cx, parts).map(|written| written.inspect(|_| self.progress.note(&self.host)))
     }
 
-    fn poll_send_file(&mut self, cx: &mut Context<'_>, file: &dyn File, at: u64, len: usize) -> Poll<io::Result<usize>> {
+    fn poll_send_file(
+        &mut self,
+        cx: &mut Context<'_>,
+        file: &dyn File,
+        at: u64,
+        len: usize,
+    ) -> Poll<io::Result<usize>> {
         self.stream.poll_send_file(cx, file, at, len)
     }
 

@@ -90,7 +90,9 @@ pub(super) fn apply(host: &Host, config: &S3Config, builder: AmazonS3Builder) ->
     // `object_store` panics if it cannot put a key into a header.
     let in_header = |key: &AmazonS3ConfigKey| matches!(key, AmazonS3ConfigKey::AccessKeyId | AmazonS3ConfigKey::Token);
     if selection.iter().any(|(key, value)| in_header(key) && !fits_header(value)) {
-        return Err(ConfigError("the access key or the session token has a character that is not printable ASCII".into()));
+        return Err(ConfigError(
+            "the access key or the session token has a character that is not printable ASCII".into(),
+        ));
     }
     Ok(selection.into_iter().fold(builder, |builder, (key, value)| builder.with_config(key, value)))
 }
@@ -102,35 +104,48 @@ fn fits_header(text: &str) -> bool {
 /// Returns None if the environment does not select the provider.
 fn select(host: &Host, provider: Provider, environment: &BTreeMap<String, String>) -> Option<Selection> {
     use AmazonS3ConfigKey as Name;
-    let get = |variable: &str| environment.get(variable).map(|text| text.trim().to_owned()).filter(|text| !text.is_empty());
+    let get =
+        |variable: &str| environment.get(variable).map(|text| text.trim().to_owned()).filter(|text| !text.is_empty());
     let pair = |name: Name, variable: &str| Some((name, get(variable)?));
     match provider {
         Provider::Environment => {
-            let keys =
-                Keys { id: get("AWS_ACCESS_KEY_ID")?, secret: get("AWS_SECRET_ACCESS_KEY")?, token: get("AWS_SESSION_TOKEN") };
+            let keys = Keys {
+                id: get("AWS_ACCESS_KEY_ID")?,
+                secret: get("AWS_SECRET_ACCESS_KEY")?,
+                token: get("AWS_SESSION_TOKEN"),
+            };
             Some(keys.selection())
         }
         Provider::WebIdentity => {
-            let mut selection =
-                vec![pair(Name::WebIdentityTokenFile, "AWS_WEB_IDENTITY_TOKEN_FILE")?, pair(Name::RoleArn, "AWS_ROLE_ARN")?];
+            let mut selection = vec![
+                pair(Name::WebIdentityTokenFile, "AWS_WEB_IDENTITY_TOKEN_FILE")?,
+                pair(Name::RoleArn, "AWS_ROLE_ARN")?,
+            ];
             selection.extend(pair(Name::RoleSessionName, "AWS_ROLE_SESSION_NAME"));
             selection.extend(pair(Name::StsEndpoint, "AWS_ENDPOINT_URL_STS"));
             Some(selection)
         }
         Provider::Profile => {
-            let path = get("AWS_SHARED_CREDENTIALS_FILE").or_else(|| Some(format!("{}/.aws/credentials", get("HOME")?)))?;
+            let path =
+                get("AWS_SHARED_CREDENTIALS_FILE").or_else(|| Some(format!("{}/.aws/credentials", get("HOME")?)))?;
             let text = host.disk.read(Path::new(&path), FILE_BYTES_MAX).ok()??;
             let profile = get("AWS_PROFILE").unwrap_or_else(|| "default".to_owned());
             Keys::of_profile(&String::from_utf8_lossy(&text), &profile).map(Keys::selection)
         }
-        Provider::Container => match pair(Name::ContainerCredentialsRelativeUri, "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI") {
-            Some(relative) => Some(vec![relative]),
-            None => Some(vec![
-                pair(Name::ContainerCredentialsFullUri, "AWS_CONTAINER_CREDENTIALS_FULL_URI")?,
-                pair(Name::ContainerAuthorizationTokenFile, "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE")?,
-            ]),
-        },
-        Provider::Instance if get("AWS_EC2_METADATA_DISABLED").is_some_and(|text| text.eq_ignore_ascii_case("true")) => None,
+        Provider::Container => {
+            match pair(Name::ContainerCredentialsRelativeUri, "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI") {
+                Some(relative) => Some(vec![relative]),
+                None => Some(vec![
+                    pair(Name::ContainerCredentialsFullUri, "AWS_CONTAINER_CREDENTIALS_FULL_URI")?,
+                    pair(Name::ContainerAuthorizationTokenFile, "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE")?,
+                ]),
+            }
+        }
+        Provider::Instance
+            if get("AWS_EC2_METADATA_DISABLED").is_some_and(|text| text.eq_ignore_ascii_case("true")) =>
+        {
+            None
+        }
         Provider::Instance => {
             let endpoint = get("AWS_EC2_METADATA_SERVICE_ENDPOINT");
             Some(endpoint.iter().map(|url| (Name::MetadataEndpoint, url.trim_end_matches('/').to_owned())).collect())
@@ -140,7 +155,8 @@ fn select(host: &Host, provider: Provider, environment: &BTreeMap<String, String
 
 impl Keys {
     fn selection(self) -> Selection {
-        let mut selection = vec![(AmazonS3ConfigKey::AccessKeyId, self.id), (AmazonS3ConfigKey::SecretAccessKey, self.secret)];
+        let mut selection =
+            vec![(AmazonS3ConfigKey::AccessKeyId, self.id), (AmazonS3ConfigKey::SecretAccessKey, self.secret)];
         selection.extend(self.token.map(|token| (AmazonS3ConfigKey::Token, token)));
         selection
     }
@@ -151,7 +167,11 @@ impl Keys {
         let pairs = section.take_while(|line| !line.starts_with('[')).filter_map(|line| line.split_once('='));
         let values: BTreeMap<&str, &str> = pairs.map(|(name, value)| (name.trim(), value.trim())).collect();
         let get = |name: &str| values.get(name).map(|value| (*value).to_owned());
-        Some(Keys { id: get("aws_access_key_id")?, secret: get("aws_secret_access_key")?, token: get("aws_session_token") })
+        Some(Keys {
+            id: get("aws_access_key_id")?,
+            secret: get("aws_secret_access_key")?,
+            token: get("aws_session_token"),
+        })
     }
 }
 
@@ -184,7 +204,8 @@ impl KeyFile {
             found.map(|(_, value)| value.trim().to_owned()).filter(|value| !value.is_empty() && fits_header(value))
         };
         let keys = get("aws.access.key.id").zip(get("aws.secret.access.key"));
-        let (key_id, secret_key) = keys.ok_or_else(|| unusable(&"it must set aws.access.key.id and aws.secret.access.key"))?;
+        let (key_id, secret_key) =
+            keys.ok_or_else(|| unusable(&"it must set aws.access.key.id and aws.secret.access.key"))?;
         Ok(Arc::new(AwsCredential { key_id, secret_key, token: get("aws.session.token") }))
     }
 }

@@ -128,12 +128,16 @@ impl Answer {
         let Answer { origin, code, region, .. } = self;
         let bucket = &config.bucket;
         Some(match (self.status, code.as_str()) {
-            (_, "NoSuchBucket") => format!("the bucket {bucket} does not exist at {origin}; create it, or correct {bucket_name}"),
+            (_, "NoSuchBucket") => {
+                format!("the bucket {bucket} does not exist at {origin}; create it, or correct {bucket_name}")
+            }
             (_, "InvalidAccessKeyId") => format!("{origin} does not know the access key; correct {access_key}"),
             (_, "SignatureDoesNotMatch") => format!("the secret key does not fit the access key; correct {secret_key}"),
             (_, "ExpiredToken" | "InvalidToken") => format!("{origin} refuses the session token ({code}); renew it"),
             (_, "RequestTimeTooSkewed") => format!("the clock of this machine differs from that of {origin}; set it"),
-            (_, "InvalidObjectState") => "the object is in an archive class; restore it, and change the bucket's lifecycle rules".to_owned(),
+            (_, "InvalidObjectState") => {
+                "the object is in an archive class; restore it, and change the bucket's lifecycle rules".to_owned()
+            }
             (301 | 307 | 400, _) if !region.is_empty() && *region != config.region => {
                 format!("the bucket {bucket} is in the region {region}; set {region_name}={region}")
             }

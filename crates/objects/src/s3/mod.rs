@@ -115,7 +115,8 @@ fn path(key: &Key) -> Path {
 async fn download(bucket: &AmazonS3, path: &Path, range: Range<u64>) -> object_store::Result<Bytes> {
     let response = bucket.get_opts(path, GetOptions { range: Some(range.into()), ..GetOptions::default() }).await?;
     let length = usize::try_from(response.range.end - response.range.start).unwrap_or(0);
-    let wrong_length = || object_store::Error::Generic { store: "S3", source: "the body differs from its range".into() };
+    let wrong_length =
+        || object_store::Error::Generic { store: "S3", source: "the body differs from its range".into() };
     let mut bytes = Vec::with_capacity(length);
     let mut body = response.into_stream();
     while let Some(piece) = body.try_next().await? {
