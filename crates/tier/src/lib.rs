@@ -1,8 +1,10 @@
 //! Tiered storage: the segments of a partition that are in an object store.
 
+pub mod layout;
 pub mod plan;
 pub mod record;
 pub mod shard;
+pub mod storage;
 
 mod lineage;
 mod remote_log;
