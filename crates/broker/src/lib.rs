@@ -25,6 +25,7 @@ mod shares;
 mod storage;
 mod tasks;
 mod threads;
+mod tier;
 mod timings;
 mod watched;
 

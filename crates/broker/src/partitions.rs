@@ -3,11 +3,12 @@
 
 use arc_swap::ArcSwap;
 use ottla_host::Host;
-use ottla_log::{LogConfig, Slice};
+use ottla_log::{LogConfig, Slice, Tiering};
 use ottla_messages::produce;
 use ottla_metadata::settings::{ReplicaSet, TimestampType as Stamping};
 use ottla_metadata::{BrokerConfig, TopicConfig};
 use ottla_replica::Partition;
+use ottla_tier::plan::TierRules;
 use ottla_wire::batch::{DoorRules, TimestampType};
 use ottla_wire::codec::{Codec, Compression};
 use ottla_wire::ids::PartitionIndex;
@@ -86,6 +87,11 @@ pub(crate) fn log_config(config: &TopicConfig, broker: &BrokerConfig) -> LogConf
         delete_delay_ms: config.file_delete_delay_ms,
         producer_expiration_ms: broker.tasks.producer_expiration_ms,
         journal: broker.durable_acks,
+        tiering: config.tiering.map(|tiering| Tiering {
+            copies: tiering.copies,
+            local_retention_ms: tiering.local_retention_ms,
+            local_retention_bytes: tiering.local_retention_bytes,
+        }),
         ..LogConfig::default()
     }
 }
@@ -102,6 +108,7 @@ pub(crate) struct TopicReplicas {
     /// `min.insync.replicas`.
     pub(crate) min_insync: usize,
     pub(crate) throttled: Throttled,
+    pub(crate) tier_rules: TierRules,
     pub(crate) meters: Arc<Meters>,
     /// Indexed by partition. A slot is empty while its local log is being opened, and is filled once.
     pub(crate) slots: Box<[OnceLock<PartitionSlot>]>,

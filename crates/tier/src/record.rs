@@ -77,6 +77,12 @@ pub enum DeletionState {
 }
 
 impl Record {
+    /// Returns whether a value begins like a record of a broker, even if this release cannot read it.
+    #[must_use]
+    pub fn is_framed(value: &[u8]) -> bool {
+        Cursor::new(value).uvarint() == Ok(FRAME_VERSION)
+    }
+
     /// Reads the value of a record.
     pub fn decode(value: &[u8]) -> Result<Record, DecodeError> {
         let mut cursor = Cursor::new(value);

@@ -4,6 +4,7 @@ mod accept;
 mod bounds;
 mod dirs;
 mod observed;
+mod tiered;
 
 use crate::api::own::Own;
 use crate::api::session::ListenerKind;
@@ -27,6 +28,7 @@ use arc_swap::ArcSwap;
 use dirs::Opened;
 use ottla_host::Host;
 use ottla_host::java::SystemProperties;
+use ottla_host::setting::Fault;
 use ottla_host::tasks::TaskHandle;
 use ottla_log::LogDir;
 use ottla_log::dir::DirError;
@@ -34,6 +36,7 @@ use ottla_log::dir::DirError;
 use ottla_metadata::Delta;
 use ottla_metadata::lifecycle::Phase;
 use ottla_metadata::{BrokerConfig, Image};
+use ottla_objects::Store;
 use ottla_raft::state::ids::ReplicaKey;
 use std::collections::BTreeMap;
 use std::io;
@@ -73,6 +76,9 @@ pub enum StartError {
     /// A setting of traces cannot be used.
     #[error("{0}")]
     Traces(String),
+    /// A setting of the object store cannot be used.
+    #[error("{0}")]
+    Tier(Fault),
     /// A host with a connection limit override cannot be resolved.
     #[error("max.connections.per.ip.overrides cannot be applied: {0}")]
     Overrides(io::Error),
@@ -117,7 +123,24 @@ impl Broker {
     ///
     /// Listeners of the controller serve from the moment the quorum runs: other nodes may need this one to find a leader.
     /// The other listeners refuse connections until the broker serves, so that clients turn to another broker at once.
-    pub async fn start(host: Host, mut config: BrokerConfig) -> Result<Broker, StartError> {
+    pub async fn start(host: Host, config: BrokerConfig) -> Result<Broker, StartError> {
+        Broker::start_over(host, config, None).await
+    }
+
+    /// Like [`Broker::start`], but tiered storage uses `store` in place of the configured one.
+    pub async fn start_with_store(
+        host: Host,
+        config: BrokerConfig,
+        store: Arc<dyn Store>,
+    ) -> Result<Broker, StartError> {
+        Broker::start_over(host, config, Some(store)).await
+    }
+
+    async fn start_over(
+        host: Host,
+        mut config: BrokerConfig,
+        store: Option<Arc<dyn Store>>,
+    ) -> Result<Broker, StartError> {
         add_system_properties(&mut config, &SystemProperties::of_environment()).map_err(SecurityError::Java)?;
         let config = Arc::new(config);
         let Opened { dirs, has_failed, metadata: metadata_dir } = dirs::open(&host, &config)?;
@@ -130,6 +153,7 @@ impl Broker {
         let bounds = bounds::at_start(&host, &config).await?;
         let storage = Arc::new(Storage::new(host.clone(), config.clone(), (dirs, has_failed))?);
         let cx = Arc::new(RequestContext::new(host.clone(), config.clone(), storage.clone()));
+        tiered::enable(&cx, store).map_err(StartError::Tier)?;
         let (seams, outgoing) = (host.clone(), cx.cluster.control.outgoing().clone());
         storage.follow_settings(Box::new(move |config| outgoing.change(&seams, config)));
         cx.cluster.controller.serve_here_with(Arc::new(Own::new(&cx, TABLE)));
@@ -150,7 +174,8 @@ impl Broker {
         let (following, hosting) = cluster::follow(&host, (&cx.cluster.control, config.node_id), followers, opened);
         let server = Arc::new(Server::new(host, cx, Limits::new(bounds)));
         bounds::follow(&server.host, &storage, &server.limits);
-        let tasks = if config.roles.broker { tasks::start(&server.host, &config, &storage) } else { Vec::new() };
+        let mut tasks = if config.roles.broker { tasks::start(&server.host, &config, &storage) } else { Vec::new() };
+        tasks.extend(tasks::tier::start(&server.cx.cluster, &storage));
         let metadata_dir = Some(metadata_dir).filter(|dir| cluster::find(&storage.dirs(), dir.path()).is_none());
         let opened = storage.clone();
         let shown = Arc::new(Shown::new(Box::new(move || opened.is_open())));

@@ -35,7 +35,7 @@ impl Cluster {
     ///
     /// # Errors
     /// No controller responded in time.
-    pub(super) async fn create_topics(&self, topics: &[NewTopic], timeout: Duration) -> Result<Vec<Created>, Refusal> {
+    pub(crate) async fn create_topics(&self, topics: &[NewTopic], timeout: Duration) -> Result<Vec<Created>, Refusal> {
         let deadline = self.host.clock.monotonic() + timeout;
         let request = request(topics, timeout);
         let reply = self.controller.call(&request, deadline).await.map_err(|error| unanswered(&error))?;

@@ -59,7 +59,7 @@ impl Membership {
     ///
     /// # Errors
     /// The broker has stopped applying metadata.
-    pub(super) async fn until_followed(&self, offset: Offset) -> Result<(), Refusal> {
+    pub(crate) async fn until_followed(&self, offset: Offset) -> Result<(), Refusal> {
         if self.followed.until(|reached| reached >= offset).await == ENDED {
             let text = "committed, but this broker cannot follow the metadata any more";
             return Err(Refusal::new(ErrorCode::UNKNOWN_SERVER_ERROR, text));
@@ -104,7 +104,7 @@ impl Membership {
     }
 
     /// Returns whether this broker has stopped applying metadata.
-    pub(super) fn has_ended(&self) -> bool {
+    pub(crate) fn has_ended(&self) -> bool {
         self.followed.get() == ENDED
     }
 

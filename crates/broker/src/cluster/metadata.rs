@@ -108,6 +108,8 @@ impl Follower {
 
     async fn begin_hosting(&mut self) -> Result<(), MetadataError> {
         refuse_unknown(&self.image)?;
+        let unserved = concerns::unserved_tiering(&self.image, self.followers.storage.settings().tiering.as_ref());
+        unserved.map_or(Ok(()), |reason| Err(MetadataError::Unusable(reason)))?;
         let file = self.control.rules().layers(&self.image).file;
         let overridden = file.and_then(|file| concerns::overridden_minimum(&self.image, file));
         for warning in concerns::look(&self.image).warnings.into_iter().chain(overridden) {

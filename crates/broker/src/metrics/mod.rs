@@ -9,6 +9,7 @@ pub(crate) mod rates;
 mod requests;
 mod share_states;
 pub(crate) mod shares;
+mod tier;
 mod times;
 mod topics;
 
@@ -177,6 +178,7 @@ pub(crate) fn collect(cx: &RequestContext, state: State, scrape: &mut Scrape<'_>
     requests::collect(cx, scrape);
     topics::collect(cx, scrape);
     share_states::collect(cx, scrape);
+    tier::collect(cx, scrape);
     let settings = cx.partitions.storage.settings();
     scrape.put(
         &CORDONED,

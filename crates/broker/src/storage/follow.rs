@@ -8,11 +8,12 @@ use super::phase::Abandoned;
 use crate::partitions::{PartitionSlot, Rules, Throttled, TopicReplicas, log_config};
 use ottla_log::LogConfig;
 use ottla_metadata::image::{NO_LEADER, Partition as Fact};
-use ottla_metadata::internal::is_internal_topic;
+use ottla_metadata::internal::{is_internal_topic, may_tier};
 use ottla_metadata::settings::Layers;
 use ottla_metadata::{ConfigResource, Delta, Image, Topic, TopicConfig};
 use ottla_replica::Partition;
 use ottla_replica::state::Assignment;
+use ottla_tier::plan::TierRules;
 use ottla_wire::Uuid;
 use ottla_wire::ids::{BrokerId, PartitionIndex};
 use std::collections::{BTreeMap, BTreeSet};
@@ -184,13 +185,15 @@ impl Storage {
         let broker = image.configs(&ConfigResource::broker(self.config.node_id));
         let cluster = image.configs(&ConfigResource::all_brokers());
         let own = image.topic_configs(&topic.name);
-        TopicConfig::effective(&Layers {
+        let mut config = TopicConfig::effective(&Layers {
             topic: own.map(|configs| &**configs),
             broker: broker.map(|configs| &**configs),
             cluster: cluster.map(|configs| &**configs),
             file: Some(&self.config.given),
             provided: None,
-        })
+        });
+        config.tiering.take_if(|_| self.config.tiering.is_none() || !may_tier(&topic.name));
+        config
     }
 
     fn log_config_of(&self, settings: &TopicConfig) -> Arc<LogConfig> {
@@ -277,6 +280,7 @@ fn hosted(
             as_leader: settings.leader_throttled.clone(),
             as_follower: settings.follower_throttled.clone(),
         },
+        tier_rules: TierRules::of(settings),
         slots: slots.into(),
         meters: former.map(|former| former.meters.clone()).unwrap_or_default(),
     }

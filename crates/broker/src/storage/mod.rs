@@ -17,6 +17,7 @@ mod start;
 pub(crate) mod throttles;
 
 use crate::partitions::{Registry, log_config};
+use crate::tier::Tier;
 use arc_swap::ArcSwap;
 use cleaner::Cleaner;
 use directories::Misplaced;
@@ -90,6 +91,8 @@ pub(crate) struct Storage {
     cleaner: Arc<Cleaner>,
     /// Copies partitions from their leaders; none in a cluster of one broker.
     replication: OnceLock<Arc<dyn Replication>>,
+    /// None without `remote.log.storage.system.enable`.
+    tier: OnceLock<Arc<Tier>>,
     misplaced: Misplaced,
     given_up: GivenUp,
     moves: Moves,
@@ -186,6 +189,7 @@ impl Storage {
             default_config: Arc::new(default_config),
             cleaner: Arc::default(),
             replication: OnceLock::new(),
+            tier: OnceLock::new(),
             misplaced: Misplaced::default(),
             given_up: GivenUp::default(),
             moves,
@@ -222,6 +226,22 @@ impl Storage {
         self.follow_settings(Box::new(move |config| configured.configure(config)));
         let is_first = self.replication.set(replication).is_ok();
         assert!(is_first, "one broker has one replication");
+    }
+
+    /// Enables tiered storage. Call it before any partition is hosted.
+    pub(crate) fn tier_with(&self, tier: Tier) {
+        let tier = self.tier.get_or_init(|| Arc::new(tier)).clone();
+        self.follow_settings(Box::new(move |config| config.tiering.iter().for_each(|config| tier.configure(config))));
+    }
+
+    /// Returns tiered storage, if this broker has it.
+    pub(crate) fn tier(&self) -> Option<&Arc<Tier>> {
+        self.tier.get()
+    }
+
+    /// Waits until a tiered partition has closed a segment or has a new leader epoch. Only one task may wait.
+    pub(crate) async fn until_tier_due(&self) {
+        self.context.tier_due.notified().await;
     }
 
     /// Stops replication.

@@ -8,6 +8,7 @@ mod close;
 mod facts;
 mod mover;
 mod retention;
+pub(crate) mod tier;
 
 pub(crate) use close::close;
 

@@ -1,0 +1,47 @@
+//! The tasks of tiered storage. They read its metadata topic, copy closed segments, and delete remote ones.
+//!
+//! No request waits for them, except at a leader with an empty log. A store that is away therefore only fills the disk.
+
+mod checkpoint;
+mod collector;
+mod copier;
+mod duties;
+mod expirer;
+mod metadata;
+mod reader;
+mod resume;
+mod steps;
+mod work;
+
+use crate::cluster::Cluster;
+use crate::storage::Storage;
+use ottla_host::BoxFuture;
+use ottla_host::tasks::TaskHandle;
+use std::sync::Arc;
+use work::Work;
+
+type Task = fn(Arc<Work>) -> BoxFuture<'static, ()>;
+
+const TASKS: [(&str, Task); 5] = [
+    ("remote log metadata", |work| Box::pin(metadata::follow(work))),
+    ("remote log metadata checkpoint", |work| Box::pin(checkpoint::keep_writing(work))),
+    ("remote log duties", |work| Box::pin(duties::see_to(work))),
+    ("remote log collector", |work| Box::pin(collector::keep_collecting(work))),
+    // The store logs a wrong key or a missing bucket itself, with the remedy.
+    ("object store check", |work| Box::pin(async move { drop(work.tier.objects.check().await) })),
+];
+
+/// Starts the tasks if this broker has tiered storage. Each begins when all partitions are open.
+pub(crate) fn start(cluster: &Arc<Cluster>, storage: &Arc<Storage>) -> Vec<Arc<dyn TaskHandle>> {
+    let Some(work) = Work::new(cluster, storage).map(Arc::new) else { return Vec::new() };
+    let spawn = |(name, task): (&str, Task)| {
+        let work = work.clone();
+        let when_open = async move {
+            if work.storage.until_open().await.is_ok() {
+                task(work).await;
+            }
+        };
+        cluster.host.tasks.spawn(name, Box::pin(when_open))
+    };
+    TASKS.into_iter().map(spawn).collect()
+}

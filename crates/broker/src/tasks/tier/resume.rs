@@ -1,0 +1,81 @@
+//! Lets a leader with an empty log serve: behind its remote records, if it has any.
+//!
+//! Its disk may have been replaced. If it started at offset 0, new records would take the offsets of the remote ones.
+
+use super::work::{Next, Work};
+use crate::tier::{name_of, segment_ref};
+use ottla_log::TierEnd;
+use ottla_log::dir::checkpoint::read_epochs;
+use ottla_log::epochs::Epochs;
+use ottla_replica::{CopyError, Partition};
+use ottla_tier::storage::RemoteError;
+use ottla_tier::{RemoteLog, RemoteSegment, plan};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// Wait while the metadata topic elects its leaders or is being read.
+const SHORT_WAIT: Duration = Duration::from_millis(100);
+/// Wait after a failure that needs a person.
+const LONG_WAIT: Duration = Duration::from_secs(60);
+
+pub(super) async fn resume(work: &Work, partition: &Arc<Partition>) -> Next {
+    let Some(epoch) = partition.awaits_tier() else { return Next::Now };
+    let name = name_of(partition);
+    // An older image may lack the metadata topic, which would look like a partition without remote records.
+    let shown = work.cluster.leader_of(&name.topic, name.topic_id, name.index.0);
+    if shown.is_none_or(|(_, shown)| shown < epoch) {
+        return Next::After(SHORT_WAIT);
+    }
+    let Ok(remote) = work.current(&name).await else { return Next::After(SHORT_WAIT) };
+    let tier_end = match plan::resume_behind(&remote, partition.view().end()) {
+        None => None,
+        Some(newest) => match load(work, partition, &remote, newest).await {
+            Ok(tier_end) => Some(tier_end),
+            Err(RemoteError::Unavailable(_) | RemoteError::Refused(_)) => return Next::After(work.backoff(2)),
+            Err(error @ (RemoteError::Missing(_) | RemoteError::Damaged(_) | RemoteError::Local(_))) => {
+                return stay_offline(partition, &error);
+            }
+        },
+    };
+    let behind = tier_end.as_ref().map(|tier_end| tier_end.end);
+    match partition.resume(epoch, tier_end).await {
+        Ok(()) => behind.inspect(|end| {
+            tracing::error!(
+                partition = %name,
+                "the local log was empty, so it continues behind its remote records; records from offset {end} on are lost \
+                 if there were any"
+            );
+        }),
+        Err(CopyError::Changed) => return Next::After(SHORT_WAIT),
+        Err(error) => return stay_offline(partition, &error),
+    };
+    Next::Now
+}
+
+async fn load(
+    work: &Work,
+    partition: &Partition,
+    remote: &RemoteLog,
+    newest: &RemoteSegment,
+) -> Result<TierEnd, RemoteError> {
+    let indexes = work.tier.objects.indexes(&segment_ref(&name_of(partition), newest)).await?;
+    let epochs = read_epochs(&String::from_utf8_lossy(&indexes.leader_epochs));
+    let epochs =
+        epochs.map_err(|error| RemoteError::Damaged(format!("leader epochs of segment {}: {error}", newest.id)))?;
+    Ok(TierEnd {
+        log_start: plan::resumed_start(remote, newest, Epochs::from_entries(epochs), partition.view().start()),
+        end: newest.end,
+        leader_epochs: indexes.leader_epochs.to_vec(),
+        producer_snapshot: indexes.producer_snapshot.to_vec(),
+    })
+}
+
+fn stay_offline(partition: &Partition, error: &dyn std::fmt::Display) -> Next {
+    tracing::error!(
+        partition = %partition.view().name(),
+        %error,
+        "the partition is offline, because its empty log cannot continue behind its remote records: restore the objects, or \
+         give the records up with remote.storage.enable=false and remote.log.delete.on.disable=true"
+    );
+    Next::After(LONG_WAIT)
+}

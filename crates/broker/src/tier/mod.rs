@@ -1,0 +1,135 @@
+//! Tiered storage as the rest of the broker sees it: the object store, and the remote segments of each partition
+//! (KIP-405). The tasks that copy and delete are in `tasks/tier`.
+
+mod logs;
+mod meters;
+mod topic;
+
+pub(crate) use logs::RemoteLogs;
+pub(crate) use meters::{Count, WriteMeters};
+pub(crate) use topic::{MetadataTopic, TopicError};
+
+use crate::brokers::Brokers;
+use crate::partitions::Registry;
+use arc_swap::ArcSwap;
+use bytes::Bytes;
+use ottla_host::Host;
+use ottla_host::setting::Fault;
+use ottla_metadata::Image;
+use ottla_metadata::settings::config::tiering::TieringConfig;
+use ottla_objects::Store;
+use ottla_replica::Partition;
+use ottla_tier::record::Record;
+use ottla_tier::storage::{Limits, RemoteStorage, Resources, SegmentRef, StorageSettings};
+use ottla_tier::{Lineage, RemoteLog, RemoteSegment, TierPartition};
+use ottla_wire::Uuid;
+use ottla_wire::ids::{Offset, PartitionIndex};
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// Maximum time to read a partition of the metadata topic up to a known offset.
+const READ_MAX: Duration = Duration::from_secs(15);
+
+/// Tiered storage on a broker with `remote.log.storage.system.enable`.
+pub(crate) struct Tier {
+    host: Host,
+    /// The objects of remote segments.
+    pub(crate) objects: RemoteStorage,
+    /// The remote segments of all partitions in the cluster.
+    pub(crate) logs: RemoteLogs,
+    pub(crate) topic: MetadataTopic,
+    pub(crate) meters: WriteMeters,
+}
+
+/// The parts of the broker through which the metadata topic is reached.
+pub(crate) struct Reach {
+    pub(crate) host: Host,
+    pub(crate) image: Arc<ArcSwap<Image>>,
+    pub(crate) registry: Arc<Registry>,
+    pub(crate) brokers: Brokers,
+}
+
+/// Checks the settings of the object store and prepares its use, without a request. `store` replaces the configured one.
+pub(crate) fn open_objects(
+    host: &Host,
+    config: &TieringConfig,
+    cache_dir: Option<PathBuf>,
+    store: Option<Arc<dyn Store>>,
+) -> Result<RemoteStorage, Fault> {
+    let settings =
+        StorageSettings::read(config.storage_class.as_deref(), &config.storage_prefix, &config.plugin_settings)?;
+    let resources = Resources { memory_bytes: config.memory_bytes, cache_dir };
+    match store {
+        Some(store) => RemoteStorage::over(host, store, &settings, resources),
+        None => RemoteStorage::open(host, &settings, resources),
+    }
+}
+
+impl Tier {
+    pub(crate) fn new(objects: RemoteStorage, config: &TieringConfig, reach: Reach) -> Tier {
+        Tier {
+            host: reach.host.clone(),
+            objects,
+            logs: RemoteLogs::new(config.metadata_topic.partitions),
+            topic: MetadataTopic::new(reach),
+            meters: WriteMeters::default(),
+        }
+    }
+
+    /// Applies changed settings.
+    pub(crate) fn configure(&self, config: &TieringConfig) {
+        let limits = Limits { copy_bytes_per_second: config.copy_bytes_per_second, downloads: config.downloads_max };
+        self.objects.set_limits(limits);
+    }
+
+    /// Returns the remote segments of a partition, or None while its metadata is not loaded.
+    pub(crate) fn remote_log(&self, partition: &Partition) -> Option<Arc<RemoteLog>> {
+        self.logs.get(partition.topic_id(), partition.index())
+    }
+
+    /// Returns the remote segments of a partition after all records that were committed before this call.
+    pub(crate) async fn caught_up(&self, topic_id: Uuid, index: PartitionIndex) -> Result<Arc<RemoteLog>, TopicError> {
+        let shard = self.logs.shard_of(topic_id, index);
+        let end = self.topic.end(shard).await?;
+        self.read_to(shard, end).await?;
+        self.logs.get(topic_id, index).ok_or(TopicError::Behind)
+    }
+
+    /// Writes a record to the metadata topic, and waits until this broker has read it. After an error, the record may
+    /// have been written all the same.
+    pub(crate) async fn publish(&self, record: &Record) -> Result<(), TopicError> {
+        let shard = self.logs.shard_of(record.partition.topic_id, record.partition.index);
+        let end = self.topic.write(shard, &record.encode()?).await?;
+        self.read_to(shard, end).await
+    }
+
+    async fn read_to(&self, shard: PartitionIndex, end: Offset) -> Result<(), TopicError> {
+        self.host.within(READ_MAX, self.logs.until_read(shard, end)).await.ok_or(TopicError::Behind)
+    }
+
+    /// Lets local retention delete the records that finished segments hold now, and no others.
+    pub(crate) async fn refresh_copied(&self, partition: &Partition) {
+        let copied_end = |view: &_| self.remote_log(partition)?.copied_end(&Lineage::of(view));
+        partition.set_copied(|view| copied_end(view).unwrap_or_default()).await;
+    }
+}
+
+/// Returns the name of a partition in the tier.
+pub(crate) fn name_of(partition: &Partition) -> TierPartition {
+    TierPartition { topic: partition.topic().clone(), topic_id: partition.topic_id(), index: partition.index() }
+}
+
+/// Returns what the object store needs to find a segment.
+pub(crate) fn segment_ref(partition: &TierPartition, segment: &RemoteSegment) -> SegmentRef {
+    SegmentRef {
+        topic: partition.topic.clone(),
+        topic_id: partition.topic_id,
+        partition: partition.index.0,
+        id: segment.id,
+        start_offset: segment.start,
+        end_offset: segment.last(),
+        size: segment.size,
+        custom_metadata: segment.custom.as_deref().map(Bytes::copy_from_slice),
+    }
+}
