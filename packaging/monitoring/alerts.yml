@@ -145,6 +145,14 @@ groups:
           summary: "Group {{ $labels.consumergroup }} is {{ $value | humanizeDuration }} behind in {{ $labels.topic }}"
           description: "Look at its members with ottla consumer-groups --describe. Start or add consumers, or delete the group if nobody uses it."
 
+      - alert: KafkaRemoteCopiesBehind
+        expr: kafka_server_brokertopicmetrics_remotecopylagsegments{topic!=""} > 0 unless increase(kafka_server_brokertopicmetrics_remotecopybytes_total[5m]) > 0
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} copies nothing of {{ $labels.topic }} to the object store, and {{ $value }} segments wait"
+          description: "They stay on the disk until they are copied. The broker's log names the cause. Leave out topics with a copy lag, whose segments wait by design."
+
       - alert: KafkaCertificateExpiring
         expr: ottla_listener_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         for: 5m

@@ -36,6 +36,8 @@ SETTINGS = {
     "log.cleaner.backoff.ms": "500",
     "offsets.topic.num.partitions": "1",
     "transaction.state.log.num.partitions": "1",
+    "remote.log.storage.system.enable": "true",
+    "rlmm.config.remote.log.metadata.topic.num.partitions": "1",
 }
 MANUAL = REPOSITORY / "docs" / "reference/metrics.md"
 ORDERS = 24
@@ -62,7 +64,9 @@ class Story:
 
     def __init__(self, folder: pathlib.Path, stack: contextlib.ExitStack) -> None:
         self.folder = folder
-        self.cluster = cluster = Watched(folder, SETTINGS)
+        self.store = folder / "store"
+        self.store.mkdir(parents=True)
+        self.cluster = cluster = Watched(folder, SETTINGS | {"rsm.config.storage.root": str(self.store)})
         self.address = cluster.address
         self.fired: set[str] = set()
         # Only root can mount a small disk. Other users leave its rule out.
@@ -91,6 +95,7 @@ class Story:
         return {
             "clients misbehave": (["KafkaTransactionHanging", "KafkaGroupBehind", "KafkaClientsRefused"], self.clients),
             "a log is damaged, files run short": (["KafkaCompactionFailing", "KafkaOpenFilesNearLimit"], self.damage),
+            "the object store is away": (["KafkaRemoteCopiesBehind"], self.store_away),
             "a follower is frozen": (["KafkaIsrShrinking"], self.frozen),
             "a broker is killed": (["KafkaNodeDown", "KafkaBrokerFenced", "KafkaPartitionsOffline", "KafkaPartitionsUnderMinIsr",
                                     "KafkaPartitionsAtMinIsr", "KafkaPartitionsUnderReplicated", "KafkaReassignmentStuck"], self.killed),
@@ -191,6 +196,18 @@ class Story:
         resource.prlimit(pid, resource.RLIMIT_NOFILE, (int(in_use / 0.85), before[1]))
         yield
         resource.prlimit(pid, resource.RLIMIT_NOFILE, before)
+
+    @contextlib.contextmanager
+    def store_away(self) -> Iterator[None]:
+        """The directory of remote segments is gone, while a tiered topic closes segments."""
+        away = self.store.rename(self.folder / "away")
+        self.cluster.create("tiered", "2", "remote.storage.enable=true", "segment.ms=1")
+        client = producer(self.address)
+        for age in (2000, 1000):
+            client.produce("tiered", b"old", timestamp=int(time.time() * 1000) - age)
+            client.flush(60)
+        yield
+        away.rename(self.store)
 
     @contextlib.contextmanager
     def frozen(self) -> Iterator[None]:
