@@ -13,6 +13,7 @@ mod partition;
 mod producer;
 mod shares;
 mod stalled_disk;
+mod tiers;
 mod transactions;
 
 use ottla_host::planted::{self, Bug};
@@ -63,6 +64,10 @@ fn shares_world(seed: u64) -> Outcome<Totals> {
 
 fn queue_world(seed: u64) -> Outcome<Totals> {
     Sim::run(seed, clients::run_queue)
+}
+
+fn tiers_world(seed: u64) -> Outcome<Totals> {
+    Sim::run(seed, tiers::run)
 }
 
 /// Faults that a suite of this size has to meet; one that it never met was not tested.
@@ -232,6 +237,11 @@ fn a_share_group_finishes_every_record_in_the_order_of_its_key() {
     run_suite(queue_world, 4, &["process crash", "killed member"]);
 }
 
+#[test]
+fn tiered_records_stay_readable_and_no_object_is_left() {
+    run_suite(tiers_world, 3, &[]);
+}
+
 /// Seeds within which each planted bug has to show.
 const SEEDS_TO_CATCH: u64 = 1000;
 
@@ -239,14 +249,11 @@ const SEEDS_TO_CATCH: u64 = 1000;
 fn world_of(bug: Bug) -> Option<World> {
     Some(match bug {
         Bug::KeptEligible | Bug::HastyLastLeader | Bug::EarlyUnfence => return None,
-        Bug::EarlyLocalDeletion
-        | Bug::LateFinish
-        | Bug::UnstableCopy
-        | Bug::IgnoredLineage
-        | Bug::HastyRemoteDeletion
-        | Bug::StaleCollection
-        | Bug::DoubleCount
-        | Bug::EmptyLeader => return None,
+        Bug::EarlyLocalDeletion | Bug::HastyRemoteDeletion | Bug::DoubleCount => tiers_world,
+        // The scripts of `ottla-tier` catch these.
+        Bug::LateFinish | Bug::UnstableCopy | Bug::IgnoredLineage | Bug::StaleCollection | Bug::EmptyLeader => {
+            return None;
+        }
         Bug::EarlyTask | Bug::LostOffsets => streams_world,
         Bug::EarlyFetch | Bug::KeptVoters => return None,
         Bug::UncountedMember
