@@ -167,8 +167,9 @@ impl Log {
         self.home().disk().sync_dir(&self.home().path())?;
         self.recovery_point = end.0;
         self.view.all_journalled();
-        self.journal_change(Kind::Restart, end.0, 0);
-        // A replay of the journal must not remove the producer snapshot at `end`, nor restore former segments.
+        // A replay of the first entry alone leaves an empty log at `start`. The second one keeps the replay from removing
+        // the segment and the producer snapshot at `end`, and from restoring former segments.
+        self.journal_change(Kind::Restart, start.0, 0);
         self.journal_change(Kind::Synced, end.0 + 1, 0);
         self.check();
         Ok(())

@@ -12,5 +12,6 @@ mod recovery;
 mod relocation;
 mod removed;
 mod tier;
+mod tiered;
 mod truncation;
 mod world;

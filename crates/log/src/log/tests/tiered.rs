@@ -1,0 +1,243 @@
+//! Logs with remote storage: closed segments, local retention, crashes, and the start behind a remote segment.
+
+use super::world::{NOW, World, append_all, assert_filled, batch, fill, mark, of, producer, small, transactional};
+use crate::dir::names::FileKind;
+use crate::{Appended, BehindError, ClosedSegment, Log, LogConfig, ReadError, TierEnd, Tiering};
+use ottla_host::Disk as _;
+use ottla_sim::{Crash, SimDisk};
+use ottla_wire::batch::ControlKind;
+use ottla_wire::ids::{LeaderEpoch, Offset};
+use std::sync::Arc;
+
+/// Keeps nothing on the disk that is copied, and everything in remote storage.
+fn tiered() -> LogConfig {
+    let tiering = Tiering { copies: true, local_retention_ms: -1, local_retention_bytes: 0 };
+    LogConfig { tiering: Some(tiering), retention_ms: -1, ..small() }
+}
+
+fn bases(log: &Log) -> Vec<Offset> {
+    log.segment_facts().unwrap().iter().map(|segment| segment.base).collect()
+}
+
+fn sync_closed(log: &mut Log) {
+    if let Some(flush) = log.flush(false).unwrap() {
+        log.view().log_dir().sync_now(&flush).unwrap();
+        log.flushed(flush.through, NOW);
+    }
+}
+
+/// Marks the records below `end` as copied, and runs retention.
+fn offload(log: &mut Log, end: Offset) {
+    sync_closed(log);
+    log.set_copied(end);
+    let _ = log.delete_old_segments(log.view().end(), NOW).unwrap();
+}
+
+/// Returns a log with an idempotent producer 7 and an open transaction of producer 8 in its first segment, and 400
+/// records.
+fn with_producers(world: &World) -> Log {
+    let mut log = world.create();
+    append_all(&mut log, &[batch(0, 5, 40, producer(7, 0, 0)), transactional(5, 5, of(8, 0))]);
+    fill(&mut log, 39);
+    log
+}
+
+fn end_of(closed: &ClosedSegment) -> TierEnd {
+    TierEnd {
+        log_start: Offset(0),
+        end: closed.end,
+        leader_epochs: closed.leader_epochs.clone(),
+        producer_snapshot: closed.producer_snapshot.clone(),
+    }
+}
+
+/// Asserts that the log knows what `with_producers` wrote first.
+fn assert_knows_producers(log: &mut Log) {
+    assert_eq!(log.view().epoch_of(Offset(0)), Some(LeaderEpoch(1)));
+    assert_eq!(log.view().stable(log.view().end()), Offset(5));
+    let repeated = append_all(log, &[batch(0, 5, 40, producer(7, 0, 0))]);
+    assert!(matches!(repeated[0], Appended::Duplicate { base_offset: Offset(0), .. }), "{repeated:?}");
+}
+
+#[test]
+fn local_retention_deletes_only_what_is_copied() {
+    let mut log = World::new(tiered()).create();
+    fill(&mut log, 40);
+    let before = bases(&log);
+    offload(&mut log, Offset(0));
+    assert_eq!(bases(&log), before);
+    offload(&mut log, before[2].plus(-1));
+    assert_eq!((log.view().start(), log.view().local_start()), (Offset(0), before[1]));
+}
+
+#[test]
+fn total_retention_does_not_delete_what_is_not_copied() {
+    let tiering = Tiering { copies: true, local_retention_ms: 1, local_retention_bytes: 1 };
+    let config = LogConfig { tiering: Some(tiering), retention_ms: 1, retention_bytes: 1, ..small() };
+    let mut log = World::new(config).create();
+    fill(&mut log, 40);
+    offload(&mut log, Offset(0));
+    assert_filled(&log, 0, 400);
+}
+
+#[test]
+fn active_segment_over_the_limit_is_rolled_and_deleted_after_its_copy() {
+    let mut log = World::new(tiered()).create();
+    fill(&mut log, 1);
+    offload(&mut log, Offset(0));
+    assert_eq!((bases(&log), log.take_rolled()), (vec![Offset(0), Offset(10)], true));
+    offload(&mut log, Offset(10));
+    assert_eq!((log.view().start(), bases(&log)), (Offset(0), vec![Offset(10)]));
+}
+
+#[test]
+fn with_copying_disabled_local_records_expire_only_after_the_remote_ones() {
+    let mut log = World::new(tiered()).create();
+    fill(&mut log, 40);
+    let second = bases(&log)[1];
+    offload(&mut log, second);
+    let tiering = Tiering { copies: false, local_retention_ms: 1, local_retention_bytes: -1 };
+    log.set_config(Arc::new(LogConfig { tiering: Some(tiering), retention_ms: 1, ..small() }));
+    offload(&mut log, second);
+    assert_eq!((log.view().start(), log.view().local_start()), (Offset(0), second));
+    log.raise_start(second);
+    offload(&mut log, second);
+    assert_eq!(log.view().start(), Offset(400));
+}
+
+#[test]
+fn end_of_tiering_raises_the_log_start_to_the_local_start() {
+    let mut log = World::new(tiered()).create();
+    fill(&mut log, 40);
+    let second = bases(&log)[1];
+    offload(&mut log, second);
+    log.set_config(Arc::new(small()));
+    assert_eq!((log.view().start(), log.view().has_remote_records()), (second, false));
+}
+
+#[test]
+fn truncation_lowers_the_copied_end() {
+    let mut log = World::new(tiered()).create();
+    fill(&mut log, 40);
+    log.set_copied(Offset(300));
+    log.truncate_to(Offset(50), NOW).unwrap();
+    fill(&mut log, 35);
+    sync_closed(&mut log);
+    let _ = log.delete_old_segments(Offset(400), NOW).unwrap();
+    assert_filled(&log, 0, 400);
+}
+
+#[test]
+fn truncation_into_the_remote_part_keeps_the_log_start() {
+    let mut log = World::new(tiered()).create();
+    fill(&mut log, 40);
+    offload(&mut log, Offset(300));
+    log.raise_start(Offset(20));
+    log.truncate_to(Offset(50), NOW).unwrap();
+    assert_eq!((log.view().start(), log.view().end()), (Offset(20), Offset(20)));
+}
+
+#[test]
+fn no_crash_after_local_retention_loses_log_start_epochs_or_producers() {
+    for (seed, journal, crash) in cases() {
+        let world = World { disk: SimDisk::new(seed), config: LogConfig { journal, ..tiered() } };
+        let mut log = with_producers(&world);
+        log.roll(NOW).unwrap();
+        offload(&mut log, Offset(400));
+        // The file of leader epochs is replaced once more.
+        log.assign_epoch(LeaderEpoch(2));
+        let _ = log.flush(true).unwrap();
+        drop(log);
+        world.disk.crash(crash);
+        world.disk.restart();
+        let mut log = world.open();
+        assert_eq!((log.view().start(), log.view().end()), (Offset(0), Offset(400)), "seed {seed}, {crash:?}");
+        assert_knows_producers(&mut log);
+    }
+}
+
+fn cases() -> impl Iterator<Item = (u64, bool, Crash)> {
+    (0..24).map(|seed| (seed, seed % 2 == 1, if seed < 4 { Crash::Process } else { Crash::Power }))
+}
+
+#[test]
+fn missing_producer_snapshot_is_rebuilt_as_it_was() {
+    let world = World::new(tiered());
+    let mut log = with_producers(&world);
+    mark(&mut log, of(8, 0), ControlKind::Abort);
+    log.roll(NOW).unwrap();
+    let bases = bases(&log);
+    let last = bases[bases.len() - 2];
+    let written = log.view().closed_segment(last).unwrap().unwrap();
+    for base in &bases {
+        world.disk.remove_file(&log.view().path().join(FileKind::Snapshot.name(base.0))).unwrap();
+    }
+    let rebuilt = log.view().closed_segment(last).unwrap().unwrap();
+    assert!(rebuilt.is_snapshot_rebuilt && !written.is_snapshot_rebuilt);
+    assert_eq!(rebuilt.producer_snapshot, written.producer_snapshot);
+    log.keep_snapshot(&rebuilt).unwrap();
+    assert!(!log.view().closed_segment(last).unwrap().unwrap().is_snapshot_rebuilt);
+}
+
+#[test]
+fn closed_segment_has_its_own_epochs_and_those_before_it() {
+    let mut log = World::new(tiered()).create();
+    fill(&mut log, 40);
+    log.assign_epoch(LeaderEpoch(2));
+    let bases = bases(&log);
+    let closed = log.view().closed_segment(bases[1]).unwrap().unwrap();
+    assert_eq!(String::from_utf8_lossy(&closed.leader_epochs), "0\n1\n1 0\n");
+    assert_eq!(closed.epochs.iter().map(|entry| (entry.epoch.0, entry.start)).collect::<Vec<_>>(), [(1, bases[1])]);
+    assert_eq!(
+        (closed.end, closed.max_timestamp, closed.transaction_index.is_none()),
+        (bases[2], bases[2].0 - 1, true)
+    );
+    assert!(log.view().closed_segment(bases[bases.len() - 1]).unwrap().is_none(), "it is active");
+    log.truncate_to(bases[1].plus(10), NOW).unwrap();
+    assert!(!closed.is_valid());
+}
+
+#[test]
+fn aborted_transactions_of_records_that_have_left_the_disk_are_not_taken_for_none() {
+    let mut log = with_producers(&World::new(tiered()));
+    mark(&mut log, of(8, 0), ControlKind::Abort);
+    let second = bases(&log)[1];
+    offload(&mut log, second);
+    let view = log.view();
+    assert!(matches!(view.aborted_transactions(Offset(0), Offset(10)), Err(ReadError::Tiered { .. })));
+    let local = view.local_aborted(Offset(0), Offset(10)).unwrap();
+    assert_eq!((local.transactions[0].first_offset, local.remote_end), (Offset(5), second));
+}
+
+#[test]
+fn log_behind_a_remote_segment_has_its_epochs_and_producers_after_any_crash() {
+    let leader = with_producers(&World::new(tiered()));
+    let tier = end_of(&leader.view().closed_segment(bases(&leader)[1]).unwrap().unwrap());
+    for (seed, journal, crash) in cases() {
+        let world = World { disk: SimDisk::new(seed), config: LogConfig { journal, ..tiered() } };
+        let mut log = world.create();
+        log.view().log_dir().disk().sync_dir(log.view().log_dir().path()).unwrap();
+        log.truncate_fully(Offset(0), NOW).unwrap();
+        fill(&mut log, 2);
+        log.start_behind(&tier, NOW).unwrap();
+        assert_knows_producers(&mut log);
+        drop(log);
+        world.disk.crash(crash);
+        world.disk.restart();
+        let mut log = world.open();
+        let view = log.view();
+        assert_eq!((view.start(), view.local_start(), view.end()), (Offset(0), tier.end, tier.end), "seed {seed}");
+        assert_knows_producers(&mut log);
+    }
+}
+
+#[test]
+fn damaged_remote_indexes_leave_the_log_unchanged() {
+    let mut log = with_producers(&World::new(tiered()));
+    let tier = end_of(&log.view().closed_segment(Offset(0)).unwrap().unwrap());
+    let without_epochs = TierEnd { leader_epochs: b"junk".to_vec(), ..tier.clone() };
+    for damaged in [without_epochs, TierEnd { producer_snapshot: vec![0, 1, 2], ..tier }] {
+        assert!(matches!(log.start_behind(&damaged, NOW), Err(BehindError::Damaged { .. })));
+    }
+    assert_filled(&log, 10, 400);
+}
