@@ -62,14 +62,28 @@ pub(crate) fn measured(cluster: &dyn Cluster, sample: Duration) -> Result<Facts,
     if sample.is_zero() {
         return Ok(with_pins(cluster, facts)?);
     }
+    let mut later = sampled(cluster, &facts, sample)?;
+    let has_shrunk = |now: &Partition| facts.partition(&now.place).is_some_and(|before| now.bytes < before.bytes);
+    if later.partitions.iter().any(has_shrunk) {
+        // Retention, also the local one of a tiered topic, has hidden some traffic. It runs only every few minutes.
+        later = sampled(cluster, &later, sample)?;
+    }
+    Ok(with_pins(cluster, later)?)
+}
+
+/// Returns the facts after `sample`. A log that has become smaller meanwhile keeps the traffic that it has in `facts`.
+fn sampled(cluster: &dyn Cluster, facts: &Facts, sample: Duration) -> Result<Facts, Error> {
     cluster.pause(sample)?;
     let mut later = placement(cluster)?;
     weigh(cluster, &mut later)?;
     for partition in &mut later.partitions {
-        let before = facts.partition(&partition.place).map_or(partition.bytes, |before| before.bytes);
-        partition.traffic = growth([before, partition.bytes], sample);
+        partition.traffic = match facts.partition(&partition.place) {
+            Some(before) if partition.bytes < before.bytes => before.traffic,
+            Some(before) => growth([before.bytes, partition.bytes], sample),
+            None => 0,
+        };
     }
-    Ok(with_pins(cluster, later)?)
+    Ok(later)
 }
 
 /// Marks the partitions that take records now, and have fewer replicas than `min.insync.replicas`.

@@ -355,3 +355,11 @@ fn balancer_lifts_the_throttles_of_a_command_that_was_killed() {
     run_balancer(&world, 2);
     assert_at_rest(&world);
 }
+
+#[test]
+fn partition_is_not_taken_for_idle_because_retention_has_run_during_the_sample() {
+    let world = world(3, 20);
+    world.0.borrow_mut().is_retention_due = true;
+    let facts = measured(&world, SAMPLE).unwrap();
+    assert!(facts.partitions.iter().all(|partition| partition.traffic >= 4_500));
+}

@@ -57,6 +57,8 @@ pub(super) struct State {
     pub(super) ends: Option<Duration>,
     /// Happens at the first pause during a move.
     pub(super) event: Option<Event>,
+    /// Retention halves all logs during the next measurement of traffic.
+    pub(super) is_retention_due: bool,
     /// Is fenced while it is first asked for its settings.
     pub(super) silent: Option<BrokerId>,
     /// Replicas that were copied whole.
@@ -345,6 +347,9 @@ impl Cluster for World {
             let noise: Vec<u64> = (0..state.logs.len()).map(|_| 90 + state.below(21)).collect();
             for (log, percent) in state.logs.values_mut().zip(noise) {
                 log.bytes += log.traffic * SAMPLE.as_secs() * percent / 100;
+            }
+            if std::mem::take(&mut state.is_retention_due) {
+                state.logs.values_mut().for_each(|log| log.bytes /= 2);
             }
         }
         Ok(())
