@@ -194,6 +194,11 @@ pub(crate) struct Meters {
     pub(crate) share_fetch_failures: AtomicU64,
     pub(crate) share_acknowledge_requests: AtomicU64,
     pub(crate) share_acknowledge_failures: AtomicU64,
+    pub(crate) remote_fetch_bytes: AtomicU64,
+    pub(crate) remote_fetch_requests: AtomicU64,
+    pub(crate) remote_fetch_failures: AtomicU64,
+    pub(crate) behind_tier_starts: AtomicU64,
+    pub(crate) behind_tier_failures: AtomicU64,
 }
 
 /// Adds to a counter that is read only for metrics.

@@ -141,6 +141,11 @@ pub enum Effect {
         /// Epoch of the leader.
         epoch: LeaderEpoch,
     },
+    /// The leader has the next records only in remote storage: go on behind a remote segment (KIP-405).
+    StartBehindTier {
+        /// Epoch of the leader.
+        epoch: LeaderEpoch,
+    },
     /// The leader is in a newer epoch: nothing is fetched until metadata has it, too.
     Stop,
 }
@@ -371,6 +376,7 @@ impl Copied {
             // Nothing else of this answer is used: its high watermark may lie beyond where the logs part.
             Found::Diverging(leader) => Some(Effect::TruncateFor { epoch, leader }),
             Found::Error(ErrorCode::OFFSET_OUT_OF_RANGE) => Some(Effect::AskBounds { epoch }),
+            Found::Error(ErrorCode::OFFSET_MOVED_TO_TIERED_STORAGE) => Some(Effect::StartBehindTier { epoch }),
             Found::Error(code) => self.fail(code, rested_at),
         }
     }

@@ -158,7 +158,7 @@ impl Broker {
         storage.follow_settings(Box::new(move |config| outgoing.change(&seams, config)));
         cx.cluster.controller.serve_here_with(Arc::new(Own::new(&cx, TABLE)));
         let to_controller = (&cx.cluster.control, cx.cluster.controller.another("isr"));
-        let measured = (storage.throttles(), &cx.timings);
+        let measured = (&*storage, &cx.timings);
         let replicator = Replicator::start(&host, &config, &cx.cluster.image_cell, to_controller, measured);
         replicator.report_directories(&storage, cx.cluster.controller.another("directories"));
         replicator.watch_followers(&storage, cx.cluster.controller.another("followers"));

@@ -19,6 +19,6 @@ pub(super) fn enable(cx: &RequestContext, store: Option<Arc<dyn Store>>) -> Resu
         registry: storage.registry().clone(),
         brokers: Brokers::new(&cx.host, &cx.config, cx.cluster.control.outgoing(), "tier"),
     };
-    storage.tier_with(Tier::new(objects, config, reach));
+    storage.tier_with(Tier::new(objects, config, reach), config);
     Ok(())
 }

@@ -1,10 +1,12 @@
-//! Copies to the object store, deletions there, and what is left to do of both.
+//! Copies to the object store, reads and deletions there, and what is left to copy and to delete.
 
 use crate::context::RequestContext;
+use crate::partitions::Meters;
 use crate::tier::{Count, Tier};
 use ottla_host::metric::{Metric, Scrape, Unit};
 use ottla_replica::Partition;
 use ottla_tier::{Lineage, RemoteLog, SegmentState};
+use std::sync::atomic::{AtomicU64, Ordering};
 
 const fn counter(name: &'static str, unit: Unit, doc: &'static str) -> Metric {
     Metric::counter(name, unit, doc).with_labels(&["topic"])
@@ -21,6 +23,17 @@ const COUNTERS: [(Count, Metric); 5] = [
     (Count::CopyBytes, counter("kafka_server_brokertopicmetrics_remotecopybytes_total", Unit::Bytes, "Bytes of segments copied to the object store")),
     (Count::DeleteRequests, counter("kafka_server_brokertopicmetrics_remotedeleterequests_total", Unit::Requests, "Attempts to delete a remote segment")),
     (Count::DeleteErrors, counter("kafka_server_brokertopicmetrics_remotedeleteerrors_total", Unit::Requests, "Attempts to delete a remote segment that failed")),
+];
+
+type Counted = fn(&Meters) -> &AtomicU64;
+
+#[rustfmt::skip]
+const READS: [(Metric, Counted); 5] = [
+    (counter("kafka_server_brokertopicmetrics_remotefetchrequests_total", Unit::Requests, "Reads of remote records"), |meters| &meters.remote_fetch_requests),
+    (counter("kafka_server_brokertopicmetrics_remotefetcherrors_total", Unit::Requests, "Reads and searches of remote records that failed"), |meters| &meters.remote_fetch_failures),
+    (counter("kafka_server_brokertopicmetrics_remotefetchbytes_total", Unit::Bytes, "Bytes of remote batches to consumers"), |meters| &meters.remote_fetch_bytes),
+    (counter("kafka_server_brokertopicmetrics_buildremotelogauxstaterequests_total", Unit::Requests, "Attempts of followers here to start behind their remote records"), |meters| &meters.behind_tier_starts),
+    (counter("kafka_server_brokertopicmetrics_buildremotelogauxstateerrors_total", Unit::Requests, "Attempts to start behind remote records that failed"), |meters| &meters.behind_tier_failures),
 ];
 
 type Read = fn(&Sums) -> u64;
@@ -89,6 +102,7 @@ pub(super) fn collect(cx: &RequestContext, scrape: &mut Scrape<'_>) {
     for (count, metric) in &COUNTERS {
         tier.meters.each(*count, |topic, value| scrape.put(metric, topic.as_slice(), value as f64));
     }
+    collect_reads(cx, scrape);
     scrape.put(&UNLOADED, &[], tier.logs.shards().filter(|shard| !tier.logs.is_loaded(*shard)).count() as f64);
     collect_gauges(cx, tier, scrape);
 }
@@ -112,4 +126,19 @@ fn collect_gauges(cx: &RequestContext, tier: &Tier, scrape: &mut Scrape<'_>) {
         }
     });
     GAUGES.iter().zip(totals).for_each(|((metric, _), total)| scrape.put(metric, &[], total as f64));
+}
+
+/// Exports the counters of the reading side, by topic and summed without.
+fn collect_reads(cx: &RequestContext, scrape: &mut Scrape<'_>) {
+    for (metric, counted) in &READS {
+        let mut sum = 0;
+        cx.partitions.storage.registry().each_topic(|topic| {
+            let value = counted(&topic.meters).load(Ordering::Relaxed);
+            sum += value;
+            if value > 0 {
+                scrape.put(metric, &[&topic.name], value as f64);
+            }
+        });
+        scrape.put(metric, &[], sum as f64);
+    }
 }

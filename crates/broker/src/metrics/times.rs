@@ -1,7 +1,9 @@
-//! The timestamp of the record at an offset, from a replica on this broker or from the leader.
+//! The timestamp of the record at an offset, from a replica on this broker or from the leader. That of a remote record is
+//! estimated, so that a scrape downloads nothing.
 
 use crate::context::{Partition, ReadLimit, ReadOptions, RequestContext};
 use crate::partitions::read_ahead;
+use crate::tier::fetch::estimate_time;
 use ottla_host::Monotonic;
 use ottla_host::disk::read_exact_at;
 use ottla_messages::fetch::{FetchPartition, FetchRequest, FetchTopic};
@@ -31,7 +33,16 @@ pub(super) async fn time_in_cluster(
     {
         return time_at(cx, partition, offset).await;
     }
-    let leader = cx.cluster.image().topic(topic)?.partitions.get(&PartitionIndex(index))?.leader;
+    let image = cx.cluster.image();
+    let fact = image.topic(topic)?;
+    // The leader may have a copied record in remote storage only. Without metadata that is unknown, and so is the time.
+    if let Some(tier) = cx.partitions.storage.tier()
+        && cx.partitions.storage.topic_config(&image, fact).tiering.is_some()
+        && let Some(time) = estimate_time(&*tier.logs.get(fact.id, PartitionIndex(index))?, offset)
+    {
+        return Some(time);
+    }
+    let leader = fact.partitions.get(&PartitionIndex(index))?.leader;
     if leader == cx.config.node_id {
         return None;
     }
@@ -53,6 +64,9 @@ pub(super) async fn time_in_cluster(
 
 /// Returns the timestamp of the first record at or after `offset` in ms since 1970, or None if it cannot be read.
 pub(super) async fn time_at(cx: &RequestContext, partition: &Arc<Partition>, offset: Offset) -> Option<i64> {
+    if partition.view().is_remote(offset) {
+        return estimate_time(&*cx.partitions.storage.tier()?.remote_log(partition)?, offset);
+    }
     let reading = ReadOptions { from: offset, max_bytes: LOOK_BYTES, at_least_one: true, upto: ReadLimit::Watermark };
     let slice = partition.read(reading).ok()?;
     read_ahead(&cx.host, partition, &slice).await;

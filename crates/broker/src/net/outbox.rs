@@ -37,6 +37,7 @@ impl Answer {
             let cut = self.cuts.get(cut)?;
             return Some(match self.regions.get(cut.id as usize)? {
                 Region::Bytes(bytes) => Part::Bytes(bytes),
+                Region::Chunk(bytes) => Part::Bytes(bytes),
                 Region::File(region) => Part::Region(region, cut.length as usize),
             });
         }

@@ -1,6 +1,7 @@
 //! Replicates partitions from one leader over one connection, by executing the effects of
 //! [`ottla_replica::fetch::Fetcher`].
 
+use super::behind::{Behind, skips_copied};
 use super::operations::{Done, ask_bounds, carry_out, follow, id_of};
 use super::request;
 use super::works::Works;
@@ -200,6 +201,10 @@ impl Fetcher {
     fn begin(&mut self, id: PartitionId, effect: Option<Effect>, data: Option<FetchedRecords>) {
         let (Some(effect), Some(copied)) = (effect, self.copied.get(&id)) else { return };
         let partition = copied.partition.clone();
+        let effect = match effect {
+            Effect::AskBounds { epoch } if skips_copied(&self.around, &partition) => Effect::StartBehindTier { epoch },
+            other => other,
+        };
         match (effect, &self.connection) {
             (Effect::Stop, _) => {
                 tracing::info!(partition = %partition.view().name(), "its leader has a newer epoch; metadata will name it");
@@ -207,6 +212,10 @@ impl Fetcher {
             (Effect::AskBounds { epoch }, Some(connection)) => {
                 let (around, connection) = (self.around.clone(), connection.clone());
                 self.works.begin(Box::pin(ask_bounds(around, connection, partition, epoch)));
+            }
+            (Effect::StartBehindTier { epoch }, Some(connection)) => {
+                let behind = Behind { around: self.around.clone(), connection: connection.clone(), partition, epoch };
+                self.works.begin(Box::pin(behind.start()));
             }
             (effect, _) => {
                 let around = self.around.clone();

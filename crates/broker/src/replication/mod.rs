@@ -1,5 +1,6 @@
 //! The broker's replication driver: followers fetch from their leaders, and leaders send ISR changes to the controller.
 
+mod behind;
 mod directories;
 mod fetcher;
 mod isolation;
@@ -14,6 +15,7 @@ use crate::cluster::{ActiveController, Control};
 use crate::outgoing::Toward;
 use crate::storage::throttles::Throttles;
 use crate::storage::{Replication, Storage};
+use crate::tier::fetch::RemoteReader;
 use crate::timings::Timings;
 use arc_swap::ArcSwap;
 use fetcher::{Fetcher, Inbox, Order};
@@ -83,6 +85,8 @@ struct Around {
     control: Arc<Control>,
     throttles: Arc<Throttles>,
     timings: Arc<Timings>,
+    /// None without remote storage.
+    remote: Option<Arc<RemoteReader>>,
     /// Bytes of batches from leaders.
     copied_bytes: SharedCounter,
     /// When the followers of this broker have fetched. Lock order: a leaf.
@@ -187,7 +191,7 @@ impl Replicator {
         config: &BrokerConfig,
         image: &Arc<ArcSwap<Image>>,
         (control, controller): (&Arc<Control>, ActiveController),
-        (throttles, timings): (&Arc<Throttles>, &Arc<Timings>),
+        (storage, timings): (&Storage, &Arc<Timings>),
     ) -> Arc<Replicator> {
         let around = Arc::new(Around {
             host: host.clone(),
@@ -197,7 +201,8 @@ impl Replicator {
             listener: config.inter_broker_listener.clone(),
             image: image.clone(),
             control: control.clone(),
-            throttles: throttles.clone(),
+            throttles: storage.throttles().clone(),
+            remote: storage.remote().cloned(),
             timings: timings.clone(),
             copied_bytes: SharedCounter::new(),
             contacts: Mutex::new(Contacts::new(isolation::patience(config))),

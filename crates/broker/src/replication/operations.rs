@@ -17,6 +17,13 @@ pub(super) struct Done {
     pub(super) event: Event,
 }
 
+/// An offset in the leader's log, with the leader epoch of its record.
+#[derive(Clone, Copy)]
+pub(super) struct Listed {
+    pub(super) offset: Offset,
+    pub(super) epoch: LeaderEpoch,
+}
+
 pub(super) fn id_of(partition: &Partition) -> PartitionId {
     PartitionId { topic: partition.topic_id(), index: partition.index() }
 }
@@ -40,7 +47,6 @@ pub(super) async fn carry_out(
     effect: Effect,
     fetched: Option<FetchedRecords>,
 ) -> Done {
-    let id = id_of(&partition);
     let now = || around.host.clock.monotonic();
     // When an append of records began, plus the time for which it was throttled.
     let mut began = None;
@@ -59,22 +65,31 @@ pub(super) async fn carry_out(
         (Effect::Truncate { epoch, to }, _) => partition.truncate_to(epoch, to).await,
         (Effect::Restart { epoch, at }, _) => partition.restart_at(epoch, at).await,
         // Querying the leader's offsets needs a connection. Without one, the partition starts over.
-        (Effect::Append { .. } | Effect::AskBounds { .. } | Effect::Stop, _) => Err(CopyError::Changed),
-    };
-    let event = match (done, partition.promised().await) {
-        (_, Err(_)) => Event::Leave,
-        (Ok(()), Ok(at)) => Event::Moved { epoch, at },
-        (Err(error), Ok(at)) => {
-            if !matches!(error, CopyError::Changed) {
-                tracing::warn!(partition = %partition.view().name(), %error, "copying from the leader fails; it is tried again");
-            }
-            Event::Failed { epoch, at, code: ErrorCode::UNKNOWN_SERVER_ERROR }
+        (Effect::Append { .. } | Effect::AskBounds { .. } | Effect::StartBehindTier { .. } | Effect::Stop, _) => {
+            Err(CopyError::Changed)
         }
     };
+    let finished = finish(&partition, epoch, done.is_err().then_some(ErrorCode::UNKNOWN_SERVER_ERROR)).await;
+    if let (Err(error), Event::Failed { .. }) = (done, finished.event)
+        && !matches!(error, CopyError::Changed)
+    {
+        tracing::warn!(partition = %partition.view().name(), %error, "copying from the leader fails; it is tried again");
+    }
     if let Some(began) = began {
         around.timings.record_copy(now().since(began));
     }
-    Done { id, epoch, event }
+    finished
+}
+
+/// Returns the result of an operation that has failed with `code`, or has succeeded, once the log is as durable as the
+/// next fetch promises.
+pub(super) async fn finish(partition: &Arc<Partition>, epoch: LeaderEpoch, code: Option<ErrorCode>) -> Done {
+    let event = match (code, partition.promised().await) {
+        (_, Err(_)) => Event::Leave,
+        (None, Ok(at)) => Event::Moved { epoch, at },
+        (Some(code), Ok(at)) => Event::Failed { epoch, at, code },
+    };
+    Done { id: id_of(partition), epoch, event }
 }
 
 /// Queries the leader's log start and end offsets.
@@ -88,7 +103,7 @@ pub(super) async fn ask_bounds(
     let bounds = async {
         let end = ask_offset(&around, &connection, &partition, (epoch, LATEST)).await?;
         let start = ask_offset(&around, &connection, &partition, (epoch, EARLIEST)).await?;
-        Ok::<_, ErrorCode>((start, end))
+        Ok::<_, ErrorCode>((start.offset, end.offset))
     };
     let event = match bounds.await {
         Ok((start, end)) => Event::Bounds { epoch, start, end },
@@ -97,12 +112,13 @@ pub(super) async fn ask_bounds(
     Done { id, epoch, event }
 }
 
-async fn ask_offset(
+/// Queries a position of the leader's log (ListOffsets).
+pub(super) async fn ask_offset(
     around: &Around,
     connection: &Connection,
     partition: &Partition,
     (epoch, timestamp): (LeaderEpoch, i64),
-) -> Result<Offset, ErrorCode> {
+) -> Result<Listed, ErrorCode> {
     let message = request::list_offsets(around, partition, epoch, timestamp);
     let version = around.image.load().metadata_version().list_offsets_version();
     let deadline = around.host.clock.monotonic() + around.settings.timeout;
@@ -112,7 +128,7 @@ async fn ask_offset(
     let found = response.topics.iter().flat_map(|topic| &topic.partitions).next();
     let found = found.ok_or(ErrorCode::UNKNOWN_SERVER_ERROR)?;
     match found.error_code {
-        0 => Ok(Offset(found.offset)),
+        0 => Ok(Listed { offset: Offset(found.offset), epoch: LeaderEpoch(found.leader_epoch) }),
         code => Err(ErrorCode::from_code(code)),
     }
 }

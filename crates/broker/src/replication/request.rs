@@ -4,6 +4,9 @@ use super::Around;
 use ottla_messages::fetch;
 use ottla_messages::fetch::{FetchPartition, FetchRequest, FetchTopic, ForgottenTopic, ReplicaState};
 use ottla_messages::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
+use ottla_messages::offset_for_leader_epoch::{
+    OffsetForLeaderEpochRequest, OffsetForLeaderPartition, OffsetForLeaderTopic,
+};
 use ottla_replica::Partition;
 use ottla_replica::fetch::{Request, Want};
 use ottla_wire::ApiVersion;
@@ -12,6 +15,8 @@ use ottla_wire::ids::LeaderEpoch;
 /// Timestamps that stand for ends of a log.
 pub(super) const LATEST: i64 = -1;
 pub(super) const EARLIEST: i64 = -2;
+pub(super) const EARLIEST_LOCAL: i64 = -4;
+pub(super) const EARLIEST_PENDING_UPLOAD: i64 = -6;
 
 /// Returns the request in a version that names topics by id.
 pub(super) fn fetch(
@@ -76,4 +81,20 @@ pub(super) fn list_offsets(
     let asked = ListOffsetsPartition { partition_index: partition.index().0, current_leader_epoch: epoch.0, timestamp };
     let topic = ListOffsetsTopic { name: partition.topic().to_string().into(), partitions: vec![asked] };
     ListOffsetsRequest { replica_id: around.node.0, topics: vec![topic], ..ListOffsetsRequest::default() }
+}
+
+/// Builds a request for the end of the leader epoch `asked`, to the leader of the epoch `current`.
+pub(super) fn epoch_end(
+    around: &Around,
+    partition: &Partition,
+    current: LeaderEpoch,
+    asked: LeaderEpoch,
+) -> OffsetForLeaderEpochRequest<'static> {
+    let asked = OffsetForLeaderPartition {
+        partition: partition.index().0,
+        current_leader_epoch: current.0,
+        leader_epoch: asked.0,
+    };
+    let topic = OffsetForLeaderTopic { topic: partition.topic().to_string().into(), partitions: vec![asked] };
+    OffsetForLeaderEpochRequest { replica_id: around.node.0, topics: vec![topic] }
 }

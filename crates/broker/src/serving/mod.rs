@@ -4,7 +4,7 @@ mod meters;
 mod region;
 pub(crate) mod sessions;
 
-pub(crate) use region::{FileRegion, Region};
+pub(crate) use region::{FileRegion, Piece, Region};
 
 use crate::partitions::TopicReplicas;
 use crate::storage::Storage;

@@ -1,8 +1,10 @@
-//! Record data that a response names: a copy, or a range of a segment's file.
+//! Record data that a response names: a copy, a range of a segment's file, or a part of a download.
 
+use bytes::Bytes;
 use ottla_host::File;
 use ottla_host::disk::read_exact_at;
 use ottla_log::Slice;
+use std::ops::Range;
 use std::sync::Arc;
 
 /// Record data up to this size is copied into the response, which is cheaper than separate system calls.
@@ -14,6 +16,35 @@ pub(crate) enum Region {
     Bytes(Vec<u8>),
     /// In a file, sent from there.
     File(FileRegion),
+    /// A part of a download from remote storage.
+    Chunk(Bytes),
+}
+
+/// Adjacent batches that are selected for a response.
+pub(crate) enum Piece {
+    /// In a segment's file.
+    File(Slice),
+    /// This range of a download from remote storage.
+    Chunk(Bytes, Range<usize>),
+}
+
+impl Piece {
+    pub(crate) fn size(&self) -> usize {
+        match self {
+            Piece::File(slice) => slice.length as usize,
+            Piece::Chunk(_, range) => range.len(),
+        }
+    }
+
+    /// Fills `place`, which has the size of this piece. Returns None if the piece cannot be read.
+    fn copy_to(&self, place: &mut [u8]) -> Option<()> {
+        match self {
+            Piece::File(slice) => {
+                read_exact_at(&**slice.file.as_ref()?, place, slice.position).ok().filter(|()| slice.is_valid())
+            }
+            Piece::Chunk(bytes, range) => bytes.get(range.clone()).map(|bytes| place.copy_from_slice(bytes)),
+        }
+    }
 }
 
 /// Record data in a file.
@@ -38,15 +69,16 @@ impl Region {
 
     /// Returns the pieces as one region; None if they cannot be read. Several pieces are copied, so that what lies
     /// between them is not sent.
-    pub(crate) fn of_pieces(pieces: &[Slice]) -> Option<Region> {
-        if let [only] = pieces {
-            return Region::of(only);
+    pub(crate) fn of_pieces(pieces: &[Piece]) -> Option<Region> {
+        match pieces {
+            [Piece::File(only)] => return Region::of(only),
+            [Piece::Chunk(bytes, range)] => return Some(Region::Chunk(bytes.slice(range.clone()))),
+            _ => {}
         }
-        let mut bytes = vec![0; pieces.iter().map(|piece| piece.length as usize).sum()];
+        let mut bytes = vec![0; pieces.iter().map(Piece::size).sum()];
         let mut rest = &mut bytes[..];
         for piece in pieces {
-            let place = rest.split_off_mut(..piece.length as usize)?;
-            read_exact_at(&**piece.file.as_ref()?, place, piece.position).ok().filter(|()| piece.is_valid())?;
+            piece.copy_to(rest.split_off_mut(..piece.size())?)?;
         }
         Some(Region::Bytes(bytes))
     }

@@ -1,5 +1,6 @@
 //! One share fetch over several share partitions: acquires what is available, or waits in their queues.
 
+use super::download::Wanted;
 use super::error::ShareError;
 use super::led::LedShare;
 use super::member::Member;
@@ -7,11 +8,13 @@ use super::reader::{Reader, Stop};
 use super::services::{Services, Warning};
 use super::waiting::Waiting;
 use crate::partitions::read_ahead;
-use ottla_log::{Rest, Slice};
+use crate::serving::Piece;
+use ottla_log::Rest;
 use ottla_metadata::settings::config::shares::ShareSettings;
 use ottla_replica::{ReadLimit, ReadOptions};
 use ottla_share::{Acquired, FetchLimits};
 use ottla_wire::ErrorCode;
+use ottla_wire::ids::Offset;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Notify;
@@ -33,7 +36,7 @@ pub(crate) struct Wait {
 pub(crate) struct Fetched {
     pub(crate) acquired: Acquired,
     /// The batches of the acquired records, in order.
-    pub(crate) pieces: Vec<Slice>,
+    pub(crate) pieces: Vec<Piece>,
 }
 
 type Results = Vec<Result<Fetched, ShareError>>;
@@ -139,9 +142,12 @@ impl Fetch<'_> {
     async fn acquire(&self, share: &Arc<LedShare>, limits: FetchLimits) -> Result<Fetched, ShareError> {
         let mut warm = None;
         loop {
-            let mut reader = Reader::new(share.partition(), self.upto(), warm);
+            let mut reader =
+                Reader::new(share.partition(), self.services.storage.remote().map(Arc::as_ref), self.upto(), warm);
+            reader.downloaded = self.services.storage.remote().and_then(|_| share.download.take());
             let mut acquired = share.acquire((self.member, self.settings), limits, &mut reader)?;
             let Reader { kept, stop, .. } = reader;
+            self.note_remote(share, &kept, stop.as_ref());
             acquired.has_more |= matches!(stop, Some(Stop::Cold(_)));
             if acquired.has_more {
                 share.waiting.announce();
@@ -159,9 +165,25 @@ impl Fetch<'_> {
                     warm = Some(slice.first_offset);
                 }
                 Some(Stop::Unreadable(reason)) => return Err(self.unreadable(share, &reason)),
-                Some(Stop::Cold(_)) | None => return Ok(Fetched { acquired, pieces: kept }),
+                Some(Stop::Cold(_) | Stop::Remote(_)) | None => return Ok(Fetched { acquired, pieces: kept }),
             }
         }
+    }
+
+    /// Counts the remote bytes among `kept`, and begins to download what the reader has stopped at.
+    fn note_remote(&self, share: &LedShare, kept: &[Piece], stop: Option<&Stop>) {
+        let Some(reader) = self.services.storage.remote() else { return };
+        let bytes: usize = kept.iter().filter(|piece| matches!(piece, Piece::Chunk(..))).map(Piece::size).sum();
+        if bytes > 0 {
+            reader.note_sent(share.partition(), bytes);
+        }
+        if let Some(Stop::Remote(from)) = stop {
+            share.download.begin(&self.services.host, reader, self.wanted(share, *from));
+        }
+    }
+
+    fn wanted(&self, share: &LedShare, from: Offset) -> Wanted {
+        Wanted { partition: share.partition().clone(), from, upto: self.upto(), waiting: share.waiting.clone() }
     }
 
     fn unreadable(&self, share: &LedShare, reason: &str) -> ShareError {

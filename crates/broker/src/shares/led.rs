@@ -4,6 +4,7 @@
 mod effects;
 mod recheck;
 
+use super::download::Download;
 use super::error::ShareError;
 use super::load::{Load, Loaded, UNRESOLVED};
 use super::member::Member;
@@ -60,6 +61,7 @@ impl Confirmation {
 pub(super) struct LedShare {
     pub(super) key: ShareKey,
     pub(super) waiting: Arc<Waiting>,
+    pub(super) download: Arc<Download>,
     /// The leader epoch in which the state was read.
     pub(super) epoch: LeaderEpoch,
     watching: Watching,
@@ -136,6 +138,7 @@ impl LedShare {
             LedShare {
                 key,
                 waiting,
+                download: Arc::default(),
                 epoch: partition.leader_epoch(),
                 watching: partition.watch(Arc::new(listener), 0),
                 services: services.clone(),

@@ -3,6 +3,7 @@
 //! A share partition is loaded by its first fetch. It is dropped when this broker no longer leads the partition, when
 //! its stored state is replaced or deleted, or when the group's last session here has ended and it is idle.
 
+mod download;
 mod error;
 mod fetch;
 mod groups;

@@ -1,6 +1,10 @@
 //! Reads the batches of a partition for one fetch. It reads only their headers, unless it is asked for records.
 
 use crate::partitions::is_cold;
+use crate::serving::Piece;
+use crate::tier::fetch::{Remote, RemoteFault, RemoteReader};
+use bytes::Bytes;
+use futures_util::FutureExt;
 use ottla_host::disk::read_exact_at;
 use ottla_log::{AbortedTransaction, ReadError, Slice};
 use ottla_replica::{FetchError, Partition, ReadLimit, ReadOptions};
@@ -22,11 +26,36 @@ const WALKED_OFFSETS_MAX: i64 = 64;
 pub(super) enum Stop {
     /// The slice is not in the page cache, and reading it would block the thread.
     Cold(Slice),
+    /// The records from this offset on are in remote storage, and have to be downloaded first.
+    Remote(Offset),
     /// The log cannot be read; the text says where and why.
     Unreadable(String),
 }
 
-/// A batch in the current slice.
+/// The outcome of a read from remote storage that has been waited for.
+pub(super) struct Downloaded {
+    pub(super) from: Offset,
+    pub(super) outcome: Result<Remote, RemoteFault>,
+}
+
+/// The batches that a reader is in.
+enum Window {
+    Local(Slice),
+    /// The batches from remote storage that were read for this offset.
+    Remote(Bytes, Offset),
+}
+
+impl Window {
+    /// Returns the position after the last batch.
+    fn end(&self) -> u64 {
+        match self {
+            Window::Local(slice) => end_of(slice),
+            Window::Remote(bytes, _) => bytes.len() as u64,
+        }
+    }
+}
+
+/// A batch in the current window.
 struct Batch {
     facts: BatchFacts,
     position: u64,
@@ -41,26 +70,37 @@ pub(super) struct Reader<'a> {
     upto: ReadLimit,
     /// The slice that begins at this offset was read ahead, so it is not checked again.
     warm: Option<Offset>,
-    slice: Option<Slice>,
-    /// The aborted transactions of the slice, once a batch has needed them.
+    /// None without remote storage.
+    remote: Option<&'a RemoteReader>,
+    /// What was downloaded after a former reader had stopped. It is used even if the store's memory has lost it.
+    pub(super) downloaded: Option<Downloaded>,
+    window: Option<Window>,
+    /// The aborted transactions of the window, once a batch has needed them.
     aborted: Option<Vec<AbortedTransaction>>,
     batch: Option<Batch>,
-    /// Bytes of the slice's file, from `block_position` on.
+    /// Bytes of the window, from `block_position` on.
     block: Vec<u8>,
     block_position: u64,
     inflated: Vec<u8>,
     /// The kept batches. Neighbours in a file are one piece.
-    pub(super) kept: Vec<Slice>,
+    pub(super) kept: Vec<Piece>,
     pub(super) stop: Option<Stop>,
 }
 
 impl<'a> Reader<'a> {
-    pub(super) fn new(partition: &'a Partition, upto: ReadLimit, warm: Option<Offset>) -> Reader<'a> {
+    pub(super) fn new(
+        partition: &'a Partition,
+        remote: Option<&'a RemoteReader>,
+        upto: ReadLimit,
+        warm: Option<Offset>,
+    ) -> Reader<'a> {
         Reader {
             partition,
             upto,
             warm,
-            slice: None,
+            remote,
+            downloaded: None,
+            window: None,
             aborted: None,
             batch: None,
             block: Vec::new(),
@@ -95,21 +135,20 @@ impl<'a> Reader<'a> {
 
     /// Returns the position after the current batch, if `offset` is reached soonest from there.
     fn position_before(&self, offset: Offset) -> Option<u64> {
-        let (batch, slice) = (self.batch.as_ref()?, self.slice.as_ref()?);
+        let batch = self.batch.as_ref()?;
+        let end = self.window.as_ref()?.end();
         let is_near = (0..=WALKED_OFFSETS_MAX).contains(&offset.0.saturating_sub(batch.facts.offsets.end.0));
-        Some(batch.position + batch.facts.bytes as u64).filter(|position| is_near && *position < end_of(slice))
+        Some(batch.position + batch.facts.bytes as u64).filter(|position| is_near && *position < end)
     }
 
-    /// Looks up the slice that begins with the batch for `offset`. Returns its position.
+    /// Looks up the window that begins with the batch for `offset`. Returns its position.
     fn open(&mut self, offset: Offset) -> Option<u64> {
-        let reading = ReadOptions { from: offset, max_bytes: SLICE_BYTES, at_least_one: true, upto: self.upto };
-        let slice = match self.partition.read(reading) {
+        let slice = match self.partition.read(reading(offset, self.upto)) {
             Ok(slice) => Some(slice).filter(|slice| !slice.is_empty())?,
             // The log start or the leader has changed just now. The next fetch sees that.
             Err(FetchError::Unavailable(_) | FetchError::Read(ReadError::OutOfRange { .. })) => return None,
-            Err(FetchError::Read(
-                error @ (ReadError::Tiered { .. } | ReadError::Damaged { .. } | ReadError::Io(_)),
-            )) => {
+            Err(FetchError::Read(ReadError::Tiered { .. })) => return self.open_remote(offset),
+            Err(FetchError::Read(error @ (ReadError::Damaged { .. } | ReadError::Io(_)))) => {
                 self.stop = Some(Stop::Unreadable(error.to_string()));
                 return None;
             }
@@ -119,9 +158,33 @@ impl<'a> Reader<'a> {
             return None;
         }
         let position = slice.position;
-        (self.slice, self.aborted) = (Some(slice), None);
-        self.block.clear();
+        self.enter(Window::Local(slice), None);
         Some(position)
+    }
+
+    /// Takes remote records if they are in memory. The reader holds a lock, so it cannot wait for them.
+    fn open_remote(&mut self, offset: Offset) -> Option<u64> {
+        let downloaded = self.downloaded.take_if(|downloaded| downloaded.from == offset);
+        let in_memory = || self.remote?.read_with_aborted(self.partition, reading(offset, self.upto)).now_or_never();
+        match downloaded.map(|downloaded| downloaded.outcome).or_else(in_memory) {
+            Some(Ok(Remote::Records(records))) => {
+                self.enter(Window::Remote(records.bytes, offset), Some(records.aborted));
+                return Some(0);
+            }
+            Some(Ok(Remote::Passed(next))) if next > offset => return self.open(next),
+            Some(Ok(Remote::Passed(_)) | Err(RemoteFault::OutOfRange)) => {}
+            None | Some(Err(RemoteFault::Later | RemoteFault::NotLoaded)) => self.stop = Some(Stop::Remote(offset)),
+            Some(Err(fault @ RemoteFault::Unreadable)) => {
+                self.stop = Some(Stop::Unreadable(format!("at offset {offset}: {fault}")));
+            }
+        }
+        None
+    }
+
+    fn enter(&mut self, window: Window, aborted: Option<Vec<AbortedTransaction>>) {
+        self.window = Some(window);
+        self.aborted = aborted;
+        self.block.clear();
     }
 
     /// Makes the block hold `length` bytes from `position` on. If it has to read, it reads at least `ahead` bytes.
@@ -130,9 +193,17 @@ impl<'a> Reader<'a> {
         if position >= self.block_position && position + length <= self.block_position + self.block.len() as u64 {
             return usize::try_from(position - self.block_position).ok();
         }
-        let slice = self.slice.as_ref()?;
-        self.block.resize(usize::try_from(length.max(ahead).min(end_of(slice) - position)).ok()?, 0);
+        let window = self.window.as_ref()?;
+        let size = usize::try_from(length.max(ahead).min(window.end() - position)).ok()?;
+        self.block.resize(size, 0);
         self.block_position = position;
+        let slice = match window {
+            Window::Local(slice) => slice,
+            Window::Remote(bytes, _) => {
+                self.block.copy_from_slice(&bytes[position as usize..][..size]);
+                return Some(0);
+            }
+        };
         let read = read_exact_at(&**slice.file.as_ref()?, &mut self.block, position);
         // After a truncation the bytes may belong to other records. This broker does not lead then.
         let is_valid = slice.is_valid();
@@ -147,7 +218,7 @@ impl<'a> Reader<'a> {
 
     /// Reads the header at `position`. An old compressed message does not state its first offset, so `wanted` stands in.
     fn read_batch(&mut self, position: u64, wanted: Offset) -> Option<Batch> {
-        let left = end_of(self.slice.as_ref()?) - position;
+        let left = self.window.as_ref()?.end() - position;
         let follows_small = self.batch.as_ref().is_some_and(|before| (before.facts.bytes as u64) < SMALL_BATCH_BYTES);
         let at = self.fill(position, left.min(HEADER_SIZE as u64), if follows_small { BLOCK_BYTES } else { 0 })?;
         let header = match StoredHeader::read(&self.block[at..]) {
@@ -174,10 +245,11 @@ impl<'a> Reader<'a> {
 
     /// The transactions below the last stable offset were complete and indexed when the slice was read.
     fn is_aborted(&mut self, producer: ProducerId, offset: Offset) -> Option<bool> {
-        if self.aborted.is_none() {
-            let slice = self.slice.as_ref()?;
+        if let (None, Some(Window::Local(slice))) = (&self.aborted, &self.window) {
             match self.partition.view().aborted_transactions(slice.first_offset, slice.end_offset) {
                 Ok(aborted) => self.aborted = Some(aborted),
+                // The segment has left the disk just now.
+                Err(ReadError::Tiered { .. }) => self.stop = Some(Stop::Remote(offset.max(slice.first_offset))),
                 Err(error) => self.stop = Some(Stop::Unreadable(error.to_string())),
             }
         }
@@ -186,7 +258,11 @@ impl<'a> Reader<'a> {
     }
 
     fn fail(&mut self, position: u64, error: &dyn Display) {
-        let offset = self.slice.as_ref().map(|slice| slice.first_offset).unwrap_or_default();
+        let offset = match &self.window {
+            Some(Window::Local(slice)) => slice.first_offset,
+            Some(Window::Remote(_, offset)) => *offset,
+            None => Offset::default(),
+        };
         self.stop = Some(Stop::Unreadable(format!("at byte {position} of the segment with offset {offset}: {error}")));
     }
 }
@@ -217,18 +293,41 @@ impl Source for Reader<'_> {
     }
 
     fn keep(&mut self) {
-        let (Some(batch), Some(slice)) = (&self.batch, &self.slice) else { return };
-        let length = u32::try_from(batch.facts.bytes).expect("a batch lies within its slice");
-        let is_same_file =
-            |last: &Slice| last.file.as_ref().zip(slice.file.as_ref()).is_some_and(|(a, b)| Arc::ptr_eq(a, b));
-        match self.kept.last_mut() {
-            Some(last) if end_of(last) == batch.position && is_same_file(last) => last.length += length,
-            Some(_) | None => {
-                let mut piece = slice.clone();
-                (piece.position, piece.length) = (batch.position, length);
-                self.kept.push(piece);
-            }
+        match (&self.batch, &self.window) {
+            (Some(batch), Some(Window::Local(slice))) => keep_local(&mut self.kept, slice, batch),
+            (Some(batch), Some(Window::Remote(bytes, _))) => keep_remote(&mut self.kept, bytes, batch),
+            (None, _) | (_, None) => {}
         }
+    }
+}
+
+/// Returns what a reader asks of the log at once.
+pub(super) fn reading(from: Offset, upto: ReadLimit) -> ReadOptions {
+    ReadOptions { from, max_bytes: SLICE_BYTES, at_least_one: true, upto }
+}
+
+fn keep_local(kept: &mut Vec<Piece>, slice: &Slice, batch: &Batch) {
+    let length = u32::try_from(batch.facts.bytes).expect("a batch lies within its slice");
+    let is_same_file =
+        |last: &Slice| last.file.as_ref().zip(slice.file.as_ref()).is_some_and(|(a, b)| Arc::ptr_eq(a, b));
+    match kept.last_mut() {
+        Some(Piece::File(last)) if end_of(last) == batch.position && is_same_file(last) => last.length += length,
+        Some(_) | None => {
+            let mut piece = slice.clone();
+            (piece.position, piece.length) = (batch.position, length);
+            kept.push(Piece::File(piece));
+        }
+    }
+}
+
+fn keep_remote(kept: &mut Vec<Piece>, bytes: &Bytes, batch: &Batch) {
+    let start = batch.position as usize;
+    let end = start + batch.facts.bytes;
+    match kept.last_mut() {
+        Some(Piece::Chunk(last, range)) if range.end == start && last.as_ptr_range() == bytes.as_ptr_range() => {
+            range.end = end;
+        }
+        Some(_) | None => kept.push(Piece::Chunk(bytes.clone(), start..end)),
     }
 }
 

@@ -4,7 +4,6 @@ use super::Storage;
 use ottla_host::Monotonic;
 use ottla_host::metric::{Metric, Scrape, Unit};
 use ottla_log::compact::{Plan, Stats};
-use ottla_log::{LogDir, PartitionName};
 use ottla_replica::Partition;
 use ottla_wire::Uuid;
 use parking_lot::Mutex;
@@ -169,17 +168,6 @@ impl Cleaner {
 }
 
 impl Storage {
-    /// Removes a deleted partition from the cleaner checkpoint.
-    pub(super) async fn forget_cleaned(&self, dir: &Arc<LogDir>, name: PartitionName) {
-        let own = dir.clone();
-        let work = move || {
-            if let Err(error) = own.forget_cleaned(&name) {
-                own.fail_unless_full("write a checkpoint", &error);
-            }
-        };
-        self.host.tasks.offload(dir.lane(), Box::new(work)).await;
-    }
-
     /// Exports the compaction metrics.
     pub(crate) fn collect_cleaner(&self, scrape: &mut Scrape<'_>) {
         for dir in self.dirs() {

@@ -6,7 +6,7 @@ use super::lanes::{ByDir, Lanes};
 use super::open::{Pending, unique};
 use super::phase::Abandoned;
 use crate::partitions::{PartitionSlot, Rules, Throttled, TopicReplicas, log_config};
-use ottla_log::LogConfig;
+use ottla_log::{LogConfig, LogDir, PartitionName};
 use ottla_metadata::image::{NO_LEADER, Partition as Fact};
 use ottla_metadata::internal::{is_internal_topic, may_tier};
 use ottla_metadata::settings::Layers;
@@ -217,7 +217,7 @@ impl Storage {
         let unique = unique(&self.host);
         let now = self.host.clock.wall();
         self.moves.forget(partition.view().name());
-        let was_compacted = partition.cleaned().is_some();
+        let has_entries = partition.cleaned().is_some() || partition.view().start().0 > 0;
         // The log can move to another directory until this thread acquires it, but not afterwards.
         let deleted = partition.when_free(|log| (log.view().log_dir().clone(), log.delete(&unique, now)));
         let (dir, deleted) = deleted.await;
@@ -225,10 +225,21 @@ impl Storage {
             Ok(doomed) => self.doom(&dir, doomed),
             Err(error) => dir.fail("rename the directory of a deleted partition", &error),
         }
-        if was_compacted {
-            self.forget_cleaned(&dir, partition.view().name().clone()).await;
+        if has_entries {
+            self.forget_deleted(&dir, partition.view().name().clone()).await;
         }
         self.release_place(&dir);
+    }
+
+    /// Removes a deleted partition from the checkpoints that would mislead a later one of the same name.
+    async fn forget_deleted(&self, dir: &Arc<LogDir>, name: PartitionName) {
+        let own = dir.clone();
+        let work = move || {
+            if let Err(error) = own.forget_deleted(&name) {
+                own.fail_unless_full("write a checkpoint", &error);
+            }
+        };
+        self.host.tasks.offload(dir.lane(), Box::new(work)).await;
     }
 }
 

@@ -18,6 +18,7 @@ pub(crate) mod throttles;
 
 use crate::partitions::{Registry, log_config};
 use crate::tier::Tier;
+use crate::tier::fetch::RemoteReader;
 use arc_swap::ArcSwap;
 use cleaner::Cleaner;
 use directories::Misplaced;
@@ -29,6 +30,7 @@ use ottla_host::metric::Scrape;
 use ottla_log::dir::names::DirKind;
 use ottla_log::log::finish_moves;
 use ottla_log::{LogConfig, LogDir, PartitionName, PendingDeletion};
+use ottla_metadata::settings::config::tiering::TieringConfig;
 use ottla_metadata::{BrokerConfig, ConfigResource, Image};
 use ottla_replica::state::Assignment;
 use ottla_replica::{BrokerContext, Partition, Proposals};
@@ -92,7 +94,7 @@ pub(crate) struct Storage {
     /// Copies partitions from their leaders; none in a cluster of one broker.
     replication: OnceLock<Arc<dyn Replication>>,
     /// None without `remote.log.storage.system.enable`.
-    tier: OnceLock<Arc<Tier>>,
+    remote: OnceLock<Arc<RemoteReader>>,
     misplaced: Misplaced,
     given_up: GivenUp,
     moves: Moves,
@@ -189,7 +191,7 @@ impl Storage {
             default_config: Arc::new(default_config),
             cleaner: Arc::default(),
             replication: OnceLock::new(),
-            tier: OnceLock::new(),
+            remote: OnceLock::new(),
             misplaced: Misplaced::default(),
             given_up: GivenUp::default(),
             moves,
@@ -229,14 +231,25 @@ impl Storage {
     }
 
     /// Enables tiered storage. Call it before any partition is hosted.
-    pub(crate) fn tier_with(&self, tier: Tier) {
-        let tier = self.tier.get_or_init(|| Arc::new(tier)).clone();
-        self.follow_settings(Box::new(move |config| config.tiering.iter().for_each(|config| tier.configure(config))));
+    pub(crate) fn tier_with(&self, tier: Tier, config: &TieringConfig) {
+        let reader = RemoteReader::new(Arc::new(tier), self.registry.clone(), config.clone());
+        let reader = self.remote.get_or_init(|| Arc::new(reader)).clone();
+        self.follow_settings(Box::new(move |config| {
+            if let Some(config) = &config.tiering {
+                reader.tier.configure(config);
+                reader.configure(config);
+            }
+        }));
+    }
+
+    /// Returns the reader of remote records, if this broker has tiered storage.
+    pub(crate) fn remote(&self) -> Option<&Arc<RemoteReader>> {
+        self.remote.get()
     }
 
     /// Returns tiered storage, if this broker has it.
     pub(crate) fn tier(&self) -> Option<&Arc<Tier>> {
-        self.tier.get()
+        self.remote().map(|reader| &reader.tier)
     }
 
     /// Waits until a tiered partition has closed a segment or has a new leader epoch. Only one task may wait.

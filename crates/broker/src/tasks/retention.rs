@@ -12,6 +12,12 @@ use std::sync::Arc;
 pub(super) async fn delete_uncompacted(storage: &Arc<Storage>) {
     let has_cleaner = storage.settings().cleaner.threads > 0;
     for of_dir in by_dir(storage) {
+        if let Some(tier) = storage.tier() {
+            // Followers learn here what their leaders have copied.
+            for partition in of_dir.partitions.iter().filter(|partition| partition.view().is_tiered()) {
+                tier.refresh_copied(partition).await;
+            }
+        }
         let lane = of_dir.dir.lane().to_owned();
         delete(storage, of_dir, &lane, move |_, log| !has_cleaner || !log.config().compact).await;
     }

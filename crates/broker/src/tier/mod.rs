@@ -1,6 +1,7 @@
 //! Tiered storage as the rest of the broker sees it: the object store, and the remote segments of each partition
 //! (KIP-405). The tasks that copy and delete are in `tasks/tier`.
 
+pub(crate) mod fetch;
 mod logs;
 mod meters;
 mod topic;

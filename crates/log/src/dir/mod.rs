@@ -280,6 +280,8 @@ impl LogDir {
             }
             match DirKind::parse(&entry.name) {
                 Some((name, kind)) => found.push(Found { name, kind, dir_name: entry.name }),
+                // Kafka caches indexes of remote segments there.
+                None if entry.name == "remote-log-index-cache" => {}
                 None => foreign.push(entry.name),
             }
         }
@@ -318,9 +320,10 @@ impl LogDir {
         })
     }
 
-    /// Removes a deleted partition from the checkpoint of compaction, because a later partition of the same name is not
-    /// compacted yet. Call it on the log directory's thread.
-    pub fn forget_cleaned(&self, name: &PartitionName) -> io::Result<()> {
+    /// Removes a deleted partition from the checkpoints of compaction and of log starts. After a crash, they would say of a
+    /// later partition of the same name that its records are compacted or deleted. Call it on the log directory's thread.
+    pub fn forget_deleted(&self, name: &PartitionName) -> io::Result<()> {
+        self.set_in_checkpoint(LOG_START, name, None)?;
         self.set_in_checkpoint(CLEANER, name, None)
     }
 

@@ -589,6 +589,7 @@ impl World {
                 | FetchEffect::TruncateFor { epoch, .. }
                 | FetchEffect::Truncate { epoch, .. }
                 | FetchEffect::Restart { epoch, .. }
+                | FetchEffect::StartBehindTier { epoch }
                 | FetchEffect::AskBounds { epoch } => *epoch,
                 FetchEffect::Stop => return,
             },
@@ -665,6 +666,7 @@ impl World {
                     FetchEvent::Failed { epoch, at, code: ErrorCode::NOT_LEADER_OR_FOLLOWER }
                 });
             }
+            FetchEffect::StartBehindTier { .. } => unreachable!("the logs of this world have no remote records"),
             FetchEffect::Stop => {}
         }
         None

@@ -1,8 +1,9 @@
 //! Fetch: reads slices of partitions and waits for data (KIP-74 sizes, KIP-227 sessions, KIP-320 epochs, KIP-516 topic
-//! ids, KIP-392 closest replica, KIP-595 divergence, KIP-951 new leaders). Record data goes from its file to the socket
+//! ids, KIP-392 closest replica, KIP-595 divergence, KIP-951 new leaders, KIP-405 remote records). Record data goes from its file to the socket
 //! without being parsed.
 
 mod look;
+mod remote;
 mod withheld;
 
 pub(crate) use look::check_epoch;
@@ -16,13 +17,14 @@ use crate::partitions::{TopicReplicas, count, read_ahead};
 use crate::serving::Region;
 use crate::serving::sessions::{Audience, Turn, Wanted, fresh_id};
 use crate::timings::{FETCH_CONSUMER, FETCH_FOLLOWER};
-use look::{Follower, Look, Looked, Place, Replicas, look, note_progress, reading};
+use look::{Follower, Look, Looked, Place, Replicas, Tiered, look, note_progress, reading};
 use ottla_messages::fetch::{
     self, FetchRequest, FetchResponse, FetchableTopicResponse, LeaderIdAndEpoch, NodeEndpoint, PartitionData,
 };
 use ottla_metadata::acl::{Operation, Resource};
 use ottla_wire::ids::BrokerId;
 use ottla_wire::{ErrorCode, Records};
+use remote::RemoteReads;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -168,7 +170,11 @@ async fn look_or_wait(
     if let Some(follower) = follower {
         note_all(&mut looked, follower);
     }
-    look_all(&limits, &mut looked);
+    let mut remote = RemoteReads::new(cx.partitions.storage.remote());
+    look_all(&limits, &mut looked, &mut remote);
+    // As in Kafka, a fetch with nothing but remote records waits for them even if the client wants no wait.
+    let remote_wait = remote.wait_max().filter(|_| looked.iter().all(|one| one.look.size() == 0));
+    let max_wait = max_wait.max(remote_wait.unwrap_or_default());
     if max_wait.is_zero() || turn.is_empty() || is_enough(&limits, &looked) || cx.partitions.is_stopping() {
         return looked;
     }
@@ -179,12 +185,13 @@ async fn look_or_wait(
             && tokio::select! {
                 biased;
                 () = turn.changed() => false,
+                () = remote.ended() => false,
                 () = &mut timer => true,
             };
         if turn.is_incremental() {
             looked = take(cx, call, turn).await;
         }
-        look_all(&limits, &mut looked);
+        look_all(&limits, &mut looked, &mut remote);
         if is_late || is_enough(&limits, &looked) || cx.partitions.is_stopping() {
             return looked;
         }
@@ -210,7 +217,7 @@ fn is_enough(limits: &Limits, looked: &[Looked]) -> bool {
     available >= limits.min_bytes || looked.iter().any(|one| one.look.is_urgent())
 }
 
-fn look_all(limits: &Limits, looked: &mut [Looked]) {
+fn look_all(limits: &Limits, looked: &mut [Looked], remote: &mut RemoteReads<'_>) {
     let mut left = limits.max_bytes;
     let mut any = false;
     for one in looked {
@@ -218,7 +225,13 @@ fn look_all(limits: &Limits, looked: &mut [Looked]) {
         // The first batch of the first partition that has one is sent whatever its size (KIP-74).
         let reading = reading(spec, limits.upto, left, !any);
         let found = one.place.as_ref().map_err(|code| *code);
-        let found = found.and_then(|place| look(&place.partition, spec, reading, (limits.replicas, one.withheld)));
+        let found = found.and_then(|place| {
+            let look = look(&place.partition, spec, reading, (limits.replicas, one.withheld))?;
+            match look.tiered {
+                Tiered::Awaited => remote.complete(&place.partition, reading, look),
+                Tiered::No | Tiered::Read(_) => Ok(look),
+            }
+        });
         one.look = found.unwrap_or_else(Look::failed);
         any |= one.look.size() > 0;
         left = left.saturating_sub(one.look.size());
@@ -271,6 +284,9 @@ fn count_fetched(cx: &RequestContext, call: &Call<'_, FetchRequest<'_>>, one: &L
         count(&meters.bytes_out, one.look.size() as u64);
         call.note(|timeline| timeline.topic = timeline.topic.take().or_else(|| Some(place.hosted.name.clone())));
     }
+    if let (Tiered::Read(bytes), Some(remote)) = (&one.look.tiered, cx.partitions.storage.remote()) {
+        remote.note_sent(&place.partition, bytes.len());
+    }
     count(&meters.fetch_failures, u64::from(one.look.code != ErrorCode::NONE));
 }
 
@@ -305,6 +321,7 @@ fn partition_data<'a>(
         ErrorCode::KAFKA_STORAGE_ERROR if !call.version.can(fetch::STORAGE_ERROR) => ErrorCode::NOT_LEADER_OR_FOLLOWER,
         code => code,
     };
+    let length = u32::try_from(look.size()).unwrap_or(u32::MAX);
     let mut data = PartitionData {
         partition_index: wanted.spec.index,
         error_code: code.code(),
@@ -328,11 +345,13 @@ fn partition_data<'a>(
     {
         data.current_leader = LeaderIdAndEpoch { leader_id, leader_epoch };
     }
-    if let Some(slice) = look.slice
-        && let Some(region) = Region::of(&slice)
-    {
+    let region = match look.tiered {
+        Tiered::Read(bytes) => Some(Region::Chunk(bytes)),
+        Tiered::No | Tiered::Awaited => look.slice.as_ref().and_then(Region::of),
+    };
+    if let Some(region) = region {
         let id = u32::try_from(regions.len()).unwrap_or(u32::MAX);
-        data.records = Some(Records::Elsewhere { id, length: slice.length });
+        data.records = Some(Records::Elsewhere { id, length });
         regions.push(region);
     }
     data

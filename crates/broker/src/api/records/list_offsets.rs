@@ -6,6 +6,8 @@ use crate::api::records::{fetch, led, outcome, replica};
 use crate::context::{Partition, RequestContext, TimestampOffset};
 use crate::partitions::TopicReplicas;
 use crate::threads::on_directory_thread;
+use crate::tier::fetch::{RemoteFault, RemoteReader};
+use futures_util::future::join_all;
 use ottla_messages::list_offsets::{
     self, ListOffsetsPartition, ListOffsetsPartitionResponse, ListOffsetsRequest, ListOffsetsResponse,
     ListOffsetsTopicResponse,
@@ -15,6 +17,8 @@ use ottla_wire::ids::{LeaderEpoch, Offset};
 use ottla_wire::version::Capability;
 use ottla_wire::{ApiVersion, ErrorCode};
 use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
 
 /// The replica id of a client. Followers and tools have others, and see the whole log.
 const CLIENT: i32 = -1;
@@ -28,8 +32,10 @@ enum Mark {
     Earliest,
     MaxTimestamp,
     EarliestLocal,
-    /// A position in tiered storage, which holds no data here.
-    Tiered,
+    /// The last offset that was copied to remote storage.
+    LatestTiered,
+    /// The first offset that was not.
+    EarliestPendingUpload,
     At(i64),
 }
 
@@ -42,54 +48,75 @@ impl Mark {
             -2 => Some(Mark::Earliest),
             -3 => since(list_offsets::MAX_TIMESTAMP, Mark::MaxTimestamp),
             -4 => since(list_offsets::EARLIEST_LOCAL, Mark::EarliestLocal),
-            -5 => since(list_offsets::LATEST_TIERED, Mark::Tiered),
-            -6 => since(list_offsets::EARLIEST_PENDING_UPLOAD, Mark::Tiered),
+            -5 => since(list_offsets::LATEST_TIERED, Mark::LatestTiered),
+            -6 => since(list_offsets::EARLIEST_PENDING_UPLOAD, Mark::EarliestPendingUpload),
             timestamp => (timestamp >= 0).then_some(Mark::At(timestamp)),
         }
     }
 }
 
-/// Returns one result per partition.
+type Outcome = Result<Option<TimestampOffset>, ErrorCode>;
+
+/// Returns one result per partition. Searches in remote storage run concurrently, within one timeout.
 pub(crate) async fn handle<'a>(
     cx: &RequestContext,
     mut call: Call<'a, ListOffsetsRequest<'a>>,
 ) -> ListOffsetsResponse<'a> {
     let topics = std::mem::take(&mut call.request.topics);
+    let call = &call;
     let mut response =
         ListOffsetsResponse { topics: Vec::with_capacity(topics.len()), ..ListOffsetsResponse::default() };
     let mut seen = BTreeSet::new();
+    let mut remote_searches = Vec::new();
     for topic in topics {
         let may = call.may(cx, Resource::Topic(&topic.name));
         let hosted = cx.partitions.topic(&topic.name);
         let mut partitions = Vec::with_capacity(topic.partitions.len());
-        for asked in &topic.partitions {
-            let mut answer = ListOffsetsPartitionResponse {
-                partition_index: asked.partition_index,
-                ..ListOffsetsPartitionResponse::default()
-            };
+        for asked in topic.partitions {
+            let index = asked.partition_index;
             let found = if !may {
                 Err(ErrorCode::TOPIC_AUTHORIZATION_FAILED)
-            } else if !seen.insert((topic.name.clone(), asked.partition_index)) {
+            } else if !seen.insert((topic.name.clone(), index)) {
                 Err(ErrorCode::INVALID_REQUEST)
+            } else if let Some(hosted) = searched_remotely(hosted.as_ref(), &asked) {
+                let place = (response.topics.len(), partitions.len());
+                remote_searches.push(Box::pin(async move {
+                    (place, answer(call, index, look(cx, call, &hosted.name, Some(&hosted), &asked).await))
+                }));
+                Ok(None)
             } else {
-                look(cx, &call, &topic.name, hosted.as_deref(), asked).await
+                look(cx, call, &topic.name, hosted.as_deref(), &asked).await
             };
-            match found {
-                Ok(Some(found)) => {
-                    answer.offset = found.offset.0;
-                    answer.timestamp = found.timestamp;
-                    if call.version.can(list_offsets::LEADER_EPOCH) {
-                        answer.leader_epoch = found.leader_epoch.0;
-                    }
-                }
-                Ok(None) => {}
-                Err(code) => answer.error_code = code.code(),
-            }
-            partitions.push(answer);
+            partitions.push(answer(call, index, found));
         }
         response.topics.push(ListOffsetsTopicResponse { name: topic.name, partitions });
     }
+    for ((topic, at), found) in join_all(remote_searches).await {
+        response.topics[topic].partitions[at] = found;
+    }
     response
+}
+
+/// Returns the topic if the lookup may have to wait for remote storage.
+fn searched_remotely(hosted: Option<&Arc<TopicReplicas>>, asked: &ListOffsetsPartition) -> Option<Arc<TopicReplicas>> {
+    let partition = hosted?.partition(asked.partition_index)?;
+    hosted.filter(|_| asked.timestamp >= 0 && partition.view().has_remote_records()).cloned()
+}
+
+fn answer(call: &Call<'_, ListOffsetsRequest<'_>>, index: i32, found: Outcome) -> ListOffsetsPartitionResponse {
+    let mut answer = ListOffsetsPartitionResponse { partition_index: index, ..ListOffsetsPartitionResponse::default() };
+    match found {
+        Ok(Some(found)) => {
+            answer.offset = found.offset.0;
+            answer.timestamp = found.timestamp;
+            if call.version.can(list_offsets::LEADER_EPOCH) {
+                answer.leader_epoch = found.leader_epoch.0;
+            }
+        }
+        Ok(None) => {}
+        Err(code) => answer.error_code = code.code(),
+    }
+    answer
 }
 
 async fn look(
@@ -98,7 +125,7 @@ async fn look(
     name: &str,
     hosted: Option<&TopicReplicas>,
     asked: &ListOffsetsPartition,
-) -> Result<Option<TimestampOffset>, ErrorCode> {
+) -> Outcome {
     let mark = Mark::of(asked.timestamp, call.version).ok_or(ErrorCode::UNSUPPORTED_VERSION)?;
     let partition = if call.request.replica_id == DEBUGGING {
         let partition = replica(cx, hosted, name, asked.partition_index)?;
@@ -125,14 +152,50 @@ async fn look(
         Mark::Latest => is_known.map(|()| at(end, Some(partition.leader_epoch())))?,
         Mark::Earliest => at(view.start(), view.epoch_of(view.start())),
         Mark::EarliestLocal => at(view.local_start(), view.epoch_of(view.local_start())),
-        Mark::Tiered => None,
+        Mark::LatestTiered | Mark::EarliestPendingUpload => {
+            let offset = tier_border(cx, &partition, mark).map_err(RemoteFault::code)?;
+            offset.and_then(|offset| at(offset, view.epoch_of(offset)))
+        }
         Mark::MaxTimestamp | Mark::At(_) => {
-            let found = search(cx, &partition, mark).await?.filter(|found| found.offset < end);
+            let local = search(cx, &partition, mark).await;
+            let remote = match (mark, cx.partitions.storage.remote()) {
+                (Mark::At(timestamp), Some(reader)) if view.has_remote_records() => {
+                    Box::pin(search_remotely(reader, call, &partition, timestamp)).await?
+                }
+                _ => None,
+            };
+            let found = if remote.is_some() { remote } else { local? }.filter(|found| found.offset < end);
             if found.is_none() {
                 is_known?;
             }
             found
         }
+    })
+}
+
+/// Returns the offset of `LatestTiered` or `EarliestPendingUpload`; None if the topic is not tiered, or nothing is copied.
+fn tier_border(cx: &RequestContext, partition: &Partition, mark: Mark) -> Result<Option<Offset>, RemoteFault> {
+    let view = partition.view();
+    let Some(reader) = cx.partitions.storage.remote().filter(|_| view.is_tiered()) else { return Ok(None) };
+    Ok(match reader.copied_end(partition)? {
+        end if mark == Mark::LatestTiered => end.map(|end| end.plus(-1)),
+        Some(end) => Some(end.max(view.start())),
+        None => Some(view.start()).filter(|_| !view.has_remote_records()),
+    })
+}
+
+/// Looks a time up in remote storage, for at most the request's timeout (KIP-1075).
+async fn search_remotely(
+    reader: &RemoteReader,
+    call: &Call<'_, ListOffsetsRequest<'_>>,
+    partition: &Partition,
+    timestamp: i64,
+) -> Outcome {
+    let given = u64::try_from(call.request.timeout_ms).ok().filter(|millis| *millis > 0);
+    let timeout = given.map_or_else(|| reader.settings().list_offsets_timeout, Duration::from_millis);
+    reader.find_time(partition, timestamp, timeout).await.map_err(|fault| match fault {
+        RemoteFault::Later => ErrorCode::REQUEST_TIMED_OUT,
+        RemoteFault::NotLoaded | RemoteFault::OutOfRange | RemoteFault::Unreadable => fault.code(),
     })
 }
 
@@ -149,13 +212,15 @@ fn is_end_known(call: &Call<'_, ListOffsetsRequest<'_>>, partition: &Partition) 
 }
 
 /// Looks a time up on the thread of the directory: index and batch may have to come from the disk.
-async fn search(cx: &RequestContext, partition: &Partition, mark: Mark) -> Result<Option<TimestampOffset>, ErrorCode> {
+async fn search(cx: &RequestContext, partition: &Partition, mark: Mark) -> Outcome {
     let view = partition.view().clone();
     let dir = view.log_dir().clone();
     let search = move || match mark {
         Mark::At(timestamp) => view.offset_for_timestamp(timestamp),
         Mark::MaxTimestamp => view.offset_of_max_timestamp(),
-        Mark::Latest | Mark::Earliest | Mark::EarliestLocal | Mark::Tiered => Ok(None),
+        Mark::Latest | Mark::Earliest | Mark::EarliestLocal | Mark::LatestTiered | Mark::EarliestPendingUpload => {
+            Ok(None)
+        }
     };
     on_directory_thread(&cx.host, &dir, search).await.map_err(|error| outcome::read(&error))
 }

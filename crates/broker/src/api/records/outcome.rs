@@ -57,7 +57,7 @@ pub(crate) fn fetch(error: &FetchError) -> ErrorCode {
 pub(crate) fn read(error: &ReadError) -> ErrorCode {
     match error {
         ReadError::OutOfRange { .. } => ErrorCode::OFFSET_OUT_OF_RANGE,
-        // No tier is read here. The code is retriable, so a consumer does not reset its position.
+        // Fetches read remote records themselves. The code is retriable, so a consumer does not reset its position.
         ReadError::Tiered { .. } | ReadError::Damaged { .. } | ReadError::Io(_) => ErrorCode::KAFKA_STORAGE_ERROR,
     }
 }

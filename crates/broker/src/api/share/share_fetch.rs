@@ -8,7 +8,7 @@ use crate::api::records::outcome;
 use crate::api::session::Stage;
 use crate::context::{Partition, RequestContext};
 use crate::partitions::count;
-use crate::serving::Region;
+use crate::serving::{Piece, Region};
 use crate::shares::{Fetched, Member, Readable, Wait};
 use ottla_messages::share_fetch::{
     AcquiredRecords, LeaderIdAndEpoch, NodeEndpoint, PartitionData, ShareFetchRequest, ShareFetchResponse,
@@ -243,7 +243,8 @@ fn add_records(call: &FetchCall<'_>, fetched: &Fetched, data: &mut PartitionData
     let mut regions = call.regions.lock();
     let id = u32::try_from(regions.len()).unwrap_or(u32::MAX);
     regions.push(region);
-    data.records = Some(Records::Elsewhere { id, length: fetched.pieces.iter().map(|piece| piece.length).sum() });
+    let length = u32::try_from(fetched.pieces.iter().map(Piece::size).sum::<usize>()).unwrap_or(u32::MAX);
+    data.records = Some(Records::Elsewhere { id, length });
     let told = |range: &AcquiredRange| AcquiredRecords {
         first_offset: range.offsets.start.0,
         last_offset: range.offsets.end.0 - 1,

@@ -2,7 +2,7 @@
 
 use super::RECORDS_MAX;
 use crate::partitions::read_ahead;
-use crate::shares::reader::{Reader, Stop};
+use crate::shares::reader::{Downloaded, Reader, Stop, reading};
 use crate::shares::services::Services;
 use ottla_replica::{Partition, ReadLimit};
 use ottla_share::{DeadLetters, Reason, Source};
@@ -10,6 +10,7 @@ use ottla_wire::batch::{BatchBuilder, HEADER_SIZE, Header, NewRecord};
 use ottla_wire::ids::{LeaderEpoch, Offset};
 use std::collections::BTreeMap;
 use std::ops::Range;
+use std::sync::Arc;
 
 /// A batch takes no further letter at this size.
 const BATCH_BYTES: usize = 1 << 20;
@@ -68,7 +69,7 @@ impl Origin<'_> {
         let offsets = |letters: &DeadLetters| (letters.offsets.start.0..letters.offsets.end.0).map(Offset);
         let all = pending.iter().flat_map(|letters| offsets(letters).map(move |offset| (letters, offset)));
         for (letters, offset) in all.take(RECORDS_MAX).collect::<Vec<_>>() {
-            let content = if copies { self.copy(&mut read, offset).await } else { None };
+            let content = if copies { self.copy(&mut read, offset).await? } else { None };
             let texts = self.headers(letters, offset, content.as_ref());
             let bare = RECORD_OVERHEAD
                 + texts.iter().map(|(key, text)| key.len() + text.len() + HEADER_OVERHEAD).sum::<usize>();
@@ -115,29 +116,55 @@ impl Origin<'_> {
         ]
     }
 
-    /// Returns None if the record is deleted or cannot be read. Its letter then has only headers, as in Kafka.
-    async fn copy(&self, read: &mut Copies, offset: Offset) -> Option<Content> {
+    /// Returns None if the record is deleted or damaged. Its letter then has only headers, as in Kafka. A record that
+    /// remote storage cannot serve now is an error, so that its letter is composed again.
+    async fn copy(&self, read: &mut Copies, offset: Offset) -> Result<Option<Content>, String> {
         if !read.offsets.contains(&offset) {
             let stable = self.partition.stable();
-            let mut reader = Reader::new(self.partition, ReadLimit::Watermark, None);
-            if let (None, Some(Stop::Cold(slice))) = (reader.seek(offset), reader.stop.take()) {
-                read_ahead(&self.services.host, self.partition, &slice).await;
-                reader = Reader::new(self.partition, ReadLimit::Watermark, Some(slice.first_offset));
+            let mut reader = self.reader_at(offset).await;
+            let copies = copies_at(&mut reader, offset, stable);
+            if let Some(Stop::Remote(_)) = reader.stop {
+                return Err(format!("the record at offset {offset} cannot be read from remote storage now"));
             }
-            let end = reader.seek(offset)?.offsets.end.min(offset.plus(RECORDS_MAX as i64));
-            let is_uncommitted = !reader.is_committed(stable)?;
-            *read = Copies { offsets: offset..end, records: BTreeMap::new() };
-            reader.visit_records(|record| {
-                if read.offsets.contains(&record.offset) {
-                    let content = Content {
-                        key: record.key.map(<[u8]>::to_vec),
-                        value: record.value.map(<[u8]>::to_vec),
-                        is_uncommitted,
-                    };
-                    read.records.insert(record.offset, content);
-                }
-            })?;
+            *read = copies.unwrap_or_default();
         }
-        read.records.remove(&offset)
+        Ok(read.records.remove(&offset))
     }
+
+    /// Returns a reader that has the batch with `offset` in memory, if it can be read.
+    async fn reader_at(&self, offset: Offset) -> Reader<'_> {
+        let remote = self.services.storage.remote().map(Arc::as_ref);
+        let mut reader = Reader::new(self.partition, remote, ReadLimit::Watermark, None);
+        match (reader.seek(offset), reader.stop.take(), remote) {
+            (None, Some(Stop::Cold(slice)), _) => {
+                read_ahead(&self.services.host, self.partition, &slice).await;
+                return Reader::new(self.partition, remote, ReadLimit::Watermark, Some(slice.first_offset));
+            }
+            (None, Some(Stop::Remote(from)), Some(remote)) => {
+                let outcome =
+                    Box::pin(remote.read_with_aborted(self.partition, reading(from, ReadLimit::Watermark))).await;
+                reader.downloaded = Some(Downloaded { from, outcome });
+            }
+            _ => {}
+        }
+        reader
+    }
+}
+
+/// Reads the records of the batch with `offset`, from there on. `stable` is the last stable offset from before the read.
+fn copies_at(reader: &mut Reader<'_>, offset: Offset, stable: Offset) -> Option<Copies> {
+    let end = reader.seek(offset)?.offsets.end.min(offset.plus(RECORDS_MAX as i64));
+    let is_uncommitted = !reader.is_committed(stable)?;
+    let mut read = Copies { offsets: offset..end, records: BTreeMap::new() };
+    reader.visit_records(|record| {
+        if read.offsets.contains(&record.offset) {
+            let content = Content {
+                key: record.key.map(<[u8]>::to_vec),
+                value: record.value.map(<[u8]>::to_vec),
+                is_uncommitted,
+            };
+            read.records.insert(record.offset, content);
+        }
+    })?;
+    Some(read)
 }

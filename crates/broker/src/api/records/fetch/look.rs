@@ -1,9 +1,10 @@
 //! Reads one partition for a fetch, and tracks a follower's position.
 
 use crate::api::records::outcome;
-use crate::context::{Partition, ReadLimit, ReadOptions, Rest, Slice};
+use crate::context::{FetchError, Partition, ReadError, ReadLimit, ReadOptions, Rest, Slice};
 use crate::partitions::TopicReplicas;
 use crate::serving::sessions::{Item, Seen, Spec, Told};
+use bytes::Bytes;
 use ottla_messages::fetch::{AbortedTransaction, EpochEndOffset};
 use ottla_replica::NotFollower;
 use ottla_replica::fetch::{Found, Position, leader_finds};
@@ -68,6 +69,9 @@ impl Looked {
     /// Returns the bytes that count towards `fetch.min.bytes`. They are capped at the partition's limit, because no
     /// response has more. As in Kafka, data that spans several segments is always enough.
     pub(super) fn available(&self) -> usize {
+        if let Tiered::Read(_) = self.look.tiered {
+            return usize::MAX;
+        }
         let max_bytes = usize::try_from(self.item.wanted.spec.max_bytes).unwrap_or(0);
         match self.look.slice.as_ref().map_or(Rest::None, |slice| slice.rest) {
             Rest::None => self.look.size(),
@@ -77,12 +81,23 @@ impl Looked {
     }
 }
 
+/// What a look has of remote storage.
+pub(super) enum Tiered {
+    /// The records are local, or there are none.
+    No,
+    /// The records are in remote storage, and have not been read from there.
+    Awaited,
+    /// The batches from remote storage.
+    Read(Bytes),
+}
+
 /// Result of reading a partition.
 pub(super) struct Look {
     pub(super) code: ErrorCode,
     pub(super) told: Told,
     pub(super) stable: i64,
     pub(super) slice: Option<Slice>,
+    pub(super) tiered: Tiered,
     pub(super) aborted: Option<Vec<AbortedTransaction>>,
     pub(super) diverging: Option<EpochEndOffset>,
     /// The reader is sent to this replica, and gets no records here.
@@ -92,11 +107,23 @@ pub(super) struct Look {
 impl Look {
     pub(super) fn failed(code: ErrorCode) -> Look {
         let told = Told { watermark: -1, log_start: -1 };
-        Look { code, told, stable: -1, slice: None, aborted: None, diverging: None, preferred: None }
+        Look {
+            code,
+            told,
+            stable: -1,
+            slice: None,
+            tiered: Tiered::No,
+            aborted: None,
+            diverging: None,
+            preferred: None,
+        }
     }
 
     pub(super) fn size(&self) -> usize {
-        self.slice.as_ref().map_or(0, |slice| slice.length as usize)
+        match &self.tiered {
+            Tiered::Read(bytes) => bytes.len(),
+            Tiered::No | Tiered::Awaited => self.slice.as_ref().map_or(0, |slice| slice.length as usize),
+        }
     }
 
     /// Returns whether the result must be sent without waiting for more data.
@@ -131,12 +158,24 @@ pub(super) fn look(
     if let Some(diverging) = divergence(partition, spec)? {
         return Ok(Look { diverging: Some(diverging), told, stable, ..Look::failed(ErrorCode::NONE) });
     }
-    let slice = partition.read(reading).map_err(|error| outcome::fetch(&error))?;
-    let aborted = match reading.upto {
-        ReadLimit::Stable => Some(aborted(partition, &slice)?),
-        ReadLimit::Watermark | ReadLimit::End => None,
-    };
-    Ok(Look { code: ErrorCode::NONE, told, stable, slice: Some(slice), aborted, diverging: None, preferred: None })
+    read_local(partition, reading, Look { told, stable, ..Look::failed(ErrorCode::NONE) })
+}
+
+/// Adds the local records to `look`, or notes that they are remote.
+pub(super) fn read_local(partition: &Partition, reading: ReadOptions, look: Look) -> Result<Look, ErrorCode> {
+    let read = partition.read(reading).and_then(|slice| match reading.upto {
+        ReadLimit::Stable => Ok((Some(aborted(partition, &slice)?), slice)),
+        ReadLimit::Watermark | ReadLimit::End => Ok((None, slice)),
+    });
+    match read {
+        Ok((aborted, slice)) => Ok(Look { slice: Some(slice), tiered: Tiered::No, aborted, ..look }),
+        // A follower does not copy remote records: it starts behind them.
+        Err(FetchError::Read(ReadError::Tiered { .. })) if reading.upto == ReadLimit::End => {
+            Ok(Look { code: ErrorCode::OFFSET_MOVED_TO_TIERED_STORAGE, ..look })
+        }
+        Err(FetchError::Read(ReadError::Tiered { .. })) => Ok(Look { tiered: Tiered::Awaited, ..look }),
+        Err(error) => Err(outcome::fetch(&error)),
+    }
 }
 
 /// Compares the leader epoch that the client knows with ours (KIP-320).
@@ -191,17 +230,20 @@ pub(super) fn note_progress(partition: &Partition, spec: &Spec, follower: Follow
 }
 
 /// Returns the aborted transactions in the slice. All of its transactions were complete and indexed when it was read.
-fn aborted(partition: &Partition, slice: &Slice) -> Result<Vec<AbortedTransaction>, ErrorCode> {
+fn aborted(partition: &Partition, slice: &Slice) -> Result<Vec<AbortedTransaction>, ReadError> {
     if slice.is_empty() {
         return Ok(Vec::new());
     }
-    let found = partition.view().aborted_transactions(slice.first_offset, slice.end_offset);
-    let found = found.map_err(|error| outcome::read(&error))?;
+    Ok(listed(&partition.view().aborted_transactions(slice.first_offset, slice.end_offset)?))
+}
+
+/// Returns aborted transactions as a response lists them.
+pub(super) fn listed(found: &[ottla_log::AbortedTransaction]) -> Vec<AbortedTransaction> {
     let told = |aborted: &ottla_log::AbortedTransaction| AbortedTransaction {
         producer_id: aborted.producer_id.0,
         first_offset: aborted.first_offset.0,
     };
-    Ok(found.iter().map(told).collect())
+    found.iter().map(told).collect()
 }
 
 /// Returns the read parameters for `spec`, limited to `left` bytes.
