@@ -127,3 +127,6 @@ async fn download(bucket: &AmazonS3, path: &Path, range: Range<u64>) -> object_s
     }
     if bytes.len() == length { Ok(bytes.into()) } else { Err(wrong_length()) }
 }
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,296 @@
+//! The S3 store against a scripted server of the test, on simulated time unless a test needs real files.
+
+use super::{Credentials, Keys, Provider, S3, S3Config, SettingNames};
+use crate::{Key, Put, Store, StoreError, whole};
+use bytes::Bytes;
+use ottla_host::{Host, Runtime};
+use ottla_net::http::{Handler, Request, Response, Server, StatusCode, response};
+use ottla_sim::Sim;
+use parking_lot::Mutex;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// Stands for a response that never comes.
+const SILENCE: (u16, &str) = (0, "");
+const OK: (u16, &str) = (200, "");
+const BEGUN: (u16, &str) =
+    (200, "<InitiateMultipartUploadResult><UploadId>u</UploadId></InitiateMultipartUploadResult>");
+const COMPLETED: (u16, &str) = (200, "<CompleteMultipartUploadResult><ETag>e</ETag></CompleteMultipartUploadResult>");
+
+/// Returns the responses of its script in their order, and repeats the last one.
+struct Scripted {
+    script: Mutex<VecDeque<(u16, &'static str)>>,
+    seen: Mutex<Vec<Request>>,
+}
+
+impl Handler for Scripted {
+    async fn respond(&self, request: Request) -> Response {
+        self.seen.lock().push(request);
+        let next = self.script.lock()[0];
+        if self.script.lock().len() > 1 {
+            self.script.lock().pop_front();
+        }
+        let Ok(status) = StatusCode::from_u16(next.0) else { return std::future::pending().await };
+        let mut response = response(status, "application/xml", next.1);
+        response.headers_mut().insert("etag", "e".try_into().unwrap());
+        response
+    }
+}
+
+impl Scripted {
+    /// Returns the server and its URL.
+    fn start(host: &Host, ip: IpAddr, script: &[(u16, &'static str)]) -> (Arc<Scripted>, String) {
+        let server =
+            Arc::new(Scripted { script: Mutex::new(script.iter().copied().collect()), seen: Mutex::default() });
+        let socket = host.net.listen((ip, 0).into(), 16).unwrap();
+        let url = format!("http://{}", socket.local_addr().unwrap());
+        host.tasks.spawn("server", Box::pin(Server::new(host).serve(socket, server.clone())));
+        (server, url)
+    }
+
+    fn lines(&self) -> Vec<String> {
+        self.seen
+            .lock()
+            .iter()
+            .map(|request| format!("{} {} {}", request.method(), request.uri(), request.body().len()))
+            .collect()
+    }
+
+    fn headers(&self, name: &str) -> Vec<String> {
+        let value =
+            |request: &Request| request.headers().get(name).map_or("", |value| value.to_str().unwrap()).to_owned();
+        self.seen.lock().iter().map(value).collect()
+    }
+}
+
+fn config(endpoint: &str) -> S3Config {
+    S3Config {
+        bucket: "b".into(),
+        region: "here".into(),
+        endpoint: Some(endpoint.into()),
+        path_style: None,
+        credentials: Credentials::Keys(Keys { id: "id".into(), secret: "hunter2".into(), token: None }),
+        storage_class: None,
+        part_bytes: 4,
+        call_timeout: None,
+        attempt_timeout: None,
+        stall_timeout: Duration::from_secs(60),
+        names: SettingNames {
+            bucket: "BUCKET",
+            region: "REGION",
+            endpoint: "URL",
+            access_key: "KEY",
+            secret_key: "SECRET",
+        },
+    }
+}
+
+/// What a put has caused.
+struct Outcome {
+    result: Result<(), StoreError>,
+    server: Arc<Scripted>,
+    took: Duration,
+}
+
+fn put_with(text: &'static str, script: &[(u16, &'static str)], change: fn(&mut S3Config)) -> Outcome {
+    let story = async |sim: Sim| {
+        let node = sim.node("store");
+        let (server, url) = Scripted::start(&node.host(), node.ip(), script);
+        let mut config = config(&url);
+        change(&mut config);
+        let store = S3::new(&sim.node("client").host(), config).unwrap();
+        let began = sim.now();
+        let result = store.put(&Key::new("k").unwrap(), whole(Bytes::from(text)), Put::Replace).await;
+        let took = sim.now() - began;
+        sim.sleep(Duration::from_secs(10)).await;
+        Outcome { result, server, took }
+    };
+    Sim::run(1, story).answer
+}
+
+fn put(text: &'static str, script: &[(u16, &'static str)]) -> Outcome {
+    put_with(text, script, |_| ())
+}
+
+#[test]
+fn refusal_names_its_remedy_and_is_not_repeated() {
+    for (answer, remedy) in [
+        ((404, "<Error><Code>NoSuchBucket</Code></Error>"), "create it, or correct BUCKET"),
+        ((403, "<Error><Code>InvalidAccessKeyId</Code></Error>"), "correct KEY"),
+        (
+            (403, "<Error><Code>SignatureDoesNotMatch</Code><CanonicalRequest>hunter2</CanonicalRequest></Error>"),
+            "correct SECRET",
+        ),
+        (
+            (400, "<Error><Code>AuthorizationHeaderMalformed</Code><Region>eu-west-1</Region></Error>"),
+            "set REGION=eu-west-1",
+        ),
+        ((301, "<Error><Code>PermanentRedirect</Code></Error>"), "correct REGION"),
+        ((403, "<Error><Code>AccessDenied</Code></Error>"), "and s3:ListBucket"),
+    ] {
+        let Outcome { result, server, .. } = put("x", &[answer]);
+        assert!(
+            matches!(&result, Err(StoreError::Refused(text)) if text.ends_with(remedy) && !text.contains("hunter2")),
+            "{result:?}"
+        );
+        assert_eq!(server.lines(), ["PUT /b/k 1"]);
+    }
+}
+
+#[test]
+fn transient_failures_are_repeated_on_one_connection_up_to_a_bound() {
+    let Outcome { result, server, .. } = put("x", &[(503, ""), (500, ""), OK]);
+    let peers: BTreeSet<_> = server
+        .seen
+        .lock()
+        .iter()
+        .map(|request| request.extensions().get::<ottla_net::http::Peer>().unwrap().address)
+        .collect();
+    assert_eq!((result, server.lines().len(), peers.len()), (Ok(()), 3, 1));
+    let Outcome { result, server, .. } = put("x", &[(503, "")]);
+    assert_eq!((result, server.lines().len()), (Err(StoreError::Busy), 5));
+}
+
+#[test]
+fn request_without_progress_is_repeated_after_a_minute() {
+    let Outcome { result, took, .. } = put("x", &[SILENCE, OK]);
+    assert_eq!((result, took.as_secs()), (Ok(()), 60));
+    let Outcome { result, took, .. } =
+        put_with("x", &[SILENCE, OK], |config| config.attempt_timeout = Some(Duration::from_secs(3)));
+    assert_eq!((result, took.as_secs()), (Ok(()), 3));
+    let Outcome { result, took, .. } =
+        put_with("x", &[SILENCE], |config| config.call_timeout = Some(Duration::from_secs(7)));
+    assert_eq!((result.is_err(), took.as_secs()), (true, 7));
+}
+
+#[test]
+fn large_object_has_equal_parts_with_checksums() {
+    let Outcome { result, server, .. } = put_with("0123456789", &[BEGUN, OK, OK, OK, COMPLETED], |config| {
+        config.storage_class = Some("STANDARD_IA".into())
+    });
+    let mut parts = server.lines()[1..4].to_vec();
+    parts.sort();
+    assert_eq!(result, Ok(()));
+    assert_eq!(
+        parts,
+        [1, 2, 3].map(|number| format!("PUT /b/k?partNumber={number}&uploadId=u {}", if number < 3 { 4 } else { 2 }))
+    );
+    assert!(server.headers("x-amz-checksum-crc64nvme")[1..4].iter().all(|checksum| checksum.len() == 12));
+    assert_eq!(server.headers("x-amz-storage-class")[0], "STANDARD_IA");
+}
+
+#[test]
+fn failed_multipart_upload_is_aborted() {
+    let Outcome { result, server, .. } = put("0123456789", &[BEGUN, (403, "")]);
+    assert!(result.is_err());
+    assert_eq!(server.lines().last().unwrap(), "DELETE /b/k?uploadId=u 0");
+}
+
+#[test]
+fn error_in_the_body_of_a_completion_is_no_success() {
+    let Outcome { result, .. } = put("01234567", &[BEGUN, OK, OK, (200, "<Error><Code>InternalError</Code></Error>")]);
+    assert!(matches!(result, Err(StoreError::Failed(_))), "{result:?}");
+}
+
+#[test]
+fn server_without_crc_gets_signed_bodies() {
+    let unknown = (400, "<Error><Code>InvalidArgument</Code><Message>Invalid checksum provided.</Message></Error>");
+    let Outcome { result, server, .. } = put("x", &[unknown, OK]);
+    assert_eq!((result, server.headers("x-amz-checksum-crc64nvme")[1].as_str()), (Ok(()), ""));
+    assert_eq!(server.headers("x-amz-content-sha256")[1].len(), 64);
+    assert_eq!(put("01234567", &[unknown, BEGUN, OK, OK, COMPLETED]).result, Ok(()));
+}
+
+#[test]
+fn address_of_a_bucket_follows_the_style() {
+    let url = |bucket: &str, endpoint: Option<&str>, path_style| {
+        let config = S3Config { bucket: bucket.into(), endpoint: endpoint.map(Into::into), path_style, ..config("") };
+        config.bucket_url().map(|url| url.to_string()).map_err(|error| error.to_string())
+    };
+    assert_eq!(url("b", None, None).unwrap(), "https://b.s3.here.amazonaws.com/");
+    assert_eq!(url("b.c", None, None).unwrap(), "https://s3.here.amazonaws.com/b.c");
+    assert_eq!(url("b", Some("http://s3.test:9/p/"), None).unwrap(), "http://s3.test:9/p/b");
+    assert_eq!(url("b", Some("http://s3.test"), Some(false)).unwrap(), "http://b.s3.test/");
+    assert!(url("b/c", None, None).unwrap_err().starts_with("BUCKET"));
+    assert!(!url("b", Some("http://me:hunter2@s3.test"), None).unwrap_err().contains("hunter2"));
+}
+
+fn chain(providers: &'static [Provider], variables: &[(&str, &str)]) -> Credentials {
+    let environment: BTreeMap<_, _> =
+        variables.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
+    Credentials::Chain { providers, environment }
+}
+
+/// Returns the access key that a store would sign with. It sends no request to the bucket.
+async fn access_key(store: &S3) -> String {
+    store.0.bucket().credentials().get_credential().await.unwrap().key_id.clone()
+}
+
+#[test]
+fn store_with_an_endpoint_and_without_keys_is_refused_instead_of_asking_the_instance() {
+    Sim::run(1, async |sim: Sim| {
+        let node = sim.node("a");
+        let (service, url) = Scripted::start(&node.host(), node.ip(), &[OK]);
+        let credentials = chain(Provider::ALL, &[("AWS_EC2_METADATA_SERVICE_ENDPOINT", &url)]);
+        let refusal = S3::new(&node.host(), S3Config { credentials, ..config(&url) }).err().unwrap();
+        assert!(refusal.to_string().contains("set KEY and SECRET") && service.lines().is_empty());
+    });
+}
+
+#[test]
+fn keys_come_from_environment_profile_container_or_instance() {
+    let issued =
+        (200, r#"{"AccessKeyId":"issued","SecretAccessKey":"s","Token":"t","Expiration":"2999-01-01T00:00:00Z"}"#);
+    let runtime = Runtime::start(1).unwrap();
+    let host = runtime.host();
+    let dir = tempfile::tempdir().unwrap();
+    let [file, token] = ["keys", "token"].map(|name| dir.path().join(name).display().to_string());
+    std::fs::write(&file, "[default]\naws_access_key_id=no\n[p]\naws_access_key_id = filed\naws_secret_access_key = s")
+        .unwrap();
+    std::fs::write(&token, "token").unwrap();
+    let serve = |script: &[_]| Scripted::start(&host, [127, 0, 0, 1].into(), script).1;
+    let instance = serve(&[(200, "session"), (200, "role"), issued]);
+    let container = serve(&[issued]);
+    let mut variables = vec![("AWS_EC2_METADATA_SERVICE_ENDPOINT", instance.as_str())];
+    for (added, expected) in [
+        (vec![], "issued"),
+        (
+            vec![
+                ("AWS_CONTAINER_CREDENTIALS_FULL_URI", container.as_str()),
+                ("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE", &token),
+            ],
+            "issued",
+        ),
+        (vec![("AWS_SHARED_CREDENTIALS_FILE", &file), ("AWS_PROFILE", "p")], "filed"),
+        (vec![("AWS_ACCESS_KEY_ID", "set"), ("AWS_SECRET_ACCESS_KEY", "s")], "set"),
+    ] {
+        // Only the instance needs a store without an endpoint.
+        let endpoint = (!added.is_empty()).then(|| container.clone());
+        variables.extend(added);
+        let store =
+            S3::new(&host, S3Config { endpoint, credentials: chain(Provider::ALL, &variables), ..config("") }).unwrap();
+        assert_eq!(runtime.block_on(access_key(&store)), expected);
+    }
+}
+
+#[test]
+fn rotated_file_is_read_again_and_a_broken_one_keeps_the_last_keys() {
+    Sim::run(1, async |sim: Sim| {
+        let node = sim.node("a");
+        let host = node.host();
+        let write = |text: &str| host.disk.replace("/keys".as_ref(), text.as_bytes(), false).unwrap();
+        write("aws.access.key.id=one\naws.secret.access.key=s");
+        let config =
+            S3Config { credentials: Credentials::File("/keys".into()), ..config(&format!("http://{}", node.ip())) };
+        let store = S3::new(&host, config).unwrap();
+        for (text, expected) in
+            [("", "one"), ("rsm.config.storage.aws.access.key.id=two\naws.secret.access.key=s", "two")]
+        {
+            write(text);
+            sim.sleep(Duration::from_secs(10)).await;
+            assert_eq!(access_key(&store).await, expected);
+        }
+    });
+}
