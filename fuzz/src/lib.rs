@@ -3,6 +3,7 @@
 
 mod mutate;
 mod sasl;
+mod tier;
 
 #[allow(dead_code, unused_qualifications, reason = "the list that the tests of the messages share")]
 #[path = "../../crates/messages/tests/messages/entry.rs"]
@@ -13,6 +14,7 @@ mod list;
 
 pub use mutate::Mutator;
 pub use sasl::{jaas, sasl};
+pub use tier::{tier_manifest, tier_segment};
 
 use ottla_messages::records::metadata::MetadataRecord;
 use ottla_wire::batch::{DoorRules, StoredBatches, StoredHeader, ValidBatch};
@@ -41,6 +43,8 @@ pub const TARGETS: &[Target] = &[
     ("metadata_record", metadata_record),
     ("sasl", sasl),
     ("jaas", jaas),
+    ("tier_manifest", tier_manifest),
+    ("tier_segment", tier_segment),
 ];
 
 /// Puts the CRC of a batch right, so that an input reaches what lies behind the check of it.

@@ -108,13 +108,13 @@ impl Manifest {
             segment_indexes: SpansText::of(&self.spans),
             compression: self.is_compressed,
             encryption: self.key.as_ref().map(KeyText::of),
-            remote_log_segment_metadata: metadata(segment, facts),
+            remote_log_segment_metadata: metadata(segment, facts, &self.spans),
         };
         Ok(serde_json::to_vec(&document)?)
     }
 }
 
-fn metadata(segment: &SegmentRef, facts: &SegmentFacts) -> Value {
+fn metadata(segment: &SegmentRef, facts: &SegmentFacts, spans: &Spans) -> Value {
     let epochs: Map<String, Value> =
         facts.leader_epochs.iter().map(|(epoch, start)| (epoch.0.to_string(), start.0.into())).collect();
     json!({
@@ -131,6 +131,7 @@ fn metadata(segment: &SegmentRef, facts: &SegmentFacts) -> Value {
         "brokerId": facts.broker_id,
         "eventTimestampMs": facts.event_timestamp,
         "segmentLeaderEpochs": epochs,
+        "txnIdxEmpty": spans.of(IndexKind::Aborted).is_empty(),
     })
 }
 

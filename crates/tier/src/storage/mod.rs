@@ -173,6 +173,3 @@ impl RemoteStorage {
         Box::pin(self.reader.aborted(segment)).await
     }
 }
-
-#[cfg(test)]
-mod tests;
