@@ -1,7 +1,9 @@
 //! Tiered storage: the segments of a partition that are in an object store.
 
 pub mod layout;
+pub mod plan;
 pub mod record;
+pub mod shard;
 pub mod storage;
 
 mod lineage;
