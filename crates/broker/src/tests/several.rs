@@ -13,6 +13,7 @@ mod misplaced;
 mod near;
 mod ports;
 mod raised;
+mod remote;
 mod removed;
 mod renewed;
 mod replicated;
