@@ -22,6 +22,7 @@ from .growing import run as growing
 from .servers import Node
 from .tally import Tally
 from .team import run as run_team
+from .tier import kills as tier_kills
 
 SERVERS = ("ottla", "kafka")
 
@@ -186,6 +187,7 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "image-short": image.run_short,
     "image-figures": image.run_figures,
     "kill9": _kill9_lane,
+    "tier-kills": tier_kills.run,
     "cluster": cluster.run,
     "network": cuts.run,
     "growing": growing,

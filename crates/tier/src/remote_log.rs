@@ -71,8 +71,10 @@ impl RemoteLog {
             self.deleted_end = self.deleted_end.max(segment.end);
         }
         segment.state = update.state;
-        segment.broker = update.broker;
-        segment.event_time = update.event_time;
+        if segment.is_finished() {
+            segment.broker = update.broker;
+            segment.event_time = update.event_time;
+        }
         segment.custom = update.custom;
         if update.state == SegmentState::DeleteFinished {
             self.segments.remove(at);

@@ -71,9 +71,9 @@ pub struct RemoteSegment {
     pub end: Offset,
     /// Largest timestamp of its records, or the time of the file if they have none.
     pub max_timestamp: i64,
-    /// The broker that wrote the latest state.
+    /// The broker that made the copy.
     pub broker: BrokerId,
-    /// When that broker wrote it.
+    /// When the copy finished, or when it started if it never did.
     pub event_time: WallClock,
     /// The leader epochs of its records in order; never empty. Kafka also lists epochs without records.
     pub epochs: Box<[EpochStart]>,

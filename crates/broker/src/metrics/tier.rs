@@ -84,9 +84,9 @@ impl Sums {
         segments.take(closed).for_each(|segment| self.uncopied.add(segment.size));
     }
 
-    fn add_remote(&mut self, partition: &Partition, remote: &RemoteLog) {
+    fn add_remote(&mut self, tier: &Tier, partition: &Partition, remote: &RemoteLog) {
         let view = partition.view();
-        for segment in remote.segments() {
+        for segment in remote.segments().filter(|segment| !tier.cleared.contains(segment.id)) {
             let size = if segment.state == SegmentState::CopyStarted { 0 } else { segment.size.into() };
             self.stored.add(size);
             if segment.state == SegmentState::DeleteStarted || segment.end <= view.start() || !view.is_tiered() {
@@ -116,7 +116,7 @@ fn collect_gauges(cx: &RequestContext, tier: &Tier, scrape: &mut Scrape<'_>) {
             if topic.tier_rules.copies() {
                 sums.add_backlog(partition, remote.as_deref());
             }
-            remote.inspect(|remote| sums.add_remote(partition, remote));
+            remote.inspect(|remote| sums.add_remote(tier, partition, remote));
         }
         if topic.tier_rules.tiering.is_some() || sums.stored.segments > 0 {
             for ((metric, read), total) in GAUGES.iter().zip(&mut totals) {

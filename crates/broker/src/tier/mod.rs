@@ -1,6 +1,7 @@
 //! Tiered storage as the rest of the broker sees it: the object store, and the remote segments of each partition
 //! (KIP-405). The tasks that copy and delete are in `tasks/tier`.
 
+mod cleared;
 pub(crate) mod fetch;
 mod logs;
 mod meters;
@@ -14,6 +15,7 @@ use crate::brokers::Brokers;
 use crate::partitions::Registry;
 use arc_swap::ArcSwap;
 use bytes::Bytes;
+use cleared::Cleared;
 use ottla_host::Host;
 use ottla_host::setting::Fault;
 use ottla_metadata::Image;
@@ -41,6 +43,7 @@ pub(crate) struct Tier {
     pub(crate) logs: RemoteLogs,
     pub(crate) topic: MetadataTopic,
     pub(crate) meters: WriteMeters,
+    pub(crate) cleared: Cleared,
 }
 
 /// The parts of the broker through which the metadata topic is reached.
@@ -75,6 +78,7 @@ impl Tier {
             logs: RemoteLogs::new(config.metadata_topic.partitions),
             topic: MetadataTopic::new(reach),
             meters: WriteMeters::default(),
+            cleared: Cleared::default(),
         }
     }
 

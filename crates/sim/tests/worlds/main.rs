@@ -239,7 +239,8 @@ fn a_share_group_finishes_every_record_in_the_order_of_its_key() {
 
 #[test]
 fn tiered_records_stay_readable_and_no_object_is_left() {
-    run_suite(tiers_world, 3, &[]);
+    // Each seed runs whole brokers.
+    run_suite(tiers_world, 2, &[]);
 }
 
 /// Seeds within which each planted bug has to show.

@@ -31,11 +31,19 @@ pub enum CollectStep {
 }
 
 /// Returns the next step for a partition whose topic is absent, or None if the collector has to wait.
+/// `is_cleared` names the segments whose objects are gone, and whose deletion finishes later.
 #[must_use]
-pub fn collect(remote: &RemoteLog, absence: Absence, delay: Duration, now: WallClock) -> Option<CollectStep> {
+pub fn collect(
+    remote: &RemoteLog,
+    absence: Absence,
+    delay: Duration,
+    now: WallClock,
+    is_cleared: impl Fn(Uuid) -> bool,
+) -> Option<CollectStep> {
     let is_sure = absence == Absence::Witnessed || planted::active(Bug::StaleCollection);
+    let left = || remote.segments().filter(|segment| !is_cleared(segment.id));
     // An unfinished copy waits for the delay, because its objects may still be on their way.
-    let settled = remote.segments().find(|segment| is_sure && segment.state != SegmentState::CopyStarted);
+    let settled = left().find(|segment| is_sure && segment.state != SegmentState::CopyStarted);
     if let Some(segment) = settled {
         return Some(CollectStep::Delete(segment.id));
     }
@@ -46,7 +54,8 @@ pub fn collect(remote: &RemoteLog, absence: Absence, delay: Duration, now: WallC
             waited.is_ok_and(|waited| waited >= delay.as_millis()).then_some(CollectStep::Start)
         }
         DeletionState::Started | DeletionState::Finished => {
-            Some(remote.segments().next().map_or(CollectStep::Finish, |segment| CollectStep::Delete(segment.id)))
+            let finish = (remote.segments().len() == 0).then_some(CollectStep::Finish);
+            left().next().map(|segment| CollectStep::Delete(segment.id)).or(finish)
         }
     }
 }

@@ -157,7 +157,7 @@ impl Scene {
             }
             "collect" => {
                 let absence = if words.plain(0) == "witnessed" { Absence::Witnessed } else { Absence::Presumed };
-                match collect(&self.remote, absence, DELAY, self.now) {
+                match collect(&self.remote, absence, DELAY, self.now, |_| false) {
                     Some(CollectStep::Delete(id)) => format!("Delete {}", name(id)),
                     step => or_none(step.map(|step| format!("{step:?}"))),
                 }

@@ -30,6 +30,7 @@ struct Collector {
 pub(super) async fn keep_collecting(work: Arc<Work>) {
     let mut collector = Collector::default();
     loop {
+        work.tier.cleared.release(work.host.clock.wall());
         let mut jobs = Vec::new();
         for (partition, absence) in collector.look(&work) {
             jobs.push(collect(&work, partition, absence));
@@ -76,7 +77,9 @@ fn wait_for_turn(work: &Work, partition: &TierPartition) -> Duration {
 }
 
 fn next_step(work: &Work, remote: &RemoteLog, absence: Absence) -> Option<CollectStep> {
-    plan::collect(remote, absence, work.setting(|config| config.leftover_delay), work.host.clock.wall())
+    plan::collect(remote, absence, work.setting(|config| config.leftover_delay), work.host.clock.wall(), |id| {
+        work.tier.cleared.contains(id)
+    })
 }
 
 async fn collect(work: &Work, partition: TierPartition, absence: Absence) {

@@ -46,7 +46,7 @@ fn leader(work: &Work, partition: &Partition) -> Option<Leader> {
 /// Returns whether anything is to be done by the metadata that is at hand. Most checks end here, without a request.
 fn has_work(work: &Work, partition: &Partition) -> bool {
     leader(work, partition).zip(work.tier.remote_log(partition)).is_some_and(|(leader, remote)| {
-        plan::expired_start(&leader, &remote) > leader.lineage.start || plan::garbage(&leader, &remote).next().is_some()
+        plan::expired_start(&leader, &remote) > leader.lineage.start || !doomed(work, &leader, &remote).is_empty()
     })
 }
 
@@ -81,6 +81,10 @@ async fn raise_start(work: &Work, partition: &Partition, before: &Leader, remote
         return Vec::new();
     }
     let after = leader(work, partition).filter(|after| after.rules == before.rules);
-    after
-        .map_or_else(Vec::new, |after| plan::garbage(&after, remote).take(TURN_MAX).map(|segment| segment.id).collect())
+    after.map_or_else(Vec::new, |after| doomed(work, &after, remote))
+}
+
+fn doomed(work: &Work, leader: &Leader, remote: &RemoteLog) -> Vec<Uuid> {
+    let garbage = plan::garbage(leader, remote).map(|segment| segment.id);
+    garbage.filter(|id| !work.tier.cleared.contains(*id)).take(TURN_MAX).collect()
 }

@@ -2,6 +2,7 @@
 
 use super::work::Work;
 use crate::tier::{Count, TopicError, segment_ref};
+use ottla_host::WallClock;
 use ottla_tier::record::{Change, Record, Update};
 use ottla_tier::storage::RemoteError;
 use ottla_tier::{RemoteLog, RemoteSegment, SegmentState, TierPartition};
@@ -89,7 +90,14 @@ impl Work {
         let Some(segment) = segment.filter(|segment| segment.state == SegmentState::DeleteStarted) else {
             return Ok(());
         };
+        let delay = i64::try_from(self.setting(|config| config.leftover_delay).as_millis()).unwrap_or(i64::MAX);
+        let settled = WallClock(segment.event_time.0.saturating_add(delay));
+        let is_young = self.host.clock.wall() < settled;
         self.delete_objects(partition, &segment).await?;
+        if is_young {
+            self.tier.cleared.insert(id, settled);
+            return Ok(());
+        }
         self.advance(partition, &segment, SegmentState::DeleteFinished, || true).await?;
         Ok(())
     }

@@ -97,7 +97,7 @@ fn leader_that_lost_its_partition_continues_behind_the_remote_records() {
             scene.cluster.faults.set_away(true);
             (0..nodes).for_each(|at| scene.cluster.restart_without(at, "t-0"));
             scene.sleep(30).await;
-            assert_eq!(scene.cluster.local_start(0, TOPIC), Some(0), "it waits for the store");
+            assert_eq!(scene.offset(At::Latest).await, None, "it waits for the store");
             scene.cluster.faults.set_away(false);
             scene.offload("d").await;
             assert_eq!(scene.records().await, "0:a 1:b 2:c 3:d");
@@ -145,6 +145,19 @@ fn delayed_and_repeated_requests_do_not_damage_a_copy() {
         scene.sleep(5).await;
         until_tidy(&scene.cluster, &scene.client).await;
         assert_eq!(scene.records().await, "0:a 1:b 2:c");
+    });
+}
+
+#[test]
+fn object_that_arrives_after_the_deletion_of_its_segment_is_deleted_again() {
+    play(1, "", async |scene| {
+        scene.set("retention.ms=1500").await;
+        scene.cluster.faults.set_rates(Rates { repeated: 1000, late_max: 15 * SECOND, ..Rates::default() });
+        scene.write("a b c").await;
+        scene.cluster.faults.set_rates(Rates::default());
+        scene.sleep(15).await;
+        until_tidy(&scene.cluster, &scene.client).await;
+        assert_eq!(scene.cluster.objects(TOPIC).len(), 0);
     });
 }
 

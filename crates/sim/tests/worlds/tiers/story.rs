@@ -35,7 +35,7 @@ const FAULTY: Rates = Rates {
     busy: 30,
     lost_response: 30,
     late: 20,
-    repeated: 0,
+    repeated: 20,
     damaged: 0,
     late_max: Duration::from_secs(3),
     delay: Duration::from_millis(10),
