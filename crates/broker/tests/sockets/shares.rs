@@ -4,6 +4,7 @@
 mod bad_input;
 mod delivery;
 mod letters;
+mod remote;
 mod replaced;
 mod worker;
 
