@@ -320,6 +320,12 @@ impl LogDir {
         })
     }
 
+    /// Writes the log start of a tiered log after a truncation, because no file of such a log tells its start.
+    /// Call it on the log directory's thread.
+    pub fn checkpoint_log_start(&self, name: &PartitionName, start: Offset) -> io::Result<()> {
+        self.set_in_checkpoint(LOG_START, name, Some(start).filter(|start| *start > Offset(0)))
+    }
+
     /// Removes a deleted partition from the checkpoints of compaction and of log starts. After a crash, they would say of a
     /// later partition of the same name that its records are compacted or deleted. Call it on the log directory's thread.
     pub fn forget_deleted(&self, name: &PartitionName) -> io::Result<()> {

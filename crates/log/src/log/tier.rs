@@ -13,12 +13,13 @@ use super::Log;
 use super::retention::plan;
 use crate::config::{LogConfig, Tiering};
 use crate::dir::journal::Kind;
-use crate::dir::names::FileKind;
+use crate::dir::names::{FileKind, LEADER_EPOCHS};
 use crate::dir::{PendingDeletion, checkpoint};
 use crate::epochs::Epochs;
 use crate::producers::snapshot;
 use crate::view::{ClosedSegment, SegmentFacts};
 use ottla_host::WallClock;
+use ottla_host::disk::Open;
 use ottla_wire::ids::Offset;
 use std::io;
 
@@ -94,11 +95,13 @@ impl Log {
         let safe_end = self.view.copied_end().min(self.recovery_point()).max(self.view.start());
         let closed = segments.len().saturating_sub(1);
         let count = segments[..over.min(closed)].partition_point(|segment| segment.end <= safe_end);
-        if over > closed && count == closed {
-            self.roll(now)?;
-        }
+        let rolled = if over > closed && count == closed { self.roll(now) } else { Ok(()) };
         if count == 0 {
-            return Ok(PendingDeletion::default());
+            return rolled.map(|()| PendingDeletion::default());
+        }
+        if let Err(error) = rolled {
+            // The disk may be full, and then the deletion is what makes room.
+            tracing::warn!(partition = %self.view.name(), %error, "segment not closed; the next retention check tries again");
         }
         let first_kept = segments[count].base;
         self.keep_producers_from(first_kept);
@@ -116,12 +119,16 @@ impl Log {
         Ok(segments)
     }
 
-    /// Syncs what a start needs if the segment at `first_kept` is the first one.
-    fn sync_border(&mut self, first_kept: Offset) -> io::Result<()> {
-        if self.epochs_dirty || !self.view.has_remote_records() {
-            self.replace_epochs(true)?;
-        }
-        if first_kept.0 < self.recovery_point {
+    /// Syncs what a start needs if the segment at `first_kept` is the first one. It writes no bytes, so it works on a full
+    /// disk: the flush of the segments before `first_kept` has written their leader epochs.
+    fn sync_border(&self, first_kept: Offset) -> io::Result<()> {
+        if !self.view.has_remote_records() {
+            match self.home().disk().open(&self.home().path().join(LEADER_EPOCHS), Open::Write) {
+                // Batches in the formats 0 and 1 have no leader epochs.
+                Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+                opened => opened?.sync()?,
+            }
+        } else if first_kept.0 < self.recovery_point {
             return Ok(());
         }
         if let Some(active) = &self.active {

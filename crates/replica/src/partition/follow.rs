@@ -9,7 +9,7 @@ use super::{CopyError, Partition};
 use crate::fetch::{Position, common_end};
 use crate::state::{Event, Role};
 use bytes::Bytes;
-use ottla_log::dir::checkpoint::{CLEANER, LOG_START, RECOVERY_POINT};
+use ottla_log::dir::checkpoint::{CLEANER, RECOVERY_POINT};
 use ottla_log::epochs::EpochEnd;
 use ottla_wire::batch::{BatchHeader, StoredBatches};
 use ottla_wire::ids::{LeaderEpoch, Offset};
@@ -162,8 +162,9 @@ impl Partition {
             self.publish_progress(&writer.log);
             dir.lower_checkpoint(RECOVERY_POINT, self.view.name(), self.recovery_point())?;
             if self.view.is_tiered() {
-                // A start that is too high would make the remote records before it expire.
-                dir.lower_checkpoint(LOG_START, self.view.name(), self.view.start())?;
+                // A start that is too high would make the remote records before it expire. One that is too low would
+                // promise records that no segment has.
+                dir.checkpoint_log_start(self.view.name(), self.view.start())?;
             }
             dir.lower_checkpoint(CLEANER, self.view.name(), self.cleaned().unwrap_or(Offset(0)))
         });

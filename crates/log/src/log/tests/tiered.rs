@@ -1,12 +1,16 @@
 //! Logs with remote storage: closed segments, local retention, crashes, and the start behind a remote segment.
 
-use super::world::{NOW, World, append_all, assert_filled, batch, fill, mark, of, producer, small, transactional};
+use super::world::{
+    NOW, World, append_all, assert_filled, batch, fill, host, mark, name, of, producer, small, transactional,
+};
 use crate::dir::names::FileKind;
-use crate::{Appended, BehindError, ClosedSegment, Log, LogConfig, ReadError, TierEnd, Tiering};
-use ottla_host::Disk as _;
+use crate::log::{Opening, Relocation};
+use crate::{Appended, BehindError, ClosedSegment, Log, LogConfig, LogDir, ReadError, TierEnd, Tiering};
+use ottla_host::{Disk as _, WallClock};
 use ottla_sim::{Crash, SimDisk};
 use ottla_wire::batch::ControlKind;
 use ottla_wire::ids::{LeaderEpoch, Offset};
+use std::path::Path;
 use std::sync::Arc;
 
 /// Keeps nothing on the disk that is copied, and everything in remote storage.
@@ -240,4 +244,76 @@ fn damaged_remote_indexes_leave_the_log_unchanged() {
         assert!(matches!(log.start_behind(&damaged, NOW), Err(BehindError::Damaged { .. })));
     }
     assert_filled(&log, 10, 400);
+}
+
+#[test]
+fn with_default_settings_a_week_old_segment_leaves_the_disk_only_after_its_copy() {
+    let defaults = LogConfig::default();
+    let tiering = Tiering { copies: true, local_retention_ms: defaults.retention_ms, local_retention_bytes: -1 };
+    let mut log = World::new(LogConfig { tiering: Some(tiering), ..defaults }).create();
+    fill(&mut log, 1);
+    for (copied, local_start) in [(0, 0), (0, 0), (9, 0), (10, 10)] {
+        sync_closed(&mut log);
+        log.set_copied(Offset(copied));
+        let _ = log.delete_old_segments(Offset(10), WallClock(30 * 24 * 3_600_000)).unwrap();
+        assert_eq!((log.view().start(), log.view().local_start()), (Offset(0), Offset(local_start)));
+    }
+}
+
+#[test]
+fn local_retention_makes_room_on_a_full_disk() {
+    let world = World::new(tiered());
+    let mut log = with_producers(&world);
+    sync_closed(&mut log);
+    let active = *bases(&log).last().unwrap();
+    log.assign_epoch(LeaderEpoch(2));
+    world.disk.set_capacity(0);
+    log.set_copied(active);
+    assert!(!log.delete_old_segments(Offset(400), NOW).unwrap().is_empty());
+    assert_eq!(log.view().local_start(), active);
+}
+
+#[test]
+fn crash_at_any_step_of_a_start_behind_the_tier_leaves_no_log_without_its_producers() {
+    let leader = with_producers(&World::new(tiered()));
+    let tier = end_of(&leader.view().closed_segment(bases(&leader)[1]).unwrap().unwrap());
+    for (seed, journal, crash) in cases() {
+        for step in 0.. {
+            let world = World { disk: SimDisk::new(seed), config: LogConfig { journal, ..tiered() } };
+            let mut log = world.create();
+            fill(&mut log, 2);
+            world.disk.crash_at(world.disk.operations() + step, crash);
+            let _ = log.start_behind(&tier, NOW);
+            if !world.disk.is_down() {
+                break;
+            }
+            drop(log);
+            world.disk.restart();
+            let mut log = world.open_or_create();
+            assert_eq!(log.view().start(), Offset(0), "seed {seed}, step {step}");
+            if log.view().end() > Offset(20) {
+                assert_knows_producers(&mut log);
+            }
+        }
+    }
+}
+
+#[test]
+fn log_that_moves_to_another_directory_keeps_its_remote_part() {
+    let world = World::new(tiered());
+    let mut log = with_producers(&world);
+    offload(&mut log, Offset(300));
+    let local_start = log.view().local_start();
+    let open = || LogDir::open(&host(&world.disk), Path::new("/e"), 64).unwrap();
+    let unique = "0123456789abcdef0123456789abcdef";
+    let mut relocation = Relocation::begin(log.view(), &open(), unique).unwrap();
+    assert!(log.relocate(&mut relocation, (Offset(400), unique), NOW).unwrap().is_some());
+    log.truncate_to(local_start.plus(10), NOW).unwrap();
+    drop((log, relocation));
+    world.disk.crash(Crash::Power);
+    world.disk.restart();
+    let dir = open();
+    let mut log = Log::open(&dir, (&name(), "t-0"), Opening::of(&dir, &name()), Arc::new(tiered()), NOW).unwrap();
+    assert_eq!((log.view().start(), log.view().local_start()), (Offset(0), local_start));
+    assert_knows_producers(&mut log);
 }
