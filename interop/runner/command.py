@@ -11,7 +11,7 @@ import tempfile
 
 from . import (answers, cache, client, clients, cluster, compaction, connect, corpus, cuts, databases, dependency, elections, exchange,
                figures, groups, image, members, monitoring, packages, promises, registry, registry_figures, rest, security, share, stored, streams,
-               streams_groups, streams_judge, streams_random, tools, transactions, typed)
+               streams_groups, streams_judge, streams_random, tier, tools, transactions, typed)
 from .bench import bench
 from .console import figures as console_figures
 from .console import releases as console_releases
@@ -180,6 +180,9 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "rest-short": _part(rest.run, "scripts"),
     "share": share.run,
     "share-figures": share.run_figures,
+    "tier": tier.run,
+    "tier-short": tier.run_short,
+    "tier-figures": tier.run_figures,
     "monitoring": monitoring.run,
     "monitoring-short": _part(monitoring.run, "rules"),
     "image": image.run,
@@ -199,7 +202,7 @@ SEARCHES = {name for name in LANES if name.endswith(("figures", "-short"))} | {
 
 # The lanes of `.ci/run`, the longest first. docs/internals/testing.md has the reasons.
 GATE = ["console-short", "answers", "connect", "packages-short", "image-short", "databases-short", "registry", "rest-short", "java",
-        "librdkafka", "kill9", "monitoring-short", "stored", "promises"]
+        "librdkafka", "kill9", "monitoring-short", "tier-short", "stored", "promises"]
 
 
 def _parse(arguments):
@@ -210,6 +213,7 @@ def _parse(arguments):
     parser.add_argument("--server", choices=SERVERS, default="ottla",
                         help="the server under test; `kafka` proves the lanes themselves")
     parser.add_argument("--rounds", type=int, default=5, help="kills of the lanes kill9, connect and registry, and rounds of streams-random (default 5)")
+    parser.add_argument("--megabytes", type=int, default=10_000, help="of the lane tier-figures, the size of the topic (default 10000)")
     parser.add_argument("--nodes", help="of the lane cluster, the server of each node, such as ottla,ottla,kafka; "
                                         "ottla:broker or kafka:controller has one role")
     parser.add_argument("--without-transactions", action="store_true", help="in the lane cluster, leave out the transactional copier")

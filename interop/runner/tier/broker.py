@@ -1,0 +1,165 @@
+"""One node with tiered storage, and a partition of numbered records on it."""
+import concurrent.futures
+import pathlib
+import random
+import re
+import time
+from typing import Any
+
+from .. import cache
+from ..servers import Node, ottla_binary
+from ..waiting import until
+from . import raw
+
+RECORD_BYTES = 1000
+# The record at an offset has the timestamp FIRST_TIME + 10 × offset.
+FIRST_TIME = 1_700_000_000_000
+SILENCE_S = 180
+SETTINGS = {
+    "remote.log.storage.system.enable": "true",
+    "remote.log.manager.task.interval.ms": "500",
+    "remote.log.manager.task.retry.backoff.max.ms": "2000",
+    "rlmm.config.remote.log.metadata.topic.num.partitions": "1",
+    "log.retention.check.interval.ms": "200",
+    "log.initial.task.delay.ms": "0",
+    "group.initial.rebalance.delay.ms": "0",
+    "offsets.topic.num.partitions": "1",
+    "share.coordinator.state.topic.num.partitions": "1",
+}
+_FILLING = random.Random(1).randbytes(2 * RECORD_BYTES)
+
+
+class Broker(Node):
+    """A node that is formatted and runs."""
+
+    def __init__(self, folder: pathlib.Path, settings: dict[str, str], server: str = "ottla", prefix: tuple[str, ...] = ()) -> None:
+        super().__init__(folder, SETTINGS | settings)
+        self.settings, self.server = SETTINGS | settings, server
+        self.prefix: Any = prefix
+        self.format(server)
+        self.start(server)
+
+    def restart(self, changes: dict[str, str] | None = None) -> None:
+        """Starts the node again, without any download in memory. The changes last until the next restart."""
+        self.stop()
+        self.configure(self.settings | (changes or {}))
+        self.start(self.server)
+
+    def problems(self) -> list[str]:
+        """Returns the warnings and errors of its log."""
+        return [line for line in self.log.read_text().splitlines() if re.search(r"\b(WARN|ERROR)\b", line)]
+
+    def memory_bytes(self) -> int:
+        """Returns its resident memory without files."""
+        return int(re.findall(r"RssAnon:\s*(\d+)", pathlib.Path(f"/proc/{self.process.pid}/status").read_text())[0]) << 10
+
+
+class Topic:
+    """A topic of one partition whose records tell their offsets."""
+
+    def __init__(self, address: str, name: str, *options: str) -> None:
+        self.address, self.name, self.count = address, name, 0
+        self.tool("topics", "--create", "--topic", name, "--config=retention.ms=-1", "--config=file.delete.delay.ms=0", *options)
+
+    def tool(self, name: str, *words: str) -> str:
+        """Returns what one of Ottla's tools prints."""
+        return str(cache.output([ottla_binary(), name, "--bootstrap-server", self.address, *words], within_s=3600))
+
+    def tier(self, local_bytes: int) -> None:
+        """Turns tiered storage on."""
+        self.tool("configs", "--alter", "--topic", self.name, "--add-config", f"remote.storage.enable=true,local.retention.bytes={local_bytes}")
+
+    def write(self, megabytes: float) -> None:
+        """Appends records, and fails if one is not acknowledged."""
+        producer = _client().Producer({"bootstrap.servers": self.address, "enable.idempotence": True, "batch.size": 65536,
+                                       "linger.ms": 20, "delivery.report.only.error": True, "message.timeout.ms": SILENCE_S * 1000})
+        errors: list[object] = []
+        first, self.count = self.count, self.count + int(megabytes * 1e6) // RECORD_BYTES
+        for offset in range(first, self.count):
+            producer.produce(self.name, _value(offset), partition=0, timestamp=FIRST_TIME + 10 * offset,
+                             on_delivery=lambda error, _: errors.append(error))
+            if offset % 20_000 == 0:
+                producer.flush()
+        producer.flush()
+        assert not errors, f"{len(errors)} records were refused: {errors[0]}"
+
+    def mark(self, which: int) -> int:
+        """Returns an offset of ListOffsets, or -1."""
+        listed = raw.list_offset(self.address, self.name, which)
+        return -1 if listed.error else listed.offset
+
+    def until_remote(self, offset: int) -> None:
+        """Waits until an offset is in the store only."""
+        until(f"offset {offset} of {self.name} is remote", lambda: self.mark(raw.EARLIEST_LOCAL) > offset,
+              lambda: f"the local start is {self.mark(raw.EARLIEST_LOCAL)}", within_s=SILENCE_S + self.count // 5000)
+
+    def read(self, start: int = 0) -> None:
+        """Reads from an offset to the end, and compares every record."""
+        consumer = _client().Consumer({"bootstrap.servers": self.address, "group.id": "reader", "enable.auto.commit": False,
+                                       "auto.offset.reset": "error", "check.crcs": True, "fetch.queue.backoff.ms": 10})
+        consumer.assign([_client().TopicPartition(self.name, 0, start)])
+        offset, progress = start, time.monotonic()
+        try:
+            while offset < self.count:
+                assert time.monotonic() - progress < SILENCE_S, f"offset {offset} does not arrive"
+                for record in consumer.consume(min(1000, self.count - offset), 0.2):
+                    assert not record.error(), f"at offset {offset}: {record.error()}"
+                    found = (record.offset(), record.timestamp()[1], record.value())
+                    assert found == (offset, FIRST_TIME + 10 * offset, _value(offset)), f"offset {offset} is {found!r:.100}"
+                    offset, progress = offset + 1, time.monotonic()
+        finally:
+            consumer.close()
+
+    def seek(self, count: int) -> None:
+        """Finds offsets all over the log by their time, and fetches each."""
+        for offset in [0, self.count - 1, *random.Random(2).sample(range(self.count), count)]:
+            found = self.mark(FIRST_TIME + 10 * offset - 5)
+            assert found == offset, f"the time of offset {offset} gives {found}"
+            assert _value(offset) in self.fetch(offset)[0], f"the first batch at offset {offset} lacks it"
+
+    def fetch(self, offset: int) -> list[bytes]:
+        """Fetches until batches arrive."""
+        batches: list[bytes] = []
+
+        def has_fetched() -> bool:
+            batches.extend(raw.fetch(self.address, self.name, offset).batches)
+            return bool(batches)
+
+        until(f"offset {offset} is fetched", has_fetched, lambda: raw.fetch(self.address, self.name, offset), pause_s=0.001)
+        return batches
+
+    def share(self) -> None:
+        """Lets a share group take every record."""
+        self.tool("configs", "--alter", "--entity-type", "groups", "--entity-name", self.name, "--add-config", "share.auto.offset.reset=earliest")
+        lines = self.tool("share-consumer-perf-test", "--topic", self.name, "--group", self.name, "--num-records", str(self.count),
+                          "--timeout", str(SILENCE_S * 1000)).splitlines()
+        taken = dict(zip(*(line.split(", ") for line in lines[-2:]), strict=False))["data.consumed.in.nMsg"]
+        assert int(taken) == self.count, f"{taken} of {self.count} records"
+
+
+def memory_of_cold_readers(broker: Broker, topic: Topic, readers: int) -> int:
+    """Lets readers begin at distant remote offsets at once, and returns by how many bytes the broker has grown at most."""
+    stride = topic.mark(raw.EARLIEST_LOCAL) // readers
+
+    def read(number: int) -> None:
+        offset = number * stride
+        for _ in range(3):
+            offset = raw.next_offset(topic.fetch(offset)[-1])
+
+    before = most = broker.memory_bytes()
+    with concurrent.futures.ThreadPoolExecutor(readers) as pool:
+        reads = [pool.submit(read, number) for number in range(readers)]
+        while concurrent.futures.wait(reads, 0.02).not_done:
+            most = max(most, broker.memory_bytes())
+    for done in reads:
+        done.result()
+    return most - before
+
+
+def _value(offset: int) -> bytes:
+    at = offset % RECORD_BYTES
+    return b"%012d" % offset + _FILLING[at:at + RECORD_BYTES - 12]
+
+
+def _client() -> Any:
+    return cache.python_module("confluent_kafka", cache.PYTHON_CLIENTS["librdkafka"][0])

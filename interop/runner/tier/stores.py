@@ -1,0 +1,130 @@
+"""SeaweedFS and MinIO on this machine, without telemetry and updates, and a small S3 client that inspects them."""
+import datetime
+import hashlib
+import hmac
+import http.client
+import json
+import os
+import pathlib
+import re
+import subprocess
+import urllib.parse
+
+from .. import cache
+from ..servers import free_ports
+from ..waiting import until
+
+ACCESS_KEY, SECRET_KEY, REGION = "lane-access", "lane-secret-hunter2", "us-east-1"
+BUCKET = "archive"
+
+
+class Store:
+    """A running server with the bucket `archive`."""
+
+    name = ""
+
+    def __init__(self, folder: pathlib.Path, prefix: tuple[str, ...] = ()) -> None:
+        self.folder = folder
+        (folder / "data").mkdir(parents=True)
+        [self.port] = free_ports(1)
+        command, variables = self._command()
+        with (folder / "server.log").open("ab") as log:
+            self.process = subprocess.Popen([*prefix, *command], stdout=log, stderr=log, cwd=folder,
+                                            env={"PATH": os.environ["PATH"], "HOME": str(folder)} | variables)
+        try:
+            until(f"{self.name} takes objects", self._is_ready, lambda: (folder / "server.log").read_text()[-2000:], pause_s=0.2)
+        except BaseException:
+            self.end()
+            raise
+
+    def _command(self) -> tuple[list[str], dict[str, str]]:
+        raise NotImplementedError
+
+    def _is_ready(self) -> bool:
+        try:
+            self.request("PUT", f"/{BUCKET}")
+            return self.request("PUT", f"/{BUCKET}/ready", b"x")[0] == 200 and self.request("DELETE", f"/{BUCKET}/ready")[0] == 204
+        except OSError:
+            return False
+
+    def end(self) -> None:
+        """Ends the server."""
+        self.process.kill()
+        self.process.wait()
+
+    def keys(self, prefix: str) -> list[str]:
+        """Returns the names of the first thousand objects with a prefix."""
+        listing = self._checked("GET", f"/{BUCKET}", query=f"list-type=2&prefix={urllib.parse.quote(prefix, safe='')}")
+        return sorted(re.findall("<Key>([^<]*[^/])</Key>", listing.decode()))
+
+    def get(self, key: str) -> bytes:
+        """Returns an object."""
+        return self._checked("GET", f"/{BUCKET}/{key}")
+
+    def put(self, key: str, body: bytes) -> None:
+        """Writes an object."""
+        self._checked("PUT", f"/{BUCKET}/{key}", body)
+
+    def _checked(self, method: str, path: str, body: bytes = b"", query: str = "") -> bytes:
+        status, response = self.request(method, path, body, query)
+        assert status == 200, f"{method} {path}: {status} {response[:300]!r}"
+        return response
+
+    def request(self, method: str, path: str, body: bytes = b"", query: str = "") -> tuple[int, bytes]:
+        """Sends a request with a signature of version 4, and returns status and body."""
+        now = datetime.datetime.now(datetime.UTC).strftime("%Y%m%dT%H%M%SZ")
+        digest = hashlib.sha256(body).hexdigest()
+        headers = {"host": f"127.0.0.1:{self.port}", "x-amz-content-sha256": digest, "x-amz-date": now}
+        canonical = "\n".join([method, path, query, *(f"{name}:{value}" for name, value in headers.items()), "", ";".join(headers), digest])
+        scope = f"{now[:8]}/{REGION}/s3/aws4_request"
+        key = f"AWS4{SECRET_KEY}".encode()
+        for part in [*scope.split("/"), f"AWS4-HMAC-SHA256\n{now}\n{scope}\n{hashlib.sha256(canonical.encode()).hexdigest()}"]:
+            key = hmac.digest(key, part.encode(), "sha256")
+        signature = f"AWS4-HMAC-SHA256 Credential={ACCESS_KEY}/{scope}, SignedHeaders={';'.join(headers)}, Signature={key.hex()}"
+        connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=60)
+        try:
+            connection.request(method, f"{path}?{query}" if query else path, body, headers | {"authorization": signature})
+            response = connection.getresponse()
+            return response.status, response.read()
+        finally:
+            connection.close()
+
+
+class Minio(Store):
+    """MinIO."""
+
+    name = "MinIO"
+
+    def _command(self) -> tuple[list[str], dict[str, str]]:
+        program = cache.conda_package("minio-server=2025.01.20.14.49.07") / "bin" / "minio"
+        variables = {"MINIO_UPDATE": "off", "MINIO_BROWSER": "off", "MINIO_CALLHOME_ENABLE": "off", "MINIO_CI_CD": "on",
+                     "MINIO_ROOT_USER": ACCESS_KEY, "MINIO_ROOT_PASSWORD": SECRET_KEY}
+        return [str(program), "server", "--quiet", "--address", f"127.0.0.1:{self.port}", "data"], variables
+
+
+class Seaweed(Store):
+    """SeaweedFS."""
+
+    name = "SeaweedFS"
+
+    def _command(self) -> tuple[list[str], dict[str, str]]:
+        program = cache.conda_package("seaweedfs=4.18") / "bin" / "weed"
+        identity = {"name": "lane", "credentials": [{"accessKey": ACCESS_KEY, "secretKey": SECRET_KEY}], "actions": ["Admin"]}
+        (self.folder / "s3.json").write_text(json.dumps({"identities": [identity]}))
+        names = ["master.port", "master.port.grpc", "volume.port", "volume.port.grpc", "filer.port", "filer.port.grpc", "s3.port.grpc"]
+        ports = [f"-{name}={port}" for name, port in zip(names, free_ports(len(names)), strict=True)]
+        return [str(program), "server", "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-master.telemetry=false", "-dir=data", "-filer", "-s3",
+                f"-s3.port={self.port}", "-s3.port.iceberg=0", "-s3.config=s3.json", "-master.volumeSizeLimitMB=1024", "-volume.max=64",
+                "-filer.localSocket=filer.sock", "-s3.localSocket=s3.sock", *ports], {}
+
+
+def settings(port: int, prefix: str) -> dict[str, str]:
+    """Returns a broker's settings for the store, or for a proxy before it. Endpoint and keys are always set."""
+    return {
+        "rsm.config.storage.s3.bucket.name": BUCKET,
+        "rsm.config.storage.s3.region": REGION,
+        "rsm.config.storage.s3.endpoint.url": f"http://127.0.0.1:{port}",
+        "rsm.config.storage.aws.access.key.id": ACCESS_KEY,
+        "rsm.config.storage.aws.secret.access.key": SECRET_KEY,
+        "rsm.config.key.prefix": prefix,
+    }
