@@ -55,6 +55,7 @@ const SUITES: &[(&str, &str)] = &[
          (cd $other; CARGO_TARGET_DIR=$other/target cargo xtask package); \
          cmp target/package/SHA256SUMS $other/target/package/SHA256SUMS; rm -rf $other",
     ),
+    ("Figures of tiered storage", "interop/run tier-figures --megabytes 2000"),
     ("Tiered storage: 100 kills", "interop/run tier-kills --rounds 100"),
     ("Share groups: 30 kills", "interop/run share --only kills --rounds 30"),
     ("Figures of share groups and streams groups", "interop/run share-figures streams-groups-figures"),

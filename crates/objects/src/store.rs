@@ -84,7 +84,8 @@ pub trait Store: Send + Sync + fmt::Display {
     /// Copies an object inside of the store, and replaces the target.
     fn copy<'a>(&'a self, from: &'a Key, to: &'a Key) -> BoxFuture<'a, Result<(), StoreError>>;
 
-    /// Returns the first [`LISTED_MAX`] objects below a folder (None: all) whose keys follow `after`, sorted by key.
+    /// Returns the first [`LISTED_MAX`] objects below a folder (None: all) that follow `after`, the last key of
+    /// the page before. Most stores sort by key, but SeaweedFS sorts folder by folder.
     fn list<'a>(
         &'a self,
         folder: Option<&'a Key>,

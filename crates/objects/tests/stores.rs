@@ -39,8 +39,8 @@ async fn follows_the_rules(store: &dyn Store) {
     put(store, "r/b", "", Put::Replace).await.unwrap();
     put(store, "rest", "", Put::Replace).await.unwrap();
     assert_eq!(store.get(&key("r/b"), 0..9).await.unwrap(), "");
-    assert_eq!(names(store, "r", Some("r/a/1")).await, ["r/b 0"]);
     let mut all = names(store, "r", None).await;
+    assert_eq!(names(store, "r", Some("r/a/1")).await, all.rsplit(|name| name == "r/a/1 10").next().unwrap());
     all.sort();
     assert_eq!(all, ["r/a b+c=ü%20 3", "r/a/1 10", "r/b 0"]);
     for name in [odd.as_str(), "r/a/1", "r/b", "rest", "never/there"] {

@@ -3,7 +3,7 @@ import contextlib
 import dataclasses
 import http.client
 import http.server
-import itertools
+import random
 import threading
 import time
 from collections.abc import Iterator
@@ -16,12 +16,12 @@ SLOW_DOWN = b"<Error><Code>SlowDown</Code><Message>Please reduce your request ra
 
 @dataclasses.dataclass(frozen=True)
 class Faults:
-    """What happens to requests. A number n hits every nth request, and 0 none."""
+    """What happens to requests. The first three are the shares of requests that they hit."""
 
-    dropped: int = 0
-    busy: int = 0
+    dropped: float = 0
+    busy: float = 0
     # The store carries the request out. The response is cut off in its body, or before its head if it has no body.
-    lost: int = 0
+    lost: float = 0
     delay_s: float = 0
     # Of each connection; 0 is no limit.
     bytes_per_second: int = 0
@@ -37,9 +37,8 @@ class Proxy(http.server.ThreadingHTTPServer):
         super().__init__(("127.0.0.1", self.port), _Exchange)
         self.store_port = store_port
         self.faults = Faults()
-        self.numbers = itertools.count(1)
+        self.chance = random.Random(1)
         self.hits = 0
-        self.gets = 0
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
     @contextlib.contextmanager
@@ -71,10 +70,9 @@ class _Exchange(http.server.BaseHTTPRequestHandler):
         pass
 
     def _pass(self) -> None:
-        proxy, faults, number = self.server, self.server.faults, next(self.server.numbers)
-        is_dropped, is_busy, is_lost = (nth > 0 and number % nth == 0 for nth in (faults.dropped, faults.busy, faults.lost))
+        proxy, faults = self.server, self.server.faults
+        is_dropped, is_busy, is_lost = (proxy.chance.random() < share for share in (faults.dropped, faults.busy, faults.lost))
         proxy.hits += is_dropped or is_busy or is_lost or faults.delay_s > 0
-        proxy.gets += self.command == "GET"
         body = self.rfile.read(int(self.headers.get("content-length", 0)))
         self.close_connection = is_dropped or is_lost
         time.sleep(faults.delay_s)

@@ -64,6 +64,7 @@ const PURE: &[&str] = &[
     "coordinator/group",
     "coordinator/transaction",
     "share",
+    "tier/layout",
     "tier/lineage",
     "tier/plan",
     "tier/record",

@@ -6,8 +6,9 @@ use super::credentials;
 use super::failure::Failure;
 use super::pace::Pace;
 use crate::store::StoreError;
-use object_store::RetryConfig;
 use object_store::aws::{AmazonS3, AmazonS3Builder, Checksum};
+use object_store::path::Path;
+use object_store::{ObjectStoreExt, RetryConfig};
 use ottla_host::{Backoff, BoxFuture, Host};
 use ottla_net::tls::{Renewed, TlsSettings};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -29,6 +30,8 @@ pub(super) struct Client {
     /// Protects them with the SHA-256 in the signature, which every server knows and which costs three times the CPU.
     with_signature: AmazonS3,
     knows_crc: AtomicBool,
+    /// Whether a read has shown that the bucket is not missing.
+    pub(super) has_bucket: AtomicBool,
     pace: Pace,
 }
 
@@ -57,6 +60,7 @@ impl Client {
             with_crc,
             with_signature,
             knows_crc,
+            has_bucket: AtomicBool::new(false),
             pace: Pace::default(),
         })
     }
@@ -69,6 +73,19 @@ impl Client {
     /// Returns the client for an upload.
     pub(super) fn uploader(&self) -> &AmazonS3 {
         if self.knows_crc.load(Ordering::Relaxed) { &self.with_crc } else { &self.with_signature }
+    }
+
+    /// Fails if the bucket is missing. SeaweedFS would create it for a put, and a mistyped name would go unnoticed.
+    pub(super) async fn require_bucket(&self, path: &Path) -> Result<(), Failure> {
+        if self.has_bucket.load(Ordering::Relaxed) {
+            return Ok(());
+        }
+        // Only the body of an error tells a missing bucket from a missing object, so this cannot be a HEAD.
+        match self.send(|| Box::pin(self.bucket().get_range(path, 0..1))).await {
+            Err(failure) if failure.is_transient() || matches!(failure, Failure::NoBucket(_)) => return Err(failure),
+            Ok(_) | Err(_) => self.has_bucket.store(true, Ordering::Relaxed),
+        }
+        Ok(())
     }
 
     /// Sends a request until it succeeds, fails for good, or has used its attempts.

@@ -100,8 +100,10 @@ impl HttpService for Connector {
         let (head, body) = response.map_err(|error| progress.explain(&origin, &error))?.into_parts();
         self.0.keep(connection);
         if !head.status.is_success() {
-            let text = Limited::new(body, ERROR_BYTES_MAX).collect().await.map(|body| body.to_bytes());
-            return Err(HttpError::new(HttpErrorKind::Unknown, Answer::read(origin, &head, &text.unwrap_or_default())));
+            // Without its body, a status can mislead: 404 also stands for a missing bucket.
+            let text = Limited::new(body, ERROR_BYTES_MAX).collect().await;
+            let text = text.map_err(|error| progress.explain(&origin, &*error))?.to_bytes();
+            return Err(HttpError::new(HttpErrorKind::Unknown, Answer::read(origin, &head, &text)));
         }
         let body = Limited::new(body, bytes_max).map_err(move |error| progress.explain(&origin, &*error));
         Ok(HttpResponse::from_parts(head, HttpResponseBody::new(body)))

@@ -35,6 +35,8 @@ pub(super) enum Failure {
     BehindEnd,
     /// The server does not know the checksum algorithm.
     Checksum(String),
+    /// The bucket does not exist. The text is the remedy.
+    NoBucket(String),
     Other(StoreError),
 }
 
@@ -77,6 +79,7 @@ impl From<Failure> for StoreError {
         match failure {
             Failure::BehindEnd => StoreError::Failed("the server refuses a range".to_owned()),
             Failure::Checksum(answer) => StoreError::Failed(answer),
+            Failure::NoBucket(remedy) => StoreError::Refused(remedy),
             Failure::Other(error) => error,
         }
     }
@@ -102,7 +105,11 @@ impl Answer {
     fn meaning(&self, config: &S3Config) -> Failure {
         let text = self.to_string().trim_end().to_owned();
         if let Some(remedy) = self.remedy(config) {
-            return StoreError::Refused(remedy).into();
+            return if self.code == "NoSuchBucket" {
+                Failure::NoBucket(remedy)
+            } else {
+                StoreError::Refused(remedy).into()
+            };
         }
         match (self.status, self.code.as_str()) {
             (416, _) => Failure::BehindEnd,

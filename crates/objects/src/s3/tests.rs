@@ -10,6 +10,7 @@ use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::IpAddr;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 /// Stands for a response that never comes.
@@ -101,6 +102,7 @@ fn put_with(text: &'static str, script: &[(u16, &'static str)], change: fn(&mut 
         let mut config = config(&url);
         change(&mut config);
         let store = S3::new(&sim.node("client").host(), config).unwrap();
+        store.0.has_bucket.store(true, Ordering::Relaxed);
         let began = sim.now();
         let result = store.put(&Key::new("k").unwrap(), whole(Bytes::from(text)), Put::Replace).await;
         let took = sim.now() - began;
@@ -137,6 +139,27 @@ fn refusal_names_its_remedy_and_is_not_repeated() {
         );
         assert_eq!(server.lines(), ["PUT /b/k 1"]);
     }
+}
+
+#[test]
+fn nothing_is_put_into_a_missing_bucket() {
+    Sim::run(1, async |sim: Sim| {
+        let node = sim.node("a");
+        let script =
+            [(404, "<Error><Code>NoSuchBucket</Code></Error>"), (404, "<Error><Code>NoSuchKey</Code></Error>"), OK];
+        let (server, url) = Scripted::start(&node.host(), node.ip(), &script);
+        let store = S3::new(&node.host(), config(&url)).unwrap();
+        for is_ok in [false, true, true] {
+            assert_eq!(store.put(&Key::new("k").unwrap(), whole("x".into()), Put::Replace).await.is_ok(), is_ok);
+        }
+        assert_eq!(server.lines(), ["GET /b/k 0", "GET /b/k 0", "PUT /b/k 1", "PUT /b/k 1"]);
+    });
+}
+
+#[test]
+fn status_404_without_its_whole_body_is_not_a_missing_object() {
+    let endless = String::leak("x".repeat(100_000));
+    assert!(matches!(put("x", &[(404, endless)]).result, Err(StoreError::Failed(_))));
 }
 
 #[test]

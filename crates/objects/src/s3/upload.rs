@@ -28,6 +28,7 @@ struct Unfinished {
 }
 
 pub(super) async fn put(client: &Arc<Client>, path: &Path, pieces: Parts<'_>, how: Put) -> Result<(), Failure> {
+    client.require_bucket(path).await?;
     let mut cutter = Cutter { pieces: pieces.fuse(), rest: Bytes::new() };
     // `object_store` cannot complete a multipart upload under a condition.
     let first = cutter.next(if how == Put::Create { usize::MAX } else { client.config.part_bytes }).await?;
