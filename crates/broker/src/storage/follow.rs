@@ -6,13 +6,14 @@ use super::lanes::{ByDir, Lanes};
 use super::open::{Pending, unique};
 use super::phase::Abandoned;
 use crate::partitions::{PartitionSlot, Rules, Throttled, TopicReplicas, log_config};
-use ottla_log::LogConfig;
+use ottla_log::{LogConfig, LogDir, PartitionName};
 use ottla_metadata::image::{NO_LEADER, Partition as Fact};
-use ottla_metadata::internal::is_internal_topic;
+use ottla_metadata::internal::{is_internal_topic, may_tier};
 use ottla_metadata::settings::Layers;
 use ottla_metadata::{ConfigResource, Delta, Image, Topic, TopicConfig};
 use ottla_replica::Partition;
 use ottla_replica::state::Assignment;
+use ottla_tier::plan::TierRules;
 use ottla_wire::Uuid;
 use ottla_wire::ids::{BrokerId, PartitionIndex};
 use std::collections::{BTreeMap, BTreeSet};
@@ -184,13 +185,15 @@ impl Storage {
         let broker = image.configs(&ConfigResource::broker(self.config.node_id));
         let cluster = image.configs(&ConfigResource::all_brokers());
         let own = image.topic_configs(&topic.name);
-        TopicConfig::effective(&Layers {
+        let mut config = TopicConfig::effective(&Layers {
             topic: own.map(|configs| &**configs),
             broker: broker.map(|configs| &**configs),
             cluster: cluster.map(|configs| &**configs),
             file: Some(&self.config.given),
             provided: None,
-        })
+        });
+        config.tiering.take_if(|_| self.config.tiering.is_none() || !may_tier(&topic.name));
+        config
     }
 
     fn log_config_of(&self, settings: &TopicConfig) -> Arc<LogConfig> {
@@ -214,7 +217,7 @@ impl Storage {
         let unique = unique(&self.host);
         let now = self.host.clock.wall();
         self.moves.forget(partition.view().name());
-        let was_compacted = partition.cleaned().is_some();
+        let has_entries = partition.cleaned().is_some() || partition.view().start().0 > 0;
         // The log can move to another directory until this thread acquires it, but not afterwards.
         let deleted = partition.when_free(|log| (log.view().log_dir().clone(), log.delete(&unique, now)));
         let (dir, deleted) = deleted.await;
@@ -222,10 +225,21 @@ impl Storage {
             Ok(doomed) => self.doom(&dir, doomed),
             Err(error) => dir.fail("rename the directory of a deleted partition", &error),
         }
-        if was_compacted {
-            self.forget_cleaned(&dir, partition.view().name().clone()).await;
+        if has_entries {
+            self.forget_deleted(&dir, partition.view().name().clone()).await;
         }
         self.release_place(&dir);
+    }
+
+    /// Removes a deleted partition from the checkpoints that would mislead a later one of the same name.
+    async fn forget_deleted(&self, dir: &Arc<LogDir>, name: PartitionName) {
+        let own = dir.clone();
+        let work = move || {
+            if let Err(error) = own.forget_deleted(&name) {
+                own.fail_unless_full("write a checkpoint", &error);
+            }
+        };
+        self.host.tasks.offload(dir.lane(), Box::new(work)).await;
     }
 }
 
@@ -277,6 +291,7 @@ fn hosted(
             as_leader: settings.leader_throttled.clone(),
             as_follower: settings.follower_throttled.clone(),
         },
+        tier_rules: TierRules::of(settings),
         slots: slots.into(),
         meters: former.map(|former| former.meters.clone()).unwrap_or_default(),
     }

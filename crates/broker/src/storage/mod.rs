@@ -17,6 +17,8 @@ mod start;
 pub(crate) mod throttles;
 
 use crate::partitions::{Registry, log_config};
+use crate::tier::Tier;
+use crate::tier::fetch::RemoteReader;
 use arc_swap::ArcSwap;
 use cleaner::Cleaner;
 use directories::Misplaced;
@@ -28,6 +30,7 @@ use ottla_host::metric::Scrape;
 use ottla_log::dir::names::DirKind;
 use ottla_log::log::finish_moves;
 use ottla_log::{LogConfig, LogDir, PartitionName, PendingDeletion};
+use ottla_metadata::settings::config::tiering::TieringConfig;
 use ottla_metadata::{BrokerConfig, ConfigResource, Image};
 use ottla_replica::state::Assignment;
 use ottla_replica::{BrokerContext, Partition, Proposals};
@@ -90,6 +93,8 @@ pub(crate) struct Storage {
     cleaner: Arc<Cleaner>,
     /// Copies partitions from their leaders; none in a cluster of one broker.
     replication: OnceLock<Arc<dyn Replication>>,
+    /// None without `remote.log.storage.system.enable`.
+    remote: OnceLock<Arc<RemoteReader>>,
     misplaced: Misplaced,
     given_up: GivenUp,
     moves: Moves,
@@ -186,6 +191,7 @@ impl Storage {
             default_config: Arc::new(default_config),
             cleaner: Arc::default(),
             replication: OnceLock::new(),
+            remote: OnceLock::new(),
             misplaced: Misplaced::default(),
             given_up: GivenUp::default(),
             moves,
@@ -222,6 +228,33 @@ impl Storage {
         self.follow_settings(Box::new(move |config| configured.configure(config)));
         let is_first = self.replication.set(replication).is_ok();
         assert!(is_first, "one broker has one replication");
+    }
+
+    /// Enables tiered storage. Call it before any partition is hosted.
+    pub(crate) fn tier_with(&self, tier: Tier, config: &TieringConfig) {
+        let reader = RemoteReader::new(Arc::new(tier), self.registry.clone(), config.clone());
+        let reader = self.remote.get_or_init(|| Arc::new(reader)).clone();
+        self.follow_settings(Box::new(move |config| {
+            if let Some(config) = &config.tiering {
+                reader.tier.configure(config);
+                reader.configure(config);
+            }
+        }));
+    }
+
+    /// Returns the reader of remote records, if this broker has tiered storage.
+    pub(crate) fn remote(&self) -> Option<&Arc<RemoteReader>> {
+        self.remote.get()
+    }
+
+    /// Returns tiered storage, if this broker has it.
+    pub(crate) fn tier(&self) -> Option<&Arc<Tier>> {
+        self.remote().map(|reader| &reader.tier)
+    }
+
+    /// Waits until a tiered partition has closed a segment or has a new leader epoch. Only one task may wait.
+    pub(crate) async fn until_tier_due(&self) {
+        self.context.tier_due.notified().await;
     }
 
     /// Stops replication.

@@ -3,7 +3,6 @@
 use super::facts::{InDir, by_dir};
 use crate::storage::Storage;
 use crate::threads::on_thread;
-use ottla_log::log::plan_retention;
 use ottla_log::{Log, removed};
 use ottla_replica::Partition;
 use std::io;
@@ -13,6 +12,12 @@ use std::sync::Arc;
 pub(super) async fn delete_uncompacted(storage: &Arc<Storage>) {
     let has_cleaner = storage.settings().cleaner.threads > 0;
     for of_dir in by_dir(storage) {
+        if let Some(tier) = storage.tier() {
+            // Followers learn here what their leaders have copied.
+            for partition in of_dir.partitions.iter().filter(|partition| partition.view().is_tiered()) {
+                tier.refresh_copied(partition).await;
+            }
+        }
         let lane = of_dir.dir.lane().to_owned();
         delete(storage, of_dir, &lane, move |_, log| !has_cleaner || !log.config().compact).await;
     }
@@ -61,8 +66,7 @@ async fn delete(
                 if !is_due(partition, log) {
                     return Ok(None);
                 }
-                let plan = plan_retention(&log.segment_facts()?, log.config(), log.view().start(), watermark, now);
-                log.apply_retention(&plan, now).map(Some)
+                log.delete_old_segments(watermark, now).map(Some)
             });
             match deleted {
                 Ok(Some(doomed)) => own.doom(partition.view().log_dir(), doomed),
