@@ -12,7 +12,7 @@ use super::{is_alone, leave};
 use crate::controller::partitions::change::{Gap, Rules, Wish};
 use crate::controller::{Answer, Controller, Decision, Moment, Refusal};
 use crate::features::{KRAFT_VERSION, METADATA_VERSION, SupportedLevels};
-use crate::image::{Broker, Controller as ControllerNode, Image, NodeEndpoint, Partition};
+use crate::image::{Broker, Controller as ControllerNode, Image, NO_LEADER, NodeEndpoint, Partition};
 
 /// What a broker's process says about itself when it joins.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -126,8 +126,11 @@ fn end_former_process(
     }
     if rules.has_elr && !is_clean {
         let rules = rules.leaving(id);
+        // A restore from tiered storage names brokers in ISRs before they register. They have lost nothing since.
+        let is_new = image.broker(id).is_none();
+        let is_restored = |partition: &Partition| is_new && partition.leader == NO_LEADER;
         return rules.change_all(
-            |partition| partition.isr.contains(id) || partition.elr().contains(&id.0),
+            |partition| (partition.isr.contains(id) && !is_restored(partition)) || partition.elr().contains(&id.0),
             |_| Wish { incomplete: Some((id, Gap::UncleanStop)), ..Wish::default() },
         );
     }
