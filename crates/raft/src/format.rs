@@ -252,7 +252,8 @@ fn write_first_metadata(disk: &dyn Disk, plan: &Plan, dir: &Path, first: FirstMe
         Quorum::Static | Quorum::Joining => None,
     };
     let kraft = kraft_version.has_dynamic_voters().then_some(Kraft { version: kraft_version, voters });
-    let further = plan.records.iter().map(|record| VersionedRecord::new(record.clone(), release.record_version(record).0));
+    let further =
+        plan.records.iter().map(|record| VersionedRecord::new(record.clone(), release.record_version(record).0));
     let records: Vec<VersionedRecord> = first_records(release, features).into_iter().chain(further).collect();
     let contents = Contents {
         id: OffsetAndEpoch::BOOTSTRAP,

@@ -3,6 +3,7 @@
 pub mod layout;
 pub mod plan;
 pub mod record;
+pub mod restore;
 pub mod shard;
 pub mod storage;
 

@@ -175,7 +175,7 @@ impl Broker {
         let server = Arc::new(Server::new(host, cx, Limits::new(bounds)));
         bounds::follow(&server.host, &storage, &server.limits);
         let mut tasks = if config.roles.broker { tasks::start(&server.host, &config, &storage) } else { Vec::new() };
-        tasks.extend(tasks::tier::start(&server.cx.cluster, &storage));
+        tasks.extend(tasks::tier::start(&server.cx.cluster, &storage, &server.cx.coordinators));
         let metadata_dir = Some(metadata_dir).filter(|dir| cluster::find(&storage.dirs(), dir.path()).is_none());
         let opened = storage.clone();
         let shown = Arc::new(Shown::new(Box::new(move || opened.is_open())));

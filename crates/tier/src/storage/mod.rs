@@ -1,5 +1,6 @@
 //! The segments in the store: upload, deletion and reading. The metadata topic decides which segments count.
 
+pub mod archive;
 mod error;
 mod health;
 mod objects;
@@ -99,6 +100,13 @@ impl RemoteStorage {
             .map(|dir| CacheFile { dir, bytes: settings.cache_bytes });
         let reader = Reader::new(objects.clone(), resources.memory_bytes, cache);
         Ok(RemoteStorage { objects, uploader, reader, upload_rate: settings.upload_rate })
+    }
+
+    /// Returns the access to the objects of a restore, or None in the layout of `LocalTieredStorage`.
+    #[must_use]
+    pub fn archive(&self) -> Option<archive::Archive> {
+        let settings::Layout::Plugin(layout) = &self.objects.layout else { return None };
+        Some(archive::Archive { objects: self.objects.clone(), layout: layout.clone() })
     }
 
     /// Sets the limits.

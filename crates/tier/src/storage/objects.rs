@@ -30,7 +30,7 @@ pub(super) struct Objects {
     pub(super) pairs: Arc<[KeyPair]>,
     pub(super) requests: AtomicU64,
     pub(super) downloaded_bytes: AtomicU64,
-    store: Arc<dyn Store>,
+    pub(super) store: Arc<dyn Store>,
     /// Lock order: a leaf.
     health: Mutex<Health>,
 }
@@ -62,7 +62,7 @@ impl Objects {
         self.health.lock().trouble()
     }
 
-    fn noted<T>(&self, access: Access, result: Result<T, StoreError>) -> Result<T, StoreError> {
+    pub(super) fn noted<T>(&self, access: Access, result: Result<T, StoreError>) -> Result<T, StoreError> {
         self.requests.fetch_add(1, Ordering::Relaxed);
         let news = self.health.lock().note(self.host.clock.monotonic(), access, result.as_ref().err());
         match news {

@@ -6,6 +6,7 @@
 //!
 //! A copy can end at any arrow. No object exists without a record, so the expirer finds whatever is left.
 
+use super::restore::claim;
 use super::steps::StepError;
 use super::work::{Next, Work, key};
 use crate::threads::on_thread;
@@ -105,6 +106,8 @@ fn after_failure(work: &Work, partition: &Partition, error: &CopyError) -> Next 
 
 async fn copy(work: &Work, partition: &Arc<Partition>) -> Result<Next, CopyError> {
     let name = name_of(partition);
+    // A copy harms no other cluster, so it goes on if the claim cannot be read. A claim makes it unwanted.
+    drop(claim::confirm(work).await);
     work.current(&name).await?;
     work.tier.refresh_copied(partition).await;
     if !is_due(work, partition) {

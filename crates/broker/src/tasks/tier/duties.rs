@@ -1,5 +1,6 @@
 //! Runs the duties of leaders: each at most once at a time for a partition, and for a limited number of partitions.
 
+use super::restore::aborts;
 use super::work::{Key, Next, Work, key};
 use super::{copier, expirer, resume};
 use futures_util::StreamExt;
@@ -27,11 +28,16 @@ struct Duty {
     run: fn(Arc<Work>, Arc<Partition>) -> BoxFuture<'static, Next>,
 }
 
-static TABLE: [Duty; 3] = [
+static TABLE: [Duty; 4] = [
     Duty {
         is_due: |_, partition| partition.awaits_tier().is_some(),
         width: |_| RESUMES_MAX,
         run: |work, partition| Box::pin(async move { resume::resume(&work, &partition).await }),
+    },
+    Duty {
+        is_due: aborts::is_due,
+        width: |_| RESUMES_MAX,
+        run: |work, partition| Box::pin(async move { aborts::abort_orphans(&work, &partition).await }),
     },
     Duty {
         is_due: copier::is_due,

@@ -9,11 +9,13 @@ mod duties;
 mod expirer;
 mod metadata;
 mod reader;
+mod restore;
 mod resume;
 mod steps;
 mod work;
 
 use crate::cluster::Cluster;
+use crate::coordinators::Coordinators;
 use crate::storage::Storage;
 use ottla_host::BoxFuture;
 use ottla_host::tasks::TaskHandle;
@@ -32,7 +34,11 @@ const TASKS: [(&str, Task); 5] = [
 ];
 
 /// Starts the tasks if this broker has tiered storage. Each begins when all partitions are open.
-pub(crate) fn start(cluster: &Arc<Cluster>, storage: &Arc<Storage>) -> Vec<Arc<dyn TaskHandle>> {
+pub(crate) fn start(
+    cluster: &Arc<Cluster>,
+    storage: &Arc<Storage>,
+    coordinators: &Arc<Coordinators>,
+) -> Vec<Arc<dyn TaskHandle>> {
     let Some(work) = Work::new(cluster, storage).map(Arc::new) else { return Vec::new() };
     let spawn = |(name, task): (&str, Task)| {
         let work = work.clone();
@@ -43,5 +49,13 @@ pub(crate) fn start(cluster: &Arc<Cluster>, storage: &Arc<Storage>) -> Vec<Arc<d
         };
         cluster.host.tasks.spawn(name, Box::pin(when_open))
     };
-    TASKS.into_iter().map(spawn).collect()
+    let mut tasks: Vec<_> = TASKS.into_iter().map(spawn).collect();
+    let coordinators = coordinators.clone();
+    let save = async move {
+        if work.storage.until_open().await.is_ok() {
+            restore::save::keep_saving(&work, &coordinators).await;
+        }
+    };
+    tasks.push(cluster.host.tasks.spawn("state for a restore", Box::pin(save)));
+    tasks
 }

@@ -1,5 +1,6 @@
 //! The steps that copier, expirer and collector share: a record in the metadata topic, and the deletion of a segment.
 
+use super::restore::claim;
 use super::work::Work;
 use crate::tier::{Count, TopicError, segment_ref};
 use ottla_host::WallClock;
@@ -108,6 +109,7 @@ impl Work {
         partition: &TierPartition,
         segment: &RemoteSegment,
     ) -> Result<(), RemoteError> {
+        claim::confirm(self).await?;
         let meters = &self.tier.meters;
         meters.add(Count::DeleteRequests, &partition.topic, 1);
         let deleted = self.tier.objects.delete(&segment_ref(partition, segment)).await;

@@ -14,6 +14,7 @@ use ottla_wire::ids::{Offset, PartitionIndex};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 /// Maximum time to ask the controller for the end of the cluster's metadata, and again to apply it.
@@ -41,6 +42,8 @@ pub(super) struct Work {
     pub(super) copying: Mutex<BTreeMap<Key, Uuid>>,
     /// The id of the metadata topic whose records the remote logs hold. Lock order: before those of the logs.
     pub(super) followed: Mutex<Option<Uuid>>,
+    /// Set once another cluster was restored from the objects of this one.
+    pub(super) fenced: AtomicBool,
     controller: ActiveController,
 }
 
@@ -53,6 +56,7 @@ impl Work {
             storage: storage.clone(),
             copying: Mutex::default(),
             followed: Mutex::default(),
+            fenced: AtomicBool::new(false),
             controller: cluster.controller.another("tier"),
         })
     }
@@ -63,9 +67,14 @@ impl Work {
         read(settings.tiering.as_ref().expect("the switch of tiered storage cannot change while the broker runs"))
     }
 
-    /// Returns the rules of a partition that this broker leads.
+    /// Returns whether another cluster is known to own the objects.
+    pub(super) fn is_fenced(&self) -> bool {
+        self.fenced.load(Ordering::Relaxed)
+    }
+
+    /// Returns the rules of a partition that this broker leads, unless the broker is fenced.
     pub(super) fn rules_of_led(&self, partition: &Partition) -> Option<TierRules> {
-        let rules = self.storage.registry().by_id(partition.topic_id())?.tier_rules;
+        let rules = self.storage.registry().by_id(partition.topic_id()).filter(|_| !self.is_fenced())?.tier_rules;
         // A log takes changed settings a moment before its topic shows them.
         (partition.leads().is_ok() && rules.tiering.is_some() == partition.view().is_tiered()).then_some(rules)
     }

@@ -1,10 +1,11 @@
 //! `ottla storage format`: the log directories of a node, and who votes first.
 
-use super::{credentials, directories, voters};
+use super::{credentials, directories, restore, voters};
 use crate::configuration;
 use crate::failure::{Failure, While};
 use crate::output;
 use ottla_host::Host;
+use ottla_host::real::Runtime;
 use ottla_metadata::settings::BrokerConfig;
 use ottla_raft::format::{self, Plan, Quorum, Report};
 use ottla_raft::state::ids::Endpoint;
@@ -40,6 +41,8 @@ pub(super) struct Arguments {
     /// A user to begin with, such as `SCRAM-SHA-256=[name=alice,password=alice-secret]`; may be repeated.
     #[arg(long, short = 'S')]
     add_scram: Vec<String>,
+    #[command(flatten)]
+    restore: restore::Restore,
 }
 
 /// What the first controllers of a cluster begin with.
@@ -93,7 +96,8 @@ pub(crate) fn format_node(
 }
 
 /// Formats the directories that are not formatted yet.
-pub(super) fn run(host: &Host, arguments: &Arguments) -> Result<(), Failure> {
+pub(super) fn run(runtime: &Runtime, arguments: &Arguments) -> Result<(), Failure> {
+    let host = &runtime.host();
     let config = configuration::load(&arguments.config, &[])?;
     let mut plan = plan(&config, arguments.cluster_id.clone());
     plan.release = arguments.release_version.clone();
@@ -104,7 +108,9 @@ pub(super) fn run(host: &Host, arguments: &Arguments) -> Result<(), Failure> {
     plan.records = users.collect::<Result<_, _>>()?;
     let metadata = plan.metadata_dir.clone();
     let kind = kind(&plan);
+    restore::begin(runtime, &config, &arguments.restore, &mut plan)?;
     let report = carry_out(host, &plan)?;
+    restore::end(host, &config)?;
     if report.formatted.is_empty() {
         output::line("All of the log directories are already formatted.");
     }

@@ -3,6 +3,8 @@
 mod credentials;
 mod format;
 mod info;
+mod restore;
+mod seed;
 mod voters;
 
 pub(crate) use format::{Founding, format_if_empty, format_node};
@@ -59,7 +61,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
             Ok(())
         }
         Command::Info { config } => info::print(&host, &configuration::load(config, &[])?),
-        Command::Format(arguments) => format::run(&host, arguments),
+        Command::Format(arguments) => format::run(&runtime, arguments),
         Command::VersionMapping { release_version } => print_mapping(release_version.as_deref()),
         Command::FeatureDependencies { feature } => print_dependencies(feature),
     }

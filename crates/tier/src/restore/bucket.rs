@@ -1,0 +1,62 @@
+//! The objects of one cluster in `ottla/`.
+
+use super::saved::{GroupOffset, SavedMetadata};
+use crate::storage::archive::{Archive, FOLDER};
+use ottla_objects::{Put, StoreError};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+pub(super) const METADATA: &str = "metadata";
+pub(super) const OFFSETS: &str = "offsets/";
+pub(super) const CLAIM: &str = "claim";
+pub(super) const PLAN: &str = "plan";
+
+/// The folder of a cluster.
+pub struct Bucket {
+    pub(super) archive: Archive,
+    cluster_id: String,
+}
+
+impl Bucket {
+    /// Names the folder, without a request.
+    #[must_use]
+    pub fn new(archive: &Archive, cluster_id: &str) -> Bucket {
+        Bucket { archive: archive.clone(), cluster_id: cluster_id.to_owned() }
+    }
+
+    pub(super) fn name(&self, object: &str) -> String {
+        format!("{FOLDER}{}/{object}", self.cluster_id)
+    }
+
+    /// Replaces the saved metadata. Secrets are left out unless the object is encrypted.
+    pub async fn save_metadata(&self, metadata: &SavedMetadata) -> Result<(), StoreError> {
+        let mut metadata = metadata.clone();
+        if !self.archive.encrypts() {
+            metadata.withhold_secrets();
+        }
+        self.write(METADATA, &metadata, Put::Replace).await
+    }
+
+    /// Replaces the saved offsets of a partition of `__consumer_offsets`.
+    pub async fn save_offsets(&self, index: i32, offsets: &[GroupOffset]) -> Result<(), StoreError> {
+        self.write(&format!("{OFFSETS}{index}"), &offsets, Put::Replace).await
+    }
+
+    /// Returns the id of the cluster that was restored from this one, and now owns its segments.
+    pub async fn successor(&self) -> Result<Option<String>, StoreError> {
+        self.archive.text_if_shown(&self.name(CLAIM)).await
+    }
+
+    pub(super) async fn write(&self, object: &str, content: &impl Serialize, how: Put) -> Result<(), StoreError> {
+        let name = self.name(object);
+        let json = serde_json::to_vec(content).map_err(|error| StoreError::Refused(format!("{name}: {error}")))?;
+        self.archive.write(&name, json, how).await
+    }
+
+    pub(super) async fn read<T: DeserializeOwned>(&self, object: &str) -> Result<Option<T>, StoreError> {
+        let name = self.name(object);
+        let content = self.archive.read(&name).await?.map(|json| serde_json::from_slice(&json)).transpose();
+        content
+            .map_err(|error| StoreError::Refused(format!("the object {name} is malformed at byte {}", error.column())))
+    }
+}
