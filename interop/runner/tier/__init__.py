@@ -3,18 +3,22 @@ import argparse
 import pathlib
 
 from ..tally import Tally
-from . import judge, s3, stores
+from . import judge, restore, s3, stores
 from .figures import run as run_figures
 
 __all__ = ["run", "run_figures", "run_short"]
 
 
 def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
-    """The lane `tier`. `--only` takes one part: minio, seaweedfs, kafka-alone or kafka-mixed."""
+    """The lane `tier`. `--only` takes one part: minio, seaweedfs, restore, kafka-alone or kafka-mixed."""
+    if options.only in (None, "", "restore"):
+        is_restored = all(restore.run(folder / f"restore-{is_on_s3}", tally, is_on_s3=is_on_s3) for is_on_s3 in (False, True))
+        if options.only or not is_restored:
+            return is_restored
     kinds = [kind for kind in (stores.Minio, stores.Seaweed) if (options.only or "") in kind.name.lower()]
     return all(s3.run(kind, folder / kind.name, tally, is_short=False) for kind in kinds) and judge.run(options, folder, tally)
 
 
 def run_short(_options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
     """The lane `tier-short`."""
-    return s3.run(stores.Minio, folder, tally, is_short=True)
+    return s3.run(stores.Minio, folder, tally, is_short=True) and restore.run(folder / "restore", tally, is_on_s3=False)

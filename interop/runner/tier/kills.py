@@ -123,8 +123,9 @@ class Story:
         self.written = list(TOPICS)
 
     def objects(self) -> set[str]:
-        """The names of all files in the store, also of unfinished ones."""
-        return {str(path.relative_to(self.store)) for path in self.store.rglob("*") if path.is_file()}
+        """The names of all files in the store, also of unfinished ones, except those that a cluster saves for its restore."""
+        names = {str(path.relative_to(self.store)) for path in self.store.rglob("*") if path.is_file()}
+        return {name for name in names if not name.startswith("ottla/")}
 
     def _digests(self, names: set[str]) -> dict[str, str]:
         return {name: hashlib.sha256((self.store / name).read_bytes()).hexdigest() for name in names}

@@ -98,7 +98,7 @@ class Story:
         self.topic.tier(1)
         self._grow(3)
         assert not self.broker.problems(), self.broker.problems()
-        names = [re.fullmatch(r"ours/orders-[\w-]{22}/0/\d{20}-[\w-]{22}\.(.*)", key) for key in self.store.keys("ours/")]
+        names = [re.fullmatch(r"ours/orders-[\w-]{22}/0/\d{20}-[\w-]{22}\.(.*)", key) for key in self.store.segment_keys("ours/")]
         assert [name and name[1] for name in names[:6]] == ["indexes", "log", "rsm-manifest"] * 2, names
 
     def _read(self) -> None:
@@ -106,7 +106,7 @@ class Story:
         self.topic.seek(10)
 
     def _damage(self) -> None:
-        key = next(key for key in self.store.keys("ours/") if key.endswith(".log"))
+        key = next(key for key in self.store.segment_keys("ours/") if key.endswith(".log"))
         intact = self.store.get(key)
         batches = raw.split(intact[:MIB])
         at = sum(map(len, batches[:3])) + 100
@@ -163,7 +163,7 @@ class Story:
             self.topic.read(written - 2000)
             assert self.topic.mark(FIRST_TIME + 50) == 5
             assert self.proxy.hits > 0
-        starts = [key.split("/")[-1][:20] for key in self.store.keys("ours/") if key.endswith(".log")]
+        starts = [key.split("/")[-1][:20] for key in self.store.segment_keys("ours/") if key.endswith(".log")]
         assert len(starts) == len(set(starts)), "a repeated copy uses the same keys"
 
     def _pack(self) -> None:
@@ -171,7 +171,7 @@ class Story:
         with self._restarted():
             self._grow(3)
             self._read()
-        *_, manifest = self.store.keys("ours/")
+        *_, manifest = self.store.segment_keys("ours/")
         assert re.search(b'"compression":true,"encryption":{"dataKey":"k1:', self.store.get(manifest))
 
     def _many_readers(self) -> None:
@@ -190,8 +190,8 @@ class Story:
 
     def _delete(self) -> None:
         self.topic.tool("topics", "--delete", "--topic", "orders")
-        until("the objects are gone", lambda: not self.store.keys("ours/"), lambda: self.store.keys("ours/"))
-        assert self.store.keys("") == ["theirs/orders.log"]
+        until("the objects are gone", lambda: not self.store.segment_keys("ours/"), lambda: self.store.segment_keys("ours/"))
+        assert self.store.segment_keys("") == ["theirs/orders.log"]
 
     def _addresses(self) -> None:
         self.broker.stop()

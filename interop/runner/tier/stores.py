@@ -57,6 +57,10 @@ class Store:
         listing = self._checked("GET", f"/{BUCKET}", query=f"list-type=2&prefix={urllib.parse.quote(prefix, safe='')}")
         return sorted(re.findall("<Key>([^<]*[^/])</Key>", listing.decode()))
 
+    def segment_keys(self, prefix: str) -> list[str]:
+        """Like `keys`, without the objects that a cluster saves for its restore."""
+        return [key for key in self.keys(prefix) if "ottla/" not in key]
+
     def get(self, key: str) -> bytes:
         """Returns an object."""
         return self._checked("GET", f"/{BUCKET}/{key}")
