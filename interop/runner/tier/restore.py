@@ -44,7 +44,7 @@ def run(folder: pathlib.Path, tally: Tally, *, is_on_s3: bool) -> bool:
         "new transactions are written with new producer ids, and copied": story.write_more,
     }
     if not server:
-        checks["the restored cluster is restored on one node"] = story.restore_again
+        checks["the restored cluster is restored on one broker, which does not start without --from-tier"] = story.restore_again
         checks["segments alone give topics that delete nothing"] = story.restore_segments
     try:
         return all(tally.check(f"restore from {'MinIO' if server else 'a directory'}: {name}", check) for name, check in checks.items())
@@ -65,15 +65,15 @@ class Story:
         self.root.mkdir(parents=True)
         self.settings = SETTINGS | (stores.settings(server.port, "site/") if server else {"rsm.config.storage.root": str(self.root)})
         self.clusters: list[Cluster] = []
-        self.old = self._cluster(3, {"log.retention.ms": "-1"})
+        self.old = self._cluster(["ottla"] * 3, {"log.retention.ms": "-1"})
         # The default retention of these nodes would delete every record.
-        self.new = self._cluster(3, {"log.retention.ms": "1"})
+        self.new = self._cluster(["ottla"] * 3, {"log.retention.ms": "1"})
         self.new_id = random_id()
         self.ends: list[int] = []
         self.copied: Records = {}
 
-    def _cluster(self, size: int, settings: dict[str, str]) -> Cluster:
-        self.clusters.append(Cluster(self.folder / f"cluster-{len(self.clusters)}", ["ottla"] * size, self.settings | settings))
+    def _cluster(self, kinds: list[str], settings: dict[str, str]) -> Cluster:
+        self.clusters.append(Cluster(self.folder / f"cluster-{len(self.clusters)}", kinds, self.settings | settings))
         return self.clusters[-1]
 
     def _keys(self) -> set[str]:
@@ -89,7 +89,7 @@ class Story:
         """The marker of the last transaction stays in the active segments."""
         self.old.start()
         address = self.old.address
-        tool(address, "topics", "--create", "--topic", "plain")
+        tool(address, "topics", "--create", "--topic", "plain", "--partitions", "3", "--replication-factor", "2")
         tool(address, "acls", "--add", "--allow-principal", "User:alice", "--operation", "Read", "--topic", "orders")
         for setting in ("producer_byte_rate=12345", "SCRAM-SHA-256=[password=alice-secret]"):
             tool(address, "configs", "--alter", "--entity-type", "users", "--entity-name", "alice", "--add-config", setting)
@@ -111,7 +111,7 @@ class Story:
         node = self.new.nodes[0]
         old_id = re.findall("cluster.id=(.*)", (self.old.nodes[0].data / "meta.properties").read_text())[0]
         assert "needs a new --cluster-id" in _refusal(self.new, node, old_id)
-        assert "has no cluster other" in _refusal(self.new, node, self.new_id, "--from-tier=other")
+        assert "has no cluster other" in _refusal(self.new, node, self.new_id, "other")
         (node.data / "orders-0").mkdir(parents=True)
         assert "needs empty log directories" in _refusal(self.new, node, self.new_id)
         shutil.rmtree(node.data)
@@ -145,6 +145,7 @@ class Story:
         assert _read(self.new.address, "read_uncommitted") == self.copied
         assert _read(self.new.address, "read_committed") == self._kept()
         self.new.wait_until_whole()
+        assert not tool(self.new.address, "topics", "--describe", "--unavailable-partitions")
 
     def _kept(self) -> Records:
         return {place: value for place, value in self.copied.items() if value.startswith(b"kept")}
@@ -157,8 +158,7 @@ class Story:
         before = segments()
         _write(self.old.address, ["late"])
         tool(self.old.address, "topics", "--delete", "--topic", "orders")
-        for node in self.old.nodes:
-            until(f"{node} is fenced", lambda log=node.log: f"cluster {self.new_id} was restored" in log.read_text())  # type: ignore[misc]
+        until("the brokers are fenced", lambda: all(f"cluster {self.new_id} was restored" in node.log.read_text() for node in self.old.nodes))
         # The deletion of a segment is recorded just before its objects would be deleted.
         until("a deletion is due", lambda: any(_starts_deletion(value) for value in _values(self.old.address)))
         self.check_records()
@@ -182,36 +182,46 @@ class Story:
         expected = {place: value for place, value in _read(self.new.address, "read_uncommitted").items() if place[1] < self.ends[place[0]]}
         until("the metadata is saved", lambda: self._saved(f"{self.new_id}/metadata"))
         self.new.kill()
-        single = self._cluster(1, {})
-        assert "needs a new --cluster-id" in _refusal(single, single.nodes[0], self.new_id)
+        pair = self._cluster(["ottla:controller", "ottla:broker"], {})
+        controller, broker = pair.nodes
+        third_id = random_id()
+        assert "needs a new --cluster-id" in _refusal(pair, broker, self.new_id)
+        assert "name their node ids" in _refusal(pair, controller, third_id)
         shutil.copytree(self.root / "ottla" / self.new_id, self.root / "ottla" / "other")
-        assert "several clusters" in _refusal(single, single.nodes[0], random_id())
-        _format(single, single.nodes[0], random_id(), f"--from-tier={self.new_id}")
-        single.start_again(single.nodes)
-        assert _read(single.address, "read_uncommitted") == expected
-        assert _committed(single.address, "early") == 2
+        assert "several clusters" in _refusal(pair, controller, third_id, "--brokers=2")
+        _format(pair, controller, third_id, self.new_id, "--brokers=2")
+        controller.start("ottla")
+        broker.join("", third_id)
+        broker.launch("ottla")
+        assert broker.process.wait(WITHIN_S) != 0 and "format them with --from-tier" in broker.log_tail()
+        shutil.rmtree(broker.data)
+        _format(pair, broker, third_id)
+        pair.start_again([broker])
+        assert _read(pair.address, "read_uncommitted") == expected
+        assert _committed(pair.address, "early") == 2
         self.copied = expected
-        single.kill()
+        pair.kill()
 
     def restore_segments(self) -> None:
         """Kafka's plug-in writes nothing but segments."""
         shutil.rmtree(self.root / "ottla")
-        single = self._cluster(1, {"log.retention.ms": "1"})
+        single = self._cluster(["ottla"], {"log.retention.ms": "1"})
         assert "from segments alone" in _format(single, single.nodes[0], random_id())
         single.start_again(single.nodes)
         assert "retention.ms=-1" in tool(single.address, "topics", "--describe", "--topic", "orders")
         assert _read(single.address, "read_uncommitted") == self.copied
 
 
-def _format(cluster: Cluster, node: Peer, cluster_id: str, flag: str = "--from-tier") -> str:
-    voters = ",".join(one.voter for one in cluster.controllers)
-    words = ["--config", str(node.properties), f"--cluster-id={cluster_id}", "--initial-controllers", voters, flag]
-    return str(cache.output([ottla_binary(), "storage", "format", *words]))
+def _format(cluster: Cluster, node: Peer, cluster_id: str, *words: str) -> str:
+    """The first of the words may be the former cluster id."""
+    voters = ["--initial-controllers", ",".join(one.voter for one in cluster.controllers)] if node in cluster.controllers else []
+    command = [ottla_binary(), "storage", "format", "--config", str(node.properties), f"--cluster-id={cluster_id}", *voters]
+    return str(cache.output([*command, "--from-tier", *words]))
 
 
-def _refusal(cluster: Cluster, node: Peer, cluster_id: str, flag: str = "--from-tier") -> str:
+def _refusal(cluster: Cluster, node: Peer, cluster_id: str, *words: str) -> str:
     try:
-        report = _format(cluster, node, cluster_id, flag)
+        report = _format(cluster, node, cluster_id, *words)
     except RuntimeError as error:
         return str(error)
     raise AssertionError(f"the node was formatted: {report}")

@@ -281,6 +281,11 @@ impl Broker {
         self.note_epoch(epoch, &home).await;
         let is_shown = |image: &Image| image.broker(config.node_id).is_some_and(|own| own.epoch >= epoch);
         cx.cluster.control.membership.until_shown(|| is_shown(&cx.cluster.image())).await;
+        if self.storage.lacks_restored_log(&cx.cluster.image()) {
+            let text = "the cluster is restored from tiered storage: empty this node's log directories, and format them \
+                        with --from-tier";
+            return Err(MetadataError::Unusable(text.to_owned()));
+        }
         if cx.cluster.is_alone() {
             // No other broker leads the partitions meanwhile.
             self.serve(&registration).await;

@@ -23,7 +23,6 @@ impl Storage {
         self.follow_brokers(image);
         let topics: Vec<_> = image.topics().cloned().collect();
         self.note_missing(&topics);
-        self.note_unrestored(&topics);
         let (mut internal, mut rest) = (ByDir::new(), ByDir::new());
         let mut hosted = Vec::with_capacity(topics.len());
         for topic in &topics {
@@ -93,26 +92,18 @@ impl Storage {
         tracing::error!(partitions = broken.len(), "partitions are offline: a log directory does not work");
     }
 
-    /// Prevents the first logs of a restored cluster from beginning empty. Only these have no leader in epoch 0. An empty
-    /// leader of the metadata topic would hide all remote records.
-    fn note_unrestored(&self, topics: &[Arc<Topic>]) {
+    /// Returns whether this broker could lead one of the first logs of a restored cluster, and lacks it. Only these have no
+    /// leader in epoch 0. An empty leader of the metadata topic would hide all remote records.
+    pub(crate) fn lacks_restored_log(&self, image: &Image) -> bool {
         let found = self.found.lock();
-        let mut missing = Vec::new();
-        for topic in topics {
-            let first =
-                topic.partitions.iter().filter(|(_, fact)| fact.leader == NO_LEADER && fact.leader_epoch.0 == 0);
-            let here = first.filter(|(_, fact)| fact.replicas.contains(self.config.node_id));
-            let names = here.map(|(index, _)| PartitionName::new(&topic.name, *index));
-            missing.extend(names.filter(|name| !found.contains_key(name)));
-        }
-        if !missing.is_empty() {
-            tracing::error!(
-                partitions = missing.len(),
-                "partitions are offline, because this node of a restored cluster was formatted without --from-tier: empty \
-                 all nodes, and restore again with a new --cluster-id"
-            );
-            self.broken.lock().extend(missing);
-        }
+        image.topics().any(|topic| {
+            topic.partitions.iter().any(|(index, fact)| {
+                let is_first = fact.leader == NO_LEADER && fact.leader_epoch.0 == 0;
+                is_first
+                    && fact.isr.contains(self.config.node_id)
+                    && !found.contains_key(&PartitionName::new(&topic.name, *index))
+            })
+        })
     }
 
     /// Marks logs that the image does not assign here as stray, and records that the whole directory was validated.

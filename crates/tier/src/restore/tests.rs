@@ -1,3 +1,5 @@
+mod claims;
+
 use super::found::{Found, manifests, segment};
 use super::plan::{Plan, Source, Target, assume, plan};
 use super::saved::{GroupOffset, Retention, SavedMetadata};
@@ -30,7 +32,13 @@ fn setting(kind: i8, resource: &str, name: &str, value: &str) -> MetadataRecord<
 }
 
 fn topic(name: &'static str, topic_id: Uuid, replicas: &[i32]) -> Vec<MetadataRecord<'static>> {
-    let first = PartitionRecord { topic_id, replicas: replicas.into(), leader_epoch: 7, ..PartitionRecord::default() };
+    let first = PartitionRecord {
+        partition_id: 0,
+        topic_id,
+        replicas: replicas.into(),
+        leader_epoch: 7,
+        ..PartitionRecord::default()
+    };
     vec![MetadataRecord::Topic(TopicRecord { name: name.into(), topic_id }), MetadataRecord::Partition(first)]
 }
 
@@ -50,6 +58,10 @@ fn source(records: Vec<MetadataRecord<'static>>) -> Source {
 }
 
 fn planned(source: &Source, brokers: &[i32]) -> Plan {
+    plan(source, &target(brokers))
+}
+
+fn target(brokers: &[i32]) -> Target {
     let metadata_topic = MetadataTopic {
         prefix: String::new(),
         partitions: 2,
@@ -59,7 +71,7 @@ fn planned(source: &Source, brokers: &[i32]) -> Plan {
         consume_wait: Duration::ZERO,
     };
     let metadata_topic_id = Uuid([9; 16]);
-    plan(source, &Target { brokers: brokers.into(), file: [].into(), metadata_topic, metadata_topic_id, time: 1 })
+    Target { brokers: brokers.into(), file: [].into(), metadata_topic, metadata_topic_id, time: 1 }
 }
 
 #[test]

@@ -126,9 +126,9 @@ fn end_former_process(
     }
     if rules.has_elr && !is_clean {
         let rules = rules.leaving(id);
-        // A restore from tiered storage names brokers in ISRs before they register. They have lost nothing since.
-        let is_new = image.broker(id).is_none();
-        let is_restored = |partition: &Partition| is_new && partition.leader == NO_LEADER;
+        // A restore from tiered storage names brokers in ISRs before they register. Without a first leader, nothing was
+        // written that they could have lost.
+        let is_restored = |partition: &Partition| partition.partition_epoch == 0 && partition.leader == NO_LEADER;
         return rules.change_all(
             |partition| (partition.isr.contains(id) && !is_restored(partition)) || partition.elr().contains(&id.0),
             |_| Wish { incomplete: Some((id, Gap::UncleanStop)), ..Wish::default() },
