@@ -78,7 +78,7 @@ class Story:
 
     def _keys(self) -> set[str]:
         if self.server:
-            return set(self.server.keys("site/"))
+            return set(self.server.all_keys("site/"))
         return {str(path.relative_to(self.root)) for path in self.root.glob("[!.]*/**/*") if path.is_file()}
 
     def _saved(self, pattern: str) -> bytes:

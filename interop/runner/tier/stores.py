@@ -53,6 +53,10 @@ class Store:
         self.process.wait()
 
     def keys(self, prefix: str) -> list[str]:
+        """Like `all_keys`, without the objects that a cluster saves for its restore."""
+        return [key for key in self.all_keys(prefix) if "ottla/" not in key]
+
+    def all_keys(self, prefix: str) -> list[str]:
         """Returns the names of the first thousand objects with a prefix."""
         listing = self._checked("GET", f"/{BUCKET}", query=f"list-type=2&prefix={urllib.parse.quote(prefix, safe='')}")
         return sorted(re.findall("<Key>([^<]*[^/])</Key>", listing.decode()))
