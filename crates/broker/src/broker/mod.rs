@@ -175,7 +175,7 @@ impl Broker {
         let server = Arc::new(Server::new(host, cx, Limits::new(bounds)));
         bounds::follow(&server.host, &storage, &server.limits);
         let mut tasks = if config.roles.broker { tasks::start(&server.host, &config, &storage) } else { Vec::new() };
-        tasks.extend(tasks::tier::start(&server.cx.cluster, &storage));
+        tasks.extend(tasks::tier::start(&server.cx.cluster, &storage, &server.cx.coordinators));
         let metadata_dir = Some(metadata_dir).filter(|dir| cluster::find(&storage.dirs(), dir.path()).is_none());
         let opened = storage.clone();
         let shown = Arc::new(Shown::new(Box::new(move || opened.is_open())));
@@ -281,6 +281,11 @@ impl Broker {
         self.note_epoch(epoch, &home).await;
         let is_shown = |image: &Image| image.broker(config.node_id).is_some_and(|own| own.epoch >= epoch);
         cx.cluster.control.membership.until_shown(|| is_shown(&cx.cluster.image())).await;
+        if self.storage.lacks_restored_log(&cx.cluster.image()) {
+            let text = "the cluster is restored from tiered storage: empty this node's log directories, and format them \
+                        with --from-tier";
+            return Err(MetadataError::Unusable(text.to_owned()));
+        }
         if cx.cluster.is_alone() {
             // No other broker leads the partitions meanwhile.
             self.serve(&registration).await;

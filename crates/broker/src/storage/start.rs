@@ -10,6 +10,7 @@ use ottla_host::BoxFuture;
 use ottla_host::clock::Monotonic;
 use ottla_log::PartitionName;
 use ottla_log::dir::boot::LastEnd;
+use ottla_metadata::image::NO_LEADER;
 use ottla_metadata::internal::is_internal_topic;
 use ottla_metadata::{Image, Topic};
 use std::sync::Arc;
@@ -89,6 +90,20 @@ impl Storage {
             broken.extend(names.filter(|name| !found.contains_key(name)));
         }
         tracing::error!(partitions = broken.len(), "partitions are offline: a log directory does not work");
+    }
+
+    /// Returns whether this broker could lead one of the first logs of a restored cluster, and lacks it. Only these have no
+    /// leader in epoch 0. An empty leader of the metadata topic would hide all remote records.
+    pub(crate) fn lacks_restored_log(&self, image: &Image) -> bool {
+        let found = self.found.lock();
+        image.topics().any(|topic| {
+            topic.partitions.iter().any(|(index, fact)| {
+                let is_first = fact.leader == NO_LEADER && fact.leader_epoch.0 == 0;
+                is_first
+                    && fact.isr.contains(self.config.node_id)
+                    && !found.contains_key(&PartitionName::new(&topic.name, *index))
+            })
+        })
     }
 
     /// Marks logs that the image does not assign here as stray, and records that the whole directory was validated.
