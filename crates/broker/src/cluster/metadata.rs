@@ -86,8 +86,13 @@ impl Follower {
                 biased;
                 order = &mut hosting, if self.stage == Stage::Starting => match order {
                     Ok(done) => {
+                        let begun = self.begin_hosting().await;
+                        if begun.is_err() {
+                            // The order comes only once, and its receiver panics if it is polled again.
+                            self.stage = Stage::Showing;
+                        }
                         // The receiver may have been dropped.
-                        let _ = done.send(self.begin_hosting().await);
+                        let _ = done.send(begun);
                     }
                     Err(_) => {
                         self.stage = Stage::Showing;
