@@ -34,9 +34,6 @@ fn replicas(layout: &Layout<'_>, part: usize, factor: usize) -> Result<Vec<usize
         return Err(Refusal::NoLeader(partition.place.clone()));
     }
     let shrinks = factor < partition.replicas.len();
-    if partition.is_pinned && !shrinks {
-        return Err(Refusal::Pinned(partition.place.clone(), partition.replicas.len()));
-    }
     let mut nodes = layout.parts[part].replicas.clone();
     // The controller ends a reassignment to fewer replicas only when all of them are in sync.
     nodes.retain(|node| {
@@ -49,6 +46,10 @@ fn replicas(layout: &Layout<'_>, part: usize, factor: usize) -> Result<Vec<usize
     }
     while nodes.len() < factor {
         nodes.push(newcomer(layout, part, &nodes, factor)?);
+    }
+    // This comes last, because its remedy lowers a safety setting, which is in vain if the brokers are too few.
+    if partition.is_pinned && !shrinks {
+        return Err(Refusal::Pinned(partition.place.clone(), partition.replicas.len()));
     }
     Ok(nodes)
 }

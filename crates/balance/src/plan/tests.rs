@@ -154,6 +154,7 @@ fn factor_stays_without_a_leader_and_where_producers_would_be_refused() {
     let lines = with_factor(&facts, 2);
     assert_eq!(lines[..2], ["2,3", "t-0 has no leader; see `ottla explain t-0`"]);
     assert!(lines[2].contains("--topic t --add-config min.insync.replicas=1`"), "{lines:?}");
+    assert!(with_factor(&facts, 4)[1].starts_with("t-1 cannot have 4 replicas"));
 }
 
 #[test]

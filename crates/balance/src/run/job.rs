@@ -218,6 +218,7 @@ impl Job<'_> {
         if let Some(first) = plan.stuck.first().filter(|_| brokers.iter().any(|id| facts.state(*id).serves())) {
             // The error has the reason of the first topic.
             let of_first = plan.stuck.iter().take_while(|one| one.place().topic == first.place().topic).count();
+            self.say(&left_out(&plan.stuck[..of_first]));
             self.show_stuck(&plan.stuck[of_first..]);
             return Err(first.clone().into());
         }
@@ -234,12 +235,7 @@ impl Job<'_> {
     /// Reports one reason for each topic.
     pub(super) fn show_stuck(&self, stuck: &[Refusal]) {
         for of_topic in stuck.chunk_by(|left, right| left.place().topic == right.place().topic) {
-            let first = &of_topic[0];
-            self.say(&format!(
-                "Left out: {} of {}. {first}.",
-                counted(of_topic.len(), "partition"),
-                first.place().topic
-            ));
+            self.say(&format!("{} {}.", left_out(of_topic), of_topic[0]));
         }
     }
 
@@ -286,4 +282,9 @@ impl Job<'_> {
 fn check_known(facts: &Facts, brokers: &[BrokerId]) -> Result<(), Error> {
     let unknown = brokers.iter().find(|id| facts.broker_at(**id).is_none());
     unknown.map_or(Ok(()), |id| Err(Error::UnknownBroker(*id)))
+}
+
+/// Returns the sentence that counts the refusals of one topic. There is at least one.
+fn left_out(of_topic: &[Refusal]) -> String {
+    format!("Left out: {} of {}.", counted(of_topic.len(), "partition"), of_topic[0].place().topic)
 }

@@ -18,8 +18,6 @@ use tokio::sync::oneshot;
 
 /// Partitions that the preview lists. The others change as well.
 const ROWS_MAX: usize = 200;
-/// Reasons that the preview lists.
-const REFUSALS_MAX: usize = 3;
 
 pub(super) struct Data {
     pub(super) head: TopicHead,
@@ -107,7 +105,7 @@ fn refusals(plan: &FactorPlan) -> Markup {
     html! {
         section.action role="alert" {
             p.bad { "The replication factor cannot change in " (counted(plan.refusals.len(), "partition")) "." }
-            @for refusal in plan.refusals.iter().take(REFUSALS_MAX) {
+            @if let Some(refusal) = plan.refusals.first() {
                 p { @for (index, part) in refusal.to_string().split('`').enumerate() { @if index % 2 == 1 { code { (part) } } @else { (part) } } "." }
             }
         }
