@@ -171,6 +171,8 @@ pub(crate) struct PartitionFacts {
     pub(crate) local_start: Option<i64>,
     /// Size of its largest replica on a disk.
     pub(crate) bytes: Option<i64>,
+    /// Its size and end in the first round since its size last shrank.
+    pub(crate) growth_start: Option<Extent>,
     /// Records written per second. None until two rounds in a row have seen its end.
     pub(crate) rate: Option<f32>,
     pub(crate) pace: Pace,
@@ -341,7 +343,27 @@ impl TopicFacts {
     }
 }
 
+/// The size of a log and its end offset, or the growth of both.
+#[derive(Clone, Copy, PartialEq, Debug)]
+pub(crate) struct Extent {
+    pub(crate) bytes: i64,
+    pub(crate) offsets: i64,
+}
+
 impl PartitionFacts {
+    /// Returns its size and its end.
+    pub(crate) fn extent(&self) -> Option<Extent> {
+        Some(Extent { bytes: self.bytes?, offsets: self.log?.end })
+    }
+
+    /// Returns what was written since `growth_start`, or None if nothing was.
+    pub(crate) fn growth(&self) -> Option<Extent> {
+        let now = self.extent()?;
+        let start = self.growth_start?;
+        let grown = Extent { bytes: now.bytes - start.bytes, offsets: now.offsets - start.offsets };
+        (grown.bytes > 0 && grown.offsets > 0).then_some(grown)
+    }
+
     /// Returns the number of kept offsets.
     pub(crate) fn offsets(&self) -> Option<i64> {
         self.log.map(|log| log.end - log.start)

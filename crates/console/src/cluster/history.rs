@@ -262,10 +262,18 @@ fn flow(rate: Option<f32>, size: Option<f64>) -> Option<f64> {
     if rate > 0.0 { Some(rate * size?) } else { Some(0.0) }
 }
 
-/// Returns the mean size of a kept record.
+/// Returns the mean size of a record. After DeleteRecords, as in the repartition topics of Streams, the size of a log
+/// includes records before its start. The growth of size and end then gives the better mean.
 fn record_bytes(topic: &TopicFacts) -> Option<f64> {
     let offsets = Total::sum(topic.partitions.iter().map(PartitionFacts::local_offsets)).bound()?;
-    Some(topic.bytes().bound()? as f64 / offsets.max(1) as f64)
+    let kept = topic.bytes().bound()? as f64 / offsets.max(1) as f64;
+    let growths = || topic.partitions.iter().filter_map(PartitionFacts::growth);
+    let new_offsets: i64 = growths().map(|grown| grown.offsets).sum();
+    let has_deleted = topic.partitions.iter().filter_map(|partition| partition.log).any(|log| log.start > 0);
+    if !has_deleted || new_offsets == 0 {
+        return Some(kept);
+    }
+    Some(kept.min(growths().map(|grown| grown.bytes).sum::<i64>() as f64 / new_offsets as f64))
 }
 
 #[cfg(test)]

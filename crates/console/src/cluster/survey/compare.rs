@@ -26,6 +26,8 @@ pub(super) fn with(before: &Facts, facts: &mut Facts) {
             let known = known.and_then(|known| known.partitions.get(number)).filter(|known| known.log.is_some());
             let (pace, rate) = Pace::next(known.map(|known| known.pace), (now, log.end), RATE_MS);
             (partition.pace, partition.rate) = (pace, rate);
+            let unshrunk = known.filter(|known| known.bytes <= partition.bytes);
+            partition.growth_start = unshrunk.and_then(|known| known.growth_start).or(partition.extent());
         }
     }
     let mut groups = std::mem::take(&mut facts.groups);
@@ -171,6 +173,13 @@ mod tests {
             (facts.topics[0].rate(), position.rate, position.lag),
             (Total::Exactly(100.0), Some(20.0), Some(1300))
         );
+    }
+
+    #[test]
+    fn deleted_records_in_a_kept_segment_do_not_inflate_the_traffic() {
+        let purged = |end: i64| format!("topic t\npartition log={}..{end} bytes={}", end - 1, end * 100);
+        let facts = rounds(&[(0, &purged(1000)), (5, &purged(1050)), (10, &purged(1100))]);
+        assert_eq!(crate::cluster::history::Traffic::of(&facts).written, Total::Exactly(1000.0));
     }
 
     #[test]

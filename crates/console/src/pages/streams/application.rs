@@ -97,7 +97,7 @@ impl Application {
             application.state = group.state;
             let member = |member: ottla_client::admin::MemberDescription| Member {
                 active: member.assigned.iter().map(ToString::to_string).collect(),
-                client: member.client,
+                client: shown_name(&member.client, &member.id),
                 host: member.host,
                 standby: Vec::new(),
                 warmup: Vec::new(),
@@ -149,7 +149,8 @@ impl Application {
         }
         for member in &group.members {
             let Tasks { active, standby, warmup } = &member.assigned;
-            let (client, active) = (member.client.clone(), ids(active));
+            let client = shown_name(&member.client, &member.id);
+            let active = ids(active);
             for task in &member.progress {
                 let Some(end) = task.end.filter(|end| (0..*end).contains(&task.offset) && *end < i64::MAX) else {
                     continue;
@@ -179,6 +180,11 @@ fn ids(tasks: &BTreeMap<String, Vec<i32>>) -> Vec<String> {
         .iter()
         .flat_map(|(id, partitions)| partitions.iter().map(move |partition| format!("{id}_{partition}")))
         .collect()
+}
+
+/// Returns a member's `client.id`, or its id if it has none.
+fn shown_name(client: &str, id: &str) -> String {
+    if client.is_empty() { id } else { client }.to_owned()
 }
 
 #[cfg(test)]
