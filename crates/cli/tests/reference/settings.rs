@@ -74,6 +74,11 @@ fn broker_page_has_the_declared_settings() {
 }
 
 #[test]
+fn object_store_page_has_the_declared_settings() {
+    keep_settings("object-store", "settings", ottla_tier::storage::StorageSettings::ROWS);
+}
+
+#[test]
 fn topic_and_group_pages_have_the_declared_settings() {
     keep_settings("topic", "settings", topic::ROWS.iter().map(|row| &row.setting).filter(|setting| !setting.internal));
     keep_settings("group", "settings", group::ROWS.iter().map(|row| &row.setting));
