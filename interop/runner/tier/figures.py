@@ -115,13 +115,14 @@ def _s3(folder: pathlib.Path, megabytes: int) -> None:
 
 def _live(broker: Broker, topic: Topic) -> None:
     live = Topic(broker.address, "live")
+    count = str(min(topic.count // 500, 10_000))
 
     def p99_ms() -> float:
-        output = live.tool("producer-perf-test", "--topic", "live", "--num-records", "10000", "--record-size", "1000", "--throughput", "1000")
+        output = live.tool("producer-perf-test", "--topic", "live", "--num-records", count, "--record-size", "1000", "--throughput", "1000")
         return float(re.findall(r"([\d.]+) ms 99th", output)[-1])
 
     def end_to_end_p99_ms() -> float:
-        output = live.tool("e2e-latency", "--topic", "live", "--num-records", "5000", "--producer-acks", "all", "--record-size", "1000")
+        output = live.tool("e2e-latency", "--topic", "live", "--num-records", count, "--producer-acks", "all", "--record-size", "1000")
         return float(re.findall(r"99th = ([\d.]+)", output)[-1])
 
     alone = (p99_ms(), end_to_end_p99_ms())
