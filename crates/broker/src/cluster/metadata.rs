@@ -86,6 +86,8 @@ impl Follower {
                 biased;
                 order = &mut hosting, if self.stage == Stage::Starting => match order {
                     Ok(done) => {
+                        // The order is taken only once, also if the start is refused.
+                        self.stage = Stage::Showing;
                         // The receiver may have been dropped.
                         let _ = done.send(self.begin_hosting().await);
                     }

@@ -75,7 +75,11 @@ async fn turn(work: &Work, partition: &Partition) -> Result<usize, StepError> {
 async fn raise_start(work: &Work, partition: &Partition, before: &Leader, remote: &RemoteLog) -> Vec<Uuid> {
     let start = plan::expired_start(before, remote);
     if planted::active(Bug::HastyRemoteDeletion) {
-        return remote.segments().filter(|segment| segment.end <= start).map(|segment| segment.id).collect();
+        return doomed(
+            work,
+            &Leader { lineage: Lineage { start, ..before.lineage.clone() }, ..before.clone() },
+            remote,
+        );
     }
     if partition.expire_to(before.epoch, start).await.is_err() {
         return Vec::new();

@@ -79,7 +79,8 @@ pub(super) async fn until_tidy(cluster: &Cluster, client: &Client) -> Shard {
             }
         }
         let keys = cluster.store.keys().into_iter().map(|key| key.to_string());
-        let stored: BTreeSet<_> = keys.filter(|key| key.starts_with("ours/") && !key.starts_with("ours/ottla/")).collect();
+        let stored: BTreeSet<_> =
+            keys.filter(|key| key.starts_with("ours/") && !key.starts_with("ours/ottla/")).collect();
         if unfinished.is_empty() && stored == expected {
             return state;
         }

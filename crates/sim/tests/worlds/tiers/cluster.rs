@@ -83,13 +83,17 @@ impl Cluster {
         format(&*host.disk, &*host.chance, host.clock.wall(), &plan).unwrap();
     }
 
-    fn run(&self, at: usize) {
+    /// Returns the settings of a node, of which `last` override all others.
+    pub(super) fn config(&self, at: usize, last: &str) -> BrokerConfig {
         let voters: Vec<_> =
             self.nodes.iter().zip(1..).map(|(node, id)| format!("{id}@{}:9093", node.name())).collect();
         let own = format!("node.id={} advertised.listeners=PLAINTEXT://{}:9092", at + 1, NAMES[at]);
-        let all = format!("{SETTINGS} {own} controller.quorum.voters={} {}", voters.join(","), self.further);
-        let config =
-            BrokerConfig::parse(&pairs(&all).map(|(name, value)| (name.into(), value.into())).collect()).unwrap();
+        let all = format!("{SETTINGS} {own} controller.quorum.voters={} {} {last}", voters.join(","), self.further);
+        BrokerConfig::parse(&pairs(&all).map(|(name, value)| (name.into(), value.into())).collect()).unwrap()
+    }
+
+    fn run(&self, at: usize) {
+        let config = self.config(at, "");
         let host = self.nodes[at].host();
         // Requests that the store holds back outlive the broker that has sent them.
         let inner = Arc::new(FaultyStore::new(&self.sim.node("store").host(), self.store.clone(), self.faults.clone()));

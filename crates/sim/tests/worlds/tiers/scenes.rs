@@ -3,6 +3,7 @@
 use super::checks::{metadata, offset, read, replay, segments, until_tidy};
 use super::cluster::{Cluster, SECOND, alter};
 use super::tripwire::{Step, Wire};
+use ottla_broker::Broker;
 use ottla_client::admin::{At, Configs, Records, Topic};
 use ottla_client::{Client, NewRecord, Producer, TopicPartition};
 use ottla_metadata::internal::REMOTE_LOG_METADATA;
@@ -316,4 +317,46 @@ fn oversized_custom_metadata_ends_the_copies_and_keeps_the_segments() {
         assert_eq!(segments(&state, TOPIC).map(|one| one.state).collect::<Vec<_>>(), [SegmentState::CopyStarted]);
         assert_eq!((scene.cluster.objects(TOPIC).len(), scene.cluster.local_start(0, TOPIC)), (0, Some(0)));
     });
+}
+
+#[test]
+fn lost_acknowledgement_of_a_record_neither_repeats_it_nor_the_copy() {
+    play(3, "", async |scene| {
+        let cluster = &scene.cluster;
+        let admin = scene.client.admin();
+        scene.offload("a").await;
+        let shards = admin.describe(Topic::named(REMOTE_LOG_METADATA)).await.unwrap().partitions;
+        let apart = (1..=3).map(BrokerId).find(|id| shards.iter().all(|shard| shard.leader != Some(*id)));
+        admin.delete(Topic::named(TOPIC)).await.unwrap();
+        admin.create(Topic::named(TOPIC).placed(apart)).await.unwrap();
+        let at = scene.trip(AFTER_MANIFEST, "b").await;
+        let others = || (0..3).filter(|other| *other != at).map(|other| &cluster.nodes[other]);
+        others().for_each(|other| cluster.sim.network().block(other, &cluster.nodes[at]));
+        *cluster.wire.lock() = Wire::Slack;
+        scene.sleep(1).await;
+        others().for_each(|other| cluster.sim.network().reset(other, &cluster.nodes[at]));
+        cluster.sim.network().heal();
+        cluster.until("the record has left the disk", async || cluster.local_start(at, TOPIC) == Some(1)).await;
+        let is_finish =
+            |change: &Change| matches!(change, Change::Update(one) if one.state == SegmentState::CopyFinished);
+        let finishes = metadata(cluster, &scene.client).await.iter().filter(|record| is_finish(&record.change)).count();
+        assert_eq!((scene.copies().await, finishes), (2, 2));
+    });
+}
+
+#[test]
+fn settings_that_would_hide_remote_records_stop_the_start() {
+    for (setting, reason) in [
+        ("remote.log.storage.system.enable=false ottla.remote.storage.default=false", "You have to delete all topics"),
+        ("rlmm.config.remote.log.metadata.topic.num.partitions=3", "__remote_log_metadata has 2 partitions"),
+    ] {
+        play(1, "", async |scene| {
+            scene.offload("a").await;
+            let node = &scene.cluster.nodes[0];
+            node.restart();
+            let started = Box::pin(Broker::start(node.host(), scene.cluster.config(0, setting))).await;
+            assert!(started.is_err_and(|error| error.to_string().starts_with(reason)), "{setting}");
+            scene.sleep(1).await;
+        });
+    }
 }
