@@ -103,6 +103,7 @@ fn effect(effect: &Effect) -> String {
         Effect::Truncate { epoch, to } => format!("truncate to {to} in epoch {epoch}"),
         Effect::Restart { epoch, at } => format!("restart at {at} in epoch {epoch}"),
         Effect::AskBounds { epoch } => format!("ask where the leader's log starts and ends in epoch {epoch}"),
+        Effect::StartBehindTier { epoch } => format!("start behind the tier in epoch {epoch}"),
         Effect::Stop => "stop until metadata is newer".to_owned(),
     }
 }
