@@ -14,7 +14,6 @@ use super::{
     Repeated, Repeats, TopicChoice, partitions,
 };
 use crate::image::{ConfigResource, Image};
-use crate::internal::may_tier;
 use crate::settings::describe::Configs;
 use crate::settings::topic_config;
 
@@ -108,9 +107,13 @@ impl<'a> Creation<'a> {
         Ok(self.tiered_by_default(&topic.name, &configs).unwrap_or(configs))
     }
 
-    /// Returns the settings with `remote.storage.enable=true`, if that is the default and they allow it.
+    /// Returns the settings with `remote.storage.enable=true`, if that is the default and they allow it. The cluster's own
+    /// topics begin with two underscores, and stay local.
     fn tiered_by_default(&self, name: &str, configs: &Configs) -> Option<Configs> {
-        if !self.controller.tiers_by_default || !may_tier(name) || configs.contains_key(topic_config::REMOTE_STORAGE) {
+        if !self.controller.tiers_by_default
+            || name.starts_with("__")
+            || configs.contains_key(topic_config::REMOTE_STORAGE)
+        {
             return None;
         }
         let mut tiered = configs.clone();
