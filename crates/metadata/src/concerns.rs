@@ -66,6 +66,19 @@ pub fn unserved_tiering(image: &Image, config: Option<&TieringConfig>) -> Option
     })
 }
 
+/// Returns the warning of a running broker without tiered storage, if `resource` is a tiered topic.
+#[must_use]
+pub fn uncopied(image: &Image, resource: &ConfigResource) -> Option<String> {
+    (resource.kind == ConfigResource::TOPIC && topic_config::is_tiered(image.configs(resource)?)).then(|| {
+        format!(
+            "topic {} is tiered, but this broker has no tiered storage: it copies nothing, applies the total retention to its \
+             disk, and will not start again; set remote.log.storage.system.enable=true and the settings of the object store, \
+             and restart it",
+            resource.name
+        )
+    })
+}
+
 fn lacks_eligible_leaders(image: &Image) -> Option<String> {
     let release = if image.metadata_version().has_eligible_leaders() { "" } else { " --feature metadata.version=23" };
     (image.feature(ELR_VERSION) == 0).then(|| {

@@ -3,6 +3,7 @@
 use crate::controller::NewTopic;
 use crate::settings::BrokerConfig;
 use crate::settings::config::tiering::MetadataTopic;
+pub use crate::settings::config::tiering::REMOTE_LOG_METADATA;
 
 /// A topic whose records only brokers write. Its fields are broker settings that describe it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -69,9 +70,6 @@ pub fn find(name: &str) -> Option<&'static InternalTopic> {
 pub fn is_internal_topic(name: &str) -> bool {
     find(name).is_some()
 }
-
-/// The topic with the metadata of remote segments (KIP-405). As in Kafka, clients do not see it as internal.
-pub const REMOTE_LOG_METADATA: &str = "__remote_log_metadata";
 
 /// Returns whether `remote.storage.enable` has an effect on a topic. The cluster's own topics stay on local disks.
 #[must_use]

@@ -135,6 +135,10 @@ impl Follower {
             if self.stage == Stage::Hosting {
                 self.followers.storage.apply(&self.image, &delta).await?;
                 warn_of_bounds(&self.control.rules().layers(&self.image), &self.image, delta.configs.iter());
+                if self.followers.storage.tier().is_none() {
+                    let warnings = delta.configs.iter().filter_map(|topic| concerns::uncopied(&self.image, topic));
+                    warnings.for_each(|warning| tracing::warn!("{warning}"));
+                }
                 self.show();
             } else {
                 let has_settings = delta.configs.iter().any(|resource| resource.kind == ConfigResource::BROKER);

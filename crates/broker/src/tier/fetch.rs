@@ -210,8 +210,8 @@ impl RemoteReader {
                 if self.may_warn(partition) {
                     tracing::warn!(
                         partition = %partition.view().name(), offset = %from, reason = %miss,
-                        "remote records cannot be read, and their consumers wait; restore the objects and \
-                         __remote_log_metadata, or give the records up with `ottla delete-records`"
+                        "remote records cannot be read, and their consumers wait; check that the bucket, the directory and \
+                         rsm.config.key.prefix are unchanged, restore the objects and __remote_log_metadata, or give the records up with `ottla delete-records`"
                     );
                 }
                 RemoteFault::Unreadable

@@ -6,11 +6,29 @@ use std::sync::Arc;
 use ottla_wire::error::ErrorCode;
 
 use super::Refusal;
-use crate::image::Image;
+use crate::image::{ConfigResource, Image};
+use crate::settings::config::tiering::REMOTE_LOG_METADATA;
+use crate::settings::topic_config;
 
 const NAME_LENGTH_MAX: usize = 249;
 /// The metadata log looks like a topic and is none.
 pub(super) const METADATA_TOPIC: &str = "__cluster_metadata";
+
+/// Refuses to delete or grow the metadata topic of tiered storage while a topic is tiered. Kafka allows both, and then
+/// finds no remote record any more.
+pub(super) fn check_dispensable(image: &Image, name: &str) -> Result<(), Refusal> {
+    if name != REMOTE_LOG_METADATA {
+        return Ok(());
+    }
+    let mut topics = image.all_configs().filter(|(resource, _)| resource.kind == ConfigResource::TOPIC);
+    let Some((tiered, _)) = topics.find(|(_, configs)| topic_config::is_tiered(configs)) else { return Ok(()) };
+    let text = format!(
+        "{REMOTE_LOG_METADATA} locates the remote records of tiered topics such as {}. It cannot be deleted or get more \
+         partitions while a topic has remote.storage.enable=true.",
+        tiered.name
+    );
+    Err(Refusal::new(ErrorCode::POLICY_VIOLATION, text))
+}
 
 /// Checks a topic name: 1 to 249 of `a-z A-Z 0-9 . _ -`, but not `.` or `..`.
 ///

@@ -11,6 +11,7 @@ use ottla_wire::Uuid;
 use ottla_wire::error::ErrorCode;
 use ottla_wire::ids::BrokerId;
 
+use super::names::check_dispensable;
 use super::{Answer, Decision, Moment, MorePartitions, Refusal, Repeated, Repeats};
 use crate::image::partition::{DIRECTORY_MIGRATING, DIRECTORY_UNASSIGNED};
 use crate::image::{Image, Topic};
@@ -105,6 +106,7 @@ fn more_partitions(
 ) -> Result<Vec<MetadataRecord<'static>>, Refusal> {
     let topic = image.topic(&wanted.name).ok_or(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)?;
     let (first, additional) = check_count(topic, wanted)?;
+    check_dispensable(image, &wanted.name)?;
     moment.charge(usize::try_from(additional).unwrap_or(usize::MAX))?;
     let replicas = topic.partitions.values().next().map_or(1, |partition| partition.replicas.as_slice().len());
     let unplaceable = |text: String| Refusal::new(ErrorCode::INVALID_REPLICATION_FACTOR, text);

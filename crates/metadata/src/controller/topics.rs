@@ -7,7 +7,7 @@ use ottla_wire::Uuid;
 use ottla_wire::error::ErrorCode;
 use ottla_wire::ids::BrokerId;
 
-use super::names::{Collisions, METADATA_TOPIC};
+use super::names::{Collisions, METADATA_TOPIC, check_dispensable};
 use super::partitions::placement::Placer;
 use super::{
     Answer, Controller, CreatedTopic, Decision, DeletedTopic, Moment, NewTopic, RECORDS_PER_COMMAND_MAX, Refusal,
@@ -256,5 +256,6 @@ fn find(image: &Image, choice: &TopicChoice) -> Result<(String, Uuid), Refusal> 
         Some(name) => image.topic(name).ok_or(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)?,
         None => image.topic_by_id(&choice.id).ok_or(ErrorCode::UNKNOWN_TOPIC_ID)?,
     };
+    check_dispensable(image, &topic.name)?;
     Ok((topic.name.to_string(), topic.id))
 }

@@ -6,6 +6,7 @@
 //!
 //! A copy can end at any arrow. No object exists without a record, so the expirer finds whatever is left.
 
+use super::location;
 use super::restore::claim;
 use super::steps::StepError;
 use super::work::{Next, Work, key};
@@ -39,6 +40,8 @@ enum CopyError {
     Unreadable(String),
     #[error("its custom metadata has {0} bytes")]
     Oversized(usize),
+    #[error("{0}")]
+    Misplaced(String),
 }
 
 impl<E: Into<StepError>> From<E> for CopyError {
@@ -93,6 +96,16 @@ fn after_failure(work: &Work, partition: &Partition, error: &CopyError) -> Next 
             );
             Next::After(work.setting(|config| config.leftover_delay))
         }
+        CopyError::Misplaced(_) => {
+            tracing::error!(
+                partition = %name,
+                %error,
+                "nothing is copied, because the object store lacks the segments that were copied before: if the bucket, the \
+                 directory or rsm.config.key.prefix has changed, set it back or move the objects; if they are lost, give them \
+                 up with `ottla delete-records`"
+            );
+            Next::After(REFUSED_WAIT)
+        }
         CopyError::Oversized(_) => {
             tracing::error!(
                 partition = %name,
@@ -116,6 +129,10 @@ async fn copy(work: &Work, partition: &Arc<Partition>) -> Result<Next, CopyError
     let Some(closed) = next_segment(work, partition).await? else {
         return Ok(Next::After(work.setting(|config| config.task_interval)));
     };
+    match location::confirm(work).await {
+        Err(RemoteError::Missing(what)) => return Err(CopyError::Misplaced(what)),
+        confirmed => confirmed?,
+    }
     let mut segment = describe(work, &closed)?;
     work.copying.lock().insert(key(partition), segment.id);
     work.record(&name, Change::Segment(segment.clone()), |remote| remote.segment(segment.id).is_none()).await?;

@@ -7,6 +7,7 @@ mod collector;
 mod copier;
 mod duties;
 mod expirer;
+mod location;
 mod metadata;
 mod reader;
 mod restore;

@@ -44,6 +44,8 @@ pub(super) struct Work {
     pub(super) followed: Mutex<Option<Uuid>>,
     /// Set once another cluster was restored from the objects of this one.
     pub(super) fenced: AtomicBool,
+    /// Set once the store was seen to have a segment of this cluster.
+    pub(super) is_located: AtomicBool,
     controller: ActiveController,
 }
 
@@ -57,6 +59,7 @@ impl Work {
             copying: Mutex::default(),
             followed: Mutex::default(),
             fenced: AtomicBool::new(false),
+            is_located: AtomicBool::new(false),
             controller: cluster.controller.another("tier"),
         })
     }

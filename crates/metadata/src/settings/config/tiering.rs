@@ -5,6 +5,8 @@ use crate::settings::broker;
 use crate::settings::describe::Configs;
 use std::time::Duration;
 
+/// The topic with the metadata of remote segments (KIP-405). As in Kafka, clients do not see it as internal.
+pub const REMOTE_LOG_METADATA: &str = "__remote_log_metadata";
 /// The setting with the prefix of the object store's settings.
 pub(super) const STORAGE_PREFIX: &str = "remote.log.storage.manager.impl.prefix";
 /// The setting with the prefix of the metadata topic's settings.

@@ -40,7 +40,8 @@ pub(super) struct Cluster {
     pub(super) store: Arc<MemoryStore>,
     pub(super) faults: Faults,
     pub(super) wire: Arc<Mutex<Wire>>,
-    further: &'static str,
+    /// Settings that each node gets at its next start.
+    pub(super) further: Mutex<&'static str>,
 }
 
 fn pairs(text: &str) -> impl Iterator<Item = (&str, &str)> {
@@ -57,7 +58,7 @@ impl Cluster {
             store: Arc::default(),
             faults: Faults::default(),
             wire: Arc::default(),
-            further,
+            further: Mutex::new(further),
         };
         for at in 0..count {
             cluster.format(at);
@@ -88,7 +89,8 @@ impl Cluster {
         let voters: Vec<_> =
             self.nodes.iter().zip(1..).map(|(node, id)| format!("{id}@{}:9093", node.name())).collect();
         let own = format!("node.id={} advertised.listeners=PLAINTEXT://{}:9092", at + 1, NAMES[at]);
-        let all = format!("{SETTINGS} {own} controller.quorum.voters={} {} {last}", voters.join(","), self.further);
+        let all =
+            format!("{SETTINGS} {own} controller.quorum.voters={} {} {last}", voters.join(","), self.further.lock());
         BrokerConfig::parse(&pairs(&all).map(|(name, value)| (name.into(), value.into())).collect()).unwrap()
     }
 

@@ -295,6 +295,38 @@ fn restart_takes_the_checkpoint_and_needs_only_the_end_of_the_metadata_topic() {
 }
 
 #[test]
+fn start_with_another_prefix_copies_nothing_and_keeps_the_local_segments() {
+    play(1, "", async |scene| {
+        scene.offload("a b").await;
+        *scene.cluster.further.lock() = "rsm.config.key.prefix=mistyped/";
+        scene.cluster.restart(0);
+        scene.write("c d").await;
+        scene.sleep(30).await;
+        assert_eq!((scene.copies().await, scene.cluster.local_start(0, TOPIC)), (2, Some(2)));
+        *scene.cluster.further.lock() = "";
+        scene.cluster.restart(0);
+        scene.offload("e").await;
+        assert_eq!(scene.records().await, "0:a 1:b 2:c 3:d 4:e");
+    });
+}
+
+#[test]
+fn metadata_topic_is_neither_deleted_nor_grown_while_a_topic_is_tiered() {
+    play(1, "", async |scene| {
+        let admin = scene.client.admin();
+        scene.offload("a").await;
+        let deleted = admin.delete(Topic::named(REMOTE_LOG_METADATA)).await.unwrap_err();
+        let grown = admin.alter(Topic::named(REMOTE_LOG_METADATA).partitions(9)).await.unwrap_err();
+        for error in [deleted, grown] {
+            assert!(error.to_string().contains("tiered topics such as t"), "{error}");
+        }
+        assert_eq!(scene.records().await, "0:a");
+        admin.delete(Topic::named(TOPIC)).await.unwrap();
+        admin.delete(Topic::named(REMOTE_LOG_METADATA)).await.unwrap();
+    });
+}
+
+#[test]
 fn foreign_record_in_the_metadata_topic_stops_nothing() {
     play(1, "", async |scene| {
         scene.offload("a").await;
