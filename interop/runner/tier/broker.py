@@ -51,6 +51,7 @@ class Broker(Node):
 
     def memory_bytes(self) -> int:
         """Returns its resident memory without files."""
+        assert self.process is not None
         return int(re.findall(r"RssAnon:\s*(\d+)", pathlib.Path(f"/proc/{self.process.pid}/status").read_text())[0]) << 10
 
 

@@ -236,5 +236,6 @@ def _timed(work: Callable[..., object], *arguments: object) -> float:
 
 
 def _cpu_s(broker: Broker) -> float:
+    assert broker.process is not None
     fields = pathlib.Path(f"/proc/{broker.process.pid}/stat").read_text().rsplit(")", 1)[1].split()
     return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")

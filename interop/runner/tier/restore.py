@@ -193,6 +193,7 @@ class Story:
         controller.start("ottla")
         broker.join("", third_id)
         broker.launch("ottla")
+        assert broker.process is not None
         assert broker.process.wait(WITHIN_S) != 0 and "format them with --from-tier" in broker.log_tail()
         shutil.rmtree(broker.data)
         _format(pair, broker, third_id)

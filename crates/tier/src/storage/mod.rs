@@ -155,6 +155,11 @@ impl RemoteStorage {
         self.objects.delete(segment).await
     }
 
+    /// Checks with one request that the store has the records of a segment.
+    pub async fn find(&self, segment: &SegmentRef) -> Result<(), RemoteError> {
+        self.objects.get(segment, &self.objects.log_key(segment)?, 0..1).await.map(drop)
+    }
+
     /// Downloads all indexes of a segment.
     pub async fn indexes(&self, segment: &SegmentRef) -> Result<Indexes, RemoteError> {
         Box::pin(self.reader.indexes(segment)).await

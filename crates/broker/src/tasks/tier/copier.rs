@@ -100,9 +100,9 @@ fn after_failure(work: &Work, partition: &Partition, error: &CopyError) -> Next 
             tracing::error!(
                 partition = %name,
                 %error,
-                "nothing is copied, because the object store lacks the segments that were copied before: if the bucket, the \
-                 directory or rsm.config.key.prefix has changed, set it back or move the objects; if they are lost, give them \
-                 up with `ottla delete-records`"
+                "nothing is copied, because the object store lacks the segments that were copied before: mount the directory, or \
+                 set the bucket and rsm.config.key.prefix back; if the objects are lost, give them up \
+                 with `ottla delete-records`"
             );
             Next::After(REFUSED_WAIT)
         }
@@ -129,9 +129,9 @@ async fn copy(work: &Work, partition: &Arc<Partition>) -> Result<Next, CopyError
     let Some(closed) = next_segment(work, partition).await? else {
         return Ok(Next::After(work.setting(|config| config.task_interval)));
     };
-    match location::confirm(work).await {
-        Err(RemoteError::Missing(what)) => return Err(CopyError::Misplaced(what)),
-        confirmed => confirmed?,
+    // The upload deals with a store that is away, and checks again at its end.
+    if let Err(RemoteError::Missing(what)) = location::confirm(work).await {
+        return Err(CopyError::Misplaced(what));
     }
     let mut segment = describe(work, &closed)?;
     work.copying.lock().insert(key(partition), segment.id);
@@ -216,7 +216,12 @@ async fn upload(
     loop {
         work.tier.meters.add(Count::CopyRequests, &name.topic, 1);
         let error = match work.tier.objects.upload(&upload).await {
-            Ok(custom) => return Ok(custom),
+            // A directory may have lost its mount since the first attempt.
+            Ok(custom) => match location::confirm(work).await {
+                Ok(()) => return Ok(custom),
+                Err(RemoteError::Missing(what)) => return Err(CopyError::Misplaced(what)),
+                Err(error) => error,
+            },
             Err(error) => error,
         };
         work.tier.meters.add(Count::CopyErrors, &name.topic, 1);

@@ -44,8 +44,6 @@ pub(super) struct Work {
     pub(super) followed: Mutex<Option<Uuid>>,
     /// Set once another cluster was restored from the objects of this one.
     pub(super) fenced: AtomicBool,
-    /// Set once the store was seen to have a segment of this cluster.
-    pub(super) is_located: AtomicBool,
     controller: ActiveController,
 }
 
@@ -59,7 +57,6 @@ impl Work {
             copying: Mutex::default(),
             followed: Mutex::default(),
             fenced: AtomicBool::new(false),
-            is_located: AtomicBool::new(false),
             controller: cluster.controller.another("tier"),
         })
     }
