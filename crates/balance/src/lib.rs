@@ -12,6 +12,7 @@ mod plan;
 mod run;
 #[cfg(test)]
 mod tests;
+pub mod tiering;
 pub mod timings;
 pub mod words;
 
