@@ -8,7 +8,7 @@ pub(crate) mod shell;
 use crate::output;
 use crate::server::console::ConsoleArguments;
 use crate::server::{QuickStart, ServerArguments, ServiceArguments, StopArguments, connect};
-use crate::tools::{safe_to_stop, secure, storage};
+use crate::tools::{safe_to_stop, secure, storage, tier};
 use clap::error::ErrorKind;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use ottla_tools::Tool;
@@ -110,6 +110,8 @@ pub(crate) enum Command {
     Completions(shell::CompletionArguments),
     /// Format and inspect storage directories.
     Storage(storage::Arguments),
+    /// Print what tiered topics have on the disks and in the store, and whether their copies keep up.
+    Tier(tier::Arguments),
     /// Say whether a broker may be stopped while clients go on.
     SafeToStop(safe_to_stop::Arguments),
     /// The tools that are only clients of a cluster.

@@ -55,6 +55,7 @@ fn run(arguments: Arguments) -> Result<(), Failure> {
             Ok(())
         }
         Some(Command::Storage(storage)) => tools::storage::run(&storage),
+        Some(Command::Tier(arguments)) => tools::tier::run(&arguments),
         Some(Command::SafeToStop(arguments)) => tools::safe_to_stop::run(&arguments),
         Some(Command::Tool(tool)) => ottla_tools::run(&tool),
     }

@@ -19,3 +19,4 @@ pub mod when;
 
 pub use cluster::levels::{print_dependencies, print_mapping};
 pub use table::{Tool, run};
+pub use topics::tiers::{TierArguments, print_tiers};

@@ -3,3 +3,4 @@
 pub(crate) mod safe_to_stop;
 pub(crate) mod secure;
 pub(crate) mod storage;
+pub(crate) mod tier;

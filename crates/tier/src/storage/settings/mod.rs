@@ -145,8 +145,26 @@ impl StorageSettings {
         }
     }
 
+    /// Returns whether the store is an S3 bucket.
+    #[must_use]
+    pub fn is_bucket(&self) -> bool {
+        matches!(self.backend, Backend::S3(_))
+    }
+
+    /// Returns the beginning of all object names.
+    #[must_use]
+    pub fn key_prefix(&self) -> &str {
+        match &self.layout {
+            Layout::Plugin(layout) => &layout.prefix,
+            Layout::Local => "",
+        }
+    }
+
     /// Makes the store without contacting it.
-    pub(super) fn store(&self, host: &Host) -> Result<Arc<dyn Store>, Fault> {
+    ///
+    /// # Errors
+    /// The endpoint, the credentials or the directory cannot be used.
+    pub fn store(&self, host: &Host) -> Result<Arc<dyn Store>, Fault> {
         match (&self.backend, &self.layout) {
             (Backend::S3(config), _) => {
                 Ok(Arc::new(S3::new(host, (**config).clone()).map_err(|error| Fault(error.to_string()))?))
