@@ -31,6 +31,8 @@ pub struct Query {
     pub value_format: Format,
     /// Whether records of aborted and open transactions are left out.
     pub is_committed: bool,
+    /// Whether records that only tiered storage has are left out, unless `start` names a time or an offset.
+    pub stays_local: bool,
     /// What an earlier search has left.
     pub rest: Option<Cursor>,
     /// The ends that an earlier search has seen. Only later records are searched.
@@ -91,6 +93,7 @@ impl Query {
                 "read_uncommitted" => false,
                 other => Err(InputError::UnknownIsolation(other.to_owned()))?,
             },
+            stays_local: false,
             rest: given("rest").map(|text| text.parse()).transpose()?,
             since: given("since").map(|text| text.parse()).transpose()?,
             audience: Audience::Programs,

@@ -66,6 +66,8 @@ pub struct Found {
     pub is_full: bool,
     /// Sentences about records that are left out.
     pub remarks: Vec<String>,
+    /// Whether records in tiered storage are left out because of [`Query::stays_local`].
+    pub skips_remote: bool,
     /// The partition that was searched first for a key.
     pub likely_partition: Option<i32>,
     /// Whether that partition has no hit, so that the search has gone on to the others.
@@ -136,8 +138,8 @@ impl Searches {
         if found.rest.is_empty() {
             return Ok(Found { is_widened: true, ..found.and(Box::pin(turn.run(&search, others, deadline)).await?) });
         }
-        let Spans { wanted, ends, remarks } = others;
-        Ok(found.and(Found { total: wanted.count(), rest: wanted, ends, remarks, ..Found::default() }))
+        let Spans { wanted, ends, remarks, skips_remote } = others;
+        Ok(found.and(Found { total: wanted.count(), rest: wanted, ends, remarks, skips_remote, ..Found::default() }))
     }
 
     /// Returns the bytes of a key or value that a person has typed as JSON, with the id of its schema.
@@ -193,6 +195,7 @@ impl Found {
         self.add_remarks(other.remarks);
         self.searched += other.searched;
         self.total += other.total;
+        self.skips_remote |= other.skips_remote;
         Found { hits: other.hits, is_full: other.is_full, ..self }
     }
 
@@ -208,7 +211,12 @@ impl Found {
 impl Turn<'_> {
     async fn run(&self, search: &Search<'_>, spans: Spans, deadline: Monotonic) -> Result<Found, RequestError> {
         let Search { client, query, hits_max, .. } = *search;
-        let mut found = Found { total: spans.wanted.count(), ends: spans.ends, ..Found::default() };
+        let mut found = Found {
+            total: spans.wanted.count(),
+            ends: spans.ends,
+            skips_remote: spans.skips_remote,
+            ..Found::default()
+        };
         found.add_remarks(spans.remarks);
         let mut plan = match query.start {
             Start::Newest => Plan::backwards(spans.wanted, hits_max),

@@ -6,6 +6,8 @@ use ottla_client::admin::{LogOffsets, TopicDescription};
 use ottla_client::{Admin, At, RequestError, TopicPartition};
 use std::ops::Range;
 
+const SKIPS_REMOTE: &str = "The search stops at the local start. Older records are in tiered storage and are left out.";
+
 /// Where a search reads.
 #[derive(Debug, Default)]
 pub(super) struct Spans {
@@ -15,6 +17,8 @@ pub(super) struct Spans {
     pub(super) ends: Cursor,
     /// What is left out, and why.
     pub(super) remarks: Vec<String>,
+    /// Whether records in tiered storage are left out.
+    pub(super) skips_remote: bool,
 }
 
 /// Returns the offsets that the query names and the logs have, in these partitions in ascending order.
@@ -35,7 +39,14 @@ pub(super) async fn spans(
                 .extend(query.since.iter().flat_map(|since| since.get(offline)).map(|end| (offline, end.clone())));
         }
     }
-    let logs = logs(admin, query, &partitions).await?;
+    let local_starts = local_starts(admin, query, &partitions).await?;
+    let mut logs = logs(admin, query, &partitions).await?;
+    let has_gap = logs.iter().zip(&local_starts).any(|(log, local_start)| *local_start > Some(log.start));
+    spans.skips_remote = has_gap && may_have_copies(admin, query, &partitions).await;
+    for (log, local_start) in logs.iter_mut().zip(local_starts).filter(|_| spans.skips_remote) {
+        log.start = local_start.unwrap_or(0).clamp(log.start, log.end);
+    }
+    spans.remarks.extend(spans.skips_remote.then(|| SKIPS_REMOTE.to_owned()));
     let times = match query.start {
         Start::Time(time) if query.rest.is_none() => {
             offsets(admin, request(query, &partitions, At::Time(time))).await?
@@ -53,6 +64,27 @@ pub(super) async fn spans(
         spans.remarks.extend(held_back(admin, query, &partitions, &written).await?);
     }
     Ok(spans)
+}
+
+/// Returns the first local offsets, or nothing if the query may go below them. They are read before the log starts, so
+/// that retention in between does not look like a remote part.
+async fn local_starts(admin: &Admin, query: &Query, partitions: &[i32]) -> Result<Vec<Option<i64>>, RequestError> {
+    let has_place =
+        query.rest.is_some() || query.since.is_some() || matches!(query.start, Start::Time(_) | Start::Offset(_));
+    if has_place || !query.stays_local {
+        return Ok(Vec::new());
+    }
+    match offsets(admin, request(query, partitions, At::EarliestLocal)).await {
+        // Kafka before 3.5 has neither this offset nor tiered storage.
+        Err(error) if !error.may_pass() => Ok(Vec::new()),
+        starts => starts,
+    }
+}
+
+/// Returns false if the leaders know of no copy. The first segment of a compacted log may also begin above its start.
+async fn may_have_copies(admin: &Admin, query: &Query, partitions: &[i32]) -> bool {
+    let last_copied = offsets(admin, request(query, partitions, At::LatestTiered)).await;
+    !last_copied.is_ok_and(|offsets| offsets.iter().all(Option::is_none))
 }
 
 fn wanted(query: &Query, partition: i32, at_time: Option<i64>) -> Range<i64> {

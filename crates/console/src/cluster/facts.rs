@@ -1,6 +1,7 @@
 //! What one round of the survey has learned about a cluster. Facts never change.
 
 use super::Total;
+use ottla_balance::tiering::{Rules, Standing};
 use ottla_balance::timings::Window;
 use ottla_host::WallClock;
 use ottla_wire::Uuid;
@@ -143,6 +144,8 @@ pub(crate) struct TopicFacts {
     pub(crate) settings: Option<TopicSettings>,
     /// Whether a round has seen a transaction in it, whose markers take offsets.
     pub(crate) is_transactional: bool,
+    /// Since when each round has seen its copies to tiered storage lag.
+    pub(crate) copies_lag_since: Option<WallClock>,
 }
 
 /// The settings of a topic that pages and findings need.
@@ -154,8 +157,8 @@ pub(crate) struct TopicSettings {
     pub(crate) is_compacted: bool,
     /// Whether `cleanup.policy` has `delete`. Brokers refuse DeleteRecords otherwise.
     pub(crate) deletes: bool,
-    /// `remote.storage.enable`. Brokers report the size of only the local segments.
-    pub(crate) is_tiered: bool,
+    /// Some with `remote.storage.enable`. Brokers report the size of only the local segments.
+    pub(crate) tiering: Option<Rules>,
     pub(crate) min_isr: usize,
 }
 
@@ -171,6 +174,10 @@ pub(crate) struct PartitionFacts {
     pub(crate) local_start: Option<i64>,
     /// Size of its largest replica on a disk.
     pub(crate) bytes: Option<i64>,
+    /// Size of the leader's replica.
+    pub(crate) leader_bytes: Option<i64>,
+    /// How its copies stand, if the topic is tiered.
+    pub(crate) copies: Standing,
     /// Records written per second. None until two rounds in a row have seen its end.
     pub(crate) rate: Option<f32>,
     pub(crate) pace: Pace,
@@ -323,6 +330,11 @@ impl TopicFacts {
     pub(crate) fn bytes(&self) -> Total<i64> {
         let has_remote = self.partitions.iter().any(|it| it.local_offsets() != it.offsets());
         Total::sum(self.partitions.iter().map(|partition| partition.bytes)).partial_if(has_remote)
+    }
+
+    /// Returns whether it has `remote.storage.enable`.
+    pub(crate) fn is_tiered(&self) -> bool {
+        self.settings.is_some_and(|settings| settings.tiering.is_some())
     }
 
     /// Returns the records written per second.

@@ -10,6 +10,7 @@ use super::facts::{
 };
 use super::history::{self, History};
 use crate::parts::PageAddress;
+use ottla_balance::tiering::{Rules, Standing};
 use ottla_balance::timings::Window;
 use ottla_client::admin::TimingsDescription;
 use ottla_host::WallClock;
@@ -134,7 +135,7 @@ fn topic(line: &Line<'_>) -> TopicFacts {
         retention_bytes: line.number("retention.bytes"),
         is_compacted: line.has("compacted"),
         deletes: !line.has("compacted") || line.text("retention").is_some(),
-        is_tiered: false,
+        tiering: line.has("tiered").then_some(Rules { copies: true, slack: None, segment_bytes: 0 }),
         min_isr: line.number("min.isr").unwrap_or(1) as usize,
     };
     TopicFacts {
@@ -142,6 +143,7 @@ fn topic(line: &Line<'_>) -> TopicFacts {
         is_internal: line.0[1].starts_with("__"),
         settings: Some(settings),
         is_transactional: line.has("transactional"),
+        copies_lag_since: line.number("lagging").map(|ms| WallClock(PageAddress::sample("/").now.0 - ms)),
         ..TopicFacts::default()
     }
 }
@@ -166,6 +168,11 @@ fn partition(line: &Line<'_>) -> PartitionFacts {
         isr,
         log,
         local_start: line.number("local"),
+        copies: Standing {
+            backlog: line.number("backlog"),
+            lags: line.text("backlog").is_some(),
+            ..Standing::default()
+        },
         bytes,
         rate,
         ..PartitionFacts::default()

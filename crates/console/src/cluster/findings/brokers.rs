@@ -9,7 +9,7 @@ use std::cmp::Ordering;
 
 const DAY_MS: i64 = 86_400_000;
 /// A disk that fills up sooner is the worst kind of finding.
-const URGENT_MS: i64 = 4 * 3_600_000;
+pub(super) const URGENT_MS: i64 = 4 * 3_600_000;
 /// A disk with a smaller part free is reported at any pace.
 const FREE_SHARE_MIN: i64 = 50;
 

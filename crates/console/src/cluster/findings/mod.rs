@@ -3,6 +3,7 @@
 mod brokers;
 mod connectors;
 mod groups;
+mod tiers;
 mod timings;
 mod topics;
 mod unchecked;
@@ -20,6 +21,7 @@ const RULES: &[fn(&Facts, &mut Vec<Finding>)] = &[
     topics::without_leader,
     topics::below_min_isr,
     brokers::down,
+    tiers::copies_lag,
     brokers::disks,
     brokers::quorum,
     timings::certificates,

@@ -8,6 +8,7 @@ mod groups;
 mod kept;
 mod logins;
 mod markers;
+mod tiers;
 mod timings;
 mod topics;
 
@@ -92,6 +93,7 @@ struct Memory {
     ages: Ages,
     probes: markers::Probes,
     readings: timings::Readings,
+    tiers: tiers::Tiers,
     /// The first topic whose settings the next round reads again.
     settings_from: usize,
 }
@@ -214,6 +216,7 @@ async fn round(host: &Host, client: &Client, memory: &mut Memory) -> Result<Fact
     Box::pin(groups::fill(host, client, &topics, &before, &mut facts)).await;
     facts.at = host.clock.wall();
     Box::pin(topics::offsets(&admin, &mut topics, &facts.brokers, &before)).await;
+    Box::pin(memory.tiers.fill(host, client, &mut topics, &before)).await;
     facts.topics = topics.into_iter().map(Arc::new).collect();
     compare::with(&before, &mut facts);
     memory.ages.forget_deleted(&before, &facts);
@@ -223,7 +226,7 @@ async fn round(host: &Host, client: &Client, memory: &mut Memory) -> Result<Fact
     Ok(facts)
 }
 
-async fn fetch_times(host: &Host, client: &Client, Memory { ages, probes, .. }: &mut Memory, facts: &Facts) {
+async fn fetch_times(host: &Host, client: &Client, Memory { ages, probes, tiers, .. }: &mut Memory, facts: &Facts) {
     let deadline = host.clock.monotonic() + FETCHING_MAX;
     let mut topics = facts.topics.iter();
     let mut unread = ages.wanted(facts, FETCHES_MAX).into_iter();
@@ -231,8 +234,12 @@ async fn fetch_times(host: &Host, client: &Client, Memory { ages, probes, .. }: 
         let next = unread.next().or_else(|| topics.find_map(|topic| probes.take(topic, facts.at)));
         let Some((place, offset)) = next else { return };
         let end = facts.partition(&place.topic, place.partition).and_then(|it| it.log).map_or(offset, |log| log.end);
-        let found = host.within(RESPONSE_MAX, Box::pin(find(client, &place, offset..end))).await;
-        ages.learn(&place, offset, found.flatten().ok_or(facts.at));
+        let found = if tiers::may_be_remote(facts, &place, offset) {
+            tiers.time_at(facts, &place, offset).map(Found::Record)
+        } else {
+            host.within(RESPONSE_MAX, Box::pin(find(client, &place, offset..end))).await.flatten()
+        };
+        ages.learn(&place, offset, found.ok_or(facts.at));
         if host.clock.monotonic() >= deadline {
             return;
         }

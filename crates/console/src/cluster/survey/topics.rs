@@ -3,17 +3,18 @@
 use super::RESPONSE_MAX;
 use crate::cluster::facts::{BrokerFacts, DiskFacts, Facts, Gap, LogFacts, PartitionFacts, TopicFacts, TopicSettings};
 use futures_util::future::join_all;
+use ottla_balance::tiering::Rules;
 use ottla_client::admin::{At, Broker, Brokers, LogDir, LogDirs, LogOffsets, Topics, Versions};
 use ottla_client::{Admin, Client, RequestError, Route, TopicPartition};
 use ottla_host::Host;
 use ottla_messages::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource, DescribeConfigsResult};
 use ottla_wire::ids::BrokerId;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// Topics in one request for settings. A round reads those of new topics, and one such part of the others.
 const SETTINGS_MAX: usize = 500;
-const SETTINGS: [&str; 5] =
-    ["cleanup.policy", "min.insync.replicas", "remote.storage.enable", "retention.bytes", "retention.ms"];
+const SETTINGS: [&str; 4] = ["cleanup.policy", "min.insync.replicas", "retention.bytes", "retention.ms"];
 /// DescribeConfigs' number for a topic.
 const TOPIC: i8 = 2;
 /// Partitions in one request for offsets.
@@ -23,7 +24,7 @@ pub(super) fn find(topics: &[TopicFacts], name: &str) -> Option<usize> {
     topics.binary_search_by(|topic| (*topic.name).cmp(name)).ok()
 }
 
-fn partition<'a>(topics: &'a mut [TopicFacts], place: &TopicPartition) -> Option<&'a mut PartitionFacts> {
+pub(super) fn partition<'a>(topics: &'a mut [TopicFacts], place: &TopicPartition) -> Option<&'a mut PartitionFacts> {
     let index = find(topics, &place.topic)?;
     topics[index].partitions.get_mut(usize::try_from(place.partition).ok()?)
 }
@@ -45,6 +46,7 @@ pub(super) async fn list(admin: &Admin, before: &Facts) -> Result<Vec<TopicFacts
             partitions: partitions.collect(),
             settings: known.and_then(|known| known.settings),
             is_transactional: known.is_some_and(|known| known.is_transactional),
+            copies_lag_since: None,
             name: known.map_or_else(|| Arc::from(topic.name), |known| known.name.clone()),
         });
     }
@@ -78,7 +80,7 @@ pub(super) async fn brokers(
             let mut replicas = dirs.iter().flat_map(|dir| &dir.replicas);
             facts.lacks(Gap::Names, replicas.any(|replica| find(topics, &replica.place.topic).is_none()));
             facts.lacks(Gap::Disks, dirs.is_empty());
-            broker.disks = dirs.into_iter().map(|dir| disk(dir, topics)).collect();
+            broker.disks = dirs.into_iter().map(|dir| disk(found.id, dir, topics)).collect();
         }
         brokers.insert(brokers.partition_point(|other| other.id < broker.id), broker);
     }
@@ -105,12 +107,15 @@ async fn response_ms(host: &Host, admin: &Admin, broker: &Broker) -> Option<f64>
     host.within(RESPONSE_MAX, measure).await.flatten()
 }
 
-fn disk(dir: LogDir, topics: &mut [TopicFacts]) -> DiskFacts {
+fn disk(broker: BrokerId, dir: LogDir, topics: &mut [TopicFacts]) -> DiskFacts {
     let mut used_bytes = 0_i64;
     for replica in &dir.replicas {
         used_bytes = used_bytes.saturating_add(replica.bytes);
         if let Some(partition) = partition(topics, &replica.place) {
             partition.bytes = partition.bytes.max(Some(replica.bytes));
+            if partition.leader == Some(broker) && !replica.is_future {
+                partition.leader_bytes = Some(replica.bytes);
+            }
         }
     }
     let (total_bytes, free_bytes) = (dir.total_bytes, dir.usable_bytes);
@@ -131,11 +136,12 @@ pub(super) async fn settings(client: &Client, topics: &mut [TopicFacts], before:
     let is_new = |topic: &TopicFacts| before.topic(&topic.name).is_none_or(|known| known.id != topic.id);
     let due = topics.iter().enumerate().filter(|(index, topic)| part.contains(index) || is_new(topic));
     let names: Vec<Arc<str>> = due.map(|(_, topic)| topic.name.clone()).collect();
+    let keys: BTreeSet<&str> = SETTINGS.into_iter().chain(Rules::SETTINGS).collect();
     for some in names.chunks(SETTINGS_MAX) {
         let resources = some.iter().map(|name| DescribeConfigsResource {
             resource_type: TOPIC,
             resource_name: (&**name).into(),
-            configuration_keys: Some(SETTINGS.map(Into::into).into()),
+            configuration_keys: Some(keys.iter().map(|key| (*key).into()).collect()),
         });
         let request = DescribeConfigsRequest { resources: resources.collect(), ..DescribeConfigsRequest::default() };
         let Ok(reply) = client.call(&Route::Any, &request).await else { return };
@@ -148,8 +154,9 @@ pub(super) async fn settings(client: &Client, topics: &mut [TopicFacts], before:
 }
 
 fn settings_of(result: &DescribeConfigsResult<'_>) -> TopicSettings {
-    let text = |name| result.configs.iter().find(|found| found.name == name).and_then(|found| found.value.as_deref());
-    let [policy, min_isr, remote, bytes, ms] = SETTINGS.map(|name| text(name).unwrap_or_default());
+    let text =
+        |name: &str| result.configs.iter().find(|found| found.name == name).and_then(|found| found.value.as_deref());
+    let [policy, min_isr, bytes, ms] = SETTINGS.map(|name| text(name).unwrap_or_default());
     let limit =
         |text: &str| text.parse().ok().filter(|limit| (0..i64::MAX).contains(limit) && policy.contains("delete"));
     TopicSettings {
@@ -157,7 +164,7 @@ fn settings_of(result: &DescribeConfigsResult<'_>) -> TopicSettings {
         retention_bytes: limit(bytes),
         is_compacted: policy.contains("compact"),
         deletes: policy.contains("delete"),
-        is_tiered: remote == "true",
+        tiering: Rules::of(text),
         min_isr: min_isr.parse().unwrap_or(1),
     }
 }
@@ -189,20 +196,6 @@ pub(super) async fn offsets(admin: &Admin, topics: &mut [TopicFacts], brokers: &
         set(topics, starts, |log, start| {
             (log.start, log.stable) = (start.min(log.end), log.stable.max(start.min(log.end)))
         });
-        Box::pin(local_starts(admin, topics, some)).await;
-    }
-}
-
-/// Reads where the local segments of tiered topics begin.
-async fn local_starts(admin: &Admin, topics: &mut [TopicFacts], places: &[TopicPartition]) {
-    let is_tiered = |place: &&TopicPartition| {
-        find(topics, &place.topic).and_then(|index| topics[index].settings).is_some_and(|settings| settings.is_tiered)
-    };
-    let tiered: Vec<TopicPartition> = places.iter().filter(is_tiered).cloned().collect();
-    for (place, start) in read(admin, LogOffsets::of(tiered, At::EarliestLocal)).await {
-        if let Some(partition) = partition(topics, &place) {
-            partition.local_start = Some(start);
-        }
     }
 }
 

@@ -81,6 +81,11 @@ fn is_following(place: &PageAddress) -> bool {
     place.parameter("follow") == "true"
 }
 
+/// Returns whether this request of a search, or an earlier one, has left out records in tiered storage.
+fn skips_remote(place: &PageAddress, found: &Found) -> bool {
+    found.skips_remote || place.parameter("skipped") == "true"
+}
+
 async fn search(cx: &PageContext) -> Result<Progress, Problem> {
     let (mut query, sum) = (source::query(cx)?, |name| cx.query(name).parse::<u32>().unwrap_or(0));
     let (mut limits, earlier) = (Limits::PAGE, sum("found") as usize);
@@ -136,6 +141,7 @@ fn form(place: &PageAddress) -> Markup {
                 input.at name="at" value=(given("at")) placeholder="2026-12-23 02:57, or offset" aria-label="Time, or offset";
                 input name="key" value=(given("key")) placeholder="Whole key" aria-label="Key" spellcheck="false";
                 input type="search" name="filter" value=(given("filter")) placeholder="Any text, or value.amount > 900" aria-label="Filter" spellcheck="false";
+                @if given("remote") == "true" { label { input type="checkbox" name="remote" value="true" checked; " With tiered storage" } }
                 button.go { "Find" }
                 button.scripted name="follow" value="true" { "Follow" }
             }
@@ -182,6 +188,7 @@ fn more(place: &PageAddress, Progress { found, searched, hits, spent, .. }: &Pro
         ("spent", &spent),
         ("usual", usual),
         ("wait", ""),
+        ("skipped", if skips_remote(place, found) { "true" } else { "" }),
     ];
     // Hits that fill the memory of one request fill the page too.
     (goes_on && !found.is_full).then(|| place.with(&sums))
@@ -204,7 +211,7 @@ fn status(place: &PageAddress, progress: &Progress) -> Markup {
     let total = searched.saturating_add(found.rest.count());
     let is_narrowed = query.is_narrowed();
     let link = |path: &str| passing(place, passing(place, place.topic(&query.topic) + path, &CHOOSING), &READING);
-    let anew = ["rest", "searched", "usual", "found", "spent", "wait"].map(|name| (name, ""));
+    let anew = ["rest", "searched", "usual", "found", "spent", "wait", "skipped"].map(|name| (name, ""));
     html! {
         @if is_narrowed && total > 0 { progress value=(searched) max=(total) aria-label="Searched" {} }
         button.running type="button" data-stop { "Stop" }
@@ -219,6 +226,7 @@ fn status(place: &PageAddress, progress: &Progress) -> Markup {
             @else { (count(*searched)) " of " (count(total)) " records searched, " (exact(*hits as i64)) " found" }
         }
         @if found.likely_partition.is_some() && !found.is_widened { a.link href=(place.with(&[&anew[..], &[("partitions", "all")]].concat())) { "Search all partitions" } }
+        @if skips_remote(place, found) { a.link href=(place.with(&[&anew[..], &[("remote", "true")]].concat())) { "Search tiered storage too" } }
         @if *hits > 0 {
             span.end {
                 a.link href=(link("/download")) { "Download JSON" }
@@ -233,8 +241,17 @@ fn status(place: &PageAddress, progress: &Progress) -> Markup {
 fn further(place: &PageAddress, Progress { found, searched, .. }: &Progress) -> Markup {
     let rest = found.rest.to_string();
     let searched = searched.to_string();
-    let link =
-        |wait| place.with(&[("rest", &rest), ("searched", &searched), ("found", ""), ("spent", ""), ("wait", wait)]);
+    let skipped = if skips_remote(place, found) { "true" } else { "" };
+    let link = |wait| {
+        place.with(&[
+            ("rest", &rest),
+            ("searched", &searched),
+            ("found", ""),
+            ("spent", ""),
+            ("wait", wait),
+            ("skipped", skipped),
+        ])
+    };
     html! {
         @if !found.rest.is_empty() {
             a.button.stopped.scripted href=(link("")) { "Continue" }

@@ -13,7 +13,7 @@ use std::sync::{Arc, OnceLock};
 /// The parameters that decide how a record is read. Links to a record pass them on.
 pub(super) const READING: [&str; 3] = ["key_format", "value_format", "isolation"];
 /// The parameters that choose records.
-pub(super) const CHOOSING: [&str; 6] = ["from", "at", "key", "filter", "partition", "partitions"];
+pub(super) const CHOOSING: [&str; 7] = ["from", "at", "key", "filter", "partition", "partitions", "remote"];
 /// Longest time that a page waits until a record is written.
 const WRITE_TIMEOUT_MS: u32 = 30_000;
 /// The topic's own limit decides.
@@ -50,7 +50,7 @@ pub(super) fn searches(cx: &PageContext) -> Result<Arc<Searches>, Problem> {
 /// Reads the search in the URL.
 pub(super) fn query(cx: &PageContext) -> Result<Query, Problem> {
     let query = Query::parse(cx.name(), &|name| cx.place.query.get(name).map(str::to_owned))?;
-    Ok(Query { audience: Audience::People, ..query })
+    Ok(Query { audience: Audience::People, stays_local: cx.query("remote") != "true", ..query })
 }
 
 /// Returns the search for exactly these offsets.

@@ -16,6 +16,7 @@ use crate::parts::table::{self, Column, Key, Row};
 use crate::parts::text::visible;
 use crate::visit::{Answer, Outcome, Page, PageContext, Problem};
 use maud::{Markup, html};
+use ottla_balance::tiering::METADATA_TOPIC;
 use ottla_net::http::escape;
 use std::sync::Arc;
 
@@ -29,6 +30,14 @@ const PARTITIONS: [Column; 9] = [
     Column::number("Records").sorted("records"),
     Column::number("Size").sorted("size").wide(),
     Column::number("Produced").sorted("rate"),
+];
+const TIERS: [Column; 6] = [
+    Column::text("Partition"),
+    Column::number("Local start offset").wide(),
+    Column::number("Local size"),
+    Column::number("Remote size"),
+    Column::number("Backlog"),
+    Column::number("Time since the last copy").wide(),
 ];
 const READERS: [Column; 7] = [
     Column::text("Group").sorted("name"),
@@ -92,11 +101,25 @@ fn partitions(place: &PageAddress, loaded: &Loaded, points: &[f32], command: &st
         (cells::findings_about(place, view, &Subject::Topic(topic.name.clone())))
         (table::table(place, &PARTITIONS, "partition", html! { @for row in &cut.rows { (row.render(place)) } }))
         div.bar { (table::pager(place, &cut.range)) }
+        @if topic.is_tiered() { (tiers(view, topic, &cut.rows)) }
         (past::heading(place, "Over time"))
         div.plots { (plot(&Plot { title: "Records produced", value, points, step_ms, now: view.at, scale: Scale::RecordsPerSecond })) }
         (shell(command))
     };
     head.page(place, body)
+}
+
+/// Renders where the records of the shown partitions are.
+fn tiers(view: &View, topic: &TopicFacts, rows: &[PartitionRow<'_>]) -> Markup {
+    let remote = Total::sum(topic.partitions.iter().map(|partition| partition.copies.remote_bytes));
+    let local = Total::sum(topic.partitions.iter().map(|partition| partition.leader_bytes));
+    html! {
+        h2 { "Tiered storage" }
+        p { "On the leaders' disks: " (cells::total(local, bytes)) ". In the store: " (cells::total(remote, bytes)) "."
+            @if remote == Total::Unknown { " The console has not read " code { (METADATA_TOPIC) } " to its end. Its login needs the right Read on that topic." }
+        }
+        (table::plain(&TIERS, html! { @for row in rows { (row.render_tiers(view)) } }))
+    }
 }
 
 fn groups(place: &PageAddress, Loaded { head, view, topic }: &Loaded) -> Page {
@@ -111,6 +134,26 @@ fn groups(place: &PageAddress, Loaded { head, view, topic }: &Loaded) -> Page {
 }
 
 impl PartitionRow<'_> {
+    fn render_tiers(&self, view: &View) -> Markup {
+        let PartitionRow(number, _, partition) = self;
+        let copies = partition.copies;
+        html! {
+            tr {
+                td.name { (number) }
+                td.n.wide { (known(partition.local_start, exact)) }
+                td.n { (known(partition.leader_bytes, bytes)) }
+                td.n { (known(copies.remote_bytes, bytes)) }
+                td.n.warn[copies.lags] {
+                    @if copies.backlog == Some(0) { small { "none seen" } } @else { (known(copies.backlog, |size| bytes(size).after("≥"))) }
+                }
+                td.n.wide {
+                    @if copies.remote_bytes == Some(0) { small { "no copy" } }
+                    @else { (known(copies.last_copy.map(|at| view.at.0.saturating_sub(at.0).max(1)), cells::age)) }
+                }
+            }
+        }
+    }
+
     fn render(&self, place: &PageAddress) -> Markup {
         let PartitionRow(number, topic, partition) = self;
         let log = partition.log;
