@@ -54,7 +54,7 @@ impl Searches {
         while let Some(&(partition, offset)) = offsets.get(originals.len()) {
             let range =
                 ReadRange { offsets: offset..i64::MAX, bytes_max: FETCH_BYTES, is_committed: query.is_committed };
-            let fetched = Box::pin(client.read_range(&TopicPartition::new(&query.topic, partition), &range)).await?;
+            let fetched = Box::pin(self.fetch(client, &TopicPartition::new(&query.topic, partition), &range)).await?;
             let (offsets, done, correction) = (offsets.clone(), originals.len(), correction.clone());
             let work = move |decoder: &Decoder<'_>| {
                 copies(decoder, fetched.clone(), &offsets[done..], correction.as_ref(), bytes_left)

@@ -6,9 +6,9 @@ use super::error::{InputError, SearchError};
 use super::matcher::{Matcher, Pass};
 use super::plan::{Plan, Searched, Window};
 use super::query::{KeyScope, Query, Start};
-use super::spans::{Spans, logs, spans};
+use super::spans::{Spans, is_remote, logs, spans};
 use crate::display::{Decoder, Hit, Mask, Masks};
-use ottla_client::consume::ReadRange;
+use ottla_client::consume::{RangeRecords, ReadRange};
 use ottla_client::data::Part;
 use ottla_client::{Batch, Client, RequestError, Topic, TopicPartition};
 use ottla_host::{Host, Monotonic};
@@ -26,6 +26,9 @@ const THREADS: [&str; 4] = ["search-0", "search-1", "search-2", "search-3"];
 const SLOW_WINDOW: Duration = Duration::from_millis(500);
 /// How long after its time a search may go on in order to see each partition once.
 const OVERTIME: Duration = Duration::from_secs(10);
+/// The longest wait for records from tiered storage, and the pause between two fetches of them.
+const DOWNLOAD_MAX: Duration = Duration::from_secs(10);
+const DOWNLOAD_PAUSE: Duration = Duration::from_millis(20);
 /// Each pass learns some schemas.
 const PASSES_MAX: usize = 8;
 const REMARKS_MAX: usize = 5;
@@ -173,6 +176,26 @@ impl Searches {
         self.turn().await.pass(matcher, move |pass| work(&pass.decoder)).await
     }
 
+    /// Fetches a range. A broker responds without records while it downloads them from tiered storage.
+    pub(super) async fn fetch(
+        &self,
+        client: &Client,
+        place: &TopicPartition,
+        range: &ReadRange,
+    ) -> Result<RangeRecords, RequestError> {
+        let host = &self.host;
+        let mut fetched = client.read_range(place, range).await?;
+        if fetched.bytes > 0 || !is_remote(&client.admin(), place, range.offsets.start).await {
+            return Ok(fetched);
+        }
+        let deadline = host.clock.monotonic() + DOWNLOAD_MAX;
+        while fetched.bytes == 0 && host.clock.monotonic() < deadline {
+            host.sleep(DOWNLOAD_PAUSE).await;
+            fetched = client.read_range(place, range).await?;
+        }
+        Ok(fetched)
+    }
+
     async fn turn(&self) -> Turn<'_> {
         let permit = self.turns.acquire().await.ok();
         let thread = self.idle_threads.lock().pop().expect("each permit stands for an idle thread");
@@ -252,7 +275,7 @@ impl Turn<'_> {
         let Window { partition, offsets, bytes_max, .. } = window.clone();
         let (place, clock) = (TopicPartition::new(&query.topic, partition), &self.searches.host.clock);
         let range = ReadRange { offsets: offsets.clone(), bytes_max, is_committed: query.is_committed };
-        let fetched = client.read_range(&place, &range).await?;
+        let fetched = Box::pin(self.searches.fetch(client, &place, &range)).await?;
         let (reached, bytes, began) = (fetched.reached, fetched.bytes, clock.monotonic());
         if window.is_backwards && (offsets.start + 1..offsets.end).contains(&reached) {
             return Ok((Searched { reached, bytes, ..Searched::default() }, None));

@@ -87,6 +87,12 @@ async fn may_have_copies(admin: &Admin, query: &Query, partitions: &[i32]) -> bo
     !last_copied.is_ok_and(|offsets| offsets.iter().all(Option::is_none))
 }
 
+/// Returns whether an offset is known to lie below the local start.
+pub(super) async fn is_remote(admin: &Admin, place: &TopicPartition, offset: i64) -> bool {
+    let local_starts = offsets(admin, LogOffsets::of([place.clone()], At::EarliestLocal)).await;
+    local_starts.is_ok_and(|starts| starts.iter().any(|start| *start > Some(offset)))
+}
+
 fn wanted(query: &Query, partition: i32, at_time: Option<i64>) -> Range<i64> {
     if let Some(rest) = &query.rest {
         return rest.get(partition).cloned().unwrap_or_default();

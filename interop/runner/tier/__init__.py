@@ -3,14 +3,16 @@ import argparse
 import pathlib
 
 from ..tally import Tally
-from . import judge, restore, s3, stores
+from . import judge, restore, s3, stores, watch
 from .figures import run as run_figures
 
 __all__ = ["run", "run_figures", "run_short"]
 
 
 def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
-    """The lane `tier`. `--only` takes one part: minio, seaweedfs, restore, kafka-alone or kafka-mixed."""
+    """The lane `tier`. `--only` takes one part: minio, seaweedfs, restore, watch, kafka-alone or kafka-mixed."""
+    if options.only == "watch":
+        return watch.run(folder / "watch", tally)
     if options.only in (None, "", "restore"):
         is_restored = all(restore.run(folder / f"restore-{is_on_s3}", tally, is_on_s3=is_on_s3) for is_on_s3 in (False, True))
         if options.only or not is_restored:
@@ -21,4 +23,5 @@ def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool
 
 def run_short(_options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
     """The lane `tier-short`."""
-    return s3.run(stores.Minio, folder, tally, is_short=True) and restore.run(folder / "restore", tally, is_on_s3=False)
+    return (s3.run(stores.Minio, folder, tally, is_short=True) and restore.run(folder / "restore", tally, is_on_s3=False)
+            and watch.run(folder / "watch", tally))

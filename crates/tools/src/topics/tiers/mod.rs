@@ -6,7 +6,7 @@ mod survey;
 use crate::connection::{Bootstrap, timeout};
 use crate::failure::Failure;
 use crate::{output, units};
-use ottla_balance::tiering::{METADATA_TOPIC, REMEDY};
+use ottla_balance::tiering::REMEDY;
 use ottla_client::config::client::DEFAULT_API_TIMEOUT_MS;
 use report::Partition;
 use std::time::{Duration, Instant};
@@ -77,9 +77,4 @@ fn print_disks(client: &ottla_client::Client, survey: &Survey, lagging: &[&Parti
             output::line(format_args!("  {}", report::forecast(*broker, before, dir, time)));
         }
     }
-}
-
-/// Returns the sentence for a metadata topic that was not read.
-fn without_metadata(why: impl std::fmt::Display) -> String {
-    format!("Remote bytes, last copies and some backlogs are unknown, because {METADATA_TOPIC} was not read: {why}")
 }

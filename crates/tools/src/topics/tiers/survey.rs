@@ -1,7 +1,6 @@
 //! Reads the tiered partitions of a cluster. What a request does not bring stays unknown.
 
 use super::report::Partition;
-use super::without_metadata;
 use crate::failure::Failure;
 use ottla_balance::tiering::{Ledger, Log, METADATA_TOPIC, Rules, Standing};
 use ottla_client::admin::{At, Brokers, Configs, LogDir, LogDirs, LogOffsets, Setting, TopicDescription, Topics};
@@ -175,4 +174,9 @@ fn rules(settings: &[Setting]) -> Option<Rules> {
 pub(super) fn disks(admin: &Admin, brokers: impl Iterator<Item = BrokerId>) -> Disks {
     // Only the listing of all brokers can fail the whole call.
     admin.describe(LogDirs::of(brokers)).wait().unwrap_or_default()
+}
+
+/// Returns the sentence for a metadata topic that was not read.
+fn without_metadata(why: impl std::fmt::Display) -> String {
+    format!("Remote bytes, last copies and some backlogs are unknown, because {METADATA_TOPIC} was not read: {why}")
 }
