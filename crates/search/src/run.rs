@@ -6,9 +6,9 @@ use super::error::{InputError, SearchError};
 use super::matcher::{Matcher, Pass};
 use super::plan::{Plan, Searched, Window};
 use super::query::{KeyScope, Query, Start};
-use super::spans::{Spans, logs, spans};
+use super::spans::{Spans, is_remote, logs, spans};
 use crate::display::{Decoder, Hit, Mask, Masks};
-use ottla_client::consume::ReadRange;
+use ottla_client::consume::{RangeRecords, ReadRange};
 use ottla_client::data::Part;
 use ottla_client::{Batch, Client, RequestError, Topic, TopicPartition};
 use ottla_host::{Host, Monotonic};
@@ -26,6 +26,9 @@ const THREADS: [&str; 4] = ["search-0", "search-1", "search-2", "search-3"];
 const SLOW_WINDOW: Duration = Duration::from_millis(500);
 /// How long after its time a search may go on in order to see each partition once.
 const OVERTIME: Duration = Duration::from_secs(10);
+/// The longest wait for records from tiered storage, and the pause between two fetches of them.
+const DOWNLOAD_MAX: Duration = Duration::from_secs(10);
+const DOWNLOAD_PAUSE: Duration = Duration::from_millis(20);
 /// Each pass learns some schemas.
 const PASSES_MAX: usize = 8;
 const REMARKS_MAX: usize = 5;
@@ -66,6 +69,8 @@ pub struct Found {
     pub is_full: bool,
     /// Sentences about records that are left out.
     pub remarks: Vec<String>,
+    /// Whether records in tiered storage are left out because of [`Query::stays_local`].
+    pub skips_remote: bool,
     /// The partition that was searched first for a key.
     pub likely_partition: Option<i32>,
     /// Whether that partition has no hit, so that the search has gone on to the others.
@@ -136,8 +141,8 @@ impl Searches {
         if found.rest.is_empty() {
             return Ok(Found { is_widened: true, ..found.and(Box::pin(turn.run(&search, others, deadline)).await?) });
         }
-        let Spans { wanted, ends, remarks } = others;
-        Ok(found.and(Found { total: wanted.count(), rest: wanted, ends, remarks, ..Found::default() }))
+        let Spans { wanted, ends, remarks, skips_remote } = others;
+        Ok(found.and(Found { total: wanted.count(), rest: wanted, ends, remarks, skips_remote, ..Found::default() }))
     }
 
     /// Returns the bytes of a key or value that a person has typed as JSON, with the id of its schema.
@@ -171,6 +176,26 @@ impl Searches {
         self.turn().await.pass(matcher, move |pass| work(&pass.decoder)).await
     }
 
+    /// Fetches a range. A broker responds without records while it downloads them from tiered storage.
+    pub(super) async fn fetch(
+        &self,
+        client: &Client,
+        place: &TopicPartition,
+        range: &ReadRange,
+    ) -> Result<RangeRecords, RequestError> {
+        let host = &self.host;
+        let mut fetched = client.read_range(place, range).await?;
+        if fetched.bytes > 0 || !is_remote(&client.admin(), place, range.offsets.start).await {
+            return Ok(fetched);
+        }
+        let deadline = host.clock.monotonic() + DOWNLOAD_MAX;
+        while fetched.bytes == 0 && host.clock.monotonic() < deadline {
+            host.sleep(DOWNLOAD_PAUSE).await;
+            fetched = client.read_range(place, range).await?;
+        }
+        Ok(fetched)
+    }
+
     async fn turn(&self) -> Turn<'_> {
         let permit = self.turns.acquire().await.ok();
         let thread = self.idle_threads.lock().pop().expect("each permit stands for an idle thread");
@@ -193,6 +218,7 @@ impl Found {
         self.add_remarks(other.remarks);
         self.searched += other.searched;
         self.total += other.total;
+        self.skips_remote |= other.skips_remote;
         Found { hits: other.hits, is_full: other.is_full, ..self }
     }
 
@@ -208,7 +234,12 @@ impl Found {
 impl Turn<'_> {
     async fn run(&self, search: &Search<'_>, spans: Spans, deadline: Monotonic) -> Result<Found, RequestError> {
         let Search { client, query, hits_max, .. } = *search;
-        let mut found = Found { total: spans.wanted.count(), ends: spans.ends, ..Found::default() };
+        let mut found = Found {
+            total: spans.wanted.count(),
+            ends: spans.ends,
+            skips_remote: spans.skips_remote,
+            ..Found::default()
+        };
         found.add_remarks(spans.remarks);
         let mut plan = match query.start {
             Start::Newest => Plan::backwards(spans.wanted, hits_max),
@@ -244,7 +275,7 @@ impl Turn<'_> {
         let Window { partition, offsets, bytes_max, .. } = window.clone();
         let (place, clock) = (TopicPartition::new(&query.topic, partition), &self.searches.host.clock);
         let range = ReadRange { offsets: offsets.clone(), bytes_max, is_committed: query.is_committed };
-        let fetched = client.read_range(&place, &range).await?;
+        let fetched = Box::pin(self.searches.fetch(client, &place, &range)).await?;
         let (reached, bytes, began) = (fetched.reached, fetched.bytes, clock.monotonic());
         if window.is_backwards && (offsets.start + 1..offsets.end).contains(&reached) {
             return Ok((Searched { reached, bytes, ..Searched::default() }, None));
