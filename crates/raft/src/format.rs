@@ -151,9 +151,8 @@ pub fn info(disk: &dyn Disk, dirs: &[PathBuf]) -> Vec<DirInfo> {
     dirs.iter().map(look).collect()
 }
 
-/// Formats the directories of a node. Each is complete on the device before its `meta.properties` says so, so that a
-/// crash leaves it unformatted. Blocks.
-pub fn format(disk: &dyn Disk, chance: &dyn Chance, now: WallClock, plan: &Plan) -> Result<Report, FormatError> {
+/// Checks all of a plan that needs no disk.
+pub fn check(plan: &Plan) -> Result<(), FormatError> {
     if plan.node_id.0 < 0 {
         return Err(FormatError::NodeId(plan.node_id));
     }
@@ -163,11 +162,19 @@ pub fn format(disk: &dyn Disk, chance: &dyn Chance, now: WallClock, plan: &Plan)
     if !plan.log_dirs.contains(&plan.metadata_dir) {
         return Err(FormatError::MetadataDir(plan.metadata_dir.clone()));
     }
-    let (release, features) = features::levels(plan)?;
+    let (release, _) = features::levels(plan)?;
     let is_credential = |record: &MetadataRecord<'_>| matches!(record, MetadataRecord::UserScramCredential(_));
     if plan.records.iter().any(is_credential) && !release.has_scram() {
         return Err(FormatError::NoScram);
     }
+    Ok(())
+}
+
+/// Formats the directories of a node. Each is complete on the device before its `meta.properties` says so, so that a
+/// crash leaves it unformatted. Blocks.
+pub fn format(disk: &dyn Disk, chance: &dyn Chance, now: WallClock, plan: &Plan) -> Result<Report, FormatError> {
+    check(plan)?;
+    let (release, features) = features::levels(plan)?;
     let skipped = formatted_before(disk, plan)?;
     let mut dirs: Vec<&PathBuf> = plan.log_dirs.iter().filter(|dir| !skipped.contains(dir)).collect();
     dirs.sort();

@@ -112,6 +112,7 @@ class Story:
         old_id = re.findall("cluster.id=(.*)", (self.old.nodes[0].data / "meta.properties").read_text())[0]
         assert "needs a new --cluster-id" in _refusal(self.new, node, old_id)
         assert "has no cluster other" in _refusal(self.new, node, self.new_id, "other")
+        assert "9.9" in _refusal(self.new, node, self.new_id, "--release-version=9.9")
         (node.data / "orders-0").mkdir(parents=True)
         assert "needs empty log directories" in _refusal(self.new, node, self.new_id)
         shutil.rmtree(node.data)
@@ -182,6 +183,7 @@ class Story:
         expected = {place: value for place, value in _read(self.new.address, "read_uncommitted").items() if place[1] < self.ends[place[0]]}
         until("the metadata is saved", lambda: self._saved(f"{self.new_id}/metadata"))
         self.new.kill()
+        self._start_empty()
         pair = self._cluster(["ottla:controller", "ottla:broker"], {})
         controller, broker = pair.nodes
         third_id = random_id()
@@ -201,6 +203,16 @@ class Story:
         assert _committed(pair.address, "early") == 2
         self.copied = expected
         pair.kill()
+
+    def _start_empty(self) -> None:
+        """An empty node with the same cluster id does not replace what is saved."""
+        empty = self._cluster(["ottla"], {})
+        [node] = empty.nodes
+        node.join(node.voter, self.new_id)
+        empty.start_again([node])
+        tool(empty.address, "topics", "--create", "--topic", "orders", "--config", "remote.storage.enable=true")
+        until("it finds the former cluster", lambda: "saves nothing for a restore" in node.log_tail(), within_s=30)
+        empty.kill()
 
     def restore_segments(self) -> None:
         """Kafka's plug-in writes nothing but segments."""

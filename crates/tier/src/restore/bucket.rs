@@ -2,7 +2,10 @@
 
 use super::saved::{GroupOffset, SavedMetadata};
 use crate::storage::archive::{Archive, FOLDER};
+use ottla_messages::records::metadata::MetadataRecord;
+use ottla_metadata::internal::REMOTE_LOG_METADATA;
 use ottla_objects::{Put, StoreError};
+use ottla_wire::Uuid;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -35,6 +38,18 @@ impl Bucket {
             metadata.withhold_secrets();
         }
         self.write(METADATA, &metadata, Put::Replace).await
+    }
+
+    /// Returns whether the saved metadata is that of a former cluster with the same id, because its metadata topic has
+    /// another id. An object that cannot be read for good counts as missing.
+    pub async fn is_of_former(&self, metadata_topic: Uuid) -> Result<bool, StoreError> {
+        let saved = match self.read::<SavedMetadata>(METADATA).await {
+            Err(StoreError::Refused(_)) => None,
+            read => read?,
+        };
+        Ok(saved.iter().flat_map(|saved| &saved.records).any(|record| {
+            matches!(record, MetadataRecord::Topic(topic) if topic.name == REMOTE_LOG_METADATA && topic.topic_id != metadata_topic)
+        }))
     }
 
     /// Replaces the saved offsets of a partition of `__consumer_offsets`.

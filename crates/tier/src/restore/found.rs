@@ -29,6 +29,8 @@ pub(super) struct Found {
     pub(super) span: Range<i64>,
     /// The offsets within `span` that no segment has.
     pub(super) holes: Vec<Range<i64>>,
+    /// Segments that a later history has replaced.
+    pub(super) abandoned: usize,
     /// The largest timestamp of the last segment.
     pub(super) last_time: i64,
     /// The highest producer id in the last producer snapshot.
@@ -119,6 +121,29 @@ pub(super) fn segment(partition: &TierPartition, name: &str, text: &str) -> Resu
         return Err("it describes another segment than its name".into());
     }
     Ok(segment)
+}
+
+/// Returns the segments of the history that was copied last.
+///
+/// A cluster that went back to a backup copies other records at the same offsets, possibly in the same leader epoch. If a
+/// copy begins within a different earlier one and does not continue it, no earlier copy from there on is part of the log.
+pub(super) fn last_history(mut segments: Vec<&RemoteSegment>) -> Vec<&RemoteSegment> {
+    segments.sort_by_key(|segment| (segment.event_time.0, segment.start));
+    let content = |segment: &RemoteSegment| (segment.start, segment.end, segment.size, segment.max_timestamp);
+    let mut kept: Vec<&RemoteSegment> = Vec::new();
+    let mut end = Offset(0);
+    for later in segments {
+        let is_replaced = |earlier: &RemoteSegment| {
+            let is_within = earlier.start == later.start || (earlier.start < later.start && later.end < earlier.end);
+            is_within && content(earlier) != content(later)
+        };
+        if later.start < end && kept.iter().any(|earlier| is_replaced(earlier)) {
+            kept.retain(|earlier| earlier.start < later.start && !is_replaced(earlier));
+        }
+        end = end.max(later.end);
+        kept.push(later);
+    }
+    kept
 }
 
 pub(super) fn reference(partition: &TierPartition, segment: &RemoteSegment) -> SegmentRef {

@@ -228,7 +228,9 @@ impl Reader<'_> {
     /// Returns the log that a leader will continue, by the same rules as that leader.
     async fn survey(&self, partition: &TierPartition, names: &[&str]) -> Result<Option<Found>, RemoteError> {
         let mut log = RemoteLog::default();
-        self.segments(names).for_each(|segment| log.restore(segment.clone()));
+        let history = found::last_history(self.segments(names).collect());
+        let abandoned = self.segments(names).count() - history.len();
+        history.into_iter().for_each(|segment| log.restore(segment.clone()));
         let Some(newest) = resume_behind(&log, Offset(0)).cloned() else { return Ok(None) };
         let reference = found::reference(partition, &newest);
         let indexes = self.storage.indexes(&reference).await?;
@@ -244,7 +246,14 @@ impl Reader<'_> {
             end = held.end;
         }
         let producer_id_max = producer_id_max(&indexes.producer_snapshot).ok_or_else(|| damaged("producers"))?;
-        Ok(Some(Found { log, span: start.0..newest.end.0, holes, last_time: newest.max_timestamp, producer_id_max }))
+        Ok(Some(Found {
+            log,
+            span: start.0..newest.end.0,
+            holes,
+            abandoned,
+            last_time: newest.max_timestamp,
+            producer_id_max,
+        }))
     }
 
     /// Returns lines about the objects that the new cluster does not own.

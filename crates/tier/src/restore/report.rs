@@ -39,6 +39,12 @@ fn partitions(source: &Source, topic: &Topic) -> Vec<String> {
         let until = Timestamp::from_millisecond(found.last_time).ok().filter(|_| found.last_time >= 0);
         let until = until.map_or_else(|| "an unknown time".to_owned(), |time| time.to_string());
         lines.push(format!("{name}: offsets {} to {}, until {until}", found.span.start, found.span.end - 1));
+        if found.abandoned > 0 {
+            lines.push(format!(
+                "{name}: {} segments are left alone, because their offsets were copied anew",
+                found.abandoned
+            ));
+        }
         lines.extend(found.holes.iter().map(|hole| {
             format!(
                 "{name}: offsets {} to {} are missing; consumers stop there until `ottla delete-records` removes them",

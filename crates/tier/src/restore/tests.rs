@@ -1,11 +1,12 @@
 mod claims;
 
-use super::found::{Found, manifests, segment};
+use super::found::{Found, last_history, manifests, segment};
 use super::plan::{Plan, Source, Target, assume, plan};
 use super::saved::{GroupOffset, Retention, SavedMetadata};
 use crate::plan::TierRules;
-use crate::segment::TierPartition;
+use crate::segment::{RemoteSegment, TierPartition};
 use crate::shard::Shard;
+use ottla_host::WallClock;
 use ottla_messages::records::metadata::{
     ConfigRecord, MetadataRecord, PartitionRecord, TopicRecord, UserScramCredentialRecord,
 };
@@ -13,7 +14,7 @@ use ottla_metadata::internal::{OFFSETS, REMOTE_LOG_METADATA};
 use ottla_metadata::settings::config::tiering::MetadataTopic;
 use ottla_metadata::{ConfigResource, Image};
 use ottla_wire::Uuid;
-use ottla_wire::ids::PartitionIndex;
+use ottla_wire::ids::{Offset, PartitionIndex};
 use std::time::Duration;
 
 /// A manifest that Kafka's plug-in has written: offsets 100 to 109 in leader epoch 3.
@@ -93,6 +94,25 @@ fn manifest_must_describe_the_segment_of_its_name() {
     {
         assert!(segment(&partition(), &name, &MANIFEST.replace(right, wrong)).is_err(), "{wrong}");
     }
+}
+
+#[test]
+fn later_history_replaces_the_earlier_one_from_its_first_copy_on() {
+    let model = segment(&partition(), &format!("{STEM}.rsm-manifest"), MANIFEST).unwrap();
+    let kept = |copies: &[[i64; 3]]| {
+        let copy = |(time, &[start, end, max_timestamp]): (i64, &[i64; 3])| RemoteSegment {
+            start: Offset(start),
+            end: Offset(end),
+            max_timestamp,
+            event_time: WallClock(time),
+            ..model.clone()
+        };
+        let segments: Vec<_> = (0..).zip(copies).map(copy).collect();
+        last_history(segments.iter().collect()).iter().map(|segment| segment.event_time.0).collect::<Vec<_>>()
+    };
+    assert_eq!(kept(&[[0, 10, 1], [10, 20, 2], [20, 30, 3], [10, 20, 4]]), [0, 3]);
+    // A repeated copy, and a replica that rolled at other offsets, belong to the same history.
+    assert_eq!(kept(&[[0, 10, 1], [10, 20, 2], [0, 10, 1], [15, 25, 3]]), [0, 1, 2, 3]);
 }
 
 #[test]

@@ -9,7 +9,7 @@ use ottla_host::real::Runtime;
 use ottla_log::dir::meta::META_PROPERTIES;
 use ottla_metadata::random_uuid;
 use ottla_metadata::settings::BrokerConfig;
-use ottla_raft::format::{Plan, Quorum};
+use ottla_raft::format::{self, Plan, Quorum};
 use ottla_tier::restore::{Target, Wish, prepare};
 use ottla_tier::storage::{RemoteStorage, Resources, StorageSettings};
 use std::path::Path;
@@ -40,9 +40,10 @@ pub(super) fn begin(
     if plan.ignore_formatted && plan.log_dirs.iter().all(|dir| is_formatted(dir)) {
         return Ok(());
     }
+    format::check(plan).map_err(Failure::of)?;
     plan.log_dirs.iter().try_for_each(|dir| require_empty(&host, dir))?;
-    if plan.cluster_id.is_empty() || plan.cluster_id.contains('/') {
-        return Err(Failure::new("--cluster-id is empty or has a slash; `ottla storage random-uuid` makes an id"));
+    if plan.cluster_id.contains('/') {
+        return Err(Failure::new("--cluster-id has a slash; `ottla storage random-uuid` makes an id"));
     }
     let Some(tiering) = &config.tiering else {
         return Err(Failure::new(

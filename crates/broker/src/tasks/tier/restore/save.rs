@@ -42,12 +42,18 @@ pub(in crate::tasks::tier) async fn keep_saving(work: &Work, coordinators: &Coor
     let mut saved = Saved::default();
     let mut refreshed = clock.monotonic();
     let mut offsets_due = Monotonic::default();
+    let mut owner = None;
     while !work.is_fenced() {
         let interval = work.setting(|config| config.task_interval);
         work.host.sleep(interval.min(LOOK_INTERVAL)).await;
         let Some(bucket) = claim::bucket(work) else { return };
-        if work.cluster.image().topic(REMOTE_LOG_METADATA).is_none() {
-            continue;
+        let Some(topic_id) = work.cluster.image().topic(REMOTE_LOG_METADATA).map(|topic| topic.id) else { continue };
+        if owner != Some(topic_id) {
+            match bucket.is_of_former(topic_id).await {
+                Ok(false) => owner = Some(topic_id),
+                Ok(true) => return warn_of_former(work.cluster.control.cluster_id()),
+                Err(_) => continue,
+            }
         }
         if clock.monotonic().since(refreshed) >= REFRESH_INTERVAL {
             saved = Saved::default();
@@ -59,6 +65,13 @@ pub(in crate::tasks::tier) async fn keep_saving(work: &Work, coordinators: &Coor
             saved.save_offsets(work, &bucket, coordinators).await;
         }
     }
+}
+
+fn warn_of_former(id: &str) {
+    tracing::error!(
+        "the object store has the metadata of a former cluster with this id, so this cluster saves nothing for a restore: \
+         get the former one back with `ottla storage format --from-tier`, or delete ottla/{id}/ in the store and restart"
+    );
 }
 
 impl Saved {
