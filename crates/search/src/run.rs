@@ -123,7 +123,7 @@ impl Searches {
         let admin = client.admin();
         let topic = Box::pin(admin.describe(Topic::named(&query.topic))).await?;
         let count = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
-        let first = Box::pin(spans(&admin, query, &topic, query.partitions(count)?)).await?;
+        let first = Box::pin(spans(client, query, &topic, query.partitions(count)?)).await?;
         let turn = self.turn().await;
         let deadline = self.host.clock.monotonic() + limits.time;
         let likely_partition = query.likely_partition(count)?;
@@ -132,7 +132,7 @@ impl Searches {
         if !found.hits.is_empty() || others.is_empty() {
             return Ok(found);
         }
-        let others = Box::pin(spans(&admin, query, &topic, others)).await?;
+        let others = Box::pin(spans(client, query, &topic, others)).await?;
         if found.rest.is_empty() {
             return Ok(Found { is_widened: true, ..found.and(Box::pin(turn.run(&search, others, deadline)).await?) });
         }

@@ -3,7 +3,10 @@
 use super::cursor::Cursor;
 use super::query::{Query, Start};
 use ottla_client::admin::{LogOffsets, TopicDescription};
-use ottla_client::{Admin, At, RequestError, TopicPartition};
+use ottla_client::{Admin, At, CallError, Client, RequestError, Route, TopicPartition};
+use ottla_messages::api_versions::ApiVersionsRequest;
+use ottla_wire::ids::BrokerId;
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 /// Where a search reads.
@@ -19,21 +22,18 @@ pub(super) struct Spans {
 
 /// Returns the offsets that the query names and the logs have, in these partitions in ascending order.
 pub(super) async fn spans(
-    admin: &Admin,
+    client: &Client,
     query: &Query,
     topic: &TopicDescription,
     mut partitions: Vec<i32>,
 ) -> Result<Spans, RequestError> {
+    let admin = &client.admin();
     let mut spans = Spans::default();
-    for offline in topic.partitions.iter().filter(|own| own.leader.is_none()).map(|own| own.partition) {
-        if let Ok(at) = partitions.binary_search(&offline) {
-            partitions.remove(at);
-            spans.remarks.push(format!("Partition {offline} has no leader and is left out."));
-            spans
-                .ends
-                .0
-                .extend(query.since.iter().flat_map(|since| since.get(offline)).map(|end| (offline, end.clone())));
-        }
+    for (leader, offline) in Box::pin(offline(client, topic, &partitions)).await {
+        partitions.retain(|partition| !offline.contains(partition));
+        spans.remarks.push(left_out(leader, &offline));
+        let end = |partition: &i32| Some((*partition, query.since.as_ref()?.get(*partition)?.clone()));
+        spans.ends.0.extend(offline.iter().filter_map(end));
     }
     let logs = logs(admin, query, &partitions).await?;
     let times = match query.start {
@@ -66,6 +66,53 @@ fn wanted(query: &Query, partition: i32, at_time: Option<i64>) -> Range<i64> {
         (None, Start::Time(_)) => at_time.unwrap_or(i64::MAX),
     };
     start..i64::MAX
+}
+
+/// Returns the partitions that cannot be read, by their leader. Without a quorum, a dead broker remains the leader.
+async fn offline(
+    client: &Client,
+    topic: &TopicDescription,
+    partitions: &[i32],
+) -> BTreeMap<Option<BrokerId>, Vec<i32>> {
+    let mut by_leader: BTreeMap<Option<BrokerId>, Vec<i32>> = BTreeMap::new();
+    for own in topic.partitions.iter().filter(|own| partitions.binary_search(&own.partition).is_ok()) {
+        by_leader.entry(own.leader).or_default().push(own.partition);
+    }
+    for leader in by_leader.keys().flatten().copied().collect::<Vec<_>>() {
+        if !is_silent(client, leader).await {
+            by_leader.remove(&Some(leader));
+        }
+    }
+    by_leader
+}
+
+/// An admin would try until its time is over. Only a broken connection gets a second try here, because it may be an old one.
+async fn is_silent(client: &Client, broker: BrokerId) -> bool {
+    let route = Route::Broker(broker);
+    let request = ApiVersionsRequest {
+        client_software_name: env!("CARGO_PKG_NAME").into(),
+        client_software_version: env!("CARGO_PKG_VERSION").into(),
+        ..ApiVersionsRequest::default()
+    };
+    let mut error = client.call(&route, &request).await.err();
+    if matches!(error, Some(RequestError::NoAnswer(CallError::Broken { .. }))) {
+        error = client.call(&route, &request).await.err();
+    }
+    error.is_some_and(|error| error.may_pass())
+}
+
+fn left_out(leader: Option<BrokerId>, partitions: &[i32]) -> String {
+    let numbers = partitions.iter().map(i32::to_string).collect::<Vec<_>>().join(", ");
+    match (leader, partitions) {
+        (None, [_]) => format!("Partition {numbers} has no leader and is left out."),
+        (None, _) => format!("Partitions {numbers} have no leader and are left out."),
+        (Some(id), [_]) => {
+            format!("Partition {numbers} is left out, because its leader, broker {id}, does not respond.")
+        }
+        (Some(id), _) => {
+            format!("Partitions {numbers} are left out, because their leader, broker {id}, does not respond.")
+        }
+    }
 }
 
 /// Returns a remark if an open transaction hides records. The stable ends are read after the ends in `written`, so

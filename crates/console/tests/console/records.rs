@@ -446,3 +446,35 @@ async fn records_of_connect_show_no_secret_in_any_format_filter_or_download() {
         assert_eq!(got.status, if offset < 4 { 403 } else { 200 });
     }
 }
+
+#[tokio::test]
+async fn list_shows_and_finds_the_payload_of_an_envelope_and_the_record_keeps_the_whole() {
+    let site = Site::start().await;
+    create(&site, "orders", 3).await;
+    let envelope = |payload: &str| format!(r#"{{"schema":{{"type":"struct"}},"payload":{payload}}}"#);
+    for n in [1, 11] {
+        let key = envelope(&format!(r#"{{"id":{n}}}"#));
+        let value = envelope(&format!(r#"{{"name":"order-{n}"}}"#));
+        write(&site, NewRecord::to("orders").key(key.as_bytes()).value(value.as_bytes()).partition(0)).await;
+    }
+    let list = site.get("/topics/orders/records?wait=true").await;
+    assert!(list.words().contains(r#"{"id":11}"#) && !list.words().contains("struct"), "{}", list.words());
+    assert_eq!(list.text.matches(r#"class="payload""#).count(), 4);
+    assert_eq!(found(&site, &format!("key={}", escape(r#"{"id":1}"#))).await, [1]);
+    assert!(site.get("/topics/orders/records/0/0").await.words().contains(r#""type": "struct""#));
+    assert!(site.get("/topics/orders/download").await.text.contains(&envelope(r#"{"name":"order-1"}"#)));
+}
+
+#[tokio::test]
+async fn partitions_whose_leader_does_not_respond_are_left_out_with_a_remark() {
+    let broker = Broker::start().await;
+    let config = ottla_client::Client::config().set("bootstrap.servers", broker.address());
+    let client = config.set("default.api.timeout.ms", 3000).set("request.timeout.ms", 3000).connect().await.unwrap();
+    client.admin().create(Topic::named("orders").partitions(2)).await.unwrap();
+    client.admin().describe(Topic::named("orders")).await.unwrap();
+    broker.disconnect(ottla_testing::ApiKey::ApiVersions).always();
+    let searches = Searches::new(ottla_host::real::host_of_caller().unwrap(), Masks::default(), None);
+    let query = Query { topic: "orders".into(), ..Query::default() };
+    let found = searches.find(&client, &query, Limits::PAGE).await.unwrap();
+    assert_eq!(found.remarks, ["Partitions 0, 1 are left out, because their leader, broker 1, does not respond."]);
+}

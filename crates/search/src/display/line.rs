@@ -20,10 +20,16 @@ impl Body {
         }
     }
 
+    /// Returns the JSON inside the envelope of Connect's `JsonConverter`, which a list shows instead of the whole.
+    pub fn payload(&self) -> Option<&str> {
+        let Body::Json(text) = self else { return None };
+        json::payload(text)
+    }
+
     /// Returns the start of the content, as a list shows it.
     pub fn line(&self) -> Cow<'_, str> {
         match self {
-            Body::Json(text) => json::compact(text, LINE_BYTES).into(),
+            Body::Json(text) => json::compact(self.payload().unwrap_or(text), LINE_BYTES).into(),
             Body::Text(text) => text[..text.floor_char_boundary(LINE_BYTES)].into(),
             Body::Bytes(bytes) => hex(&bytes[..bytes.len().min(LINE_BYTES / 3)]).into(),
             Body::Null | Body::Masked => Cow::Borrowed(""),

@@ -48,11 +48,12 @@ impl Pasted {
         let Some(body) = self.candidate(decoder, record, Part::Key) else { return false };
         let is_typed = |shown: &str| !shown.is_empty() && (shown == self.typed || with_codes(shown) == self.typed);
         let is_same_json =
-            |text| with_codes(&json::compact(text, usize::MAX)) == json::compact(&self.typed, usize::MAX);
+            |text: &str| with_codes(&json::compact(text, usize::MAX)) == json::compact(&self.typed, usize::MAX);
         body.placeholder() == Some(&self.typed)
             || is_typed(&body.line())
             || body.text().is_some_and(|whole| is_typed(&whole))
             || matches!(&body, Body::Json(text) if is_same_json(text))
+            || body.payload().is_some_and(|payload| is_same_json(payload) || is_typed(&json::unquoted(payload)))
     }
 
     /// Returns true if a page shows this text in the key, the value or a header.

@@ -6,6 +6,7 @@ use ottla_schema::value::Codec;
 use ottla_schema::{Format as Language, Schema};
 use proptest::prelude::{Strategy, any, prop, prop_oneof, proptest};
 use proptest::sample::Index;
+use serde_json::json;
 use std::sync::{Arc, LazyLock};
 
 const AVRO: &str = r#"{"type":"record","name":"R","fields":[{"name":"text","type":"string"},
@@ -25,14 +26,18 @@ fn content() -> impl Strategy<Value = Option<Vec<u8>>> {
         format!("{{{gap}{text}:{gap}[1.10,{gap}1e400,{text}]{gap}}}{gap}").into_bytes()
     });
     let avro = (TEXT, any::<u32>()).prop_map(|(text, at)| {
-        let typed = serde_json::json!({"text": text, "at": at}).to_string();
+        let typed = json!({"text": text, "at": at}).to_string();
         let codec = SCHEMAS[&SchemaId::Number(1)].as_ref().unwrap();
         crate::compose::compose(codec, 1, ottla_client::data::Part::Key, &typed).unwrap()
     });
-    let packed = TEXT.prop_map(|text| Format::MessagePack.encode(&serde_json::json!({"a": text}).to_string()).unwrap());
+    let packed = TEXT.prop_map(|text| Format::MessagePack.encode(&json!({"a": text}).to_string()).unwrap());
     let text = (TEXT, prop::sample::select(vec![1, 1, 90])).prop_map(|(text, times)| text.repeat(times).into_bytes());
     let bytes = prop_oneof![prop::collection::vec(any::<u8>(), 0..9), prop::collection::vec(any::<u8>(), 78..84)];
-    prop::option::weighted(0.95, prop_oneof![json, avro, packed, text, bytes])
+    let envelope = (TEXT, 0..4_usize).prop_map(|(text, kind)| {
+        let payloads = [json!({"id": text}), json!(text), json!(text.len()), json!(null)];
+        json!({"schema": {"type": "struct"}, "payload": payloads[kind]}).to_string().into_bytes()
+    });
+    prop::option::weighted(0.95, prop_oneof![json, envelope, avro, packed, text, bytes])
 }
 
 fn format() -> impl Strategy<Value = Format> {
@@ -94,4 +99,35 @@ fn json_of_an_unfolded_record_is_found_with_its_white_space() {
     let typed = r#"{   "id": 7,   "tags": [     "a b"   ] }"#;
     assert!(finds(&Query { key: Some(typed.into()), filter: typed.into(), ..query(Format::Detect) }, &record));
     assert!(!finds(&Query { filter: r#"["ab"]"#.into(), ..query(Format::Detect) }, &record));
+}
+
+#[test]
+fn only_an_envelope_of_the_json_converter_is_listed_as_its_payload() {
+    for (whole, payload) in [
+        (r#"{"schema": {"type":"struct"}, "payload": {"id": 1}}"#, Some(r#"{"id": 1}"#)),
+        (r#"{"payload":7,"schema":null}"#, Some("7")),
+        (r#"{"schema":{"type":"int32"},"payload":7,"sent":1}"#, None),
+        (r#"{"schema":"orders","payload":7}"#, None),
+        (r#"{"schema":{},"payload":7}"#, None),
+        (r#"{"payload":7}"#, None),
+        (r#"["schema","payload"]"#, None),
+        ("{}", None),
+    ] {
+        assert_eq!(Body::Json(whole.into()).payload(), payload, "{whole}");
+    }
+}
+
+#[test]
+fn key_in_an_envelope_is_found_by_its_payload() {
+    for (payload, typed, is_found) in [
+        (r#"{"id":1}"#, r#"{ "id": 1 }"#, true),
+        (r#"{"id":11}"#, r#"{"id":1}"#, false),
+        (r#""a b""#, "a b", true),
+        ("1", "1", true),
+        ("11", "1", false),
+    ] {
+        let key = format!(r#"{{"schema":{{"type":"x"}},"payload":{payload}}}"#);
+        let record = RawRecord { key: Some(key.as_bytes()), ..RawRecord::default() };
+        assert_eq!(finds(&Query { key: Some(typed.into()), ..query(Format::Detect) }, &record), is_found, "{typed}");
+    }
 }

@@ -95,6 +95,25 @@ pub(crate) fn locate(text: &str, path: &[&str]) -> Option<Range<usize>> {
     Some(place)
 }
 
+/// Returns the payload of the envelope that Connect's `JsonConverter` writes: an object of only a schema and a payload.
+pub(crate) fn payload(text: &str) -> Option<&str> {
+    let mut tokens = tokens(text);
+    let mut is_typed = false;
+    let mut payload = None;
+    for sign in ["{", ","] {
+        tokens.next().filter(|token| &text[token.clone()] == sign)?;
+        let name = &text[tokens.next()?];
+        tokens.next()?;
+        let value = &text[skip_value(text, &mut tokens)?];
+        match name {
+            r#""schema""# => is_typed = value == "null" || child(value, "type").is_some(),
+            r#""payload""# => payload = Some(value),
+            _ => return None,
+        }
+    }
+    payload.filter(|_| is_typed && tokens.next().is_some_and(|token| &text[token] == "}"))
+}
+
 fn child(text: &str, step: &str) -> Option<Range<usize>> {
     let mut tokens = tokens(text);
     let is_object = match &text[tokens.next()?] {

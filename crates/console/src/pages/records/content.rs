@@ -12,6 +12,7 @@ use ottla_search::display::{Body, Hit, LINE_BYTES, Shown, hex, json_tokens};
 
 const HEADERS_SHOWN_MAX: usize = 100;
 const BYTES_PER_ROW: usize = 16;
+const PAYLOAD: &str = "payload of a JsonConverter envelope";
 
 /// Renders the cells of a row: time, partition, offset, key, format and value.
 pub(super) fn cells(hit: &Hit, marks: &Marks, usual: &Usual<'_>) -> Markup {
@@ -23,6 +24,19 @@ pub(super) fn cells(hit: &Hit, marks: &Marks, usual: &Usual<'_>) -> Markup {
         (usual.cell(hit))
         span.mono { (line(&hit.value.body, marks)) }
     }
+}
+
+/// Returns a record with the payloads instead of their envelopes, whose schemas would fill an unfolded row.
+pub(super) fn without_envelopes(hit: &Hit) -> Hit {
+    let mut listed = hit.clone();
+    for shown in [&mut listed.key, &mut listed.value] {
+        if let Some(payload) = shown.body.payload() {
+            shown.size = payload.len();
+            shown.body = Body::Json(payload.to_owned());
+            PAYLOAD.clone_into(&mut shown.format);
+        }
+    }
+    listed
 }
 
 /// Renders the time of a record.
@@ -64,6 +78,10 @@ fn part(name: &str, shown: &Shown, copy: &Markup, marks: &Marks, bytes_max: usiz
 pub(super) fn line(body: &Body, marks: &Marks) -> Markup {
     match (body.placeholder(), body) {
         (Some(word), _) => html! { small { (word) } },
+        // The style sheet adds the label, so that a person who copies the cell does not get it.
+        (None, Body::Json(_)) if body.payload().is_some() => {
+            html! { span.payload title={ "The " (PAYLOAD) } { (json_text(&body.line(), marks, None)) } }
+        }
         (None, Body::Json(_)) => json_text(&body.line(), marks, None),
         (None, _) => marked(&body.line(), marks, visible),
     }

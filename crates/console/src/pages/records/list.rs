@@ -251,7 +251,7 @@ fn row(place: &PageAddress, name: &str, hit: &Hit, marks: &Marks, usual: &Usual<
     html! {
         details.record {
             summary { (content::cells(hit, marks, usual)) }
-            (content::parts(place, name, hit, marks, UNFOLDED_BYTES))
+            (content::parts(place, name, &content::without_envelopes(hit), marks, UNFOLDED_BYTES))
             div.bar {
                 @if place.may_change { a.button href=(link(format!("{topic}/send-again?partition={partition}&offset={offset}"))) { "Send again…" } }
                 a.link href=(link(format!("{topic}/records/{partition}/{offset}"))) { "Open this record" }
