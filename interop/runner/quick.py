@@ -109,6 +109,26 @@ def _separate(machine: Machine) -> None:
         servers.close()
 
 
+def _stopped_connector(machine: Machine) -> None:
+    lines = machine.folder / "lines.txt"
+    lines.write_text("one\n")
+    command = "connect-standalone"
+    (machine.folder / command).write_text(SEPARATE[command])
+    config = {"connector.class": "FileStreamSource", "file": str(lines), "topic": "lines"}
+    with contextlib.ExitStack() as separate:
+        with machine.running(*FILE_PLUGIN) as output:
+            assert machine.call(CONNECT, "/connectors", {"name": "reader", "config": config})[0] == 201
+            separate.enter_context(machine.running(command, command, ready="http://", log="separate.log"))
+            until("the warning", lambda: 'do not run until then: ["reader"]' in output(), output)
+            until("the finding", lambda: "The connector reader stopped" in machine.call(CONSOLE, "/")[1], output)
+        lines.write_text("one\ntwo\n")
+        with machine.running(*FILE_PLUGIN):
+            assert "two" in machine.tool("console-consumer", "--topic", "lines", "--from-beginning", "--max-messages", "2")
+            assert "reader" in machine.call(CONSOLE, "/connectors")[1]
+            assert machine.call(CONNECT, "/connectors") == (200, "[]")
+            separate.close()
+
+
 def _until_new_email(machine: Machine) -> None:
     before = max(machine.records("shop.emails"), PAST_ORDERS)
     until("a new email", lambda: machine.records("shop.emails") > before)
@@ -143,6 +163,7 @@ def _login_link(machine: Machine) -> None:
 SHORT: dict[str, Callable[[Machine], None]] = {
     "the servers start when they are used, know each other, and resume": _wired,
     "separate servers get their usual ports, and taken ports are left alone": _separate,
+    "connectors that stop with the built-in worker are named, and resume on another port": _stopped_connector,
     "an open console has a login link, and stops cleanly after a login": _login_link,
     "the demo runs, and goes on after a restart": _shop,
     "the demo leaves a user's topic alone": _topic_of_a_user,

@@ -73,6 +73,8 @@ pub(crate) enum EligibleLeaders {
 #[derive(Clone, Default, Debug)]
 pub(crate) struct ConnectFacts {
     pub(crate) failed: Vec<FailedConnector>,
+    /// The connectors of a built-in worker that has given its port to another process.
+    pub(crate) stopped: Vec<String>,
     /// Why no worker has listed the connectors.
     pub(crate) fault: Option<String>,
     /// Whether the workers were too slow for this round.
@@ -100,6 +102,8 @@ pub(crate) struct BrokerFacts {
     pub(crate) response_ms: Option<f64>,
     /// The same in the round before.
     pub(crate) earlier_response_ms: Option<f64>,
+    /// When it has last responded again after a round without a response.
+    pub(crate) back_at: Option<WallClock>,
     pub(crate) disks: Vec<DiskFacts>,
     /// Its recent requests. None for Apache Kafka, or without the right DescribeConfigs on the cluster.
     pub(crate) timings: Option<Window>,
@@ -263,7 +267,8 @@ pub(crate) enum Subject {
 #[derive(Clone, Debug)]
 pub(crate) struct Change {
     pub(crate) at: WallClock,
-    pub(crate) subject: Subject,
+    /// None for the quorum.
+    pub(crate) subject: Option<Subject>,
     /// The sentence after the name of the subject.
     pub(crate) what: String,
 }
@@ -302,6 +307,11 @@ impl Facts {
 }
 
 impl BrokerFacts {
+    /// Returns whether it is silent but not fenced. The metadata then has its leaders and in-sync replicas from before.
+    pub(crate) fn is_outdated(&self) -> bool {
+        self.response_ms.is_none() && !self.is_down
+    }
+
     /// Returns the time of its slowest 1 % of produce requests, None if it had none.
     pub(crate) fn produce_ms(&self) -> Option<f64> {
         Some(self.timings.as_ref()?.produce?.slowest_ms())

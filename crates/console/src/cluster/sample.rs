@@ -85,6 +85,7 @@ pub(crate) fn facts(text: &str) -> Facts {
                 let [tasks, failed_tasks] = ["tasks", "failed"].map(|key| line.number(key).unwrap_or(0) as usize);
                 facts.connect.failed.push(FailedConnector { name: line.0[1].to_owned(), tasks, failed_tasks });
             }
+            "stopped" => facts.connect.stopped.push(line.0[1].to_owned()),
             "silent-registry" => facts.is_registry_silent = true,
             "workers" => facts.connect.fault = Some(line.0[1..].join(" ")),
             "open-registry" => facts.without_login.push(&crate::services::registry::KIND),
@@ -218,7 +219,11 @@ pub(crate) fn view() -> View {
         (52, Subject::Broker(3), "is back"),
         (55, Subject::Broker(3), "went down"),
     ] {
-        facts.changes.push(Change { at: WallClock(facts.at.0 - minutes * 61_000), subject, what: what.to_owned() });
+        facts.changes.push(Change {
+            at: WallClock(facts.at.0 - minutes * 61_000),
+            subject: Some(subject),
+            what: what.to_owned(),
+        });
     }
     let mut past = History::default();
     for back in (0..400_u16).rev() {

@@ -152,9 +152,10 @@ fn reduce(facts: &Facts, names: &Names) -> Facts {
         Arc::new(group)
     };
     let is_seen = |change: &&Change| match &change.subject {
-        Subject::Broker(_) => true,
-        Subject::Topic(name) => has(&names.topics, name),
-        Subject::Group(name) => has(&names.groups, name),
+        None => names.describes_cluster,
+        Some(Subject::Broker(_)) => true,
+        Some(Subject::Topic(name)) => has(&names.topics, name),
+        Some(Subject::Group(name)) => has(&names.groups, name),
     };
     let mut brokers = facts.brokers.clone();
     if !names.describes_cluster {

@@ -32,14 +32,17 @@ pub(crate) struct Kind {
 }
 
 /// The state of a registry or a worker that a quick start runs in the console's process.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Presence {
     /// It has neither topics nor content. A request would start it, and create its topics.
     Unused,
     /// It has its topics.
     Used,
     /// It has given its port to another process.
-    Gone,
+    Gone {
+        /// The connectors that have stopped with a worker. None if it has not listed them.
+        connectors: Option<Vec<String>>,
+    },
 }
 
 /// Returns the present state of such a server.
@@ -139,7 +142,7 @@ impl Service {
             return Err(unusable());
         }
         let Kind { title, prefix, .. } = self.kind;
-        if self.presence() == Presence::Gone {
+        if matches!(self.presence(), Presence::Gone { .. }) {
             return Err(ServiceError::Unavailable(format!(
                 "{title} has given its port to another process. To see that one here, start again with --override \
                  {prefix}url={}.",

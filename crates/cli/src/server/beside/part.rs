@@ -7,16 +7,19 @@ use ottla_broker::Broker;
 use ottla_console::{Neighbour, Presence};
 use ottla_host::Host;
 use ottla_host::real::Runtime;
-use ottla_net::http::Origin;
+use ottla_net::http::{HttpEndpoint, Origin};
 use ottla_web::{PortOffer, PortRequest};
 use std::future::pending;
 use std::io;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::pin::{Pin, pin};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 /// Connections that may wait while the server starts.
 const BACKLOG: u32 = 1024;
+/// Longest time for a worker to list its connectors, while another process waits for its port.
+const LISTING_MAX: Duration = Duration::from_secs(5);
 
 /// The port of one server.
 pub(super) struct Part {
@@ -25,6 +28,16 @@ pub(super) struct Part {
     pub(super) origin: Origin,
     /// None if the user has named the port, or if it is any free one.
     offer: Option<PortOffer>,
+    /// Is set if the server is a Connect worker.
+    worker: Option<Worker>,
+    /// The connectors that the worker had when its port was requested.
+    connectors: Arc<OnceLock<Vec<String>>>,
+}
+
+/// What it takes to list the connectors of a worker.
+struct Worker {
+    host: Host,
+    presence: Neighbour,
 }
 
 /// When a server starts.
@@ -52,24 +65,36 @@ impl Part {
         let held = HeldPort::new(host.net.listen(SocketAddr::new(Ipv4Addr::LOCALHOST.into(), port), BACKLOG)?)?;
         let origin = Origin { is_encrypted: false, host: Ipv4Addr::LOCALHOST.to_string(), port: held.number() };
         let offer = (port != 0).then(|| PortOffer::new(port)).transpose()?;
-        Ok(Part { port: held, origin, offer })
+        Ok(Part { port: held, origin, offer, worker: None, connectors: Arc::default() })
     }
 
     /// Holds the port that the user has named.
     pub(super) async fn named(host: &Host, origin: Origin) -> io::Result<Part> {
         let port = HeldPort::new(origin.listen(host).await?)?;
-        Ok(Part { origin: Origin { port: port.number(), ..origin }, port, offer: None })
+        Ok(Part {
+            origin: Origin { port: port.number(), ..origin },
+            port,
+            offer: None,
+            worker: None,
+            connectors: Arc::default(),
+        })
     }
 
     /// Returns what the console needs to know about the server, whose state is in `topic`.
     pub(super) fn neighbour(&self, broker: &Broker, topic: String) -> Neighbour {
         let port = self.port.clone();
+        let connectors = self.connectors.clone();
         let metadata = broker.metadata();
         Arc::new(move || match (port.is_closed(), metadata.load().topic(&topic)) {
-            (true, _) => Presence::Gone,
+            (true, _) => Presence::Gone { connectors: connectors.get().cloned() },
             (false, Some(_)) => Presence::Used,
             (false, None) => Presence::Unused,
         })
+    }
+
+    /// Declares that the server is a worker with its connectors in `topic`. They are named if it gives its port away.
+    pub(super) fn of_worker(self, host: &Host, broker: &Broker, topic: String) -> Part {
+        Part { worker: Some(Worker { host: host.clone(), presence: self.neighbour(broker, topic) }), ..self }
     }
 
     /// Runs the server from when it is due until `stop` ends. None of its faults ends the broker.
@@ -100,8 +125,26 @@ impl Part {
         tokio::select! {
             biased;
             result = stop => End::Stopped(result),
-            request = request => End::Requested(request),
+            request = request => {
+                if let Some(names) = Box::pin(self.list_connectors()).await {
+                    self.connectors.get_or_init(|| names);
+                }
+                End::Requested(request)
+            }
         }
+    }
+
+    /// Returns None if the server is no worker, or does not list them.
+    async fn list_connectors(&self) -> Option<Vec<String>> {
+        let Worker { host, presence } = self.worker.as_ref()?;
+        if presence() == Presence::Unused {
+            return Some(Vec::new());
+        }
+        let endpoint = HttpEndpoint::new(&format!("{}/connectors", self.origin), &|_| None).ok()?;
+        let body = host.within(LISTING_MAX, Box::pin(endpoint.get(host))).await?.ok()?;
+        let mut names: Vec<String> = serde_json::from_slice(&body).ok()?;
+        names.sort();
+        Some(names)
     }
 
     async fn run<S: Service, T>(&self, config: &S::Config, due: Due, end: impl Future<Output = T>) -> T {
@@ -141,8 +184,13 @@ impl Part {
             End::Stopped(result) => result,
             End::Requested(request) => {
                 drop(request);
+                let stopped = match self.connectors.get() {
+                    Some(names) if !names.is_empty() => format!("; these connectors do not run until then: {names:?}"),
+                    None if self.worker.is_some() => "; its connectors do not run until then".to_owned(),
+                    Some(_) | None => String::new(),
+                };
                 tracing::warn!(
-                    "the built-in {} has given port {} to another process, and is off until the next start",
+                    "the built-in {} has given port {} to another process, and is off until the next start{stopped}",
                     S::TITLE,
                     self.origin.port
                 );

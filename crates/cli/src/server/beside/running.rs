@@ -101,7 +101,7 @@ impl<'a> Services<'a> {
 
     /// Serves until `end` ends. The registry stops last, because the others use it.
     pub(in crate::server) async fn serve(self, end: impl Future<Output = Result<(), Failure>>) -> Result<(), Failure> {
-        let Node { config, broker, .. } = self.node;
+        let Node { config, broker, host } = self.node;
         let end = Box::pin(async {
             match self.rest {
                 Some((Some(part), proxy)) => part.keep(proxy, end).await,
@@ -115,8 +115,8 @@ impl<'a> Services<'a> {
         });
         let end = Box::pin(async {
             let Some((part, settings)) = self.worker else { return end.await };
-            let has_state = broker.metadata().load().topic(connect::config_topic(&settings)).is_some();
-            let due = if has_state { Due::Now } else { Due::AtFirstConnection };
+            let due = if has_state(broker, &settings) { Due::Now } else { Due::AtFirstConnection };
+            let part = part.of_worker(host, broker, connect::config_topic(&settings).to_owned());
             part.serve::<RunningWorker, _>(&settings, due, end).await
         });
         let named = self.beside.registry.as_ref().filter(|it| it.settings.contains_key(LISTENERS));
@@ -191,6 +191,10 @@ impl<'a> Services<'a> {
                     Origin::parse(url).ok_or_else(|| unusable("name one URL, such as http://localhost:8083".into()))?;
                 Ok(Part::named(self.node.host, origin).await.map_err(|error| unusable(error.to_string()))?)
             }
+            // Its connectors matter more than its usual port.
+            None if has_state(self.node.broker, given) => {
+                self.hold(&WORKER).or_else(|_| Part::unasked(self.node.host, 0))
+            }
             None => self.hold(&WORKER),
         };
         let Some(part) = self.report(&WORKER, held) else { return Ok(()) };
@@ -253,4 +257,9 @@ impl<'a> Services<'a> {
         });
         held.ok()
     }
+}
+
+/// Returns whether the worker with these settings has its topics.
+fn has_state(broker: &Broker, worker: &Settings) -> bool {
+    broker.metadata().load().topic(connect::config_topic(worker)).is_some()
 }

@@ -43,11 +43,24 @@ pub(super) fn down(facts: &Facts, findings: &mut Vec<Finding>) {
             about(broker, Tone::Warn, format!("Broker {id} is down"), evidence, "See the broker")
         } else {
             let evidence = format!(
-                "It holds replicas of {}. Start it again. If it is gone for good, ottla drain {id} replaces the replicas of partitions that have a leader.",
-                counted(replicas, "partition")
+                "It holds replicas of {}. Start it again. If it is gone for good, {}ottla drain {id} replaces the replicas of partitions that have a leader.",
+                counted(replicas, "partition"),
+                before_drain(facts, id)
             );
             about(broker, Tone::Bad, format!("Broker {id} is down"), evidence, "See its partitions")
         });
+    }
+}
+
+/// Returns what must be done before a drain can replace all replicas of a broker, or nothing.
+fn before_drain(facts: &Facts, id: i32) -> String {
+    let running = || facts.brokers.iter().filter(|broker| !broker.is_down).map(|broker| BrokerId(broker.id));
+    match on(facts, id).filter(|it| running().all(|other| it.replicas.contains(&other))).count() {
+        0 => String::new(),
+        stuck => format!(
+            "first add a broker, because no running one can take its replica of {}. Then ",
+            counted(stuck, "partition")
+        ),
     }
 }
 

@@ -1,6 +1,6 @@
 //! Findings about Connect and the schema registry.
 
-use super::Finding;
+use super::{Finding, named};
 use crate::cluster::facts::{Facts, FailedConnector};
 use crate::parts::number::counted;
 use crate::parts::picture::Tone;
@@ -22,6 +22,19 @@ pub(super) fn failed(facts: &Facts, findings: &mut Vec<Finding>) {
             step: ("Read its trace", format!("/connectors/{}", segment(name))),
         });
     }
+}
+
+pub(super) fn stopped(facts: &Facts, findings: &mut Vec<Finding>) {
+    let names = &facts.connect.stopped;
+    findings.extend((!names.is_empty()).then(|| Finding {
+        tone: Tone::Bad,
+        subject: None,
+        sentence: format!("The {} stopped with the built-in worker", named("connector", names)),
+        evidence: "That worker has given its port to another process, which does not take its connectors. Restart ottla to \
+                   run them again; its worker takes a free port if the usual one is taken."
+            .to_owned(),
+        step: ("See the connectors", "/connectors".to_owned()),
+    }));
 }
 
 pub(super) fn unreachable(facts: &Facts, findings: &mut Vec<Finding>) {

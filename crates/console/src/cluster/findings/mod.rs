@@ -27,6 +27,7 @@ const RULES: &[fn(&Facts, &mut Vec<Finding>)] = &[
     timings::slow,
     topics::held_by_transaction,
     connectors::failed,
+    connectors::stopped,
     connectors::unreachable,
     connectors::silent_registry,
     connectors::without_login,

@@ -9,12 +9,17 @@ use ottla_wire::ids::BrokerId;
 
 /// A cause is a finding if it adds this much to an average request. Single slow requests need nobody.
 const SLOW_MS: f64 = 100.0;
+/// For this long after the return of a broker, the timings still have the requests that have waited for it.
+const RETURN_MS: i64 = 45_000;
 const DAY_MS: i64 = 86_400_000;
 const CERTIFICATE_DAYS: i64 = 14;
 /// A certificate that ends sooner is the worst kind of finding.
 const URGENT_DAYS: i64 = 3;
 
 pub(super) fn slow(facts: &Facts, findings: &mut Vec<Finding>) {
+    if facts.brokers.iter().filter_map(|broker| broker.back_at).any(|back| facts.at.0 - back.0 < RETURN_MS) {
+        return;
+    }
     let mut brokers = Vec::new();
     for broker in &facts.brokers {
         let Some(latest) = broker.response_ms else { continue };

@@ -1,6 +1,6 @@
 //! What follows from two rounds: rates, lag, and the list of changes.
 
-use crate::cluster::facts::{Change, Facts, Gap, GroupFacts, GroupKind, Pace, Subject, TopicFacts};
+use crate::cluster::facts::{BrokerFacts, Change, Facts, Gap, GroupFacts, GroupKind, Pace, Subject, TopicFacts};
 use crate::parts::number::counted;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -36,6 +36,7 @@ pub(super) fn with(before: &Facts, facts: &mut Facts) {
     }
     facts.groups = groups;
     disks(before, facts);
+    returns(before, facts);
     facts.changes = if before.brokers.is_empty() { Vec::new() } else { changes(before, facts) };
 }
 
@@ -80,6 +81,14 @@ fn disks(before: &Facts, facts: &mut Facts) {
     }
 }
 
+fn returns(before: &Facts, facts: &mut Facts) {
+    for broker in &mut facts.brokers {
+        let Some(known) = before.broker(broker.id) else { continue };
+        let is_back = known.response_ms.is_none() && broker.response_ms.is_some();
+        broker.back_at = if is_back { Some(facts.at) } else { known.back_at };
+    }
+}
+
 impl Pace {
     /// Adds the reading of a counter. Returns its growth per second over the last one to two times `span_ms`.
     fn next(known: Option<Pace>, reading: (i64, i64), span_ms: i64) -> (Pace, Option<f32>) {
@@ -95,18 +104,15 @@ impl Pace {
 }
 
 fn changes(before: &Facts, facts: &Facts) -> Vec<Change> {
-    let mut changes = Vec::new();
+    let of_quorum =
+        quorum_change(before, facts).map(|what| Change { at: facts.at, subject: None, what: what.to_owned() });
+    let mut changes = Vec::from_iter(of_quorum);
     let mut add = |subject: Subject, what: Option<String>| {
+        let subject = Some(subject);
         changes.extend(what.filter(|_| changes.len() < CHANGES_MAX).map(|what| Change { at: facts.at, subject, what }));
     };
     for broker in &facts.brokers {
-        let what = match (before.broker(broker.id).map(|known| known.is_down), broker.is_down) {
-            (None, false) => Some("joined the cluster"),
-            (Some(true), false) => Some("is back"),
-            (Some(false), true) => Some("went down"),
-            (None | Some(true), true) | (Some(false), false) => None,
-        };
-        add(Subject::Broker(broker.id), what.map(str::to_owned));
+        add(Subject::Broker(broker.id), broker_change(before.broker(broker.id), broker).map(str::to_owned));
     }
     for broker in before.brokers.iter().filter(|broker| facts.broker(broker.id).is_none()) {
         add(Subject::Broker(broker.id), Some("left the cluster".to_owned()));
@@ -122,6 +128,25 @@ fn changes(before: &Facts, facts: &Facts) -> Vec<Change> {
     }
     changes.extend(before.changes.iter().take(CHANGES_MAX - changes.len()).cloned());
     changes
+}
+
+fn quorum_change(before: &Facts, facts: &Facts) -> Option<&'static str> {
+    match (&before.quorum_fault, &facts.quorum_fault) {
+        (None, Some(_)) => Some("stopped responding"),
+        (Some(_), None) if facts.quorum.is_some() => Some("responds again"),
+        _ => None,
+    }
+}
+
+/// Without a quorum, nothing fences a dead broker. Only its silence shows the change then.
+fn broker_change(known: Option<&BrokerFacts>, broker: &BrokerFacts) -> Option<&'static str> {
+    let Some(known) = known else { return (!broker.is_down).then_some("joined the cluster") };
+    match (known.is_down, broker.is_down) {
+        (true, false) => Some("is back"),
+        (false, true) => Some("went down"),
+        _ if known.is_outdated() == broker.is_outdated() => None,
+        _ => Some(if broker.is_outdated() { "stopped responding" } else { "responds again" }),
+    }
 }
 
 fn topic_change(known: Option<&TopicFacts>, topic: &TopicFacts) -> Option<String> {
@@ -200,6 +225,33 @@ mod tests {
         assert_eq!(lag("topic t\npartition log=0..9 times=2\ngroup g\nat t 0 next=9"), Total::Unknown);
         assert_eq!(lag("topic t\npartition log=0..9 times=2\ngroup g\nat t 0 next=5"), Total::AtLeast(4));
         assert_eq!(lag("topic t\npartition log=0..9\ngroup g state=unknown\nat t 0 next=9"), Total::Unknown);
+    }
+
+    #[test]
+    fn outage_without_a_quorum_is_among_the_changes() {
+        let well = "broker 2\nquorum voters=1,2";
+        let facts = rounds(&[(0, well), (5, "broker 2 silent\ncontrollers are silent"), (10, well)]);
+        let changes: Vec<String> = facts.changes.iter().map(|it| format!("{:?} {}", it.subject, it.what)).collect();
+        assert_eq!(
+            changes,
+            [
+                "None responds again",
+                "Some(Broker(2)) responds again",
+                "None stopped responding",
+                "Some(Broker(2)) stopped responding"
+            ]
+        );
+    }
+
+    #[test]
+    fn waits_for_a_dead_broker_are_no_finding_after_its_return() {
+        let waits = "timings request Produce 50 10 0 0 9000 1800000 0; wait 2 10 1800000\nbroker 2";
+        let found = |second| {
+            let facts = rounds(&[(0, "broker 2 silent"), (5, "broker 2"), (second, waits)]);
+            Vec::from_iter(crate::cluster::findings::find(&facts).into_iter().map(|finding| finding.sentence))
+        };
+        assert_eq!(found(30), [""; 0]);
+        assert_eq!(found(70), ["Broker 2 is slow to copy"]);
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! The connectors that have failed.
+//! The connectors that have failed, or have stopped with the built-in worker.
 
 use crate::cluster::facts::{ConnectFacts, FailedConnector};
 use crate::services::Presence;
@@ -20,13 +20,16 @@ pub(super) async fn read(
     config: &ClusterConfig,
     before: &ConnectFacts,
 ) -> Option<ConnectFacts> {
-    let workers = config.services.connect.as_ref().filter(|service| service.presence() == Presence::Used);
+    let workers = config.services.connect.as_ref().filter(|service| service.presence() != Presence::Unused);
     let Some(service) = workers else { return Some(ConnectFacts::default()) };
     state_rights(admin, Some(&config.options.connect_topic))
         .await
         .ok()
         .filter(|rights| rights.allows(Operation::Read))?;
     let unknown = |fault| ConnectFacts { fault: Some(fault), ..ConnectFacts::default() };
+    if let Presence::Gone { connectors: Some(stopped) } = service.presence() {
+        return Some(ConnectFacts { stopped, ..ConnectFacts::default() });
+    }
     Some(match host.within(WAIT_MAX, Box::pin(Workers { host, service }.connectors())).await {
         Some(Ok(all)) => {
             ConnectFacts { failed: all.iter().filter(|it| it.has_failed()).map(failed).collect(), ..Default::default() }

@@ -7,7 +7,7 @@ use crate::pages::menus::{BROKERS_BUTTONS, buttons, offered};
 use crate::pages::sections::cells::{self, known};
 use crate::pages::sections::{obstacles, past};
 use crate::parts::PageAddress;
-use crate::parts::number::{bytes, counted, exact, latency_ms, span_ms};
+use crate::parts::number::{Figure, bytes, counted, exact, latency_ms, span_ms};
 use crate::parts::picture::{Tone, spark};
 use crate::parts::text::visible;
 use crate::visit::{Outcome, Page, PageContext, Resource, Rights};
@@ -46,10 +46,10 @@ const ROWS: &[(&str, Cell)] = &[
     ("Fetch time, slowest 1 %", |_, it| timed(it, |window| Some(window.fetch?.slowest_ms()))),
     ("Time that leaders wait for this follower", awaited),
     ("Append time as a follower", |_, it| timed(it, |window| average_ms(window.copies))),
-    ("Partitions that it leads", |_, it| html! { (exact(it.leads)) }),
-    ("Preferred leader, but not the leader", |_, it| trouble(it.displaced)),
+    ("Partitions that it leads", |_, it| current(it, exact(it.leads).render())),
+    ("Preferred leader, but not the leader", |_, it| current(it, trouble(it.displaced))),
     ("Replicas", |_, it| html! { (exact(it.replicas)) }),
-    ("Replicas out of sync", |_, it| trouble(it.out_of_sync)),
+    ("Replicas out of sync", |_, it| current(it, trouble(it.out_of_sync))),
     ("Records produced to it", |_, it| {
         cells::per_second(Total::sum(it.written.iter().copied()).partial_if(it.broker.response_ms.is_none())).render()
     }),
@@ -147,6 +147,11 @@ fn awaited(view: &View, it: &Load<'_>) -> Markup {
     if all.count > 0 { known(average_ms(all), latency_ms).render() } else { timed(it, |_| None) }
 }
 
+/// Renders a figure from the metadata, unless that is outdated for this broker.
+fn current(it: &Load<'_>, figure: Markup) -> Markup {
+    if it.broker.is_outdated() { Figure::unknown().render() } else { figure }
+}
+
 fn trouble(number: i64) -> Markup {
     html! { span.warn[number > 0].quiet[number == 0] { (exact(number)) } }
 }
@@ -162,6 +167,25 @@ fn quorum(view: &View) -> Markup {
         } @else if view.quorum_fault.is_some() {
             h2 { "Quorum" }
             p.bad { "Its state is unknown, because no active controller responds." }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Figure, ROWS, Render, exact, loads};
+    use crate::cluster::sample::{facts, view_of};
+
+    #[test]
+    fn leaders_and_isr_of_a_silent_broker_are_unknown() {
+        let text = "broker 1\nbroker 2 silent\nbroker 3 down\ntopic t\npartition replicas=1,2,3 isr=1,2";
+        let view = view_of(facts(text));
+        for (label, numbers) in [("Partitions that it leads", [1, 0]), ("Replicas out of sync", [0, 1])] {
+            let (_, cell) = ROWS.iter().find(|(name, _)| *name == label).unwrap();
+            let expected = [exact(numbers[0]), Figure::unknown(), exact(numbers[1])];
+            for (load, expected) in loads(&view).iter().zip(expected) {
+                assert!(cell(&view, load).0.contains(&expected.render().0), "{label} of {}", load.broker.id);
+            }
         }
     }
 }

@@ -1,6 +1,6 @@
 //! One broker: its disks, and the topics that have replicas on it.
 
-use crate::cluster::facts::{DiskFacts, Subject, TopicFacts};
+use crate::cluster::facts::{BrokerFacts, DiskFacts, Subject, TopicFacts};
 use crate::cluster::{Total, View};
 use crate::pages::heads::BrokerHead;
 use crate::pages::sections::cells::{self, known};
@@ -32,8 +32,9 @@ const TOPICS: [Column; 6] = [
 struct Share<'a> {
     name: &'a str,
     replicas: i64,
-    leads: i64,
-    out_of_sync: i64,
+    /// Both are None while the metadata is outdated for the broker.
+    leads: Option<i64>,
+    out_of_sync: Option<i64>,
     bytes: Total<i64>,
     written: Total<f64>,
 }
@@ -46,7 +47,7 @@ fn render(place: &PageAddress, head: &BrokerHead, view: &View) -> Page {
     let disks = view.broker(head.id.0).map_or(&[][..], |broker| &broker.disks);
     let shares: Vec<_> =
         view.topics.iter().map(|topic| Share::of(view, topic, head.id)).filter(|it| it.replicas > 0).collect();
-    let sort = if shares.iter().any(|share| share.out_of_sync > 0) { "-behind" } else { "-size" };
+    let sort = if shares.iter().any(|share| share.out_of_sync > Some(0)) { "-behind" } else { "-size" };
     let cut = table::cut(place, shares, sort);
     let body = html! {
         (cells::findings_about(place, view, &Subject::Broker(head.id.0)))
@@ -75,11 +76,12 @@ impl<'a> Share<'a> {
         let held = || topic.partitions.iter().filter(|partition| partition.replicas.contains(&id));
         // The figures of a partition come from its other brokers while this one is away.
         let responds = view.responds(id);
+        let is_current = !view.broker(id.0).is_some_and(BrokerFacts::is_outdated);
         Share {
             name: &topic.name,
             replicas: held().count() as i64,
-            leads: held().filter(|partition| partition.leader == Some(id)).count() as i64,
-            out_of_sync: held().filter(|partition| !partition.isr.contains(&id)).count() as i64,
+            leads: is_current.then(|| held().filter(|partition| partition.leader == Some(id)).count() as i64),
+            out_of_sync: is_current.then(|| held().filter(|partition| !partition.isr.contains(&id)).count() as i64),
             bytes: Total::sum(held().map(|partition| partition.bytes.filter(|_| responds))),
             written: Total::sum(held().map(|partition| partition.rate.filter(|_| responds).map(f64::from))),
         }
@@ -90,8 +92,8 @@ impl<'a> Share<'a> {
             tr {
                 td.name { a href={ (place.topic(self.name)) "/partitions" } { (visible(self.name)) } }
                 td.n.wide { (exact(self.replicas)) }
-                td.n { (exact(self.leads)) }
-                td.n.warn[self.out_of_sync > 0].quiet[self.out_of_sync == 0] { (exact(self.out_of_sync)) }
+                td.n { (known(self.leads, exact)) }
+                td.n.warn[self.out_of_sync > Some(0)].quiet[self.out_of_sync == Some(0)] { (known(self.out_of_sync, exact)) }
                 td.n { (cells::total(self.bytes, bytes)) }
                 td.n.wide.quiet[self.written.exact() == Some(0.0)] { (cells::per_second(self.written)) }
             }
@@ -107,8 +109,8 @@ impl Row for Share<'_> {
     fn key(&self, sort: &str) -> Key<'_> {
         Key::Number(match sort {
             "replicas" => self.replicas,
-            "leads" => self.leads,
-            "behind" => self.out_of_sync,
+            "leads" => self.leads.unwrap_or(-1),
+            "behind" => self.out_of_sync.unwrap_or(-1),
             "size" => self.bytes.bound().unwrap_or(-1),
             "rate" => cells::rate_key(self.written),
             _ => return Key::Text(self.name),

@@ -114,9 +114,10 @@ fn changes(place: &PageAddress, view: &View) -> Markup {
                 @for Change { at, subject, what } in view.changes.iter().take(CHANGES_SHOWN) {
                     dt { (second(*at)) }
                     dd {
-                        a href=(cells::link(place, subject)) { b { @match subject {
-                            Subject::Broker(id) => { "Broker " (id) },
-                            Subject::Topic(name) | Subject::Group(name) => (visible(name)),
+                        a href=(subject.as_ref().map_or_else(|| place.link("/brokers"), |it| cells::link(place, it))) { b { @match subject {
+                            None => "The quorum",
+                            Some(Subject::Broker(id)) => { "Broker " (id) },
+                            Some(Subject::Topic(name) | Subject::Group(name)) => (visible(name)),
                         } } }
                         " " (what)
                     }
