@@ -1,7 +1,7 @@
 //! Settings and topics that stop a start.
 
 use ottla_client::{Client, Topic};
-use ottla_registry::{Registry, RegistryConfig};
+use ottla_registry::Registry;
 use ottla_testing::Broker;
 
 #[tokio::test]
