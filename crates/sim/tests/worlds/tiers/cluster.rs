@@ -41,7 +41,7 @@ pub(super) struct Cluster {
     pub(super) faults: Faults,
     pub(super) wire: Arc<Mutex<Wire>>,
     /// Settings that each node gets at its next start.
-    pub(super) further: Mutex<&'static str>,
+    pub(super) further: Arc<Mutex<&'static str>>,
 }
 
 fn pairs(text: &str) -> impl Iterator<Item = (&str, &str)> {
@@ -58,7 +58,7 @@ impl Cluster {
             store: Arc::default(),
             faults: Faults::default(),
             wire: Arc::default(),
-            further: Mutex::new(further),
+            further: Arc::new(Mutex::new(further)),
         };
         for at in 0..count {
             cluster.format(at);
