@@ -64,14 +64,14 @@ impl Server {
         line.trim_matches([':', ' ', '\t', 'k', 'B']).parse::<u64>().unwrap() * 1024
     }
 
-    /// Memory that it has in RAM.
+    /// Memory that it has in RAM, without the pages of the program. Those are most of an unoptimized build.
     pub(crate) fn resident(&self) -> u64 {
-        self.bytes_of("VmRSS")
+        self.bytes_of("VmRSS") - self.bytes_of("RssFile")
     }
 
-    /// The most that it ever had in RAM.
+    /// The most that it ever had in RAM, likewise.
     pub(crate) fn resident_peak(&self) -> u64 {
-        self.bytes_of("VmHWM")
+        self.bytes_of("VmHWM") - self.bytes_of("RssFile")
     }
 
     /// What it has logged.

@@ -18,7 +18,7 @@ use std::net::{TcpListener, TcpStream};
 use std::time::Duration;
 use witness::{Witness, batch, produce};
 
-const RESIDENT_MAX: u64 = 150 << 20;
+const RESIDENT_MAX: u64 = 100 << 20;
 /// Longest time in which the good client's request is answered while others misbehave. A debug build may share its
 /// machine with anything, so only a release build checks the speed.
 const PATIENCE: Duration = Duration::from_secs(if cfg!(debug_assertions) { 60 } else { 2 });
