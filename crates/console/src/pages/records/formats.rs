@@ -47,7 +47,7 @@ impl<'a> Usual<'a> {
     }
 }
 
-fn present<'a>(hits: &'a [Hit], part: fn(&Hit) -> &Shown) -> impl Iterator<Item = &'a Shown> {
+fn present(hits: &[Hit], part: fn(&Hit) -> &Shown) -> impl Iterator<Item = &Shown> {
     hits.iter().map(part).filter(|shown| shown.body != Body::Null)
 }
 
