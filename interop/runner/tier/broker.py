@@ -33,8 +33,10 @@ class Broker(Node):
     """A node that is formatted and runs."""
 
     def __init__(self, folder: pathlib.Path, settings: dict[str, str], server: str = "ottla", prefix: tuple[str, ...] = ()) -> None:
-        super().__init__(folder, SETTINGS | settings)
-        self.settings, self.server = SETTINGS | settings, server
+        # A broker of another lane may have the port of the metrics, which would cause a warning.
+        self.settings = SETTINGS | {"ottla.http.listener": ""} | settings
+        super().__init__(folder, self.settings)
+        self.server = server
         self.prefix: Any = prefix
         self.format(server)
         self.start(server)
