@@ -38,6 +38,7 @@ pub async fn run(brokers: &str, registry: &str, until: impl Future<Output = ()>)
     use_registry(registry, &[])?;
     let mut until = pin!(until);
     let client = tokio::select! {
+        biased;
         () = &mut until => return Ok(()),
         client = Box::pin(open(brokers)) => client?,
     };
@@ -52,6 +53,7 @@ pub async fn run(brokers: &str, registry: &str, until: impl Future<Output = ()>)
         )
     });
     let ended = tokio::select! {
+        biased;
         () = until => Ok(()),
         _ = &mut parts => return Ok(()),
         failure = Box::pin(topics::until_replaced(&client)) => Err(failure),

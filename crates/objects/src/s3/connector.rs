@@ -149,6 +149,7 @@ impl Pool {
         // The task ends with the connection. Its errors reach the request or the body that they concern.
         let drive = async move {
             tokio::select! {
+                biased;
                 _ = connection => {}
                 () = stalled => {}
             }
