@@ -40,7 +40,7 @@ const IMPORTS: &[(&str, &str)] = &[
     ("share", "host wire metadata"),
     ("objects", "host net"),
     ("tier", "java host wire messages log metadata objects"),
-    ("broker", "java host net wire messages client log metadata raft replica coordinator share objects tier"),
+    ("broker", "java host net wire messages client log metadata raft replica coordinator share tier"),
 ];
 
 /// Crates at the top, which may import everything.

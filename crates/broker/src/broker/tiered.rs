@@ -4,7 +4,7 @@ use crate::brokers::Brokers;
 use crate::context::RequestContext;
 use crate::tier::{Reach, Tier, open_objects};
 use ottla_host::setting::Fault;
-use ottla_objects::Store;
+use ottla_tier::storage::Store;
 use std::sync::Arc;
 
 /// Does nothing without `remote.log.storage.system.enable` or the broker role. `store` replaces the configured store.
