@@ -67,9 +67,16 @@ pub trait Stream: Send {
     fn poll_send_file(&mut self, cx: &mut Context<'_>, file: &dyn File, at: u64, len: usize)
     -> Poll<io::Result<usize>>;
 
-    /// Whether small packets wait until this is taken back, so that what is sent in pieces leaves together. Only a hint.
+    /// Whether small packets wait until this is taken back, so that what is sent in pieces leaves together. Whoever takes it
+    /// back then calls [`Stream::poll_flush`].
     fn hold_back(&mut self, hold: bool) {
         let _ = hold;
+    }
+
+    /// Sends what the stream has kept in its own memory while it was held back.
+    fn poll_flush(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        let _ = cx;
+        Poll::Ready(Ok(()))
     }
 
     /// Closes our direction.

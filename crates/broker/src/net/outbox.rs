@@ -67,7 +67,7 @@ pub(crate) struct Outbox {
 impl Outbox {
     /// Returns whether everything is sent.
     pub(crate) fn is_empty(&self) -> bool {
-        self.answers.is_empty()
+        self.answers.is_empty() && !self.holding
     }
 
     /// Returns the bytes of responses that are not sent whole.
@@ -113,6 +113,7 @@ impl Outbox {
         }
         if self.holding {
             stream.hold_back(false);
+            ready!(stream.poll_flush(task))?;
             self.holding = false;
         }
         Poll::Ready(Ok(()))

@@ -1,19 +1,20 @@
 //! Makes encrypted streams of plain ones, for servers and clients.
 
 use super::settings::{ClientAuth, TlsSettings};
-use super::stream::TlsStream;
+use super::stream::{Side, TlsStream};
 use super::verify::version1::{SIGN_ANEW, Version1};
 use super::verify::{Clients, Servers, Trusted};
 use super::{TlsError, name, p521};
 use ottla_host::clock::WallClock;
 use ottla_host::disk::Disk;
 use ottla_host::net::Stream;
+use rustls::client::UnbufferedClientConnection;
 use rustls::crypto::{CryptoProvider, ring};
 use rustls::pki_types::ServerName;
-use rustls::server::WebPkiClientVerifier;
+use rustls::server::{UnbufferedServerConnection, WebPkiClientVerifier};
 use rustls::sign::SingleCertAndKey;
 use rustls::version::{TLS12, TLS13};
-use rustls::{ClientConfig, ClientConnection, ConfigBuilder, ConfigSide, ServerConfig, ServerConnection};
+use rustls::{ClientConfig, ConfigBuilder, ConfigSide, ServerConfig};
 use rustls::{RootCertStore, SupportedProtocolVersion, WantsVerifier, WantsVersions};
 use std::io;
 use std::sync::Arc;
@@ -72,8 +73,8 @@ impl ServerTls {
     /// # Errors
     /// The other end does not speak TLS, or cannot be trusted.
     pub async fn accept(&self, stream: Box<dyn Stream>) -> io::Result<TlsStream> {
-        let connection = ServerConnection::new(self.config.clone()).map_err(io::Error::other)?;
-        TlsStream::open(stream, connection.into()).await
+        let connection = UnbufferedServerConnection::new(self.config.clone()).map_err(io::Error::other)?;
+        TlsStream::open(stream, Side::Server(connection)).await
     }
 }
 
@@ -108,8 +109,8 @@ impl ClientTls {
     /// The other end does not speak TLS, or cannot be trusted.
     pub async fn connect(&self, stream: Box<dyn Stream>, host: &str) -> io::Result<TlsStream> {
         let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
-        let connection = ClientConnection::new(self.0.clone(), name).map_err(io::Error::other)?;
-        TlsStream::open(stream, connection.into()).await
+        let connection = UnbufferedClientConnection::new(self.0.clone(), name).map_err(io::Error::other)?;
+        TlsStream::open(stream, Side::Client(connection)).await
     }
 }
 

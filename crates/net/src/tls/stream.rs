@@ -1,38 +1,48 @@
 //! An encrypted stream inside another.
 
-use bytes::{Buf, BytesMut};
+mod buffers;
+mod session;
+#[cfg(test)]
+mod tests;
+
+pub(super) use session::Side;
+
+use buffers::{WRITE_BYTES, with_plain};
+use bytes::BytesMut;
 use ottla_host::disk::File;
 use ottla_host::net::Stream;
-use rustls::Connection;
+use session::{RECORD_BYTES, Session, encrypted_size};
 use std::future::poll_fn;
-use std::io::{self, BufRead, IoSlice, Read, Write};
+use std::io::{self, IoSlice};
 use std::net::SocketAddr;
 use std::task::{Context, Poll, Waker, ready};
 
-/// Room that is made for each read of encrypted bytes: a TLS record with its header.
-const READ_BYTES: usize = 18 << 10;
-/// Most bytes that are encrypted before some are sent.
-const WRITE_BYTES: usize = 128 << 10;
+/// Most plain bytes that one read of the socket is sized for.
+const READ_BYTES_MAX: usize = 256 << 10;
+/// Most encrypted bytes that are kept for an incomplete message. A handshake message has at most 64 KiB.
+const INCOMPLETE_MAX: usize = 256 << 10;
 /// A fatal alert in a record of TLS 1.2, `unexpected_message`: tells a client without TLS what this end speaks.
 const ALERT: [u8; 7] = [0x15, 3, 3, 0, 2, 2, 10];
 
-/// A connection encrypted by TLS.
+/// A connection encrypted by TLS. It holds no buffer while it is idle.
 pub struct TlsStream {
     inner: Box<dyn Stream>,
-    tls: Connection,
-    /// Encrypted bytes that have arrived and are not decrypted. Takes no memory while the connection is idle.
-    received: BytesMut,
+    session: Session,
     /// Whether anything has arrived.
     has_received: bool,
     /// Bytes that were taken from the caller, who does not know it yet because they are still being sent.
     taken: usize,
+    /// Whether encrypted bytes wait for more, see [`Stream::hold_back`].
+    is_holding: bool,
 }
 
 impl TlsStream {
     /// Shakes hands. The error of a peer that cannot be trusted, or speaks no TLS, has the kind `InvalidData`.
-    pub(super) async fn open(inner: Box<dyn Stream>, mut tls: Connection) -> io::Result<TlsStream> {
-        tls.set_buffer_limit(Some(WRITE_BYTES));
-        let mut stream = TlsStream { inner, tls, received: BytesMut::new(), has_received: false, taken: 0 };
+    pub(super) async fn open(inner: Box<dyn Stream>, side: Side) -> io::Result<TlsStream> {
+        let session = Session::new(side);
+        let mut stream = TlsStream { inner, session, has_received: false, taken: 0, is_holding: false };
+        // A client speaks first.
+        stream.session.decrypt(&mut BytesMut::new())?;
         poll_fn(|cx| stream.poll_handshake(cx)).await?;
         Ok(stream)
     }
@@ -40,10 +50,10 @@ impl TlsStream {
     fn poll_handshake(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         loop {
             ready!(self.poll_send(cx))?;
-            if !self.tls.is_handshaking() {
+            if !self.session.state().is_handshaking() {
                 return Poll::Ready(Ok(()));
             }
-            if !ready!(self.poll_receive(cx))? {
+            if !ready!(self.poll_receive(cx, &mut BytesMut::new()))? {
                 let text = "the other end has closed the connection during the TLS handshake";
                 return Poll::Ready(Err(io::Error::new(io::ErrorKind::UnexpectedEof, text)));
             }
@@ -52,49 +62,59 @@ impl TlsStream {
 
     /// Returns the certificate that the other end has shown.
     pub(super) fn certificate(&self) -> Option<&[u8]> {
-        self.tls.peer_certificates()?.first().map(AsRef::as_ref)
+        self.session.state().peer_certificates()?.first().map(AsRef::as_ref)
     }
 
     /// Sends what is encrypted; ready when all is sent.
     fn poll_send(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        while self.tls.wants_write() {
-            match self.tls.write_tls(&mut Sink { stream: &mut *self.inner, cx }) {
-                Ok(0) => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),
-                Ok(_) => {}
-                Err(error) if error.kind() == io::ErrorKind::WouldBlock => return Poll::Pending,
-                Err(error) => return Poll::Ready(Err(error)),
+        let unsent = self.session.unsent();
+        while !unsent.bytes().is_empty() {
+            match ready!(self.inner.poll_write(cx, &[IoSlice::new(unsent.bytes())]))? {
+                0 => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),
+                sent => unsent.advance(sent),
             }
         }
         Poll::Ready(Ok(()))
     }
 
-    /// Decrypts what has arrived, and reads more if that is nothing. False when the other end has closed.
-    fn poll_receive(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<bool>> {
-        if self.received.is_empty() {
-            self.received.reserve(READ_BYTES);
-            let read = self.inner.poll_read(cx, &mut self.received);
-            if read.is_pending() {
-                self.received = BytesMut::new();
-            }
-            if ready!(read)? == 0 {
-                return Poll::Ready(Ok(false));
-            }
-            if !std::mem::replace(&mut self.has_received, true) {
-                self.check_first(cx)?;
-            }
+    /// Reads about as much as `buffer` has room for, and decrypts it into that room. False when the other end has closed.
+    fn poll_receive(&mut self, cx: &mut Context<'_>, buffer: &mut BytesMut) -> Poll<io::Result<bool>> {
+        if self.session.has_peer_closed() {
+            return Poll::Ready(Ok(false));
         }
-        self.tls.read_tls(&mut Source(&mut self.received))?;
-        if let Err(error) = self.tls.process_new_packets() {
-            // The other end learns the reason by an alert, if that can leave at once.
-            let _ = self.poll_send(cx);
-            return Poll::Ready(Err(io::Error::new(io::ErrorKind::InvalidData, error)));
+        let room = (buffer.capacity() - buffer.len()).clamp(RECORD_BYTES, READ_BYTES_MAX);
+        let read = self.poll_encrypted(cx, encrypted_size(room));
+        let decrypted = match read {
+            Poll::Ready(Ok(1..)) => self.decrypt(cx, buffer),
+            Poll::Ready(Ok(0) | Err(_)) | Poll::Pending => Ok(()),
+        };
+        // The allocator hands the same memory to the next read of this thread, so it stays in the processor's cache.
+        let received = self.session.received();
+        *received = BytesMut::from(&received[..]);
+        read.map(|read| decrypted.and(read).map(|count| count > 0))
+    }
+
+    /// Reads up to `count` bytes behind those of an incomplete record.
+    fn poll_encrypted(&mut self, cx: &mut Context<'_>, count: usize) -> Poll<io::Result<usize>> {
+        let received = self.session.received();
+        if received.len() > INCOMPLETE_MAX {
+            return Poll::Ready(Err(io::Error::new(io::ErrorKind::InvalidData, "a TLS message is too long")));
         }
-        Poll::Ready(Ok(true))
+        received.reserve(count);
+        self.inner.poll_read(cx, received)
+    }
+
+    fn decrypt(&mut self, cx: &mut Context<'_>, buffer: &mut BytesMut) -> io::Result<()> {
+        if !std::mem::replace(&mut self.has_received, true) {
+            self.check_first(cx)?;
+        }
+        // The other end learns the reason of an error by an alert, if that can leave at once.
+        self.session.decrypt(buffer).inspect_err(|_| drop(self.poll_send(cx)))
     }
 
     /// Names a peer that does not speak TLS: its first byte begins neither a handshake nor an alert.
     fn check_first(&mut self, cx: &mut Context<'_>) -> io::Result<()> {
-        if matches!(self.received.first(), Some(0x15 | 0x16)) {
+        if matches!(self.session.received().first(), Some(0x15 | 0x16)) {
             return Ok(());
         }
         let _ = self.inner.poll_write(cx, &[IoSlice::new(&ALERT)]);
@@ -102,33 +122,32 @@ impl TlsStream {
         Err(io::Error::new(io::ErrorKind::InvalidData, text))
     }
 
-    /// Moves decrypted bytes into `buffer`, as many as it has room for and at least some. None if there are none.
-    fn take_plain(&mut self, buffer: &mut BytesMut) -> io::Result<Option<usize>> {
-        let mut moved = 0;
-        loop {
-            let mut reader = self.tls.reader();
-            let plain = match reader.fill_buf() {
-                Ok(plain) => plain,
-                Err(error) if error.kind() == io::ErrorKind::WouldBlock => return Ok((moved > 0).then_some(moved)),
-                Err(error) => return Err(error),
-            };
-            if moved == 0 && buffer.len() == buffer.capacity() {
-                buffer.reserve(plain.len());
-            }
-            let count = plain.len().min(buffer.capacity() - buffer.len());
-            if count == 0 {
-                return Ok(Some(moved));
-            }
-            buffer.extend_from_slice(&plain[..count]);
-            reader.consume(count);
-            moved += count;
+    /// Encrypts what `fill` writes into a buffer of at most `length` bytes, sends it, and then returns how much that was.
+    ///
+    /// Bytes count as taken only once they are sent, because the caller would not come back to have the rest sent. Until
+    /// then it has to come with the same bytes again. A caller that holds bytes back does come back, to flush them.
+    fn poll_take(
+        &mut self,
+        cx: &mut Context<'_>,
+        length: usize,
+        fill: impl FnOnce(&mut [u8]) -> io::Result<usize>,
+    ) -> Poll<io::Result<usize>> {
+        if self.taken == 0 {
+            ready!(self.poll_send_unless_held(cx))?;
+            self.taken = with_plain(length, |plain| {
+                let filled = fill(plain)?;
+                self.session.encrypt(&plain[..filled]).map(|()| filled)
+            })?;
         }
+        ready!(self.poll_send_unless_held(cx))?;
+        Poll::Ready(Ok(std::mem::take(&mut self.taken)))
     }
 
-    /// Sends what was taken, and then returns how much that was.
-    fn poll_taken(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<usize>> {
-        ready!(self.poll_send(cx))?;
-        Poll::Ready(Ok(std::mem::take(&mut self.taken)))
+    fn poll_send_unless_held(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        if self.is_holding && self.session.unsent().filled() < WRITE_BYTES {
+            return Poll::Ready(Ok(()));
+        }
+        self.poll_send(cx)
     }
 }
 
@@ -142,28 +161,31 @@ impl Stream for TlsStream {
     }
 
     fn poll_read(&mut self, cx: &mut Context<'_>, buffer: &mut BytesMut) -> Poll<io::Result<usize>> {
-        loop {
-            if let Some(moved) = self.take_plain(buffer)? {
-                return Poll::Ready(Ok(moved));
-            }
-            // A change of keys needs an answer. If it cannot leave now, it leaves with the next write.
-            if let Poll::Ready(Err(error)) = self.poll_send(cx) {
+        if buffer.len() == buffer.capacity() {
+            buffer.reserve(RECORD_BYTES);
+        }
+        let before = buffer.len();
+        self.session.take_plain(buffer);
+        while buffer.len() == before {
+            self.session.check()?;
+            // The protocol's own messages leave now if they can, and else with the next write.
+            if let Poll::Ready(Err(error)) = self.poll_send_unless_held(cx) {
                 return Poll::Ready(Err(error));
             }
-            if !ready!(self.poll_receive(cx))? {
-                return Poll::Ready(Ok(0));
+            match ready!(self.poll_receive(cx, buffer)) {
+                Ok(true) => {}
+                Ok(false) => break,
+                // The records before a damaged one or an alert are authentic. The next call returns the error.
+                Err(_) if buffer.len() > before => {}
+                Err(error) => return Poll::Ready(Err(error)),
             }
         }
+        Poll::Ready(Ok(buffer.len() - before))
     }
 
-    /// Returns that bytes are taken once they are sent, because the caller would not come back to have the rest sent. Until
-    /// then it has to come with the same bytes again.
     fn poll_write(&mut self, cx: &mut Context<'_>, parts: &[IoSlice<'_>]) -> Poll<io::Result<usize>> {
-        if self.taken == 0 {
-            ready!(self.poll_send(cx))?;
-            self.taken = self.tls.writer().write_vectored(parts)?;
-        }
-        self.poll_taken(cx)
+        let length = parts.iter().map(|part| part.len()).sum();
+        self.poll_take(cx, length, |mut plain| io::Write::write_vectored(&mut plain, parts))
     }
 
     fn poll_send_file(
@@ -173,63 +195,30 @@ impl Stream for TlsStream {
         at: u64,
         len: usize,
     ) -> Poll<io::Result<usize>> {
-        if self.taken == 0 {
-            ready!(self.poll_send(cx))?;
-            let mut bytes = vec![0; len.min(WRITE_BYTES)];
-            let read = file.read_at(&mut bytes, at)?;
-            self.taken = self.tls.writer().write(&bytes[..read])?;
-        }
-        self.poll_taken(cx)
+        self.poll_take(cx, len, |plain| file.read_at(plain, at))
+    }
+
+    fn hold_back(&mut self, hold: bool) {
+        self.is_holding = hold;
+    }
+
+    fn poll_flush(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        self.poll_send(cx)
     }
 
     fn poll_close(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        self.tls.send_close_notify();
+        self.session.close()?;
         ready!(self.poll_send(cx))?;
         self.inner.poll_close(cx)
     }
 }
 
 impl Drop for TlsStream {
-    /// Tells the other end that nothing is missing, if that can leave at once.
+    /// Tells the other end that nothing is missing, if that can leave at once. Bytes that are held back never leave: their
+    /// sender has given up the answer that they belong to.
     fn drop(&mut self) {
-        if !self.tls.is_handshaking() {
-            self.tls.send_close_notify();
+        if !self.is_holding && !self.session.state().is_handshaking() && self.session.close().is_ok() {
             let _ = self.poll_send(&mut Context::from_waker(Waker::noop()));
         }
-    }
-}
-
-/// Where encrypted bytes go.
-struct Sink<'a, 'b> {
-    stream: &'a mut dyn Stream,
-    cx: &'a mut Context<'b>,
-}
-
-impl Write for Sink<'_, '_> {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.write_vectored(&[IoSlice::new(bytes)])
-    }
-
-    fn write_vectored(&mut self, parts: &[IoSlice<'_>]) -> io::Result<usize> {
-        match self.stream.poll_write(self.cx, parts) {
-            Poll::Ready(written) => written,
-            Poll::Pending => Err(io::ErrorKind::WouldBlock.into()),
-        }
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        Ok(())
-    }
-}
-
-/// Where encrypted bytes come from.
-struct Source<'a>(&'a mut BytesMut);
-
-impl Read for Source<'_> {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let count = buffer.len().min(self.0.len());
-        buffer[..count].copy_from_slice(&self.0[..count]);
-        self.0.advance(count);
-        Ok(count)
     }
 }
