@@ -3,6 +3,7 @@
 mod arguments;
 mod configuration;
 mod container;
+mod memory;
 mod server;
 mod tools;
 
@@ -13,9 +14,6 @@ use ottla_tools::{connection, failure, output, properties, text, when};
 use server::{QuickStart, Started};
 use std::ffi::OsString;
 use std::process::ExitCode;
-
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
     ottla_host::panics::abort_on_panic();

@@ -102,6 +102,7 @@ pub(super) fn run<S: Service>(source: &Resolved, log_format: LogFormat) -> Resul
     let loggers = logging::start(log_format, "info");
     S::warnings(&config).iter().for_each(|warning| tracing::warn!("{warning}"));
     raise_file_limit();
+    crate::memory::return_unused();
     let runtime = Runtime::start(S::THREADS).during(|| "start threads".to_owned())?;
     let served = runtime.block_on(async {
         let signal = stop_signal().during(|| "listen for signals".to_owned())?;
