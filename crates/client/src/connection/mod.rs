@@ -385,7 +385,7 @@ impl Waiting<'_> {
         let connection = &*self.connection;
         connection.bell.wait(self.id, cx.waker());
         let mut socket = connection.socket.lock();
-        socket.drive(&mut Context::from_waker(&connection.waker), &connection.bell);
+        socket.drive(&mut Context::from_waker(&connection.waker), &connection.bell, self.id);
         if let Some(frame) = socket.inflight.take(self.id) {
             return Poll::Ready(Ok(frame));
         }
@@ -422,7 +422,7 @@ impl Future for Told {
         let connection = &self.connection;
         connection.bell.wait(self.id, cx.waker());
         let mut socket = connection.socket.lock();
-        socket.drive(&mut Context::from_waker(&connection.waker), &connection.bell);
+        socket.drive(&mut Context::from_waker(&connection.waker), &connection.bell, self.id);
         match socket.broken {
             Some(broken) => Poll::Ready(Err(CallError::Broken { peer: connection.peer.clone(), broken })),
             None if socket.has_sent_all() => Poll::Ready(Ok(())),

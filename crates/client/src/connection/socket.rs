@@ -13,6 +13,8 @@ use std::task::{Context, Poll};
 
 /// Room that a read has at least.
 const READ_BYTES: usize = 16 << 10;
+/// Most room that is made for an answer before its size is known.
+const EXPECTED_MAX: usize = 256 << 10;
 /// A larger answer gets its memory by doubling while its bytes really arrive.
 const RESERVE_MAX: usize = 1 << 20;
 /// Most frames that leave in one write.
@@ -27,6 +29,8 @@ pub(super) struct Socket {
     outgoing: VecDeque<Vec<u8>>,
     sent: usize,
     incoming: BytesMut,
+    /// Size of the last answer on the wire.
+    last_bytes: usize,
     answer_bytes_max: usize,
     pub(super) inflight: Inflight,
     /// Why nothing is sent or read any more.
@@ -40,6 +44,7 @@ impl Socket {
             outgoing: VecDeque::new(),
             sent: 0,
             incoming: BytesMut::new(),
+            last_bytes: 0,
             answer_bytes_max,
             inflight: Inflight::default(),
             broken: None,
@@ -57,12 +62,12 @@ impl Socket {
     }
 
     /// Sends and reads as much as is possible without waiting. `cx` is woken when there is more to do, unless nobody waits
-    /// for an answer.
-    pub(super) fn drive(&mut self, cx: &mut Context<'_>, bell: &Bell) {
+    /// for an answer. The caller of the request `own` is not woken for its answer: it looks for it afterwards.
+    pub(super) fn drive(&mut self, cx: &mut Context<'_>, bell: &Bell, own: i32) {
         if self.broken.is_some() {
             return;
         }
-        let done = self.write(cx).and_then(|()| self.read(cx, bell));
+        let done = self.write(cx).and_then(|()| self.read(cx, bell, own));
         if let Err(broken) = done {
             self.end(broken, bell);
         }
@@ -79,7 +84,7 @@ impl Socket {
     /// Notices a peer that has closed or broken the connection while nothing was asked.
     pub(super) fn check(&mut self, cx: &mut Context<'_>, bell: &Bell) {
         if !self.inflight.is_awaited() && self.broken.is_none() {
-            self.broken = self.read_once(cx, bell).err();
+            self.broken = self.read_once(cx, bell, None).err();
         }
     }
 
@@ -109,13 +114,13 @@ impl Socket {
         }
     }
 
-    fn read(&mut self, cx: &mut Context<'_>, bell: &Bell) -> Result<(), Broken> {
-        while self.inflight.is_awaited() && self.read_once(cx, bell)? {}
+    fn read(&mut self, cx: &mut Context<'_>, bell: &Bell, own: i32) -> Result<(), Broken> {
+        while self.inflight.is_awaited() && self.read_once(cx, bell, Some(own))? {}
         Ok(())
     }
 
     /// Reads what has arrived; false if that is nothing.
-    fn read_once(&mut self, cx: &mut Context<'_>, bell: &Bell) -> Result<bool, Broken> {
+    fn read_once(&mut self, cx: &mut Context<'_>, bell: &Bell, own: Option<i32>) -> Result<bool, Broken> {
         self.make_room();
         match self.stream.poll_read(cx, &mut self.incoming) {
             Poll::Pending => return Ok(false),
@@ -127,7 +132,10 @@ impl Socket {
             let id = frame.first_chunk().map(|id: &[u8; ID_BYTES]| i32::from_be_bytes(*id));
             let id = id.ok_or(Broken::Short { size: frame.len() })?;
             self.inflight.answered(id, frame)?;
-            bell.ring_for(id);
+            // A task that wakes itself makes the runtime wake another thread.
+            if own != Some(id) {
+                bell.ring_for(id);
+            }
         }
         Ok(true)
     }
@@ -138,6 +146,7 @@ impl Socket {
             Ok(Front::Partial { .. }) => return Ok(None),
             Err(error) => return Err(Broken::foreign(&self.incoming, error)),
         };
+        self.last_bytes = PREFIX + size;
         self.incoming.advance(PREFIX);
         Ok(Some(self.incoming.split_to(size).freeze()))
     }
@@ -145,13 +154,24 @@ impl Socket {
     /// Takes memory for the answer at the front, but not on its word alone.
     fn make_room(&mut self) {
         let held = self.incoming.len();
+        if held == 0 {
+            // An answer like the last one arrives with one read, and in the same memory if its reader has let go of that.
+            let expected = self.last_bytes.min(EXPECTED_MAX);
+            if self.incoming.capacity() <= expected && !self.incoming.try_reclaim(expected + 1) {
+                self.incoming = BytesMut::with_capacity(expected + READ_BYTES);
+            }
+            return;
+        }
         let missing = match frame::front(&self.incoming, self.answer_bytes_max) {
             Ok(Front::Partial { missing }) if held >= PREFIX => missing,
             Ok(_) | Err(_) => 0,
         };
         let room = self.incoming.capacity() - held;
-        if room == 0 || room < missing.min(READ_BYTES) {
-            self.incoming.reserve(missing.min(RESERVE_MAX.max(held)).max(READ_BYTES));
+        let wanted = missing.min(RESERVE_MAX.max(held));
+        // The earlier a buffer grows, the fewer bytes move. One that doubles must not move at every read.
+        let may_wait = if missing > RESERVE_MAX { READ_BYTES } else { missing };
+        if room == 0 || room < may_wait {
+            self.incoming.reserve(wanted.max(READ_BYTES));
         }
     }
 
