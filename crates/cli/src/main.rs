@@ -18,6 +18,7 @@ use std::process::ExitCode;
 fn main() -> ExitCode {
     ottla_host::panics::abort_on_panic();
     refuse_huge_pages();
+    memory::configure();
     refuse_name_plugins();
     let arguments = match arguments::parse(std::env::args_os()) {
         Ok(arguments) => arguments,

@@ -1,7 +1,8 @@
 //! The allocator of the program, and a thread that returns a server's unused memory to Linux.
-#![expect(unsafe_code, reason = "the allocator's crate has no wrapper for mi_collect")]
+#![expect(unsafe_code, reason = "the allocator's crate has no wrapper for its options and for mi_collect")]
 
 use ottla_host::real::unmap_program_pages;
+use std::ffi::{c_int, c_long};
 use std::thread;
 use std::time::Duration;
 
@@ -13,10 +14,26 @@ const STARTED_AFTER: Duration = Duration::from_secs(2);
 /// Time between two returns of free memory.
 const RETURN_EVERY: Duration = Duration::from_secs(2);
 
-// SAFETY: the function has this signature in the library that `mimalloc` links, and any thread may call it at any time.
+/// The number of mimalloc's option `page_max_reclaim`.
+const PAGE_MAX_RECLAIM: c_int = 41;
+/// Pages of one block size beyond which a thread takes no further page back when it frees a block. Only its owner can free a
+/// page, and that thread may sleep for a long time after another one has freed the last block.
+const OWNED_PAGES_MAX: c_long = 2;
+
+// SAFETY: the functions have these signatures in the library that `mimalloc` links, which checks the number of an option.
 unsafe extern "C" {
+    /// It is not atomic, so no other thread may run.
+    fn mi_option_set(option: c_int, value: c_long);
+    #[cfg(test)]
+    safe fn mi_option_get(option: c_int) -> c_long;
     /// Returns the pages to Linux that have been free for a second, or with `force` all that are free.
     safe fn mi_collect(force: bool);
+}
+
+/// Sets the allocator up. Call it before any thread starts.
+pub(crate) fn configure() {
+    // SAFETY: this is the only thread.
+    unsafe { mi_option_set(PAGE_MAX_RECLAIM, OWNED_PAGES_MAX) };
 }
 
 /// Starts the thread. The allocator returns free pages only while it allocates new ones, so a server that has become idle
@@ -34,5 +51,16 @@ pub(crate) fn return_unused() {
     });
     if let Err(error) = started {
         tracing::warn!(%error, "free memory is returned late, because a thread cannot be started");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{PAGE_MAX_RECLAIM, mi_option_get};
+
+    /// The numbers change between versions of mimalloc. No other pair of neighbours has these defaults.
+    #[test]
+    fn the_number_of_the_option_is_that_of_the_linked_allocator() {
+        assert_eq!([mi_option_get(PAGE_MAX_RECLAIM), mi_option_get(PAGE_MAX_RECLAIM + 1)], [-1, 32]);
     }
 }
