@@ -255,7 +255,8 @@ impl Replicator {
         let inbox = inboxes.entry(source).or_insert_with(|| {
             let inbox = Arc::<Inbox>::default();
             let fetcher = Fetcher::new(self.around.clone(), source.leader, inbox.clone(), self.lags.clone());
-            tasks.push(self.around.host.tasks.spawn("replica fetcher", Box::pin(fetcher.run())));
+            // Fetchers and connections are often ready together, and one thread serves both without waking another.
+            tasks.push(self.around.host.tasks.spawn_brief("replica fetcher", Box::pin(fetcher.run())));
             inbox
         });
         inbox.put(order);

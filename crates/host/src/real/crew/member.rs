@@ -13,9 +13,9 @@ use std::task::{Context, Poll, Wake, Waker};
 use std::time::{Duration, Instant};
 use tokio::task::coop::unconstrained;
 
-/// A turn beside whose length the price of waking a thread is small. With a third of it, producers of 16 KB cost a sixth more
-/// for a lower rate; with ten times as much, large fetches cost a third more.
-const LONG: Duration = Duration::from_micros(100);
+/// A turn beside whose length the price of waking a thread is small. With a third of it, replicating batches of 16 KB costs a
+/// tenth more, because a turn after a pause finds cold caches. With three times as much, large fetches cost a third more.
+const LONG: Duration = Duration::from_micros(300);
 /// What a long turn adds to the weight of a member; a short one takes 1 away.
 const LONG_WEIGHS: u8 = 2;
 /// From here on a member is heavy. One long turn does not make it so: it may have lost the processor to another process.

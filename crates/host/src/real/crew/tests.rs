@@ -34,7 +34,7 @@ fn every_wake_is_followed_by_a_turn() {
             *wakers[number].lock().unwrap() = Some(context.waker().clone());
             let wakes = asked[number].load(Ordering::SeqCst);
             if weighs(number, wakes) {
-                std::thread::park_timeout(Duration::from_micros(150));
+                std::thread::park_timeout(Duration::from_micros(450));
             }
             if wakes == WAKES { Poll::Ready(()) } else { Poll::Pending }
         });
