@@ -15,7 +15,7 @@ use ottla_wire::codec::{Codec, Compression};
 use ottla_wire::ids::Offset;
 use raw::Client;
 use std::net::{TcpListener, TcpStream};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use witness::{Witness, batch, produce};
 
 const RESIDENT_MAX: u64 = 100 << 20;
@@ -85,6 +85,29 @@ fn ten_thousand_idle_connections_cost_little_and_nobody_waits() {
         let mut last = Client(idle.pop().unwrap());
         assert_eq!(produce(&mut last, &batch(&[b"last"])).0, 0, "one of the many is served as well");
         witness.learns_of(1);
+    });
+}
+
+#[test]
+fn memory_of_closed_connections_is_returned_by_an_idle_broker() {
+    const CONNECTIONS: usize = 800;
+    const SENT: usize = 40_000;
+    const ALL: u64 = (CONNECTIONS * SENT) as u64;
+    under(|server, _| {
+        let before = server.resident();
+        let until = |what: &str, is_reached: &dyn Fn(u64) -> bool| {
+            let deadline = Instant::now() + Duration::from_secs(60);
+            while !is_reached(server.resident().saturating_sub(before)) {
+                assert!(Instant::now() < deadline, "{what}: {} bytes, and {before} before", server.resident());
+                std::thread::sleep(Duration::from_millis(50));
+            }
+        };
+        let incomplete = [&(SENT as i32).to_be_bytes()[..], &[1; SENT - 1]].concat();
+        let mut clients: Vec<Client> = (0..CONNECTIONS).map(|_| Client::connect(server.address)).collect();
+        clients.iter_mut().for_each(|client| client.send_raw(&incomplete));
+        until("the requests are not read", &|grown| grown > ALL * 3 / 4);
+        drop(clients);
+        until("their memory is not returned", &|grown| grown < ALL / 3);
     });
 }
 
