@@ -8,6 +8,7 @@ mod failure;
 mod floor;
 mod groups;
 mod load;
+mod production;
 mod proof;
 mod protocol;
 mod server;
@@ -49,6 +50,8 @@ enum Command {
     Kill9(proof::kill9::Options),
     /// Three nodes: CPU and latency of replicated records, and how long writing stands still when a node ends.
     Cluster(cluster::Options),
+    /// Three nodes, three replicas: CPU for each gigabyte written and read, in plaintext, with TLS, and with TLS and lz4.
+    Replicated(production::replicated::Options),
     /// Clients of Kafka in several languages beside each other.
     Clients(clients::Options),
     /// One run of the Rust client for `clients`.
@@ -122,6 +125,8 @@ enum Floor {
         #[arg(long, default_value_t = 64 << 10)]
         batch_bytes: usize,
     },
+    /// One of three nodes that replicate, encrypt and serve batches.
+    Replicated(floor::replicated::Options),
     /// Answer each heartbeat that all is well.
     Heartbeat,
 }
@@ -146,6 +151,7 @@ fn run(command: Command) -> Result<()> {
         Command::Performance(options) => proof::performance::run(&options),
         Command::Kill9(options) => proof::kill9::run(&options),
         Command::Cluster(options) => cluster::run(&options),
+        Command::Replicated(options) => production::replicated::run(&options),
         Command::Clients(options) => clients::run(&options),
         Command::Client(work) => clients::work(&work),
         Command::Streams(options) => streams::run(&options),
@@ -155,6 +161,7 @@ fn run(command: Command) -> Result<()> {
         Command::Floor(Floor::Fetch { file, file_bytes, bytes, batch_bytes }) => {
             floor::fetch::run(file, file_bytes, (bytes, batch_bytes))
         }
+        Command::Floor(Floor::Replicated(options)) => floor::replicated::run(options),
         Command::Floor(Floor::Heartbeat) => floor::heartbeat::run(),
     }
 }

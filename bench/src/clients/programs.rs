@@ -32,7 +32,7 @@ impl Program {
 
     /// Builds the program in `folder`; returns its command line.
     pub(super) fn built(self, folder: &Path) -> Result<Vec<String>> {
-        let sources = Path::new(env!("CARGO_MANIFEST_DIR")).join("clients");
+        let sources = layout::repository().join("bench/clients");
         let text = |path: PathBuf| path.display().to_string();
         let program = folder.join(self.name());
         match self {

@@ -10,10 +10,12 @@ use ottla_client::{Admin, Client, Topic, Wait};
 
 use crate::failure::{Failure, Result, said};
 use crate::proof::median;
+use crate::server::contender::Contender;
 use crate::server::{Kind, Server, layout, process};
 use load::{Load, Shape};
 
-const NODES: usize = 3;
+/// Nodes of a cluster, and replicas of each partition.
+pub(crate) const NODES: usize = 3;
 const TOPIC: &str = "replicated";
 const IDLE_TOPIC: &str = "idle";
 /// How long idle nodes are watched.
@@ -70,20 +72,11 @@ pub(crate) fn run(options: &Options) -> Result<()> {
 }
 
 fn measure(kind: Kind, folder: &Path, options: &Options) -> Result<()> {
-    let mut nodes = start(kind, folder)?;
+    let mut nodes = Server::start_cluster(&Contender::usual(kind), folder, &layout::Seat::of_cluster(NODES)?)?;
     let addresses: Vec<String> = nodes.iter().map(|node| node.address().to_string()).collect();
     let client = Client::connect(&addresses.join(",")).wait().map_err(said)?;
     let admin = client.admin();
-    // A broker may still be on its way into the cluster.
-    let deadline = Instant::now() + WHOLE_WITHIN;
-    let topic = || Topic::named(TOPIC).partitions(options.partitions).replicas(3).set("min.insync.replicas", 2);
-    while let Err(error) = admin.create(topic()).wait() {
-        if Instant::now() > deadline {
-            return Err(said(error));
-        }
-        std::thread::sleep(LOOK_EVERY);
-    }
-    until_whole(&admin, TOPIC)?;
+    create_replicated(&admin, TOPIC, options.partitions)?;
     if options.idle_partitions > 0 {
         idle(kind, &nodes, &admin, options.idle_partitions)?;
     }
@@ -101,17 +94,21 @@ fn measure(kind: Kind, folder: &Path, options: &Options) -> Result<()> {
     nodes.iter_mut().try_for_each(Server::kill)
 }
 
-fn start(kind: Kind, folder: &Path) -> Result<Vec<Server>> {
-    let cluster = layout::cluster_id()?;
-    let mut nodes = Vec::with_capacity(NODES);
-    for (seat, name) in layout::Seat::of_cluster(NODES)?.iter().zip(["1", "2", "3"]) {
-        let mut node = Server::prepare_at(kind, &folder.join(name), seat, kind.settings())?;
-        node.format_for(&cluster)?;
-        node.spawn()?;
-        nodes.push(node);
+/// Creates a topic with a replica on every node, and waits until all replicas are in sync.
+pub(crate) fn create_replicated(admin: &Admin, name: &str, partitions: i32) -> Result<()> {
+    let topic = || {
+        let topic = Topic::named(name).partitions(partitions).replicas(3);
+        topic.set("min.insync.replicas", 2).set("file.delete.delay.ms", 0)
+    };
+    // A broker may still be on its way into the cluster.
+    let deadline = Instant::now() + WHOLE_WITHIN;
+    while let Err(error) = admin.create(topic()).wait() {
+        if Instant::now() > deadline {
+            return Err(said(error));
+        }
+        std::thread::sleep(LOOK_EVERY);
     }
-    nodes.iter_mut().try_for_each(|node| node.connect().map(drop))?;
-    Ok(nodes)
+    until_whole(admin, name)
 }
 
 /// Creates a topic of many partitions, and prints the time until all replicas are in sync and what the nodes need when idle.

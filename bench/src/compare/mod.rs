@@ -1,6 +1,6 @@
 //! Compares servers: the same work on each in turn, round after round, medians and ratios at the end.
 
-mod memory;
+pub(crate) mod memory;
 pub(crate) mod report;
 pub(crate) mod works;
 

@@ -9,9 +9,10 @@ use ottla_messages::fetch::{FetchResponse, FetchableTopicResponse, PartitionData
 use ottla_wire::{Encoder, Records};
 use rustix::net::SendFlags;
 
-use super::{Requests, serve};
+use super::serve;
 use crate::failure::{Doing, Failure, Result};
 use crate::protocol::frame::FETCH;
+use crate::protocol::link::{Reader, send_file};
 
 /// Serves `bytes` of a file of `file_bytes` at a time until killed. The file is written first, batch behind batch as a log
 /// is, so that it lies in the page cache as a log does: the kernel keeps what is written in larger pieces in larger pages.
@@ -23,19 +24,19 @@ pub(crate) fn run(path: PathBuf, file_bytes: u64, (bytes, batch_bytes): (u32, us
     (0..batches).try_for_each(|_| file.write_all(&batch)).doing("write the file")?;
     drop(file);
     let parts = (file_bytes / u64::from(bytes)).max(1);
-    serve(move |stream, number| connection(stream, &path, (number as u64, parts, bytes)))
+    serve(0, move |stream, number| connection(stream, &path, (number as u64, parts, bytes)))
 }
 
 fn connection(mut stream: TcpStream, path: &PathBuf, (first, parts, bytes): (u64, u64, u32)) -> Result<()> {
     let file = File::open(path).doing("open the file")?;
-    let mut requests = Requests::new();
+    let mut requests = Reader::plain(&stream)?;
     let mut part = first;
-    while let Some(request) = requests.next(&mut stream)? {
+    while let Some(request) = requests.next_frame()? {
         let correlation = request.get(4..8).and_then(|bytes| bytes.try_into().ok()).map(i32::from_be_bytes);
         let correlation = correlation.ok_or_else(|| Failure::Said("a request without header".to_owned()))?;
         let (bytes_around, cut) = answer(correlation, bytes)?;
         rustix::net::send(&stream, &bytes_around[..cut], SendFlags::MORE).doing("send the header")?;
-        send(&stream, &file, (part % parts) * u64::from(bytes), bytes as usize)?;
+        send_file(&stream, &file, (part % parts) * u64::from(bytes), bytes as usize)?;
         stream.write_all(&bytes_around[cut..]).doing("send the end")?;
         part += 1;
     }
@@ -55,17 +56,4 @@ fn answer(correlation: i32, length: u32) -> Result<(Vec<u8>, usize)> {
     let (bytes, cuts) = out.into_parts();
     let cut = cuts.first().map_or(bytes.len(), |cut| cut.at);
     Ok((bytes, cut))
-}
-
-fn send(stream: &TcpStream, file: &File, from: u64, length: usize) -> Result<()> {
-    let mut at = from;
-    let end = from + length as u64;
-    while at < end {
-        let left = (end - at) as usize;
-        let count = rustix::fs::sendfile(stream, file, Some(&mut at), left).doing("sendfile")?;
-        if count == 0 {
-            return Err(Failure::Said("the file is shorter than expected".to_owned()));
-        }
-    }
-    Ok(())
 }

@@ -8,9 +8,10 @@ use std::path::{Path, PathBuf};
 use ottla_messages::produce::{PartitionProduceResponse, ProduceRequest, ProduceResponse, TopicProduceResponse};
 use ottla_wire::{Cursor, Encoder};
 
-use super::{Requests, serve};
+use super::serve;
 use crate::failure::{Doing, Failure, Result};
 use crate::protocol::frame::PRODUCE;
+use crate::protocol::link::Reader;
 
 /// Where the CRC lies in a batch, and where the bytes begin that it covers.
 const CRC_AT: usize = 17;
@@ -19,15 +20,15 @@ const COVERED_AT: usize = 21;
 /// Serves until killed, one file a connection in `folder`.
 pub(crate) fn run(folder: PathBuf) -> Result<()> {
     std::fs::create_dir_all(&folder).doing("create the folder")?;
-    serve(move |stream, number| connection(stream, &folder, number))
+    serve(0, move |stream, number| connection(stream, &folder, number))
 }
 
 fn connection(mut stream: TcpStream, folder: &Path, number: usize) -> Result<()> {
     let mut file = File::create(folder.join(number.to_string())).doing("create a file")?;
-    let mut requests = Requests::new();
+    let mut requests = Reader::plain(&stream)?;
     let mut answer = Encoder::new();
     let mut offset = 0;
-    while let Some(request) = requests.next(&mut stream)? {
+    while let Some(request) = requests.next_frame()? {
         let (correlation, message) = decode(request)?;
         for partition in message.topic_data.iter().flat_map(|topic| &topic.partition_data) {
             let records = partition.records.map_or(&[][..], |records| records.bytes());
@@ -41,15 +42,20 @@ fn connection(mut stream: TcpStream, folder: &Path, number: usize) -> Result<()>
     Ok(())
 }
 
-fn decode(request: &[u8]) -> Result<(i32, ProduceRequest<'_>)> {
+pub(super) fn decode(request: &[u8]) -> Result<(i32, ProduceRequest<'_>)> {
     let mut cursor = Cursor::new(request);
+    Ok((correlation(&mut cursor)?, ProduceRequest::decode(&mut cursor, PRODUCE)?))
+}
+
+/// Reads the header of a request and returns its correlation id.
+pub(super) fn correlation(cursor: &mut Cursor<'_>) -> Result<i32> {
     let (_key, _version, correlation) = (cursor.i16()?, cursor.i16()?, cursor.i32()?);
     cursor.nullable_string(false, "client id")?;
     cursor.skip_tags()?;
-    Ok((correlation, ProduceRequest::decode(&mut cursor, PRODUCE)?))
+    Ok(correlation)
 }
 
-fn check(batch: &[u8]) -> Result<()> {
+pub(super) fn check(batch: &[u8]) -> Result<()> {
     let stored = batch.get(CRC_AT..COVERED_AT).and_then(|bytes| bytes.try_into().ok()).map(u32::from_be_bytes);
     match stored {
         Some(crc) if crc == crc_fast::crc32_iscsi(&batch[COVERED_AT..]) => Ok(()),
@@ -57,7 +63,12 @@ fn check(batch: &[u8]) -> Result<()> {
     }
 }
 
-fn encode(out: &mut Encoder, correlation: i32, request: &ProduceRequest<'_>, base_offset: i64) -> Result<()> {
+pub(super) fn encode(
+    out: &mut Encoder,
+    correlation: i32,
+    request: &ProduceRequest<'_>,
+    base_offset: i64,
+) -> Result<()> {
     out.clear();
     out.i32(0);
     out.i32(correlation);

@@ -27,6 +27,12 @@ impl Histogram {
         self.total += 1;
     }
 
+    /// Adds all values of `other`.
+    pub(crate) fn merge(&mut self, other: &Histogram) {
+        self.counts.iter_mut().zip(&other.counts).for_each(|(count, more)| *count += more);
+        self.total += other.total;
+    }
+
     /// The value below which `share` (0 to 1) of all values lie; zero when empty.
     pub(crate) fn quantile(&self, share: f64) -> Duration {
         let wanted = ((self.total as f64 * share).ceil() as u64).max(1);

@@ -4,6 +4,7 @@ pub(crate) mod connection;
 pub(crate) mod fetch;
 pub(crate) mod histogram;
 pub(crate) mod produce;
+pub(crate) mod traffic;
 
 pub(crate) use histogram::Histogram;
 

@@ -92,7 +92,8 @@ fn read_answer(stream: &mut TcpStream) -> Result<Vec<u8>> {
     Ok(answer)
 }
 
-fn body_of(answer: &[u8], due: i32, flexible: bool) -> Result<&[u8]> {
+/// Returns the body of the response to the request `due`.
+pub(crate) fn body_of(answer: &[u8], due: i32, flexible: bool) -> Result<&[u8]> {
     let mut cursor = Cursor::new(answer);
     let correlation = cursor.i32()?;
     if correlation != due {

@@ -17,8 +17,8 @@ pub(crate) const FETCH: ApiVersion = ApiVersion(12);
 /// Bytes of the length before each frame.
 pub(crate) const PREFIX: usize = 4;
 
-const CLIENT_ID: &str = "ottla-bench";
-const PRODUCE_TIMEOUT_MS: i32 = 30_000;
+pub(crate) const CLIENT_ID: &str = "ottla-bench";
+pub(crate) const PRODUCE_TIMEOUT_MS: i32 = 30_000;
 
 /// A whole request frame: length, header, and the body that `body` writes.
 pub(crate) fn request(
@@ -102,7 +102,7 @@ fn compact_length_size(length: usize) -> usize {
 }
 
 /// Bytes that do not compress, the same for the same seed.
-fn noise(size: usize, seed: u64) -> Vec<u8> {
+pub(crate) fn noise(size: usize, seed: u64) -> Vec<u8> {
     let mut state = seed.wrapping_mul(0x9e37_79b9_7f4a_7c15);
     let mut bytes = Vec::with_capacity(size + 8);
     while bytes.len() < size {

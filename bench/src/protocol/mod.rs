@@ -2,6 +2,7 @@
 
 pub(crate) mod client;
 pub(crate) mod frame;
+pub(crate) mod link;
 pub(crate) mod topics;
 
 pub(crate) use client::Client;

@@ -115,9 +115,13 @@ pub(crate) fn end_offset(client: &mut Client, topic: &str, partition: i32) -> Re
 
 /// Writes one small batch to every partition and waits until each was acknowledged; partitions that are not led yet are tried again.
 pub(crate) fn ack_every_partition(client: &mut Client, topic: &str, partitions: i32) -> Result<()> {
+    ack_partitions(client, topic, (0..partitions).collect())
+}
+
+/// As [`ack_every_partition`], for the partitions in `waiting`.
+pub(crate) fn ack_partitions(client: &mut Client, topic: &str, mut waiting: Vec<i32>) -> Result<()> {
     let batch = frame::batch(1, 100, None)?;
     let deadline = Instant::now() + READY_WITHIN;
-    let mut waiting: Vec<i32> = (0..partitions).collect();
     while !waiting.is_empty() {
         let mut refused = Vec::new();
         for some in waiting.chunks(PARTITIONS_A_REQUEST as usize) {

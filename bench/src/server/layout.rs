@@ -1,7 +1,7 @@
 //! Files and command lines of a broker: the same `server.properties` for Ottla and Apache Kafka.
 
 use std::fmt::Write as _;
-use std::net::TcpListener;
+use std::net::{SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -9,6 +9,7 @@ use ottla_wire::Uuid;
 
 use super::Kind;
 use crate::failure::{Doing, Failure, Result};
+use crate::protocol::link::tls;
 
 const HEAP: &str = "-Xmx1g";
 
@@ -18,6 +19,9 @@ pub(crate) struct Seat {
     id: usize,
     port: u16,
     controller: u16,
+    tls_port: u16,
+    /// The folder of the certificates, if nodes use TLS.
+    certificates: Option<PathBuf>,
     voters: String,
     nodes: usize,
 }
@@ -25,14 +29,54 @@ pub(crate) struct Seat {
 impl Seat {
     /// Free ports for nodes that form a cluster, numbered from 1.
     pub(crate) fn of_cluster(nodes: usize) -> Result<Vec<Seat>> {
-        let ports = free_ports(2 * nodes)?;
-        let (ports, controllers) = ports.split_at(nodes);
-        let voters = controllers.iter().zip(1..).map(|(port, id)| format!("{id}@127.0.0.1:{port}"));
+        let ports = free_ports(3 * nodes)?;
+        let (ports, _) = ports.as_chunks::<3>();
+        let voters = ports.iter().zip(1..).map(|([_, controller, _], id)| format!("{id}@127.0.0.1:{controller}"));
         let voters = voters.collect::<Vec<_>>().join(",");
-        let seats = ports.iter().zip(controllers).zip(1..);
-        Ok(seats
-            .map(|((&port, &controller), id)| Seat { id, port, controller, voters: voters.clone(), nodes })
-            .collect())
+        let seat = |(&[port, controller, tls_port], id): (&[u16; 3], usize)| Seat {
+            id,
+            port,
+            controller,
+            tls_port,
+            certificates: None,
+            voters: voters.clone(),
+            nodes,
+        };
+        Ok(ports.iter().zip(1..).map(seat).collect())
+    }
+
+    /// Adds a listener with TLS, which other nodes use too. The plaintext listener stays for administration.
+    pub(crate) fn with_tls(self, certificates: Option<&Path>) -> Seat {
+        Seat { certificates: certificates.map(Path::to_owned), ..self }
+    }
+
+    /// Returns the address that records are sent to: that of TLS if the node has it.
+    pub(crate) fn records_address(&self) -> SocketAddr {
+        SocketAddr::from(([127, 0, 0, 1], if self.certificates.is_some() { self.tls_port } else { self.port }))
+    }
+
+    fn listeners(&self) -> String {
+        let Seat { port, controller, tls_port, .. } = self;
+        let mut advertised = format!("PLAINTEXT://127.0.0.1:{port}");
+        let mut protocol = "PLAINTEXT";
+        let mut stores = String::new();
+        if let Some(folder) = &self.certificates {
+            advertised = format!("{advertised},SSL://127.0.0.1:{tls_port}");
+            protocol = "SSL";
+            stores = format!(
+                "ssl.keystore.type=PEM\nssl.keystore.location={}\nssl.truststore.type=PEM\nssl.truststore.location={}\n",
+                folder.join(tls::KEY_STORE).display(),
+                folder.join(tls::TRUST_STORE).display(),
+            );
+        }
+        format!(
+            "listeners={advertised},CONTROLLER://127.0.0.1:{controller}\n\
+             advertised.listeners={advertised}\n\
+             controller.listener.names=CONTROLLER\n\
+             inter.broker.listener.name={protocol}\n\
+             listener.security.protocol.map=CONTROLLER:{protocol},PLAINTEXT:PLAINTEXT,SSL:SSL\n\
+             {stores}"
+        )
     }
 
     /// The port for clients.
@@ -43,17 +87,14 @@ impl Seat {
 
 /// Writes `server.properties` of a node into `folder`.
 pub(crate) fn write_properties(folder: &Path, seat: &Seat, settings: &[(&str, &str)]) -> Result<()> {
-    let Seat { id, port, controller, voters, nodes } = seat;
+    let Seat { id, voters, nodes, .. } = seat;
+    let listeners = seat.listeners();
     let data = folder.join("data");
     let mut text = format!(
         "process.roles=broker,controller\n\
          node.id={id}\n\
          controller.quorum.voters={voters}\n\
-         listeners=PLAINTEXT://127.0.0.1:{port},CONTROLLER://127.0.0.1:{controller}\n\
-         advertised.listeners=PLAINTEXT://127.0.0.1:{port}\n\
-         controller.listener.names=CONTROLLER\n\
-         inter.broker.listener.name=PLAINTEXT\n\
-         listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT\n\
+         {listeners}\
          offsets.topic.replication.factor={nodes}\n\
          transaction.state.log.replication.factor={nodes}\n\
          transaction.state.log.min.isr=1\n\
@@ -68,22 +109,22 @@ pub(crate) fn write_properties(folder: &Path, seat: &Seat, settings: &[(&str, &s
 }
 
 /// The command that formats the data directory.
-pub(crate) fn format_command(kind: Kind, folder: &Path, cluster: &str) -> Result<Command> {
-    let mut command = program(kind, &["storage"], &["kafka.tools.StorageTool"])?;
+pub(crate) fn format_command(kind: Kind, binary: Option<&Path>, folder: &Path, cluster: &str) -> Result<Command> {
+    let mut command = program(kind, binary, &["storage"], &["kafka.tools.StorageTool"])?;
     command.args(["format", "-t", cluster, "-c"]).arg(properties(folder));
     Ok(command)
 }
 
 /// The command that runs the broker.
-pub(crate) fn start_command(kind: Kind, folder: &Path) -> Result<Command> {
-    let mut command = program(kind, &["server", "--config"], &["kafka.Kafka"])?;
+pub(crate) fn start_command(kind: Kind, binary: Option<&Path>, folder: &Path) -> Result<Command> {
+    let mut command = program(kind, binary, &["server", "--config"], &["kafka.Kafka"])?;
     command.arg(properties(folder));
     Ok(command)
 }
 
-fn program(kind: Kind, ottla: &[&str], kafka: &[&str]) -> Result<Command> {
+fn program(kind: Kind, binary: Option<&Path>, ottla: &[&str], kafka: &[&str]) -> Result<Command> {
     if kind.is_ottla() {
-        let mut command = Command::new(ottla_binary()?);
+        let mut command = Command::new(binary.map_or_else(ottla_binary, |binary| Ok(binary.to_owned()))?);
         command.args(ottla);
         return Ok(command);
     }
@@ -134,8 +175,12 @@ pub(crate) fn ottla_binary() -> Result<PathBuf> {
     )))
 }
 
-fn repository() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).parent().map(Path::to_owned).unwrap_or_default()
+/// Returns the repository that contains the current directory, or else the one in which this program was built.
+pub(crate) fn repository() -> PathBuf {
+    let current = std::env::current_dir().unwrap_or_default();
+    let around =
+        current.ancestors().find(|folder| folder.join("interop/run").exists() && folder.join("bench").exists());
+    around.or_else(|| Path::new(env!("CARGO_MANIFEST_DIR")).parent()).map(Path::to_owned).unwrap_or_default()
 }
 
 fn properties(folder: &Path) -> PathBuf {
@@ -157,5 +202,5 @@ fn free_ports(count: usize) -> Result<Vec<u16>> {
     let listeners = (0..count).map(|_| TcpListener::bind("127.0.0.1:0")).collect::<std::io::Result<Vec<_>>>();
     let ports =
         listeners.doing("find free ports")?.iter().map(TcpListener::local_addr).collect::<std::io::Result<Vec<_>>>();
-    Ok(ports.doing("find free ports")?.iter().map(std::net::SocketAddr::port).collect())
+    Ok(ports.doing("find free ports")?.iter().map(SocketAddr::port).collect())
 }

@@ -1,5 +1,6 @@
 //! Servers to measure: Ottla, Apache Kafka, the floor; started in folders of their own, stopped and killed.
 
+pub(crate) mod contender;
 pub(crate) mod layout;
 pub(crate) mod process;
 
@@ -13,6 +14,7 @@ use rustix::process::{Pid, Signal};
 
 use crate::failure::{Doing, Failure, Result};
 use crate::protocol::{Client, topics};
+use contender::Contender;
 
 const STOPPED_WITHIN: Duration = Duration::from_secs(120);
 const LISTENING_WITHIN: Duration = Duration::from_secs(120);
@@ -68,6 +70,8 @@ impl Kind {
 #[derive(Debug)]
 pub(crate) struct Server {
     pub(crate) kind: Kind,
+    /// The program of Ottla, if it is not the usual one.
+    pub(crate) binary: Option<PathBuf>,
     folder: PathBuf,
     address: SocketAddr,
     child: Option<Child>,
@@ -97,7 +101,23 @@ impl Server {
         std::fs::create_dir_all(folder).doing("create the server's folder")?;
         layout::write_properties(folder, seat, settings)?;
         let address = SocketAddr::from(([127, 0, 0, 1], seat.port()));
-        Ok(Server { kind, folder: folder.to_owned(), address, child: None })
+        Ok(Server { kind, binary: None, folder: folder.to_owned(), address, child: None })
+    }
+
+    /// Formats and starts a node on each seat, in the folders `1`, `2` and so on, and waits until all listen.
+    pub(crate) fn start_cluster(contender: &Contender, folder: &Path, seats: &[layout::Seat]) -> Result<Vec<Server>> {
+        let cluster = layout::cluster_id()?;
+        let mut nodes = Vec::with_capacity(seats.len());
+        for (seat, id) in seats.iter().zip(1_u32..) {
+            let kind = contender.kind;
+            let mut node = Server::prepare_at(kind, &folder.join(id.to_string()), seat, kind.settings())?;
+            node.binary.clone_from(&contender.binary);
+            node.format_for(&cluster)?;
+            node.spawn()?;
+            nodes.push(node);
+        }
+        nodes.iter_mut().try_for_each(|node| node.connect().map(drop))?;
+        Ok(nodes)
     }
 
     /// Formats the data directory as the server's own tool does.
@@ -107,8 +127,9 @@ impl Server {
 
     /// Like [`Server::format`], for the cluster with this id.
     pub(crate) fn format_for(&self, cluster: &str) -> Result<()> {
-        let done =
-            layout::format_command(self.kind, &self.folder, cluster)?.output().doing("run the format command")?;
+        let done = layout::format_command(self.kind, self.binary.as_deref(), &self.folder, cluster)?
+            .output()
+            .doing("run the format command")?;
         if done.status.success() {
             return Ok(());
         }
@@ -119,7 +140,7 @@ impl Server {
     /// Starts the process and answers at once.
     pub(crate) fn spawn(&mut self) -> Result<()> {
         let log = std::fs::File::options().create(true).append(true).open(self.log()).doing("open the server's log")?;
-        let mut command = layout::start_command(self.kind, &self.folder)?;
+        let mut command = layout::start_command(self.kind, self.binary.as_deref(), &self.folder)?;
         command.current_dir(&self.folder).stdin(Stdio::null());
         command.stdout(log.try_clone().doing("share the log")?).stderr(log);
         self.child = Some(command.spawn().doing(&format!("start {}", self.kind.name()))?);
@@ -225,7 +246,7 @@ pub(crate) struct Floor {
 }
 
 impl Floor {
-    /// Starts `floor produce` or `floor fetch` with its arguments.
+    /// Starts `floor` with these arguments.
     pub(crate) fn start(arguments: &[String]) -> Result<Floor> {
         let program = std::env::current_exe().doing("find this program")?;
         let mut command = Command::new(program);

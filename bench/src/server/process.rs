@@ -7,20 +7,48 @@ use crate::failure::{Doing, Failure, Result};
 /// Position of utime among the fields of `/proc/PID/stat` after the name in parentheses; stime follows.
 const USER_TIME_AT: usize = 11;
 
-/// User and system time of the process with all its threads.
-pub(crate) fn cpu(pid: u32) -> Result<Duration> {
-    let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).doing("read the server's CPU time")?;
-    let ticks = stat_ticks(&stat).ok_or_else(|| Failure::Said(format!("/proc/{pid}/stat has another shape")))?;
-    let rate = rustix::param::clock_ticks_per_second();
-    Ok(Duration::from_secs_f64(ticks as f64 / rate as f64))
+/// CPU time in user space and in the kernel.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Times {
+    pub(crate) user: Duration,
+    pub(crate) system: Duration,
 }
 
-fn stat_ticks(stat: &str) -> Option<u64> {
+impl Times {
+    /// Returns the sum over the processes with all their threads.
+    pub(crate) fn of(pids: &[u32]) -> Result<Times> {
+        let rate = rustix::param::clock_ticks_per_second() as f64;
+        let mut sum = Times::default();
+        for pid in pids {
+            let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).doing("read the server's CPU time")?;
+            let ticks = stat_ticks(&stat);
+            let [user, system] = ticks.ok_or_else(|| Failure::Said(format!("/proc/{pid}/stat has another shape")))?;
+            sum.user += Duration::from_secs_f64(user as f64 / rate);
+            sum.system += Duration::from_secs_f64(system as f64 / rate);
+        }
+        Ok(sum)
+    }
+
+    /// Returns the time that was used after `earlier`.
+    pub(crate) fn since(self, earlier: Times) -> Times {
+        Times { user: self.user.saturating_sub(earlier.user), system: self.system.saturating_sub(earlier.system) }
+    }
+
+    /// Returns user and system time together.
+    pub(crate) fn total(self) -> Duration {
+        self.user + self.system
+    }
+}
+
+/// User and system time of the process with all its threads.
+pub(crate) fn cpu(pid: u32) -> Result<Duration> {
+    Times::of(&[pid]).map(Times::total)
+}
+
+fn stat_ticks(stat: &str) -> Option<[u64; 2]> {
     let (_, after_name) = stat.rsplit_once(") ")?;
     let mut fields = after_name.split(' ').skip(USER_TIME_AT);
-    let user: u64 = fields.next()?.parse().ok()?;
-    let system: u64 = fields.next()?.parse().ok()?;
-    Some(user + system)
+    Some([fields.next()?.parse().ok()?, fields.next()?.parse().ok()?])
 }
 
 /// Resident memory in bytes.
@@ -42,7 +70,7 @@ mod tests {
 
     #[test]
     fn names_with_spaces_and_parentheses_do_not_shift_the_fields() {
-        assert_eq!(stat_ticks("7 (a) b (c)) S 1 1 1 0 -1 4 1 0 0 0 30 12 0 0 20"), Some(42));
+        assert_eq!(stat_ticks("7 (a) b (c)) S 1 1 1 0 -1 4 1 0 0 0 30 12 0 0 20"), Some([30, 12]));
     }
 
     #[test]

@@ -5,7 +5,7 @@ mod input;
 mod programs;
 mod progress;
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::Command;
 
 use ottla_client::admin::Topics;
@@ -185,7 +185,7 @@ impl Library {
                 Ok(command)
             }
             Library::Kafka => {
-                let sources = Path::new(env!("CARGO_MANIFEST_DIR")).join("clients").join("streams");
+                let sources = layout::repository().join("bench/clients/streams");
                 let mut command = layout::java_with("streams", Some(&sources))?;
                 command.arg("Application");
                 Ok(command)

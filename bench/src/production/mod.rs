@@ -1,0 +1,6 @@
+//! Measurements of clusters as production runs them: three nodes, three replicas, `acks=all`.
+
+mod cluster;
+pub(crate) mod replicated;
+mod results;
+mod stage;

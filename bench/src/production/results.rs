@@ -1,0 +1,207 @@
+//! The figures of all runs, as a table of medians and as JSON.
+
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+use std::path::Path;
+
+use serde::{Deserialize, Serialize};
+
+use crate::compare::report::median;
+use crate::failure::{Doing, Result, said};
+use crate::server::Kind;
+
+/// Something that is measured.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Figure {
+    WriteCpu,
+    WriteUser,
+    WriteSystem,
+    /// CPU of writing and reading at once.
+    Cpu,
+    WriteMegabytes,
+    Records,
+    AckP50,
+    AckP99,
+    EndToEndP50,
+    EndToEndP99,
+    ReadCpu,
+    ReadUser,
+    ReadSystem,
+    ReadMegabytes,
+}
+
+/// How a figure is shown.
+pub(super) struct Column {
+    pub(super) heading: &'static str,
+    pub(super) unit: &'static str,
+}
+
+impl Figure {
+    pub(super) fn column(self) -> Column {
+        let (heading, unit) = match self {
+            Figure::WriteCpu => ("write CPU", "s/GB"),
+            Figure::ReadCpu => ("read CPU", "s/GB"),
+            Figure::Cpu => ("CPU", "s/GB"),
+            Figure::WriteUser | Figure::ReadUser => ("user", "s/GB"),
+            Figure::WriteSystem | Figure::ReadSystem => ("system", "s/GB"),
+            Figure::WriteMegabytes => ("write", "MB/s"),
+            Figure::ReadMegabytes => ("read", "MB/s"),
+            Figure::Records => ("records", "1000/s"),
+            Figure::AckP50 => ("ack p50", "ms"),
+            Figure::AckP99 => ("ack p99", "ms"),
+            Figure::EndToEndP50 => ("e2e p50", "ms"),
+            Figure::EndToEndP99 => ("e2e p99", "ms"),
+        };
+        Column { heading, unit }
+    }
+
+    fn has_ratio(self) -> bool {
+        [Figure::WriteCpu, Figure::ReadCpu, Figure::Cpu].contains(&self)
+    }
+}
+
+/// The figures of one run.
+pub(super) type Figures = BTreeMap<Figure, f64>;
+
+/// All runs of a command.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Results {
+    /// The command, such as `replicated`.
+    pub(super) benchmark: String,
+    /// The load in words.
+    pub(super) load: String,
+    pub(super) runs: Vec<Run>,
+}
+
+/// One work on one server.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Run {
+    work: String,
+    server: String,
+    #[serde(flatten)]
+    figures: Figures,
+}
+
+impl Results {
+    pub(super) fn new(benchmark: &str, load: String) -> Results {
+        Results { benchmark: benchmark.to_owned(), load, runs: Vec::new() }
+    }
+
+    pub(super) fn add(&mut self, work: &str, server: &str, figures: Figures) {
+        self.runs.push(Run { work: work.to_owned(), server: server.to_owned(), figures });
+    }
+
+    pub(super) fn write(&self, path: &Path) -> Result<()> {
+        let text = serde_json::to_string_pretty(self).map_err(said)?;
+        std::fs::write(path, text + "\n").doing(&format!("write {}", path.display()))
+    }
+
+    /// Returns the works in the order of their first runs.
+    pub(super) fn works(&self) -> Vec<&str> {
+        distinct(self.runs.iter().map(|run| run.work.as_str()))
+    }
+
+    /// Returns the servers in the order of their first runs.
+    pub(super) fn servers(&self) -> Vec<&str> {
+        distinct(self.runs.iter().map(|run| run.server.as_str()))
+    }
+
+    /// Returns the median over the rounds, if the figure was measured.
+    pub(super) fn median(&self, work: &str, server: &str, figure: Figure) -> Option<f64> {
+        let runs = self.runs.iter().filter(|run| run.work == work && run.server == server);
+        let values: Vec<f64> = runs.filter_map(|run| run.figures.get(&figure).copied()).collect();
+        (!values.is_empty()).then(|| median(values))
+    }
+
+    /// Returns a table of the medians. Each figure of CPU has its ratio to the floor beside it.
+    pub(super) fn text(&self) -> String {
+        let mut figures = distinct(self.runs.iter().flat_map(|run| run.figures.keys().copied()));
+        figures.sort_unstable();
+        let mut lines = vec![vec!["work".to_owned(), "server".to_owned()], vec![String::new(); 2]];
+        for figure in &figures {
+            lines[0].push(figure.column().heading.to_owned());
+            lines[1].push(figure.column().unit.to_owned());
+            if figure.has_ratio() {
+                lines[0].push("ratio".to_owned());
+                lines[1].push("to floor".to_owned());
+            }
+        }
+        for work in self.works() {
+            lines.extend(self.servers().into_iter().map(|server| self.line(work, server, &figures)));
+        }
+        format!("\n{}\n{}", self.load, aligned(&lines))
+    }
+
+    fn line(&self, work: &str, server: &str, figures: &[Figure]) -> Vec<String> {
+        let cell = |value: Option<f64>| value.filter(|value| value.is_finite()).map_or_else(|| "-".to_owned(), rounded);
+        let mut cells = vec![work.to_owned(), server.to_owned()];
+        for &figure in figures {
+            let value = self.median(work, server, figure);
+            cells.push(cell(value));
+            if figure.has_ratio() {
+                let floor = self.median(work, Kind::Floor.name(), figure);
+                cells.push(cell(value.zip(floor).map(|(value, floor)| value / floor)));
+            }
+        }
+        cells
+    }
+}
+
+/// Returns the value with two decimals below 10, one below 100, and none above.
+pub(super) fn rounded(value: f64) -> String {
+    let decimals = usize::from(value < 9.995) + usize::from(value < 99.95);
+    format!("{value:.decimals$}")
+}
+
+fn distinct<T: PartialEq>(all: impl Iterator<Item = T>) -> Vec<T> {
+    let mut seen = Vec::new();
+    for each in all {
+        if !seen.contains(&each) {
+            seen.push(each);
+        }
+    }
+    seen
+}
+
+/// Aligns the two columns of names to the left and the others to the right.
+fn aligned(lines: &[Vec<String>]) -> String {
+    let mut out = String::new();
+    for line in lines {
+        for (at, cell) in line.iter().enumerate() {
+            let width = lines.iter().map(|line| line[at].chars().count()).max().unwrap_or(0);
+            // Writing to a string cannot fail.
+            let _ = if at < 2 { write!(out, "{cell:<width$} ") } else { write!(out, "  {cell:>width$}") };
+        }
+        out.push('\n');
+    }
+    out
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Figure, Results};
+
+    fn results() -> Results {
+        let mut results = Results::new("replicated", "load".to_owned());
+        for (server, cpu) in [("new", 9.0), ("floor", 2.0), ("new", 5.0), ("new", 4.0)] {
+            results.add("tls", server, [(Figure::WriteCpu, cpu)].into());
+        }
+        results.add("plain", "new", [(Figure::WriteCpu, 123.4)].into());
+        results
+    }
+
+    #[test]
+    fn table_has_medians_and_ratios_and_marks_what_is_unknown() {
+        let text = results().text();
+        let lines: Vec<String> =
+            text.lines().map(|line| line.split_whitespace().collect::<Vec<_>>().join(" ")).collect();
+        assert_eq!(lines[4..], ["tls new 5.00 2.50", "tls floor 2.00 1.00", "plain new 123 -", "plain floor - -"]);
+    }
+
+    #[test]
+    fn json_is_read_back() {
+        let read: Results = serde_json::from_str(&serde_json::to_string(&results()).unwrap()).unwrap();
+        assert_eq!(read.text(), results().text());
+    }
+}

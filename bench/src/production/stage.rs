@@ -1,0 +1,205 @@
+//! What the measurements of clusters share: their options, the order of runs, and a quiet machine before each run.
+
+use std::path::PathBuf;
+use std::time::{Duration, Instant};
+
+use super::cluster::Cluster;
+use super::results::{Figures, Results};
+use crate::Scratch;
+use crate::cluster::NODES;
+use crate::compare::memory::Memory;
+use crate::failure::{Result, said};
+use crate::load::traffic::{Batches, Target};
+use crate::protocol::link::tls;
+use crate::server::Kind;
+use crate::server::contender::Binaries;
+use crate::server::process::Times;
+
+/// The clusters are quiet if all their nodes together use at most `QUIET_CPU` during `QUIET_WINDOW`.
+const QUIET_WINDOW: Duration = Duration::from_millis(200);
+const QUIET_CPU: Duration = Duration::from_millis(20);
+const QUIET_WITHIN: Duration = Duration::from_secs(5);
+/// Ottla and the floor need only their buffers and connections, so a short run warms them.
+const SHORT_WARM_UP: Duration = Duration::from_millis(300);
+
+/// Options of all measurements of clusters.
+#[derive(clap::Args, Clone, Debug)]
+pub(super) struct Options {
+    /// Servers.
+    #[arg(long, value_delimiter = ',', default_value = "ottla,kafka,floor")]
+    servers: Vec<Kind>,
+    #[command(flatten)]
+    binaries: Binaries,
+    /// Rounds; the report shows medians.
+    #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..))]
+    rounds: u32,
+    /// Seconds of each run, unless it reaches the limit of the disk before.
+    #[arg(long, default_value = "5", value_parser = seconds)]
+    seconds: Duration,
+    /// Gigabytes that all replicas of a run may write together.
+    #[arg(long, default_value_t = 4.0, value_parser = positive)]
+    gigabytes: f64,
+    /// Seconds of load on a cluster of Apache Kafka before the first round, so that the JVM has compiled its code.
+    #[arg(long, default_value = "30", value_parser = seconds)]
+    prepare: Duration,
+    /// Seconds to wait after the process ids of a run are printed, to attach a profiler.
+    #[arg(long, value_parser = seconds)]
+    hold: Option<Duration>,
+    /// Does not fill free memory before each run. Starts sooner, but writes can cost more in a virtual machine.
+    #[arg(long)]
+    no_fill: bool,
+    /// Folder for the servers' data.
+    #[arg(long)]
+    folder: Option<PathBuf>,
+    /// Also writes every run to this file, from which `plot` draws.
+    #[arg(long)]
+    json: Option<PathBuf>,
+}
+
+/// Parses a number above zero.
+pub(super) fn positive(text: &str) -> std::result::Result<f64, &'static str> {
+    text.parse().ok().filter(|number: &f64| number.is_normal() && *number > 0.0).ok_or("write a number above 0")
+}
+
+/// Parses a time above zero.
+pub(super) fn seconds(text: &str) -> std::result::Result<Duration, &'static str> {
+    Duration::try_from_secs_f64(positive(text)?).map_err(|_| "write fewer seconds")
+}
+
+/// A row of the results.
+pub(super) trait Work {
+    /// Returns its name in the results.
+    fn name(&self) -> String;
+    /// Returns whether clients and nodes use TLS.
+    fn has_tls(&self) -> bool;
+    /// Returns the number of partitions of its topic.
+    fn partitions(&self) -> i32;
+    /// Does the work once.
+    fn measure(&self, trial: &Trial<'_>) -> Result<Figures>;
+}
+
+/// One run of a work on a new topic.
+pub(super) struct Trial<'a> {
+    pub(super) cluster: &'a Cluster,
+    pub(super) target: Target,
+    pub(super) duration: Duration,
+    disk_bytes: f64,
+}
+
+impl Trial<'_> {
+    /// Returns how many records fit on the disk.
+    pub(super) fn records_max(&self, batches: &Batches) -> u64 {
+        ((self.disk_bytes / NODES as f64 / batches.stored_size()) as u64).max(1)
+    }
+
+    /// Returns the CPU time of all nodes so far.
+    pub(super) fn cpu(&self) -> Result<Times> {
+        Times::of(&self.cluster.pids()?)
+    }
+}
+
+/// Runs each work on each server, round after round, and prints the results.
+///
+/// TLS between nodes is a setting of a cluster, so the works in plaintext have their clusters and rounds first.
+pub(super) fn run(options: &Options, works: &[impl Work], mut results: Results) -> Result<()> {
+    let folder = crate::scratch_folder(options.folder.as_deref())?;
+    tls::write_stores(folder.path())?;
+    let memory = if options.no_fill { None } else { Some(Memory::new(folder.path())?) };
+    let mut stage = Stage { options, clusters: Vec::new(), memory, folder };
+    let (secure, plain): (Vec<_>, Vec<_>) = works.iter().partition(|work| work.has_tls());
+    for works in [plain, secure] {
+        let Some(first) = works.first() else { continue };
+        stage.start(*first)?;
+        (0..stage.clusters.len()).try_for_each(|at| stage.warm(at, &works))?;
+        for round in 1..=options.rounds {
+            for work in &works {
+                stage.compare(round, *work, &mut results)?;
+            }
+        }
+    }
+    print!("{}", results.text());
+    Ok(())
+}
+
+struct Stage<'a> {
+    options: &'a Options,
+    clusters: Vec<Cluster>,
+    memory: Option<Memory>,
+    /// The last field, so that the nodes end before their files are removed.
+    folder: Scratch,
+}
+
+impl Stage<'_> {
+    /// Replaces the clusters with those that `work` needs.
+    fn start(&mut self, work: &impl Work) -> Result<()> {
+        self.clusters.clear();
+        let certificates = work.has_tls().then(|| self.folder.path());
+        for (number, contender) in self.options.binaries.contenders(&self.options.servers).iter().enumerate() {
+            let protocol = if work.has_tls() { "tls" } else { "plaintext" };
+            eprintln!("starting {} ({protocol})", contender.label);
+            let folder = self.folder.path().join(format!("{protocol}-{number}"));
+            self.clusters.push(Cluster::start(contender, folder, certificates)?);
+        }
+        Ok(())
+    }
+
+    /// Runs the works without keeping their figures.
+    fn warm(&mut self, at: usize, works: &[&impl Work]) -> Result<()> {
+        let kind = self.clusters[at].contender.kind;
+        let is_jvm = kind.is_broker() && !kind.is_ottla();
+        let time = if is_jvm { self.options.prepare } else { SHORT_WARM_UP };
+        let start = Instant::now();
+        for work in works.iter().cycle() {
+            let Some(left) = time.checked_sub(start.elapsed()) else { break };
+            let target = self.clusters[at].create_topic(work.partitions())?;
+            self.measure(at, *work, target, left.min(time / works.len() as u32).max(SHORT_WARM_UP))?;
+        }
+        Ok(())
+    }
+
+    /// Runs the work on each cluster. The file of results is written after each run, so that a failure loses little.
+    fn compare(&mut self, round: u32, work: &impl Work, results: &mut Results) -> Result<()> {
+        for at in 0..self.clusters.len() {
+            let target = self.clusters[at].create_topic(work.partitions())?;
+            self.settle()?;
+            let label = self.clusters[at].contender.label.clone();
+            let pids: Vec<String> = self.clusters[at].pids()?.iter().map(u32::to_string).collect();
+            eprintln!("round {round} {} {label}: pids {}", work.name(), pids.join(","));
+            std::thread::sleep(self.options.hold.unwrap_or_default());
+            let figures = self.measure(at, work, target, self.options.seconds)?;
+            results.add(&work.name(), &label, figures);
+            self.options.json.iter().try_for_each(|path| results.write(path))?;
+        }
+        Ok(())
+    }
+
+    fn measure(&mut self, at: usize, work: &impl Work, target: Target, duration: Duration) -> Result<Figures> {
+        let cluster = &mut self.clusters[at];
+        let figures = work.measure(&Trial { cluster, target, duration, disk_bytes: self.options.gigabytes * 1e9 });
+        let label = &cluster.contender.label;
+        let figures = figures.map_err(|error| said(format_args!("{} on {label}: {error}", work.name())))?;
+        cluster.delete_topic()?;
+        Ok(figures)
+    }
+
+    /// Waits until the last run has left no work: no dirty pages, and no JVM that still compiles.
+    fn settle(&mut self) -> Result<()> {
+        let folder = std::fs::File::open(self.folder.path()).map_err(said)?;
+        rustix::fs::syncfs(folder).map_err(said)?;
+        let pids = self.clusters.iter().map(Cluster::pids).collect::<Result<Vec<_>>>()?.concat();
+        let deadline = Instant::now() + QUIET_WITHIN;
+        loop {
+            let before = Times::of(&pids)?;
+            std::thread::sleep(QUIET_WINDOW);
+            let used = Times::of(&pids)?.since(before).total();
+            if used <= QUIET_CPU {
+                break;
+            }
+            if Instant::now() > deadline {
+                eprintln!("idle nodes still use {used:?} of CPU in {QUIET_WINDOW:?}, which can disturb the next run");
+                break;
+            }
+        }
+        self.memory.as_mut().map_or(Ok(()), Memory::fill)
+    }
+}
