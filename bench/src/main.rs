@@ -52,6 +52,10 @@ enum Command {
     Cluster(cluster::Options),
     /// Three nodes, three replicas: CPU for each gigabyte written and read, in plaintext, with TLS, and with TLS and lz4.
     Replicated(production::replicated::Options),
+    /// Three nodes: the workloads of the OpenMessaging Benchmark that fit one machine.
+    Openmessaging(production::openmessaging::Options),
+    /// Draws SVG plots from the results of `replicated` or `openmessaging`.
+    Plot(production::plot::Options),
     /// Clients of Kafka in several languages beside each other.
     Clients(clients::Options),
     /// One run of the Rust client for `clients`.
@@ -152,6 +156,8 @@ fn run(command: Command) -> Result<()> {
         Command::Kill9(options) => proof::kill9::run(&options),
         Command::Cluster(options) => cluster::run(&options),
         Command::Replicated(options) => production::replicated::run(&options),
+        Command::Openmessaging(options) => production::openmessaging::run(&options),
+        Command::Plot(options) => production::plot::run(&options),
         Command::Clients(options) => clients::run(&options),
         Command::Client(work) => clients::work(&work),
         Command::Streams(options) => streams::run(&options),

@@ -11,6 +11,7 @@ use std::time::Duration;
 use crate::failure::{Doing, Failure, Result};
 use crate::load::{Measured, fetch, produce};
 use crate::protocol::{Client, frame, topics};
+use crate::server::contender::{Binaries, Contender};
 use crate::server::{Floor, Kind, Server, process};
 use memory::Memory;
 use report::{Report, Row};
@@ -34,6 +35,8 @@ pub(crate) struct Options {
     /// Servers instead of the usual ones of each work.
     #[arg(long, value_delimiter = ',')]
     servers: Vec<Kind>,
+    #[command(flatten)]
+    binaries: Binaries,
     /// Rounds; the report shows medians.
     #[arg(long, default_value_t = 3)]
     rounds: u32,
@@ -64,10 +67,10 @@ pub(crate) fn run(options: &Options) -> Result<()> {
     let mut report = Report::default();
     for round in 0..options.rounds {
         for (work, servers) in &works {
-            for kind in servers {
-                eprintln!("round {} {} {}", round + 1, work.name, kind.name());
-                let row = stage.measure(work, *kind, options)?;
-                report.add(work, *kind, row);
+            for contender in servers {
+                eprintln!("round {} {} {}", round + 1, work.name, contender.label);
+                let row = stage.measure(work, contender, options)?;
+                report.add(work, &contender.label, row);
             }
         }
     }
@@ -78,7 +81,7 @@ pub(crate) fn run(options: &Options) -> Result<()> {
     }
 }
 
-fn chosen(options: &Options) -> Result<Vec<(Work, Vec<Kind>)>> {
+fn chosen(options: &Options) -> Result<Vec<(Work, Vec<Contender>)>> {
     let all = works::all();
     if let Some(unknown) = options.works.iter().find(|name| all.iter().all(|work| work.name != *name)) {
         return Err(Failure::Said(format!("there is no work {unknown}")));
@@ -87,8 +90,8 @@ fn chosen(options: &Options) -> Result<Vec<(Work, Vec<Kind>)>> {
         all.into_iter().filter(|work| options.works.is_empty() || options.works.iter().any(|name| name == work.name));
     Ok(wanted
         .map(|work| {
-            let servers = if options.servers.is_empty() { work.servers.to_vec() } else { options.servers.clone() };
-            (work, servers)
+            let kinds = if options.servers.is_empty() { work.servers } else { &options.servers };
+            (work, options.binaries.contenders(kinds))
         })
         .collect())
 }
@@ -97,48 +100,49 @@ fn chosen(options: &Options) -> Result<Vec<(Work, Vec<Kind>)>> {
 struct Stage {
     folder: PathBuf,
     memory: Memory,
-    brokers: BTreeMap<&'static str, Server>,
+    brokers: BTreeMap<String, Server>,
     number: u32,
 }
 
 impl Stage {
-    fn prepare(&mut self, works: &[(Work, Vec<Kind>)], options: &Options) -> Result<()> {
-        for kind in works.iter().flat_map(|(_, servers)| servers).filter(|kind| kind.is_broker()) {
-            if self.brokers.contains_key(kind.name()) {
+    fn prepare(&mut self, works: &[(Work, Vec<Contender>)], options: &Options) -> Result<()> {
+        for contender in works.iter().flat_map(|(_, servers)| servers) {
+            if !contender.kind.is_broker() || self.brokers.contains_key(&contender.label) {
                 continue;
             }
-            eprintln!("starting {}", kind.name());
-            let mut server = Server::prepare(*kind, &self.folder.join(kind.name()))?;
+            eprintln!("starting {}", contender.label);
+            let mut server = Server::prepare(contender.kind, &self.folder.join(self.brokers.len().to_string()))?;
+            server.binary.clone_from(&contender.binary);
             server.format()?;
             server.start()?;
-            self.brokers.insert(kind.name(), server);
+            self.brokers.insert(contender.label.clone(), server);
             let all = works::all();
             let seconds = Duration::from_secs_f64(options.prepare / 2.0);
             for work in all.iter().filter(|work| ["1x1k", "16x1k"].contains(&work.name)) {
-                self.run(work, *kind, produce::Run { warm_up: Duration::ZERO, measured: seconds, server: None })?;
+                self.run(work, contender, produce::Run { warm_up: Duration::ZERO, measured: seconds, server: None })?;
             }
         }
         Ok(())
     }
 
-    fn measure(&mut self, work: &Work, kind: Kind, options: &Options) -> Result<Row> {
+    fn measure(&mut self, work: &Work, contender: &Contender, options: &Options) -> Result<Row> {
         let run = produce::Run {
             warm_up: Duration::from_secs_f64(options.warm_up),
             measured: Duration::from_secs_f64(options.seconds),
             server: None,
         };
-        let (measured, resident) = self.run(work, kind, run)?;
+        let (measured, resident) = self.run(work, contender, run)?;
         Ok(Row::new(&measured, resident))
     }
 
     /// One run on a topic or file of its own, removed afterwards; answers the server's resident memory too.
-    fn run(&mut self, work: &Work, kind: Kind, run: produce::Run) -> Result<(Measured, u64)> {
+    fn run(&mut self, work: &Work, contender: &Contender, run: produce::Run) -> Result<(Measured, u64)> {
         self.memory.fill()?;
         self.number += 1;
         let name = format!("bench-{}", self.number);
         let done = match &work.load {
-            Load::Produce(shape) if kind.is_broker() => self.produce(kind, &name, shape, run),
-            Load::Fetch(shape) if kind.is_broker() => self.fetch(kind, &name, shape, run),
+            Load::Produce(shape) if contender.kind.is_broker() => self.produce(contender, &name, shape, run),
+            Load::Fetch(shape) if contender.kind.is_broker() => self.fetch(contender, &name, shape, run),
             Load::Produce(shape) => floor_produce(&self.folder.join(&name), shape, run),
             Load::Fetch(shape) => floor_fetch(&self.folder.join(&name), shape, run),
         };
@@ -147,18 +151,20 @@ impl Stage {
         done
     }
 
-    fn broker(&mut self, kind: Kind) -> Result<&mut Server> {
-        self.brokers.get_mut(kind.name()).ok_or_else(|| Failure::Said(format!("{} was not started", kind.name())))
+    fn broker(&mut self, contender: &Contender) -> Result<&mut Server> {
+        self.brokers
+            .get_mut(&contender.label)
+            .ok_or_else(|| Failure::Said(format!("{} was not started", contender.label)))
     }
 
     fn produce(
         &mut self,
-        kind: Kind,
+        contender: &Contender,
         topic: &str,
         shape: &produce::Shape,
         run: produce::Run,
     ) -> Result<(Measured, u64)> {
-        let server = self.broker(kind)?;
+        let server = self.broker(contender)?;
         let run = produce::Run { server: Some(server.pid()?), ..run };
         let mut client = server.connect()?;
         create(&mut client, topic, shape.partitions)?;
@@ -169,8 +175,14 @@ impl Stage {
         Ok((measured, resident))
     }
 
-    fn fetch(&mut self, kind: Kind, topic: &str, shape: &fetch::Shape, run: produce::Run) -> Result<(Measured, u64)> {
-        let server = self.broker(kind)?;
+    fn fetch(
+        &mut self,
+        contender: &Contender,
+        topic: &str,
+        shape: &fetch::Shape,
+        run: produce::Run,
+    ) -> Result<(Measured, u64)> {
+        let server = self.broker(contender)?;
         let run = produce::Run { server: Some(server.pid()?), ..run };
         let mut client = server.connect()?;
         create(&mut client, topic, shape.partitions)?;

@@ -7,7 +7,6 @@ use serde_json::{Value, json};
 
 use super::works::{Load, Work};
 use crate::load::Measured;
-use crate::server::Kind;
 
 /// Shares of the latency distribution that are shown.
 const QUANTILES: [f64; 3] = [0.5, 0.99, 0.999];
@@ -78,7 +77,7 @@ pub(crate) fn median(mut values: Vec<f64>) -> f64 {
 }
 
 /// The runs of each server that did a work.
-type Runs = Vec<(Kind, Vec<Row>)>;
+type Runs = Vec<(String, Vec<Row>)>;
 
 /// All runs, in the order in which works and servers first came.
 #[derive(Debug, Default)]
@@ -88,15 +87,15 @@ pub(crate) struct Report {
 
 impl Report {
     /// Adds one run.
-    pub(crate) fn add(&mut self, work: &Work, kind: Kind, row: Row) {
+    pub(crate) fn add(&mut self, work: &Work, server: &str, row: Row) {
         let at = self.works.iter().position(|(known, _)| known.name == work.name).unwrap_or_else(|| {
             self.works.push((work.clone(), Vec::new()));
             self.works.len() - 1
         });
         let servers = &mut self.works[at].1;
-        match servers.iter_mut().find(|(known, _)| *known == kind) {
+        match servers.iter_mut().find(|(known, _)| known == server) {
             Some((_, rows)) => rows.push(row),
-            None => servers.push((kind, vec![row])),
+            None => servers.push((server.to_owned(), vec![row])),
         }
     }
 
@@ -106,9 +105,10 @@ impl Report {
         for (work, servers) in &self.works {
             // Writing to a string cannot fail.
             let _ = write!(out, "\n{}: {}\n{}", work.name, work.what, heading(work));
-            let medians: Vec<(Kind, Row)> = servers.iter().map(|(kind, rows)| (*kind, Row::median(rows))).collect();
-            for (kind, row) in &medians {
-                out.push_str(&line(work, *kind, row, medians.last().map(|(_, last)| last)));
+            let medians: Vec<(&String, Row)> =
+                servers.iter().map(|(server, rows)| (server, Row::median(rows))).collect();
+            for (server, row) in &medians {
+                out.push_str(&line(work, server, row, medians.last().map(|(_, last)| last)));
             }
         }
         out
@@ -117,9 +117,9 @@ impl Report {
     /// Every run and the medians.
     pub(crate) fn json(&self) -> Value {
         let works = self.works.iter().map(|(work, servers)| {
-            let servers = servers.iter().map(|(kind, rows)| {
+            let servers = servers.iter().map(|(server, rows)| {
                 let runs: Vec<Value> = rows.iter().map(Row::json).collect();
-                (kind.name().to_owned(), json!({ "median": Row::median(rows).json(), "runs": runs }))
+                (server.clone(), json!({ "median": Row::median(rows).json(), "runs": runs }))
             });
             (work.name.to_owned(), Value::Object(servers.collect()))
         });
@@ -135,13 +135,13 @@ fn heading(work: &Work) -> String {
     )
 }
 
-fn line(work: &Work, kind: Kind, row: &Row, base: Option<&Row>) -> String {
+fn line(work: &Work, server: &str, row: &Row, base: Option<&Row>) -> String {
     let cpu = |row: &Row| if is_fetch(work) { row.cpu_gigabyte } else { row.cpu_micros };
     let ratio = |of: f64, to: Option<f64>| to.filter(|to| *to > 0.0).map_or(0.0, |to| of / to);
     let [p50, p99, p999] = row.latency;
     format!(
         "  {:<14}{:>10.0}{:>9.1}{:>12.2}{:>10.3}{:>10.3}{:>10.3}{:>9.1}{:>12.2}{:>12.2}\n",
-        kind.name(),
+        server,
         row.requests,
         row.megabytes,
         cpu(row),

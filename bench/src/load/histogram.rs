@@ -33,6 +33,11 @@ impl Histogram {
         self.total += other.total;
     }
 
+    /// Returns whether no value was added.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.total == 0
+    }
+
     /// The value below which `share` (0 to 1) of all values lie; zero when empty.
     pub(crate) fn quantile(&self, share: f64) -> Duration {
         let wanted = ((self.total as f64 * share).ceil() as u64).max(1);

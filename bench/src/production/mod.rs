@@ -1,6 +1,8 @@
 //! Measurements of clusters as production runs them: three nodes, three replicas, `acks=all`.
 
 mod cluster;
+pub(crate) mod openmessaging;
+pub(crate) mod plot;
 pub(crate) mod replicated;
 mod results;
 mod stage;

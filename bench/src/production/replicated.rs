@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use clap::ValueEnum;
 use ottla_wire::Codec;
 
-use super::results::{Figure, Figures, Results};
+use super::results::{Figure, Figures, Results, latencies};
 use super::stage::{self, Trial, Work, positive, seconds};
 use crate::failure::Result;
 use crate::load::traffic::consumer::Reading;
@@ -59,7 +59,7 @@ pub(crate) fn run(options: &Options) -> Result<()> {
     }
     let rate = options.megabytes.map_or_else(|| "the highest rate".to_owned(), |rate| format!("{rate} MB/s"));
     let load = format!("Three replicas, records of 1 KB in batches of {} KB, {rate}", options.batch_kilobytes);
-    stage::run(&options.stage, &works, Results::new("replicated", load))
+    stage::run(&options.stage, &works, Results::new(load))
 }
 
 struct Replicated<'a> {
@@ -82,14 +82,8 @@ impl Work for Replicated<'_> {
     }
 
     fn measure(&self, trial: &Trial<'_>) -> Result<Figures> {
-        let schedule = Schedule {
-            partitions: trial.target.partitions.len() as u64,
-            batch: self.batches.records(),
-            rate: self.options.megabytes.map(|megabytes| megabytes * 1e6 / SIZE as f64),
-            packing: Packing::Full,
-            duration: trial.duration,
-            records_max: trial.records_max(&self.batches),
-        };
+        let rate = self.options.megabytes.map(|megabytes| megabytes * 1e6 / SIZE as f64);
+        let schedule = Schedule { rate, ..trial.schedule(&self.batches, Packing::Full) };
         let before = trial.cpu()?;
         let run = Run::new(&trial.target, &self.batches, schedule);
         let tally = run.produce()?;
@@ -100,10 +94,9 @@ impl Work for Replicated<'_> {
             (Figure::WriteUser, cpu.user.as_secs_f64() / gigabytes),
             (Figure::WriteSystem, cpu.system.as_secs_f64() / gigabytes),
             (Figure::WriteMegabytes, gigabytes * 1e3 / tally.elapsed.as_secs_f64()),
-            (Figure::AckP50, tally.latency.quantile(0.5).as_secs_f64() * 1e3),
-            (Figure::AckP99, tally.latency.quantile(0.99).as_secs_f64() * 1e3),
         ]);
-        figures.append(&mut self.read(trial, &run.target_afterwards())?);
+        figures.extend(latencies(&tally.latency, [Figure::AckP50, Figure::AckP99]));
+        figures.extend(self.read(trial, &run.target_afterwards())?);
         Ok(figures)
     }
 }

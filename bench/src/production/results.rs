@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::compare::report::median;
 use crate::failure::{Doing, Result, said};
+use crate::load::Histogram;
 use crate::server::Kind;
 
 /// Something that is measured.
@@ -33,27 +34,33 @@ pub(super) enum Figure {
 
 /// How a figure is shown.
 pub(super) struct Column {
-    pub(super) heading: &'static str,
+    heading: &'static str,
+    /// The text below its axis in a plot.
+    pub(super) caption: &'static str,
     pub(super) unit: &'static str,
 }
 
 impl Figure {
     pub(super) fn column(self) -> Column {
-        let (heading, unit) = match self {
-            Figure::WriteCpu => ("write CPU", "s/GB"),
-            Figure::ReadCpu => ("read CPU", "s/GB"),
-            Figure::Cpu => ("CPU", "s/GB"),
-            Figure::WriteUser | Figure::ReadUser => ("user", "s/GB"),
-            Figure::WriteSystem | Figure::ReadSystem => ("system", "s/GB"),
-            Figure::WriteMegabytes => ("write", "MB/s"),
-            Figure::ReadMegabytes => ("read", "MB/s"),
-            Figure::Records => ("records", "1000/s"),
-            Figure::AckP50 => ("ack p50", "ms"),
-            Figure::AckP99 => ("ack p99", "ms"),
-            Figure::EndToEndP50 => ("e2e p50", "ms"),
-            Figure::EndToEndP99 => ("e2e p99", "ms"),
+        let [heading, unit, caption] = match self {
+            Figure::WriteCpu => ["write CPU", "s/GB", "CPU of all nodes to write"],
+            Figure::ReadCpu => ["read CPU", "s/GB", "CPU of all nodes to read"],
+            Figure::Cpu => ["CPU", "s/GB", "CPU of all nodes"],
+            Figure::WriteUser | Figure::ReadUser => ["user", "s/GB", "user time"],
+            Figure::WriteSystem | Figure::ReadSystem => ["system", "s/GB", "system time"],
+            Figure::WriteMegabytes => ["write", "MB/s", "rate of writing"],
+            Figure::ReadMegabytes => ["read", "MB/s", "rate of reading"],
+            Figure::Records => ["records", "1000/s", "records written"],
+            Figure::AckP50 => ["ack p50", "ms", "acknowledgement, p50"],
+            Figure::AckP99 => ["ack p99", "ms", "acknowledgement, p99"],
+            Figure::EndToEndP50 => ["e2e p50", "ms", "end to end, p50"],
+            Figure::EndToEndP99 => ["e2e p99", "ms", "end to end, p99"],
         };
-        Column { heading, unit }
+        Column { heading, caption, unit }
+    }
+
+    pub(super) fn is_latency(self) -> bool {
+        [Figure::AckP50, Figure::AckP99, Figure::EndToEndP50, Figure::EndToEndP99].contains(&self)
     }
 
     fn has_ratio(self) -> bool {
@@ -64,19 +71,23 @@ impl Figure {
 /// The figures of one run.
 pub(super) type Figures = BTreeMap<Figure, f64>;
 
+/// Returns the median and the 99th percentile as these two figures, or nothing if no latency was measured.
+pub(super) fn latencies(histogram: &Histogram, figures: [Figure; 2]) -> Figures {
+    let milliseconds = [0.5, 0.99].map(|share| histogram.quantile(share).as_secs_f64() * 1e3);
+    if histogram.is_empty() { Figures::new() } else { figures.into_iter().zip(milliseconds).collect() }
+}
+
 /// All runs of a command.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Results {
-    /// The command, such as `replicated`.
-    pub(super) benchmark: String,
     /// The load in words.
     pub(super) load: String,
-    pub(super) runs: Vec<Run>,
+    runs: Vec<Run>,
 }
 
 /// One work on one server.
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) struct Run {
+struct Run {
     work: String,
     server: String,
     #[serde(flatten)]
@@ -84,12 +95,19 @@ pub(super) struct Run {
 }
 
 impl Results {
-    pub(super) fn new(benchmark: &str, load: String) -> Results {
-        Results { benchmark: benchmark.to_owned(), load, runs: Vec::new() }
+    pub(super) fn new(load: String) -> Results {
+        Results { load, runs: Vec::new() }
     }
 
     pub(super) fn add(&mut self, work: &str, server: &str, figures: Figures) {
         self.runs.push(Run { work: work.to_owned(), server: server.to_owned(), figures });
+    }
+
+    pub(super) fn read(path: &Path) -> Result<Results> {
+        let text = std::fs::read_to_string(path).doing(&format!("read {}", path.display()))?;
+        serde_json::from_str(&text).map_err(|error| {
+            said(format_args!("{} has no results of `replicated` or `openmessaging`: {error}", path.display()))
+        })
     }
 
     pub(super) fn write(&self, path: &Path) -> Result<()> {
@@ -183,7 +201,7 @@ mod tests {
     use super::{Figure, Results};
 
     fn results() -> Results {
-        let mut results = Results::new("replicated", "load".to_owned());
+        let mut results = Results::new("load".to_owned());
         for (server, cpu) in [("new", 9.0), ("floor", 2.0), ("new", 5.0), ("new", 4.0)] {
             results.add("tls", server, [(Figure::WriteCpu, cpu)].into());
         }

@@ -9,7 +9,7 @@ use crate::Scratch;
 use crate::cluster::NODES;
 use crate::compare::memory::Memory;
 use crate::failure::{Result, said};
-use crate::load::traffic::{Batches, Target};
+use crate::load::traffic::{Batches, Packing, Schedule, Target};
 use crate::protocol::link::tls;
 use crate::server::Kind;
 use crate::server::contender::Binaries;
@@ -19,7 +19,9 @@ use crate::server::process::Times;
 const QUIET_WINDOW: Duration = Duration::from_millis(200);
 const QUIET_CPU: Duration = Duration::from_millis(20);
 const QUIET_WITHIN: Duration = Duration::from_secs(5);
-/// Ottla and the floor need only their buffers and connections, so a short run warms them.
+/// The share of a run with a fixed rate whose latencies do not count.
+const WARM_UP_SHARE: f64 = 0.2;
+/// Ottla needs only its buffers and connections, so a short run warms them.
 const SHORT_WARM_UP: Duration = Duration::from_millis(300);
 
 /// Options of all measurements of clusters.
@@ -87,9 +89,17 @@ pub(super) struct Trial<'a> {
 }
 
 impl Trial<'_> {
-    /// Returns how many records fit on the disk.
-    pub(super) fn records_max(&self, batches: &Batches) -> u64 {
-        ((self.disk_bytes / NODES as f64 / batches.stored_size()) as u64).max(1)
+    /// Returns the schedule of the highest rate, within the limits of time and disk.
+    pub(super) fn schedule(&self, batches: &Batches, packing: Packing) -> Schedule {
+        Schedule {
+            partitions: self.target.partitions.len() as u64,
+            batch: batches.records(),
+            rate: None,
+            packing,
+            duration: self.duration,
+            records_max: ((self.disk_bytes / NODES as f64 / batches.stored_size()) as u64).max(1),
+            warm_up: WARM_UP_SHARE,
+        }
     }
 
     /// Returns the CPU time of all nodes so far.
@@ -143,16 +153,18 @@ impl Stage<'_> {
         Ok(())
     }
 
-    /// Runs the works without keeping their figures.
+    /// Runs works without keeping their figures. A JVM gets all of them, again and again.
     fn warm(&mut self, at: usize, works: &[&impl Work]) -> Result<()> {
-        let kind = self.clusters[at].contender.kind;
-        let is_jvm = kind.is_broker() && !kind.is_ottla();
-        let time = if is_jvm { self.options.prepare } else { SHORT_WARM_UP };
+        let time = match self.clusters[at].contender.kind {
+            Kind::Kafka | Kind::KafkaFlush => self.options.prepare,
+            Kind::Ottla | Kind::OttlaDurable => SHORT_WARM_UP,
+            Kind::Floor => Duration::ZERO,
+        };
+        let each = (time / works.len() as u32).clamp(SHORT_WARM_UP, self.options.seconds.max(SHORT_WARM_UP));
         let start = Instant::now();
-        for work in works.iter().cycle() {
-            let Some(left) = time.checked_sub(start.elapsed()) else { break };
+        for work in works.iter().cycle().take_while(|_| start.elapsed() < time) {
             let target = self.clusters[at].create_topic(work.partitions())?;
-            self.measure(at, *work, target, left.min(time / works.len() as u32).max(SHORT_WARM_UP))?;
+            self.measure(at, *work, target, each)?;
         }
         Ok(())
     }

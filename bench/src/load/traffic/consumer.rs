@@ -34,13 +34,15 @@ pub(crate) struct Reading<'a> {
 impl Reading<'_> {
     /// Reads all records. The tally's `elapsed` ends with the last record that was written before, if there are any.
     pub(crate) fn consume(&self) -> Result<Tally> {
-        let start = Instant::now();
-        self.target.at_each_leader(|address, partitions| {
+        let called = Instant::now();
+        let tally = self.target.at_each_leader(|address, partitions| {
             let link = Link::connect(address, self.target.tls.as_ref())?;
+            let start = self.live.map_or(called, Run::wait_for_start);
             let places = partitions.into_iter().map(|partition| Place { partition, read: 0, has_moved: true });
             let progress = Progress { reading: *self, start, places: places.collect(), tally: Tally::default() };
             Fetcher { link, session_id: 0, session_epoch: 0, progress }.run()
-        })
+        });
+        tally.inspect_err(|_| self.live.into_iter().for_each(Run::abandon))
     }
 }
 
@@ -64,6 +66,9 @@ impl Fetcher<'_> {
     fn run(mut self) -> Result<Tally> {
         let mut last_record = Instant::now();
         while let Some(lacking) = self.progress.lacking()? {
+            if self.progress.reading.live.is_some_and(Run::is_abandoned) {
+                break;
+            }
             let before = self.progress.tally.records;
             self.fetch()?;
             if self.progress.tally.records > before || lacking == 0 {
@@ -159,7 +164,11 @@ impl Progress<'_> {
             let count = header.record_count() as u64;
             match (live, place.read.checked_sub(partition.written)) {
                 (Some(run), Some(first)) => run.add_latencies(place.partition, first, count, &mut self.tally.latency),
-                (None, _) | (_, None) => self.tally.elapsed = self.start.elapsed(),
+                (Some(run), None) => run.shorten_backlog(count),
+                (None, _) => {}
+            }
+            if place.read < partition.written {
+                self.tally.elapsed = self.start.elapsed();
             }
             place.read += count;
             place.has_moved = true;

@@ -35,12 +35,17 @@ pub(crate) struct Run<'a> {
     sent: Vec<AtomicU64>,
     /// When each batch of each partition was sent.
     moments: Vec<Mutex<Vec<Duration>>>,
+    /// Records from before the run that the consumer has not read, if there were any. The run ends when all are read.
+    backlog: Option<AtomicU64>,
     is_finished: AtomicBool,
+    /// Set when the producer or the consumer fails, so that the other one ends too.
+    is_abandoned: AtomicBool,
 }
 
 impl<'a> Run<'a> {
     /// Starts the clock of a run.
     pub(crate) fn new(target: &'a Target, batches: &'a Batches, schedule: Schedule) -> Run<'a> {
+        let backlog: u64 = target.partitions.iter().map(|partition| partition.written).sum();
         Run {
             target,
             batches,
@@ -48,7 +53,9 @@ impl<'a> Run<'a> {
             start: Instant::now() + LEAD_TIME,
             sent: target.partitions.iter().map(|_| AtomicU64::new(0)).collect(),
             moments: target.partitions.iter().map(|_| Mutex::default()).collect(),
+            backlog: (backlog > 0).then(|| AtomicU64::new(backlog)),
             is_finished: AtomicBool::new(false),
+            is_abandoned: AtomicBool::new(false),
         }
     }
 
@@ -56,12 +63,13 @@ impl<'a> Run<'a> {
     pub(crate) fn produce(&self) -> Result<Tally> {
         let tally = self.target.at_each_leader(|address, partitions| {
             let link = Link::connect(address, self.target.tls.as_ref())?;
-            std::thread::sleep(self.start.saturating_duration_since(Instant::now()));
+            self.wait_for_start();
             let in_flight = VecDeque::new();
             Sender { run: self, link, partitions, in_flight, requests: 0, tally: Tally::default() }.run()
         });
+        let tally = tally.inspect_err(|_| self.abandon())?;
         self.is_finished.store(true, SeqCst);
-        tally
+        Ok(tally)
     }
 
     /// Returns the target with the records of this run counted as written.
@@ -73,6 +81,27 @@ impl<'a> Run<'a> {
         target
     }
 
+    /// Sleeps until the first record is due, and returns that moment.
+    pub(super) fn wait_for_start(&self) -> Instant {
+        std::thread::sleep(self.start.saturating_duration_since(Instant::now()));
+        self.start
+    }
+
+    pub(super) fn abandon(&self) {
+        self.is_abandoned.store(true, SeqCst);
+    }
+
+    pub(super) fn is_abandoned(&self) -> bool {
+        self.is_abandoned.load(SeqCst)
+    }
+
+    /// Notes that the consumer has read `count` records from before the run.
+    pub(super) fn shorten_backlog(&self, count: u64) {
+        if let Some(backlog) = &self.backlog {
+            backlog.fetch_sub(count, SeqCst);
+        }
+    }
+
     /// Returns the number of records of `partition`, once the run has ended.
     pub(super) fn total(&self, partition: usize) -> Option<u64> {
         self.is_finished.load(SeqCst).then(|| self.sent(partition))
@@ -81,11 +110,14 @@ impl<'a> Run<'a> {
     /// Adds the time since each record of a batch was due. `first` counts from the first record of the run in `partition`.
     pub(super) fn add_latencies(&self, partition: usize, first: u64, count: u64, latency: &mut Histogram) {
         let now = self.now();
+        let warm = self.schedule.warm();
         // A run without a rate sends full batches, so the number of a record gives that of its batch.
         let sent = self.moments(partition).get((first / self.schedule.batch) as usize).copied().unwrap_or_default();
         for number in first..first + count {
             let due = self.schedule.moment(partition, number).unwrap_or(sent);
-            latency.add(now.saturating_sub(due).as_nanos() as u64);
+            if due >= warm {
+                latency.add(now.saturating_sub(due).as_nanos() as u64);
+            }
         }
     }
 
@@ -141,7 +173,8 @@ impl Sender<'_> {
     /// Returns when the next batch is ready, or none if all are sent.
     fn next_ready(&self, now: Duration) -> Option<Duration> {
         let schedule = &self.run.schedule;
-        if schedule.rate.is_none() && now >= schedule.duration {
+        let has_caught_up = self.run.backlog.as_ref().is_some_and(|backlog| backlog.load(SeqCst) == 0);
+        if has_caught_up || self.run.is_abandoned() || (schedule.rate.is_none() && now >= schedule.duration) {
             return None;
         }
         let open = self.partitions.iter().filter(|partition| self.run.sent(**partition) < schedule.total(**partition));

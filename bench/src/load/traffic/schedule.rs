@@ -26,13 +26,14 @@ pub(crate) struct Schedule {
     /// The run ends after this time, or after `records_max` records.
     pub(crate) duration: Duration,
     pub(crate) records_max: u64,
+    /// The share at the start of a run with a rate whose latencies do not count.
+    pub(crate) warm_up: f64,
 }
 
 impl Schedule {
     /// Returns the most records that the run writes to `partition`.
     pub(super) fn total(&self, partition: usize) -> u64 {
-        let by_time = self.rate.map_or(u64::MAX, |rate| (rate * self.duration.as_secs_f64()) as u64);
-        let all = by_time.min(self.records_max);
+        let all = self.records();
         match self.packing {
             Packing::Full => self.share(partition, (all / self.batch).max(1) * self.batch),
             Packing::Linger(_) => self.share(partition, all),
@@ -69,6 +70,15 @@ impl Schedule {
         }
     }
 
+    /// Returns the moment from which on latencies count.
+    pub(super) fn warm(&self) -> Duration {
+        self.rate.map_or(Duration::ZERO, |rate| Duration::from_secs_f64(self.records() as f64 / rate * self.warm_up))
+    }
+
+    fn records(&self) -> u64 {
+        self.rate.map_or(u64::MAX, |rate| (rate * self.duration.as_secs_f64()) as u64).min(self.records_max)
+    }
+
     /// Returns how many of the first `all` records belong to `partition`.
     fn share(&self, partition: usize, all: u64) -> u64 {
         let round = self.batch * self.partitions;
@@ -84,7 +94,7 @@ mod tests {
 
     fn schedule(packing: Packing) -> Schedule {
         let duration = Duration::from_millis(95);
-        Schedule { partitions: 3, batch: 10, rate: Some(1000.0), packing, duration, records_max: 1000 }
+        Schedule { partitions: 3, batch: 10, rate: Some(1000.0), packing, duration, records_max: 1000, warm_up: 0.2 }
     }
 
     #[test]
@@ -94,6 +104,7 @@ mod tests {
         assert_eq!(schedule.moment(1, 14), Some(Duration::from_millis(44)));
         assert_eq!(schedule.ready(1, 14), Some(Duration::from_millis(45)));
         assert_eq!([0, 1, 2].map(|partition| schedule.total(partition)), [35, 30, 30]);
+        assert_eq!(schedule.warm(), Duration::from_millis(19));
     }
 
     #[test]

@@ -1,0 +1,186 @@
+//! The workloads of the OpenMessaging Benchmark that have one topic, one producer and one consumer.
+//!
+//! The README names the benchmark's file for each workload, and what is scaled down.
+
+use std::fs::File;
+use std::time::Duration;
+
+use ottla_wire::Codec;
+use rustix::fs::Advice;
+
+use super::results::{Figure, Figures, Results, latencies};
+use super::stage::{self, Trial, Work, positive};
+use crate::failure::{Doing, Result, said};
+use crate::load::traffic::consumer::Reading;
+use crate::load::traffic::producer::Run;
+use crate::load::traffic::{Batches, Packing, Schedule, Tally, Target};
+
+/// `linger.ms` and `max.partition.fetch.bytes` of the benchmark's drivers for Kafka.
+const LINGER: Duration = Duration::from_millis(1);
+const PARTITION_FETCH_BYTES: i32 = 10 << 20;
+/// `batch.size` of the drivers `kafka-latency` and `kafka-throughput`.
+const LATENCY_BATCH: usize = 128 << 10;
+const THROUGHPUT_BATCH: usize = 1 << 20;
+/// The backlog has the records of so many times `--seconds`, or two thirds of the records that fit on the disk.
+const ABSENCE: f64 = 10.0;
+
+/// Arguments of `openmessaging`.
+#[derive(clap::Args, Clone, Debug)]
+pub(crate) struct Options {
+    /// Runs the workloads whose names contain one of these words, such as fixed, max-rate, backlog, 16p or 100b; all without one.
+    words: Vec<String>,
+    /// Records a second of the workloads with a fixed rate, and beside the backlog.
+    #[arg(long, default_value_t = 50_000.0, value_parser = positive)]
+    rate: f64,
+    #[command(flatten)]
+    stage: stage::Options,
+}
+
+/// How the producer and the consumer of a workload proceed.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Mode {
+    /// The producer keeps a rate, and the consumer follows it.
+    Fixed,
+    /// The producer writes as fast as it can, and the consumer follows it.
+    MaxRate,
+    /// The producer keeps a rate while the consumer reads a backlog from the disk.
+    Backlog,
+}
+
+impl Mode {
+    /// Returns the word that the names of its workloads begin with.
+    pub(super) const fn name(self) -> &'static str {
+        match self {
+            Mode::Fixed => "fixed",
+            Mode::MaxRate => "max-rate",
+            Mode::Backlog => "backlog",
+        }
+    }
+}
+
+/// The mode, the partitions and the bytes of a value of each workload.
+const WORKLOADS: [(Mode, i32, usize); 12] = [
+    (Mode::Fixed, 1, 100),
+    (Mode::Fixed, 16, 100),
+    (Mode::Fixed, 1, 1024),
+    (Mode::Fixed, 16, 1024),
+    (Mode::Fixed, 100, 1024),
+    (Mode::MaxRate, 1, 100),
+    (Mode::MaxRate, 16, 100),
+    (Mode::MaxRate, 100, 100),
+    (Mode::MaxRate, 1, 1024),
+    (Mode::MaxRate, 16, 1024),
+    (Mode::MaxRate, 100, 1024),
+    (Mode::Backlog, 16, 1024),
+];
+
+/// Measures the workloads and prints the table.
+pub(crate) fn run(options: &Options) -> Result<()> {
+    let mut works = Vec::new();
+    for (mode, partitions, size) in WORKLOADS {
+        let batch_size = if mode == Mode::Fixed { LATENCY_BATCH } else { THROUGHPUT_BATCH };
+        let batches = Batches::new(size, batch_size, Codec::None)?;
+        works.push(Workload { mode, partitions, size, rate: options.rate, batches });
+    }
+    let names: Vec<String> = works.iter().map(Workload::name).collect();
+    if let Some(word) = options.words.iter().find(|word| !names.iter().any(|name| name.contains(*word))) {
+        return Err(said(format_args!("no workload has \"{word}\" in its name; there are {}", names.join(" "))));
+    }
+    works.retain(|work| options.words.is_empty() || options.words.iter().any(|word| work.name().contains(word)));
+    let load = format!("OpenMessaging workloads, three replicas, fixed rates of {} records a second", options.rate);
+    stage::run(&options.stage, &works, Results::new(load))
+}
+
+struct Workload {
+    mode: Mode,
+    partitions: i32,
+    size: usize,
+    rate: f64,
+    batches: Batches,
+}
+
+impl Work for Workload {
+    fn name(&self) -> String {
+        let size = if self.size < 1024 { format!("{}b", self.size) } else { format!("{}kb", self.size / 1024) };
+        format!("{}-{}p-{size}", self.mode.name(), self.partitions)
+    }
+
+    fn has_tls(&self) -> bool {
+        false
+    }
+
+    fn partitions(&self) -> i32 {
+        self.partitions
+    }
+
+    fn measure(&self, trial: &Trial<'_>) -> Result<Figures> {
+        let schedule = trial.schedule(&self.batches, Packing::Linger(LINGER));
+        match self.mode {
+            Mode::Fixed => self.follow(trial, Schedule { rate: Some(self.rate), ..schedule }),
+            Mode::MaxRate => self.follow(trial, schedule),
+            Mode::Backlog => self.catch_up(trial, schedule),
+        }
+    }
+}
+
+/// What the producer and the consumer of a run have done.
+struct Traffic {
+    written: Tally,
+    read: Tally,
+}
+
+impl Workload {
+    fn follow(&self, trial: &Trial<'_>, schedule: Schedule) -> Result<Figures> {
+        let before = trial.cpu()?;
+        let Traffic { written, read } = self.write_and_read(&trial.target, schedule)?;
+        let cpu = trial.cpu()?.since(before).total();
+        let mut figures = self.producer_figures(&written);
+        figures.insert(Figure::Cpu, cpu.as_secs_f64() * 1e3 / self.megabytes(written.records));
+        figures.extend(latencies(&read.latency, [Figure::EndToEndP50, Figure::EndToEndP99]));
+        Ok(figures)
+    }
+
+    /// Writes a backlog and drops it from the page cache. The producer then keeps its rate until the backlog is read.
+    fn catch_up(&self, trial: &Trial<'_>, schedule: Schedule) -> Result<Figures> {
+        let missed = (self.rate * trial.duration.as_secs_f64() * ABSENCE) as u64;
+        let records_max = missed.min(schedule.records_max / 3 * 2);
+        let unhurried = Schedule { duration: Duration::MAX, warm_up: 0.0, ..schedule };
+        let run = Run::new(&trial.target, &self.batches, Schedule { records_max, packing: Packing::Full, ..unhurried });
+        let backlog = run.produce()?.records;
+        for path in trial.cluster.segments() {
+            let file = File::open(path).doing("open a segment")?;
+            file.sync_data().doing("sync a segment")?;
+            rustix::fs::fadvise(&file, 0, None, Advice::DontNeed).doing("drop a segment from the page cache")?;
+        }
+        let records_max = schedule.records_max.saturating_sub(backlog);
+        let live = Schedule { rate: Some(self.rate), records_max, ..unhurried };
+        let Traffic { written, read } = self.write_and_read(&run.target_afterwards(), live)?;
+        let mut figures = self.producer_figures(&written);
+        figures.insert(Figure::ReadMegabytes, self.megabytes(backlog) / read.elapsed.as_secs_f64());
+        Ok(figures)
+    }
+
+    fn write_and_read(&self, target: &Target, schedule: Schedule) -> Result<Traffic> {
+        let run = Run::new(target, &self.batches, schedule);
+        let reading = Reading { target, partition_bytes_max: PARTITION_FETCH_BYTES, live: Some(&run) };
+        std::thread::scope(|scope| {
+            let consumer = scope.spawn(|| reading.consume());
+            let written = run.produce()?;
+            Ok(Traffic { written, read: consumer.join().map_err(|_| said("the consumer panicked"))?? })
+        })
+    }
+
+    fn producer_figures(&self, written: &Tally) -> Figures {
+        let mut figures = latencies(&written.latency, [Figure::AckP50, Figure::AckP99]);
+        if written.records > 0 {
+            let seconds = written.elapsed.as_secs_f64();
+            figures.insert(Figure::WriteMegabytes, self.megabytes(written.records) / seconds);
+            figures.insert(Figure::Records, written.records as f64 / 1e3 / seconds);
+        }
+        figures
+    }
+
+    fn megabytes(&self, records: u64) -> f64 {
+        records as f64 * self.size as f64 / 1e6
+    }
+}
