@@ -1,6 +1,5 @@
 //! Compares servers: the same work on each in turn, round after round, medians and ratios at the end.
 
-pub(crate) mod memory;
 pub(crate) mod report;
 pub(crate) mod works;
 
@@ -11,9 +10,9 @@ use std::time::Duration;
 use crate::failure::{Doing, Failure, Result};
 use crate::load::{Measured, fetch, produce};
 use crate::protocol::{Client, frame, topics};
+use crate::server::ballast::Ballast;
 use crate::server::contender::{Binaries, Contender};
 use crate::server::{Floor, Kind, Server, process};
-use memory::Memory;
 use report::{Report, Row};
 use works::{Load, Work};
 
@@ -49,6 +48,9 @@ pub(crate) struct Options {
     /// Seconds of load on each broker before the first round, so that a JVM has compiled its code.
     #[arg(long, default_value_t = 10.0)]
     prepare: f64,
+    /// Gigabytes of memory that are kept in use for the files of a run; 0 for none.
+    #[arg(long, default_value_t = 8.0)]
+    ballast: f64,
     /// Folder for the servers' data.
     #[arg(long)]
     folder: Option<PathBuf>,
@@ -61,15 +63,15 @@ pub(crate) struct Options {
 pub(crate) fn run(options: &Options) -> Result<()> {
     let works = chosen(options)?;
     let folder = crate::scratch_folder(options.folder.as_deref())?;
-    let memory = Memory::new(folder.path())?;
-    let mut stage = Stage { folder: folder.path().to_owned(), memory, brokers: BTreeMap::new(), number: 0 };
-    stage.prepare(&works, options)?;
+    let mut ballast = Ballast::new(folder.path(), options.ballast)?;
+    let mut stage = Stage { folder: folder.path().to_owned(), brokers: BTreeMap::new(), number: 0 };
+    stage.prepare(&works, options, &mut ballast)?;
     let mut report = Report::default();
     for round in 0..options.rounds {
         for (work, servers) in &works {
             for contender in servers {
                 eprintln!("round {} {} {}", round + 1, work.name, contender.label);
-                let row = stage.measure(work, contender, options)?;
+                let row = stage.measure(work, contender, options, &mut ballast)?;
                 report.add(work, &contender.label, row);
             }
         }
@@ -88,24 +90,22 @@ fn chosen(options: &Options) -> Result<Vec<(Work, Vec<Contender>)>> {
     }
     let wanted =
         all.into_iter().filter(|work| options.works.is_empty() || options.works.iter().any(|name| name == work.name));
-    Ok(wanted
-        .map(|work| {
-            let kinds = if options.servers.is_empty() { work.servers } else { &options.servers };
-            (work, options.binaries.contenders(kinds))
-        })
-        .collect())
+    let with_servers = |work: Work| {
+        let kinds = if options.servers.is_empty() { work.servers } else { &options.servers };
+        Ok((work, options.binaries.contenders(kinds)?))
+    };
+    wanted.map(with_servers).collect()
 }
 
 /// The brokers of the comparison, all running side by side.
 struct Stage {
     folder: PathBuf,
-    memory: Memory,
     brokers: BTreeMap<String, Server>,
     number: u32,
 }
 
 impl Stage {
-    fn prepare(&mut self, works: &[(Work, Vec<Contender>)], options: &Options) -> Result<()> {
+    fn prepare(&mut self, works: &[(Work, Vec<Contender>)], options: &Options, ballast: &mut Ballast) -> Result<()> {
         for contender in works.iter().flat_map(|(_, servers)| servers) {
             if !contender.kind.is_broker() || self.brokers.contains_key(&contender.label) {
                 continue;
@@ -119,34 +119,45 @@ impl Stage {
             let all = works::all();
             let seconds = Duration::from_secs_f64(options.prepare / 2.0);
             for work in all.iter().filter(|work| ["1x1k", "16x1k"].contains(&work.name)) {
-                self.run(work, contender, produce::Run { warm_up: Duration::ZERO, measured: seconds, server: None })?;
+                self.run(
+                    work,
+                    contender,
+                    produce::Run { warm_up: Duration::ZERO, measured: seconds, server: None },
+                    ballast,
+                )?;
             }
         }
         Ok(())
     }
 
-    fn measure(&mut self, work: &Work, contender: &Contender, options: &Options) -> Result<Row> {
+    fn measure(&mut self, work: &Work, contender: &Contender, options: &Options, ballast: &mut Ballast) -> Result<Row> {
         let run = produce::Run {
             warm_up: Duration::from_secs_f64(options.warm_up),
             measured: Duration::from_secs_f64(options.seconds),
             server: None,
         };
-        let (measured, resident) = self.run(work, contender, run)?;
+        let (measured, resident) = self.run(work, contender, run, ballast)?;
         Ok(Row::new(&measured, resident))
     }
 
     /// One run on a topic or file of its own, removed afterwards; answers the server's resident memory too.
-    fn run(&mut self, work: &Work, contender: &Contender, run: produce::Run) -> Result<(Measured, u64)> {
-        self.memory.fill()?;
+    fn run(
+        &mut self,
+        work: &Work,
+        contender: &Contender,
+        run: produce::Run,
+        ballast: &mut Ballast,
+    ) -> Result<(Measured, u64)> {
         self.number += 1;
         let name = format!("bench-{}", self.number);
-        let done = match &work.load {
+        let done = ballast.lend(|| match &work.load {
             Load::Produce(shape) if contender.kind.is_broker() => self.produce(contender, &name, shape, run),
             Load::Fetch(shape) if contender.kind.is_broker() => self.fetch(contender, &name, shape, run),
             Load::Produce(shape) => floor_produce(&self.folder.join(&name), shape, run),
             Load::Fetch(shape) => floor_fetch(&self.folder.join(&name), shape, run),
-        };
+        });
         std::thread::sleep(SETTLE);
+        ballast.regrow()?;
         rustix::fs::sync();
         done
     }

@@ -3,6 +3,7 @@
 //! The README names the benchmark's file for each workload, and what is scaled down.
 
 use std::fs::File;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use ottla_wire::Codec;
@@ -48,8 +49,13 @@ pub(super) enum Mode {
 }
 
 impl Mode {
+    /// Returns the mode of the workload with this name, or none if the name is that of another work.
+    pub(super) fn of(work: &str) -> Option<Mode> {
+        WORKLOADS.into_iter().map(|(mode, ..)| mode).find(|mode| work.starts_with(mode.name()))
+    }
+
     /// Returns the word that the names of its workloads begin with.
-    pub(super) const fn name(self) -> &'static str {
+    fn name(self) -> &'static str {
         match self {
             Mode::Fixed => "fixed",
             Mode::MaxRate => "max-rate",
@@ -147,11 +153,7 @@ impl Workload {
         let unhurried = Schedule { duration: Duration::MAX, warm_up: 0.0, ..schedule };
         let run = Run::new(&trial.target, &self.batches, Schedule { records_max, packing: Packing::Full, ..unhurried });
         let backlog = run.produce()?.records;
-        for path in trial.cluster.segments() {
-            let file = File::open(path).doing("open a segment")?;
-            file.sync_data().doing("sync a segment")?;
-            rustix::fs::fadvise(&file, 0, None, Advice::DontNeed).doing("drop a segment from the page cache")?;
-        }
+        drop_from_cache(&trial.cluster.segments())?;
         let records_max = schedule.records_max.saturating_sub(backlog);
         let live = Schedule { rate: Some(self.rate), records_max, ..unhurried };
         let Traffic { written, read } = self.write_and_read(&run.target_afterwards(), live)?;
@@ -183,4 +185,15 @@ impl Workload {
     fn megabytes(&self, records: u64) -> f64 {
         records as f64 * self.size as f64 / 1e6
     }
+}
+
+/// All files are synced first, so that their pages are freed together and just before they are needed again.
+fn drop_from_cache(segments: &[PathBuf]) -> Result<()> {
+    let files = segments.iter().map(File::open).collect::<std::io::Result<Vec<_>>>().doing("open a segment")?;
+    if files.is_empty() {
+        return Err(said("the segments of the backlog are not in the folders of the nodes"));
+    }
+    files.iter().try_for_each(File::sync_data).doing("sync a segment")?;
+    let dropped = files.iter().try_for_each(|file| rustix::fs::fadvise(file, 0, None, Advice::DontNeed));
+    dropped.doing("drop a segment from the page cache")
 }

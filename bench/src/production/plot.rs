@@ -31,19 +31,19 @@ pub(crate) struct Options {
     folder: PathBuf,
 }
 
-/// A plot. It shows the works whose names begin with `works` and that have the first figure.
+/// A plot. It shows the workloads of a mode, or the rows of `replicated`.
 struct Chart {
     name: &'static str,
-    works: &'static str,
+    mode: Option<Mode>,
     figures: [Figure; 2],
 }
 
 const CHARTS: [Chart; 5] = [
-    Chart { name: "cpu", works: "", figures: [Figure::WriteCpu, Figure::ReadCpu] },
-    Chart { name: "latency", works: "", figures: [Figure::AckP50, Figure::AckP99] },
-    Chart { name: "fixed", works: Mode::Fixed.name(), figures: [Figure::AckP99, Figure::EndToEndP99] },
-    Chart { name: "max-rate", works: Mode::MaxRate.name(), figures: [Figure::WriteMegabytes, Figure::Cpu] },
-    Chart { name: "backlog", works: Mode::Backlog.name(), figures: [Figure::ReadMegabytes, Figure::AckP99] },
+    Chart { name: "cpu", mode: None, figures: [Figure::WriteCpu, Figure::ReadCpu] },
+    Chart { name: "latency", mode: None, figures: [Figure::AckP50, Figure::AckP99] },
+    Chart { name: "fixed", mode: Some(Mode::Fixed), figures: [Figure::AckP99, Figure::EndToEndP99] },
+    Chart { name: "max-rate", mode: Some(Mode::MaxRate), figures: [Figure::WriteMegabytes, Figure::Cpu] },
+    Chart { name: "backlog", mode: Some(Mode::Backlog), figures: [Figure::ReadMegabytes, Figure::AckP99] },
 ];
 
 /// Writes each plot for which the file has figures, and prints its path.
@@ -82,7 +82,7 @@ impl<'a> Plot<'a> {
     fn new(results: &'a Results, chart: &'a Chart) -> Option<Plot<'a>> {
         let mut rows = Vec::new();
         let mut y = TOP;
-        for work in results.works().into_iter().filter(|work| work.starts_with(chart.works)) {
+        for work in results.works().into_iter().filter(|work| Mode::of(work) == chart.mode) {
             for server in results.servers() {
                 rows.push(Row { work, server, y: y + ROW / 2.0 });
                 y += ROW;

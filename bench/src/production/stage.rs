@@ -7,12 +7,12 @@ use super::cluster::Cluster;
 use super::results::{Figures, Results};
 use crate::Scratch;
 use crate::cluster::NODES;
-use crate::compare::memory::Memory;
 use crate::failure::{Result, said};
 use crate::load::traffic::{Batches, Packing, Schedule, Target};
 use crate::protocol::link::tls;
 use crate::server::Kind;
-use crate::server::contender::Binaries;
+use crate::server::ballast::Ballast;
+use crate::server::contender::{Binaries, Contender};
 use crate::server::process::Times;
 
 /// The clusters are quiet if all their nodes together use at most `QUIET_CPU` during `QUIET_WINDOW`.
@@ -47,9 +47,9 @@ pub(super) struct Options {
     /// Seconds to wait after the process ids of a run are printed, to attach a profiler.
     #[arg(long, value_parser = seconds)]
     hold: Option<Duration>,
-    /// Does not fill free memory before each run. Starts sooner, but writes can cost more in a virtual machine.
+    /// Gigabytes of memory that are kept in use for the files of a run; 0 for none [default: as --gigabytes].
     #[arg(long)]
-    no_fill: bool,
+    ballast: Option<f64>,
     /// Folder for the servers' data.
     #[arg(long)]
     folder: Option<PathBuf>,
@@ -112,14 +112,17 @@ impl Trial<'_> {
 ///
 /// TLS between nodes is a setting of a cluster, so the works in plaintext have their clusters and rounds first.
 pub(super) fn run(options: &Options, works: &[impl Work], mut results: Results) -> Result<()> {
+    let contenders = options.binaries.contenders(&options.servers)?;
+    // A wrong path is found before minutes are spent.
+    options.json.iter().try_for_each(|path| results.write(path))?;
     let folder = crate::scratch_folder(options.folder.as_deref())?;
     tls::write_stores(folder.path())?;
-    let memory = if options.no_fill { None } else { Some(Memory::new(folder.path())?) };
-    let mut stage = Stage { options, clusters: Vec::new(), memory, folder };
+    let ballast = Ballast::new(folder.path(), options.ballast.unwrap_or(options.gigabytes))?;
+    let mut stage = Stage { options, clusters: Vec::new(), ballast, folder };
     let (secure, plain): (Vec<_>, Vec<_>) = works.iter().partition(|work| work.has_tls());
     for works in [plain, secure] {
         let Some(first) = works.first() else { continue };
-        stage.start(*first)?;
+        stage.start(&contenders, *first)?;
         (0..stage.clusters.len()).try_for_each(|at| stage.warm(at, &works))?;
         for round in 1..=options.rounds {
             for work in &works {
@@ -134,17 +137,17 @@ pub(super) fn run(options: &Options, works: &[impl Work], mut results: Results) 
 struct Stage<'a> {
     options: &'a Options,
     clusters: Vec<Cluster>,
-    memory: Option<Memory>,
+    ballast: Ballast,
     /// The last field, so that the nodes end before their files are removed.
     folder: Scratch,
 }
 
 impl Stage<'_> {
     /// Replaces the clusters with those that `work` needs.
-    fn start(&mut self, work: &impl Work) -> Result<()> {
+    fn start(&mut self, contenders: &[Contender], work: &impl Work) -> Result<()> {
         self.clusters.clear();
         let certificates = work.has_tls().then(|| self.folder.path());
-        for (number, contender) in self.options.binaries.contenders(&self.options.servers).iter().enumerate() {
+        for (number, contender) in contenders.iter().enumerate() {
             let protocol = if work.has_tls() { "tls" } else { "plaintext" };
             eprintln!("starting {} ({protocol})", contender.label);
             let folder = self.folder.path().join(format!("{protocol}-{number}"));
@@ -187,15 +190,17 @@ impl Stage<'_> {
 
     fn measure(&mut self, at: usize, work: &impl Work, target: Target, duration: Duration) -> Result<Figures> {
         let cluster = &mut self.clusters[at];
-        let figures = work.measure(&Trial { cluster, target, duration, disk_bytes: self.options.gigabytes * 1e9 });
+        let trial = Trial { cluster, target, duration, disk_bytes: self.options.gigabytes * 1e9 };
+        let figures = self.ballast.lend(|| work.measure(&trial));
         let label = &cluster.contender.label;
         let figures = figures.map_err(|error| said(format_args!("{} on {label}: {error}", work.name())))?;
         cluster.delete_topic()?;
+        self.ballast.regrow()?;
         Ok(figures)
     }
 
     /// Waits until the last run has left no work: no dirty pages, and no JVM that still compiles.
-    fn settle(&mut self) -> Result<()> {
+    fn settle(&self) -> Result<()> {
         let folder = std::fs::File::open(self.folder.path()).map_err(said)?;
         rustix::fs::syncfs(folder).map_err(said)?;
         let pids = self.clusters.iter().map(Cluster::pids).collect::<Result<Vec<_>>>()?.concat();
@@ -212,6 +217,6 @@ impl Stage<'_> {
                 break;
             }
         }
-        self.memory.as_mut().map_or(Ok(()), Memory::fill)
+        Ok(())
     }
 }

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use super::Kind;
+use crate::failure::{Result, said};
 
 /// A server with its name in the report.
 #[derive(Clone, Debug)]
@@ -30,7 +31,7 @@ pub(crate) struct Binaries {
 
 impl Binaries {
     /// Returns the servers of these kinds. A kind of Ottla stands for each of the binaries.
-    pub(crate) fn contenders(&self, kinds: &[Kind]) -> Vec<Contender> {
+    pub(crate) fn contenders(&self, kinds: &[Kind]) -> Result<Vec<Contender>> {
         let mut all = Vec::new();
         for &kind in kinds {
             if !kind.is_ottla() || self.ottla.is_empty() {
@@ -42,11 +43,16 @@ impl Binaries {
                 all.push(Contender { kind, label, binary: named.binary.clone() });
             }
         }
-        all
+        for (at, contender) in all.iter().enumerate() {
+            if all[..at].iter().any(|earlier| earlier.label == contender.label) {
+                return Err(said(format_args!("two servers have the label {}; give each its own", contender.label)));
+            }
+        }
+        Ok(all)
     }
 }
 
-fn labelled(text: &str) -> Result<Contender, String> {
+fn labelled(text: &str) -> std::result::Result<Contender, String> {
     let (label, path) = text.split_once('=').ok_or("write LABEL=PATH, such as before=target/release/ottla")?;
     if label.is_empty() || [Kind::Kafka.name(), Kind::Floor.name()].contains(&label) {
         return Err(format!("\"{label}\" cannot be the label of a binary"));
@@ -63,7 +69,7 @@ mod tests {
     #[test]
     fn each_kind_of_ottla_stands_for_every_binary() {
         let binaries = Binaries { ottla: vec![labelled("old=/").unwrap(), labelled("new=/").unwrap()] };
-        let all = binaries.contenders(&[Kind::Ottla, Kind::OttlaDurable, Kind::Kafka]);
+        let all = binaries.contenders(&[Kind::Ottla, Kind::OttlaDurable, Kind::Kafka]).unwrap();
         let labels: Vec<&str> = all.iter().map(|contender| contender.label.as_str()).collect();
         assert_eq!(labels, ["old", "new", "old-durable", "new-durable", "kafka"]);
     }
@@ -73,5 +79,6 @@ mod tests {
         for text in ["/", "=/", "floor=/"] {
             assert!(labelled(text).is_err(), "{text}");
         }
+        assert!(Binaries { ottla: vec![labelled("old=/").unwrap(); 2] }.contenders(&[Kind::Ottla]).is_err());
     }
 }

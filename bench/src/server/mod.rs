@@ -1,5 +1,6 @@
 //! Servers to measure: Ottla, Apache Kafka, the floor; started in folders of their own, stopped and killed.
 
+pub(crate) mod ballast;
 pub(crate) mod contender;
 pub(crate) mod layout;
 pub(crate) mod process;

@@ -54,9 +54,13 @@ fn stat_ticks(stat: &str) -> Option<[u64; 2]> {
 /// Resident memory in bytes.
 pub(crate) fn resident(pid: u32) -> Result<u64> {
     let status = std::fs::read_to_string(format!("/proc/{pid}/status")).doing("read the server's memory")?;
-    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
-    let kib = line.and_then(|rest| rest.trim().trim_end_matches(" kB").parse::<u64>().ok());
-    kib.map(|kib| kib << 10).ok_or_else(|| Failure::Said(format!("/proc/{pid}/status names no VmRSS")))
+    bytes_of(&status, "VmRSS:").ok_or_else(|| Failure::Said(format!("/proc/{pid}/status names no VmRSS")))
+}
+
+/// Returns the bytes of a line such as `MemFree: 12 kB` in a file of `/proc`.
+pub(super) fn bytes_of(facts: &str, name: &str) -> Option<u64> {
+    let line = facts.lines().find_map(|line| line.strip_prefix(name))?;
+    line.trim().trim_end_matches(" kB").parse::<u64>().ok().map(|kib| kib << 10)
 }
 
 /// Open descriptors.

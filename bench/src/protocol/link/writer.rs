@@ -3,6 +3,7 @@
 use std::fs::File;
 use std::io::{IoSlice, IoSliceMut, Write};
 use std::net::TcpStream;
+use std::os::fd::AsFd;
 
 use rustix::net::SendFlags;
 
@@ -91,12 +92,12 @@ fn content_of(record: &mut [u8]) -> IoSliceMut<'_> {
 }
 
 /// Sends `length` bytes of `file` from the position `from` by `sendfile`.
-pub(crate) fn send_file(socket: &TcpStream, file: &File, from: u64, length: usize) -> Result<()> {
+pub(crate) fn send_file(target: &impl AsFd, file: &File, from: u64, length: usize) -> Result<()> {
     let mut at = from;
     let end = from + length as u64;
     while at < end {
         let left = (end - at) as usize;
-        if rustix::fs::sendfile(socket, file, Some(&mut at), left).doing("sendfile")? == 0 {
+        if rustix::fs::sendfile(target, file, Some(&mut at), left).doing("sendfile")? == 0 {
             return Err(said("the file is shorter than expected"));
         }
     }
