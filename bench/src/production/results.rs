@@ -77,6 +77,16 @@ pub(super) fn latencies(histogram: &Histogram, figures: [Figure; 2]) -> Figures 
     if histogram.is_empty() { Figures::new() } else { figures.into_iter().zip(milliseconds).collect() }
 }
 
+/// Returns the figures of CPU and rate in one line.
+pub(super) fn summary(figures: &Figures) -> String {
+    let shown = figures.iter().filter(|(figure, _)| figure.has_ratio() || **figure == Figure::WriteMegabytes);
+    let part = |(figure, value): (&Figure, &f64)| {
+        let Column { heading, unit, .. } = figure.column();
+        format!("{heading} {} {unit}", rounded(*value))
+    };
+    shown.map(part).collect::<Vec<_>>().join(", ")
+}
+
 /// All runs of a command.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Results {

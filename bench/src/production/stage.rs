@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use super::cluster::Cluster;
-use super::results::{Figures, Results};
+use super::results::{Figures, Results, summary};
 use crate::Scratch;
 use crate::cluster::NODES;
 use crate::failure::{Result, said};
@@ -42,7 +42,7 @@ pub(super) struct Options {
     #[arg(long, default_value_t = 4.0, value_parser = positive)]
     gigabytes: f64,
     /// Seconds of load on a cluster of Apache Kafka before the first round, so that the JVM has compiled its code.
-    #[arg(long, default_value = "30", value_parser = seconds)]
+    #[arg(long, default_value = "60", value_parser = seconds)]
     prepare: Duration,
     /// Seconds to wait after the process ids of a run are printed, to attach a profiler.
     #[arg(long, value_parser = seconds)]
@@ -123,6 +123,7 @@ pub(super) fn run(options: &Options, works: &[impl Work], mut results: Results) 
     for works in [plain, secure] {
         let Some(first) = works.first() else { continue };
         stage.start(&contenders, *first)?;
+        eprintln!("warming up");
         (0..stage.clusters.len()).try_for_each(|at| stage.warm(at, &works))?;
         for round in 1..=options.rounds {
             for work in &works {
@@ -156,14 +157,14 @@ impl Stage<'_> {
         Ok(())
     }
 
-    /// Runs works without keeping their figures. A JVM gets all of them, again and again.
+    /// Runs works without keeping their figures. A JVM gets each of them about twice.
     fn warm(&mut self, at: usize, works: &[&impl Work]) -> Result<()> {
         let time = match self.clusters[at].contender.kind {
             Kind::Kafka | Kind::KafkaFlush => self.options.prepare,
             Kind::Ottla | Kind::OttlaDurable => SHORT_WARM_UP,
             Kind::Floor => Duration::ZERO,
         };
-        let each = (time / works.len() as u32).clamp(SHORT_WARM_UP, self.options.seconds.max(SHORT_WARM_UP));
+        let each = (time / 2 / works.len() as u32).max(SHORT_WARM_UP);
         let start = Instant::now();
         for work in works.iter().cycle().take_while(|_| start.elapsed() < time) {
             let target = self.clusters[at].create_topic(work.partitions())?;
@@ -194,6 +195,8 @@ impl Stage<'_> {
         let figures = self.ballast.lend(|| work.measure(&trial));
         let label = &cluster.contender.label;
         let figures = figures.map_err(|error| said(format_args!("{} on {label}: {error}", work.name())))?;
+        // The figures of the warm-up show whether a JVM still gets faster.
+        eprintln!("  {} {label}: {}", work.name(), summary(&figures));
         cluster.delete_topic()?;
         self.ballast.regrow()?;
         Ok(figures)

@@ -19,6 +19,10 @@ use contender::Contender;
 
 const STOPPED_WITHIN: Duration = Duration::from_secs(120);
 const LISTENING_WITHIN: Duration = Duration::from_secs(120);
+/// Apache Kafka keeps the files of a deleted topic for a minute, whatever the topic's `file.delete.delay.ms` is.
+/// The delay is also the period of the task that deletes them, so it must not be 0.
+const DELETE_DELAY: (&str, &str) = ("log.segment.delete.delay.ms", "200");
+const FIRST_DELETION: (&str, &str) = ("log.initial.task.delay.ms", "1000");
 
 /// A kind of server.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, clap::ValueEnum)]
@@ -51,8 +55,9 @@ impl Kind {
     pub(crate) fn settings(self) -> &'static [(&'static str, &'static str)] {
         match self {
             Kind::OttlaDurable => &[("ottla.durable.acks", "true")],
-            Kind::KafkaFlush => &[("log.flush.interval.messages", "1")],
-            Kind::Ottla | Kind::Kafka | Kind::Floor => &[],
+            Kind::KafkaFlush => &[DELETE_DELAY, FIRST_DELETION, ("log.flush.interval.messages", "1")],
+            Kind::Kafka => &[DELETE_DELAY, FIRST_DELETION],
+            Kind::Ottla | Kind::Floor => &[],
         }
     }
 
@@ -114,9 +119,10 @@ impl Server {
             let mut node = Server::prepare_at(kind, &folder.join(id.to_string()), seat, kind.settings())?;
             node.binary.clone_from(&contender.binary);
             node.format_for(&cluster)?;
-            node.spawn()?;
             nodes.push(node);
         }
+        // Nodes start together, because Apache Kafka ends a node that finds no quorum within a minute.
+        nodes.iter_mut().try_for_each(Server::spawn)?;
         nodes.iter_mut().try_for_each(|node| node.connect().map(drop))?;
         Ok(nodes)
     }
@@ -224,7 +230,10 @@ impl Server {
 
     fn log_end(&self) -> String {
         let log = std::fs::read_to_string(self.log()).unwrap_or_default();
-        log.lines().rev().take(10).collect::<Vec<_>>().into_iter().rev().collect::<Vec<_>>().join("\n")
+        // The frames of Java's stack traces would hide the messages.
+        let mut lines: Vec<&str> = log.lines().rev().filter(|line| !line.starts_with('\t')).take(10).collect();
+        lines.reverse();
+        lines.join("\n")
     }
 }
 

@@ -38,7 +38,7 @@ pub(crate) fn write_stores(folder: &Path) -> Result<()> {
     let authority_key = KeyPair::generate().map_err(said)?;
     let trusted = authority.self_signed(&authority_key).map_err(said)?;
     let key = KeyPair::generate().map_err(said)?;
-    let node = CertificateParams::new(["127.0.0.1".to_owned()]).map_err(said)?;
+    let node = CertificateParams::new(["127.0.0.1", "localhost"].map(str::to_owned)).map_err(said)?;
     let certificate = node.signed_by(&key, &Issuer::new(authority, authority_key)).map_err(said)?;
     std::fs::write(folder.join(TRUST_STORE), trusted.pem()).doing("write the trust store")?;
     std::fs::write(folder.join(KEY_STORE), key.serialize_pem() + &certificate.pem()).doing("write the key store")
