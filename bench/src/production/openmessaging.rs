@@ -93,7 +93,7 @@ pub(crate) fn run(options: &Options) -> Result<()> {
         return Err(said(format_args!("no workload has \"{word}\" in its name; there are {}", names.join(" "))));
     }
     works.retain(|work| options.words.is_empty() || options.words.iter().any(|word| work.name().contains(word)));
-    let load = format!("OpenMessaging workloads, three replicas, fixed rates of {} records a second", options.rate);
+    let load = format!("OpenMessaging with three replicas; where the rate is fixed, {} records a second", options.rate);
     stage::run(&options.stage, &works, Results::new(load))
 }
 

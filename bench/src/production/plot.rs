@@ -9,8 +9,8 @@ use crate::server::Kind;
 
 const WIDTH: f64 = 720.0;
 /// Left edge of each panel, and the length of its axis. The room after an axis is for the value of the longest bar.
-const PANELS: [f64; 2] = [190.0, 460.0];
-const AXIS: f64 = 215.0;
+const PANELS: [f64; 2] = [205.0, 470.0];
+const AXIS: f64 = 205.0;
 /// Top of the first row, height of a row, room between two works, and room for the axes below the last row.
 const TOP: f64 = 36.0;
 const ROW: f64 = 14.0;

@@ -18,7 +18,7 @@ use crate::server::process::Times;
 /// The clusters are quiet if all their nodes together use at most `QUIET_CPU` during `QUIET_WINDOW`.
 const QUIET_WINDOW: Duration = Duration::from_millis(200);
 const QUIET_CPU: Duration = Duration::from_millis(20);
-const QUIET_WITHIN: Duration = Duration::from_secs(5);
+const QUIET_WITHIN: Duration = Duration::from_secs(3);
 /// The share of a run with a fixed rate whose latencies do not count.
 const WARM_UP_SHARE: f64 = 0.2;
 /// Ottla needs only its buffers and connections, so a short run warms them.

@@ -22,6 +22,8 @@ use crate::protocol::link::{ANSWER_WITHIN, Link};
 /// Kafka's `max.in.flight.requests.per.connection` and `max.request.size`.
 const IN_FLIGHT: usize = 5;
 const REQUEST_MAX: usize = 1 << 20;
+/// A connection whose partitions have nothing due notices the end of the run within this time.
+const LOOK_EVERY: Duration = Duration::from_millis(20);
 /// Time to connect before the first record is due.
 const LEAD_TIME: Duration = Duration::from_millis(100);
 
@@ -158,9 +160,9 @@ impl Sender<'_> {
             match self.next_ready(now) {
                 None if self.in_flight.is_empty() => return Ok(self.tally),
                 Some(ready) if self.in_flight.len() < IN_FLIGHT => {
-                    if self.link.reader.wait(ready.saturating_sub(now))? {
+                    if self.link.reader.wait(ready.saturating_sub(now).min(LOOK_EVERY))? {
                         self.receive()?;
-                    } else {
+                    } else if ready <= self.run.now() {
                         self.send()?;
                     }
                 }
