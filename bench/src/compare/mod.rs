@@ -1,6 +1,5 @@
 //! Compares servers: the same work on each in turn, round after round, medians and ratios at the end.
 
-mod memory;
 pub(crate) mod report;
 pub(crate) mod works;
 
@@ -11,8 +10,9 @@ use std::time::Duration;
 use crate::failure::{Doing, Failure, Result};
 use crate::load::{Measured, fetch, produce};
 use crate::protocol::{Client, frame, topics};
+use crate::server::ballast::Ballast;
+use crate::server::contender::{Binaries, Contender};
 use crate::server::{Floor, Kind, Server, process};
-use memory::Memory;
 use report::{Report, Row};
 use works::{Load, Work};
 
@@ -34,6 +34,8 @@ pub(crate) struct Options {
     /// Servers instead of the usual ones of each work.
     #[arg(long, value_delimiter = ',')]
     servers: Vec<Kind>,
+    #[command(flatten)]
+    binaries: Binaries,
     /// Rounds; the report shows medians.
     #[arg(long, default_value_t = 3)]
     rounds: u32,
@@ -46,6 +48,9 @@ pub(crate) struct Options {
     /// Seconds of load on each broker before the first round, so that a JVM has compiled its code.
     #[arg(long, default_value_t = 10.0)]
     prepare: f64,
+    /// Gigabytes of memory that are kept in use for the files of a run; 0 for none.
+    #[arg(long, default_value_t = 8.0)]
+    ballast: f64,
     /// Folder for the servers' data.
     #[arg(long)]
     folder: Option<PathBuf>,
@@ -58,16 +63,16 @@ pub(crate) struct Options {
 pub(crate) fn run(options: &Options) -> Result<()> {
     let works = chosen(options)?;
     let folder = crate::scratch_folder(options.folder.as_deref())?;
-    let memory = Memory::new(folder.path())?;
-    let mut stage = Stage { folder: folder.path().to_owned(), memory, brokers: BTreeMap::new(), number: 0 };
-    stage.prepare(&works, options)?;
+    let mut ballast = Ballast::new(folder.path(), options.ballast)?;
+    let mut stage = Stage { folder: folder.path().to_owned(), brokers: BTreeMap::new(), number: 0 };
+    stage.prepare(&works, options, &mut ballast)?;
     let mut report = Report::default();
     for round in 0..options.rounds {
         for (work, servers) in &works {
-            for kind in servers {
-                eprintln!("round {} {} {}", round + 1, work.name, kind.name());
-                let row = stage.measure(work, *kind, options)?;
-                report.add(work, *kind, row);
+            for contender in servers {
+                eprintln!("round {} {} {}", round + 1, work.name, contender.label);
+                let row = stage.measure(work, contender, options, &mut ballast)?;
+                report.add(work, &contender.label, row);
             }
         }
     }
@@ -78,87 +83,99 @@ pub(crate) fn run(options: &Options) -> Result<()> {
     }
 }
 
-fn chosen(options: &Options) -> Result<Vec<(Work, Vec<Kind>)>> {
+fn chosen(options: &Options) -> Result<Vec<(Work, Vec<Contender>)>> {
     let all = works::all();
     if let Some(unknown) = options.works.iter().find(|name| all.iter().all(|work| work.name != *name)) {
         return Err(Failure::Said(format!("there is no work {unknown}")));
     }
     let wanted =
         all.into_iter().filter(|work| options.works.is_empty() || options.works.iter().any(|name| name == work.name));
-    Ok(wanted
-        .map(|work| {
-            let servers = if options.servers.is_empty() { work.servers.to_vec() } else { options.servers.clone() };
-            (work, servers)
-        })
-        .collect())
+    let with_servers = |work: Work| {
+        let kinds = if options.servers.is_empty() { work.servers } else { &options.servers };
+        Ok((work, options.binaries.contenders(kinds)?))
+    };
+    wanted.map(with_servers).collect()
 }
 
 /// The brokers of the comparison, all running side by side.
 struct Stage {
     folder: PathBuf,
-    memory: Memory,
-    brokers: BTreeMap<&'static str, Server>,
+    brokers: BTreeMap<String, Server>,
     number: u32,
 }
 
 impl Stage {
-    fn prepare(&mut self, works: &[(Work, Vec<Kind>)], options: &Options) -> Result<()> {
-        for kind in works.iter().flat_map(|(_, servers)| servers).filter(|kind| kind.is_broker()) {
-            if self.brokers.contains_key(kind.name()) {
+    fn prepare(&mut self, works: &[(Work, Vec<Contender>)], options: &Options, ballast: &mut Ballast) -> Result<()> {
+        for contender in works.iter().flat_map(|(_, servers)| servers) {
+            if !contender.kind.is_broker() || self.brokers.contains_key(&contender.label) {
                 continue;
             }
-            eprintln!("starting {}", kind.name());
-            let mut server = Server::prepare(*kind, &self.folder.join(kind.name()))?;
+            eprintln!("starting {}", contender.label);
+            let mut server = Server::prepare(contender.kind, &self.folder.join(self.brokers.len().to_string()))?;
+            server.binary.clone_from(&contender.binary);
             server.format()?;
             server.start()?;
-            self.brokers.insert(kind.name(), server);
+            self.brokers.insert(contender.label.clone(), server);
             let all = works::all();
             let seconds = Duration::from_secs_f64(options.prepare / 2.0);
             for work in all.iter().filter(|work| ["1x1k", "16x1k"].contains(&work.name)) {
-                self.run(work, *kind, produce::Run { warm_up: Duration::ZERO, measured: seconds, server: None })?;
+                self.run(
+                    work,
+                    contender,
+                    produce::Run { warm_up: Duration::ZERO, measured: seconds, server: None },
+                    ballast,
+                )?;
             }
         }
         Ok(())
     }
 
-    fn measure(&mut self, work: &Work, kind: Kind, options: &Options) -> Result<Row> {
+    fn measure(&mut self, work: &Work, contender: &Contender, options: &Options, ballast: &mut Ballast) -> Result<Row> {
         let run = produce::Run {
             warm_up: Duration::from_secs_f64(options.warm_up),
             measured: Duration::from_secs_f64(options.seconds),
             server: None,
         };
-        let (measured, resident) = self.run(work, kind, run)?;
+        let (measured, resident) = self.run(work, contender, run, ballast)?;
         Ok(Row::new(&measured, resident))
     }
 
     /// One run on a topic or file of its own, removed afterwards; answers the server's resident memory too.
-    fn run(&mut self, work: &Work, kind: Kind, run: produce::Run) -> Result<(Measured, u64)> {
-        self.memory.fill()?;
+    fn run(
+        &mut self,
+        work: &Work,
+        contender: &Contender,
+        run: produce::Run,
+        ballast: &mut Ballast,
+    ) -> Result<(Measured, u64)> {
         self.number += 1;
         let name = format!("bench-{}", self.number);
-        let done = match &work.load {
-            Load::Produce(shape) if kind.is_broker() => self.produce(kind, &name, shape, run),
-            Load::Fetch(shape) if kind.is_broker() => self.fetch(kind, &name, shape, run),
+        let done = ballast.lend(|| match &work.load {
+            Load::Produce(shape) if contender.kind.is_broker() => self.produce(contender, &name, shape, run),
+            Load::Fetch(shape) if contender.kind.is_broker() => self.fetch(contender, &name, shape, run),
             Load::Produce(shape) => floor_produce(&self.folder.join(&name), shape, run),
             Load::Fetch(shape) => floor_fetch(&self.folder.join(&name), shape, run),
-        };
+        });
         std::thread::sleep(SETTLE);
+        ballast.regrow()?;
         rustix::fs::sync();
         done
     }
 
-    fn broker(&mut self, kind: Kind) -> Result<&mut Server> {
-        self.brokers.get_mut(kind.name()).ok_or_else(|| Failure::Said(format!("{} was not started", kind.name())))
+    fn broker(&mut self, contender: &Contender) -> Result<&mut Server> {
+        self.brokers
+            .get_mut(&contender.label)
+            .ok_or_else(|| Failure::Said(format!("{} was not started", contender.label)))
     }
 
     fn produce(
         &mut self,
-        kind: Kind,
+        contender: &Contender,
         topic: &str,
         shape: &produce::Shape,
         run: produce::Run,
     ) -> Result<(Measured, u64)> {
-        let server = self.broker(kind)?;
+        let server = self.broker(contender)?;
         let run = produce::Run { server: Some(server.pid()?), ..run };
         let mut client = server.connect()?;
         create(&mut client, topic, shape.partitions)?;
@@ -169,8 +186,14 @@ impl Stage {
         Ok((measured, resident))
     }
 
-    fn fetch(&mut self, kind: Kind, topic: &str, shape: &fetch::Shape, run: produce::Run) -> Result<(Measured, u64)> {
-        let server = self.broker(kind)?;
+    fn fetch(
+        &mut self,
+        contender: &Contender,
+        topic: &str,
+        shape: &fetch::Shape,
+        run: produce::Run,
+    ) -> Result<(Measured, u64)> {
+        let server = self.broker(contender)?;
         let run = produce::Run { server: Some(server.pid()?), ..run };
         let mut client = server.connect()?;
         create(&mut client, topic, shape.partitions)?;

@@ -1,0 +1,225 @@
+//! What the measurements of clusters share: their options, the order of runs, and a quiet machine before each run.
+
+use std::path::PathBuf;
+use std::time::{Duration, Instant};
+
+use super::cluster::Cluster;
+use super::results::{Figures, Results, summary};
+use crate::Scratch;
+use crate::cluster::NODES;
+use crate::failure::{Result, said};
+use crate::load::traffic::{Batches, Packing, Schedule, Target};
+use crate::protocol::link::tls;
+use crate::server::Kind;
+use crate::server::ballast::Ballast;
+use crate::server::contender::{Binaries, Contender};
+use crate::server::process::Times;
+
+/// The clusters are quiet if all their nodes together use at most `QUIET_CPU` during `QUIET_WINDOW`.
+const QUIET_WINDOW: Duration = Duration::from_millis(200);
+const QUIET_CPU: Duration = Duration::from_millis(20);
+const QUIET_WITHIN: Duration = Duration::from_secs(3);
+/// The share of a run with a fixed rate whose latencies do not count.
+const WARM_UP_SHARE: f64 = 0.2;
+/// Ottla needs only its buffers and connections, so a short run warms them.
+const SHORT_WARM_UP: Duration = Duration::from_millis(300);
+
+/// Options of all measurements of clusters.
+#[derive(clap::Args, Clone, Debug)]
+pub(super) struct Options {
+    /// Servers.
+    #[arg(long, value_delimiter = ',', default_value = "ottla,kafka,floor")]
+    servers: Vec<Kind>,
+    #[command(flatten)]
+    binaries: Binaries,
+    /// Rounds; the report shows medians.
+    #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..))]
+    rounds: u32,
+    /// Seconds of each run, unless it reaches the limit of the disk before.
+    #[arg(long, default_value = "5", value_parser = seconds)]
+    seconds: Duration,
+    /// Gigabytes that all replicas of a run may write together.
+    #[arg(long, default_value_t = 4.0, value_parser = positive)]
+    gigabytes: f64,
+    /// Seconds of load on a cluster of Apache Kafka before the first round, so that the JVM has compiled its code.
+    #[arg(long, default_value = "60", value_parser = seconds)]
+    prepare: Duration,
+    /// Seconds to wait after the process ids of a run are printed, to attach a profiler.
+    #[arg(long, value_parser = seconds)]
+    hold: Option<Duration>,
+    /// Gigabytes of memory that are kept in use for the files of a run; 0 for none [default: as --gigabytes].
+    #[arg(long)]
+    ballast: Option<f64>,
+    /// Folder for the servers' data.
+    #[arg(long)]
+    folder: Option<PathBuf>,
+    /// Also writes every run to this file, from which `plot` draws.
+    #[arg(long)]
+    json: Option<PathBuf>,
+}
+
+/// Parses a number above zero.
+pub(super) fn positive(text: &str) -> std::result::Result<f64, &'static str> {
+    text.parse().ok().filter(|number: &f64| number.is_normal() && *number > 0.0).ok_or("write a number above 0")
+}
+
+/// Parses a time above zero.
+pub(super) fn seconds(text: &str) -> std::result::Result<Duration, &'static str> {
+    Duration::try_from_secs_f64(positive(text)?).map_err(|_| "write fewer seconds")
+}
+
+/// A row of the results.
+pub(super) trait Work {
+    /// Returns its name in the results.
+    fn name(&self) -> String;
+    /// Returns whether clients and nodes use TLS.
+    fn has_tls(&self) -> bool;
+    /// Returns the number of partitions of its topic.
+    fn partitions(&self) -> i32;
+    /// Does the work once.
+    fn measure(&self, trial: &Trial<'_>) -> Result<Figures>;
+}
+
+/// One run of a work on a new topic.
+pub(super) struct Trial<'a> {
+    pub(super) cluster: &'a Cluster,
+    pub(super) target: Target,
+    pub(super) duration: Duration,
+    disk_bytes: f64,
+}
+
+impl Trial<'_> {
+    /// Returns the schedule of the highest rate, within the limits of time and disk.
+    pub(super) fn schedule(&self, batches: &Batches, packing: Packing) -> Schedule {
+        Schedule {
+            partitions: self.target.partitions.len() as u64,
+            batch: batches.records(),
+            rate: None,
+            packing,
+            duration: self.duration,
+            records_max: ((self.disk_bytes / NODES as f64 / batches.stored_size()) as u64).max(1),
+            warm_up: WARM_UP_SHARE,
+        }
+    }
+
+    /// Returns the CPU time of all nodes so far.
+    pub(super) fn cpu(&self) -> Result<Times> {
+        Times::of(&self.cluster.pids()?)
+    }
+}
+
+/// Runs each work on each server, round after round, and prints the results.
+///
+/// TLS between nodes is a setting of a cluster, so the works in plaintext have their clusters and rounds first.
+pub(super) fn run(options: &Options, works: &[impl Work], mut results: Results) -> Result<()> {
+    let contenders = options.binaries.contenders(&options.servers)?;
+    // A wrong path is found before minutes are spent.
+    options.json.iter().try_for_each(|path| results.write(path))?;
+    let folder = crate::scratch_folder(options.folder.as_deref())?;
+    tls::write_stores(folder.path())?;
+    let ballast = Ballast::new(folder.path(), options.ballast.unwrap_or(options.gigabytes))?;
+    let mut stage = Stage { options, clusters: Vec::new(), ballast, folder };
+    let (secure, plain): (Vec<_>, Vec<_>) = works.iter().partition(|work| work.has_tls());
+    for works in [plain, secure] {
+        let Some(first) = works.first() else { continue };
+        stage.start(&contenders, *first)?;
+        eprintln!("warming up");
+        (0..stage.clusters.len()).try_for_each(|at| stage.warm(at, &works))?;
+        for round in 1..=options.rounds {
+            for work in &works {
+                stage.compare(round, *work, &mut results)?;
+            }
+        }
+    }
+    print!("{}", results.text());
+    Ok(())
+}
+
+struct Stage<'a> {
+    options: &'a Options,
+    clusters: Vec<Cluster>,
+    ballast: Ballast,
+    /// The last field, so that the nodes end before their files are removed.
+    folder: Scratch,
+}
+
+impl Stage<'_> {
+    /// Replaces the clusters with those that `work` needs.
+    fn start(&mut self, contenders: &[Contender], work: &impl Work) -> Result<()> {
+        self.clusters.clear();
+        let certificates = work.has_tls().then(|| self.folder.path());
+        for (number, contender) in contenders.iter().enumerate() {
+            let protocol = if work.has_tls() { "tls" } else { "plaintext" };
+            eprintln!("starting {} ({protocol})", contender.label);
+            let folder = self.folder.path().join(format!("{protocol}-{number}"));
+            self.clusters.push(Cluster::start(contender, folder, certificates)?);
+        }
+        Ok(())
+    }
+
+    /// Runs works without keeping their figures. A JVM gets each of them about twice.
+    fn warm(&mut self, at: usize, works: &[&impl Work]) -> Result<()> {
+        let time = match self.clusters[at].contender.kind {
+            Kind::Kafka | Kind::KafkaFlush => self.options.prepare,
+            Kind::Ottla | Kind::OttlaDurable => SHORT_WARM_UP,
+            Kind::Floor => Duration::ZERO,
+        };
+        let each = (time / 2 / works.len() as u32).max(SHORT_WARM_UP);
+        let start = Instant::now();
+        for work in works.iter().cycle().take_while(|_| start.elapsed() < time) {
+            let target = self.clusters[at].create_topic(work.partitions())?;
+            self.measure(at, *work, target, each)?;
+        }
+        Ok(())
+    }
+
+    /// Runs the work on each cluster. The file of results is written after each run, so that a failure loses little.
+    fn compare(&mut self, round: u32, work: &impl Work, results: &mut Results) -> Result<()> {
+        for at in 0..self.clusters.len() {
+            let target = self.clusters[at].create_topic(work.partitions())?;
+            self.settle()?;
+            let label = self.clusters[at].contender.label.clone();
+            let pids: Vec<String> = self.clusters[at].pids()?.iter().map(u32::to_string).collect();
+            eprintln!("round {round} {} {label}: pids {}", work.name(), pids.join(","));
+            std::thread::sleep(self.options.hold.unwrap_or_default());
+            let figures = self.measure(at, work, target, self.options.seconds)?;
+            results.add(&work.name(), &label, figures);
+            self.options.json.iter().try_for_each(|path| results.write(path))?;
+        }
+        Ok(())
+    }
+
+    fn measure(&mut self, at: usize, work: &impl Work, target: Target, duration: Duration) -> Result<Figures> {
+        let cluster = &mut self.clusters[at];
+        let trial = Trial { cluster, target, duration, disk_bytes: self.options.gigabytes * 1e9 };
+        let figures = self.ballast.lend(|| work.measure(&trial));
+        let label = &cluster.contender.label;
+        let figures = figures.map_err(|error| said(format_args!("{} on {label}: {error}", work.name())))?;
+        // The figures of the warm-up show whether a JVM still gets faster.
+        eprintln!("  {} {label}: {}", work.name(), summary(&figures));
+        cluster.delete_topic()?;
+        self.ballast.regrow()?;
+        Ok(figures)
+    }
+
+    /// Waits until the last run has left no work: no dirty pages, and no JVM that still compiles.
+    fn settle(&self) -> Result<()> {
+        let folder = std::fs::File::open(self.folder.path()).map_err(said)?;
+        rustix::fs::syncfs(folder).map_err(said)?;
+        let pids = self.clusters.iter().map(Cluster::pids).collect::<Result<Vec<_>>>()?.concat();
+        let deadline = Instant::now() + QUIET_WITHIN;
+        loop {
+            let before = Times::of(&pids)?;
+            std::thread::sleep(QUIET_WINDOW);
+            let used = Times::of(&pids)?.since(before).total();
+            if used <= QUIET_CPU {
+                break;
+            }
+            if Instant::now() > deadline {
+                eprintln!("idle nodes still use {used:?} of CPU in {QUIET_WINDOW:?}, which can disturb the next run");
+                break;
+            }
+        }
+        Ok(())
+    }
+}
