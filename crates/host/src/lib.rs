@@ -14,6 +14,7 @@ pub mod properties;
 pub mod real;
 pub mod secrets;
 pub mod setting;
+pub mod striped;
 pub mod tasks;
 pub mod text;
 

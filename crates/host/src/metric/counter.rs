@@ -1,6 +1,6 @@
 //! Numbers that only grow, counted from many threads.
 
-use std::ptr;
+use crate::striped::Striped;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 /// A counter of eight bytes, for what one task counts at a time: a partition, a topic, a connection.
@@ -28,22 +28,10 @@ impl Counter {
     }
 }
 
-/// Places of a shared counter; more threads than this share some.
-const SHARDS: usize = 16;
-
 /// A counter of a kilobyte, for what every worker counts with each request: the workers do not meet in one cache line.
 #[derive(Debug, Default)]
 pub struct SharedCounter {
-    shards: [Shard; SHARDS],
-}
-
-#[derive(Debug, Default)]
-#[repr(align(64))]
-struct Shard(AtomicU64);
-
-thread_local! {
-    /// Its address, which is another one in each thread, picks the shard. It holds nothing.
-    static MARK: u8 = const { 0 };
+    stripes: Striped<Counter>,
 }
 
 impl SharedCounter {
@@ -55,15 +43,12 @@ impl SharedCounter {
 
     /// Counts `more`.
     pub fn add(&self, more: u64) {
-        let address = MARK.with(|mark| ptr::from_ref(mark).addr()) as u64;
-        // Thread areas lie pages apart; the multiplication brings their differing bits to the top.
-        let index = address.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> (u64::BITS - SHARDS.ilog2());
-        self.shards[usize::try_from(index).unwrap_or(0) % SHARDS].0.fetch_add(more, Ordering::Relaxed);
+        self.stripes.local().add(more);
     }
 
     /// The count.
     #[must_use]
     pub fn get(&self) -> u64 {
-        self.shards.iter().map(|shard| shard.0.load(Ordering::Relaxed)).sum()
+        self.stripes.all().map(Counter::get).sum()
     }
 }

@@ -9,10 +9,13 @@
 //!
 //! A member whose turns are heavy is worth waking a thread for: it has a task of its own for as long as they are.
 //!
+//! A broker with many processors has several crews (`shards.rs`).
+//!
 //! Why no member is left behind: it is put into the queue before the first runner is looked at, and a runner looks at the
 //! queue once more after it has said that it rests.
 
 mod member;
+mod shards;
 #[cfg(test)]
 mod tests;
 mod watch;
@@ -20,6 +23,7 @@ mod watch;
 use crate::tasks::{BoxFuture, TaskHandle};
 use member::Member;
 use parking_lot::Mutex;
+pub(super) use shards::{SHARD_THREADS, Shards, shards_for};
 use std::collections::VecDeque;
 use std::future::poll_fn;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -39,8 +43,12 @@ const TURNS_MAX: usize = 256;
 pub(super) struct Crew {
     ready: Mutex<VecDeque<Arc<Member>>>,
     runners: Vec<Runner>,
+    /// Number of runners that a backlog may wake. Only the watch wakes the others.
+    backlog_runners: usize,
     runtime: Handle,
     watch: Watch,
+    /// For a shard, the crew of the main runtime. That crew has no members, and lends its runtime and watch to heavy ones.
+    main: Option<Arc<Crew>>,
 }
 
 /// A task of the runtime that gives turns.
@@ -70,9 +78,23 @@ impl Runner {
 impl Crew {
     /// A crew with a runner for each thread of `runtime`.
     pub(super) fn start(runtime: &Handle) -> Arc<Crew> {
-        let runners = (0..runtime.metrics().num_workers()).map(|_| Runner::new()).collect();
-        let crew =
-            Arc::new(Crew { ready: Mutex::default(), runners, runtime: runtime.clone(), watch: Watch::default() });
+        Crew::start_with(runtime, runtime.metrics().num_workers(), None)
+    }
+
+    /// A crew whose heavy members run on the threads of `main`.
+    fn start_shard(runtime: &Handle, backlog_runners: usize, main: &Arc<Crew>) -> Arc<Crew> {
+        Crew::start_with(runtime, backlog_runners, Some(Arc::clone(main)))
+    }
+
+    fn start_with(runtime: &Handle, backlog_runners: usize, main: Option<Arc<Crew>>) -> Arc<Crew> {
+        let crew = Arc::new(Crew {
+            ready: Mutex::default(),
+            runners: (0..runtime.metrics().num_workers()).map(|_| Runner::new()).collect(),
+            backlog_runners,
+            runtime: runtime.clone(),
+            watch: Watch::default(),
+            main,
+        });
         for number in 0..crew.runners.len() {
             let crew = Arc::clone(&crew);
             runtime.spawn(poll_fn(move |context| crew.run(number, context)));
@@ -83,7 +105,13 @@ impl Crew {
     /// Gives `task` turns until it ends.
     pub(super) fn join(self: &Arc<Self>, task: BoxFuture<'static, ()>) -> Arc<dyn TaskHandle> {
         Watch::start(self);
+        Watch::start(self.of_heavy());
         Member::join(Arc::clone(self), task)
+    }
+
+    /// Returns the crew on whose threads the heavy members have their turns.
+    fn of_heavy(self: &Arc<Self>) -> &Arc<Crew> {
+        self.main.as_ref().unwrap_or(self)
     }
 
     /// Queues a member and wakes no runner. The caller must be a runner, which looks at the queue again. Tokio would run a
@@ -112,9 +140,9 @@ impl Crew {
         for _ in 0..TURNS_MAX {
             let Some(member) = self.next(runner) else { return Poll::Pending };
             self.watch.taken.fetch_add(1, Ordering::SeqCst);
-            let now = member.turn(Crew::push_quietly);
+            let now = member.turn(&self.watch, Crew::push_quietly);
             if now.duration_since(since) > ALONE && self.has_ready() {
-                self.call_another();
+                self.call_another(self.backlog_runners);
                 break;
             }
         }
@@ -137,9 +165,10 @@ impl Crew {
         late
     }
 
-    /// Wakes a runner that rests, if there is one.
-    fn call_another(&self) {
-        if let Some(resting) = self.runners.iter().find(|runner| !runner.is_awake.load(Ordering::SeqCst)) {
+    /// Wakes one of the first `runners` that rests, if there is one.
+    fn call_another(&self, runners: usize) {
+        if let Some(resting) = self.runners.iter().take(runners).find(|runner| !runner.is_awake.load(Ordering::SeqCst))
+        {
             resting.wake();
         }
     }

@@ -1,5 +1,6 @@
 //! TCP sockets of tokio without delay, with `sendfile` for regions of files.
 
+use super::crew::Shards;
 use super::runtime::inside;
 use crate::disk::File;
 use crate::net::{BoundPort, Listener, Net, Stream};
@@ -7,8 +8,9 @@ use crate::tasks::BoxFuture;
 use bytes::BytesMut;
 use std::io::{self, IoSlice};
 use std::net::{IpAddr, SocketAddr};
-use std::os::fd::BorrowedFd;
+use std::os::fd::{AsFd, BorrowedFd};
 use std::pin::{Pin, pin};
+use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use tokio::io::{AsyncReadExt, AsyncWrite, Interest};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
@@ -23,11 +25,12 @@ const COPY_MAX: usize = 64 * 1024;
 #[derive(Debug)]
 pub(super) struct RealNet {
     runtime: Handle,
+    shards: Option<Arc<Shards>>,
 }
 
 impl RealNet {
-    pub(super) fn new(runtime: Handle) -> RealNet {
-        RealNet { runtime }
+    pub(super) fn new(runtime: Handle, shards: Option<Arc<Shards>>) -> RealNet {
+        RealNet { runtime, shards }
     }
 }
 
@@ -50,7 +53,7 @@ impl Net for RealNet {
             socket.bind(address)?;
             socket.set_reuseaddr(false)?;
         }
-        Ok(Box::new(RealPort { socket, runtime: self.runtime.clone() }))
+        Ok(Box::new(RealPort { socket, runtime: self.runtime.clone(), shards: self.shards.clone() }))
     }
 
     fn connect<'a>(&'a self, host: &'a str, port: u16) -> BoxFuture<'a, io::Result<Box<dyn Stream>>> {
@@ -58,7 +61,7 @@ impl Net for RealNet {
             let stream = TcpStream::connect((host, port)).await?;
             let peer = stream.peer_addr()?;
             stream.set_nodelay(true)?;
-            Ok(Box::new(RealStream { stream, peer: canonical(peer) }) as Box<dyn Stream>)
+            Ok(Box::new(RealStream { stream, peer: canonical(peer), shards: None }) as Box<dyn Stream>)
         };
         Box::pin(inside(self.runtime.clone(), connecting))
     }
@@ -75,6 +78,7 @@ fn canonical(address: SocketAddr) -> SocketAddr {
 struct RealPort {
     socket: TcpSocket,
     runtime: Handle,
+    shards: Option<Arc<Shards>>,
 }
 
 impl BoundPort for RealPort {
@@ -83,16 +87,17 @@ impl BoundPort for RealPort {
     }
 
     fn listen(self: Box<Self>, backlog: u32) -> io::Result<Box<dyn Listener>> {
-        let RealPort { socket, runtime } = *self;
+        let RealPort { socket, runtime, shards } = *self;
         let _inside = runtime.enter();
         // Linux checks for lingering connections again. Accepted connections inherit the option, which the next process needs.
         socket.set_reuseaddr(true)?;
-        Ok(Box::new(RealListener { listener: socket.listen(backlog)? }))
+        Ok(Box::new(RealListener { listener: socket.listen(backlog)?, shards }))
     }
 }
 
 struct RealListener {
     listener: TcpListener,
+    shards: Option<Arc<Shards>>,
 }
 
 impl Listener for RealListener {
@@ -105,13 +110,15 @@ impl Listener for RealListener {
         stream.set_nodelay(true)?;
         // Kafka's brokers set it too: the kernel notices peers that vanished without closing.
         rustix::net::sockopt::set_socket_keepalive(&stream, true)?;
-        Poll::Ready(Ok(Box::new(RealStream { stream, peer: canonical(peer) })))
+        Poll::Ready(Ok(Box::new(RealStream { stream, peer: canonical(peer), shards: self.shards.clone() })))
     }
 }
 
 struct RealStream {
     stream: TcpStream,
     peer: SocketAddr,
+    /// The shards that an accepted socket may still move to. None from its first use on.
+    shards: Option<Arc<Shards>>,
 }
 
 impl Stream for RealStream {
@@ -124,6 +131,7 @@ impl Stream for RealStream {
     }
 
     fn poll_read(&mut self, cx: &mut Context<'_>, buffer: &mut BytesMut) -> Poll<io::Result<usize>> {
+        self.move_to_shard();
         if buffer.len() == buffer.capacity() {
             buffer.reserve(READ_ROOM);
         }
@@ -132,6 +140,7 @@ impl Stream for RealStream {
     }
 
     fn poll_write(&mut self, cx: &mut Context<'_>, parts: &[IoSlice<'_>]) -> Poll<io::Result<usize>> {
+        self.move_to_shard();
         Pin::new(&mut self.stream).poll_write_vectored(cx, parts)
     }
 
@@ -142,6 +151,7 @@ impl Stream for RealStream {
         at: u64,
         len: usize,
     ) -> Poll<io::Result<usize>> {
+        self.move_to_shard();
         match file.descriptor() {
             Some(descriptor) => self.poll_sendfile(cx, descriptor, at, len),
             None => self.poll_copy(cx, file, at, len),
@@ -159,6 +169,19 @@ impl Stream for RealStream {
 }
 
 impl RealStream {
+    /// Moves the socket to the epoll instance of the caller's shard, at its first use. No task waits for the socket yet, and
+    /// epoll reports a socket that is ready when it is added, so no event is lost.
+    fn move_to_shard(&mut self) {
+        if self.shards.take().is_none_or(|shards| shards.current().is_none()) {
+            return;
+        }
+        // With a duplicate, the connection survives a failure: the listener's epoll instance goes on serving it.
+        match self.stream.as_fd().try_clone_to_owned().and_then(|socket| TcpStream::from_std(socket.into())) {
+            Ok(moved) => self.stream = moved,
+            Err(error) => tracing::debug!(peer = %self.peer, %error, "cannot move a socket to its shard"),
+        }
+    }
+
     fn poll_sendfile(
         &mut self,
         cx: &mut Context<'_>,

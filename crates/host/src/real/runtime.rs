@@ -1,6 +1,7 @@
 //! The tokio runtime of a process and the host made on it.
 
 use super::clock::{RealChance, RealClock};
+use super::crew::{SHARD_THREADS, Shards, shards_for};
 use super::disk::RealDisk;
 use super::net::RealNet;
 use super::tasks::RealTasks;
@@ -10,7 +11,7 @@ use std::future::poll_fn;
 use std::io;
 use std::pin::pin;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tokio::runtime::Handle;
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -21,24 +22,34 @@ const BLOCKING_THREADS_MAX: usize = 8;
 #[derive(Debug)]
 pub struct Runtime {
     runtime: tokio::runtime::Runtime,
+    /// They end after `runtime`, whose workers poll their timers for heavy members. A timer panics once its runtime has ended.
+    shard_runtimes: Vec<tokio::runtime::Runtime>,
+    pub(super) shards: Option<Arc<Shards>>,
     clock: RealClock,
 }
 
 impl Runtime {
     /// Starts `workers` threads named `ottla-worker`; 0 means one for each processor.
     pub fn start(workers: usize) -> io::Result<Runtime> {
-        let mut builder = tokio::runtime::Builder::new_multi_thread();
-        if workers > 0 {
-            builder.worker_threads(workers);
+        let runtime = start_threads("ottla-worker", workers)?;
+        Ok(Runtime { runtime, shard_runtimes: Vec::new(), shards: None, clock: RealClock::start() })
+    }
+
+    /// Like [`Runtime::start`], for a server with many connections. With four or more workers, brief tasks are divided
+    /// between shards, which have further threads named `ottla-shard`.
+    pub fn start_sharded(workers: usize) -> io::Result<Runtime> {
+        let mut started = Runtime::start(workers)?;
+        for _ in 0..shards_for(started.runtime.metrics().num_workers()) {
+            started.shard_runtimes.push(start_threads("ottla-shard", SHARD_THREADS)?);
         }
-        builder.thread_name("ottla-worker").max_blocking_threads(BLOCKING_THREADS_MAX).enable_all();
-        Ok(Runtime { runtime: builder.build()?, clock: RealClock::start() })
+        started.shards = Shards::start(started.runtime.handle(), &started.shard_runtimes);
+        Ok(started)
     }
 
     /// A host on this runtime: the machine's clocks, disks, network and chance.
     #[must_use]
     pub fn host(&self) -> Host {
-        host_on(self.runtime.handle(), self.clock)
+        host_on(self.runtime.handle(), self.shards.clone(), self.clock)
     }
 
     /// Runs `main` on the calling thread, and what it spawns on the workers.
@@ -48,27 +59,41 @@ impl Runtime {
 
     /// Ends all tasks at their next await, waiting at most `patience`.
     pub fn stop(self, patience: Duration) {
+        let begun = Instant::now();
         self.runtime.shutdown_timeout(patience);
+        for runtime in self.shard_runtimes {
+            runtime.shutdown_timeout(patience.saturating_sub(begun.elapsed()));
+        }
     }
 
     /// Ends all tasks at their next await and returns at once. Tasks may call it too.
     pub fn abandon(self) {
         self.runtime.shutdown_background();
+        self.shard_runtimes.into_iter().for_each(tokio::runtime::Runtime::shutdown_background);
     }
+}
+
+/// Starts `count` threads; 0 means one for each processor, or as many as `TOKIO_WORKER_THREADS` says.
+fn start_threads(name: &str, count: usize) -> io::Result<tokio::runtime::Runtime> {
+    let mut builder = tokio::runtime::Builder::new_multi_thread();
+    if count > 0 {
+        builder.worker_threads(count);
+    }
+    builder.thread_name(name).max_blocking_threads(BLOCKING_THREADS_MAX).enable_all().build()
 }
 
 /// Returns a host on the tokio runtime that runs the caller, None outside of one.
 #[must_use]
 pub fn host_of_caller() -> Option<Host> {
-    Handle::try_current().ok().map(|runtime| host_on(&runtime, RealClock::start()))
+    Handle::try_current().ok().map(|runtime| host_on(&runtime, None, RealClock::start()))
 }
 
-fn host_on(runtime: &Handle, clock: RealClock) -> Host {
+fn host_on(runtime: &Handle, shards: Option<Arc<Shards>>, clock: RealClock) -> Host {
     Host {
         clock: Arc::new(clock),
         disk: Arc::new(RealDisk::new()),
-        net: Arc::new(RealNet::new(runtime.clone())),
-        tasks: Arc::new(RealTasks::new(runtime.clone(), clock)),
+        net: Arc::new(RealNet::new(runtime.clone(), shards.clone())),
+        tasks: Arc::new(RealTasks::new(runtime.clone(), shards, clock)),
         chance: Arc::new(RealChance),
         loggers: Arc::new(NoLoggers),
     }

@@ -1,7 +1,7 @@
 //! Tasks and timers of tokio, and lanes of named threads.
 
 use super::clock::RealClock;
-use super::crew::Crew;
+use super::crew::{Crew, Shards};
 use super::lane::Lane;
 use super::runtime::inside;
 use crate::clock::Monotonic;
@@ -18,14 +18,15 @@ use tokio::task::AbortHandle;
 pub(super) struct RealTasks {
     runtime: Handle,
     clock: RealClock,
-    /// Made for the first brief task.
+    shards: Option<Arc<Shards>>,
+    /// Made for the first brief task, unless there are shards.
     crew: OnceLock<Arc<Crew>>,
     lanes: Mutex<BTreeMap<String, Lane>>,
 }
 
 impl RealTasks {
-    pub(super) fn new(runtime: Handle, clock: RealClock) -> RealTasks {
-        RealTasks { runtime, clock, crew: OnceLock::new(), lanes: Mutex::default() }
+    pub(super) fn new(runtime: Handle, shards: Option<Arc<Shards>>, clock: RealClock) -> RealTasks {
+        RealTasks { runtime, clock, shards, crew: OnceLock::new(), lanes: Mutex::default() }
     }
 
     fn lane(&self, name: &str) -> Lane {
@@ -47,24 +48,34 @@ impl Tasks for RealTasks {
 
     fn spawn_brief(&self, name: &str, task: BoxFuture<'static, ()>) -> Arc<dyn TaskHandle> {
         tracing::trace!(name, "task starts");
-        self.crew.get_or_init(|| Crew::start(&self.runtime)).join(task)
+        match &self.shards {
+            Some(shards) => shards.join(task),
+            None => self.crew.get_or_init(|| Crew::start(&self.runtime)).join(task),
+        }
     }
 
     fn busy_time(&self) -> Option<Duration> {
-        let metrics = self.runtime.metrics();
-        let busy: Duration = (0..metrics.num_workers()).map(|worker| metrics.worker_total_busy_duration(worker)).sum();
-        busy.checked_div(u32::try_from(metrics.num_workers()).ok()?)
+        // The threads of shards use the same processors as the workers, so they add to the time and not to the divisor.
+        let of_shards: Duration = self.shards.iter().flat_map(|shards| shards.runtimes()).map(busy_time_of).sum();
+        (busy_time_of(&self.runtime) + of_shards).checked_div(u32::try_from(self.runtime.metrics().num_workers()).ok()?)
     }
 
     fn sleep_until(&self, deadline: Monotonic) -> BoxFuture<'static, ()> {
         let deadline = self.clock.instant(deadline);
+        let runtime = self.shards.as_deref().and_then(Shards::current).unwrap_or_else(|| self.runtime.clone());
         // The timer is made at the first poll, which is inside of the runtime.
-        Box::pin(inside(self.runtime.clone(), async move { tokio::time::sleep_until(deadline.into()).await }))
+        Box::pin(inside(runtime, async move { tokio::time::sleep_until(deadline.into()).await }))
     }
 
     fn offload(&self, lane: &str, work: Box<dyn FnOnce() + Send>) -> BoxFuture<'static, ()> {
         Box::pin(self.lane(lane).run(work))
     }
+}
+
+/// Returns the sum over all threads of `runtime`.
+fn busy_time_of(runtime: &Handle) -> Duration {
+    let metrics = runtime.metrics();
+    (0..metrics.num_workers()).map(|worker| metrics.worker_total_busy_duration(worker)).sum()
 }
 
 struct Spawned(AbortHandle);

@@ -1,6 +1,7 @@
 //! A task of a crew: its states, and its turns.
 
 use super::Crew;
+use super::watch::Watch;
 use crate::tasks::{BoxFuture, TaskHandle};
 use parking_lot::Mutex;
 use std::fmt;
@@ -78,7 +79,7 @@ impl Member {
         } else if let Some(own) = self.own.get() {
             own.wake_by_ref();
         } else {
-            let runtime = self.crew.runtime.clone();
+            let runtime = self.crew.of_heavy().runtime.clone();
             runtime.spawn(poll_fn(move |context| self.alone(context)));
         }
     }
@@ -87,19 +88,19 @@ impl Member {
     fn alone(self: &Arc<Self>, context: &Context<'_>) -> Poll<()> {
         self.own.get_or_init(|| context.waker().clone());
         if self.state.load(Ordering::SeqCst) == READY_ALONE {
-            Arc::clone(self).turn(Crew::push);
+            Arc::clone(self).turn(&self.crew.of_heavy().watch, Crew::push);
         }
         if self.has_ended.load(Ordering::SeqCst) { Poll::Ready(()) } else { Poll::Pending }
     }
 
-    /// Has a turn, and returns when it ended. If it is ready again, `push` puts it into the queue.
-    pub(super) fn turn(self: Arc<Self>, push: Push) -> Instant {
+    /// Has a turn under `watch`, and returns when it ended. If it is ready again, `push` puts it into the queue.
+    pub(super) fn turn(self: Arc<Self>, watch: &Watch, push: Push) -> Instant {
         self.state.store(RUNNING, Ordering::SeqCst);
-        self.crew.watch.begin();
+        watch.begin();
         let begun = Instant::now();
         let goes_on = self.goes_on();
         let ended = Instant::now();
-        self.crew.watch.end();
+        watch.end();
         self.weigh(ended.duration_since(begun));
         if !goes_on {
             self.has_ended.store(true, Ordering::SeqCst);

@@ -62,7 +62,7 @@ fn look(watched: &Weak<Crew>) {
         let taken = crew.watch.taken.load(Ordering::SeqCst);
         // Nobody looks at the sockets, or no runner at the queue.
         if (begun == seen && !is_idle) || (taken == seen_taken && crew.has_ready()) {
-            crew.call_another();
+            crew.call_another(crew.runners.len());
         }
         resting = if begun == seen && is_idle { resting + 1 } else { 0 };
         (seen, seen_taken) = (begun, taken);
