@@ -96,7 +96,8 @@ pub(crate) fn log_config(config: &TopicConfig, broker: &BrokerConfig) -> LogConf
     }
 }
 
-/// A topic with its local partitions.
+/// A topic with its local partitions. The alignment keeps its fields out of the cache line of its reference count.
+#[repr(align(64))]
 pub(crate) struct TopicReplicas {
     pub(crate) name: Arc<str>,
     pub(crate) id: Uuid,
@@ -179,21 +180,23 @@ impl TopicReplicas {
     }
 }
 
-/// Counters of a topic since the broker began to host it (BrokerTopicMetrics).
+/// Counters of a topic since the broker began to host it (BrokerTopicMetrics). Those of Produce and those of Fetch lie in
+/// different cache lines.
 #[derive(Default, Debug)]
+#[repr(C, align(64))]
 pub(crate) struct Meters {
     pub(crate) records_in: AtomicU64,
     pub(crate) bytes_in: AtomicU64,
-    pub(crate) bytes_out: AtomicU64,
     pub(crate) bytes_rejected: AtomicU64,
     pub(crate) produce_requests: AtomicU64,
     pub(crate) produce_failures: AtomicU64,
-    pub(crate) fetch_requests: AtomicU64,
-    pub(crate) fetch_failures: AtomicU64,
     pub(crate) share_fetch_requests: AtomicU64,
     pub(crate) share_fetch_failures: AtomicU64,
     pub(crate) share_acknowledge_requests: AtomicU64,
     pub(crate) share_acknowledge_failures: AtomicU64,
+    pub(crate) bytes_out: AtomicU64,
+    pub(crate) fetch_requests: AtomicU64,
+    pub(crate) fetch_failures: AtomicU64,
     pub(crate) remote_fetch_bytes: AtomicU64,
     pub(crate) remote_fetch_requests: AtomicU64,
     pub(crate) remote_fetch_failures: AtomicU64,
@@ -203,7 +206,10 @@ pub(crate) struct Meters {
 
 /// Adds to a counter that is read only for metrics.
 pub(crate) fn count(counter: &AtomicU64, by: u64) {
-    counter.fetch_add(by, Ordering::Relaxed);
+    // Adding zero would take the cache line from the other threads too.
+    if by > 0 {
+        counter.fetch_add(by, Ordering::Relaxed);
+    }
 }
 
 /// Returns whether reading a slice of `partition` would wait for the disk.

@@ -2,15 +2,21 @@
 
 use super::Caller;
 use crate::cluster::Cluster;
+use ottla_host::striped::{Padded, spread};
 use ottla_metadata::quota::{Bucket, Limit, Limited, Rate, connection_rate, find};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 /// Maximum number of tracked clients. Clients choose their ids, and must not be able to exhaust memory.
 const SHARERS_MAX: usize = 10_000;
+/// Parts of the rates, each with its own lock.
+const PARTS: usize = 16;
+/// Maximum number of tracked clients in a part. It leaves room for an uneven spread of [`SHARERS_MAX`] clients.
+const PART_SHARERS_MAX: usize = 2 * SHARERS_MAX / PARTS;
 
 /// Key of a shared quota. It includes the user and the client id only if the quota is specific to them.
 type Sharer = (Limited, Option<Box<str>>, Option<Box<str>>);
@@ -18,7 +24,7 @@ type Sharer = (Limited, Option<Box<str>>, Option<Box<str>>);
 /// Usage by quota key. Lock order: each is a leaf.
 pub(crate) struct Quotas {
     cluster: Arc<Cluster>,
-    rates: Mutex<BTreeMap<Sharer, Usage>>,
+    rates: [Padded<Mutex<BTreeMap<Sharer, Usage>>>; PARTS],
     mutations: Mutex<BTreeMap<Sharer, Bucket>>,
     connections: Mutex<BTreeMap<IpAddr, Rate>>,
 }
@@ -41,7 +47,7 @@ pub(crate) enum Mutation {
 
 impl Quotas {
     pub(super) fn new(cluster: Arc<Cluster>) -> Quotas {
-        Quotas { cluster, rates: Mutex::default(), mutations: Mutex::default(), connections: Mutex::default() }
+        Quotas { cluster, rates: Default::default(), mutations: Mutex::default(), connections: Mutex::default() }
     }
 
     /// Returns whether any client may have a quota.
@@ -53,8 +59,8 @@ impl Quotas {
     pub(crate) fn charge(&self, caller: &impl Caller, client: &str, limited: Limited, amount: f64) -> Duration {
         let Some((limit, sharer)) = self.limit(caller, client, limited) else { return Duration::ZERO };
         let (windows, now) = (self.cluster.config.quota_windows, self.cluster.host.clock.monotonic());
-        let mut rates = self.rates.lock();
-        let usage = slot(&mut rates, sharer, |usage| usage.rate.is_idle(windows, now));
+        let mut rates = self.rates_of(&sharer).lock();
+        let usage = slot(&mut rates, PART_SHARERS_MAX, sharer, |usage| usage.rate.is_idle(windows, now));
         let wait = usage.rate.record(windows, now, (amount, limit.per_second));
         // Kafka caps the throttle time of the request quota at one sample window.
         usage.throttled = if limited == Limited::RequestTime { wait.min(windows.length) } else { wait };
@@ -66,8 +72,8 @@ impl Quotas {
     pub(crate) fn hold_fetch(&self, caller: &impl Caller, client: &str, bytes: usize) -> Option<Duration> {
         let (limit, sharer) = self.limit(caller, client, Limited::Fetch)?;
         let (windows, now) = (self.cluster.config.quota_windows, self.cluster.host.clock.monotonic());
-        let mut rates = self.rates.lock();
-        let usage = slot(&mut rates, sharer, |usage| usage.rate.is_idle(windows, now));
+        let mut rates = self.rates_of(&sharer).lock();
+        let usage = slot(&mut rates, PART_SHARERS_MAX, sharer, |usage| usage.rate.is_idle(windows, now));
         let wait = usage.rate.hold(windows, now, (bytes as f64, limit.per_second));
         usage.throttled = wait.unwrap_or_default();
         wait
@@ -77,11 +83,14 @@ impl Quotas {
     pub(crate) fn usage(&self) -> Vec<(Sharer, f64, Duration)> {
         let (windows, now) = (self.cluster.config.quota_windows, self.cluster.host.clock.monotonic());
         let mut found = Vec::new();
-        for (sharer, usage) in self.rates.lock().iter_mut() {
-            if !usage.rate.is_idle(windows, now) {
-                found.push((sharer.clone(), usage.rate.per_second(windows, now), usage.throttled));
+        for part in &self.rates {
+            for (sharer, usage) in part.lock().iter_mut() {
+                if !usage.rate.is_idle(windows, now) {
+                    found.push((sharer.clone(), usage.rate.per_second(windows, now), usage.throttled));
+                }
             }
         }
+        found.sort_by(|one, other| one.0.cmp(&other.0));
         found
     }
 
@@ -109,7 +118,7 @@ impl Quotas {
         };
         let (windows, now) = (self.cluster.config.mutation_windows, self.cluster.host.clock.monotonic());
         let mut buckets = self.mutations.lock();
-        let bucket = slot(&mut buckets, sharer, |bucket| bucket.is_full(now));
+        let bucket = slot(&mut buckets, SHARERS_MAX, sharer, |bucket| bucket.is_full(now));
         let amount = (partitions as f64, limit.per_second);
         if !is_strict {
             return Mutation::Allowed(bucket.overdraw(windows, now, amount));
@@ -129,8 +138,15 @@ impl Quotas {
         let per_second = connection_rate(&self.cluster.image(), address)?;
         let (windows, now) = (self.cluster.config.quota_windows, self.cluster.host.clock.monotonic());
         let mut rates = self.connections.lock();
-        let rate = slot(&mut rates, address, |rate| rate.is_idle(windows, now));
+        let rate = slot(&mut rates, SHARERS_MAX, address, |rate| rate.is_idle(windows, now));
         Some(rate.hold(windows, now, (1.0, per_second))?.min(windows.length))
+    }
+
+    fn rates_of(&self, sharer: &Sharer) -> &Mutex<BTreeMap<Sharer, Usage>> {
+        let (limited, user, client) = sharer;
+        let hash = BuildHasherDefault::<DefaultHasher>::default().hash_one((user, client));
+        // The quotas of one client lie in different parts, because a request is charged to two of them.
+        &self.rates[(spread(hash, PARTS) + *limited as usize) % PARTS]
     }
 
     /// Returns the client's limit and its quota key.
@@ -142,11 +158,16 @@ impl Quotas {
     }
 }
 
-/// Returns the usage entry for a key. If the map is full, idle entries are evicted first.
-fn slot<K: Ord, T: Default>(known: &mut BTreeMap<K, T>, sharer: K, mut is_idle: impl FnMut(&mut T) -> bool) -> &mut T {
-    if known.len() >= SHARERS_MAX && !known.contains_key(&sharer) {
+/// Returns the usage entry for a key. If the map has `max` entries, idle entries are evicted first.
+fn slot<K: Ord, T: Default>(
+    known: &mut BTreeMap<K, T>,
+    max: usize,
+    sharer: K,
+    mut is_idle: impl FnMut(&mut T) -> bool,
+) -> &mut T {
+    if known.len() >= max && !known.contains_key(&sharer) {
         known.retain(|_, used| !is_idle(used));
-        if known.len() >= SHARERS_MAX {
+        if known.len() >= max {
             known.pop_first();
         }
     }

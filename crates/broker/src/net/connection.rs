@@ -146,7 +146,7 @@ impl Connection {
         }
         let served = self.serve(task);
         if self.flights.is_empty() {
-            self.inbox.rest(&self.server.buffers);
+            self.inbox.rest(self.server.buffers.local());
         }
         let ended = self.ending.is_some() && self.flights.is_empty() && self.outbox.is_empty();
         if read || served || ended { Turn::Again } else { Turn::Wait }
@@ -194,7 +194,7 @@ impl Connection {
         if !self.count_front(front, task) || matches!(front, Front::Whole { .. }) {
             return Ok(false);
         }
-        let buffer = self.inbox.room(front, &self.server.buffers);
+        let buffer = self.inbox.room(front, self.server.buffers.local());
         match self.stream.poll_read(task, buffer) {
             Poll::Ready(Ok(0)) => Err(End::Closed),
             Poll::Ready(Ok(_)) => {

@@ -2,6 +2,7 @@
 
 use arc_swap::{ArcSwap, Guard};
 use ottla_host::Monotonic;
+use ottla_host::striped::Padded;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -87,7 +88,8 @@ pub(crate) enum Share {
 /// Tracks usage against the limits. Lock order: `open` is a leaf, held for a few instructions.
 pub(crate) struct Limits {
     bounds: ArcSwap<Bounds>,
-    in_flight_bytes: AtomicUsize,
+    /// Each request writes it twice, and reads the fields beside it more often.
+    in_flight_bytes: Padded<AtomicUsize>,
     waiting_for_bytes: AtomicUsize,
     bytes_freed: Arc<Notify>,
     /// Notified whenever a connection closes.
@@ -131,7 +133,7 @@ impl Limits {
     pub(crate) fn new(bounds: Bounds) -> Limits {
         Limits {
             bounds: ArcSwap::new(Arc::new(bounds.with_room())),
-            in_flight_bytes: AtomicUsize::new(0),
+            in_flight_bytes: Padded::default(),
             waiting_for_bytes: AtomicUsize::new(0),
             bytes_freed: Arc::default(),
             closed: Notify::new(),
@@ -225,6 +227,11 @@ impl Limits {
     /// Takes `bytes` for a request if they are free.
     pub(crate) fn take_bytes(&self, bytes: usize) -> bool {
         let limit = self.bounds().in_flight_bytes_max;
+        // An attempt that is undone wakes all waiters, and their attempts would wake each other without end.
+        let has_waiters = self.waiting_for_bytes.load(Ordering::SeqCst) > 0;
+        if has_waiters && self.in_flight_bytes.load(Ordering::SeqCst) + bytes > limit {
+            return false;
+        }
         let taken = self.in_flight_bytes.fetch_add(bytes, Ordering::SeqCst);
         if taken + bytes > limit {
             self.give_bytes(bytes);
@@ -307,6 +314,7 @@ mod tests {
     use ottla_host::Monotonic;
     use std::net::{IpAddr, Ipv4Addr};
     use std::sync::Arc;
+    use std::task::{Context, Waker};
 
     fn ip(last: u8) -> IpAddr {
         Ipv4Addr::new(10, 0, 0, last).into()
@@ -363,6 +371,18 @@ mod tests {
         assert_eq!(pause("OTHER", Share::Clients, now), 750);
         assert_eq!(pause("OTHER", Share::Brokers, now), 0, "clients must not cut brokers off");
         assert_eq!(pause("OWN", Share::Clients, 8_000_000_000), 0);
+    }
+
+    #[test]
+    fn waiter_is_woken_by_freed_bytes_and_not_by_a_failed_attempt() {
+        let limits =
+            Arc::new(Limits::new(Bounds { request_bytes_max: 10, in_flight_bytes_max: 10, ..Bounds::default() }));
+        assert!(limits.take_bytes(10));
+        let mut wait = limits.wait_for_bytes();
+        let mut is_woken = || wait.freed.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_ready();
+        assert!(!limits.take_bytes(1) && !is_woken());
+        limits.give_bytes(10);
+        assert!(is_woken() && limits.take_bytes(1));
     }
 
     #[test]

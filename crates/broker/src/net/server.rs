@@ -8,6 +8,7 @@ use crate::net::inbox::Pool;
 use crate::net::limits::Limits;
 use crate::net::refusals::Refusals;
 use ottla_host::Host;
+use ottla_host::striped::Striped;
 use ottla_host::tasks::TaskHandle;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
@@ -21,7 +22,7 @@ pub(crate) struct Server {
     pub(crate) host: Host,
     pub(crate) cx: Arc<RequestContext>,
     pub(crate) limits: Arc<Limits>,
-    pub(crate) buffers: Pool,
+    pub(crate) buffers: Striped<Pool>,
     pub(crate) meters: Meters,
     stopping: AtomicBool,
     /// Notified once, at shutdown.
@@ -41,7 +42,7 @@ impl Server {
             host,
             cx,
             limits: Arc::new(limits),
-            buffers: Pool::default(),
+            buffers: Striped::default(),
             meters: Meters::new(TABLE),
             stopping: AtomicBool::new(false),
             stop: Arc::default(),

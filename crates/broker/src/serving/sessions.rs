@@ -7,6 +7,7 @@ mod session;
 pub(crate) use ready::Audience;
 pub(crate) use session::{Item, Seen, Turn};
 
+use ottla_host::striped::{Padded, spread};
 use ottla_host::{Host, Monotonic};
 use ottla_messages::fetch::{FetchPartition, FetchRequest};
 use ottla_wire::{ErrorCode, Uuid};
@@ -14,7 +15,7 @@ use parking_lot::Mutex;
 use session::Session;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
 /// Session epoch of a request that opens a session or replaces one.
@@ -25,6 +26,11 @@ const FINAL: i32 = -1;
 pub(crate) const NO_SESSION: i32 = 0;
 /// Any session may evict one that has been idle this long. A larger session may evict one that is older than this.
 const EVICT_AFTER: Duration = Duration::from_secs(120);
+/// Parts of the cache, each with its own lock.
+const PARTS: usize = 64;
+/// Time for which a search that found no session to evict is not repeated. A client without a session asks for one with each
+/// fetch, and the search holds up the fetches of all sessions.
+const SEARCH_PAUSE: Duration = Duration::from_millis(100);
 
 /// Returns a random id for a new session.
 pub(crate) fn fresh_id(host: &Host) -> i32 {
@@ -107,23 +113,45 @@ fn worth(audience: Audience, session: &Session) -> Worth {
     (audience == Audience::Followers, session.len())
 }
 
+/// A search that found no session to evict.
+struct Refusal {
+    at: Monotonic,
+    newcomer: Worth,
+}
+
 /// The sessions of a broker, at most as many as slots (`max.incremental.fetch.session.cache.slots`).
+///
+/// Lock order: `refusal`, then the parts in ascending order. Only the holder of `refusal` locks more than one part.
 pub(crate) struct Sessions {
     slots: usize,
-    /// Lock order: a leaf, held for a few instructions.
-    open: Mutex<BTreeMap<i32, Open>>,
+    parts: [Padded<Mutex<BTreeMap<i32, Open>>>; PARTS],
+    /// Sessions in all parts. It grows only while `refusal` is locked.
+    taken: AtomicUsize,
+    /// The last refusal. It is locked while a session is admitted.
+    refusal: Padded<Mutex<Option<Refusal>>>,
     evicted: AtomicU64,
 }
 
 impl Sessions {
     pub(crate) fn new(slots: usize) -> Sessions {
-        Sessions { slots, open: Mutex::default(), evicted: AtomicU64::new(0) }
+        Sessions {
+            slots,
+            parts: std::array::from_fn(|_| Padded::default()),
+            taken: AtomicUsize::new(0),
+            refusal: Padded::default(),
+            evicted: AtomicU64::new(0),
+        }
     }
 
     /// Returns the numbers of open sessions and of their partitions.
     pub(crate) fn count(&self) -> (usize, usize) {
-        let open = self.open.lock();
-        (open.len(), open.values().map(|open| open.session.len()).sum())
+        let partitions =
+            self.parts.iter().map(|part| part.lock().values().map(|open| open.session.len()).sum::<usize>());
+        (self.taken.load(Ordering::SeqCst), partitions.sum())
+    }
+
+    fn part_of(&self, id: i32) -> &Mutex<BTreeMap<i32, Open>> {
+        &self.parts[spread(u64::from(id.unsigned_abs()), PARTS)]
     }
 
     /// Returns the number of evicted sessions.
@@ -140,12 +168,14 @@ impl Sessions {
     ) -> Result<Turn, ErrorCode> {
         let epoch = request.session_epoch;
         if epoch == INITIAL || epoch == FINAL {
-            self.close(request.session_id);
+            if request.session_id != NO_SESSION {
+                drop(self.remove(request.session_id));
+            }
             let session = Arc::new(Session::new(request, audience));
             return Ok(Turn { session, id: NO_SESSION, is_full: true, opens: epoch == INITIAL });
         }
         let session = {
-            let mut open = self.open.lock();
+            let mut open = self.part_of(request.session_id).lock();
             let open = open.get_mut(&request.session_id).ok_or(ErrorCode::FETCH_SESSION_ID_NOT_FOUND)?;
             if open.epoch != epoch {
                 return Err(ErrorCode::INVALID_FETCH_SESSION_EPOCH);
@@ -161,10 +191,11 @@ impl Sessions {
         Ok(Turn { session, id: request.session_id, is_full: false, opens: false })
     }
 
-    fn close(&self, id: i32) {
-        let closed = self.open.lock().remove(&id);
-        // Dropping the session unregisters it from its partitions, so the lock is released first.
-        drop(closed);
+    /// Frees a slot. Dropping the session unregisters it from its partitions, so the caller does that without a lock.
+    fn remove(&self, id: i32) -> Option<Open> {
+        let removed = self.part_of(id).lock().remove(&id)?;
+        self.taken.fetch_sub(1, Ordering::SeqCst);
+        Some(removed)
     }
 
     /// Caches the request's partitions in a new session, if the client wants one and a slot is available.
@@ -178,33 +209,47 @@ impl Sessions {
         if !turn.opens || turn.is_empty() {
             return;
         }
-        let mut open = self.open.lock();
+        let mut refusal = self.refusal.lock();
         let mut evicted = None;
-        if open.len() >= self.slots {
-            let Some(victim) = victim(&open, worth(audience, &turn.session), now) else { return };
-            evicted = open.remove(&victim);
-            self.evicted.fetch_add(1, Ordering::Relaxed);
+        if self.taken.load(Ordering::SeqCst) >= self.slots {
+            let Some(victim) = self.search(&mut refusal, worth(audience, &turn.session), now) else { return };
+            evicted = self.remove(victim);
+            self.evicted.fetch_add(u64::from(evicted.is_some()), Ordering::Relaxed);
         }
         let id = loop {
             let id = fresh_id();
-            if id != NO_SESSION && !open.contains_key(&id) {
+            if id != NO_SESSION && !self.part_of(id).lock().contains_key(&id) {
                 break id;
             }
         };
         let (session, epoch) = (turn.session.clone(), next_epoch(INITIAL));
-        open.insert(id, Open { session, epoch, by_id, audience, created: now, used: now });
-        drop(open);
+        self.taken.fetch_add(1, Ordering::SeqCst);
+        self.part_of(id).lock().insert(id, Open { session, epoch, by_id, audience, created: now, used: now });
+        drop(refusal);
         drop(evicted);
         turn.session.index();
         turn.id = id;
+    }
+
+    /// Returns the session to evict for `newcomer`, unless a search has just failed for one that was worth as much.
+    fn search(&self, refusal: &mut Option<Refusal>, newcomer: Worth, now: Monotonic) -> Option<i32> {
+        if refusal.as_ref().is_some_and(|last| newcomer <= last.newcomer && now.since(last.at) < SEARCH_PAUSE) {
+            return None;
+        }
+        let parts: Vec<_> = self.parts.iter().map(|part| part.lock()).collect();
+        let found = victim(parts.iter().flat_map(|part| part.iter()), newcomer, now);
+        if found.is_none() {
+            *refusal = Some(Refusal { at: now, newcomer });
+        }
+        found
     }
 }
 
 /// Returns the session to evict, by Kafka's rules (`FetchSessionCacheShard#tryEvict`). An idle session goes first, else
 /// the lowest-ranked one if it ranks below the new session. A follower evicts a consumer session of any age; other
 /// sessions must be old.
-fn victim(open: &BTreeMap<i32, Open>, newcomer: Worth, now: Monotonic) -> Option<i32> {
-    let (id, oldest) = open.iter().min_by_key(|(_, open)| open.used)?;
+fn victim<'a>(open: impl Iterator<Item = (&'a i32, &'a Open)> + Clone, newcomer: Worth, now: Monotonic) -> Option<i32> {
+    let (id, oldest) = open.clone().min_by_key(|(id, open)| (open.used, **id))?;
     if now.since(oldest.used) > EVICT_AFTER {
         return Some(*id);
     }
@@ -212,8 +257,8 @@ fn victim(open: &BTreeMap<i32, Open>, newcomer: Worth, now: Monotonic) -> Option
         let is_old = now.since(open.created) > EVICT_AFTER;
         is_old || (newcomer.0 && open.audience == Audience::Consumers)
     };
-    let candidates = open.iter().filter(|(_, open)| gives_way(open));
-    let (id, least) = candidates.min_by_key(|(_, open)| open.worth())?;
+    let candidates = open.filter(|(_, open)| gives_way(open));
+    let (id, least) = candidates.min_by_key(|(id, open)| (open.worth(), **id))?;
     (least.worth() < newcomer).then_some(*id)
 }
 

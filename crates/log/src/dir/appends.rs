@@ -2,12 +2,15 @@
 //! one. The append rate determines whether writeback starts early.
 
 use ottla_host::Monotonic;
+use ottla_host::striped::{Padded, Striped};
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
 /// An append normally takes microseconds. If one takes longer than this, the device does not respond, or the kernel
 /// throttles writers until dirty pages are written back.
 const LONG: Duration = Duration::from_millis(3);
+/// The time of the last progress is stored at most this often, so that all threads keep it in their caches.
+const PRECISION: Duration = Duration::from_micros(100);
 /// Append rate of a burst, in bytes per second.
 const BURST: u64 = 192 << 20;
 /// Minimum interval over which the rate is measured, in milliseconds.
@@ -16,40 +19,60 @@ const LOOK: u64 = 250;
 /// The appends of all partitions of a directory.
 #[derive(Debug, Default)]
 pub struct Appends {
-    under_way: AtomicUsize,
-    /// Monotonic time when the first of them began or another ended, whichever was later, in nanoseconds.
-    since: AtomicU64,
-    /// Bytes appended since `counted`.
-    bytes: AtomicU64,
+    stripes: Striped<Stripe>,
+    /// Monotonic time when the first of them began or another ended, whichever was later, in nanoseconds. It may be
+    /// `PRECISION` too early.
+    since: Padded<AtomicU64>,
     /// Monotonic time of the last rate measurement, in milliseconds.
     counted: AtomicU64,
     is_burst: AtomicBool,
+}
+
+/// The appends of some threads.
+#[derive(Debug, Default)]
+struct Stripe {
+    under_way: AtomicUsize,
+    /// Bytes appended since `counted`.
+    bytes: AtomicU64,
 }
 
 impl Appends {
     /// Runs `append` and counts it as in progress until it returns. The measured time restarts when an append ends,
     /// because that shows that the device responds. It does not restart when an append begins beside others.
     pub fn note<R>(&self, now: impl Fn() -> Monotonic, append: impl FnOnce() -> R) -> R {
-        if self.under_way.load(Ordering::SeqCst) == 0 {
-            self.since.store(now().0, Ordering::SeqCst);
+        let begun = now();
+        if self.waited(begun) > PRECISION && !self.are_under_way() {
+            self.since.store(begun.0, Ordering::SeqCst);
         }
-        self.under_way.fetch_add(1, Ordering::SeqCst);
+        let under_way = &self.stripes.local().under_way;
+        under_way.fetch_add(1, Ordering::SeqCst);
         let done = append();
-        if self.under_way.fetch_sub(1, Ordering::SeqCst) > 1 {
-            self.since.store(now().0, Ordering::SeqCst);
+        let ended = now();
+        if self.waited(ended) > PRECISION {
+            self.since.store(ended.0, Ordering::SeqCst);
         }
+        under_way.fetch_sub(1, Ordering::SeqCst);
         done
     }
 
-    /// Returns whether an append has been in progress for so long that the next one would probably take long too. Calls
-    /// `now` only if an append is in progress.
+    /// Returns whether an append has been in progress for so long that the next one would probably take long too.
     pub fn take_long(&self, now: impl FnOnce() -> Monotonic) -> bool {
-        self.under_way.load(Ordering::SeqCst) > 0 && now().since(Monotonic(self.since.load(Ordering::SeqCst))) > LONG
+        let now = now();
+        // The first check spares a busy directory the look at all stripes. The last one excludes an append that has just begun.
+        self.waited(now) > LONG && self.are_under_way() && self.waited(now) > LONG
+    }
+
+    fn waited(&self, now: Monotonic) -> Duration {
+        now.since(Monotonic(self.since.load(Ordering::SeqCst)))
+    }
+
+    fn are_under_way(&self) -> bool {
+        self.stripes.all().any(|stripe| stripe.under_way.load(Ordering::SeqCst) > 0)
     }
 
     /// Counts appended bytes.
     pub(crate) fn add(&self, bytes: u64) {
-        self.bytes.fetch_add(bytes, Ordering::Relaxed);
+        self.stripes.local().bytes.fetch_add(bytes, Ordering::Relaxed);
     }
 
     /// Returns whether the append rate is too high for early writeback. Early and even writeback normally keeps the
@@ -61,7 +84,7 @@ impl Appends {
         let passed = now.saturating_sub(counted);
         let is_due = passed >= LOOK;
         if is_due && self.counted.compare_exchange(counted, now, Ordering::Relaxed, Ordering::Relaxed).is_ok() {
-            let bytes = self.bytes.swap(0, Ordering::Relaxed);
+            let bytes: u64 = self.stripes.all().map(|stripe| stripe.bytes.swap(0, Ordering::Relaxed)).sum();
             self.is_burst.store(bytes / passed > BURST / 1000, Ordering::Relaxed);
         }
         self.is_burst.load(Ordering::Relaxed)
@@ -85,6 +108,16 @@ mod tests {
             assert!(!appends.take_long(ms(107)), "one that ends shows that the device answers");
         });
         assert!(!appends.take_long(ms(104)));
+    }
+
+    #[test]
+    fn every_thread_sees_a_long_append_of_another() {
+        let appends = Appends::default();
+        let is_seen = || appends.take_long(|| Monotonic(104_000_000));
+        let seen_by_threads =
+            || std::thread::scope(|scope| [(); 32].map(|()| scope.spawn(is_seen)).map(|one| one.join().unwrap()));
+        assert_eq!(appends.note(|| Monotonic(100_000_000), seen_by_threads), [true; 32]);
+        assert_eq!(seen_by_threads(), [false; 32]);
     }
 
     #[test]

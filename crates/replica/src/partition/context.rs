@@ -3,6 +3,7 @@
 use crate::partition::Partition;
 use crate::state::{Eligible, Proposal};
 use arc_swap::ArcSwap;
+use ottla_host::striped::Striped;
 use ottla_wire::ids::BrokerId;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -26,14 +27,15 @@ pub struct BrokerContext {
     /// Is notified when a tiered partition has closed a segment or has taken a decision of the controller.
     pub tier_due: Notify,
     proposals: OnceLock<Arc<dyn Proposals>>,
-    eligible: ArcSwap<Eligible>,
+    /// Equal copies, because each append and each fetch of a follower changes the reference count of one.
+    eligible: Striped<ArcSwap<Eligible>>,
 }
 
 impl BrokerContext {
     /// A broker that knows of no others yet.
     #[must_use]
     pub fn new(broker: BrokerId, durable: bool, lag_max: Duration) -> Arc<BrokerContext> {
-        let (proposals, eligible) = (OnceLock::new(), ArcSwap::default());
+        let (proposals, eligible) = (OnceLock::new(), Striped::default());
         Arc::new(BrokerContext { broker, durable, lag_max, tier_due: Notify::new(), proposals, eligible })
     }
 
@@ -59,11 +61,13 @@ impl BrokerContext {
     /// The brokers that may join an ISR.
     #[must_use]
     pub fn eligible(&self) -> Arc<Eligible> {
-        self.eligible.load_full()
+        self.eligible.local().load_full()
     }
 
     /// Takes over which brokers may join an ISR. The partitions look at it with their next event: see [`Partition::look`].
     pub fn set_eligible(&self, eligible: Eligible) {
-        self.eligible.store(Arc::new(eligible));
+        for (stripe, copy) in self.eligible.all().zip(std::iter::repeat(eligible)) {
+            stripe.store(Arc::new(copy));
+        }
     }
 }

@@ -103,13 +103,13 @@ fn follower(request: &FetchRequest<'_>) -> Option<Follower> {
 async fn take(cx: &RequestContext, call: &Call<'_, FetchRequest<'_>>, turn: &Turn) -> Vec<Looked> {
     let items = turn.take();
     let mut looked: Vec<Looked> = Vec::with_capacity(items.len());
-    let mut last: Option<(Wanted, Result<Arc<TopicReplicas>, ErrorCode>)> = None;
     for item in items {
-        let hosted = match last.take() {
-            Some((other, hosted)) if item.wanted.is_of_topic(&other) => hosted,
+        // All readers of a topic write its reference count, so each partition takes only one reference.
+        let hosted = match looked.last().filter(|last| item.wanted.is_of_topic(&last.item.wanted)) {
+            Some(Looked { place: Ok(place), .. }) => Ok(place.hosted.clone()),
+            Some(Looked { place: Err(code @ ErrorCode::TOPIC_AUTHORIZATION_FAILED), .. }) => Err(*code),
             Some(_) | None => locate(cx, call, &item.wanted),
         };
-        last = Some((item.wanted.clone(), hosted.clone()));
         let place = hosted.and_then(|hosted| {
             let partition = hosted.find(item.wanted.spec.index)?.clone();
             Ok(Place { hosted, partition })

@@ -288,3 +288,28 @@ fn a_full_cache_takes_sessions_worth_more() {
 fn opens_now(sessions: &Sessions, wanted: &[i32], now: Monotonic) -> bool {
     open(sessions, wanted, CONSUMER, now).id() != NO_SESSION
 }
+
+#[test]
+fn a_failed_search_is_repeated_after_a_pause_and_a_free_slot_is_taken_at_once() {
+    let sessions = Sessions::new(1);
+    open(&sessions, &[0], CONSUMER, NOW);
+    let at = |ms: u64| Monotonic(ms * 1_000_000);
+    assert!(!opens_now(&sessions, &[0], at(119_990)));
+    assert!(!opens_now(&sessions, &[0], at(120_010)), "the session is idle by now, but there is no search");
+    let id = open(&sessions, &[0], CONSUMER, at(120_100)).id();
+    assert!(id != NO_SESSION && !opens_now(&sessions, &[0], at(120_101)));
+    assert!(sessions.begin(&request(id, -1, &[]), CONSUMER, at(120_102)).is_ok());
+    assert!(opens_now(&sessions, &[0], at(120_103)));
+}
+
+#[test]
+fn threads_that_open_and_evict_together_fill_exactly_the_slots() {
+    let sessions = Sessions::new(100);
+    std::thread::scope(|scope| {
+        for kind in [CONSUMER, FOLLOWER].repeat(16) {
+            let sessions = &sessions;
+            scope.spawn(move || (0..20).for_each(|_| drop(open(sessions, &[0, 1], kind, NOW))));
+        }
+    });
+    assert_eq!(sessions.count(), (100, 200));
+}
