@@ -31,6 +31,10 @@ const SUITES: &[(&str, &str)] = &[
     ("Plans for 100 brokers in time", "cargo test --release -p ottla-balance --lib -- --ignored --nocapture"),
     ("100,000 ACLs in time", "cargo test --release -p ottla-metadata --lib a_hundred_thousand_acls"),
     ("A good client is served in time beside hostile ones", "cargo test --release -p ottla-cli --test tools hostile::"),
+    (
+        "Three brokers with 32 workers each: 100 rounds",
+        "OTTLA_ROUNDS=100 cargo test --release -p ottla-broker --test sockets many_threads",
+    ),
     ("Fuzz targets: 1,000,000 mutations each", "OTTLA_FUZZ_ROUNDS=1000000 cargo test --release -p ottla-fuzz"),
     ("kill -9 under idempotent load: 100 rounds", "cargo run --release -p ottla-bench -- kill9 --rounds 100"),
     (
