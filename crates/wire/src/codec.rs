@@ -1,13 +1,18 @@
 //! The five codecs of record batches: compressing as Kafka's Java client does, and reading back as a bounded stream.
 
+mod gzip;
+mod inflater;
 mod lz4;
+mod piece;
 mod snappy;
+mod workspace;
 mod zstd;
 
-use bytes::Bytes;
+pub(crate) use inflater::Inflater;
 pub(crate) use lz4::with_lz4_header_checksum;
 use std::fmt;
-use std::io::{self, Read, Write};
+use workspace::Lease;
+pub use workspace::release_memory;
 
 /// How the records of a batch are compressed; the number is that of the batch attributes.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Hash, Default)]
@@ -143,55 +148,21 @@ impl Compression {
                 out.extend_from_slice(data);
                 Ok(())
             }
-            Codec::Gzip => gzip(data, self.level, out),
-            Codec::Snappy => snappy::compress(data, out),
-            Codec::Lz4 => lz4::compress(data, out),
-            Codec::Zstd => zstd::compress(data, self.level, out),
+            Codec::Gzip => gzip::compress(data, self.level, out),
+            Codec::Snappy => snappy::compress(data, Lease::take().workspace(), out),
+            Codec::Lz4 => lz4::compress(data, Lease::take().workspace(), out),
+            Codec::Zstd => zstd::compress(data, self.level, Lease::take().workspace(), out),
         };
         written.map_err(|_| CodecError::Damaged(self.codec))
     }
 }
 
-fn gzip(data: &[u8], level: Option<i32>, out: &mut Vec<u8>) -> io::Result<()> {
-    let level = match level {
-        Some(level @ 1..=9) => flate2::Compression::new(level.unsigned_abs()),
-        Some(_) | None => flate2::Compression::default(),
-    };
-    let mut encoder = flate2::write::GzEncoder::new(out, level);
-    encoder.write_all(data)?;
-    encoder.finish().map(|_| ())
-}
-
-/// Runs `body` over the decompressed bytes of `data` as they come. What the codec holds at a time is bounded by its
-/// window, whatever the data announces; the amount read is for `body` to bound.
-pub(crate) fn inflating<R>(codec: Codec, data: &[u8], body: impl FnOnce(&mut dyn Read) -> R) -> Result<R, CodecError> {
-    let damaged = |_| CodecError::Damaged(codec);
-    match codec {
-        Codec::None => Ok(body(&mut { data })),
-        Codec::Gzip => Ok(body(&mut flate2::bufread::MultiGzDecoder::new(data))),
-        Codec::Snappy => Ok(body(&mut snappy::Reader::new(data))),
-        Codec::Lz4 => Ok(body(&mut lz4::reader(data).map_err(damaged)?)),
-        Codec::Zstd => zstd::reading(data, body).map_err(damaged),
-    }
-}
-
-/// Returns the decompressed bytes of `data` as a stream that owns its state, for callers that read in several steps.
-pub(crate) fn stream(codec: Codec, data: Bytes) -> io::Result<Box<dyn Read + Send>> {
-    Ok(match codec {
-        Codec::None => Box::new(io::Cursor::new(data)),
-        Codec::Gzip => Box::new(flate2::bufread::MultiGzDecoder::new(io::Cursor::new(data))),
-        Codec::Snappy => Box::new(snappy::Reader::new(data)),
-        Codec::Lz4 => Box::new(lz4::reader(data)?),
-        Codec::Zstd => Box::new(::zstd::stream::read::Decoder::with_buffer(io::Cursor::new(data))?),
-    })
-}
-
 /// Appends the decompressed `data` to `out`, at most `limit` bytes of it.
 pub fn decompress(codec: Codec, data: &[u8], limit: usize, out: &mut Vec<u8>) -> Result<(), CodecError> {
     let before = out.len();
-    let read = inflating(codec, data, |reader| reader.take(limit as u64 + 1).read_to_end(out))?;
-    read.map_err(|_| CodecError::Damaged(codec))?;
-    if out.len() - before > limit {
+    let mut inflater = Inflater::new(codec, data);
+    inflater.read(limit, |bytes| out.extend_from_slice(bytes))?;
+    if !inflater.peek()?.is_empty() {
         out.truncate(before);
         return Err(CodecError::TooLarge { codec, limit });
     }

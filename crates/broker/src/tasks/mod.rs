@@ -57,6 +57,11 @@ static TABLE: &[Row] = &[
         run: |storage| Box::pin(async move { storage.registry().each(|_, partition| partition.release_if_idle()) }),
     },
     Row {
+        name: "codec memory",
+        interval: |_| millis(10_000),
+        run: |_| Box::pin(async { ottla_wire::codec::release_memory() }),
+    },
+    Row {
         name: "file deletion",
         interval: |_| millis(1_000),
         run: |storage| Box::pin(async move { remove_doomed(&storage).await }),

@@ -7,7 +7,7 @@ use super::header::{
     TimestampType,
 };
 use super::records::Header;
-use crate::codec::Compression;
+use crate::codec::{Codec, Compression};
 use crate::encoder::{EncodeError, Encoder};
 use crate::ids::{LeaderEpoch, Offset, ProducerEpoch, ProducerId};
 
@@ -52,14 +52,22 @@ pub struct BatchBuilder {
     /// Offset delta of the last record, or of the last offset that the batch stands for; -1 before the first.
     last_delta: i32,
     count: i32,
+    /// Room for the header, then the uncompressed records.
     body: Encoder,
-    scratch: Encoder,
 }
 
 impl BatchBuilder {
     /// An empty batch from `base_offset` on (0 in a producer), uncompressed, of no producer, epoch unknown.
     #[must_use]
     pub fn new(base_offset: Offset) -> BatchBuilder {
+        BatchBuilder::with_buffer(base_offset, Vec::new())
+    }
+
+    /// Like [`BatchBuilder::new`], but gathers the records in the memory of `buffer`, whose content is discarded.
+    #[must_use]
+    pub fn with_buffer(base_offset: Offset, mut buffer: Vec<u8>) -> BatchBuilder {
+        buffer.clear();
+        buffer.resize(HEADER_SIZE, 0);
         BatchBuilder {
             base_offset,
             leader_epoch: LeaderEpoch::UNKNOWN,
@@ -71,8 +79,7 @@ impl BatchBuilder {
             max_timestamp: NO_TIMESTAMP,
             last_delta: -1,
             count: 0,
-            body: Encoder::new(),
-            scratch: Encoder::new(),
+            body: Encoder::with_buffer(buffer),
         }
     }
 
@@ -170,17 +177,17 @@ impl BatchBuilder {
         let too_long = |length| EncodeError::TooLong { length };
         let delta = i32::try_from(delta).map_err(|_| too_long(delta.unsigned_abs() as usize))?;
         debug_assert!(delta > self.last_delta, "offsets of a batch go up");
-        let upper = record_size_max(record);
-        if self.body.position() + upper > BODY_MAX {
-            return Err(too_long(self.body.position() + upper));
-        }
         // With LogAppendTime the records keep the producer's times, as in Kafka; readers take the header's instead.
-        let base = *self.base_timestamp.get_or_insert(record.timestamp);
+        let base = self.base_timestamp.unwrap_or(record.timestamp);
+        let timestamp_delta = record.timestamp.wrapping_sub(base);
+        let size = record_size(timestamp_delta, delta, record);
+        if self.size() + size > BODY_MAX {
+            return Err(too_long(self.size() + size));
+        }
+        self.base_timestamp = Some(base);
         self.max_timestamp = self.max_timestamp.max(record.timestamp);
-        encode_record(&mut self.scratch, record.timestamp.wrapping_sub(base), delta, record);
-        self.body.varint(self.scratch.position() as i32);
-        self.body.raw(self.scratch.bytes());
-        self.scratch.clear();
+        self.body.varint(size as i32);
+        encode_record(&mut self.body, timestamp_delta, delta, record);
         self.last_delta = delta;
         self.count += 1;
         Ok(())
@@ -206,7 +213,7 @@ impl BatchBuilder {
     /// Bytes of the batch so far, before compression.
     #[must_use]
     pub fn size(&self) -> usize {
-        HEADER_SIZE + self.body.position()
+        self.body.position()
     }
 
     /// The batch.
@@ -219,7 +226,36 @@ impl BatchBuilder {
 
     /// Appends the batch to `out`.
     pub fn finish_into(self, out: &mut Vec<u8>) {
+        self.write(out);
+    }
+
+    /// Returns the batch without copying uncompressed records. Compressed ones go to the memory of `spare`, which gets
+    /// the builder's memory in exchange.
+    #[must_use]
+    pub fn finish_in_place(self, spare: &mut Vec<u8>) -> Vec<u8> {
+        spare.clear();
+        if self.compression.codec() != Codec::None {
+            spare.reserve(self.size());
+            self.write(spare);
+            return std::mem::replace(spare, self.body.into_parts().0);
+        }
+        self.write_header(spare);
+        let (mut batch, _) = self.body.into_parts();
+        batch[..HEADER_SIZE].copy_from_slice(spare);
+        seal(&mut batch);
+        batch
+    }
+
+    fn write(&self, out: &mut Vec<u8>) {
         let start = out.len();
+        self.write_header(out);
+        let records = &self.body.bytes()[HEADER_SIZE..];
+        self.compression.compress(records, out).expect("compressing in memory does not fail");
+        seal(&mut out[start..]);
+    }
+
+    /// Appends the header, without its length and CRC.
+    fn write_header(&self, out: &mut Vec<u8>) {
         let mut header = Encoder::with_buffer(std::mem::take(out));
         header.i64(self.base_offset.0);
         header.i32(0);
@@ -235,8 +271,6 @@ impl BatchBuilder {
         header.i32(self.producer.base_sequence);
         header.i32(self.count);
         (*out, _) = header.into_parts();
-        self.compression.compress(self.body.bytes(), out).expect("compressing in memory does not fail");
-        seal(&mut out[start..]);
     }
 
     /// A whole batch with the one control record that ends a producer's transaction on a partition.
@@ -264,12 +298,22 @@ fn seal(batch: &mut [u8]) {
     batch[CRC_AT..ATTRIBUTES_AT].copy_from_slice(&crc.to_be_bytes());
 }
 
-/// Bytes that a record takes at most.
-fn record_size_max(record: &NewRecord<'_>) -> usize {
-    let header = |header: &Header<'_>| 10 + header.key.len() + header.value.map_or(0, <[u8]>::len);
-    36 + record.key.map_or(0, <[u8]>::len)
-        + record.value.map_or(0, <[u8]>::len)
-        + record.headers.iter().map(header).sum::<usize>()
+/// Returns the bytes that `encode_record` writes.
+fn record_size(timestamp_delta: i64, offset_delta: i32, record: &NewRecord<'_>) -> usize {
+    let numbers = number_size(timestamp_delta) + number_size(offset_delta.into());
+    let header = |header: &Header<'_>| bytes_size(Some(header.key)) + bytes_size(header.value);
+    let headers = number_size(record.headers.len() as i64) + record.headers.iter().map(header).sum::<usize>();
+    1 + numbers + bytes_size(record.key) + bytes_size(record.value) + headers
+}
+
+fn bytes_size(bytes: Option<&[u8]>) -> usize {
+    bytes.map_or(1, |bytes| number_size(bytes.len() as i64) + bytes.len())
+}
+
+/// Returns the bytes of a zigzag varint.
+fn number_size(value: i64) -> usize {
+    let zigzag = ((value << 1) ^ (value >> 63)) as u64;
+    (zigzag | 1).ilog2() as usize / 7 + 1
 }
 
 fn encode_record(out: &mut Encoder, timestamp_delta: i64, offset_delta: i32, record: &NewRecord<'_>) {

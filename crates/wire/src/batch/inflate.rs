@@ -1,130 +1,126 @@
-//! Walks over compressed records, decompressed as a stream through a small window.
+//! Walks over compressed records, in the pieces in which their codec decompresses them.
 
 use super::error::BatchError;
-use super::walk::{Parts, RecordRules, Tally, What, skip, varint, varlong};
-use crate::codec::{Codec, CodecError, inflating};
-use std::io::Read;
+use super::walk::{Parts, RecordRules, Tally, What, record_parts, skip, varint, varlong};
+use crate::codec::{Codec, Inflater};
 
-/// Decompressed bytes that are held at a time.
-const WINDOW: usize = 16 * 1024;
 /// Most bytes that one number of a record takes.
 const NUMBER_MAX: usize = 10;
 
 /// Walks all records of the compressed `data` and returns their largest timestamp. A record of more than `record_max`
-/// decompressed bytes is an error; memory stays within the window and what the codec needs, however many bytes there are.
+/// decompressed bytes is an error; memory stays within what the codec needs, however many bytes there are.
 pub(super) fn walk(codec: Codec, data: &[u8], rules: RecordRules, record_max: usize) -> Result<i64, BatchError> {
-    inflating(codec, data, |source| {
-        let mut window = Window::new(source, codec, record_max);
-        let mut tally = Tally::new(rules);
-        for index in 0..rules.count {
-            let parts = window.record().map_err(|what| window.error(index, what))?;
+    let mut stream = Stream::new(codec, data, record_max);
+    let mut tally = Tally::new(rules);
+    let mut index = 0;
+    while index < rules.count {
+        // Nearly all records lie within one piece and are valid. `Stream::record` reads the others and names their faults.
+        let piece = stream.source.peek()?;
+        let mut rest = piece;
+        while index < rules.count
+            && let Some((record, after)) = split_record(rest, record_max)
+            && let Ok((timestamp_delta, key_length)) = record_parts(record, index)
+        {
+            tally.record(index, timestamp_delta, key_length);
+            rest = after;
+            index += 1;
+        }
+        let walked = piece.len() - rest.len();
+        stream.source.consume(walked);
+        if index < rules.count {
+            let parts = stream.record().map_err(|what| stream.error(index, what))?;
             if parts.offset_delta != index {
-                return Err(window.error(index, "its offset is not its place in the batch"));
+                return Err(stream.error(index, "its offset is not its place in the batch"));
             }
             tally.record(index, parts.timestamp_delta, parts.key_length);
+            index += 1;
         }
-        match window.ensure(1) {
-            Ok(()) if window.end == window.start => tally.finish(),
-            Ok(()) => Err(window.error(rules.count, "bytes follow the last record")),
-            Err(what) => Err(window.error(rules.count, what)),
-        }
-    })?
+    }
+    if !stream.source.peek()?.is_empty() {
+        return Err(stream.error(rules.count, "bytes follow the last record"));
+    }
+    tally.finish()
 }
 
-/// The first of `count` records for which `fits` is true. Nothing behind it is decompressed, and memory stays as in `walk`.
+/// Returns the first record without its length, and the bytes after it. Returns None if it is incomplete or too large.
+#[inline]
+fn split_record(mut bytes: &[u8], record_max: usize) -> Option<(&[u8], &[u8])> {
+    let length = usize::try_from(varint(&mut bytes).ok()?).ok()?;
+    bytes.split_at_checked(length).filter(|_| length <= record_max)
+}
+
+/// The first of `count` records for which `fits` is true. Later pieces are not decompressed, and memory stays as in `walk`.
 pub(super) fn find(
     codec: Codec,
     data: &[u8],
     count: i32,
     fits: &mut dyn FnMut(&Parts) -> bool,
 ) -> Result<Option<Parts>, BatchError> {
-    inflating(codec, data, |source| {
-        let mut window = Window::new(source, codec, usize::MAX);
-        for index in 0..count {
-            let parts = window.record().map_err(|what| window.error(index, what))?;
-            if fits(&parts) {
-                return Ok(Some(parts));
-            }
+    let mut stream = Stream::new(codec, data, usize::MAX);
+    for index in 0..count {
+        let parts = stream.record().map_err(|what| stream.error(index, what))?;
+        if fits(&parts) {
+            return Ok(Some(parts));
         }
-        Ok(None)
-    })?
+    }
+    Ok(None)
 }
 
-/// A view of the decompressed stream that slides forward.
-struct Window<'s> {
-    source: &'s mut dyn Read,
-    codec: Codec,
+/// Reads records field by field, across the ends of pieces.
+struct Stream<'d> {
+    source: Inflater<&'d [u8]>,
     /// Bytes that a record may have.
     record_max: usize,
-    /// Bytes decompressed so far.
-    total: usize,
-    buffer: Vec<u8>,
-    /// `start ≤ end ≤ buffer.len()`: what was decompressed and not yet walked.
-    start: usize,
-    end: usize,
+    /// Bytes read of the current record, after its length.
+    position: usize,
     /// Why the walk ended, when a record is not malformed.
     fault: Option<BatchError>,
 }
 
-impl<'s> Window<'s> {
-    fn new(source: &'s mut dyn Read, codec: Codec, record_max: usize) -> Window<'s> {
-        Window { source, codec, record_max, total: 0, buffer: vec![0; WINDOW], start: 0, end: 0, fault: None }
+impl<'d> Stream<'d> {
+    fn new(codec: Codec, data: &'d [u8], record_max: usize) -> Stream<'d> {
+        Stream { source: Inflater::new(codec, data), record_max, position: 0, fault: None }
     }
 
     fn error(&mut self, index: i32, what: What) -> BatchError {
         self.fault.take().unwrap_or(BatchError::Malformed { index, what })
     }
 
-    /// Bytes walked so far.
-    fn position(&self) -> usize {
-        self.total - (self.end - self.start)
+    /// Passes the next `count` bytes to `sink`. Returns false if the data ends before them.
+    fn read(&mut self, count: usize, sink: impl FnMut(&[u8])) -> Result<bool, What> {
+        let read = self.source.read(count, sink).map_err(|error| {
+            self.fault = Some(error.into());
+            ""
+        })?;
+        self.position += read;
+        Ok(read == count)
     }
 
-    /// Makes `count` bytes visible, or all that are left.
-    fn ensure(&mut self, count: usize) -> Result<(), What> {
-        if self.end - self.start >= count {
-            return Ok(());
+    /// Reads a number with `parse`, which must fail for incomplete bytes.
+    fn number<T>(&mut self, parse: impl Fn(&mut &[u8]) -> Result<T, What>) -> Result<T, What> {
+        let piece = self.source.peek().unwrap_or_default();
+        let mut rest = piece;
+        let mut parsed = parse(&mut rest);
+        if parsed.is_ok() {
+            let count = piece.len() - rest.len();
+            self.source.consume(count);
+            self.position += count;
+            return parsed;
         }
-        self.buffer.copy_within(self.start..self.end, 0);
-        (self.start, self.end) = (0, self.end - self.start);
-        while self.end < count {
-            match self.source.read(&mut self.buffer[self.end..]) {
-                Ok(0) => break,
-                Ok(read) => {
-                    self.end += read;
-                    self.total += read;
-                }
-                Err(_) => {
-                    self.fault = Some(CodecError::Damaged(self.codec).into());
-                    return Err("");
-                }
-            }
+        // The number continues in the next piece, or is malformed.
+        let mut bytes = [0; NUMBER_MAX];
+        let mut count = 0;
+        while parsed.is_err() && count < NUMBER_MAX && self.read(1, |byte| bytes[count] = byte[0])? {
+            count += 1;
+            parsed = parse(&mut &bytes[..count]);
         }
-        Ok(())
-    }
-
-    /// Reads a number with `parse` from the front.
-    fn number<T>(&mut self, parse: impl FnOnce(&mut &[u8]) -> Result<T, What>) -> Result<T, What> {
-        self.ensure(NUMBER_MAX)?;
-        let mut rest = &self.buffer[self.start..self.end];
-        let value = parse(&mut rest)?;
-        self.start = self.end - rest.len();
-        Ok(value)
+        parsed
     }
 
     /// Steps over `length` bytes; a negative length is a null.
     fn skip(&mut self, length: i32) -> Result<(), What> {
-        let mut left = usize::try_from(length).unwrap_or(0);
-        while left > 0 {
-            self.ensure(1)?;
-            let step = left.min(self.end - self.start);
-            if step == 0 {
-                return Err("the records end inside of it");
-            }
-            self.start += step;
-            left -= step;
-        }
-        Ok(())
+        let is_whole = self.read(usize::try_from(length).unwrap_or(0), |_| ())?;
+        if is_whole { Ok(()) } else { Err("the records end inside of it") }
     }
 
     fn record(&mut self) -> Result<Parts, What> {
@@ -134,7 +130,7 @@ impl<'s> Window<'s> {
             self.fault = Some(BatchError::RecordTooLarge { size: length, limit: self.record_max });
             return Err("");
         }
-        let end = self.position() + length;
+        self.position = 0;
         self.number(|rest| skip(rest, 1).map_err(|_| "it is empty"))?;
         let timestamp_delta = self.number(varlong)?;
         let offset_delta = self.number(varint)?;
@@ -143,7 +139,7 @@ impl<'s> Window<'s> {
         let value_length = self.number(varint)?;
         self.skip(value_length)?;
         self.headers()?;
-        if self.position() != end {
+        if self.position != length {
             return Err("its parts do not add up to its length");
         }
         Ok(Parts { timestamp_delta, offset_delta, key_length })

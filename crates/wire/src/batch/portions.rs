@@ -5,10 +5,10 @@ use super::header::HEADER_SIZE;
 use super::records::Mark;
 use super::shared::SharedBatch;
 use super::walk::{What, skip, varint, varlong};
-use crate::codec::{self, Codec, CodecError};
+use crate::codec::{Codec, CodecError, Inflater};
 use crate::ids::Offset;
+use bytes::Bytes;
 use std::fmt;
-use std::io::{self, BufReader, Read};
 
 /// Most bytes of a record's length.
 const LENGTH_BYTES_MAX: usize = 5;
@@ -32,7 +32,7 @@ pub struct Portion {
 }
 
 struct Stream {
-    source: BufReader<Box<dyn Read + Send>>,
+    source: Inflater<Bytes>,
     codec: Codec,
     base_offset: i64,
     /// Index of the next record.
@@ -53,7 +53,7 @@ impl Portions {
     pub fn read(&mut self, from: Offset, size: usize, record_max: usize) -> Result<Portion, BatchError> {
         let mut stream = match self.stream.take() {
             Some(stream) if stream.last < Some(from) => stream,
-            Some(_) | None => Stream::open(&self.batch)?,
+            Some(_) | None => Stream::open(&self.batch),
         };
         let count = self.batch.get().header().record_count();
         let (mut bytes, mut index) = (Vec::new(), stream.index);
@@ -81,10 +81,10 @@ impl fmt::Debug for Portions {
 }
 
 impl Stream {
-    fn open(batch: &SharedBatch) -> Result<Stream, BatchError> {
+    fn open(batch: &SharedBatch) -> Stream {
         let (codec, base_offset) = (batch.get().codec(), batch.get().header().base_offset().0);
-        let source = codec::stream(codec, batch.bytes.slice(HEADER_SIZE..)).map_err(|_| CodecError::Damaged(codec))?;
-        Ok(Stream { source: BufReader::new(source), codec, base_offset, index: 0, last: None })
+        let source = Inflater::new(codec, batch.bytes.slice(HEADER_SIZE..));
+        Stream { source, codec, base_offset, index: 0, last: None }
     }
 
     /// Appends the next record to `out`, or skips it if it lies before `from`.
@@ -123,13 +123,13 @@ impl Stream {
     }
 
     fn append(&mut self, count: usize, out: &mut Vec<u8>) -> Result<(), CodecError> {
-        let read = self.source.by_ref().take(count as u64).read_to_end(out);
-        if read.is_ok_and(|read| read == count) { Ok(()) } else { Err(CodecError::Damaged(self.codec)) }
+        let read = self.source.read(count, |bytes| out.extend_from_slice(bytes))?;
+        if read == count { Ok(()) } else { Err(CodecError::Damaged(self.codec)) }
     }
 
     fn skip(&mut self, count: usize) -> Result<(), CodecError> {
-        let read = io::copy(&mut self.source.by_ref().take(count as u64), &mut io::sink());
-        if read.is_ok_and(|read| read == count as u64) { Ok(()) } else { Err(CodecError::Damaged(self.codec)) }
+        let read = self.source.read(count, |_| ())?;
+        if read == count { Ok(()) } else { Err(CodecError::Damaged(self.codec)) }
     }
 
     fn malformed(&self, what: What) -> BatchError {

@@ -311,6 +311,46 @@ fn the_limit_on_decompressed_bytes_is_one_of_each_record() {
     }
 }
 
+/// Returns `batch` with its records in xerial's framing, in two blocks that meet at byte `at` of the records.
+fn in_two_blocks(batch: &[u8], at: usize) -> Vec<u8> {
+    let mut out = batch[..HEADER_SIZE].to_vec();
+    out[22] |= Codec::Snappy.id();
+    for block in <[&[u8]; 2]>::from(batch[HEADER_SIZE..].split_at(at)) {
+        Compression::of(Codec::Snappy).compress(block, &mut out).unwrap();
+    }
+    let length = (out.len() - LOG_OVERHEAD) as i32;
+    out[8..LOG_OVERHEAD].copy_from_slice(&length.to_be_bytes());
+    sealed(out)
+}
+
+#[test]
+fn a_block_may_end_at_any_byte_of_a_record() {
+    let early = Owned { timestamp: 1, ..keyed("key", &"v".repeat(200)) };
+    let plain = built(Codec::None, &[early, keyed("a", "b"), keyed("c", "d")]);
+    for at in 0..=plain.len() - HEADER_SIZE {
+        let bytes = in_two_blocks(&plain, at);
+        let batch = ValidBatch::check(&bytes, &DoorRules::default(), NOW).unwrap();
+        assert_eq!(batch.max_timestamp(), NOW, "{at}");
+        assert_eq!(batch.find(|_, timestamp| timestamp == NOW), Ok(Some((Offset(1), NOW))), "{at}");
+        let longer = in_two_blocks(&[&plain[..], &[0]].concat(), at);
+        assert_eq!(refusal(&longer), BatchError::Malformed { index: 3, what: "bytes follow the last record" });
+    }
+}
+
+#[test]
+fn a_batch_built_in_used_memory_equals_one_built_in_new_memory() {
+    let records = [keyed("a", "b"), keyed("c", "d")];
+    for codec in Codec::ALL {
+        let mut builder = BatchBuilder::with_buffer(Offset(0), vec![0xaa; 500]).compression(Compression::of(codec));
+        for Owned { timestamp, key, value, .. } in &records {
+            let record =
+                NewRecord { timestamp: *timestamp, key: key.as_deref(), value: value.as_deref(), headers: &[] };
+            builder.append(&record).unwrap();
+        }
+        assert_eq!(builder.finish_in_place(&mut vec![0xbb; 500]), built(codec, &records), "{codec}");
+    }
+}
+
 #[test]
 fn batches_in_a_row_come_one_by_one_and_a_cut_one_stays() {
     let one = built(Codec::None, &[keyed("a", "1")]);

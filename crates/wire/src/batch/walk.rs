@@ -92,7 +92,7 @@ pub(super) fn walk(records: &[u8], rules: RecordRules) -> Result<i64, BatchError
 
 /// Checks one record, without its length, and returns timestamp delta and key length.
 #[inline]
-fn record_parts(record: &[u8], index: i32) -> Result<(i64, i32), What> {
+pub(super) fn record_parts(record: &[u8], index: i32) -> Result<(i64, i32), What> {
     let (_attributes, mut rest) = record.split_first().ok_or("it is empty")?;
     let timestamp_delta = varlong(&mut rest)?;
     if varint(&mut rest)? != index {

@@ -1,70 +1,142 @@
 //! LZ4 frames as Kafka writes them (independent blocks of 64 KB, no checksums) and accepts them.
+//!
+//! The framing is ours and the blocks are lz4_flex's, whose own frames copy each block twice and allocate for each frame.
 
-use lz4_flex::frame::{BlockMode, BlockSize, FrameDecoder, FrameEncoder, FrameInfo};
-use std::io::{self, Read, Write};
+use super::piece::{Damaged, Piece, require, take};
+use super::workspace::Workspace;
+use lz4_flex::block::{CompressTable, compress_into_with_table, decompress_into, get_maximum_output_size};
+use std::hash::Hasher;
+use std::io;
+use twox_hash::XxHash32;
 
 const MAGIC: [u8; 4] = [0x04, 0x22, 0x4d, 0x18];
+/// Flags, block size and header checksum of Kafka's Java client.
+const DESCRIPTOR: [u8; 3] = [0x60, 0x40, 0x82];
+/// Uncompressed bytes of the blocks that are written.
+const BLOCK: usize = 64 << 10;
 /// Bit of a block's length that says the block is stored as it is.
 const STORED: u32 = 0x8000_0000;
+const END_MARK: [u8; 4] = [0; 4];
 
-/// Appends `data` as one frame whose header bytes are those of Kafka's Java client: `60 40 82` after the magic.
-pub(super) fn compress(data: &[u8], out: &mut Vec<u8>) -> io::Result<()> {
-    let info = FrameInfo::new()
-        .block_mode(BlockMode::Independent)
-        .block_size(BlockSize::Max64KB)
-        .block_checksums(false)
-        .content_checksum(false);
-    let at = out.len();
-    let mut encoder = FrameEncoder::with_frame_info(info, &mut *out);
-    encoder.write_all(data)?;
-    encoder.finish()?;
-    if out.len() == at {
-        // A frame of no blocks still has a header and an end mark.
-        out.extend_from_slice(&[0x04, 0x22, 0x4d, 0x18, 0x60, 0x40, 0x82, 0, 0, 0, 0]);
+const HAS_BLOCK_CHECKSUMS: u8 = 0x10;
+const HAS_CONTENT_SIZE: u8 = 0x08;
+const HAS_CONTENT_CHECKSUM: u8 = 0x04;
+/// The other flags must say version 1, independent blocks and no dictionary, as in Kafka.
+const REQUIRED_FLAGS: u8 = 0x60;
+
+/// Appends `data` as one frame.
+pub(super) fn compress(data: &[u8], workspace: &mut Workspace, out: &mut Vec<u8>) -> io::Result<()> {
+    // The small table hashes four bytes instead of five, and wastes time on matches that save nothing.
+    let table = workspace.lz4_table.get_or_insert_with(CompressTable::large);
+    out.extend_from_slice(&MAGIC);
+    out.extend_from_slice(&DESCRIPTOR);
+    for block in data.chunks(BLOCK) {
+        let room = workspace.buffer.room(get_maximum_output_size(block.len()));
+        let written = compress_into_with_table(block, room, table).map_err(io::Error::other)?;
+        let (bytes, flag) = if written < block.len() { (&room[..written], 0) } else { (block, STORED) };
+        out.extend_from_slice(&(bytes.len() as u32 | flag).to_le_bytes());
+        out.extend_from_slice(bytes);
     }
+    out.extend_from_slice(&END_MARK);
     Ok(())
 }
 
-/// The decompressed bytes of the frame that `data` starts with. As in Kafka the blocks must be independent, the frame
-/// must have its end mark, and what follows it is not looked at.
-pub(super) fn reader(data: impl AsRef<[u8]>) -> io::Result<impl Read> {
-    let end = frame_end(data.as_ref()).ok_or(io::ErrorKind::InvalidData)?;
-    Ok(FrameDecoder::new(io::Cursor::new(data).take(end as u64)))
+/// Reads the frame that the data starts with. As in Kafka, it must have its end mark, and later bytes are ignored.
+pub(super) struct Decoder {
+    at: usize,
+    block_bytes_max: usize,
+    has_block_checksums: bool,
+    /// The decompressed size according to the header.
+    content_size: Option<u64>,
+    content_checksum: Option<XxHash32>,
+    /// Bytes decompressed so far.
+    total: u64,
+    /// Java's reader ends at an empty block, so no content may follow one.
+    has_empty_block: bool,
+}
+
+impl Decoder {
+    /// Validates the header of the frame.
+    pub(super) fn new(data: &[u8]) -> Result<Decoder, Damaged> {
+        let mut rest = data.strip_prefix(&MAGIC).ok_or(Damaged)?;
+        let [flags, block_size] = take(&mut rest)?;
+        require(flags & !(HAS_BLOCK_CHECKSUMS | HAS_CONTENT_SIZE | HAS_CONTENT_CHECKSUM) == REQUIRED_FLAGS)?;
+        let block_bytes_max = match block_size {
+            0x40 => 64 << 10,
+            0x50 => 256 << 10,
+            0x60 => 1 << 20,
+            0x70 => 4 << 20,
+            _ => return Err(Damaged),
+        };
+        let content_size = (flags & HAS_CONTENT_SIZE != 0).then(|| take(&mut rest)).transpose()?;
+        let descriptor = &data[MAGIC.len()..data.len() - rest.len()];
+        require(take(&mut rest)? == [header_checksum(descriptor)])?;
+        Ok(Decoder {
+            at: data.len() - rest.len(),
+            block_bytes_max,
+            has_block_checksums: flags & HAS_BLOCK_CHECKSUMS != 0,
+            content_size: content_size.map(u64::from_le_bytes),
+            content_checksum: (flags & HAS_CONTENT_CHECKSUM != 0).then(|| XxHash32::with_seed(0)),
+            total: 0,
+            has_empty_block: false,
+        })
+    }
+
+    /// Reads one block.
+    pub(super) fn step(&mut self, data: &[u8], workspace: &mut Workspace) -> Result<Piece, Damaged> {
+        let mut rest = &data[self.at..];
+        let word = u32::from_le_bytes(take(&mut rest)?);
+        if word == 0 {
+            return self.end(rest);
+        }
+        let start = data.len() - rest.len();
+        let block = rest.split_off(..(word & !STORED) as usize).ok_or(Damaged)?;
+        require(block.len() <= self.block_bytes_max)?;
+        if self.has_block_checksums {
+            require(take(&mut rest)? == XxHash32::oneshot(0, block).to_le_bytes())?;
+        }
+        self.at = data.len() - rest.len();
+        if word & STORED != 0 {
+            self.count(block)?;
+            return Ok(Piece::Stored(start..start + block.len()));
+        }
+        let room = workspace.buffer.room(self.block_bytes_max);
+        let written = decompress_into(block, room).map_err(|_| Damaged)?;
+        self.count(&room[..written])?;
+        Ok(Piece::Written(written))
+    }
+
+    /// Adds the content of a block to the size and the checksum.
+    fn count(&mut self, content: &[u8]) -> Result<(), Damaged> {
+        require(content.is_empty() || !self.has_empty_block)?;
+        self.has_empty_block = content.is_empty();
+        self.total += content.len() as u64;
+        if let Some(checksum) = &mut self.content_checksum {
+            checksum.write(content);
+        }
+        Ok(())
+    }
+
+    fn end(&self, mut rest: &[u8]) -> Result<Piece, Damaged> {
+        require(self.content_size.is_none_or(|size| size == self.total))?;
+        if let Some(checksum) = &self.content_checksum {
+            require(take(&mut rest)? == checksum.finish_32().to_le_bytes())?;
+        }
+        Ok(Piece::End)
+    }
 }
 
 /// Returns a copy of `frame` whose header has the checksum that the LZ4 frame format specifies.
 pub(crate) fn with_lz4_header_checksum(frame: &[u8]) -> Vec<u8> {
     let mut frame = frame.to_vec();
-    let has_content_size = frame.get(MAGIC.len()).is_some_and(|flags| flags & 0x08 != 0);
+    let has_content_size = frame.get(MAGIC.len()).is_some_and(|flags| flags & HAS_CONTENT_SIZE != 0);
     let checksum_at = if has_content_size { 14 } else { 6 };
     if let Some([descriptor @ .., checksum]) = frame.get_mut(MAGIC.len()..=checksum_at) {
-        *checksum = (twox_hash::XxHash32::oneshot(0, descriptor) >> 8) as u8;
+        *checksum = header_checksum(descriptor);
     }
     frame
 }
 
-/// Where the frame ends, found by stepping over its blocks.
-fn frame_end(data: &[u8]) -> Option<usize> {
-    if !data.starts_with(&MAGIC) {
-        return None;
-    }
-    let flags = *data.get(4)?;
-    let version_1 = flags >> 6 == 1;
-    let (independent, block_checksums) = (flags & 0x20 != 0, flags & 0x10 != 0);
-    let (content_size, content_checksum) = (flags & 0x08 != 0, flags & 0x04 != 0);
-    let reserved_or_dictionary = flags & 0x03 != 0;
-    if !version_1 || !independent || reserved_or_dictionary {
-        return None;
-    }
-    let mut at: usize = 7 + if content_size { 8 } else { 0 };
-    loop {
-        let length = u32::from_le_bytes(*data.get(at..)?.first_chunk::<4>()?);
-        at += 4;
-        if length == 0 {
-            break;
-        }
-        at += (length & !STORED) as usize + if block_checksums { 4 } else { 0 };
-    }
-    let end = at + if content_checksum { 4 } else { 0 };
-    (end <= data.len()).then_some(end)
+fn header_checksum(descriptor: &[u8]) -> u8 {
+    (XxHash32::oneshot(0, descriptor) >> 8) as u8
 }

@@ -1,3 +1,6 @@
+mod frames;
+mod recycling;
+
 use super::{Codec, CodecError, Compression, decompress};
 use proptest::prelude::*;
 
