@@ -161,6 +161,7 @@ impl Compression {
 pub fn decompress(codec: Codec, data: &[u8], limit: usize, out: &mut Vec<u8>) -> Result<(), CodecError> {
     let before = out.len();
     let mut inflater = Inflater::new(codec, data);
+    out.reserve(inflater.estimate()?.min(limit));
     inflater.read(limit, |bytes| out.extend_from_slice(bytes))?;
     if !inflater.peek()?.is_empty() {
         out.truncate(before);

@@ -133,10 +133,8 @@ impl Connection {
         let mut asked = negotiate::first();
         loop {
             let request = negotiate::request();
-            let answer =
-                Exchange::begin(Holder::Borrowed(self), ApiKey::ApiVersions, asked, deadline, &|out, version| {
-                    request.encode(out, version)
-                });
+            let content = Content { body: &|out, version| request.encode(out, version), regions: &[] };
+            let answer = Exchange::begin(Holder::Borrowed(self), ApiKey::ApiVersions, asked, deadline, content);
             let frame = match answer.await {
                 Ok(frame) => frame,
                 Err(CallError::Broken { broken, .. }) => return Err(OpenError::Broken { peer, broken }),
@@ -217,51 +215,53 @@ impl Connection {
         at_most: Option<ApiVersion>,
         deadline: Monotonic,
     ) -> Call<'_, Unnamed> {
-        Call::begin(Holder::Borrowed(self), api, body, at_most, deadline)
+        Call::begin(Holder::Borrowed(self), api, Content { body, regions: &[] }, at_most, deadline)
     }
 
-    /// Like [`Connection::call`], for callers that keep the result for longer than a borrow.
+    /// Like [`Connection::call`], for callers that keep the result for longer than a borrow. The ids of
+    /// `Records::Elsewhere` in the request are indexes into `regions`.
     pub(crate) fn call_shared<R: Request>(
         self: &Arc<Self>,
         request: &R,
+        regions: &[Bytes],
         at_most: Option<ApiVersion>,
         deadline: Monotonic,
     ) -> Call<'static, R::Api> {
-        let body: Body<'_> = &|out, version| request.encode(out, version);
-        Call::begin(Holder::Shared(self.clone()), R::Api::KEY, body, at_most, deadline).named()
+        let content = Content { body: &|out, version| request.encode(out, version), regions };
+        Call::begin(Holder::Shared(self.clone()), R::Api::KEY, content, at_most, deadline).named()
     }
 
     /// Sends a request that the peer does not answer. The result ends when the request has left.
     pub(crate) fn tell<R: Request>(
         self: &Arc<Self>,
         request: &R,
+        regions: &[Bytes],
         at_most: Option<ApiVersion>,
     ) -> Result<Told, CallError> {
         let api = <R::Api as Api>::KEY;
         let unsupported = || CallError::Unsupported { peer: self.peer.clone(), api };
         let version = self.versions.newest(api, at_most).ok_or_else(unsupported)?;
         let frame = self.frame(api, version, &|out, version| request.encode(out, version))?;
-        let id = self.queue(frame, Inflight::skip)?;
+        let id = self.queue(frame, regions, Inflight::skip)?;
         Ok(Told { connection: self.clone(), id })
     }
 
     /// Queues a request; returns its correlation id.
-    fn send(&self, api: ApiKey, version: ApiVersion, body: Body<'_>) -> Result<i32, CallError> {
-        let frame = self.frame(api, version, body)?;
-        self.queue(frame, Inflight::begin)
+    fn send(&self, api: ApiKey, version: ApiVersion, content: Content<'_>) -> Result<i32, CallError> {
+        let frame = self.frame(api, version, content.body)?;
+        self.queue(frame, content.regions, Inflight::begin)
     }
 
-    fn frame(&self, api: ApiKey, version: ApiVersion, body: Body<'_>) -> Result<Vec<u8>, EncodeError> {
+    fn frame(&self, api: ApiKey, version: ApiVersion, body: Body<'_>) -> Result<Encoder, EncodeError> {
         let client_id = Some(self.client_id.as_str().into());
         let mut out = Encoder::new();
         Head { api, version, correlation_id: 0, client_id }.write(&mut out, body)?;
-        let (frame, cuts) = out.into_parts();
-        debug_assert!(cuts.is_empty(), "records of a request are bytes at hand");
-        Ok(frame)
+        Ok(out)
     }
 
     /// Gives a frame its correlation id, which `note` takes, and its place in the order of requests.
-    fn queue(&self, mut frame: Vec<u8>, note: fn(&mut Inflight)) -> Result<i32, CallError> {
+    fn queue(&self, frame: Encoder, regions: &[Bytes], note: fn(&mut Inflight)) -> Result<i32, CallError> {
+        let (mut frame, cuts) = frame.into_parts();
         let mut socket = self.socket.lock();
         if let Some(broken) = socket.broken {
             return Err(CallError::Broken { peer: self.peer.clone(), broken });
@@ -271,7 +271,7 @@ impl Connection {
         }
         let id = socket.inflight.next_id();
         renumber(&mut frame, id);
-        socket.send(frame);
+        socket.send(frame.into(), &cuts, regions);
         note(&mut socket.inflight);
         Ok(id)
     }
@@ -279,6 +279,13 @@ impl Connection {
 
 /// Writes the body of a request. It is no type parameter, so that the code which sends requests is compiled once.
 type Body<'a> = &'a dyn Fn(&mut Encoder, ApiVersion) -> Result<(), EncodeError>;
+
+/// The body of a request, and the record data that it refers to instead of containing it.
+#[derive(Clone, Copy)]
+struct Content<'a> {
+    body: Body<'a>,
+    regions: &'a [Bytes],
+}
 
 /// Stands for the API of a [`Call`] or a [`Reply`] in code that is compiled once for all APIs.
 pub(crate) enum Unnamed {}
@@ -312,7 +319,7 @@ impl<'c> Call<'c, Unnamed> {
     fn begin(
         connection: Holder<'c>,
         api: ApiKey,
-        body: Body<'_>,
+        content: Content<'_>,
         at_most: Option<ApiVersion>,
         deadline: Monotonic,
     ) -> Call<'c, Unnamed> {
@@ -320,7 +327,7 @@ impl<'c> Call<'c, Unnamed> {
             let error = CallError::Unsupported { peer: connection.peer.clone(), api };
             return Call { exchange: Exchange::Refused(Some(error)), version: ApiVersion(0), api: PhantomData };
         };
-        Call { exchange: Exchange::begin(connection, api, version, deadline, body), version, api: PhantomData }
+        Call { exchange: Exchange::begin(connection, api, version, deadline, content), version, api: PhantomData }
     }
 
     fn named<A: Api>(self) -> Call<'c, A> {
@@ -351,9 +358,9 @@ impl<'c> Exchange<'c> {
         api: ApiKey,
         version: ApiVersion,
         deadline: Monotonic,
-        body: Body<'_>,
+        content: Content<'_>,
     ) -> Exchange<'c> {
-        match connection.send(api, version, body) {
+        match connection.send(api, version, content) {
             Ok(id) => Exchange::Waiting(Waiting { connection, api, id, deadline, late: None }),
             Err(error) => Exchange::Refused(Some(error)),
         }

@@ -6,6 +6,7 @@ use super::inflight::Inflight;
 use bytes::{Buf, Bytes, BytesMut};
 use ottla_host::net::Stream;
 use ottla_net::tls::refusal;
+use ottla_wire::encoder::Cut;
 use ottla_wire::frame::{self, Front, PREFIX};
 use std::collections::VecDeque;
 use std::io::IoSlice;
@@ -15,7 +16,7 @@ use std::task::{Context, Poll};
 const READ_BYTES: usize = 16 << 10;
 /// A larger answer gets its memory by doubling while its bytes really arrive.
 const RESERVE_MAX: usize = 1 << 20;
-/// Most frames that leave in one write.
+/// Most frames and parts of frames that leave in one write.
 const PARTS_MAX: usize = 16;
 /// Bytes of the correlation id, with which every answer begins.
 const ID_BYTES: usize = 4;
@@ -23,8 +24,8 @@ const ID_BYTES: usize = 4;
 /// What the callers of a connection share. Its lock is held while the socket is read or written, which never waits.
 pub(super) struct Socket {
     stream: Box<dyn Stream>,
-    /// Frames to send, of which `sent` bytes of the first have left.
-    outgoing: VecDeque<Vec<u8>>,
+    /// Frames or their parts to send, of which `sent` bytes of the first have left. None is empty.
+    outgoing: VecDeque<Bytes>,
     sent: usize,
     incoming: BytesMut,
     answer_bytes_max: usize,
@@ -46,9 +47,17 @@ impl Socket {
         }
     }
 
-    /// Queues the frame of a request.
-    pub(super) fn send(&mut self, frame: Vec<u8>) {
-        self.outgoing.push_back(frame);
+    /// Queues the frame of a request, with the region that each cut names in its place.
+    pub(super) fn send(&mut self, mut frame: Bytes, cuts: &[Cut], regions: &[Bytes]) {
+        let mut at = 0;
+        for cut in cuts {
+            self.outgoing.push_back(frame.split_to(cut.at - at));
+            self.outgoing.push_back(regions[cut.id as usize].clone());
+            at = cut.at;
+        }
+        if !frame.is_empty() {
+            self.outgoing.push_back(frame);
+        }
     }
 
     /// Whether the system has taken all frames.
@@ -87,7 +96,7 @@ impl Socket {
         while let Some(first) = self.outgoing.front() {
             let rest = self.outgoing.iter().skip(1).take(PARTS_MAX - 1);
             let mut parts = [IoSlice::new(&[]); PARTS_MAX];
-            let frames = std::iter::once(&first[self.sent..]).chain(rest.map(Vec::as_slice));
+            let frames = std::iter::once(&first[self.sent..]).chain(rest.map(|part| &part[..]));
             let count = parts.iter_mut().zip(frames).map(|(part, frame)| *part = IoSlice::new(frame)).count();
             match self.stream.poll_write(cx, &parts[..count]) {
                 Poll::Ready(Ok(0)) => return Err(Broken::Closed),

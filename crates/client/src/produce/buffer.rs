@@ -1,5 +1,7 @@
 //! Records that are not on their way yet: each partition gathers batches, and `buffer.memory` bounds them all.
 
+mod spares;
+
 use super::error::SendError;
 use super::options::Options;
 use super::partitioner::{Load, Sticky};
@@ -9,8 +11,10 @@ use crate::cluster::Watch;
 use crate::partition::TopicPartition;
 use ottla_host::{Chance, Monotonic};
 use ottla_wire::batch::{BatchBuilder, NewRecord};
+use ottla_wire::codec::Codec;
 use ottla_wire::ids::Offset;
 use parking_lot::Mutex;
+use spares::Spares;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -20,8 +24,10 @@ use tokio::sync::{Notify, Semaphore};
 pub(super) struct Buffer {
     pub(super) options: Options,
     pub(super) scope: Option<Arc<Scope>>,
-    /// Lock order: before that of a ticket.
+    /// Lock order: before those of a ticket and of `spares`.
     front: Mutex<Front>,
+    /// At most `buffer.memory` bytes. Lock order: a leaf.
+    pub(super) spares: Mutex<Spares>,
     /// Free bytes of `buffer.memory`. Those who wait are served in their order.
     pub(super) room: Semaphore,
     /// Wakes the sender.
@@ -63,6 +69,8 @@ struct Place {
     load: Load,
     /// Bytes beyond which a batch takes no record. Less than in the options if the topic allows less.
     bytes_max: usize,
+    /// Uncompressed bytes of the newest batch. The next one is expected to be as large.
+    newest_bytes: usize,
     /// The last one takes records, the others are full.
     batches: VecDeque<Gathered>,
 }
@@ -92,7 +100,8 @@ impl Buffer {
     pub(super) fn new(options: Options, scope: Option<Arc<Scope>>) -> Buffer {
         let room = Semaphore::new(options.memory.min(Semaphore::MAX_PERMITS));
         let (front, work, hurry) = (Mutex::default(), Notify::new(), AtomicUsize::new(0));
-        Buffer { options, scope, front, room, work, hurry }
+        let spares = Mutex::new(Spares::new(options.memory));
+        Buffer { options, scope, front, spares, room, work, hurry }
     }
 
     /// Takes note of a topic and its partitions. The number of partitions may only grow.
@@ -110,7 +119,8 @@ impl Buffer {
             topic.places.push(PlaceId(places.len()));
             let name = (name.clone(), i32::try_from(partition).expect("Kafka numbers partitions in 32 bits"));
             let load = Load { has_leader: true, is_near: false, batches: 0 };
-            places.push(Place { name, load, bytes_max: self.options.batch_bytes_max, batches: VecDeque::new() });
+            let bytes_max = self.options.batch_bytes_max;
+            places.push(Place { name, load, bytes_max, newest_bytes: 0, batches: VecDeque::new() });
         }
     }
 
@@ -167,7 +177,7 @@ impl Buffer {
             }
             let ticket = Arc::new(Ticket::new(place.name.0.clone(), place.name.1));
             open.insert(*next_number, (ticket.clone(), 0));
-            let (builder, number) = (self.builder(), *next_number);
+            let (builder, number) = (self.builder(place.newest_bytes), *next_number);
             place.batches.push_back(Gathered { builder, ticket, number, since: now, held: 0 });
             place.load.batches += 1;
             *next_number += 1;
@@ -177,6 +187,7 @@ impl Buffer {
         // The size was checked against max.request.size, which is far below what a batch can say.
         last.builder.append(&item.record).expect("a record of a checked size fits");
         let size = last.builder.size();
+        place.newest_bytes = size;
         last.held += item.size;
         let index = u32::try_from(last.builder.count() - 1).expect("a count is positive");
         let delivery = Delivery { ticket: last.ticket.clone(), index, timestamp: item.record.timestamp, since: now };
@@ -190,9 +201,19 @@ impl Buffer {
         Ok(Some(delivery))
     }
 
-    fn builder(&self) -> BatchBuilder {
-        let builder = BatchBuilder::new(Offset(0)).compression(self.options.compression);
+    fn builder(&self, expected_bytes: usize) -> BatchBuilder {
+        let memory = self.spares.lock().take(expected_bytes);
+        let builder = BatchBuilder::with_buffer(Offset(0), memory).compression(self.options.compression);
         if self.scope.is_some() { builder.transactional() } else { builder }
+    }
+
+    /// Returns the batch as it is sent, compressed if the options say so.
+    pub(super) fn finish(&self, builder: BatchBuilder, now: Monotonic) -> Vec<u8> {
+        let is_compressed = self.options.compression.codec() != Codec::None;
+        let mut spare = if is_compressed { self.spares.lock().take(builder.size()) } else { Vec::new() };
+        let batch = builder.finish_in_place(&mut spare);
+        self.spares.lock().keep(spare, now);
+        batch
     }
 
     /// Returns the partitions that have got batches since the last call.

@@ -1,12 +1,13 @@
 //! The produce requests on their way to one broker.
 
 use super::buffer::PlaceId;
+use super::request::Produce;
 use super::sender::Identity;
 use super::sequences::BatchId;
 use crate::cluster::{Cluster, Lane, Metadata, RequestError, Route};
 use crate::connection::{Call, CallError, Connection, Reply, Told};
 use ottla_host::{BoxFuture, Monotonic};
-use ottla_messages::produce::{self, ProduceApi, ProduceRequest};
+use ottla_messages::produce::{self, ProduceApi};
 use ottla_wire::ApiVersion;
 use ottla_wire::ids::{BrokerId, Uuid};
 use ottla_wire::version::Capability;
@@ -99,7 +100,7 @@ impl Node {
 
     pub(super) fn send(
         &mut self,
-        request: &ProduceRequest<'_>,
+        Produce { request, regions }: &Produce<'_>,
         batches: Vec<(PlaceId, BatchId)>,
         is_first_transaction: bool,
         deadline: Monotonic,
@@ -114,9 +115,9 @@ impl Node {
             lacks_id.then(|| before(produce::TOPIC_IDS))
         };
         let answer = if request.acks == 0 {
-            connection.tell(request, at_most).map_or_else(Answer::Unsent, Answer::Unanswered)
+            connection.tell(request, regions, at_most).map_or_else(Answer::Unsent, Answer::Unanswered)
         } else {
-            Answer::Awaited(connection.call_shared(request, at_most, deadline))
+            Answer::Awaited(connection.call_shared(request, regions, at_most, deadline))
         };
         self.flights.push_back((Flight { batches }, answer));
     }

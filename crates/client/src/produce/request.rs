@@ -5,6 +5,7 @@ use super::options::Options;
 use super::scope::{Name, Scope};
 use super::ticket::Written;
 use crate::cluster::{Cluster, Route, Verdict};
+use bytes::Bytes;
 use ottla_messages::add_partitions_to_txn::{
     self, AddPartitionsToTxnRequest, AddPartitionsToTxnResponse, AddPartitionsToTxnTopic,
 };
@@ -14,12 +15,21 @@ use ottla_wire::{ApiVersion, ErrorCode, Records};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+/// A smaller batch is copied into the frame, so that one write still carries many of them.
+const REGION_BYTES_MIN: usize = 32 << 10;
+
+/// A request, and the batches that the socket sends from their own memory.
+pub(super) struct Produce<'a> {
+    pub(super) request: ProduceRequest<'a>,
+    pub(super) regions: Vec<Bytes>,
+}
+
 /// A batch with its partition.
 pub(super) struct Part<'a> {
     pub(super) topic: &'a str,
     pub(super) topic_id: Uuid,
     pub(super) partition: i32,
-    pub(super) batch: &'a [u8],
+    pub(super) batch: &'a Bytes,
 }
 
 /// Returns the request that sends these batches.
@@ -27,10 +37,11 @@ pub(super) fn produce<'a>(
     parts: impl Iterator<Item = Part<'a>>,
     options: &Options,
     transactional_id: Option<&'a str>,
-) -> ProduceRequest<'a> {
+) -> Produce<'a> {
+    let mut regions = Vec::new();
     let mut topic_data: Vec<TopicProduceData<'a>> = Vec::new();
     for part in parts {
-        let data = PartitionProduceData { index: part.partition, records: Some(Records::Bytes(part.batch)) };
+        let data = PartitionProduceData { index: part.partition, records: Some(records(part.batch, &mut regions)) };
         match topic_data.iter_mut().find(|topic| topic.name == part.topic) {
             Some(topic) => topic.partition_data.push(data),
             None => topic_data.push(TopicProduceData {
@@ -41,7 +52,18 @@ pub(super) fn produce<'a>(
         }
     }
     let timeout_ms = i32::try_from(options.answer_within.as_millis()).unwrap_or(i32::MAX);
-    ProduceRequest { transactional_id: transactional_id.map(Into::into), acks: options.acks, timeout_ms, topic_data }
+    let transactional_id = transactional_id.map(Into::into);
+    Produce { request: ProduceRequest { transactional_id, acks: options.acks, timeout_ms, topic_data }, regions }
+}
+
+/// Returns a small batch itself. Adds a large one to `regions` and returns a reference to it.
+fn records<'a>(batch: &'a Bytes, regions: &mut Vec<Bytes>) -> Records<'a> {
+    if batch.len() < REGION_BYTES_MIN {
+        return Records::Bytes(batch);
+    }
+    let id = u32::try_from(regions.len()).expect("max.request.size has 31 bits");
+    regions.push(batch.clone());
+    Records::Elsewhere { id, length: u32::try_from(batch.len()).expect("the length of a batch has 31 bits") }
 }
 
 /// What an answer says of one partition.

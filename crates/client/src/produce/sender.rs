@@ -16,6 +16,7 @@ use crate::client::Client;
 use crate::cluster::{Cluster, Metadata, RequestError};
 use crate::connection::{CallError, Reply};
 use crate::partition::TopicPartition;
+use bytes::Bytes;
 use ottla_host::planted::{Bug, active};
 use ottla_host::{BoxFuture, Monotonic};
 use ottla_messages::produce::ProduceApi;
@@ -77,7 +78,8 @@ struct Line {
 
 /// A batch as it is sent, with the records of its ticket that it holds.
 pub(super) struct Load {
-    pub(super) bytes: Vec<u8>,
+    /// Shared with the socket until the request has left.
+    pub(super) bytes: Bytes,
     pub(super) ticket: Arc<Ticket>,
     pub(super) records: Range<u32>,
     pub(super) number: u64,
@@ -109,6 +111,7 @@ impl Sender {
             self.welcome();
             let now = self.cluster.now();
             self.expire(now);
+            self.buffer.spares.lock().expire(now);
             self.give_up_transaction();
             self.send(now);
             self.renew();
@@ -237,7 +240,8 @@ impl Sender {
         let count = builder.count();
         let records = 0..count.unsigned_abs();
         ticket.seal(records.end);
-        let load = Load { bytes: builder.finish(), ticket, records, number };
+        let bytes = self.buffer.finish(builder, self.cluster.now()).into();
+        let load = Load { bytes, ticket, records, number };
         self.lines[place.0].sequences.push(count, since + self.buffer.options.delivery, load);
     }
 
@@ -284,7 +288,10 @@ impl Sender {
             }
             if let Some((id, stamp, load)) = sequences.send(now) {
                 if let Some(stamp) = stamp {
-                    renumber(&mut load.bytes, stamp);
+                    // This copies the batch only if the socket of an earlier try still holds it.
+                    let mut batch = Vec::from(std::mem::take(&mut load.bytes));
+                    renumber(&mut batch, stamp);
+                    load.bytes = batch.into();
                 }
                 bytes += next;
                 batches.push((place, id));
@@ -532,6 +539,9 @@ impl Sender {
         }
         if load.ticket.end(load.records, self.cluster.now(), end) {
             self.buffer.release(place, load.number);
+        }
+        if load.bytes.is_unique() {
+            self.buffer.spares.lock().keep(load.bytes.into(), self.cluster.now());
         }
     }
 }

@@ -35,7 +35,7 @@ pub(super) fn split(load: &Load, batch_size: usize, compression: Compression) ->
         let count = builder.count();
         let records = start..start + count.unsigned_abs();
         start = records.end;
-        (count, Load { bytes: builder.finish(), ticket: load.ticket.clone(), records, number: load.number })
+        (count, Load { bytes: builder.finish().into(), ticket: load.ticket.clone(), records, number: load.number })
     };
     parts.into_iter().map(part).collect()
 }
@@ -56,7 +56,7 @@ mod tests {
             builder.append(&NewRecord { timestamp: 7, value: Some(value), ..Default::default() }).unwrap();
         }
         let ticket = Arc::new(Ticket::new("a".into(), 0));
-        let whole = Load { bytes: builder.finish(), ticket, records: 10..15, number: 3 };
+        let whole = Load { bytes: builder.finish().into(), ticket, records: 10..15, number: 3 };
         let parts = split(&whole, 16_384, compression);
         let mut found = Vec::new();
         for (count, part) in &parts {

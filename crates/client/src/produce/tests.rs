@@ -250,6 +250,23 @@ fn records_are_written_once_and_in_order_whatever_fails() {
 }
 
 #[test]
+fn large_batches_beside_small_ones_are_written_once_whatever_fails() {
+    let faults = [(1, Fault::Lose), (3, Fault::Cut), (6, Fault::Refuse(ErrorCode::NOT_ENOUGH_REPLICAS))];
+    let values: Vec<String> = (0..12).map(|at| format!("{at:02}").repeat([20_000, 30_000, 5][at % 3])).collect();
+    with_producer(1, &faults, &[("batch.size", "1")], async |_, producer, broker| {
+        for round in values.chunks(4) {
+            for partition in 0..PARTITIONS as i32 {
+                for value in round {
+                    drop(producer.enqueue(NewRecord::to("a").partition(partition).value(value)).await.unwrap());
+                }
+            }
+            producer.flush().await.unwrap();
+        }
+        assert!(broker.lock().logs.iter().all(|log| log.values == values));
+    });
+}
+
+#[test]
 fn batches_grow_while_others_are_on_their_way() {
     with_producer(1, &[], &[], async |_, producer, broker| {
         sends_numbers_once(&producer, &broker).await;

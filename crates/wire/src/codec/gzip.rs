@@ -29,7 +29,8 @@ pub(super) fn compress(data: &[u8], level: Option<i32>, out: &mut Vec<u8>) -> io
 /// Reads one or more members, up to the end of the data.
 #[derive(Default)]
 pub(super) struct Decoder {
-    at: usize,
+    /// Bytes of the data that were read.
+    pub(super) at: usize,
     /// The checksum and size of the current member so far; None between members.
     member: Option<Crc>,
 }

@@ -5,6 +5,9 @@ use super::workspace::Lease;
 use super::{Codec, CodecError, gzip, lz4, snappy, zstd};
 use std::ops::Range;
 
+/// Bounds the memory that is reserved for data that has not been decompressed yet.
+const ESTIMATED_RATIO_MAX: usize = 16;
+
 /// Decompresses `data` as far as it is read. It holds one block or window of the codec at a time, whatever the data
 /// announces; the caller bounds the total.
 pub(crate) struct Inflater<D> {
@@ -48,6 +51,21 @@ impl<D: AsRef<[u8]>> Inflater<D> {
         }
         let bytes = if self.is_stored { self.data.as_ref() } else { self.lease.buffer() };
         Ok(&bytes[self.unread.clone()])
+    }
+
+    /// Returns about how many bytes all data holds, judged by the first piece. Call it before consuming any.
+    pub(super) fn estimate(&mut self) -> Result<usize, CodecError> {
+        let first = self.peek()?.len();
+        let read = match &self.decoder {
+            Decoder::Gzip(decoder) => decoder.at,
+            Decoder::Snappy(decoder) => decoder.at,
+            Decoder::Lz4(decoder) => decoder.at,
+            Decoder::Zstd(decoder) => decoder.at,
+            Decoder::Ended | Decoder::Failed => return Ok(first),
+        };
+        let rest = self.data.as_ref().len() - read;
+        let expected = rest.saturating_mul(first).checked_div(read).unwrap_or(0);
+        Ok(first + expected.saturating_add(expected / 8).min(rest.saturating_mul(ESTIMATED_RATIO_MAX)))
     }
 
     /// Consumes `count` of the bytes that `peek` has returned.

@@ -43,7 +43,8 @@ pub(super) fn compress(data: &[u8], workspace: &mut Workspace, out: &mut Vec<u8>
 
 /// Reads the frame that the data starts with. As in Kafka, it must have its end mark, and later bytes are ignored.
 pub(super) struct Decoder {
-    at: usize,
+    /// Bytes of the data that were read.
+    pub(super) at: usize,
     block_bytes_max: usize,
     has_block_checksums: bool,
     /// The decompressed size according to the header.

@@ -29,7 +29,8 @@ pub(super) fn compress(data: &[u8], workspace: &mut Workspace, out: &mut Vec<u8>
 /// Reads one block at a time. Bare snappy is a single block.
 #[derive(Default)]
 pub(super) struct Decoder {
-    at: usize,
+    /// Bytes of the data that were read.
+    pub(super) at: usize,
 }
 
 impl Decoder {

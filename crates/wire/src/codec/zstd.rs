@@ -36,7 +36,8 @@ fn coded(code: usize) -> io::Error {
 /// Reads one or more frames, up to the end of the data.
 #[derive(Default)]
 pub(super) struct Decoder {
-    at: usize,
+    /// Bytes of the data that were read.
+    pub(super) at: usize,
     is_in_frame: bool,
 }
 
