@@ -110,6 +110,17 @@ impl Handle {
     pub(super) async fn add(&self, item: &Item<'_>) -> Result<Delivery, SendError> {
         self.check_size(item)?;
         let now = self.client.cluster().now();
+        if self.try_take_room(item.size)
+            && let Ok(Some(added)) = self.put(item, now)
+        {
+            return Ok(added);
+        }
+        // The caller moves this future once for each record, so the large state of waiting stays out of it.
+        Box::pin(self.add_waiting(item, now)).await
+    }
+
+    /// Waits for room and for the topic, and names the reason if the record cannot be added.
+    async fn add_waiting(&self, item: &Item<'_>, now: Monotonic) -> Result<Delivery, SendError> {
         let deadline = now + self.buffer.options.max_block;
         let mut is_fresh = false;
         loop {
