@@ -150,7 +150,10 @@ impl Compression {
             }
             Codec::Gzip => gzip::compress(data, self.level, out),
             Codec::Snappy => snappy::compress(data, Lease::take().workspace(), out),
-            Codec::Lz4 => lz4::compress(data, Lease::take().workspace(), out),
+            Codec::Lz4 => {
+                lz4::compress(data, out);
+                Ok(())
+            }
             Codec::Zstd => zstd::compress(data, self.level, Lease::take().workspace(), out),
         };
         written.map_err(|_| CodecError::Damaged(self.codec))

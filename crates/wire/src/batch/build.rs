@@ -14,6 +14,9 @@ use crate::ids::{LeaderEpoch, Offset, ProducerEpoch, ProducerId};
 /// Bytes of records that one batch takes; far above what any limit lets through.
 const BODY_MAX: usize = 1 << 30;
 
+/// Bytes of a codec's header and trailer, at most.
+const FRAMING_BYTES: usize = 32;
+
 /// A record to be written.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct NewRecord<'r> {
@@ -235,7 +238,8 @@ impl BatchBuilder {
     pub fn finish_in_place(self, spare: &mut Vec<u8>) -> Vec<u8> {
         spare.clear();
         if self.compression.codec() != Codec::None {
-            spare.reserve(self.size());
+            // Records that do not compress grow a little, which must not double the vector.
+            spare.reserve(self.size() + self.size() / 256 + FRAMING_BYTES);
             self.write(spare);
             return std::mem::replace(spare, self.body.into_parts().0);
         }

@@ -1,19 +1,18 @@
 //! LZ4 frames as Kafka writes them (independent blocks of 64 KB, no checksums) and accepts them.
 //!
-//! The framing is ours and the blocks are lz4_flex's, whose own frames copy each block twice and allocate for each frame.
+//! lz4_flex decodes the blocks, in safe code. Its own frames copy each block twice and allocate for each frame.
+
+mod block;
 
 use super::piece::{Damaged, Piece, require, take};
 use super::workspace::Workspace;
-use lz4_flex::block::{CompressTable, compress_into_with_table, decompress_into, get_maximum_output_size};
+use lz4_flex::block::decompress_into;
 use std::hash::Hasher;
-use std::io;
 use twox_hash::XxHash32;
 
 const MAGIC: [u8; 4] = [0x04, 0x22, 0x4d, 0x18];
 /// Flags, block size and header checksum of Kafka's Java client.
 const DESCRIPTOR: [u8; 3] = [0x60, 0x40, 0x82];
-/// Uncompressed bytes of the blocks that are written.
-const BLOCK: usize = 64 << 10;
 /// Bit of a block's length that says the block is stored as it is.
 const STORED: u32 = 0x8000_0000;
 const END_MARK: [u8; 4] = [0; 4];
@@ -25,20 +24,21 @@ const HAS_CONTENT_CHECKSUM: u8 = 0x04;
 const REQUIRED_FLAGS: u8 = 0x60;
 
 /// Appends `data` as one frame.
-pub(super) fn compress(data: &[u8], workspace: &mut Workspace, out: &mut Vec<u8>) -> io::Result<()> {
-    // The small table hashes four bytes instead of five, and wastes time on matches that save nothing.
-    let table = workspace.lz4_table.get_or_insert_with(CompressTable::large);
+pub(super) fn compress(data: &[u8], out: &mut Vec<u8>) {
     out.extend_from_slice(&MAGIC);
     out.extend_from_slice(&DESCRIPTOR);
-    for block in data.chunks(BLOCK) {
-        let room = workspace.buffer.room(get_maximum_output_size(block.len()));
-        let written = compress_into_with_table(block, room, table).map_err(io::Error::other)?;
-        let (bytes, flag) = if written < block.len() { (&room[..written], 0) } else { (block, STORED) };
-        out.extend_from_slice(&(bytes.len() as u32 | flag).to_le_bytes());
-        out.extend_from_slice(bytes);
+    for content in data.chunks(block::BYTES_MAX) {
+        let length_at = out.len();
+        out.extend_from_slice(&(content.len() as u32 | STORED).to_le_bytes());
+        let start = out.len();
+        if block::compress(content, out) {
+            let length = (out.len() - start) as u32;
+            out[length_at..start].copy_from_slice(&length.to_le_bytes());
+        } else {
+            out.extend_from_slice(content);
+        }
     }
     out.extend_from_slice(&END_MARK);
-    Ok(())
 }
 
 /// Reads the frame that the data starts with. As in Kafka, it must have its end mark, and later bytes are ignored.

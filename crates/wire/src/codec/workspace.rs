@@ -5,7 +5,6 @@
 //! ```
 //! The buffer is never cleared. It stays private to `codec`, which returns only the bytes that a codec has just written.
 
-use lz4_flex::block::CompressTable;
 use std::sync::{Arc, Mutex, Weak};
 use zstd::zstd_safe::{CCtx, DCtx};
 
@@ -27,7 +26,6 @@ thread_local! {
 pub(super) struct Workspace {
     pub(super) buffer: Buffer,
     pub(super) gzip_decoder: Option<flate2::Decompress>,
-    pub(super) lz4_table: Option<CompressTable>,
     pub(super) snappy_encoder: Option<Box<snap::raw::Encoder>>,
     pub(super) zstd_decoder: Option<DCtx<'static>>,
     pub(super) zstd_encoder: Option<CCtx<'static>>,
