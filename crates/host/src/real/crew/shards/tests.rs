@@ -89,7 +89,7 @@ fn no_wake_is_lost_between_shards() {
             while let Some(hops) = tokens.recv().await {
                 // Some members are heavy for a while.
                 if number.is_multiple_of(8) && (hops / 50).is_multiple_of(2) {
-                    thread::park_timeout(Duration::from_micros(150));
+                    thread::park_timeout(Duration::from_micros(450));
                 }
                 if hops == HOPS { arrived.send(()).unwrap() } else { next.try_send(hops + 1).unwrap() }
             }
