@@ -1,6 +1,6 @@
 //! Converters, transforms and predicates are chosen by the name of a Java class, and read their settings under a prefix.
 
-use crate::{Properties, Setting};
+use crate::{Properties, Setting, Settings};
 use ottla_host::setting::{self, Value};
 use std::fmt::Display;
 
@@ -23,6 +23,20 @@ pub struct Invalid {
     pub setting: String,
     #[doc(hidden)]
     pub message: String,
+}
+
+/// Checked settings together with the config, for a connector that also reads settings by their prefix.
+pub struct Configured<S> {
+    pub rows: S,
+    pub given: Properties,
+}
+
+impl<S: Settings> Settings for Configured<S> {
+    const ROWS: &'static [Setting] = S::ROWS;
+
+    fn read(given: &Properties) -> Result<Self, setting::Fault> {
+        Ok(Configured { rows: S::read(given)?, given: given.clone() })
+    }
 }
 
 impl Invalid {

@@ -3,6 +3,7 @@
 use crate::author::{About, Done, Fault};
 use crate::data::Record;
 use ottla_client::TopicPartition;
+use ottla_host::metric::Metric;
 use ottla_host::setting::Settings;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
@@ -72,12 +73,24 @@ pub struct Batch {
     pub rejected: Mutex<BTreeMap<i64, String>>,
     #[doc(hidden)]
     pub is_given_back: bool,
+    #[doc(hidden)]
+    pub is_put_off: bool,
+    #[doc(hidden)]
+    pub counts: Vec<(&'static Metric, u64)>,
 }
 
 impl Batch {
     #[doc(hidden)]
     pub fn new(records: Vec<(i64, Record)>, end: i64) -> Batch {
-        Batch { records, end, may_reject: false, rejected: Mutex::default(), is_given_back: false }
+        Batch {
+            records,
+            end,
+            may_reject: false,
+            rejected: Mutex::default(),
+            is_given_back: false,
+            is_put_off: false,
+            counts: Vec::new(),
+        }
     }
 
     /// Makes a dead letter of a record of this batch that the target will never take.
@@ -102,5 +115,25 @@ impl Batch {
     pub fn give_back(&mut self) -> i64 {
         self.is_given_back = true;
         0
+    }
+
+    /// Puts off the records that are still in `records`, after the writer has removed those that it has stored or
+    /// rejected. Return the result from `put`.
+    ///
+    /// The runtime writes the dead letters, may commit the offset of the first record that is left, and calls `put` again
+    /// at once. A writer with a slow target returns in this way about once a second. Its task can then stop or rebalance,
+    /// and does not count as hanging.
+    #[must_use]
+    pub fn put_off(&mut self) -> i64 {
+        self.is_put_off = !self.records.is_empty();
+        self.records.first().map_or(self.end, |(offset, _)| *offset)
+    }
+
+    /// Adds to a counter of the connector's own, whose labels are `connector` and `task`.
+    pub fn count(&mut self, metric: &'static Metric, more: u64) {
+        match self.counts.iter_mut().find(|(known, _)| known.name == metric.name) {
+            Some((_, count)) => *count += more,
+            None => self.counts.push((metric, more)),
+        }
     }
 }

@@ -89,7 +89,11 @@ pub async fn write_with_crashes<S: Sink>(settings: &[(&str, &str)], records: &[R
         let wanted = stored.unwrap_or(committed)..end;
         let batch = (0..).zip(records).filter(|(offset, _)| wanted.contains(offset));
         let batch = batch.map(|(offset, record)| (offset, Record { partition: Some(0), ..record.clone() })).collect();
-        let safe = writer.put(&mut Batch::new(batch, end)).await?;
+        let mut batch = Batch::new(batch, end);
+        let mut safe = writer.put(&mut batch).await?;
+        while std::mem::take(&mut batch.is_put_off) {
+            safe = writer.put(&mut batch).await?;
+        }
         if is_committed {
             committed = safe.clamp(committed, end);
         }

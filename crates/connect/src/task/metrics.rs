@@ -28,6 +28,15 @@ pub(super) struct Counts {
     pub(super) own: Mutex<BTreeMap<&'static str, (&'static Metric, f64)>>,
 }
 
+impl Counts {
+    /// Adds to counters of the connector's own.
+    pub(super) fn add_own(&self, counts: impl Iterator<Item = (&'static Metric, u64)>) {
+        for (metric, more) in counts {
+            self.own.lock().entry(metric.name).or_insert((metric, 0.0)).1 += more as f64;
+        }
+    }
+}
+
 /// The kind of task that has a metric, if not all do, and its value.
 type Reading = (Option<PluginType>, fn(&Counts) -> u64);
 

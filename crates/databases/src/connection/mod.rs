@@ -13,10 +13,11 @@ mod url;
 mod wait;
 
 pub(crate) use dialect::{Dialect, hex, unhex};
+pub(crate) use ottla_connector::class::Configured;
 pub(crate) use pool::Pool;
 pub(crate) use session::{Cause, Driver, Failure, Session, TextRow};
 pub(crate) use tls::{Identity, SslMode, Store, Tls};
-pub(crate) use url::{Configured, Url};
+pub(crate) use url::Url;
 pub(crate) use wait::awaiting;
 
 use ottla_connector::{Done, Fault, host};

@@ -2,26 +2,12 @@
 
 use super::tls::SYSTEM;
 use super::{Dialect, Endpoint, Identity, Names, SslMode, Store, Tls, is_host};
-use ottla_connector::{Done, Fault, Properties, Setting, Settings};
+use ottla_connector::{Done, Fault, Properties};
 use std::time::Duration;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 const MISPLACED: &str = "has a login or a password in the wrong place. Begin the parameters with ? and separate them \
     with &, escape / ? and @ in a value with %, or use connection.password";
-
-/// Checked settings together with the whole config, in which each `connection.*` is a parameter of the URL.
-pub(crate) struct Configured<S> {
-    pub(crate) rows: S,
-    pub(crate) given: Properties,
-}
-
-impl<S: Settings> Settings for Configured<S> {
-    const ROWS: &'static [Setting] = S::ROWS;
-
-    fn read(given: &Properties) -> Result<Self, ottla_host::setting::Fault> {
-        Ok(Configured { rows: S::read(given)?, given: given.clone() })
-    }
-}
 
 /// A database as `connection.url` and the other `connection.*` settings describe it.
 #[derive(Clone)]

@@ -51,8 +51,13 @@ impl Lane {
     /// Takes the writer back with the offset that it has returned. Returns the records that have waited for it.
     pub(super) fn finish(&mut self, writer: Box<dyn AnyWriter>, safe: i64) -> Option<Consumed> {
         self.writer = Some(writer);
-        self.safe = self.safe.map(|before| before.max(safe));
+        self.advance(safe);
         self.waiting.take()
+    }
+
+    /// Notes that the target has everything below `safe`.
+    pub(super) fn advance(&mut self, safe: i64) {
+        self.safe = self.safe.map(|before| before.max(safe));
     }
 
     /// Takes the writer if an empty batch that ends at `position` is due.

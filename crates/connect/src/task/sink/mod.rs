@@ -4,6 +4,7 @@
 //! - Only an offset that `put` has returned is committed, and only after the dead letters before it are acknowledged.
 //! - A target that stores offsets gives a batch with bad records back, so its offsets also move after the dead letters.
 //! - A writer has one batch at a time. A second one waits, and its partition is paused meanwhile.
+//! - Records that a writer puts off return to it before the waiting batch, or go with its lane.
 //! - After a fault no writer gets another batch. New writers start at the target's offsets, or else at the group's.
 //! - A topic that is created again gets new writers, and no offset of the old topic is committed for it.
 
@@ -41,6 +42,8 @@ struct SinkTask<'a> {
     inbox: Inbox<'a>,
     lanes: BTreeMap<TopicPartition, Lane>,
     puts: FuturesUnordered<BoxFuture<'a, (Put, Done<i64>)>>,
+    /// Writers with records that they have put off. Each has a lane.
+    unfinished: Vec<Put>,
 }
 
 /// A writer at work.
@@ -89,6 +92,7 @@ pub(super) async fn run(attempt: &Attempt<'_>, sink: &dyn AnySink, id: u32) -> D
         inbox,
         lanes: BTreeMap::new(),
         puts: FuturesUnordered::new(),
+        unfinished: Vec::new(),
     };
     attempt.become_running();
     let result = task.work().await;
@@ -115,6 +119,7 @@ impl SinkTask<'_> {
             || attempt.job.host().tasks.sleep_until(Monotonic((attempt.now().0 + 1).next_multiple_of(interval_ns)));
         let mut tick = next_tick();
         loop {
+            std::mem::take(&mut self.unfinished).into_iter().for_each(|put| self.put(put));
             tokio::select! {
                 biased;
                 () = attempt.stopping() => return Ok(()),
@@ -159,6 +164,7 @@ impl SinkTask<'_> {
                 self.drain().await?;
             }
         }
+        self.unfinished.retain(|put| self.lanes.contains_key(&put.place));
         self.attempt.counts().partitions.store(self.lanes.len() as u64, Relaxed);
         Ok(())
     }
@@ -174,6 +180,7 @@ impl SinkTask<'_> {
             }
             let TopicIds { consumed, current } = topics[&place.topic];
             self.lanes.remove(&place);
+            self.unfinished.retain(|put| put.place != place);
             let writing = self.sink.write(&place, Some(current).filter(|id| *id != Uuid::ZERO));
             let (writer, next) = self.attempt.job.call("write", writing).await?;
             if let Some(next @ ..0) = next {
@@ -241,10 +248,14 @@ impl SinkTask<'_> {
         }));
     }
 
-    async fn finish(&mut self, put: Put, result: Done<i64>) -> Done {
+    async fn finish(&mut self, mut put: Put, result: Done<i64>) -> Done {
         let safe = result.map_err(|fault| fault.map(|text| format!("{}: {text}", put.place)))?;
+        self.attempt.counts().add_own(put.batch.counts.drain(..));
         if put.batch.is_given_back {
             return self.repeat(put).await;
+        }
+        if std::mem::take(&mut put.batch.is_put_off) {
+            return self.postpone(put, safe).await;
         }
         let Put { place, writer, batch, consumed } = put;
         self.inbox.reject(consumed.as_ref(), batch.rejected.into_inner()).await?;
@@ -269,6 +280,18 @@ impl SinkTask<'_> {
         if self.lanes.contains_key(&put.place) {
             self.put(put);
         }
+        Ok(())
+    }
+
+    /// Keeps the rest of a batch for the next turn of the task's loop, so that a drain does not wait for it.
+    async fn postpone(&mut self, mut put: Put, safe: i64) -> Done {
+        self.inbox.reject(put.consumed.as_ref(), std::mem::take(put.batch.rejected.get_mut())).await?;
+        if let Some(lane) = self.lanes.get_mut(&put.place) {
+            lane.advance(safe);
+            self.unfinished.push(put);
+        }
+        // A writer that returns without a wait must not keep the other tasks from their thread.
+        tokio::task::yield_now().await;
         Ok(())
     }
 
@@ -342,7 +365,7 @@ impl SinkTask<'_> {
         }
         self.commit().await;
         // The writers go before another member gets their partitions.
-        drop((self.lanes, self.puts));
+        drop((self.lanes, self.puts, self.unfinished));
         drop(self.consumer.close().await);
     }
 }

@@ -79,7 +79,7 @@ impl Reader for Counter {
 
 settings! {
     /// Stores lines `offset:value` in a file for each partition. It rejects the value 13, gives a batch with 14 back, fails
-    /// after it has stored `crash`, and before `wait` it waits for the file `go`.
+    /// after it has stored `crash`, and before `wait` it waits for the file `go`. Until then it also puts `later` off.
     pub(super) struct Table {
         path: PathBuf = Setting::new("directory", Kind::String, "").required(),
     }
@@ -109,8 +109,13 @@ impl Writer for Table {
             return Ok(batch.give_back());
         }
         let mut file = std::fs::File::options().append(true).create(true).open(&self.path)?;
-        for (offset, record) in &batch.records {
+        for (at, (offset, record)) in batch.records.iter().enumerate() {
             let value = record.value.to_string();
+            if value == "later" && !self.path.with_file_name("go").exists() {
+                ottla_connect::sleep(std::time::Duration::from_millis(20)).await;
+                batch.records.drain(..at);
+                return Ok(batch.put_off());
+            }
             while value == "wait" && !self.path.with_file_name("go").exists() {
                 ottla_connect::sleep(std::time::Duration::from_millis(20)).await;
             }

@@ -37,6 +37,26 @@ async fn slow_writer_keeps_its_order_and_delays_no_other_partition() {
 }
 
 #[tokio::test]
+async fn records_that_are_put_off_hold_up_no_commit_no_dead_letter_and_no_rebalance() {
+    let (world, config) = (world_with("a 13 later b").await, format!("{TABLE} {DEAD} tasks.max=2"));
+    let (first, _) = world.run(&config);
+    let admin = world.topics.client.admin();
+    let lags = async || admin.describe(Lag::of("connect-Table")).await.unwrap_or_default();
+    until("a commit within the batch", async || lags().await.iter().any(|lag| lag.committed == 2)).await;
+    assert_eq!(world.topics.values("dead", 1).await, ["13"]);
+    let _second = world.run_task(1, world.config(&config));
+    let group = async || admin.describe(Group::named("connect-Table")).await.unwrap();
+    until("both have a partition", async || {
+        group().await.members.iter().filter(|it| it.assigned.len() == 1).count() == 2
+    })
+    .await;
+    world.topics.send("t", 0, "c").await;
+    world.append("go", "");
+    assert_eq!(world.lines("t-0", 4).await, ["0:a", "2:later", "3:b", "4:c"]);
+    first.stop().await;
+}
+
+#[tokio::test]
 async fn look_ahead_leaves_a_topic_out() {
     let world = world_with("a").await;
     world.topics.create("hidden", 1).await;
