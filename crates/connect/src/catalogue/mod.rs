@@ -119,7 +119,9 @@ impl Catalogue {
     pub(crate) fn find(&self, name: &str) -> Result<&Connector, UnknownClass> {
         let has_alias =
             |it: &&Connector| it.about.java.iter().chain([&it.about.name]).any(|class| is_named(class, name));
-        let exact = self.connectors.iter().find(|connector| connector.about.class() == name);
+        // Two vendors may share a simple name, which then selects the connector that has it as its own.
+        let own = name.strip_suffix("Connector").unwrap_or(name);
+        let exact = self.connectors.iter().find(|it| it.about.class() == name || it.about.name == own);
         exact.or_else(|| self.connectors.iter().find(has_alias)).ok_or_else(|| {
             let known: Vec<&str> = self.connectors.iter().map(|connector| connector.about.class()).collect();
             let missing = if name.contains("FileStream") { "connect-file" } else { "the connector's executable" };
