@@ -24,6 +24,7 @@ const IMPORTS: &[(&str, &str)] = &[
     ("connector", "java host wire client schema"),
     ("connect", "java host net wire messages client logging web schema connector"),
     ("databases", "java host net connector"),
+    ("connectors", "java host net connector"),
     ("web", "java host net wire messages client"),
     ("search", "java host wire messages client schema"),
     ("proxy", "java host net wire messages client web schema search"),

@@ -78,7 +78,7 @@ fn run(mode: Mode, arguments: &WorkerArguments, connectors: &[PathBuf]) -> Resul
 }
 
 fn worker() -> Worker {
-    Worker::new().with(ottla_databases::connectors())
+    Worker::new().with(ottla_databases::connectors()).with(ottla_connectors::connectors())
 }
 
 /// Takes the worker's settings out of those of a quick start. Returns None if they turn it off.

@@ -109,3 +109,11 @@ fn pages_of_the_http_servers_have_the_declared_settings() {
     keep_settings("rest-proxy", "settings", ottla_proxy::RestConfig::rows());
     keep_settings("console", "settings", ottla_console::ConsoleConfig::rows());
 }
+
+#[test]
+fn pages_of_the_sinks_have_the_declared_settings() {
+    for connector in ottla_connectors::connectors() {
+        let page = if connector.about.name.contains("Http") { "http-sink" } else { "search-sink" };
+        keep_settings(page, connector.about.name, connector.rows);
+    }
+}

@@ -1,0 +1,124 @@
+//! One connection to one server, which is opened when a request needs it.
+
+use super::{Reply, Server, Transport};
+use bytes::Bytes;
+use http_body_util::{BodyExt, Full};
+use hyper::Method;
+use hyper::client::conn::http1::{self, SendRequest};
+use hyper::header::{CONTENT_LENGTH, HOST, HeaderValue, PROXY_AUTHORIZATION, USER_AGENT};
+use ottla_connector::{background, begin_wait, host};
+use ottla_host::Monotonic;
+use ottla_net::http::{HttpStream, Request};
+use std::error::Error;
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// A request that takes longer shows in the status of its task.
+const SLOW: Duration = Duration::from_secs(3);
+const AGENT: HeaderValue = HeaderValue::from_static(concat!("ottla-connect/", env!("CARGO_PKG_VERSION")));
+
+pub(crate) struct Connection {
+    pub(crate) server: Server,
+    transport: Arc<Transport>,
+    idle: Option<Idle>,
+}
+
+struct Idle {
+    sender: SendRequest<Full<Bytes>>,
+    since: Monotonic,
+}
+
+/// Why there is no response. The server may have carried the request out, unless it cannot be reached.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum CallError {
+    #[error("cannot be reached: {0}")]
+    Connect(io::Error),
+    #[error("has sent no valid response: {}", .0.source().unwrap_or(.0))]
+    Broken(#[from] hyper::Error),
+    #[error("has not responded within {} ms", .0.as_millis())]
+    TimedOut(Duration),
+}
+
+impl Connection {
+    pub(crate) fn new(server: Server, transport: Arc<Transport>) -> Connection {
+        Connection { server, transport, idle: None }
+    }
+
+    /// Returns the response of any status, with at most `bytes_max` of its body.
+    pub(crate) async fn call(&mut self, request: Request, bytes_max: usize) -> Result<Reply, CallError> {
+        let server = self.server.clone();
+        let mut call = Box::pin(self.call_or_reconnect(request, bytes_max));
+        if let Some(called) = host().within(SLOW, &mut call).await {
+            return called;
+        }
+        let _wait = begin_wait(&format!("The task waits for {server}, which is slow to respond."));
+        call.await
+    }
+
+    async fn call_or_reconnect(&mut self, mut request: Request, bytes_max: usize) -> Result<Reply, CallError> {
+        self.address(&mut request);
+        let host = host();
+        let timeouts = self.transport.timeouts;
+        if let Some(idle) = self.idle.take().filter(|idle| host.clock.monotonic().since(idle.since) < timeouts.idle) {
+            // A server may close an idle connection at any moment, which is no reason for a pause.
+            match self.exchange(idle.sender, request.clone(), bytes_max).await {
+                Err(CallError::Broken(_)) => {}
+                called => return called,
+            }
+        }
+        let connected = host.within(timeouts.connect, Box::pin(self.transport.connect(&self.server))).await;
+        let stream = connected.unwrap_or_else(|| Err(io::ErrorKind::TimedOut.into())).map_err(CallError::Connect)?;
+        let (sender, connection) =
+            http1::Builder::new().title_case_headers(true).handshake(HttpStream::new(stream)).await?;
+        // It ends when the sender is dropped. Its errors reach the request that they concern.
+        background(connection);
+        self.exchange(sender, request, bytes_max).await
+    }
+
+    fn address(&self, request: &mut Request) {
+        let authority = self.server.authority.as_str().try_into().expect("the authority of a URL is a valid header");
+        request.headers_mut().entry(HOST).or_insert(authority);
+        request.headers_mut().entry(USER_AGENT).or_insert(AGENT);
+        if [Method::POST, Method::PUT, Method::PATCH].contains(request.method()) {
+            let length = request.body().len().into();
+            request.headers_mut().insert(CONTENT_LENGTH, length);
+        }
+        if let Some(proxy) = self.transport.proxy.as_ref().filter(|_| !self.server.is_encrypted) {
+            request.headers_mut().extend(proxy.authorization.clone().map(|value| (PROXY_AUTHORIZATION, value)));
+            let mut parts = request.uri().clone().into_parts();
+            parts.scheme = Some(hyper::http::uri::Scheme::HTTP);
+            parts.authority = Some(self.server.authority.clone());
+            *request.uri_mut() = hyper::Uri::from_parts(parts).expect("scheme, authority and path make a URL");
+        }
+    }
+
+    async fn exchange(
+        &mut self,
+        mut sender: SendRequest<Full<Bytes>>,
+        request: Request,
+        bytes_max: usize,
+    ) -> Result<Reply, CallError> {
+        let host = host();
+        let timeout = self.transport.timeouts.response;
+        let replied = host.within(timeout, Box::pin(send(&mut sender, request, bytes_max))).await;
+        let reply = replied.ok_or(CallError::TimedOut(timeout))??;
+        self.idle = reply.is_whole.then(|| Idle { sender, since: host.clock.monotonic() });
+        Ok(reply)
+    }
+}
+
+async fn send(sender: &mut SendRequest<Full<Bytes>>, request: Request, bytes_max: usize) -> hyper::Result<Reply> {
+    sender.ready().await?;
+    let (head, mut incoming) = sender.send_request(request.map(Full::new)).await?.into_parts();
+    let mut reply = Reply { status: head.status, headers: head.headers, body: Vec::new(), is_whole: true };
+    while reply.is_whole
+        && let Some(frame) = incoming.frame().await
+    {
+        let piece = frame?.into_data().unwrap_or_default();
+        let room = bytes_max - reply.body.len();
+        reply.is_whole = piece.len() <= room;
+        reply.body.extend_from_slice(&piece[..piece.len().min(room)]);
+    }
+    Ok(reply)
+}

@@ -1,0 +1,14 @@
+//! What the sinks share above HTTP: the pace of requests, their repetition, and the fate of bad records.
+
+mod limit;
+mod paced;
+mod pending;
+mod setback;
+
+pub(crate) use limit::Limit;
+pub(crate) use paced::{Courier, Paced};
+pub(crate) use pending::{Bad, Handling, Pending, Policy};
+pub(crate) use setback::{Setback, describe};
+
+/// Why the settings of the originals that end their retries have no effect.
+pub(crate) const ENDLESS: &str = "requests that may succeed later are repeated without end";

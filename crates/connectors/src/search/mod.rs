@@ -1,0 +1,72 @@
+//! The search sink: records become documents of OpenSearch or Elasticsearch.
+//!
+//! Why a record that is written again changes nothing:
+//! - If its key is the id, its offset is the document's external version, and the server refuses all but higher ones.
+//! - If its place in the topic is the id, it replaces its own document.
+//! - Upserts have no version. Those of one id are repeated in their order, from the first that has failed.
+
+mod action;
+mod aiven;
+mod bulk;
+mod cluster;
+mod confluent;
+mod document;
+mod index;
+mod mapping;
+mod options;
+mod outcome;
+
+pub(crate) use aiven::Aiven;
+pub(crate) use confluent::Confluent;
+
+use crate::delivery::{Paced, Setback};
+use bulk::Bulks;
+use cluster::Cluster;
+use options::{Ids, Options};
+use ottla_connector::class::Configured;
+use ottla_connector::{About, Done, Fault, Properties, Settings, Sink, TopicPartition};
+use std::marker::PhantomData;
+use std::sync::Arc;
+
+/// The settings of a Java connector, with its names.
+pub(crate) trait Original: Settings + Send + Sync + 'static {
+    const ABOUT: About;
+    const TASK: &'static str;
+    /// Whether a config is invalid while no node can be reached.
+    const NEEDS_SERVER: bool;
+
+    fn options(self, given: &Properties) -> Done<Options>;
+}
+
+pub(crate) struct SearchSink<O> {
+    options: Arc<Options>,
+    original: PhantomData<O>,
+}
+
+impl<O: Original> Sink for SearchSink<O> {
+    const ABOUT: About = O::ABOUT;
+    const JAVA_TASK: Option<&'static str> = Some(O::TASK);
+    type Settings = Configured<O>;
+    type Writer = Paced<Bulks>;
+
+    async fn open(Configured { rows, given }: Configured<O>) -> Done<Self> {
+        let options = Arc::new(rows.options(&given)?.checked()?);
+        match Box::pin(Cluster::new(options.clone(), 0).check_login()).await {
+            Err(Setback::Stuck(why)) => Err(Fault::Stuck(why)),
+            Err(Setback::Later { why, .. }) if O::NEEDS_SERVER => {
+                Err(Fault::Retry(format!("no node of connection.url is available: {why}")))
+            }
+            Ok(()) | Err(Setback::Later { .. }) => Ok(SearchSink { options, original: PhantomData }),
+        }
+    }
+
+    async fn write(&self, partition: &TopicPartition) -> Done<(Paced<Bulks>, Option<i64>)> {
+        let cluster = Cluster::new(self.options.clone(), partition.partition.unsigned_abs() as usize);
+        Ok((Paced::new(Bulks::new(self.options.clone(), cluster), self.options.first_pause), None))
+    }
+
+    fn is_exactly_once(&self) -> bool {
+        let options = &self.options;
+        options.other_ids != Ids::Generated || !options.ignores_key.is_for_any()
+    }
+}

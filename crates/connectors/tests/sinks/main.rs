@@ -1,0 +1,7 @@
+//! The sinks against scripted servers on loopback.
+#![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
+
+mod http;
+mod mock;
+mod search;
+mod task;
