@@ -47,6 +47,7 @@ const SUITES: &[(&str, &str)] = &[
     ("Connect: what needs further starts of Java's worker", "interop/run connect-java"),
     ("Connectors for databases beside Debezium", "interop/run databases-debezium"),
     ("Connectors for databases: 100 kills each", "interop/run databases --only kills --rounds 100"),
+    ("Search sink and HTTP sink against OpenSearch: 100 kills each", "interop/run sinks --rounds 100"),
     ("Figures of Connect and the schema registry", "interop/run connect-figures databases-figures registry-figures"),
     ("Figures of the container image and the console", "interop/run image-figures console-figures console-scale"),
     (
