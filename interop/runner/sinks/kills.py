@@ -57,15 +57,15 @@ class Trial:
         self.service = Service(self.front.respond)
         self.records: list[tuple[str, Any]] = []
 
-    def run(self, sinks: dict[str, tuple[str, Settings]], rounds: int, records_per_kill: int) -> None:
-        """Each kill comes at a random moment after the worker has begun to write new records."""
+    def run(self, sinks: dict[str, tuple[str, Settings]], rounds: int, records: int, requests: int) -> None:
+        """Each round adds `records`, which need at least `requests`. Its kill comes after a random share of these."""
         create(self.node, self.topic, PARTITIONS)
         with self.service, SinkWorker(self.node, self.topic, SESSION) as worker:
             for name, (kind, settings) in sinks.items():
                 worker.sink(name, kind, {"topics": self.topic, "retry.backoff.ms": "5", "behavior.on.null.values": "delete"} | settings)
             for _ in range(rounds):
-                self._write(records_per_kill)
-                time.sleep(random.uniform(0, 0.15))
+                self._write(records, random.randint(requests // 2, requests))
+                time.sleep(random.uniform(0, 0.05))
                 worker.kill()
                 # A request that a server applies after those of the next worker is beyond the guarantee.
                 until("the server has ended its requests", lambda: not self.front.busy, pause_s=0.01)
@@ -82,14 +82,15 @@ class Trial:
             documents[key] = None if value is None else (documents.get(key) or {}) | value
         return {key: value for key, value in documents.items() if value is not None}
 
-    def _write(self, count: int) -> None:
-        first, writes = len(self.records), self.front.writes
+    def _write(self, count: int, requests: int) -> None:
+        first = len(self.records)
+        writes = self.front.writes
         for n in range(first, first + count):
             # The range of keys moves, so that a wrong document of any round stays to the end.
             key = f"k{first // 3 + random.randrange(min(KEYS, count))}"
             self.records.append((key, None if random.random() < 0.1 else {"n": n, f"f{n % 5}": n}))
         produce(self.node, self.topic, self.records[first:])
-        until("the worker writes", lambda: self.front.writes > writes, pause_s=0.005)
+        until("the worker writes", lambda: self.front.writes >= writes + requests, pause_s=0.005)
 
 
 def of_search(server: OpenSearch, rounds: int, node: Node) -> None:
@@ -100,7 +101,7 @@ def of_search(server: OpenSearch, rounds: int, node: Node) -> None:
                 "transforms.index.regex": ".*", "transforms.index.replacement": index}
 
     trial.run({"inserts": (ELASTIC, into("inserts")), "upserts": (OPEN_SEARCH, into("upserts") | {"index.write.method": "upsert"}),
-               "places": (ELASTIC, into("places") | {"key.ignore": "true"})}, rounds, 200)
+               "places": (ELASTIC, into("places") | {"key.ignore": "true"})}, rounds, records=200, requests=20)
     assert server.documents("inserts") == trial.newest(), "a key lacks its newest document"
     assert server.documents("upserts") == trial.merged(), "a key lacks the sum of its upserts"
     numbers = sorted(document["n"] for document in server.documents("places").values())
@@ -111,9 +112,9 @@ def of_search(server: OpenSearch, rounds: int, node: Node) -> None:
 def of_http(server: OpenSearch, rounds: int, node: Node) -> None:
     trial = Trial(node, "called", server)
     url = trial.service.url
-    server.change("PUT", "/called")
+    server.change("PUT", "/called", {"settings": {"translog.durability": "async"}})
     trial.run({"documents": (CONFLUENT_HTTP, DOCUMENTS | {"http.api.url": url + "/called/_doc/${key}"}),
-               "log": (AIVEN_HTTP, {"http.url": url + "/log"})}, rounds, 30)
+               "log": (AIVEN_HTTP, {"http.url": url + "/log"})}, rounds, records=12, requests=12)
     assert server.documents("called") == trial.newest(), "a key lacks its newest document"
     bodies: dict[str, bytes] = {}
     ends: collections.Counter[str] = collections.Counter()
