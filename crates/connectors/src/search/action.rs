@@ -138,7 +138,7 @@ fn version(options: &Options, verb: Verb, offset: i64, record: &Record) -> Resul
     }
     let Some(name) = &options.version_header else { return Ok(Some(offset)) };
     let header = record.headers.iter().rfind(|(key, _)| key == name);
-    let version = header.and_then(|(_, value)| value.to_string().parse().ok()).filter(|version| *version >= 0);
+    let version = header.and_then(|(_, value)| value.to_string().parse::<u64>().ok()?.try_into().ok());
     version.map(Some).ok_or_else(|| BadRecord(format!("it has no header {name} with a version of at least 0")))
 }
 
