@@ -43,16 +43,21 @@ pub fn overridden_minimum(image: &Image, file: &Configs) -> Option<String> {
     })
 }
 
+/// Returns the name of any topic that is tiered.
+#[must_use]
+pub fn tiered_topic(image: &Image) -> Option<&str> {
+    let mut topics = image.all_configs().filter(|(resource, _)| resource.kind == ConfigResource::TOPIC);
+    topics.find(|(_, configs)| topic_config::is_tiered(configs)).map(|(topic, _)| &*topic.name)
+}
+
 /// Returns why a broker with these settings of tiered storage must not start: remote records would seem to be lost.
 #[must_use]
 pub fn unserved_tiering(image: &Image, config: Option<&TieringConfig>) -> Option<String> {
     let Some(config) = config else {
-        let mut topics = image.all_configs().filter(|(resource, _)| resource.kind == ConfigResource::TOPIC);
-        let (topic, _) = topics.find(|(_, configs)| topic_config::is_tiered(configs))?;
+        let topic = tiered_topic(image)?;
         return Some(format!(
             "You have to delete all topics with the property remote.storage.enable=true before disabling tiered storage \
-             cluster-wide: topic {} has it. Set remote.log.storage.system.enable=true and the settings of the object store",
-            topic.name
+             cluster-wide: topic {topic} has it. Set remote.log.storage.system.enable=true and the settings of the object store"
         ));
     };
     let count = image.topic(REMOTE_LOG_METADATA)?.partitions.len();

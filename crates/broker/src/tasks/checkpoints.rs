@@ -50,6 +50,11 @@ pub(super) async fn write_all(storage: &Arc<Storage>, checkpoint: &'static Check
     }
 }
 
+/// Makes the log starts of a log directory durable. On a full disk they stay in memory.
+pub(crate) async fn write_log_starts(storage: &Arc<Storage>, dir: &Arc<LogDir>) {
+    write(storage, dir, &LOG_STARTS).await;
+}
+
 /// Writes the checkpoint of one log directory.
 pub(super) async fn write(storage: &Arc<Storage>, dir: &Arc<LogDir>, checkpoint: &'static Checkpoint) {
     let (own, asked) = (storage.clone(), dir.clone());

@@ -10,6 +10,7 @@ mod mover;
 mod retention;
 pub(crate) mod tier;
 
+pub(crate) use checkpoints::write_log_starts;
 pub(crate) use close::close;
 
 use crate::storage::Storage;

@@ -1,11 +1,12 @@
 //! Deletion of old segments. As in Kafka, the workers of compaction do it for compacted logs, and a task for all others.
 
+use super::checkpoints;
 use super::facts::{InDir, by_dir};
 use crate::storage::Storage;
 use crate::threads::on_thread;
 use ottla_log::{Log, removed};
 use ottla_replica::Partition;
-use std::io;
+use ottla_wire::ids::Offset;
 use std::sync::Arc;
 
 /// Deletes old segments of the logs that are not compacted, and of all if there is no compaction.
@@ -45,35 +46,59 @@ pub(super) async fn expire_copies(storage: &Storage) {
 }
 
 /// Deletes old segments on the thread `lane`, in each log for which `is_due` returns true.
+///
+/// The log starts rise and are checkpointed before the files go. After a crash, a log may be opened with tiering, and it
+/// would then take the records between its checkpoint and its first file for remote ones.
 async fn delete(
     storage: &Arc<Storage>,
-    InDir { partitions, .. }: InDir,
+    InDir { dir, mut partitions, .. }: InDir,
     lane: &str,
-    is_due: impl Fn(&Partition, &Log) -> bool + Send + 'static,
+    is_due: impl Fn(&Partition, &Log) -> bool + Clone + Send + 'static,
 ) {
-    let (own, clock) = (storage.clone(), storage.host().clock.clone());
-    let work = move || {
-        for partition in partitions.iter().filter(|partition| partition.view().segment_count() > 0) {
-            let watermark = partition.watermark();
-            let due = partition.on_thread(|log| is_due(partition, log).then(|| log.config().clone()));
-            let Some(config) = due else { continue };
-            let now = clock.wall();
-            if let Err(error) = partition.view().confirm_expired(&config, now) {
-                partition.view().log_dir().fail_unless_full("read the timestamps of old segments", &error);
-                continue;
-            }
-            let deleted = partition.on_thread(|log| -> io::Result<_> {
-                if !is_due(partition, log) {
-                    return Ok(None);
-                }
-                log.delete_old_segments(watermark, now).map(Some)
-            });
-            match deleted {
-                Ok(Some(doomed)) => own.doom(partition.view().log_dir(), doomed),
-                Ok(None) => {}
-                Err(error) => partition.view().log_dir().fail_unless_full("delete old segments", &error),
-            }
+    let own = storage.clone();
+    let due = is_due.clone();
+    let expire = move || {
+        partitions.retain(|partition| partition.view().segment_count() > 0 && expire(&own, partition, &due));
+        partitions
+    };
+    let expired = on_thread(storage.host(), lane, expire).await;
+    if expired.is_empty() {
+        return;
+    }
+    checkpoints::write_log_starts(storage, &dir).await;
+    let own = storage.clone();
+    let remove = move || {
+        for partition in &expired {
+            // The checkpoint covers only the segments before the log start.
+            remove_below(&own, partition, partition.view().start(), &is_due);
         }
     };
-    on_thread(storage.host(), lane, work).await;
+    on_thread(storage.host(), lane, remove).await;
+}
+
+/// Raises the log start past expired segments, and returns whether there are any. Copied segments are removed at once,
+/// because the log start stays.
+fn expire(storage: &Storage, partition: &Partition, is_due: &impl Fn(&Partition, &Log) -> bool) -> bool {
+    let watermark = partition.watermark();
+    let due = partition.on_thread(|log| is_due(partition, log).then(|| log.config().clone()));
+    let Some(config) = due else { return false };
+    let now = storage.host().clock.wall();
+    let pass = |log: &mut Log| if is_due(partition, log) { log.pass_expired(watermark, now) } else { Ok(false) };
+    match partition.view().confirm_expired(&config, now).and_then(|()| partition.on_thread(pass)) {
+        Ok(true) => return true,
+        Ok(false) if config.tiering.is_some() => remove_below(storage, partition, watermark, is_due),
+        Ok(false) => {}
+        Err(error) => partition.view().log_dir().fail_unless_full("read the timestamps of old segments", &error),
+    }
+    false
+}
+
+/// Removes the old segments that end at or below `limit`, which is at most the high watermark.
+fn remove_below(storage: &Storage, partition: &Partition, limit: Offset, is_due: &impl Fn(&Partition, &Log) -> bool) {
+    let now = storage.host().clock.wall();
+    match partition.on_thread(|log| is_due(partition, log).then(|| log.delete_old_segments(limit, now))) {
+        Some(Ok(doomed)) => storage.doom(partition.view().log_dir(), doomed),
+        Some(Err(error)) => partition.view().log_dir().fail_unless_full("delete old segments", &error),
+        None => {}
+    }
 }

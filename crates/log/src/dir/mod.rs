@@ -320,7 +320,7 @@ impl LogDir {
         })
     }
 
-    /// Writes the log start of a tiered log after a truncation, because no file of such a log tells its start.
+    /// Writes the log start after a truncation, because no file of a tiered log tells its start.
     /// Call it on the log directory's thread.
     pub fn checkpoint_log_start(&self, name: &PartitionName, start: Offset) -> io::Result<()> {
         self.set_in_checkpoint(LOG_START, name, Some(start).filter(|start| *start > Offset(0)))

@@ -1,7 +1,7 @@
 //! Retention: a pure function plans which segments to delete, and the log carries out the plan.
 
 use super::Log;
-use crate::config::LogConfig;
+use crate::config::{LogConfig, Tiering};
 use crate::dir::PendingDeletion;
 use crate::view::SegmentFacts;
 use ottla_host::WallClock;
@@ -75,14 +75,32 @@ impl Log {
         self.view.segment_facts()
     }
 
+    /// Returns the settings of tiering if retention only moves the local start.
+    fn local_retention(&self) -> Option<Tiering> {
+        self.config.tiering.filter(|tiering| tiering.copies || self.view.has_remote_records())
+    }
+
+    /// Raises the log start past the segments that [`Log::delete_old_segments`] would delete for good, and returns whether
+    /// there are any. The caller can then checkpoint the start before their files go.
+    pub fn pass_expired(&mut self, high_watermark: Offset, now: WallClock) -> io::Result<bool> {
+        if self.local_retention().is_some() || self.is_removed {
+            return Ok(false);
+        }
+        let segments = self.segment_facts()?;
+        let DeletePlan { count, reasons } = plan(&segments, &self.config, self.view.start(), high_watermark, now);
+        let Some(last) = segments[..count].last() else { return Ok(false) };
+        if self.raise_start(last.end) {
+            tracing::info!(partition = %self.view.name(), log_start = %last.end, ?reasons, "segments expired");
+        }
+        Ok(true)
+    }
+
     /// Deletes what the settings and the log start do not keep on this disk. Returns the files, which the caller removes
     /// when they are due.
     pub fn delete_old_segments(&mut self, high_watermark: Offset, now: WallClock) -> io::Result<PendingDeletion> {
-        match self.config.tiering {
-            Some(tiering) if tiering.copies || self.view.has_remote_records() => {
-                self.delete_copied(tiering, high_watermark, now)
-            }
-            Some(_) | None => {
+        match self.local_retention() {
+            Some(tiering) => self.delete_copied(tiering, high_watermark, now),
+            None => {
                 let plan = plan(&self.segment_facts()?, &self.config, self.view.start(), high_watermark, now);
                 self.apply_retention(&plan, now)
             }

@@ -161,11 +161,9 @@ impl Partition {
         let truncated = truncate(&mut writer.log, self.clock.wall()).and_then(|()| {
             self.publish_progress(&writer.log);
             dir.lower_checkpoint(RECOVERY_POINT, self.view.name(), self.recovery_point())?;
-            if self.view.is_tiered() {
-                // A start that is too high would make the remote records before it expire. One that is too low would
-                // promise records that no segment has.
-                dir.checkpoint_log_start(self.view.name(), self.view.start())?;
-            }
+            // The log may be opened with tiering. A start that is too high would then make the remote records before it
+            // expire. One that is too low would promise records that no segment has.
+            dir.checkpoint_log_start(self.view.name(), self.view.start())?;
             dir.lower_checkpoint(CLEANER, self.view.name(), self.cleaned().unwrap_or(Offset(0)))
         });
         if let Err(error) = truncated {

@@ -1,18 +1,21 @@
 //! DeleteRecords: raises the log start on every replica; disk space is freed by retention (KIP-107).
 //!
 //! A partition completes once no replica on a live broker has the records, so that they cannot return after a leader
-//! change.
+//! change. The leader has its new log start in the checkpoint by then, so that a crash does not restore them.
 
 use crate::api::call::Call;
 use crate::api::records::{led, outcome};
 use crate::context::{Partition, RequestContext};
 use crate::partitions::TopicReplicas;
+use crate::tasks::write_log_starts;
 use ottla_host::Monotonic;
 use ottla_messages::delete_records::{
     DeleteRecordsPartition, DeleteRecordsPartitionResult, DeleteRecordsRequest, DeleteRecordsResponse,
     DeleteRecordsTopicResult,
 };
 use ottla_metadata::acl::Resource;
+use ottla_metadata::concerns::tiered_topic;
+use ottla_metadata::internal::REMOTE_LOG_METADATA;
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::Offset;
 use std::sync::Arc;
@@ -63,6 +66,7 @@ pub(crate) async fn handle<'a>(
         }
         response.topics.push(DeleteRecordsTopicResult { name: topic.name, partitions });
     }
+    checkpoint(cx, &raised).await;
     for Raised { partition, to, topic, at } in raised {
         let result = &mut response.topics[topic].partitions[at];
         match until_deleted(cx, &partition, to, deadline).await {
@@ -85,7 +89,26 @@ fn admit(
     if hosted.as_ref().is_some_and(|hosted| hosted.is_internal) {
         return Err(ErrorCode::INVALID_TOPIC_EXCEPTION);
     }
+    // No remote segment could be found without its records. Kafka allows it, but its own code never sends the request.
+    if name == REMOTE_LOG_METADATA
+        && let Some(tiered) = tiered_topic(&cx.cluster.image())
+    {
+        tracing::warn!(
+            "no records are deleted from {name}, because it locates the remote records of tiered topics such as {tiered}"
+        );
+        return Err(ErrorCode::POLICY_VIOLATION);
+    }
     Ok(hosted)
+}
+
+/// Writes one checkpoint in each log directory that has one of the partitions.
+async fn checkpoint(cx: &RequestContext, raised: &[Raised]) {
+    let storage = &cx.partitions.storage;
+    for dir in storage.dirs() {
+        if raised.iter().any(|one| Arc::ptr_eq(one.partition.view().log_dir(), &dir)) {
+            write_log_starts(storage, &dir).await;
+        }
+    }
 }
 
 /// Raises the log start of the leader. Returns the partition, and the offset that all replicas have to reach.
