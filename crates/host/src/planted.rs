@@ -163,10 +163,14 @@ pub enum Bug {
     DoubleCount,
     /// A leader with an empty log starts at offset 0 although it has remote records.
     EmptyLeader,
+    /// A second attempt of an upload encrypts with another data key.
+    ChangedDataKey,
+    /// A replica that starts behind remote records ignores their producer snapshot.
+    IgnoredRemoteSnapshot,
 }
 
 /// All of them.
-pub const ALL: [Bug; 75] = [
+pub const ALL: [Bug; 77] = [
     Bug::AckBeforeFlush,
     Bug::SkippedTruncate,
     Bug::LostSnapshot,
@@ -242,6 +246,8 @@ pub const ALL: [Bug; 75] = [
     Bug::StaleCollection,
     Bug::DoubleCount,
     Bug::EmptyLeader,
+    Bug::ChangedDataKey,
+    Bug::IgnoredRemoteSnapshot,
 ];
 
 /// Whether this build can plant bugs and play held locks: a debug build, or the tests of any build.

@@ -1,7 +1,10 @@
 //! File work that must neither block a task nor fill the page cache.
 
+use crate::buffers::ALIGNMENT;
+use ottla_host::disk::write_all_at;
 use ottla_host::{File, Host};
-use rustix::fs::{Advice, fadvise};
+use rustix::fs::{Advice, OFlags, fadvise, fcntl_getfl, fcntl_setfl};
+use std::io;
 use std::num::NonZeroU64;
 use std::ops::Range;
 use tokio::sync::oneshot;
@@ -18,5 +21,22 @@ pub fn drop_pages(file: &dyn File, range: Range<u64>) {
     if let (Some(descriptor), Some(length)) = (file.descriptor(), NonZeroU64::new(range.end - range.start)) {
         // The advice only saves memory, so its failure has no consequence.
         let _ = fadvise(descriptor, range.start, Some(length), Advice::DontNeed);
+    }
+}
+
+/// Writes past the page cache, which saves a copy and the clearing of pages. Returns false if the bytes are not aligned
+/// or the file system cannot do that; the caller then writes them as usual. The file still needs a sync.
+pub(crate) fn write_direct(file: &dyn File, bytes: &[u8], at: u64) -> io::Result<bool> {
+    let is_aligned = (bytes.as_ptr().addr() | bytes.len() | at as usize).is_multiple_of(ALIGNMENT);
+    let Some(descriptor) = file.descriptor().filter(|_| is_aligned) else { return Ok(false) };
+    let flags = fcntl_getfl(descriptor)?;
+    if fcntl_setfl(descriptor, flags | OFlags::DIRECT).is_err() {
+        return Ok(false);
+    }
+    let written = write_all_at(file, bytes, at);
+    fcntl_setfl(descriptor, flags)?;
+    match written {
+        Err(error) if error.kind() == io::ErrorKind::InvalidInput => Ok(false),
+        written => written.map(|()| true),
     }
 }

@@ -2,7 +2,8 @@
 //!
 //! A put writes a file in `.partial/`, syncs it, renames it, and syncs the folders up to the root.
 
-use crate::blocking::{drop_pages, on_thread};
+use crate::blocking::{drop_pages, on_thread, write_direct};
+use crate::buffers::Buffers;
 use crate::store::{Head, Key, LISTED_MAX, Listed, Parts, Put, Store, StoreError};
 use bytes::Bytes;
 use futures_util::{StreamExt, stream};
@@ -40,6 +41,7 @@ pub struct Directory {
 struct Root {
     disk: Arc<dyn Disk>,
     path: PathBuf,
+    buffers: Arc<Buffers>,
 }
 
 /// A file in `.partial/`. It is deleted when its put fails or is dropped.
@@ -52,7 +54,7 @@ impl Directory {
     /// Makes the store without touching the disk.
     #[must_use]
     pub fn new(host: &Host, root: PathBuf) -> Directory {
-        let root = Arc::new(Root { disk: host.disk.clone(), path: root });
+        let root = Arc::new(Root { disk: host.disk.clone(), path: root, buffers: Buffers::new(host) });
         Directory { host: host.clone(), root, reads: AtomicUsize::new(0) }
     }
 
@@ -122,6 +124,11 @@ impl Store for Directory {
     fn delete<'a>(&'a self, key: &'a Key) -> BoxFuture<'a, Result<(), StoreError>> {
         let key = key.clone();
         Box::pin(self.run(WRITER, move |root| root.delete(&key)))
+    }
+
+    fn has_folder_of<'a>(&'a self, key: &'a Key) -> BoxFuture<'a, Result<bool, StoreError>> {
+        let key = key.clone();
+        Box::pin(self.run(self.reader(), move |root| root.is_dir(root.path_of(&key).parent().unwrap_or(&root.path))))
     }
 
     fn copy<'a>(&'a self, from: &'a Key, to: &'a Key) -> BoxFuture<'a, Result<(), StoreError>> {
@@ -212,9 +219,9 @@ impl Root {
     fn read(&self, key: &Key, range: Range<u64>) -> io::Result<Bytes> {
         let file = self.disk.open(&self.path_of(key), Open::Read)?;
         let length = range.end.min(file.len()?).saturating_sub(range.start);
-        let mut bytes = vec![0; usize::try_from(length).map_err(io::Error::other)?];
+        let mut bytes = self.buffers.take(usize::try_from(length).map_err(io::Error::other)?);
         read_exact_at(&*file, &mut bytes, range.start)?;
-        Ok(bytes.into())
+        Ok(bytes.freeze())
     }
 
     /// Deletes an object and what interrupted puts of it have left.
@@ -270,6 +277,9 @@ fn partial_prefix(key: &Key) -> String {
 }
 
 fn append(file: &dyn File, part: &[u8], at: u64) -> io::Result<()> {
+    if write_direct(file, part, at)? {
+        return Ok(());
+    }
     let end = at + part.len() as u64;
     write_all_at(file, part, at)?;
     if at / SYNC_BYTES == end / SYNC_BYTES {

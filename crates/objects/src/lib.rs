@@ -2,6 +2,7 @@
 #![forbid(unsafe_code)]
 
 pub mod blocking;
+pub mod buffers;
 mod directory;
 pub mod s3;
 mod store;

@@ -81,6 +81,12 @@ pub trait Store: Send + Sync + fmt::Display {
     /// Deletes an object. A missing object is no error.
     fn delete<'a>(&'a self, key: &'a Key) -> BoxFuture<'a, Result<(), StoreError>>;
 
+    /// Returns false if the store keeps folders after their objects are deleted, and lacks that of the key. The key then
+    /// never had an object here, or the directory is not mounted.
+    fn has_folder_of<'a>(&'a self, _key: &'a Key) -> BoxFuture<'a, Result<bool, StoreError>> {
+        Box::pin(std::future::ready(Ok(true)))
+    }
+
     /// Copies an object inside of the store, and replaces the target.
     fn copy<'a>(&'a self, from: &'a Key, to: &'a Key) -> BoxFuture<'a, Result<(), StoreError>>;
 

@@ -5,6 +5,7 @@
 use bytes::Bytes;
 use futures_util::{StreamExt, stream};
 use ottla_host::{Host, Runtime};
+use ottla_objects::buffers::Buffers;
 use ottla_objects::s3::{Credentials, Keys, S3Config, SettingNames};
 use ottla_objects::testing::MemoryStore;
 use ottla_objects::{Directory, Key, Put, S3, Store, StoreError, whole};
@@ -97,6 +98,27 @@ fn every_store_follows_the_rules() {
         runtime.block_on(takes_many_parts_or_none(&*store));
     }
     assert_eq!(host.disk.list(&root.path().join(".partial")).unwrap(), []);
+}
+
+#[test]
+fn directory_joins_parts_that_pass_the_page_cache_with_others() {
+    let runtime = Runtime::start(1).unwrap();
+    let root = tempfile::tempdir().unwrap();
+    let store = Directory::new(&runtime.host(), root.path().into());
+    let buffers = Buffers::new(&runtime.host());
+    let parts = [1 << 20, 4096, 1 << 20, 100, 1 << 20].into_iter().zip(1..).map(|(length, number)| {
+        let mut part = buffers.take(length);
+        part.fill(number);
+        part.freeze()
+    });
+    let parts: Vec<_> = parts.collect();
+    runtime.block_on(async {
+        assert_eq!(store.has_folder_of(&key("a/b")).await, Ok(false));
+        store.put(&key("a/b"), stream::iter(parts.clone()).map(Ok).boxed(), Put::Replace).await.unwrap();
+        assert!(store.get(&key("a/b"), 0..u64::MAX).await.unwrap() == parts.concat());
+        store.delete(&key("a/b")).await.unwrap();
+        assert_eq!(store.has_folder_of(&key("a/b")).await, Ok(true));
+    });
 }
 
 #[test]

@@ -5,7 +5,8 @@
 //! - A segment leaves this disk only below the copied end, or below the log start. The copied end is 0 after a start, and
 //!   a truncation lowers it, so it never covers other records than those that were copied.
 //! - Local retention does not move the log start, and an opened log takes its start from the checkpoint. So no crash
-//!   makes the expirer delete remote records.
+//!   makes the expirer delete remote records. A log without tiering has its start in the checkpoint before it deletes
+//!   a segment, because it may be opened with tiering.
 //! - The leader epochs, the producer snapshot and the file of the next segment are synced before a segment is renamed.
 //!   So after a power loss the log still knows its remote segments and its producers, and it ends behind them.
 
@@ -20,6 +21,7 @@ use crate::producers::snapshot;
 use crate::view::{ClosedSegment, SegmentFacts};
 use ottla_host::WallClock;
 use ottla_host::disk::Open;
+use ottla_host::planted::{self, Bug};
 use ottla_wire::ids::Offset;
 use std::io;
 
@@ -151,6 +153,9 @@ impl Log {
         self.remove_all(self.view.start().min(start))?;
         self.view.set_epochs(epochs);
         self.replace_epochs(true)?;
+        if planted::active(Bug::IgnoredRemoteSnapshot) {
+            return Ok(self.begin_at(start, tier.end, now)?);
+        }
         let path = self.home().file_path(tier.end.0, FileKind::Snapshot);
         self.home().disk().replace(&path, &tier.producer_snapshot, true)?;
         self.producers = producers;

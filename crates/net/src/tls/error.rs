@@ -44,6 +44,12 @@ impl From<rustls::Error> for TlsError {
     }
 }
 
+/// Returns whether a handshake has failed because the certificate of the other end is not accepted.
+#[must_use]
+pub fn is_untrusted(error: &io::Error) -> bool {
+    matches!(error.get_ref().and_then(|cause| cause.downcast_ref()), Some(rustls::Error::InvalidCertificate(_)))
+}
+
 /// Returns the name of the alert by which the other end has refused an encrypted connection; None for other errors.
 #[must_use]
 pub fn refusal(error: &io::Error) -> Option<&'static str> {

@@ -14,7 +14,7 @@ mod verify;
 
 pub use authority::{Authority, Certified, certified_hosts};
 pub use endpoint::{ClientTls, ServerTls};
-pub use error::{TlsError, refusal};
+pub use error::{TlsError, is_untrusted, refusal};
 pub use p521::is_signed_by_es512;
 pub use renewed::Renewed;
 pub use settings::{Lookup, TlsSettings};

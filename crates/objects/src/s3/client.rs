@@ -3,14 +3,17 @@
 use super::config::{ConfigError, S3Config};
 use super::connector::{Connector, origin};
 use super::credentials;
+use super::driver::Driver;
 use super::failure::Failure;
 use super::pace::Pace;
+use crate::buffers::Buffers;
 use crate::store::StoreError;
 use object_store::aws::{AmazonS3, AmazonS3Builder, Checksum};
 use object_store::path::Path;
 use object_store::{ObjectStoreExt, RetryConfig};
 use ottla_host::{Backoff, BoxFuture, Host};
 use ottla_net::tls::{Renewed, TlsSettings};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
@@ -32,6 +35,8 @@ pub(super) struct Client {
     knows_crc: AtomicBool,
     /// Whether a read has shown that the bucket is not missing.
     pub(super) has_bucket: AtomicBool,
+    pub(super) buffers: Arc<Buffers>,
+    driver: Arc<Driver>,
     pace: Pace,
 }
 
@@ -39,6 +44,7 @@ impl Client {
     pub(super) fn new(host: &Host, config: S3Config) -> Result<Client, ConfigError> {
         let url = config.bucket_url()?;
         let tls = TlsSettings::read(&|_| None).map_err(|error| ConfigError(error.to_string()))?;
+        let driver = Driver::new(host);
         let builder = AmazonS3Builder::new()
             .with_bucket_name(&config.bucket)
             .with_region(&config.region)
@@ -47,7 +53,7 @@ impl Client {
             .with_endpoint(url.to_string().trim_end_matches('/'))
             .with_disable_bulk_delete(true)
             .with_retry(RetryConfig { max_retries: 0, ..RetryConfig::default() })
-            .with_http_connector(Connector::new(host, Renewed::client(tls), config.stall_timeout));
+            .with_http_connector(Connector::new(host, driver.clone(), Renewed::client(tls), config.stall_timeout));
         let build = |builder: AmazonS3Builder| builder.build().map_err(|error| ConfigError(error.to_string()));
         let with_signature = build(credentials::apply(host, &config, builder.clone())?)?;
         let builder = builder.with_credentials(with_signature.credentials().clone());
@@ -61,6 +67,8 @@ impl Client {
             with_signature,
             knows_crc,
             has_bucket: AtomicBool::new(false),
+            buffers: Buffers::new(host),
+            driver,
             pace: Pace::default(),
         })
     }
@@ -86,6 +94,14 @@ impl Client {
             Ok(_) | Err(_) => self.has_bucket.store(true, Ordering::Relaxed),
         }
         Ok(())
+    }
+
+    /// Returns an attempt that sends or receives the bytes of an object, and therefore runs on the driver's thread.
+    pub(super) fn transfer<T: Send + 'static>(
+        &self,
+        request: impl Future<Output = object_store::Result<T>> + Send + 'static,
+    ) -> Attempt<'_, T> {
+        Box::pin(self.driver.run(Box::pin(request)))
     }
 
     /// Sends a request until it succeeds, fails for good, or has used its attempts.

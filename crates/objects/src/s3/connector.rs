@@ -2,7 +2,8 @@
 //!
 //! Redirections are not followed and no proxy is used, so only the configured addresses are contacted.
 
-use super::failure::{Answer, Broken};
+use super::driver::Driver;
+use super::failure::{Answer, Broken, Untrusted};
 use async_trait::async_trait;
 use bytes::BytesMut;
 use http_body_util::{BodyExt, Limited};
@@ -17,7 +18,7 @@ use object_store::client::{
 use ottla_host::net::Stream;
 use ottla_host::{File, Host, Monotonic};
 use ottla_net::http::HttpStream;
-use ottla_net::tls::{ClientTls, Renewed};
+use ottla_net::tls::{ClientTls, Renewed, is_untrusted};
 use parking_lot::Mutex;
 use std::fmt;
 use std::io::{self, IoSlice};
@@ -46,6 +47,7 @@ pub(super) struct Connector(Arc<Pool>);
 
 struct Pool {
     host: Host,
+    driver: Arc<Driver>,
     tls: Renewed<ClientTls>,
     stall_timeout: Duration,
     /// Lock order: a leaf.
@@ -73,8 +75,8 @@ struct Watched {
 }
 
 impl Connector {
-    pub(super) fn new(host: &Host, tls: Renewed<ClientTls>, stall_timeout: Duration) -> Connector {
-        Connector(Arc::new(Pool { host: host.clone(), tls, stall_timeout, kept: Mutex::default() }))
+    pub(super) fn new(host: &Host, driver: Arc<Driver>, tls: Renewed<ClientTls>, stall_timeout: Duration) -> Connector {
+        Connector(Arc::new(Pool { host: host.clone(), driver, tls, stall_timeout, kept: Mutex::default() }))
     }
 }
 
@@ -93,7 +95,7 @@ impl HttpService for Connector {
         to_origin_form(&mut request).map_err(|error| broken(&origin, &error))?;
         let mut connection = match self.0.take_idle(&origin) {
             Some(connection) => connection,
-            None => self.0.open(&uri).await.map_err(|error| broken(&origin, &error))?,
+            None => self.0.open(&uri).await.map_err(|error| unopened(&origin, &error))?,
         };
         let progress = connection.progress.clone();
         let response = connection.sender.send_request(request).await;
@@ -147,10 +149,11 @@ impl Pool {
         let (sender, connection) = handshake.await.map_err(io::Error::other)?;
         let stalled = progress.clone().stalled(self.host.clone(), self.stall_timeout);
         // The task ends with the connection. Its errors reach the request or the body that they concern.
+        let driver = self.driver.clone();
         let drive = async move {
             tokio::select! {
                 biased;
-                _ = connection => {}
+                _ = driver.run(Box::pin(connection)) => {}
                 () = stalled => {}
             }
         };
@@ -243,6 +246,13 @@ fn to_origin_form(request: &mut HttpRequest) -> Result<(), hyper::http::Error> {
     }
     *request.uri_mut() = request.uri().path_and_query().map_or("/", |target| target.as_str()).parse()?;
     Ok(())
+}
+
+fn unopened(origin: &str, error: &io::Error) -> HttpError {
+    if !is_untrusted(error) {
+        return broken(origin, error);
+    }
+    HttpError::new(HttpErrorKind::Unknown, Untrusted { origin: origin.to_owned(), why: error.to_string() })
 }
 
 fn broken(origin: &str, why: &dyn fmt::Display) -> HttpError {

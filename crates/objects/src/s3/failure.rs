@@ -28,6 +28,17 @@ pub(super) struct Broken {
     pub(super) why: String,
 }
 
+/// A server whose certificate is not accepted.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "the certificate of {origin} is not trusted ({why}); it must be valid for that host, and a private authority must be \
+     named in the environment variable SSL_CERT_FILE"
+)]
+pub(super) struct Untrusted {
+    pub(super) origin: String,
+    pub(super) why: String,
+}
+
 /// The meaning of a failed request.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) enum Failure {
@@ -52,6 +63,11 @@ impl Failure {
         while let Some(one) = cause {
             if let Some(answer) = one.downcast_ref::<Answer>() {
                 return if answer.origin == origin { answer.meaning(config) } else { without_keys(answer) };
+            }
+            match one.downcast_ref::<Untrusted>() {
+                Some(server) if server.origin == origin => return StoreError::Refused(server.to_string()).into(),
+                Some(server) => return without_keys(server),
+                None => {}
             }
             match one.downcast_ref::<Broken>() {
                 Some(broken) if broken.origin == origin => return StoreError::Failed(broken.to_string()).into(),

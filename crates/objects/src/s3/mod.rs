@@ -5,6 +5,7 @@ mod client;
 mod config;
 mod connector;
 mod credentials;
+mod driver;
 mod failure;
 mod pace;
 mod upload;
@@ -18,7 +19,6 @@ use bytes::Bytes;
 use client::Client;
 use failure::Failure;
 use futures_util::{StreamExt, TryStreamExt};
-use object_store::aws::AmazonS3;
 use object_store::path::Path;
 use object_store::{GetOptions, ObjectMeta, ObjectStore, ObjectStoreExt};
 use ottla_host::{BoxFuture, Host};
@@ -50,7 +50,7 @@ impl Store for S3 {
                 return self.head(key).await.map(|_| Bytes::new());
             }
             let path = path(key);
-            match self.0.send(|| Box::pin(download(self.0.bucket(), &path, range.clone()))).await {
+            match self.0.send(|| self.0.transfer(download(self.0.clone(), path.clone(), range.clone()))).await {
                 Err(Failure::BehindEnd) => Ok(Bytes::new()),
                 result => Ok(result?),
             }
@@ -112,20 +112,19 @@ fn path(key: &Key) -> Path {
 }
 
 /// Reads a range into one buffer. `object_store` has checked that the announced range lies within the requested one.
-async fn download(bucket: &AmazonS3, path: &Path, range: Range<u64>) -> object_store::Result<Bytes> {
-    let response = bucket.get_opts(path, GetOptions { range: Some(range.into()), ..GetOptions::default() }).await?;
+async fn download(client: Arc<Client>, path: Path, range: Range<u64>) -> object_store::Result<Bytes> {
+    let options = GetOptions { range: Some(range.into()), ..GetOptions::default() };
+    let response = client.bucket().get_opts(&path, options).await?;
     let length = usize::try_from(response.range.end - response.range.start).unwrap_or(0);
     let wrong_length =
         || object_store::Error::Generic { store: "S3", source: "the body differs from its range".into() };
-    let mut bytes = Vec::with_capacity(length);
+    let mut bytes = client.buffers.take(length);
+    let mut rest = &mut bytes[..];
     let mut body = response.into_stream();
     while let Some(piece) = body.try_next().await? {
-        if bytes.len() + piece.len() > length {
-            return Err(wrong_length());
-        }
-        bytes.extend_from_slice(&piece);
+        rest.split_off_mut(..piece.len()).ok_or_else(wrong_length)?.copy_from_slice(&piece);
     }
-    if bytes.len() == length { Ok(bytes.into()) } else { Err(wrong_length()) }
+    if rest.is_empty() { Ok(bytes.freeze()) } else { Err(wrong_length()) }
 }
 
 #[cfg(test)]

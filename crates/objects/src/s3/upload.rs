@@ -6,7 +6,7 @@ use crate::store::{Parts, Put, StoreError};
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use object_store::aws::AmazonS3;
-use object_store::multipart::MultipartStore;
+use object_store::multipart::{MultipartStore, PartId};
 use object_store::path::Path;
 use object_store::{Attribute, Attributes, ObjectStore, PutMode, PutMultipartOptions, PutOptions, PutPayload};
 use std::sync::Arc;
@@ -37,11 +37,26 @@ pub(super) async fn put(client: &Arc<Client>, path: &Path, pieces: Parts<'_>, ho
     }
     let mode = if how == Put::Create { PutMode::Create } else { PutMode::Overwrite };
     let options = PutOptions { mode, attributes: attributes(client), ..PutOptions::default() };
-    let attempt = || client.uploader().put_opts(path, first.clone(), options.clone());
+    let attempt =
+        || client.transfer(put_whole(client.uploader().clone(), path.clone(), first.clone(), options.clone()));
     match client.send(attempt).await {
-        Err(Failure::Checksum(_)) => client.send(attempt).await.map(drop),
-        result => result.map(drop),
+        Err(Failure::Checksum(_)) => client.send(attempt).await,
+        result => result,
     }
+}
+
+async fn put_whole(bucket: AmazonS3, path: Path, bytes: PutPayload, options: PutOptions) -> object_store::Result<()> {
+    bucket.put_opts(&path, bytes, options).await.map(drop)
+}
+
+async fn put_part(
+    bucket: AmazonS3,
+    path: Path,
+    id: String,
+    number: usize,
+    part: PutPayload,
+) -> object_store::Result<PartId> {
+    bucket.put_part(&path, &id, number, part).await
 }
 
 async fn put_parts(client: &Arc<Client>, path: &Path, first: PutPayload, cutter: Cutter<'_>) -> Result<(), Failure> {
@@ -57,7 +72,7 @@ async fn put_parts(client: &Arc<Client>, path: &Path, first: PutPayload, cutter:
     let id = &id;
     let send = |(number, part): (usize, Result<PutPayload, StoreError>)| async move {
         let part = part?;
-        client.send(|| bucket.put_part(path, id, number, part.clone())).await
+        client.send(|| client.transfer(put_part(bucket.clone(), path.clone(), id.clone(), number, part.clone()))).await
     };
     let parts = stream::iter([Ok(first)]).chain(later).enumerate().map(send).buffered(PARTS_IN_FLIGHT).boxed();
     let parts: Vec<_> = parts.try_collect().await?;

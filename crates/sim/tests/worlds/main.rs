@@ -255,6 +255,8 @@ fn world_of(bug: Bug) -> Option<World> {
         Bug::LateFinish | Bug::UnstableCopy | Bug::IgnoredLineage | Bug::StaleCollection | Bug::EmptyLeader => {
             return None;
         }
+        // A test of uploads in `ottla-tier` catches the first, and a scene of `tiers` the second.
+        Bug::ChangedDataKey | Bug::IgnoredRemoteSnapshot => return None,
         Bug::EarlyTask | Bug::LostOffsets => streams_world,
         Bug::EarlyFetch | Bug::KeptVoters => return None,
         Bug::UncountedMember

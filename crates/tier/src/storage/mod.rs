@@ -98,7 +98,7 @@ impl RemoteStorage {
             .clone()
             .or(resources.cache_dir)
             .map(|dir| CacheFile { dir, bytes: settings.cache_bytes });
-        let reader = Reader::new(objects.clone(), resources.memory_bytes, cache);
+        let reader = Reader::new(objects.clone(), resources.memory_bytes, settings.block_bytes(), cache);
         Ok(RemoteStorage { objects, uploader, reader, upload_rate: settings.upload_rate })
     }
 
@@ -158,6 +158,11 @@ impl RemoteStorage {
     /// Checks with one request that the store has the records of a segment.
     pub async fn find(&self, segment: &SegmentRef) -> Result<(), RemoteError> {
         self.objects.get(segment, &self.objects.log_key(segment)?, 0..1).await.map(drop)
+    }
+
+    /// Checks that a directory has the folder of a segment, which stays after its deletion. It sends no request to S3.
+    pub async fn find_folder(&self, segment: &SegmentRef) -> Result<(), RemoteError> {
+        self.objects.find_folder(segment).await
     }
 
     /// Downloads all indexes of a segment.

@@ -135,6 +135,16 @@ impl Objects {
         Ok(())
     }
 
+    /// Fails with [`RemoteError::Missing`] if a directory lacks the folder of a segment.
+    pub(super) async fn find_folder(&self, segment: &SegmentRef) -> Result<(), RemoteError> {
+        let key = self.log_key(segment)?;
+        if self.store.has_folder_of(&key).await.map_err(|error| RemoteError::of_store(segment, error))? {
+            return Ok(());
+        }
+        let folder = key.as_str().rsplit_once('/').map_or("", |(folder, _)| folder);
+        Err(RemoteError::Missing(format!("the {} has no folder {folder}", self.store)))
+    }
+
     pub(super) fn log_key(&self, segment: &SegmentRef) -> Result<Key, RemoteError> {
         let key = match &self.layout {
             Layout::Plugin(layout) => PluginKeys::of(&layout.prefix, segment).map(|keys| keys.log),
@@ -218,8 +228,12 @@ impl Objects {
             None if wanted.start == spans.end() => Bytes::new(),
             None => self.get(segment, key, wanted.clone()).await?,
         };
-        let files = kinds.iter().map(|kind| spans.extract(*kind, &tail, wanted.start, outline.packing.key.as_ref()));
-        files.collect::<Result<_, _>>().map_err(RemoteError::damage_of(segment))
+        let kinds = kinds.to_vec();
+        let extract = move || {
+            let key = outline.packing.key.as_ref();
+            kinds.iter().map(|kind| outline.spans.extract(*kind, &tail, wanted.start, key)).collect::<Result<_, _>>()
+        };
+        on_thread(&self.host, UNPACKER, extract).await.map_err(RemoteError::damage_of(segment))
     }
 
     async fn local_index(&self, segment: &SegmentRef, kind: IndexKind) -> Result<Bytes, RemoteError> {

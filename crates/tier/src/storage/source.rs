@@ -6,6 +6,7 @@ use crate::layout::scan::{Place, Step};
 use bytes::Bytes;
 use ottla_host::File;
 use ottla_host::disk::read_exact_at;
+use ottla_objects::buffers::{ALIGNMENT, Buffers};
 use std::io;
 use std::sync::Arc;
 
@@ -19,6 +20,7 @@ pub(super) struct Source {
     segment: SegmentRef,
     file: Arc<dyn File>,
     packing: Arc<Packing>,
+    buffers: Arc<Buffers>,
     chunk_bytes: u32,
     /// The first batch that is not checked yet: `checked.position ≤ position`.
     checked: Place,
@@ -35,12 +37,19 @@ pub(super) fn piece_bytes(chunk_bytes: u32) -> u32 {
 }
 
 impl Source {
-    pub(super) fn new(segment: &SegmentRef, file: Arc<dyn File>, packing: Arc<Packing>, chunk_bytes: u32) -> Source {
+    pub(super) fn new(
+        segment: &SegmentRef,
+        file: Arc<dyn File>,
+        packing: Arc<Packing>,
+        buffers: Arc<Buffers>,
+        chunk_bytes: u32,
+    ) -> Source {
         let checked = Place::start_of(segment);
         Source {
             segment: segment.clone(),
             file,
             packing,
+            buffers,
             chunk_bytes,
             checked,
             position: 0,
@@ -56,9 +65,9 @@ impl Source {
         if end == self.position {
             return Ok(None);
         }
-        // The beginning of a batch that the last piece has cut is read again.
-        let from = self.checked.position;
-        let mut bytes = vec![0; (end - from) as usize];
+        // The beginning of a batch that the last piece has cut is read again. A plain piece stays aligned in memory.
+        let from = self.checked.position - self.checked.position % ALIGNMENT as u64;
+        let mut bytes = self.buffers.take((end - from) as usize);
         read_exact_at(&*self.file, &mut bytes, from)?;
         while let Step::Batch { next, .. } = self
             .checked
@@ -67,7 +76,7 @@ impl Source {
         {
             self.checked = next;
         }
-        let content = Bytes::from(bytes).slice((self.position - from) as usize..);
+        let content = bytes.freeze().slice((self.position - from) as usize..);
         let piece = if self.packing.is_plain() { content } else { self.pack(&content)? };
         self.position = end;
         self.stored_bytes += piece.len() as u64;

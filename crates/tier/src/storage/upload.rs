@@ -15,7 +15,9 @@ use crate::layout::{SegmentFacts, SegmentRef};
 use bytes::Bytes;
 use futures_util::stream;
 use ottla_host::File;
+use ottla_host::planted::{self, Bug};
 use ottla_objects::blocking::on_thread;
+use ottla_objects::buffers::Buffers;
 use ottla_objects::s3::PARTS_IN_FLIGHT;
 use ottla_objects::{Key, StoreError, whole};
 use ottla_wire::batch::{BatchHeader, HEADER_SIZE};
@@ -47,6 +49,7 @@ pub(super) struct Uploader {
     pub(super) quota: Quota,
     pub(super) uploaded_bytes: AtomicU64,
     copies: Semaphore,
+    buffers: Arc<Buffers>,
 }
 
 impl Uploader {
@@ -57,7 +60,8 @@ impl Uploader {
         };
         let copies = MEMORY_BYTES / (PARTS_IN_FLIGHT * part_bytes + piece as usize);
         let quota = Quota::new(&objects.host);
-        Uploader { objects, quota, uploaded_bytes: AtomicU64::new(0), copies: Semaphore::new(copies.max(1)) }
+        let buffers = Buffers::new(&objects.host);
+        Uploader { objects, quota, uploaded_bytes: AtomicU64::new(0), copies: Semaphore::new(copies.max(1)), buffers }
     }
 
     pub(super) fn prepare(
@@ -92,6 +96,11 @@ impl Uploader {
         }
         let _memory = self.copies.acquire().await.expect("the semaphore is never closed");
         match &self.objects.layout {
+            Layout::Plugin(layout) if planted::active(Bug::ChangedDataKey) => {
+                let Upload { segment, facts, log, indexes, .. } = upload;
+                let anew = self.prepare(segment.clone(), facts.clone(), log.clone(), indexes.clone());
+                Box::pin(self.upload_plugin(&anew, layout)).await
+            }
             Layout::Plugin(layout) => self.upload_plugin(upload, layout).await,
             Layout::Local => self.upload_local(upload).await.map(|()| None),
         }
@@ -112,7 +121,9 @@ impl Uploader {
                 packing.key.as_ref().map_or(0, |_| OVERHEAD as u32),
             )),
         };
-        let (indexes, spans) = upload.indexes.join(packing.key.as_ref());
+        let files = upload.indexes.clone();
+        let sealer = packing.clone();
+        let (indexes, spans) = on_thread(&self.objects.host, COPIER, move || files.join(sealer.key.as_ref())).await;
         let chunks = chunks.map_err(|why| upload.impossible(&why))?;
         let manifest = Manifest { chunks, spans, is_compressed: packing.is_compressed, key: upload.wrapped.clone() };
         let manifest = manifest.write(segment, &upload.facts).map_err(|why| upload.impossible(&why))?;
@@ -160,7 +171,8 @@ impl Uploader {
                 }
             }
         };
-        let source = Source::new(&upload.segment, upload.log.clone(), upload.packing.clone(), chunk_bytes);
+        let source =
+            Source::new(&upload.segment, upload.log.clone(), upload.packing.clone(), self.buffers.clone(), chunk_bytes);
         let put = self.objects.put(key, Box::pin(stream::try_unfold(source, next))).await;
         let source = outcome.into_inner().transpose()?;
         let size = source.as_ref().map_or(0, |source| source.stored_bytes);

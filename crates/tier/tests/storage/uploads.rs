@@ -1,8 +1,10 @@
 //! Uploads and deletions.
 
-use crate::world::{LOCAL, PACKED, Segment, run};
+use crate::world::{ENCRYPTED, LOCAL, PACKED, Segment, consume, run};
+use ottla_host::planted::{Bug, plant};
 use ottla_objects::testing::Rates;
 use ottla_tier::storage::{Limits, RemoteError};
+use std::time::Duration;
 
 #[test]
 fn second_attempt_writes_the_same_bytes() {
@@ -20,6 +22,23 @@ fn second_attempt_writes_the_same_bytes() {
         assert_eq!(attempts[0], attempts[1]);
         assert!(!attempts[0][1].windows(8).any(|bytes| bytes == b"snapshot"));
     });
+}
+
+#[test]
+fn delayed_request_of_the_first_attempt_damages_nothing_unless_the_data_key_changes() {
+    for is_planted in [false, true] {
+        let _planted = is_planted.then(|| plant(Bug::ChangedDataKey));
+        run(ENCRYPTED, async |world| {
+            let segment = Segment::new(0, 4);
+            let upload = world.prepare(&segment);
+            world.faults.set_rates(Rates { late: 1000, late_max: Duration::from_secs(3600), ..Rates::default() });
+            world.storage.upload(&upload).await.unwrap_err();
+            world.faults.set_rates(Rates::default());
+            world.storage.upload(&upload).await.unwrap();
+            world.host.sleep(Duration::from_secs(3600)).await;
+            assert_eq!(consume(&world.host, &world.storage, &[&segment], 0).await.0 != segment.bytes, is_planted);
+        });
+    }
 }
 
 #[test]

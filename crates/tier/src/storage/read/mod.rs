@@ -37,8 +37,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-/// Bytes of a block. A smaller pool has smaller blocks, so that it holds `BLOCKS_MIN` of them.
-const BLOCK_BYTES_MAX: u64 = 4 << 20;
+/// Most bytes of one read. In a small pool, reads and blocks are smaller, so that it holds `BLOCKS_MIN` of them.
+const READ_BYTES_MAX: u64 = 4 << 20;
 const BLOCKS_MIN: u64 = 16;
 /// Bytes of the thinned indexes that are kept, and of the aborted transactions.
 const INDEXES_BYTES: usize = 8 << 20;
@@ -72,9 +72,15 @@ struct Damage {
 }
 
 impl Reader {
-    pub(super) fn new(objects: Arc<Objects>, memory_bytes: u64, cache: Option<CacheFile>) -> Arc<Reader> {
+    pub(super) fn new(
+        objects: Arc<Objects>,
+        memory_bytes: u64,
+        block_bytes: u64,
+        cache: Option<CacheFile>,
+    ) -> Arc<Reader> {
         let host = objects.host.clone();
-        let block_bytes = (memory_bytes / BLOCKS_MIN).clamp(1, BLOCK_BYTES_MAX);
+        let read_bytes = (memory_bytes / BLOCKS_MIN).clamp(1, READ_BYTES_MAX);
+        let block_bytes = block_bytes.min(read_bytes);
         let cache = cache.and_then(|file| Cache::open(&host, file, block_bytes));
         Arc::new(Reader {
             seek_indexes: Memo::new(&host, INDEXES_BYTES, |index| index.weight()),
@@ -83,8 +89,9 @@ impl Reader {
                 host,
                 pool: Pool::new(objects.clone(), memory_bytes, block_bytes as u32, cache),
                 block_bytes: block_bytes as u32,
-                blocks: u32::try_from(memory_bytes / block_bytes).unwrap_or(u32::MAX),
-                cursors: Mutex::new(Cursors::new(memory_bytes.max(BLOCK_BYTES_MAX * BLOCKS_MIN) as usize)),
+                read_bytes: read_bytes as u32,
+                memory_bytes,
+                cursors: Mutex::new(Cursors::new(memory_bytes.max(READ_BYTES_MAX * BLOCKS_MIN) as usize)),
             },
             objects,
             damage: Mutex::default(),

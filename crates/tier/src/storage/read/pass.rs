@@ -45,9 +45,12 @@ pub struct Batches {
 pub(super) struct Shared {
     pub(super) host: Host,
     pub(super) pool: Arc<Pool>,
-    /// Bytes of a block, and the number of them that fit into memory.
+    /// Bytes of a block, unless a chunk is larger.
     pub(super) block_bytes: u32,
-    pub(super) blocks: u32,
+    /// Bounds the time that one read spends on copying.
+    pub(super) read_bytes: u32,
+    /// Bytes of all blocks.
+    pub(super) memory_bytes: u64,
     /// Lock order: a leaf.
     pub(super) cursors: Mutex<Cursors>,
 }
@@ -98,9 +101,9 @@ impl<'a> Pass<'a> {
         (self.place.position - self.first.position) as usize
     }
 
-    /// Returns the most bytes of the result. A block bounds the time that one read spends on copying.
+    /// Returns the most bytes of the result.
     fn bytes_max(&self) -> usize {
-        self.read.max_bytes.min(self.shared.block_bytes) as usize
+        self.read.max_bytes.min(self.shared.read_bytes) as usize
     }
 
     async fn collect(&mut self) -> Result<(), RemoteError> {
@@ -175,8 +178,9 @@ impl<'a> Pass<'a> {
 
     /// Requests the blocks behind block `number`, also in the next segment.
     fn read_ahead(&self, number: u32, block_size: u32) {
-        let Shared { host, pool, cursors, blocks, .. } = self.shared;
-        let count = self.ahead.min(cursors.lock().share(host.clock.monotonic(), *blocks));
+        let Shared { host, pool, cursors, memory_bytes, .. } = self.shared;
+        let blocks = u32::try_from(memory_bytes / u64::from(block_size)).unwrap_or(u32::MAX);
+        let count = self.ahead.min(cursors.lock().share(host.clock.monotonic(), blocks));
         let here = (number + 1..self.segment.size.div_ceil(block_size)).map(|number| (self.segment, number));
         let there = self
             .read

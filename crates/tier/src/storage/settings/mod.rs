@@ -145,6 +145,15 @@ impl StorageSettings {
         }
     }
 
+    /// Returns the bytes of one download. A request to S3 costs money and a round trip. In a directory only the bytes
+    /// cost time, and the first record after a seek waits for all of them.
+    pub(super) fn block_bytes(&self) -> u64 {
+        match &self.backend {
+            Backend::Directory(_) => 512 << 10,
+            Backend::S3(_) => 4 << 20,
+        }
+    }
+
     /// Returns whether the store is an S3 bucket.
     #[must_use]
     pub fn is_bucket(&self) -> bool {
