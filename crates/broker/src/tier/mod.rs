@@ -5,10 +5,12 @@ mod cleared;
 pub(crate) mod fetch;
 mod logs;
 mod meters;
+mod reserve;
 mod topic;
 
 pub(crate) use logs::RemoteLogs;
 pub(crate) use meters::{Count, WriteMeters};
+pub(crate) use reserve::Reserve;
 pub(crate) use topic::{MetadataTopic, TopicError};
 
 use crate::brokers::Brokers;

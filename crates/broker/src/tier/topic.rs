@@ -70,6 +70,10 @@ impl TopicError {
         TopicError::Local(error.to_string())
     }
 
+    fn is_denial(&self) -> bool {
+        matches!(self, TopicError::Refused(ErrorCode::TOPIC_AUTHORIZATION_FAILED))
+    }
+
     fn remedy(&self) -> &'static str {
         match self {
             TopicError::Refused(ErrorCode::TOPIC_AUTHORIZATION_FAILED) => {
@@ -107,6 +111,8 @@ enum Access {
 struct Failures {
     since: BTreeMap<(Access, PartitionIndex), Monotonic>,
     warned: Option<Monotonic>,
+    /// A missing ACL has its own warning, because no wait mends it.
+    warned_of_denial: Option<Monotonic>,
 }
 
 /// A partition of the topic as the image has it.
@@ -229,8 +235,10 @@ impl MetadataTopic {
         };
         let now = self.reach.host.clock.monotonic();
         let since = *failures.since.entry((access, index)).or_insert(now);
-        if now.since(since) >= PATIENCE && failures.warned.is_none_or(|last| now.since(last) >= WARNING_INTERVAL) {
-            failures.warned = Some(now);
+        let lasts = error.is_denial() || now.since(since) >= PATIENCE;
+        let warned = if error.is_denial() { &mut failures.warned_of_denial } else { &mut failures.warned };
+        if lasts && warned.is_none_or(|last| now.since(last) >= WARNING_INTERVAL) {
+            *warned = Some(now);
             let verb = if access == Access::Read { "read" } else { "written" };
             let remedy = error.remedy();
             tracing::warn!(

@@ -43,7 +43,7 @@ impl LogDir {
         let (dir, free) = (self.path.display(), space.free);
         match (was_scarce, is_scarce) {
             (false, true) => {
-                tracing::warn!(%dir, free, "the disk is nearly full: replicas in sync on other brokers take over; free some space");
+                tracing::warn!(%dir, free, "the disk is nearly full: replicas in sync on other brokers take over, and tiered topics refuse records; free some space");
             }
             (true, false) => tracing::info!(%dir, free, "the disk has room again"),
             (false, false) | (true, true) => {}

@@ -150,6 +150,10 @@ impl Log {
                 });
             }
         }
+        if self.config.tiering.is_some() && append.origin == Origin::Client && self.home().log_dir().lacks_room() {
+            // Only a copy frees this log's space, and a copy needs the rest of the disk for its metadata.
+            return Err(Refusal::DiskFull);
+        }
         let delta = i64::from(batch.last_offset_delta());
         group.end.checked_add(delta + 1).ok_or(Refusal::OffsetOutOfOrder)?;
         let must_roll = self.must_roll(

@@ -2,9 +2,11 @@
 
 use super::work::Work;
 use super::{checkpoint, reader};
+use crate::tier::Reserve;
 use futures_util::future::join_all;
 use ottla_metadata::concerns::unserved_tiering;
 use ottla_metadata::internal::{REMOTE_LOG_METADATA, remote_log_metadata};
+use ottla_tier::plan::TierRules;
 use ottla_tier::shard::Position;
 use ottla_wire::ids::{BrokerId, Offset, PartitionIndex};
 use ottla_wire::{ErrorCode, Uuid};
@@ -16,6 +18,9 @@ use std::time::Duration;
 const CREATE_INTERVAL: Duration = Duration::from_secs(1);
 /// Maximum time of one attempt.
 const CREATE_MAX: Duration = Duration::from_secs(5);
+
+/// Time between two looks at the retention of the topic, and at its room.
+const LOOK_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The metadata topic in an image.
 #[derive(PartialEq, Eq)]
@@ -105,15 +110,75 @@ async fn create_when_needed(work: &Work) {
                 refusal.filter(|refusal| refusal.code != ErrorCode::TOPIC_ALREADY_EXISTS && !has_warned)
             {
                 has_warned = true;
+                let remedy = if refusal.code == ErrorCode::TOPIC_AUTHORIZATION_FAILED {
+                    "add the principal of the brokers to super.users, or allow it to create, read and write the topic"
+                        .into()
+                } else {
+                    format!(
+                        "start more brokers, or lower {}remote.log.metadata.topic.replication.factor",
+                        config.prefix
+                    )
+                };
                 tracing::warn!(
                     code = refusal.code.name(),
                     reason = refusal.message.as_deref().unwrap_or_default(),
-                    "no segment is copied until {REMOTE_LOG_METADATA} can be created: start more brokers, or lower \
-                     {}remote.log.metadata.topic.replication.factor",
-                    config.prefix
+                    "no segment is copied until {REMOTE_LOG_METADATA} can be created: {remedy}"
                 );
             }
         }
         work.host.sleep(CREATE_INTERVAL).await;
     }
+}
+
+/// Sees to it that the topic can be written after the disks have filled.
+pub(super) async fn keep_room(work: Arc<Work>) {
+    let mut reserve = Reserve::default();
+    loop {
+        for dir in work.storage.dirs() {
+            if !dir.lacks_room() {
+                reserve.hold(&work.host, &dir).await;
+            } else if reserve.may_hold(&dir) && work.tier.objects.check().await.is_ok() {
+                // Before the store is back, commits of offsets and topics without tiering would use the room up.
+                reserve.release(&work.host, &dir).await;
+            }
+        }
+        work.host.sleep(LOOK_INTERVAL).await;
+    }
+}
+
+/// Warns when the settings of the topic begin to endanger remote records. They are not refused, because Kafka documents a
+/// limited retention of this topic.
+pub(super) async fn watch_retention(work: Arc<Work>) {
+    let mut has_warned = false;
+    loop {
+        let endangered = endangered_topic(&work);
+        if let Some(topic) = endangered.as_ref().filter(|_| !has_warned) {
+            tracing::warn!(
+                "{REMOTE_LOG_METADATA} may delete records before the remote segments of topic {topic} expire, and those \
+                 segments are then lost: set retention.ms=-1, retention.bytes=-1 and cleanup.policy=delete on \
+                 {REMOTE_LOG_METADATA}"
+            );
+        }
+        has_warned = endangered.is_some();
+        work.host.sleep(LOOK_INTERVAL).await;
+    }
+}
+
+/// Returns a tiered topic of this broker whose segments may outlast their records in the metadata topic.
+fn endangered_topic(work: &Work) -> Option<Arc<str>> {
+    let image = work.cluster.image();
+    let config = work.storage.topic_config(&image, image.topic(REMOTE_LOG_METADATA)?);
+    let own = TierRules::of(&config);
+    let is_endangered = |rules: &TierRules| {
+        let outlasts = own.retention_ms.is_some_and(|limit| rules.retention_ms.is_none_or(|kept| kept >= limit));
+        // The records have no keys, so compaction removes them all.
+        rules.tiering.is_some() && (outlasts || own.retention_bytes.is_some() || config.compact)
+    };
+    let mut found = None;
+    work.storage.registry().each_topic(|topic| {
+        if is_endangered(&topic.tier_rules) {
+            found = Some(topic.name.clone());
+        }
+    });
+    found
 }

@@ -25,9 +25,11 @@ use work::Work;
 
 type Task = fn(Arc<Work>) -> BoxFuture<'static, ()>;
 
-const TASKS: [(&str, Task); 5] = [
+const TASKS: [(&str, Task); 7] = [
     ("remote log metadata", |work| Box::pin(metadata::follow(work))),
     ("remote log metadata checkpoint", |work| Box::pin(checkpoint::keep_writing(work))),
+    ("remote log metadata retention", |work| Box::pin(metadata::watch_retention(work))),
+    ("room for remote log metadata", |work| Box::pin(metadata::keep_room(work))),
     ("remote log duties", |work| Box::pin(duties::see_to(work))),
     ("remote log collector", |work| Box::pin(collector::keep_collecting(work))),
     // The store logs a wrong key or a missing bucket itself, with the remedy.

@@ -1,5 +1,6 @@
 //! The steps that copier, expirer and collector share: a record in the metadata topic, and the deletion of a segment.
 
+use super::location;
 use super::restore::claim;
 use super::work::Work;
 use crate::tier::{Count, TopicError, segment_ref};
@@ -112,7 +113,13 @@ impl Work {
         claim::confirm(self).await?;
         let meters = &self.tier.meters;
         meters.add(Count::DeleteRequests, &partition.topic, 1);
-        let deleted = self.tier.objects.delete(&segment_ref(partition, segment)).await;
-        deleted.inspect_err(|_| meters.add(Count::DeleteErrors, &partition.topic, 1))
+        let segment = segment_ref(partition, segment);
+        // A mount may come or go while the objects are deleted.
+        let deleted = async {
+            location::confirm_deletion(self, &segment).await?;
+            self.tier.objects.delete(&segment).await?;
+            location::confirm_deletion(self, &segment).await
+        };
+        deleted.await.inspect_err(|_| meters.add(Count::DeleteErrors, &partition.topic, 1))
     }
 }

@@ -3,7 +3,7 @@
 use crate::cluster::{ActiveController, Cluster};
 use crate::storage::Storage;
 use crate::tier::Tier;
-use ottla_host::Host;
+use ottla_host::{Host, Monotonic};
 use ottla_messages::describe_quorum::{DescribeQuorumRequest, RequestPartitionData, RequestTopicData};
 use ottla_metadata::BrokerConfig;
 use ottla_metadata::settings::config::tiering::TieringConfig;
@@ -44,6 +44,8 @@ pub(super) struct Work {
     pub(super) followed: Mutex<Option<Uuid>>,
     /// Set once another cluster was restored from the objects of this one.
     pub(super) fenced: AtomicBool,
+    /// When deletions were last reported to wait for their directory. Lock order: a leaf.
+    pub(super) warned_of_deletions: Mutex<Option<Monotonic>>,
     controller: ActiveController,
 }
 
@@ -57,6 +59,7 @@ impl Work {
             copying: Mutex::default(),
             followed: Mutex::default(),
             fenced: AtomicBool::new(false),
+            warned_of_deletions: Mutex::default(),
             controller: cluster.controller.another("tier"),
         })
     }

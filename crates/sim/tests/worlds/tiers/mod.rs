@@ -7,6 +7,7 @@
 mod checks;
 mod cluster;
 mod scenes;
+mod starts;
 mod story;
 mod tripwire;
 mod writers;

@@ -11,19 +11,20 @@ use ottla_objects::testing::Rates;
 use ottla_sim::{Crash, Sim};
 use ottla_tier::SegmentState;
 use ottla_tier::record::Change;
+use ottla_wire::ErrorCode;
 use ottla_wire::ids::BrokerId;
 
-const TOPIC: &str = "t";
+pub(super) const TOPIC: &str = "t";
 const AFTER_MANIFEST: Wire = Wire::After(Step { verb: "put", suffix: ".rsm-manifest" });
 
 /// A cluster with the tiered topic `t`.
-struct Scene {
-    cluster: Cluster,
-    client: Client,
+pub(super) struct Scene {
+    pub(super) cluster: Cluster,
+    pub(super) client: Client,
     producer: Producer,
 }
 
-fn play(nodes: usize, further: &'static str, story: impl AsyncFnOnce(&Scene)) {
+pub(super) fn play(nodes: usize, further: &'static str, story: impl AsyncFnOnce(&Scene)) {
     Sim::run(1, async |sim| {
         let cluster = Cluster::start(&sim, nodes, further);
         let client = cluster.client("client").await;
@@ -35,7 +36,7 @@ fn play(nodes: usize, further: &'static str, story: impl AsyncFnOnce(&Scene)) {
 
 impl Scene {
     /// Writes each word as a record in a segment of its own.
-    async fn write(&self, words: &str) {
+    pub(super) async fn write(&self, words: &str) {
         for word in words.split(' ') {
             self.producer.send(NewRecord::to(TOPIC).value(word)).await.unwrap();
             self.sleep(2).await;
@@ -43,7 +44,7 @@ impl Scene {
     }
 
     /// Like [`Scene::write`], and waits until no running node has the records on its disk.
-    async fn offload(&self, words: &str) {
+    pub(super) async fn offload(&self, words: &str) {
         self.write(words).await;
         let end = self.offset(At::Latest).await;
         let has_left = |at: usize| self.cluster.nodes[at].is_down() || self.cluster.local_start(at, TOPIC) == end;
@@ -52,25 +53,25 @@ impl Scene {
             .await;
     }
 
-    async fn sleep(&self, seconds: u32) {
+    pub(super) async fn sleep(&self, seconds: u32) {
         self.cluster.sim.sleep(seconds * SECOND).await;
     }
 
-    async fn offset(&self, at: At) -> Option<i64> {
+    pub(super) async fn offset(&self, at: At) -> Option<i64> {
         offset(&self.client, &TopicPartition::new(TOPIC, 0), at).await
     }
 
     /// Returns the records as `offset:value`.
-    async fn records(&self) -> String {
+    pub(super) async fn records(&self) -> String {
         let records = read(&self.cluster, &self.client, TOPIC).await;
         records.iter().map(|(offset, value)| format!("{offset}:{value}")).collect::<Vec<_>>().join(" ")
     }
 
-    async fn set(&self, settings: &str) {
+    pub(super) async fn set(&self, settings: &str) {
         alter(&self.client, Configs::topic(TOPIC), settings).await;
     }
 
-    async fn until_objects(&self, count: usize) {
+    pub(super) async fn until_objects(&self, count: usize) {
         self.cluster.until("the store has so many objects", async || self.cluster.objects(TOPIC).len() == count).await;
     }
 
@@ -259,35 +260,14 @@ fn disabled_copies_leave_the_remote_part_readable_and_disabled_tiering_deletes_i
 }
 
 #[test]
-fn log_start_stays_behind_deleted_segments_after_a_crash() {
-    play(1, "log.flush.start.offset.checkpoint.interval.ms=3600000", async |scene| {
-        scene.offload("a b c").await;
-        *scene.cluster.wire.lock() = Wire::Before(Step { verb: "delete", suffix: "" });
-        scene.set("retention.bytes=100").await;
-        scene.sleep(5).await;
-        assert_eq!((scene.offset(At::Earliest).await, scene.cluster.objects(TOPIC).len()), (Some(1), 9));
-        scene.set("retention.bytes=-1").await;
-        scene.cluster.restart(0);
-        scene.until_objects(6).await;
-        assert_eq!(scene.records().await, "1:b 2:c");
-        scene.client.admin().delete(Records::before(TopicPartition::new(TOPIC, 0), 2)).await.unwrap();
-        scene.until_objects(3).await;
-    });
-}
-
-#[test]
 fn restart_takes_the_checkpoint_and_needs_only_the_end_of_the_metadata_topic() {
     play(1, "", async |scene| {
         scene.offload("a").await;
         scene.sleep(25).await;
-        for index in 0..2 {
-            scene
-                .client
-                .admin()
-                .delete(Records::all_of(TopicPartition::new(REMOTE_LOG_METADATA, index)))
-                .await
-                .unwrap();
-        }
+        alter(&scene.client, Configs::topic(REMOTE_LOG_METADATA), "retention.ms=1").await;
+        scene.sleep(5).await;
+        assert!(metadata(&scene.cluster, &scene.client).await.is_empty());
+        alter(&scene.client, Configs::topic(REMOTE_LOG_METADATA), "retention.ms=-1").await;
         scene.offload("b").await;
         scene.cluster.restart(0);
         assert_eq!(scene.records().await, "0:a 1:b");
@@ -311,7 +291,7 @@ fn start_with_another_prefix_copies_nothing_and_keeps_the_local_segments() {
 }
 
 #[test]
-fn metadata_topic_is_neither_deleted_nor_grown_while_a_topic_is_tiered() {
+fn metadata_topic_is_neither_deleted_nor_grown_nor_trimmed_while_a_topic_is_tiered() {
     play(1, "", async |scene| {
         let admin = scene.client.admin();
         scene.offload("a").await;
@@ -320,8 +300,13 @@ fn metadata_topic_is_neither_deleted_nor_grown_while_a_topic_is_tiered() {
         for error in [deleted, grown] {
             assert!(error.to_string().contains("tiered topics such as t"), "{error}");
         }
+        let shard = TopicPartition::new(REMOTE_LOG_METADATA, 0);
+        let trim = async || admin.delete(Records::all_of(shard.clone())).await.unwrap().remove(&shard).unwrap();
+        assert_eq!(trim().await.unwrap_err().code(), Some(ErrorCode::POLICY_VIOLATION));
         assert_eq!(scene.records().await, "0:a");
         admin.delete(Topic::named(TOPIC)).await.unwrap();
+        scene.sleep(1).await;
+        trim().await.unwrap();
         admin.delete(Topic::named(REMOTE_LOG_METADATA)).await.unwrap();
     });
 }
