@@ -23,7 +23,9 @@ from .manual import book, examples, picture, tutorial
 from .servers import Node
 from .tally import Tally
 from .team import run as run_team
+from .tier import apache as tier_apache
 from .tier import kills as tier_kills
+from .tier import stored as tier_stored
 
 SERVERS = ("ottla", "kafka")
 
@@ -180,7 +182,7 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "security": security.run,
     "figures": lambda _options, folder, tally: figures.run(folder, tally),
     "registry": registry.run,
-    "stored": lambda _options, folder, tally: stored.run(folder, tally),
+    "stored": lambda _options, folder, tally: stored.run(folder, tally) and tier_stored.run(folder / "tiered", tally),
     "registry-figures": lambda _options, folder, tally: registry_figures.run(folder, tally),
     "quick": quick.run,
     "quick-short": quick.run_short,
@@ -198,6 +200,7 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "image-figures": image.run_figures,
     "kill9": _kill9_lane,
     "tier-kills": tier_kills.run,
+    "tier-apache": tier_apache.run,
     "cluster": cluster.run,
     "network": cuts.run,
     "growing": growing,
@@ -207,7 +210,7 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
 
 # Lanes that look for new differences, measure, or are a part of another. They run only if they are named, so that the gate has the same result for the same tree.
 SEARCHES = {name for name in LANES if name.endswith(("figures", "-short"))} | {
-    "streams-random", "connect-java", "databases-debezium", "console-scale", "readme-picture"}
+    "streams-random", "connect-java", "databases-debezium", "console-scale", "readme-picture", "tier-apache"}
 
 # The lanes of `.ci/run`, the longest first. docs/internals/testing.md has the reasons.
 GATE = ["console-short", "answers", "connect", "packages-short", "image-short", "databases-short", "registry", "rest-short", "java",

@@ -39,7 +39,7 @@ class Tally:
             err += f"\nstopped after {within_s} s"
         lines = out.splitlines()
         for line in lines:
-            if line.startswith(("ok ", "FAIL")):
+            if line.startswith(("ok ", "FAIL", "n/a ")):
                 print(line, flush=True)
         self.passed += sum(line.startswith("ok ") for line in lines)
         failed = sum(line.startswith("FAIL") for line in lines)

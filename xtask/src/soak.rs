@@ -57,6 +57,8 @@ const SUITES: &[(&str, &str)] = &[
     ),
     ("Figures of tiered storage", "interop/run tier-figures --megabytes 2000"),
     ("Tiered storage: 100 kills", "interop/run tier-kills --rounds 100"),
+    ("Tiered storage: 100 kills on MinIO", "interop/run tier-kills --only minio --rounds 100"),
+    ("Apache Kafka's tests of tiered storage", "interop/run tier-apache"),
     ("Share groups: 30 kills", "interop/run share --only kills --rounds 30"),
     ("Figures of share groups and streams groups", "interop/run share-figures streams-groups-figures"),
     ("Comparison with Apache Kafka and the floor", "cargo run --release -p ottla-bench -- compare --rounds 5"),

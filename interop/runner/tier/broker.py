@@ -79,12 +79,16 @@ class Topic:
         errors: list[object] = []
         first, self.count = self.count, self.count + int(megabytes * 1e6) // RECORD_BYTES
         for offset in range(first, self.count):
-            producer.produce(self.name, _value(offset), partition=0, timestamp=FIRST_TIME + 10 * offset,
-                             on_delivery=lambda error, _: errors.append(error))
+            self.send(producer, offset, errors)
             if offset % 20_000 == 0:
                 producer.flush()
         producer.flush()
         assert not errors, f"{len(errors)} records were refused: {errors[0]}"
+
+    def send(self, producer: Any, offset: int, errors: list[Any]) -> None:
+        """Queues the record of an offset. If it is refused, the error is added to `errors`."""
+        producer.produce(self.name, _value(offset), partition=0, timestamp=FIRST_TIME + 10 * offset,
+                         on_delivery=lambda error, _: errors.extend([error] if error else []))
 
     def mark(self, which: int) -> int:
         """Returns an offset of ListOffsets, or -1."""

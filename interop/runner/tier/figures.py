@@ -39,13 +39,15 @@ class Reading:
 
 
 def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
-    """Measures the parts whose names contain `--only`, on `--megabytes` of records."""
+    """Measures the parts whose names contain `--only`, on `--megabytes` of records. `--only short` measures uploads, seeks and live traffic."""
     parts: dict[str, Callable[[pathlib.Path, int], None]] = {
         "directory-ottla": lambda place, size: _directory(place, size, "ottla"),
         "directory-kafka": lambda place, size: _directory(place, size, "kafka"),
         "s3": _s3,
         "replica": _replica,
     }
+    if options.only == "short":
+        parts = {"short-directory": parts["directory-ottla"], "short-s3": _s3_short}
     for name, measure in parts.items():
         if (options.only or "") in name:
             if not tally.check(name, functools.partial(measure, folder / name, options.megabytes)):
@@ -87,16 +89,30 @@ def _directory_settings(root: pathlib.Path, server: str) -> dict[str, str]:
     }
 
 
+def _on_minio(folder: pathlib.Path, ends: contextlib.ExitStack) -> tuple[stores.Store, Broker]:
+    # The store would run on other machines.
+    store = stores.Minio(folder / "store", prefix=("nice", "-n", "19"))
+    ends.callback(store.end)
+    broker = Broker(folder / "node", stores.settings(store.port, "") | {"rsm.config.fetch.chunk.cache.size": "0"})
+    ends.callback(broker.kill)
+    return store, broker
+
+
+def _s3_short(folder: pathlib.Path, megabytes: int) -> None:
+    with contextlib.ExitStack() as ends:
+        _, broker = _on_minio(folder, ends)
+        topic = _topic(broker.address, min(megabytes, 2000))
+        topic.write(min(megabytes, 2000))
+        print(f"     upload: {_upload_cpu_s(broker, topic):.2f} CPU s per GB (goal: at most 0.5)")
+        _live(broker, topic)
+
+
 def _s3(folder: pathlib.Path, megabytes: int) -> None:
     """A topic of which a twentieth stays local, on MinIO."""
     with contextlib.ExitStack() as ends:
-        # The store would run on other machines.
-        store = stores.Minio(folder / "store", prefix=("nice", "-n", "19"))
-        ends.callback(store.end)
+        store, broker = _on_minio(folder, ends)
         proxy = Proxy(store.port)
         ends.callback(proxy.end)
-        broker = Broker(folder / "node", stores.settings(store.port, "") | {"rsm.config.fetch.chunk.cache.size": "0"})
-        ends.callback(broker.kill)
         topic = _topic(broker.address, megabytes)
         topic.write(megabytes / 5)
         print(f"     upload: {_upload_cpu_s(broker, topic, megabytes * 50_000):.2f} CPU s per GB (goal: at most 0.5)")

@@ -15,6 +15,7 @@ from ..nodes import Cluster, Peer
 from ..servers import Node
 from ..tally import Tally
 from ..waiting import until
+from . import stores
 
 METADATA = "__remote_log_metadata"
 STATES = ("COPY_SEGMENT_STARTED", "COPY_SEGMENT_FINISHED", "DELETE_SEGMENT_STARTED", "DELETE_SEGMENT_FINISHED")
@@ -37,12 +38,14 @@ SETTINGS = {
     "log.retention.check.interval.ms": "500",
     "log.segment.delete.delay.ms": "0",
     "broker.session.timeout.ms": "3000",
+    "ottla.http.listener": "",
 }
 
 
 def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
-    """The lane `tier-kills`."""
-    story = Story(folder)
+    """The lane `tier-kills`. The store is a directory, or MinIO with `--only minio`."""
+    server = stores.Minio(folder / "minio") if options.only == "minio" else None
+    story = Story(folder, server)
     checks = {
         "another cluster tiers topics of the same names into the same store": story.fill_store,
         f"{options.rounds} times kill -9 while segments are copied and deleted": lambda: story.kill(options.rounds),
@@ -54,6 +57,8 @@ def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool
         return all(tally.check(name, check) for name, check in checks.items())
     finally:
         story.cluster.kill()
+        if server:
+            server.end()
 
 
 @dataclasses.dataclass
@@ -110,25 +115,29 @@ def _consumer(address: str, topic: str) -> Any:
 
 
 class Story:
-    """Three nodes over one directory."""
+    """Three nodes over one bucket of a server, or else over one directory."""
 
-    def __init__(self, folder: pathlib.Path) -> None:
+    def __init__(self, folder: pathlib.Path, server: stores.Store | None) -> None:
         self.folder = folder
+        self.server = server
         self.store = folder / "store"
         self.store.mkdir(parents=True)
-        self.settings = SETTINGS | {"rsm.config.storage.root": str(self.store)}
+        self.settings = SETTINGS | (stores.settings(server.port, "") if server else {"rsm.config.storage.root": str(self.store)})
         self.cluster = Cluster(folder, ["ottla"] * 3, self.settings)
         self.foreign: dict[str, str] = {}
         self.acknowledged: dict[str, dict[int, int]] = {topic: {} for topic in TOPICS}
         self.written = list(TOPICS)
 
     def objects(self) -> set[str]:
-        """The names of the files of segments in the store, also of unfinished ones."""
+        """The names of the objects of segments in the store, also of unfinished ones."""
+        if self.server:
+            return set(self.server.keys(""))
         names = {str(path.relative_to(self.store)) for path in self.store.rglob("*") if path.is_file()}
         return {name for name in names if name.startswith((*TOPICS, ".partial"))}
 
     def _digests(self, names: set[str]) -> dict[str, str]:
-        return {name: hashlib.sha256((self.store / name).read_bytes()).hexdigest() for name in names}
+        read = self.server.get if self.server else lambda name: (self.store / name).read_bytes()
+        return {name: hashlib.sha256(read(name)).hexdigest() for name in names}
 
     def fill_store(self) -> None:
         """The other cluster has one node, which stops afterwards."""

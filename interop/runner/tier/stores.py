@@ -7,6 +7,7 @@ import json
 import os
 import pathlib
 import re
+import ssl
 import subprocess
 import urllib.parse
 
@@ -40,6 +41,9 @@ class Store:
     def _command(self) -> tuple[list[str], dict[str, str]]:
         raise NotImplementedError
 
+    def _connection(self) -> http.client.HTTPConnection:
+        return http.client.HTTPConnection("127.0.0.1", self.port, timeout=60)
+
     def _is_ready(self) -> bool:
         try:
             self.request("PUT", f"/{BUCKET}")
@@ -57,9 +61,14 @@ class Store:
         return [key for key in self.all_keys(prefix) if "ottla/" not in key]
 
     def all_keys(self, prefix: str) -> list[str]:
-        """Returns the names of the first thousand objects with a prefix."""
-        listing = self._checked("GET", f"/{BUCKET}", query=f"list-type=2&prefix={urllib.parse.quote(prefix, safe='')}")
-        return sorted(re.findall("<Key>([^<]*[^/])</Key>", listing.decode()))
+        """Returns the names of the objects with a prefix."""
+        keys, page = [], ""
+        while True:
+            listing = self._checked("GET", f"/{BUCKET}", query=f"{page}list-type=2&prefix={urllib.parse.quote(prefix, safe='')}").decode()
+            keys += re.findall("<Key>([^<]*[^/])</Key>", listing)
+            if not (token := re.search("<NextContinuationToken>([^<]+)<", listing)):
+                return sorted(keys)
+            page = f"continuation-token={urllib.parse.quote(token[1], safe='')}&"
 
     def get(self, key: str) -> bytes:
         """Returns an object."""
@@ -85,7 +94,7 @@ class Store:
         for part in [*scope.split("/"), f"AWS4-HMAC-SHA256\n{now}\n{scope}\n{hashlib.sha256(canonical.encode()).hexdigest()}"]:
             key = hmac.digest(key, part.encode(), "sha256")
         signature = f"AWS4-HMAC-SHA256 Credential={ACCESS_KEY}/{scope}, SignedHeaders={';'.join(headers)}, Signature={key.hex()}"
-        connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=60)
+        connection = self._connection()
         try:
             connection.request(method, f"{path}?{query}" if query else path, body, headers | {"authorization": signature})
             response = connection.getresponse()
@@ -104,6 +113,28 @@ class Minio(Store):
         variables = {"MINIO_UPDATE": "off", "MINIO_BROWSER": "off", "MINIO_CALLHOME_ENABLE": "off", "MINIO_CI_CD": "on",
                      "MINIO_ROOT_USER": ACCESS_KEY, "MINIO_ROOT_PASSWORD": SECRET_KEY}
         return [str(program), "server", "--quiet", "--address", f"127.0.0.1:{self.port}", "data"], variables
+
+
+class SecureMinio(Minio):
+    """MinIO with HTTPS. Its certificate is for 127.0.0.1, and signed by the private authority in the file `authority`."""
+
+    def _command(self) -> tuple[list[str], dict[str, str]]:
+        certificates = self.folder / "certificates"
+        certificates.mkdir()
+        self.authority = self.folder / "authority.pem"
+        key = self.folder / "authority.key"
+        make = ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes"]
+        cache.output([*make, "-subj", "/CN=authority", "-keyout", key, "-out", self.authority])
+        cache.output([*make, "-subj", "/CN=store", "-keyout", certificates / "private.key", "-out", certificates / "public.crt",
+                      "-CA", self.authority, "-CAkey", key, "-addext", "subjectAltName=IP:127.0.0.1", "-addext", "basicConstraints=CA:FALSE"])
+        command, variables = super()._command()
+        return [*command[:-1], "--certs-dir", str(certificates), command[-1]], variables
+
+    def _connection(self) -> http.client.HTTPConnection:
+        context = ssl.create_default_context(cafile=self.authority)
+        # The authority has no key usage.
+        context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+        return http.client.HTTPSConnection("127.0.0.1", self.port, timeout=60, context=context)
 
 
 class Seaweed(Store):
