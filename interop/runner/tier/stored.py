@@ -10,6 +10,7 @@ and the timestamp FIRST_TIME + OFFSET. The group `readers` has committed offset 
     30-32   on the disk only
 """
 import pathlib
+import shutil
 import tarfile
 
 from .. import cache
@@ -26,7 +27,7 @@ COPIED = [*range(2, 14), *range(20, 30)]
 LOCAL = [30, 31, 32]
 
 
-def settings(folder: pathlib.Path) -> dict[str, str]:
+def _settings(folder: pathlib.Path) -> dict[str, str]:
     """Returns the settings with which the directory was last used."""
     return SETTINGS | PACKED | {"rsm.config.storage.root": str(folder / "store"), "rsm.config.key.prefix": "ours/", "ottla.http.listener": "",
                                 "transaction.state.log.num.partitions": "1", "log.retention.ms": "-1"}
@@ -36,7 +37,10 @@ def run(folder: pathlib.Path, tally: Tally) -> bool:
     """Starts a node on the directory, and then a new cluster from the store alone."""
     with tarfile.open(ARCHIVE) as archive:
         archive.extractall(folder, filter="data")
-    former, restored = Node(folder, settings(folder)), Node(folder / "restored", settings(folder), has_dynamic_voters=True)
+    # The former cluster would replace the saved metadata.
+    shutil.copytree(folder / "store", folder / "restored" / "store")
+    former = Node(folder, _settings(folder))
+    restored = Node(folder / "restored", _settings(folder / "restored"), has_dynamic_voters=True)
 
     def reopen() -> None:
         former.start("ottla")
@@ -48,8 +52,7 @@ def run(folder: pathlib.Path, tally: Tally) -> bool:
     def restore() -> None:
         restored.format("ottla", ["--from-tier"])
         restored.start("ottla")
-        # The first segment still has the deleted records.
-        _compare(restored, [0, 1, *COPIED])
+        _compare(restored, COPIED)
 
     try:
         return (tally.check("plain and encrypted remote records continue with the local ones", reopen)
