@@ -2,7 +2,7 @@
 
 use ottla_wire::sasl::jaas::LoginModule;
 use ottla_wire::sasl::scram::{Credential, ScramMechanism};
-use ottla_wire::sasl::server::{Bearer, Delegated, Directory, Exchange, Step};
+use ottla_wire::sasl::server::{Bearer, Delegated, Directory, Exchange, Step, Ticketed};
 use ottla_wire::sasl::{Mechanism, Secret};
 use std::sync::OnceLock;
 
@@ -28,6 +28,10 @@ impl Directory for Known {
 
     fn bearer(&self, _: &Secret) -> Result<Bearer, String> {
         Err("no token counts".to_owned())
+    }
+
+    fn ticket(&self, _: &[u8]) -> Result<Ticketed, String> {
+        Err("no ticket counts".to_owned())
     }
 }
 

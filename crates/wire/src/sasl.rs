@@ -3,6 +3,7 @@
 mod bearer;
 pub mod client;
 pub mod jaas;
+pub mod kerberos;
 mod plain;
 pub mod scram;
 pub mod server;
@@ -26,15 +27,18 @@ pub enum Mechanism {
     Scram(ScramMechanism),
     /// A signed token of an identity provider (RFC 7628).
     OauthBearer,
+    /// A ticket of Kerberos (RFC 4752).
+    Gssapi,
 }
 
 impl Mechanism {
     /// All of them.
-    pub const ALL: [Mechanism; 4] = [
+    pub const ALL: [Mechanism; 5] = [
         Mechanism::Plain,
         Mechanism::Scram(ScramMechanism::Sha256),
         Mechanism::Scram(ScramMechanism::Sha512),
         Mechanism::OauthBearer,
+        Mechanism::Gssapi,
     ];
 
     /// Name on the wire and in `sasl.enabled.mechanisms`.
@@ -44,6 +48,7 @@ impl Mechanism {
             Mechanism::Plain => "PLAIN",
             Mechanism::Scram(mechanism) => mechanism.name(),
             Mechanism::OauthBearer => "OAUTHBEARER",
+            Mechanism::Gssapi => "GSSAPI",
         }
     }
 
@@ -54,6 +59,7 @@ impl Mechanism {
             Mechanism::Plain => "org.apache.kafka.common.security.plain.PlainLoginModule",
             Mechanism::Scram(_) => "org.apache.kafka.common.security.scram.ScramLoginModule",
             Mechanism::OauthBearer => "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule",
+            Mechanism::Gssapi => "com.sun.security.auth.module.Krb5LoginModule",
         }
     }
 

@@ -62,10 +62,17 @@ impl JaasFile {
     /// Returns the one JAAS string that has the effect of a section on the SASL mechanism whose login module is `class`.
     ///
     /// As in Kafka, the first module that has an option wins, and the first user name and password serve all mechanisms.
+    /// Kerberos takes its own first module alone.
     /// A third party's module is returned as it is, so that the caller refuses it instead of ignoring it.
     #[must_use]
     pub fn login(&self, section: &str, class: &str) -> Option<String> {
-        let modules = self.0.get(section)?.iter().filter(|module| !module.class.ends_with(KERBEROS));
+        let mut modules = self.0.get(section)?.iter();
+        if class.ends_with(KERBEROS) {
+            let is_foreign = |module: &&Module| module.class != class && !module.class.starts_with(KAFKA);
+            let foreign = modules.clone().find(is_foreign);
+            return foreign.or_else(|| modules.find(|module| module.class == class)).map(Module::to_string);
+        }
+        let modules = modules.filter(|module| !module.class.ends_with(KERBEROS));
         let mut options = BTreeMap::new();
         for module in modules.rev() {
             if !module.class.starts_with(KAFKA) {

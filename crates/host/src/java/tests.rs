@@ -33,6 +33,7 @@ fn first_login_of_a_section_serves_all_mechanisms() {
     assert_eq!(file.login("S", PLAIN).unwrap(), format!(r#"{PLAIN} required "user_c"="d" "username"="a";"#));
     assert_eq!(file.login("S", SCRAM).unwrap(), format!(r#"{SCRAM} required "username"="a";"#));
     assert_eq!(file.login("Other", PLAIN), None);
+    assert_eq!(file.login("S", "com.sun.security.auth.module.Krb5LoginModule").unwrap(), format!("{kerberos};"));
 }
 
 #[test]

@@ -68,6 +68,12 @@ pub fn raise_file_limit() -> Option<u64> {
     }
 }
 
+/// Returns the id of the user that this process runs as.
+#[must_use]
+pub fn user_id() -> u32 {
+    rustix::process::geteuid().as_raw()
+}
+
 fn collect_stat(scrape: &mut Scrape<'_>) {
     let Ok(stat) = fs::read_to_string("/proc/self/stat") else { return };
     // The command stands in parentheses and may hold any character.

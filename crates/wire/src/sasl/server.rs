@@ -1,5 +1,6 @@
 //! The server's side of an exchange: the client's tokens in, challenges out, and at the end who the client is.
 
+use super::kerberos::Acceptor;
 use super::scram::messages::{ClientFinal, ClientFirst};
 use super::scram::{Credential, ITERATIONS_MIN, ScramMechanism, xor};
 use super::{Mechanism, Secret, bearer, plain};
@@ -26,6 +27,23 @@ pub trait Directory {
     /// # Errors
     /// Why the token does not count, for the log.
     fn bearer(&self, token: &Secret) -> Result<Bearer, String>;
+
+    /// Checks the first token of GSSAPI, which has the client's ticket.
+    ///
+    /// # Errors
+    /// Why the ticket does not count, for the log.
+    fn ticket(&self, token: &[u8]) -> Result<Ticketed, String>;
+}
+
+/// A client with a valid ticket of Kerberos.
+#[derive(Debug)]
+pub struct Ticketed {
+    /// The user that its principal maps to.
+    pub user: String,
+    /// The rest of its login.
+    pub acceptor: Acceptor,
+    /// The token that it gets next.
+    pub challenge: Vec<u8>,
 }
 
 /// A delegation token as a credential.
@@ -80,6 +98,9 @@ pub enum AuthenticationError {
     /// As `Hidden`, from the check of a token.
     #[error("the token is refused: {0}")]
     Token(String),
+    /// As `Hidden`, from Kerberos.
+    #[error("{0}")]
+    Kerberos(String),
 }
 
 impl AuthenticationError {
@@ -103,6 +124,8 @@ enum State {
     Challenged(Box<Challenged>),
     /// The client was told that its token does not count, and has to say that it has read this.
     Refused(String),
+    /// The client has a valid ticket, and has to choose the security layer.
+    Ticketed { user: String, acceptor: Box<Acceptor> },
     /// Proven or failed.
     Ended,
 }
@@ -142,6 +165,16 @@ impl Exchange {
             State::Begun => self.begin(token, known, nonce),
             State::Challenged(challenged) => challenged.check(token),
             State::Refused(reason) => Err(AuthenticationError::Token(reason)),
+            State::Ticketed { user, mut acceptor } => {
+                match acceptor.step(token).map_err(|refusal| AuthenticationError::Kerberos(refusal.to_string()))? {
+                    Some(challenge) => {
+                        self.state = State::Ticketed { user, acceptor };
+                        Ok(Step::Challenge(challenge))
+                    }
+                    // As in Kafka, the session outlasts the ticket.
+                    None => Ok(Step::Proven(Vec::new(), Proven { user, is_by_token: false, expires_ms: None })),
+                }
+            }
             State::Ended => Err(AuthenticationError::Hidden("a token came after the end of the exchange")),
         }
     }
@@ -153,6 +186,12 @@ impl Exchange {
                 let challenged = Challenged::new(mechanism, token, known, nonce)?;
                 let challenge = challenged.server_first.clone().into_bytes();
                 self.state = State::Challenged(Box::new(challenged));
+                Ok(Step::Challenge(challenge))
+            }
+            Mechanism::Gssapi => {
+                let Ticketed { user, acceptor, challenge } =
+                    known.ticket(token).map_err(AuthenticationError::Kerberos)?;
+                self.state = State::Ticketed { user, acceptor: Box::new(acceptor) };
                 Ok(Step::Challenge(challenge))
             }
             Mechanism::OauthBearer => {

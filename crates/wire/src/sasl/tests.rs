@@ -3,7 +3,7 @@
 use super::client::{self, Login};
 use super::jaas::LoginModule;
 use super::scram::{Credential, ScramMechanism};
-use super::server::{AuthenticationError, Bearer, Delegated, Directory, Exchange, Proven, Step};
+use super::server::{AuthenticationError, Bearer, Delegated, Directory, Exchange, Proven, Step, Ticketed};
 use super::{Mechanism, Secret};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
@@ -50,6 +50,10 @@ impl Directory for Known {
             _ => Err("its signature is wrong".to_owned()),
         }
     }
+
+    fn ticket(&self, _: &[u8]) -> Result<Ticketed, String> {
+        Err("no ticket counts".to_owned())
+    }
 }
 
 /// A token of a script: `^@` and `^A` are control characters, `…` a field that is too long to be written out.
@@ -74,7 +78,9 @@ fn outcome(step: Result<Step, AuthenticationError>) -> String {
         Ok(Step::Proven(token, who)) if token.is_empty() => proven(&who),
         Ok(Step::Proven(token, who)) => format!("last {}\n{}", shown(&token), proven(&who)),
         Err(error @ AuthenticationError::Told(_)) => format!("told: {error}\n"),
-        Err(error @ (AuthenticationError::Hidden(_) | AuthenticationError::Token(_))) => format!("hidden: {error}\n"),
+        Err(
+            error @ (AuthenticationError::Hidden(_) | AuthenticationError::Token(_) | AuthenticationError::Kerberos(_)),
+        ) => format!("hidden: {error}\n"),
     }
 }
 
@@ -101,6 +107,7 @@ fn login(words: &[&str]) -> Login {
     match Mechanism::of_name(mechanism.trim_end_matches("/token")).expect("a mechanism") {
         Mechanism::Plain => Login::Plain { user, password },
         Mechanism::OauthBearer => Login::Bearer(password),
+        Mechanism::Gssapi => panic!("Kerberos has tests of its own"),
         Mechanism::Scram(scram) => {
             Login::Scram { mechanism: scram, user, password, is_token: mechanism.ends_with("/token") }
         }
