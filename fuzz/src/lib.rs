@@ -1,6 +1,7 @@
 //! What foreign bytes go through, as functions that must not panic, hang or take memory without bound on any input.
 #![forbid(unsafe_code)]
 
+mod kerberos;
 mod mutate;
 mod sasl;
 mod tier;
@@ -12,6 +13,7 @@ mod entry;
 #[rustfmt::skip]
 mod list;
 
+pub use kerberos::{kerberos_token, keytab, krb5_conf, ticket_cache};
 pub use mutate::Mutator;
 pub use sasl::{jaas, sasl};
 pub use tier::{tier_manifest, tier_segment};
@@ -43,6 +45,10 @@ pub const TARGETS: &[Target] = &[
     ("metadata_record", metadata_record),
     ("sasl", sasl),
     ("jaas", jaas),
+    ("kerberos_token", kerberos_token),
+    ("keytab", keytab),
+    ("ticket_cache", ticket_cache),
+    ("krb5_conf", krb5_conf),
     ("tier_manifest", tier_manifest),
     ("tier_segment", tier_segment),
 ];

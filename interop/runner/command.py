@@ -10,7 +10,7 @@ import shutil
 import tempfile
 
 from . import (answers, cache, client, clients, cluster, compaction, connect, corpus, cuts, databases, dependency, elections, exchange,
-               figures, groups, image, members, monitoring, packages, promises, quick, registry, registry_figures, rest, security, share, stored, streams,
+               figures, groups, image, kerberos, members, monitoring, packages, promises, quick, registry, registry_figures, rest, security, share, stored, streams,
                streams_groups, streams_judge, streams_random, tier, tools, transactions, typed)
 from .bench import bench
 from .console import figures as console_figures
@@ -178,6 +178,8 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "oracle": exchange.run,
     "compaction": compaction.run,
     "security": security.run,
+    "kerberos": kerberos.run,
+    "kerberos-short": kerberos.run_short,
     "figures": lambda _options, folder, tally: figures.run(folder, tally),
     "registry": registry.run,
     "stored": lambda _options, folder, tally: stored.run(folder, tally),
@@ -211,7 +213,7 @@ SEARCHES = {name for name in LANES if name.endswith(("figures", "-short"))} | {
 
 # The lanes of `.ci/run`, the longest first. docs/internals/testing.md has the reasons.
 GATE = ["console-short", "answers", "connect", "packages-short", "image-short", "databases-short", "registry", "rest-short", "java",
-        "quick-short", "librdkafka", "kill9", "examples", "tutorial", "monitoring-short", "tier-short", "stored", "promises", "book"]
+        "quick-short", "librdkafka", "kill9", "examples", "tutorial", "monitoring-short", "tier-short", "kerberos-short", "stored", "promises", "book"]
 
 
 def _parse(arguments):
@@ -229,7 +231,7 @@ def _parse(arguments):
     parser.add_argument("--become", choices=SERVERS, help="in the lane cluster, the server as which each node is restarted")
     parser.add_argument("--network", action="store_true",
                         help="in the lane cluster, also cut links, slow them down and fill a disk; needs root")
-    parser.add_argument("--only", help="of the lanes groups, transactions, network, connect and databases, only checks whose names hold this; "
+    parser.add_argument("--only", help="of the lanes groups, transactions, network, connect, kerberos and databases, only checks whose names hold this; "
                                        "of the lane answers, one file of stories; `identities` of the lane oracle; `shares` of oracle and mixed; "
                                        "`elections` of mixed")
     parser.add_argument("--classpath", choices=("broker", "tools", "platform", "streams"),

@@ -32,6 +32,17 @@ pub enum OutgoingError {
         /// The cause.
         error: SecurityError,
     },
+    /// A node does not fall back to the ticket cache of its user, as a tool does.
+    #[error(
+        "{name} is GSSAPI (Kerberos), which is its default, and listener.name.{}.gssapi.sasl.jaas.config is missing: set one of them, \
+         or add a Krb5LoginModule to the section KafkaServer of a JAAS file", listener.to_ascii_lowercase()
+    )]
+    NoKerberosLogin {
+        /// Name of the setting with the mechanism.
+        name: &'static str,
+        /// Name of the listener.
+        listener: String,
+    },
     /// The other nodes would refuse it.
     #[error(
         "{name} must be included in sasl.enabled.mechanisms when SASL is used between nodes: listener {listener} has not \
@@ -69,6 +80,10 @@ impl Toward {
 pub(crate) fn check(host: &Host, config: &BrokerConfig) -> Result<(), OutgoingError> {
     for toward in [Toward::Brokers, Toward::Controllers] {
         let (listener, protocol, name) = toward.listener(config);
+        let is_kerberos = protocol.has_sasl() && config.for_listener(listener, name).is_none_or(|it| it == "GSSAPI");
+        if is_kerberos && setting(config, toward, "sasl.jaas.config").is_none() {
+            return Err(OutgoingError::NoKerberosLogin { name, listener: listener.to_owned() });
+        }
         let failed = |error| OutgoingError::Settings { listener: listener.to_owned(), error };
         security(config, toward).and_then(|security| security.check(host)).map_err(failed)?;
         let is_own = config.listeners.iter().any(|own| own.name == listener);
@@ -104,10 +119,13 @@ pub(crate) fn setting(config: &BrokerConfig, toward: Toward, name: &str) -> Opti
             let given = config.own_of_listener(listener, name).map(str::to_owned);
             given.or_else(|| config.given.get(name).cloned())
         }
-        // OAUTHBEARER settings may also be prefixed with the mechanism's name.
+        // Settings of OAUTHBEARER and Kerberos may also be prefixed with the mechanism's name.
         _ if name.starts_with("sasl.oauthbearer.") => config
             .for_listener(listener, &format!("oauthbearer.{name}"))
             .or_else(|| config.for_listener(listener, name)),
+        _ if name.starts_with("sasl.kerberos.") => {
+            config.for_listener(listener, &format!("gssapi.{name}")).or_else(|| config.for_listener(listener, name))
+        }
         _ => config.for_listener(listener, name),
     }
 }

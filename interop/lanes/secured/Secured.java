@@ -16,7 +16,7 @@ import org.apache.kafka.common.serialization.StringSerializer;
 
 /**
  * Apache Kafka's Java clients on a secured listener. Usage: {@code Secured served|refused SETTINGS TOPIC}; the settings are
- * those that {@code runner/security.py} writes.
+ * those that {@code runner/security.py} and {@code runner/kerberos} write.
  */
 public final class Secured {
     private static final int RECORDS = 100;
@@ -49,6 +49,9 @@ public final class Secured {
             settings.put("sasl.jaas.config", MODULES + "oauthbearer.OAuthBearerLoginModule required;");
             settings.put("sasl.login.callback.handler.class", MODULES + "oauthbearer.OAuthBearerLoginCallbackHandler");
             settings.put("sasl.oauthbearer.token.endpoint.url", token);
+        } else if (given.getProperty("kerberos") != null) {
+            settings.put("sasl.kerberos.service.name", "kafka");
+            settings.put("sasl.jaas.config", given.getProperty("kerberos"));
         } else if (mechanism != null) {
             String module = mechanism.equals("PLAIN") ? "plain.PlainLoginModule" : "scram.ScramLoginModule";
             settings.put("sasl.mechanism", mechanism);

@@ -26,7 +26,7 @@ pub enum SecurityError {
     /// A mechanism that is not served.
     #[error(
         "listener {listener} has the SASL mechanism {mechanism} enabled, which this release does not serve: give it \
-         SCRAM-SHA-512, SCRAM-SHA-256, PLAIN or OAUTHBEARER in listener.name.{}.sasl.enabled.mechanisms", listener.to_ascii_lowercase()
+         SCRAM-SHA-512, SCRAM-SHA-256, PLAIN, OAUTHBEARER or GSSAPI in listener.name.{}.sasl.enabled.mechanisms", listener.to_ascii_lowercase()
     )]
     Mechanism {
         /// Name of the listener.
@@ -52,6 +52,23 @@ pub enum SecurityError {
         /// Name of the setting.
         String,
     ),
+    /// GSSAPI without a JAAS string has no keys.
+    #[error(
+        "{0} is missing: it names the keytab and the principal of GSSAPI (Kerberos), which is the default of \
+         sasl.enabled.mechanisms. The section KafkaServer of a JAAS file can have them instead"
+    )]
+    NoKeytab(
+        /// Name of the setting.
+        String,
+    ),
+    /// Tickets of Kerberos could not be checked.
+    #[error("{setting} {reason}")]
+    Kerberos {
+        /// Name of the setting.
+        setting: String,
+        /// What is wrong, and what to do.
+        reason: String,
+    },
     /// A JAAS string that cannot be read.
     #[error("{setting} cannot be read: {error}")]
     Jaas {

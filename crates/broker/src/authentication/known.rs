@@ -7,7 +7,7 @@ use ottla_metadata::acl::Principal;
 use ottla_metadata::controller::has_expired;
 use ottla_wire::sasl::Secret;
 use ottla_wire::sasl::scram::{Credential, ScramMechanism};
-use ottla_wire::sasl::server::{Bearer, Delegated, Directory};
+use ottla_wire::sasl::server::{Bearer, Delegated, Directory, Ticketed};
 use std::sync::OnceLock;
 
 /// The users that can log in at a listener.
@@ -41,5 +41,9 @@ impl Directory for Known<'_> {
     fn bearer(&self, token: &Secret) -> Result<Bearer, String> {
         let validator = self.settings.bearer.as_ref().ok_or("no identity provider is configured")?;
         validator.check(self.cx, token).inspect_err(|reason| drop(self.refused_token.set(reason.clone())))
+    }
+
+    fn ticket(&self, token: &[u8]) -> Result<Ticketed, String> {
+        self.settings.kerberos.as_ref().ok_or("no keytab is configured")?.accept(&self.cx.host, token)
     }
 }

@@ -108,6 +108,11 @@ impl Login {
         state.is_raw && state.exchange.is_some()
     }
 
+    /// Returns whether the client has logged in by GSSAPI, whose last raw token gets no response.
+    pub(crate) fn is_known_by_ticket(&self) -> bool {
+        matches!(self.state.lock().known, Some((Mechanism::Gssapi, _)))
+    }
+
     /// Returns the authenticated identity.
     pub(crate) fn identity(&self) -> Option<Identity> {
         self.state.lock().known.as_ref().map(|(_, identity)| identity.clone())
@@ -179,13 +184,12 @@ impl Login {
             }
             Err(AuthenticationError::Told(text)) => Err(Refusal::open(text)),
             // The client must not learn which users there are.
-            Err(error @ (AuthenticationError::Hidden(_) | AuthenticationError::Token(_))) => Err(Refusal {
-                told: format!(
-                    "Authentication failed during {during} due to invalid credentials with SASL mechanism {}",
-                    mechanism.name()
-                ),
-                logged: format!("{error} during {during} by {}", mechanism.name()),
-            }),
+            Err(error @ (AuthenticationError::Hidden(_) | AuthenticationError::Token(_))) => {
+                Err(Refusal::hidden(mechanism, during, format!("{error} during {during} by {}", mechanism.name())))
+            }
+            Err(AuthenticationError::Kerberos(reason)) => {
+                Err(Refusal::hidden(mechanism, during, format!("during {during} by GSSAPI, {reason}")))
+            }
         }
     }
 
@@ -222,5 +226,13 @@ impl Refusal {
     /// Builds a refusal whose reason the client may see.
     fn open(text: String) -> Refusal {
         Refusal { told: text.clone(), logged: text }
+    }
+
+    /// Builds a refusal whose reason is for the log alone.
+    fn hidden(mechanism: Mechanism, during: &str, logged: String) -> Refusal {
+        let mechanism = mechanism.name();
+        let told =
+            format!("Authentication failed during {during} due to invalid credentials with SASL mechanism {mechanism}");
+        Refusal { told, logged }
     }
 }

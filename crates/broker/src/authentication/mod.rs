@@ -4,6 +4,7 @@ mod bearer;
 mod encryption;
 mod error;
 mod java;
+mod kerberos;
 mod known;
 mod login;
 mod names;

@@ -3,6 +3,7 @@
 use super::Encryption;
 use super::bearer::Validator;
 use super::error::SecurityError;
+use super::kerberos::{Kerberos, RULES, SharedReplays};
 use ottla_client::identity::Provider;
 use ottla_host::Host;
 use ottla_metadata::BrokerConfig;
@@ -28,7 +29,8 @@ pub(crate) struct Demand {
 impl Demand {
     /// Reads the settings of all listeners, and the files that they name. Keys of identity providers are fetched.
     pub(crate) async fn of_all(host: &Host, config: &BrokerConfig) -> Result<Vec<Demand>, SecurityError> {
-        let demands = config.listeners.iter().map(|listener| Demand::read(host, config, listener));
+        let replays = SharedReplays::default();
+        let demands = config.listeners.iter().map(|listener| Demand::read(host, config, listener, &replays));
         let demands = demands.collect::<Result<Vec<_>, _>>()?;
         for provider in demands.iter().filter_map(Demand::provider) {
             provider.begin(host).await;
@@ -41,9 +43,15 @@ impl Demand {
         self.sasl.as_ref()?.bearer.as_ref()?.provider()
     }
 
-    fn read(host: &Host, config: &BrokerConfig, listener: &Listener) -> Result<Demand, SecurityError> {
+    fn read(
+        host: &Host,
+        config: &BrokerConfig,
+        listener: &Listener,
+        replays: &SharedReplays,
+    ) -> Result<Demand, SecurityError> {
         let tls = listener.protocol.has_tls().then(|| Encryption::read(host, config, listener)).transpose()?;
         let sasl = listener.protocol.has_sasl().then(|| SaslSettings::read(config, &listener.name)).transpose()?;
+        let sasl = sasl.map(|sasl| sasl.with_keytab(host, config, &listener.name, replays)).transpose()?;
         Ok(Demand { tls: tls.map(Arc::new), sasl: sasl.map(Arc::new) })
     }
 }
@@ -57,6 +65,8 @@ pub(crate) struct SaslSettings {
     pub(super) users: BTreeMap<String, Secret>,
     /// Token validator; None without OAUTHBEARER.
     pub(super) bearer: Option<Validator>,
+    /// The keytab and the rules for names; None without GSSAPI.
+    pub(super) kerberos: Option<Kerberos>,
     /// `sasl.server.max.receive.size`.
     pub(crate) receive_bytes_max: usize,
     /// `connection.failed.authentication.delay.ms`.
@@ -112,8 +122,8 @@ impl Read<'_> {
 }
 
 impl SaslSettings {
-    /// Reads the settings of a listener.
-    pub(crate) fn read(config: &BrokerConfig, listener: &str) -> Result<SaslSettings, SecurityError> {
+    /// Reads the settings of a listener, but no file.
+    fn read(config: &BrokerConfig, listener: &str) -> Result<SaslSettings, SecurityError> {
         let enabled = config.for_listener(listener, "sasl.enabled.mechanisms").unwrap_or_default();
         let mut mechanisms = BTreeMap::new();
         let mut users = BTreeMap::new();
@@ -148,9 +158,27 @@ impl SaslSettings {
             mechanisms,
             users,
             bearer,
+            kerberos: None,
             receive_bytes_max: usize::try_from(number("sasl.server.max.receive.size")).unwrap_or(usize::MAX),
             failure_delay: Duration::from_millis(number("connection.failed.authentication.delay.ms")),
         })
+    }
+
+    /// Reads the files of Kerberos, if the listener has GSSAPI.
+    fn with_keytab(
+        mut self,
+        host: &Host,
+        config: &BrokerConfig,
+        listener: &str,
+        replays: &SharedReplays,
+    ) -> Result<SaslSettings, SecurityError> {
+        if self.mechanisms.contains_key(&Mechanism::Gssapi) {
+            let read = Read { config, listener, mechanism: Mechanism::Gssapi };
+            let rules = config.for_listener(listener, RULES).unwrap_or_default();
+            let setting = read.name("sasl.jaas.config");
+            self.kerberos = Some(Kerberos::read(host, &setting, read.module()?.as_ref(), &rules, replays.clone())?);
+        }
+        Ok(self)
     }
 
     /// Returns the names of the mechanisms that clients may use.
@@ -214,7 +242,7 @@ mod tests {
     #[test]
     fn what_cannot_be_enforced_stops_the_start() {
         let refusal = |settings: &[(&str, &str)]| read(settings).expect_err("a refusal");
-        assert!(refusal(&[]).contains("GSSAPI"));
+        assert!(refusal(&[("sasl.enabled.mechanisms", "NTLM")]).contains("NTLM"));
         assert!(refusal(&[("sasl.enabled.mechanisms", "PLAIN")]).contains("listener.name.in.plain.sasl.jaas.config"));
         let scram = ("sasl.enabled.mechanisms", "SCRAM-SHA-256");
         let handler = ("listener.name.in.scram-sha-256.sasl.server.callback.handler.class", "com.example.Handler");

@@ -90,6 +90,9 @@ impl Entry<'_> {
             login.pause(cx).await;
             return Ok(());
         };
+        if login.is_known_by_ticket() {
+            return Ok(());
+        }
         let length = u32::try_from(answer.token.len()).unwrap_or_default();
         self.send(&[&length.to_be_bytes(), &*answer.token].concat()).await
     }

@@ -1,5 +1,7 @@
 //! Settings of every client: where the brokers are, how long to wait, how connections are secured.
 
+pub(crate) mod kerberos;
+
 use ottla_host::setting::{Kind, Setting, Valid};
 
 const CLASSES: &str = "Java classes cannot run here";
@@ -107,12 +109,19 @@ pub const ROWS: &[Setting] = &[
         .without_effect("the client does not send the id of its cluster"),
     SECURITY_PROTOCOL,
     Setting::new("sasl.mechanism", Kind::String, "GSSAPI")
-        .doc("How the client logs in: PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512."),
+        .doc("How the client logs in: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or GSSAPI (Kerberos)."),
     Setting::new("sasl.jaas.config", Kind::Password, "")
         .null()
-        .doc("Name and password, as in `org.apache.kafka.common.security.plain.PlainLoginModule required username=\"alice\" password=\"…\";`."),
+        .doc("Name and password, as in `org.apache.kafka.common.security.plain.PlainLoginModule required username=\"alice\" password=\"…\";`, or the options of `Krb5LoginModule`."),
     Setting::new("sasl.username", Kind::String, "").null().doc("SASL user name, instead of sasl.jaas.config, as in librdkafka."),
     Setting::new("sasl.password", Kind::Password, "").null().doc("SASL password, instead of sasl.jaas.config, as in librdkafka."),
+    kerberos::SERVICE_NAME,
+    kerberos::KEYTAB,
+    kerberos::PRINCIPAL,
+    kerberos::WINDOW_FACTOR,
+    kerberos::JITTER,
+    kerberos::PAUSE,
+    kerberos::KINIT,
     Setting::new("sasl.client.callback.handler.class", Kind::Class, "").null().refused(CLASSES),
     Setting::new("sasl.login.callback.handler.class", Kind::String, "")
         .null()

@@ -82,7 +82,7 @@ impl Broken {
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
     /// Nobody accepts the connection.
-    #[error("cannot connect to {peer}: {error}. Is a broker running there?")]
+    #[error("cannot connect to {peer}: {error}{}", hint(.error))]
     Connect {
         /// Host and port.
         peer: Arc<str>,
@@ -137,6 +137,11 @@ pub enum OpenError {
         /// What does not fit.
         error: DecodeError,
     },
+}
+
+/// Returns the question for an error of the system. Errors of the kind `Other` are ours, and name their own cause.
+fn hint(error: &io::Error) -> &'static str {
+    if error.kind() == io::ErrorKind::Other { "" } else { ". Is a broker running there?" }
 }
 
 /// Why a request got no answer. Each text names the address.

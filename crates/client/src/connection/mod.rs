@@ -122,7 +122,7 @@ impl Connection {
         };
         connection.versions = connection.negotiate(deadline).await?;
         if let Some(login) = &identity.security.login {
-            let lifetime = connection.log_in(login, deadline).await?;
+            let lifetime = connection.log_in(login, address.0, deadline).await?;
             connection.expires = lifetime.map(|lifetime| host.clock.monotonic() + lifetime.mul_f64(LIFETIME_USED));
         }
         Ok(connection)

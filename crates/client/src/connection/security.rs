@@ -1,9 +1,11 @@
 //! How connections are secured: `security.protocol` and the settings of TLS and SASL.
 
 mod bearer;
+mod kerberos;
 
 pub(super) use bearer::NoToken;
 use bearer::Tokens;
+pub(super) use kerberos::Tickets;
 use ottla_host::Host;
 use ottla_host::java::{JavaError, SystemProperties};
 use ottla_net::tls::{ClientTls, Renewed, TlsError, TlsSettings};
@@ -35,6 +37,8 @@ pub(super) enum Credentials {
     OfUser(Arc<Mutex<Login>>),
     /// A token that is fetched when it is needed.
     Fetched(Arc<Tokens>),
+    /// The tickets of Kerberos.
+    Tickets(Arc<Tickets>),
 }
 
 impl Credentials {
@@ -43,6 +47,7 @@ impl Credentials {
             Credentials::Given(login) => login.mechanism(),
             Credentials::OfUser(login) => login.lock().mechanism(),
             Credentials::Fetched(_) => Mechanism::OauthBearer,
+            Credentials::Tickets(_) => Mechanism::Gssapi,
         }
     }
 }
@@ -51,7 +56,9 @@ impl fmt::Debug for Credentials {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Credentials::Given(login) => login.fmt(f),
-            Credentials::OfUser(_) | Credentials::Fetched(_) => f.write_str(self.mechanism().name()),
+            Credentials::OfUser(_) | Credentials::Fetched(_) | Credentials::Tickets(_) => {
+                f.write_str(self.mechanism().name())
+            }
         }
     }
 }
@@ -73,7 +80,7 @@ pub enum SecurityError {
     #[error(transparent)]
     Tls(#[from] TlsError),
     /// The mechanism is unknown or not spoken.
-    #[error("sasl.mechanism={0} is not served: it takes PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 and OAUTHBEARER")]
+    #[error("sasl.mechanism={0} is not served: it takes PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER and GSSAPI")]
     Mechanism(String),
     /// The JAAS string cannot be read.
     #[error("sasl.jaas.config cannot be read: {0}")]
@@ -88,7 +95,7 @@ pub enum SecurityError {
         /// Class of the mechanism.
         expected: &'static str,
     },
-    /// There is no way to a token, or to the login in a JAAS file.
+    /// There is no way to a token, to a ticket, or to the login in a JAAS file.
     #[error("{setting} {reason}")]
     Token {
         /// Name of the setting.
@@ -143,11 +150,7 @@ impl Security {
     /// Like [`Security::read`], with Java's system properties for the login and the allowed URLs if the settings lack them.
     /// Blocks while it reads a JAAS file.
     pub(crate) fn read_with(find: Lookup<'_>, java: &SystemProperties) -> Result<Security, SecurityError> {
-        let login = login_of_file(find, java);
-        let login = login.map_err(|error| SecurityError::Token {
-            setting: "the login",
-            reason: format!("is not possible: {error}"),
-        })?;
+        let login = login_of_file(find, java).map_err(|error| impossible_login(&error))?;
         Security::read(&|name| match name {
             "sasl.jaas.config" if login.is_some() => login.clone(),
             ALLOWED_URLS => find(name).or_else(|| java.get(name).map(str::to_owned)),
@@ -166,22 +169,32 @@ impl Security {
         Ok(())
     }
 
-    /// Reads the certificates that the settings name. Blocks.
+    /// Reads the certificates and the keytab that the settings name. Blocks.
     ///
     /// # Errors
-    /// A store that cannot be used.
+    /// A file that cannot be used.
     pub fn check(&self, host: &Host) -> Result<(), SecurityError> {
+        if let Some(Credentials::Tickets(tickets)) = &self.login {
+            tickets.check(host).map_err(|reason| impossible_login(&reason))?;
+        }
         self.tls.as_ref().map_or(Ok(()), |tls| tls.get(host).map(drop).map_err(SecurityError::Tls))
     }
+}
+
+fn impossible_login(reason: &dyn fmt::Display) -> SecurityError {
+    SecurityError::Token { setting: "the login", reason: format!("is not possible: {reason}") }
 }
 
 /// Returns the section `KafkaClient` of the JAAS file as a JAAS string, if the settings need a login and have none.
 fn login_of_file(find: Lookup<'_>, java: &SystemProperties) -> Result<Option<String>, JavaError> {
     let given = |name| find(name).unwrap_or_default().trim().to_owned();
     let has_sasl = given("security.protocol").to_uppercase().starts_with("SASL_");
-    let Some(mechanism) = Mechanism::of_name(&given("sasl.mechanism")).filter(|_| has_sasl) else { return Ok(None) };
+    let named = given("sasl.mechanism");
+    let mechanism = if named.is_empty() { Some(Mechanism::Gssapi) } else { Mechanism::of_name(&named) };
+    let Some(mechanism) = mechanism.filter(|_| has_sasl) else { return Ok(None) };
     java.check_login_module(mechanism.login_module())?;
-    if !given("sasl.jaas.config").is_empty() || !given("sasl.username").is_empty() {
+    let without_jaas = if mechanism == Mechanism::Gssapi { "sasl.kerberos.keytab" } else { "sasl.username" };
+    if !given("sasl.jaas.config").is_empty() || !given(without_jaas).is_empty() {
         return Ok(None);
     }
     Ok(java.jaas_file()?.and_then(|file| file.login("KafkaClient", mechanism.login_module())))
@@ -214,6 +227,7 @@ fn login(given: Lookup<'_>) -> Result<Credentials, SecurityError> {
             Ok(Credentials::Given(Login::Scram { mechanism, user, password: Secret::new(password), is_token }))
         }
         Mechanism::OauthBearer => Ok(Credentials::Fetched(Arc::new(Tokens::read(given, module.as_ref())?))),
+        Mechanism::Gssapi => Ok(Credentials::Tickets(Arc::new(Tickets::read(given, module.as_ref())?))),
     }
 }
 
@@ -241,6 +255,7 @@ mod tests {
         let own = [sasl, plain, ("sasl.username", "alice"), ("sasl.password", "hunter2")];
         assert_eq!(read(&own).as_deref(), Ok(expected));
         assert_eq!(read(&[]).as_deref(), Ok("None"));
+        assert_eq!(read(&[sasl]).as_deref(), Ok("Some(GSSAPI)"));
     }
 
     #[test]
@@ -248,7 +263,7 @@ mod tests {
         let sasl = ("security.protocol", "SASL_PLAINTEXT");
         let scram = ("sasl.mechanism", "SCRAM-SHA-256");
         assert_eq!(read(&[("security.protocol", "TLS")]), Err(SecurityError::Protocol("TLS".to_owned())));
-        assert_eq!(read(&[sasl]), Err(SecurityError::Mechanism("GSSAPI".to_owned())));
+        assert_eq!(read(&[sasl, ("sasl.mechanism", "NTLM")]), Err(SecurityError::Mechanism("NTLM".to_owned())));
         assert_eq!(read(&[sasl, scram]), Err(SecurityError::Missing("sasl.username")));
         let jaas = ("sasl.jaas.config", "org.apache.kafka.common.security.plain.PlainLoginModule required;");
         assert!(matches!(read(&[sasl, scram, jaas]), Err(SecurityError::Class { .. })));

@@ -98,7 +98,7 @@ impl Brokers {
             let login = match *mechanism {
                 Mechanism::Scram(mechanism) => Login::Scram { mechanism, user, password, is_token: false },
                 Mechanism::Plain => Login::Plain { user, password },
-                Mechanism::OauthBearer => continue,
+                Mechanism::OauthBearer | Mechanism::Gssapi => continue,
             };
             if let Some(client) = self.connect(login).await? {
                 return Ok(Some(client));

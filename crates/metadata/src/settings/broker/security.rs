@@ -6,7 +6,7 @@ use ottla_wire::sasl::ALLOWED_URLS;
 const CLASSES: &str = "Java classes cannot run here";
 const JAVA: &str = "it tunes Java's own TLS";
 const UNUSED: &str =
-    "it is for Kerberos, for Java classes, or for tokens that a client signs itself, which this program does not have";
+    "it is for Java classes, or for tokens that a client signs itself, which this program does not have";
 
 /// The rows, one a line.
 #[rustfmt::skip]
@@ -44,18 +44,18 @@ pub(super) const ROWS: &[Setting] = &[
     Setting::new("ssl.cipher.suites", Kind::List, "").per_broker().by_listener().doc("Allowed cipher suites, by their Java names. If empty, all supported suites are allowed."),
     Setting::new("ssl.engine.factory.class", Kind::Class, "").null().low().per_broker().by_listener().doc("Must be unset, because Java classes cannot be loaded."),
     Setting::new("sasl.mechanism.inter.broker.protocol", Kind::String, "GSSAPI").per_broker().doc("SASL mechanism by which this broker logs in to other brokers."),
-    Setting::new("sasl.enabled.mechanisms", Kind::List, "GSSAPI").per_broker().by_listener().doc("SASL mechanisms by which clients may log in: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER."),
+    Setting::new("sasl.enabled.mechanisms", Kind::List, "GSSAPI").per_broker().by_listener().doc("SASL mechanisms by which clients may log in: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER, GSSAPI (Kerberos)."),
     Setting::new("sasl.server.callback.handler.class", Kind::Class, "").null().by_listener().doc("Selects how OAUTHBEARER tokens are validated, by the name of Kafka's handler class. Other mechanisms take no value, because Java classes cannot be loaded."),
-    Setting::new("sasl.kerberos.principal.to.local.rules", Kind::List, "DEFAULT").per_broker().without_effect(UNUSED),
-    Setting::new("sasl.jaas.config", Kind::Password, "").null().per_broker().by_listener().doc("Users and passwords, as `listener.name.<listener>.<mechanism>.sasl.jaas.config`."),
+    Setting::new("sasl.kerberos.principal.to.local.rules", Kind::List, "DEFAULT").per_broker().by_listener().doc("Rules that map a Kerberos principal to a user name: `RULE:[n:format](pattern)s/from/to/`, optionally followed by `g` and by `/L` or `/U`, and `DEFAULT` for the first part of any principal of the default realm. The first matching rule applies."),
+    Setting::new("sasl.jaas.config", Kind::Password, "").null().per_broker().by_listener().doc("Users and passwords, or the keytab and principal of Kerberos, as `listener.name.<listener>.<mechanism>.sasl.jaas.config`."),
     Setting::new("sasl.client.callback.handler.class", Kind::Class, "").null().without_effect(UNUSED),
     Setting::new("sasl.login.class", Kind::Class, "").null().without_effect(UNUSED),
     Setting::new("sasl.login.callback.handler.class", Kind::Class, "").null().without_effect(UNUSED),
-    Setting::new("sasl.kerberos.service.name", Kind::String, "").null().per_broker().without_effect(UNUSED),
-    Setting::new("sasl.kerberos.kinit.cmd", Kind::String, "/usr/bin/kinit").per_broker().without_effect(UNUSED),
-    Setting::new("sasl.kerberos.ticket.renew.window.factor", Kind::Double, "0.8").per_broker().without_effect(UNUSED),
-    Setting::new("sasl.kerberos.ticket.renew.jitter", Kind::Double, "0.05").per_broker().without_effect(UNUSED),
-    Setting::new("sasl.kerberos.min.time.before.relogin", Kind::Long, "60000").per_broker().without_effect(UNUSED),
+    Setting::new("sasl.kerberos.service.name", Kind::String, "").null().per_broker().by_listener().doc("First part of the Kerberos principals of the other nodes. Defaults to the JAAS option `serviceName`, or to `kafka`."),
+    Setting::new("sasl.kerberos.kinit.cmd", Kind::String, "/usr/bin/kinit").per_broker().without_effect("a node gets and renews Kerberos tickets itself, and runs no command"),
+    Setting::new("sasl.kerberos.ticket.renew.window.factor", Kind::Double, "0.8").per_broker().by_listener().doc("Part of the lifetime of this node's Kerberos tickets after which they are replaced."),
+    Setting::new("sasl.kerberos.ticket.renew.jitter", Kind::Double, "0.05").per_broker().by_listener().doc("Largest random addition to `sasl.kerberos.ticket.renew.window.factor`."),
+    Setting::new("sasl.kerberos.min.time.before.relogin", Kind::Long, "60000").per_broker().by_listener().doc("Milliseconds between attempts to replace Kerberos tickets, unless one ends sooner, and before a refused key is tried again."),
     Setting::new("sasl.login.refresh.window.factor", Kind::Double, "0.8").per_broker().without_effect(UNUSED),
     Setting::new("sasl.login.refresh.window.jitter", Kind::Double, "0.05").per_broker().without_effect(UNUSED),
     Setting::new("sasl.login.refresh.min.period.seconds", Kind::Short, "60").per_broker().without_effect(UNUSED),
