@@ -31,7 +31,7 @@ def mixed_cluster(site: Site) -> None:
         for server, node in nodes.items():
             node.wait(server)
         until("both brokers are registered", lambda: _brokers(site, nodes["ottla"]) == 2, nodes["kafka"].log_tail)
-        for replicas, node in zip(("1:2", "2:1"), nodes.values()):
+        for replicas, node in zip(("1:2", "2:1"), nodes.values(), strict=True):
             topic = site.create(node, site.alice, "--replica-assignment", replicas, "--config", "min.insync.replicas=2")
             site.write_and_read(node, site.alice, topic)
         site.create(nodes["kafka"], {}, variables=(site.kinit("alice", site.alice_keytab),))

@@ -96,7 +96,7 @@ class Site:
     def kcat(self, ticket_cache: str, *words: str) -> list[str]:
         """Returns the command line of kcat. librdkafka must not run `kinit` itself."""
         return self.realm.command("env", ticket_cache, "kcat", "-b", address(self.node), "-X", "security.protocol=SASL_PLAINTEXT",
-                                  "-X", "sasl.kerberos.min.time.before.relogin=0", "-X", "broker.address.family=v4", *words)
+                                  "-X", "sasl.kerberos.min.time.before.relogin=0", *words)
 
     def java(self, topic: str, seconds: int) -> list[str]:
         """Returns the command line of Java's clients, which write and read for some seconds."""

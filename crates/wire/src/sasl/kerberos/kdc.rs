@@ -22,6 +22,7 @@ const TIMESTAMP: u8 = 2;
 const KEY_TYPES: i64 = 19;
 /// Options of a request. With `CANONICALIZE`, the KDC may refer the client to another realm (RFC 6806).
 const CANONICALIZE: u32 = 1 << (31 - 15);
+const RENEWABLE: u32 = 1 << (31 - 8);
 const RENEW: u32 = 1 << (31 - 30);
 /// Error codes.
 const UNKNOWN_SERVICE: i64 = 7;
@@ -129,7 +130,8 @@ impl Request {
     /// Requests a later end for a renewable ticket-granting ticket.
     #[must_use]
     pub fn renewal(granting: &Ticket, ciphers: &[Cipher], moment: Moment<'_>) -> Request {
-        Request::granted(granting, RENEW, granting.server.clone(), ciphers, moment)
+        // Without `RENEWABLE`, MIT's KDC issues a ticket that cannot be renewed again.
+        Request::granted(granting, RENEW | RENEWABLE, granting.server.clone(), ciphers, moment)
     }
 
     fn granted(granting: &Ticket, options: u32, server: Principal, ciphers: &[Cipher], moment: Moment<'_>) -> Request {
@@ -180,6 +182,7 @@ fn body(options: u32, client: Option<&Principal>, server: &Principal, nonce: u32
         (3, server.encoded_name()),
         // The epoch stands for the longest lifetime that the KDC allows.
         (5, der::time(0)),
+        (6, if options & RENEWABLE == 0 { Vec::new() } else { der::time(0) }),
         (7, der::integer(nonce)),
         (8, der::sequence(ciphers.iter().map(|cipher| der::integer(cipher.number())))),
     ])

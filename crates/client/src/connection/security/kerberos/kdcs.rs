@@ -143,8 +143,11 @@ impl Kdcs<'_> {
         kdcs.sort_by_key(|kdc| self.memory.failed.iter().position(|failed| failed == kdc));
         let mut reasons = Vec::new();
         for kdc in kdcs {
-            let reply = self.host.within(TIMEOUT, exchange(self.host, &kdc, &request.bytes)).await;
+            // It counts as failed until it replies, because the caller's deadline may end the wait before `TIMEOUT` does.
             self.memory.failed.retain(|failed| *failed != kdc);
+            self.memory.failed.push(kdc.clone());
+            let reply = self.host.within(TIMEOUT, exchange(self.host, &kdc, &request.bytes)).await;
+            self.memory.failed.pop();
             let reason = match reply
                 .unwrap_or_else(|| Err(io::ErrorKind::TimedOut.into()))
                 .map(|reply| request.reply(&reply))
