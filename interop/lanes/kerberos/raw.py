@@ -15,7 +15,7 @@ class Buffer(ctypes.Structure):
 
 
 def given(data: bytes) -> object:
-    return ctypes.byref(Buffer(len(data), ctypes.cast(data, ctypes.c_void_p)))
+    return ctypes.byref(Buffer(len(data), ctypes.cast(ctypes.c_char_p(data), ctypes.c_void_p)))
 
 
 def call(name: str, *arguments: object) -> None:

@@ -2,13 +2,13 @@
 import argparse
 import functools
 import pathlib
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 
 from ..tally import Tally
 from . import lasting, logins, peers
 from .site import Site
 
-Checks = dict[str, Callable[[Site], None]]
+Checks = Mapping[str, Callable[[Site], None]]
 
 
 def run_short(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:

@@ -81,7 +81,8 @@ def _outlast_kdc(site: Site, flow: Flow) -> None:
     try:
         time.sleep(LIFETIME_S + CLOCK_SKEW_S)
         flow.write()
-        until("the outage is logged", lambda: "no KDC of the realm EXAMPLE.COM" in flow.errors.read_text(), flow.errors.read_text)
+        impatient = site.alice | {"default.api.timeout.ms": 3000, "request.timeout.ms": 3000}
+        fails(site.tool(site.node, impatient, "topics", "--list"), "no KDC of the realm EXAMPLE.COM can be reached")
         assert not flow.has_arrived(), "a record is written without a valid ticket"
     finally:
         site.realm.start()

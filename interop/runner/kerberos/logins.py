@@ -1,4 +1,5 @@
 """Clients log in to Ottla, and each mistake is named."""
+import socket
 import sys
 
 from .. import cache
@@ -34,6 +35,14 @@ def kdc_is_found(site: Site) -> None:
     site.create(site.node, site.alice, variables=(f"KRB5_CONFIG={first}",))
     properties = f"KAFKA_OPTS=-Djava.security.krb5.realm=EXAMPLE.COM -Djava.security.krb5.kdc=127.0.0.1:{site.realm.port}"
     site.create(site.node, site.alice, variables=(f"KRB5_CONFIG={site.write('')}", properties))
+
+
+def silent_kdc_is_passed_over(site: Site) -> None:
+    """The connection's own deadline ends the wait for the first KDC."""
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        first = site.write(f"[realms]\nEXAMPLE.COM = {{\nkdc = 127.0.0.1:{silent.getsockname()[1]}\n}}\n")
+        impatient = site.alice | {"socket.connection.setup.timeout.ms": 1500}
+        site.create(site.node, impatient, variables=(f"KRB5_CONFIG={first}:{site.realm.config}",))
 
 
 def librdkafka_logs_in(site: Site) -> None:
@@ -135,6 +144,7 @@ CHECKS = {
     "our tools log in by a keytab, a JAAS file and a ticket cache": tools_log_in,
     "each cipher works": each_cipher_works,
     "the KDC is found in included files and in Java's properties": kdc_is_found,
+    "a silent KDC is passed over": silent_kdc_is_passed_over,
     "librdkafka logs in": librdkafka_logs_in,
     "Java logs in, and again on its connections": java_logs_in,
     "tokens without a header are served, and a replay is refused": replay_is_refused,

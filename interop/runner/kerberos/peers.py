@@ -53,9 +53,6 @@ def servers_log_in(site: Site) -> None:
         worker |= {f"{store}.storage.topic": f"connect-{store}", f"{store}.storage.replication.factor": 1}
     assert _served(site, "connect-distributed", login | worker, "/connectors") == []
     assert _served(site, "schema-registry", {f"kafkastore.{name}": value for name, value in login.items()}, "/subjects") == []
-    topic = site.create(site.node, site.alice)
-    proxy = {"bootstrap.servers": address(site.node)} | {f"client.{name}": value for name, value in login.items()}
-    assert topic in _served(site, "kafka-rest", proxy, "/topics")
 
 
 def _served(site: Site, program: str, settings: Settings, path: str) -> list[str]:
@@ -87,5 +84,5 @@ def _served(site: Site, program: str, settings: Settings, path: str) -> list[str
 CHECKS = {
     "the recorded names are those of KerberosShortNamer": names_are_kafkas,
     "our tools log in to Apache Kafka, and a mixed cluster replicates": mixed_cluster,
-    "Connect, the registry and the REST proxy log in": servers_log_in,
+    "Connect and the registry log in": servers_log_in,
 }

@@ -43,7 +43,7 @@ class Site:
         login = self.realm.login(SERVICE, self.keytab)
         node.configure({
             "listeners": f"CLIENTS://{node.address},CONTROLLER://{node.host}:{node.controller_port}",
-            "advertised.listeners": f"CLIENTS://{address(node)}",
+            "advertised.listeners": f"CLIENTS://{address(node)},CONTROLLER://localhost:{node.controller_port}",
             "listener.security.protocol.map": "CLIENTS:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT",
             "inter.broker.listener.name": "CLIENTS",
             "controller.quorum.voters": f"1@localhost:{node.controller_port}",
