@@ -86,7 +86,7 @@ impl Login {
                 return has_expired.then(|| "the client has not logged in again in time".to_owned());
             }
         };
-        let name = ApiKey::try_from(key).map_or("an unknown type", |key| key.info().name);
+        let name = ApiKey::try_from(key).map_or("UNKNOWN", |key| key.info().name);
         (!may).then(|| format!("Unexpected Kafka request of type {name} during {during}"))
     }
 

@@ -1,4 +1,5 @@
 //! Three brokers with 32 workers each, under concurrent idempotent producers and consumer groups.
+#![expect(clippy::unwrap_used, reason = "a test fails by unwrap")]
 
 use ottla_broker::Broker;
 use ottla_client::{Client, NewRecord, Start, Topic};

@@ -7,8 +7,11 @@ use super::net::RealNet;
 use super::tasks::RealTasks;
 use crate::Host;
 use crate::loggers::NoLoggers;
+use std::env;
+use std::ffi::OsStr;
 use std::future::poll_fn;
 use std::io;
+use std::num::NonZero;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -17,6 +20,9 @@ use tokio::signal::unix::{SignalKind, signal};
 
 /// Threads for what tokio itself must block on, which is the resolution of host names.
 const BLOCKING_THREADS_MAX: usize = 8;
+/// The environment variable for the number of workers, and its largest value.
+const THREADS: &str = "TOKIO_WORKER_THREADS";
+const THREADS_MAX: usize = 4096;
 
 /// Worker threads and the host whose tasks run on them. Drop it outside of tasks.
 #[derive(Debug)]
@@ -75,11 +81,21 @@ impl Runtime {
 
 /// Starts `count` threads; 0 means one for each processor, or as many as `TOKIO_WORKER_THREADS` says.
 fn start_threads(name: &str, count: usize) -> io::Result<tokio::runtime::Runtime> {
+    let count = if count > 0 { count } else { default_threads(&env::var_os(THREADS).unwrap_or_default())? };
     let mut builder = tokio::runtime::Builder::new_multi_thread();
-    if count > 0 {
-        builder.worker_threads(count);
+    builder.worker_threads(count).thread_name(name).max_blocking_threads(BLOCKING_THREADS_MAX).enable_all().build()
+}
+
+/// Reads the value of the variable here, because tokio panics on a wrong one. An empty value counts as none.
+pub(super) fn default_threads(value: &OsStr) -> io::Result<usize> {
+    let text = value.to_string_lossy();
+    if text.trim().is_empty() {
+        return Ok(std::thread::available_parallelism().map_or(1, NonZero::get));
     }
-    builder.thread_name(name).max_blocking_threads(BLOCKING_THREADS_MAX).enable_all().build()
+    text.trim().parse().ok().filter(|count| (1..=THREADS_MAX).contains(count)).ok_or_else(|| {
+        let text = format!("{THREADS} is {text:?}: set it to a number from 1 to {THREADS_MAX}, or remove it");
+        io::Error::new(io::ErrorKind::InvalidInput, text)
+    })
 }
 
 /// Returns a host on the tokio runtime that runs the caller, None outside of one.

@@ -271,3 +271,13 @@ fn the_process_tells_about_itself() {
     assert!(value("process_start_time_seconds") > 1.7e9);
     assert!(value("process_threads") >= 1.0);
 }
+
+#[test]
+fn wrong_number_of_threads_is_an_error_that_names_the_variable() {
+    let threads = |value: &str| super::runtime::default_threads(value.as_ref());
+    assert_eq!(threads(" 8 ").unwrap(), 8);
+    assert_eq!(threads("").unwrap(), std::thread::available_parallelism().unwrap().get());
+    for wrong in ["0", "-1", "abc", "1000000"] {
+        assert!(threads(wrong).unwrap_err().to_string().starts_with("TOKIO_WORKER_THREADS is"), "{wrong}");
+    }
+}

@@ -2,6 +2,7 @@
 
 use super::steps::StepError;
 use super::work::{Next, Work, key};
+use crate::tasks::write_log_starts;
 use crate::tier::name_of;
 use ottla_host::planted::{self, Bug};
 use ottla_replica::Partition;
@@ -61,6 +62,10 @@ async fn turn(work: &Work, partition: &Partition) -> Result<usize, StepError> {
     let Some(before) = leader(work, partition) else { return Ok(0) };
     let doomed = raise_start(work, partition, &before, &remote).await;
     drop(remote);
+    if !doomed.is_empty() {
+        // After a crash, the log start is served from the checkpoint until the metadata of the segments is loaded.
+        write_log_starts(&work.storage, partition.view().log_dir()).await;
+    }
     let is_wanted = || work.rules_of_led(partition) == Some(before.rules);
     for id in &doomed {
         work.delete(&name, *id, is_wanted).await?;

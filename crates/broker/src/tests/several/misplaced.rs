@@ -194,7 +194,7 @@ fn a_leader_that_other_brokers_cannot_reach_is_named() {
         let cluster = Cluster::start(&sim, vec![("advertised.listeners", nowhere)]).await;
         sim.sleep(60 * SECOND).await;
         let told = lines("cannot copy from a leader");
-        assert!(told.len() == 2, "each of the two others says it once: {told:#?}");
+        assert!(told.len() == 2, "each of the two others says it once: {:#?}", lines(""));
         for part in ["leader=1", "nowhere:9094", "advertised.listeners"] {
             assert!(told.iter().all(|line| line.contains(part)), "{part}: {told:#?}");
         }

@@ -199,17 +199,15 @@ impl Buffered {
 type Written = Result<Result<usize, InsufficientSizeError>, rustls::Error>;
 
 fn encoded(result: Result<usize, EncodeError>) -> Written {
-    match result {
-        Ok(count) => Ok(Ok(count)),
-        Err(EncodeError::InsufficientSize(size)) => Ok(Err(size)),
-        Err(error) => Err(rustls::Error::General(error.to_string())),
-    }
+    result.map(Ok).or_else(|error| match error {
+        EncodeError::InsufficientSize(size) => Ok(Err(size)),
+        EncodeError::AlreadyEncoded => Err(rustls::Error::General(error.to_string())),
+    })
 }
 
 fn encrypted(result: Result<usize, EncryptError>) -> Written {
-    match result {
-        Ok(count) => Ok(Ok(count)),
-        Err(EncryptError::InsufficientSize(size)) => Ok(Err(size)),
-        Err(EncryptError::EncryptExhausted) => Err(rustls::Error::EncryptError),
-    }
+    result.map(Ok).or_else(|error| match error {
+        EncryptError::InsufficientSize(size) => Ok(Err(size)),
+        EncryptError::EncryptExhausted => Err(rustls::Error::EncryptError),
+    })
 }

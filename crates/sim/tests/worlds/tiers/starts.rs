@@ -28,6 +28,25 @@ fn log_start_stays_behind_deleted_segments_after_a_crash() {
 }
 
 #[test]
+fn log_start_is_right_from_the_first_answer_after_retention_and_a_crash() {
+    play(1, RARE_CHECKPOINTS, async |scene| {
+        scene.offload("a b c").await;
+        scene.set("retention.bytes=100").await;
+        scene.until_objects(6).await;
+        scene.cluster.nodes[0].crash(Crash::Process);
+        scene.cluster.restart(0);
+        let first = std::sync::Mutex::new(None);
+        let answers = async || {
+            let offset = scene.offset(At::Earliest).await;
+            *first.lock().unwrap() = offset;
+            offset.is_some()
+        };
+        scene.cluster.until("the partition has a leader", answers).await;
+        assert_eq!(first.into_inner().unwrap(), Some(1));
+    });
+}
+
+#[test]
 fn acknowledged_deletion_of_records_survives_a_crash() {
     play(1, RARE_CHECKPOINTS, async |scene| {
         scene.offload("a b c").await;

@@ -84,7 +84,8 @@ fn meaning(code: i64) -> &'static str {
         2 => "the service's principal has expired",
         6 => "it does not know the client: check the principal and its realm",
         UNKNOWN_SERVICE => {
-            "it does not know the service: check sasl.kerberos.service.name, and name each broker by the host in its principal"
+            "it does not know the service: check sasl.kerberos.service.name, and name each broker by the host in its principal. \
+             If the service is krbtgt, check [domain_realm] and the trust between the realms"
         }
         12 => "its policy forbids the request",
         14 => "it has no AES key for the client or the service, and RC4 and DES are not supported",
@@ -94,6 +95,7 @@ fn meaning(code: i64) -> &'static str {
         UNAVAILABLE => "it is not available",
         32 => "the ticket-granting ticket has expired",
         33 | 37 => "its clock differs too much from this machine's: synchronize the clocks",
+        60 => "it refuses the request. If it says NO PREAUTH, the service needs a client with +requires_preauth",
         68 => "it serves another realm",
         _ => "it refuses the request",
     }

@@ -47,7 +47,7 @@ pub enum OptionError {
     /// Java would prompt for a password, or take one from another module.
     #[error(
         "needs a password for Kerberos, which is not supported: set useKeyTab=true with keyTab and principal, or run kinit and set \
-         useTicketCache=true, and remove useFirstPass"
+         useTicketCache=true. Neither works with useFirstPass=true"
     )]
     Password,
     /// Java would prompt for the name.

@@ -70,7 +70,8 @@ impl From<Failure> for NoToken {
 pub(super) fn of_realm(profile: &Profile, realm: &str) -> Result<Vec<Address>, String> {
     Some(profile.kdcs(realm)).filter(|kdcs| !kdcs.is_empty()).ok_or_else(|| {
         format!(
-            "krb5.conf has no KDC for the realm {realm}, and KDCs are not looked up in DNS: add `kdc = HOST` to the realm in [realms]"
+            "krb5.conf has no KDC for the realm {realm}, and KDCs are not looked up in DNS: add `kdc = HOST` to the realm in [realms], \
+             on a line of its own and with the realm in the same case"
         )
     })
 }

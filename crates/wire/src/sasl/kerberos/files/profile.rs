@@ -2,6 +2,9 @@
 
 use crate::sasl::kerberos::cipher::Cipher;
 
+/// Java removes both kinds from a value, and MIT's library only the first.
+const QUOTES: [char; 2] = ['"', '\''];
+
 const DEFAULTS: &str = "libdefaults";
 const CLOCK_SKEW_S: i64 = 300;
 const KDC_PORT: u16 = 88;
@@ -77,7 +80,7 @@ impl Profile {
                 value if path[0] == DEFAULTS && name == "clockskew" && seconds(value).is_none() => {
                     return Err("clockskew takes seconds, or a time such as 5m");
                 }
-                value => self.relations.push(([&path[..], &[name]].concat(), value.trim_matches('"').to_owned())),
+                value => self.relations.push(([&path[..], &[name]].concat(), value.trim_matches(QUOTES).to_owned())),
             }
         }
         Ok(())
@@ -160,7 +163,7 @@ fn is_named(cipher: Cipher, name: &str) -> bool {
 }
 
 fn seconds(text: &str) -> Option<i64> {
-    let text = text.split(['#', ';']).next()?.trim().trim_matches('"');
+    let text = text.split(['#', ';']).next()?.trim().trim_matches(QUOTES);
     let units = [('s', 1), ('m', 60), ('h', 3600)];
     let (digits, unit) =
         units.iter().find_map(|(sign, unit)| Some((text.strip_suffix(*sign)?, *unit))).unwrap_or((text, 1));

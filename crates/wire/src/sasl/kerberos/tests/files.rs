@@ -41,7 +41,7 @@ fn profile_has_realms_domains_and_included_files() {
     let mut profile = Profile::default();
     let added = profile.add(text, &mut |profile, include| {
         let text = if include == Include::File("/first") {
-            "[libdefaults]\ndefault_realm = A"
+            "[libdefaults]\ndefault_realm='A'"
         } else {
             "[realms]\nA = {\nkdc = four\n}"
         };
