@@ -1,10 +1,11 @@
-//! Sinks for OpenSearch, Elasticsearch and HTTP services, with the settings of Confluent's and Aiven's connectors.
+//! Sinks for OpenSearch, Elasticsearch and HTTP services and a source for MQTT, with the settings of the Java connectors.
 #![forbid(unsafe_code)]
 
 mod client;
 mod delivery;
 mod http;
 mod json;
+mod mqtt;
 mod search;
 
 use ottla_connector::Connector;
@@ -17,5 +18,6 @@ pub fn connectors() -> Vec<Connector> {
         Connector::sink::<search::SearchSink<search::Aiven>>(),
         Connector::sink::<http::HttpSink<http::Confluent>>(),
         Connector::sink::<http::HttpSink<http::Aiven>>(),
+        Connector::source::<mqtt::MqttSource>(),
     ]
 }

@@ -113,7 +113,11 @@ fn pages_of_the_http_servers_have_the_declared_settings() {
 #[test]
 fn pages_of_the_sinks_have_the_declared_settings() {
     for connector in ottla_connectors::connectors() {
-        let page = if connector.about.name.contains("Http") { "http-sink" } else { "search-sink" };
+        let page = match connector.about.name {
+            "MqttSource" => "mqtt-source",
+            name if name.contains("Http") => "http-sink",
+            _ => "search-sink",
+        };
         keep_settings(page, connector.about.name, connector.rows);
     }
 }

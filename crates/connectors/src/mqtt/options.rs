@@ -1,0 +1,95 @@
+//! The checked config of an MQTT source.
+
+use super::packet::Version;
+use super::server::Server;
+use super::settings::MqttSettings;
+use crate::client::Secrets;
+use ottla_connector::{Done, Fault, Properties, host};
+use ottla_net::tls::{ClientTls, Renewed, TlsError, TlsSettings};
+use std::sync::Arc;
+
+/// Kafka's names for the stores, and the connector's.
+const TLS_NAMES: [(&str, &str); 5] = [
+    ("ssl.truststore.location", "mqtt.ssl.trust.store.path"),
+    ("ssl.truststore.password", "mqtt.ssl.trust.store.password"),
+    ("ssl.keystore.location", "mqtt.ssl.key.store.path"),
+    ("ssl.keystore.password", "mqtt.ssl.key.store.password"),
+    ("ssl.key.password", "mqtt.ssl.key.password"),
+];
+
+pub(super) struct Options {
+    pub(super) settings: MqttSettings,
+    pub(super) servers: Vec<Server>,
+    pub(super) topic: Arc<str>,
+    /// The versions in the order in which they are tried.
+    pub(super) versions: &'static [Version],
+    pub(super) skips_oversized: bool,
+    pub(super) secrets: Secrets,
+    pub(super) tls: Renewed<ClientTls>,
+}
+
+impl Options {
+    pub(super) fn new(settings: MqttSettings, given: &Properties) -> Done<Options> {
+        let servers = settings.servers.iter().map(|uri| Server::parse(uri)).collect::<Done<Vec<_>>>()?;
+        if servers.is_empty() {
+            return Err(Fault::stuck("mqtt.server.uri must name a server"));
+        }
+        check_texts(&settings)?;
+        let find = |name: &str| given.get(TLS_NAMES.iter().find(|(kafka, _)| *kafka == name)?.1).cloned();
+        let tls = Renewed::client(TlsSettings::read(&find).map_err(|error| Fault::Stuck(renamed(&error)))?);
+        if servers.iter().any(|server| server.is_encrypted) {
+            tls.get(&host()).map_err(|error| Fault::Stuck(renamed(&error)))?;
+        }
+        let mut secrets = Secrets::default();
+        secrets.add(&settings.password);
+        Ok(Options {
+            servers,
+            topic: settings.topic.as_str().into(),
+            versions: match settings.version.as_str() {
+                "5" => &[Version::Five],
+                "3.1.1" => &[Version::Three],
+                _ => &[Version::Five, Version::Three],
+            },
+            skips_oversized: given.get("errors.tolerance").is_some_and(|it| it.trim().eq_ignore_ascii_case("all")),
+            secrets,
+            tls,
+            settings,
+        })
+    }
+}
+
+/// Returns the text of an error with the connector's names for settings.
+pub(super) fn renamed(error: &TlsError) -> String {
+    TLS_NAMES.iter().fold(error.to_string(), |text, (kafka, ours)| text.replace(kafka, ours))
+}
+
+fn check_texts(settings: &MqttSettings) -> Done {
+    if settings.filters.is_empty() {
+        return Err(Fault::stuck("mqtt.topics must name a topic filter, such as sensors/#"));
+    }
+    if let Some(filter) = settings.filters.iter().find(|filter| !is_filter(filter)) {
+        return Err(Fault::Stuck(format!(
+            "mqtt.topics has the invalid filter {filter:?}: + and # must be whole levels, and # must be the last"
+        )));
+    }
+    let texts = [
+        ("mqtt.username", &settings.user),
+        ("mqtt.password", &settings.password),
+        ("mqtt.client.id", &settings.client_id),
+    ];
+    match texts.iter().find(|(_, text)| !is_text(text)) {
+        Some((name, _)) => Err(Fault::Stuck(format!("{name} must have at most 65535 bytes, and no null character"))),
+        None => Ok(()),
+    }
+}
+
+fn is_text(text: &str) -> bool {
+    u16::try_from(text.len()).is_ok() && !text.contains('\0')
+}
+
+fn is_filter(filter: &str) -> bool {
+    let is_plain = |level: &str| level == "+" || !level.contains(['+', '#']);
+    let mut levels = filter.rsplit('/');
+    let is_last_valid = levels.next().is_some_and(|last| last == "#" || is_plain(last));
+    !filter.is_empty() && is_text(filter) && is_last_valid && levels.all(is_plain)
+}
