@@ -19,7 +19,8 @@ const LOST_SESSIONS: Metric = Metric::counter(
     "kafka_connect_mqtt_lost_sessions_total",
     Unit::Count,
     "Connections at which the MQTT server no longer had the session, and so not its messages",
-);
+)
+.with_labels(&["connector", "task"]);
 
 pub(crate) struct Subscriber {
     options: Arc<Options>,
