@@ -51,8 +51,9 @@ impl Inbox {
     }
 }
 
-/// Consecutive failures after which a leader that has not stopped counts as unreachable.
-const UNREACHABLE_FAILURES: u32 = 10;
+/// Consecutive failures after which a leader that has not stopped counts as unreachable. They take about 4 s, so the
+/// warning comes before that leader hands its partitions over, after which this fetcher has nothing to report.
+const UNREACHABLE_FAILURES: u32 = 9;
 
 struct Copied {
     partition: Arc<Partition>,

@@ -92,8 +92,13 @@ impl Socket {
 
     /// Notices a peer that has closed or broken the connection while nothing was asked.
     pub(super) fn check(&mut self, cx: &mut Context<'_>, bell: &Bell) {
-        if !self.inflight.is_awaited() && self.broken.is_none() {
-            self.broken = self.read_once(cx, bell, None).err();
+        // A late answer may take several reads.
+        while !self.inflight.is_awaited() && self.broken.is_none() {
+            match self.read_once(cx, bell, None) {
+                Ok(true) => {}
+                Ok(false) => return,
+                Err(broken) => self.broken = Some(broken),
+            }
         }
     }
 
