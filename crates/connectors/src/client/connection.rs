@@ -48,11 +48,14 @@ impl Connection {
     /// Returns the response of any status, with at most `bytes_max` of its body.
     pub(crate) async fn call(&mut self, request: Request, bytes_max: usize) -> Result<Reply, CallError> {
         let server = self.server.clone();
+        let transport = self.transport.clone();
         let mut call = Box::pin(self.call_or_reconnect(request, bytes_max));
         if let Some(called) = host().within(SLOW, &mut call).await {
             return called;
         }
-        let _wait = begin_wait(&format!("The task waits for {server}, which is slow to respond."));
+        let early_end = transport.early_end.as_deref().unwrap_or_default();
+        let _wait =
+            begin_wait(format!("The task waits for {server}, which is slow to respond. {early_end}").trim_end());
         call.await
     }
 

@@ -14,12 +14,18 @@ use std::time::Duration;
 /// The longest response of a proxy to CONNECT.
 const TUNNEL_HEAD_BYTES_MAX: usize = 16 << 10;
 
+/// The worker restarts a task whose request takes longer than this setting allows.
+const PROGRESS_TIMEOUT: &str = "task.progress.timeout.ms";
+const PROGRESS_TIMEOUT_DEFAULT: Duration = Duration::from_secs(60);
+
 /// What the connections of a task have in common.
 pub(crate) struct Transport {
     pub(super) timeouts: Timeouts,
     pub(super) proxy: Option<Proxy>,
     tls: Renewed<ClientTls>,
     tls_prefix: &'static str,
+    /// A warning, if the worker ends a request before its timeout.
+    pub(crate) early_end: Option<String>,
 }
 
 #[derive(Clone, Copy)]
@@ -83,7 +89,13 @@ impl Transport {
     ) -> Done<Transport> {
         let tls = TlsSettings::read(&|name| given.get(&format!("{tls_prefix}{name}")).cloned());
         let tls = tls.map_err(|error| Fault::Stuck(with_prefix(&error, tls_prefix)))?;
-        Ok(Transport { timeouts, proxy, tls: Renewed::client(tls), tls_prefix })
+        Ok(Transport {
+            timeouts,
+            proxy,
+            tls: Renewed::client(tls),
+            tls_prefix,
+            early_end: early_end(given, timeouts.response),
+        })
     }
 
     /// Opens the stores if the server needs them, so that a validation shows a wrong path or password.
@@ -105,8 +117,28 @@ impl Transport {
             return Ok(stream);
         }
         let tls = self.tls.get(&host).map_err(io::Error::other)?;
-        Ok(Box::new(tls.connect(stream, server.host()).await?))
+        Ok(Box::new(tls.connect(stream, server.host()).await.map_err(in_terms_of_urls)?))
     }
+}
+
+fn early_end(given: &Properties, response: Duration) -> Option<String> {
+    let limit = given.get(PROGRESS_TIMEOUT).and_then(|text| text.trim().parse().ok());
+    let limit = limit.map_or(PROGRESS_TIMEOUT_DEFAULT, Duration::from_millis);
+    (response >= limit).then(|| {
+        format!(
+            "A request is given up and sent again after {PROGRESS_TIMEOUT}={}. Raise that above the request's timeout of {} ms.",
+            limit.as_millis(),
+            response.as_millis()
+        )
+    })
+}
+
+/// The error of TLS names the setting of a Kafka client.
+fn in_terms_of_urls(error: io::Error) -> io::Error {
+    if error.to_string().contains("does not speak TLS") {
+        return io::Error::other("it does not speak TLS; begin the URL with http://, or correct its port");
+    }
+    error
 }
 
 fn with_prefix(error: &TlsError, prefix: &str) -> String {

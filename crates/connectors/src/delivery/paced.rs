@@ -19,6 +19,9 @@ pub(crate) trait Courier: Send + 'static {
     /// Sends a request for the first records, of which there is at least one, and removes those that are done.
     fn send(&mut self, pending: &mut Pending<'_>) -> impl Future<Output = Result<(), Setback>> + Send;
 
+    /// Notes that the partition has had no records for a while.
+    fn rest(&mut self) {}
+
     /// Completes what must precede a commit of the removed records.
     fn flush(&mut self) -> impl Future<Output = Done> + Send {
         async { Ok(()) }
@@ -29,6 +32,7 @@ pub(crate) struct Paced<C> {
     courier: C,
     backoff: Backoff,
     state: State,
+    has_ignored: bool,
 }
 
 enum State {
@@ -48,7 +52,7 @@ struct Pause {
 impl<C: Courier> Paced<C> {
     pub(crate) fn new(courier: C, first_pause: Duration) -> Paced<C> {
         let backoff = Backoff { first: first_pause.max(PAUSE_MIN), longest: PAUSE_MAX };
-        Paced { courier, backoff, state: State::Flowing }
+        Paced { courier, backoff, state: State::Flowing, has_ignored: false }
     }
 
     fn become_pausing(&mut self, why: String, after: Duration) {
@@ -71,7 +75,10 @@ impl<C: Courier> Writer for Paced<C> {
         }
         let host = host();
         let end = host.clock.monotonic() + TURN;
-        let mut pending = Pending::new(batch);
+        if batch.records.is_empty() {
+            self.courier.rest();
+        }
+        let mut pending = Pending::new(batch, self.has_ignored);
         while !pending.records.is_empty() {
             match &self.state {
                 State::Flowing => {}
@@ -87,6 +94,7 @@ impl<C: Courier> Writer for Paced<C> {
                 Err(Setback::Stuck(why)) => self.state = State::Stuck(why),
             }
         }
+        self.has_ignored = pending.has_ignored;
         self.courier.flush().await?;
         Ok(pending.put_off())
     }

@@ -19,7 +19,7 @@ pub(crate) enum Handling {
     Tolerance,
     /// It is skipped. It is also a dead letter with `errors.tolerance=all`.
     Ignore,
-    /// The same, with a warning in the log.
+    /// The same, with a warning in the log for each record, and not only for the first.
     Warn,
     Fail,
 }
@@ -42,6 +42,8 @@ pub(crate) struct Bad {
 pub(crate) struct Pending<'a> {
     pub(crate) records: VecDeque<(i64, Record)>,
     batch: &'a mut Batch,
+    /// Whether the writer has logged the first record that it ignores.
+    pub(super) has_ignored: bool,
 }
 
 impl Handling {
@@ -67,8 +69,8 @@ impl Policy {
 }
 
 impl<'a> Pending<'a> {
-    pub(super) fn new(batch: &'a mut Batch) -> Pending<'a> {
-        Pending { records: std::mem::take(&mut batch.records).into(), batch }
+    pub(super) fn new(batch: &'a mut Batch, has_ignored: bool) -> Pending<'a> {
+        Pending { records: std::mem::take(&mut batch.records).into(), batch, has_ignored }
     }
 
     /// Returns the result of `put`.
@@ -101,6 +103,8 @@ impl<'a> Pending<'a> {
         }
         if *handling == Handling::Warn {
             tracing::warn!(offset, why, "a bad record is skipped");
+        } else if *handling == Handling::Ignore && !std::mem::replace(&mut self.has_ignored, true) {
+            tracing::warn!(offset, why, "a bad record is skipped; set {remedy} to log the further ones too");
         }
         if self.batch.may_reject {
             return self.batch.reject(offset, why).map_err(|fault| Setback::Stuck(fault.to_string()));

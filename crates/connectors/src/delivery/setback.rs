@@ -17,6 +17,13 @@ impl Setback {
         Setback::Later { why, after: Duration::ZERO }
     }
 
+    /// Appends a sentence.
+    pub(crate) fn and(mut self, more: &str) -> Setback {
+        let (Setback::Later { why, .. } | Setback::Stuck(why)) = &mut self;
+        *why = format!("{why}. {more}");
+        self
+    }
+
     pub(crate) fn of_call(server: &Server, error: &CallError) -> Setback {
         Setback::later(format!("{server} {error}"))
     }

@@ -8,6 +8,7 @@ use super::options::{self, Options, Tombstones, untrimmed};
 use super::statuses::Statuses;
 use super::template::Template;
 use crate::client::{Secrets, Timeouts, Transport, settings_with_tls};
+use crate::delivery::Warnings;
 use crate::json::Decimals;
 use hyper::header::{AUTHORIZATION, CONTENT_TYPE, HeaderValue};
 use hyper::{HeaderMap, Method};
@@ -100,11 +101,25 @@ impl Original for Aiven {
             retries_max: self.retries_max,
             refused: options::refused_policy(self.refused.as_deref()),
             reports: None,
+            warnings: self.warnings(given),
         })
     }
 }
 
 impl Aiven {
+    fn warnings(&self, given: &Properties) -> Warnings {
+        let warnings = Warnings::default();
+        warnings.note_if(
+            !self.has_batches && [PREFIX, SUFFIX].iter().any(|row| !untrimmed(given, row).is_empty()),
+            "batch.prefix and batch.suffix have no effect. Set batching.enabled=true",
+        );
+        warnings.note_if(
+            !self.client_id.is_empty() && !self.login.eq_ignore_ascii_case("oauth2"),
+            "oauth2.client.id has no effect. Set http.authorization.type=oauth2",
+        );
+        warnings
+    }
+
     fn headers(&self) -> Done<HeaderMap> {
         let value = |setting: &str, text: &str| {
             let wrong = || Fault::Stuck(format!("{setting} must have a text without control characters"));

@@ -35,6 +35,12 @@ pub(super) struct Edit {
 }
 
 impl Format {
+    /// Returns whether a value is written in a form such as `{n=1}`, which few services can read.
+    pub(super) fn is_java_text(&self, record: &Record) -> bool {
+        matches!(&self.values, Values::Text(edits) if edits.is_empty())
+            && matches!(record.value.value, Value::Struct(_) | Value::Map(_) | Value::Array(_))
+    }
+
     pub(super) fn value(&self, json: &mut Json, record: &Record) -> Result<Vec<u8>, BadRecord> {
         match (&self.values, &record.value.value) {
             (Values::TextOrJson, Value::String(text)) => Ok(text.clone().into_bytes()),

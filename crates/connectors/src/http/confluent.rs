@@ -9,6 +9,7 @@ use super::reporter::{Channel, Reports};
 use super::statuses::Statuses;
 use super::template::Template;
 use crate::client::{Proxy, Secrets, Timeouts, Transport, settings_with_tls};
+use crate::delivery::Warnings;
 use crate::json::Decimals;
 use hyper::header::{AUTHORIZATION, CONTENT_TYPE, HeaderValue};
 use hyper::{HeaderMap, Method};
@@ -157,6 +158,7 @@ impl Original for Confluent {
             retries_max: self.retries_max,
             refused: options::refused_policy(self.refused.as_deref()),
             reports: self.reports(given),
+            warnings: self.warnings(given),
         })
     }
 }
@@ -164,6 +166,23 @@ impl Original for Confluent {
 impl Confluent {
     fn is_json(&self) -> bool {
         self.format.eq_ignore_ascii_case("json")
+    }
+
+    fn warnings(&self, given: &Properties) -> Warnings {
+        let warnings = Warnings::default();
+        warnings.note_if(
+            !self.user.is_empty() && !self.login.eq_ignore_ascii_case("BASIC"),
+            "connection.user and connection.password are not sent. Set auth.type=BASIC",
+        );
+        warnings.note_if(
+            !self.client_id.is_empty() && !self.login.eq_ignore_ascii_case("OAUTH2"),
+            "oauth2.client.id has no effect. Set auth.type=OAUTH2",
+        );
+        warnings.note_if(
+            self.is_json() && [PREFIX, SUFFIX].iter().any(|row| !untrimmed(given, row).is_empty()),
+            "batch.prefix and batch.suffix have no effect on the format json. Use request.body.format=string with StringConverter",
+        );
+        warnings
     }
 
     fn transport(&self, given: &Properties) -> Done<Transport> {

@@ -49,6 +49,7 @@ impl<O: Original> Sink for HttpSink<O> {
     /// Sends no request, because the service may act on any.
     async fn open(Configured { rows, given }: Configured<O>) -> Done<Self> {
         let options = Arc::new(rows.options(&given)?.checked()?);
+        options.note_doubts();
         Ok(HttpSink { options, reporter: OnceCell::new(), original: PhantomData })
     }
 
@@ -68,6 +69,7 @@ impl<O: Original> Sink for HttpSink<O> {
 
 impl<O> HttpSink<O> {
     async fn writer(&self, partition: &TopicPartition, topic: String) -> Done<(Paced<Poster>, Option<i64>)> {
+        self.options.warnings.log_noted();
         let reporter = match &self.options.reports {
             Some(reports) => Some(self.reporter.get_or_try_init(|| Box::pin(Reporter::start(reports))).await?.clone()),
             None => None,

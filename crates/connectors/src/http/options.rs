@@ -6,7 +6,7 @@ use super::reporter::Reports;
 use super::statuses::Statuses;
 use super::template::Template;
 use crate::client::{Secrets, Server, Transport};
-use crate::delivery::{Handling, Policy};
+use crate::delivery::{Handling, Policy, Warnings};
 use hyper::header::{ACCEPT, CONTENT_TYPE};
 use hyper::{HeaderMap, Method};
 use ottla_connector::{Done, Kind, Properties, Setting, Valid};
@@ -20,7 +20,7 @@ pub(super) const PAUSE: Setting = Setting::new("retry.backoff.ms", Kind::Int, "3
     .valid(Valid::AtLeast(0))
     .doc("First pause before a request is repeated. It doubles up to 10 s.");
 pub(super) const STATUSES: Setting = Setting::new("retry.on.status.codes", Kind::String, "408,429,500-")
-    .doc("Statuses and ranges after which a request is repeated: 5xx without end, and others max.retries times. 408 and 429 are always repeated without end.");
+    .doc("Statuses and ranges after which a request is repeated: 5xx without end, and others max.retries times. 408, 429 and 502 to 504 are always repeated without end.");
 pub(super) const TOKEN_URL_DOC: &str = "URL that gives tokens for the client credentials of OAuth 2.";
 pub(super) const CLIENT_ID: Setting =
     Setting::new("oauth2.client.id", Kind::String, "").doc("The client's id in OAuth 2.");
@@ -78,6 +78,7 @@ pub(crate) struct Options {
     pub(super) retries_max: u32,
     pub(super) refused: Policy,
     pub(super) reports: Option<Reports>,
+    pub(super) warnings: Warnings,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -99,6 +100,21 @@ impl Options {
         let secret = self.headers.iter().filter(|(name, _)| ![ACCEPT, CONTENT_TYPE].contains(name));
         secret.for_each(|(_, value)| self.secrets.add_header(value));
         Ok(self)
+    }
+
+    /// Notes the settings that do not do what they promise.
+    pub(super) fn note_doubts(&self) {
+        let Options { url_setting, target, warnings, .. } = self;
+        if target.literal().contains("${") {
+            warnings
+                .note(format!("{url_setting} has a ${{ without its }}, which is sent as it is. Close the placeholder"));
+        }
+        if self.tombstones == Tombstones::Delete && !target.has_key() {
+            warnings.note(format!(
+                "behavior.on.null.values=delete sends DELETE to a URL that does not name the key. Put ${{key}} into {url_setting}"
+            ));
+        }
+        self.transport.early_end.iter().for_each(|text| warnings.note(text));
     }
 }
 

@@ -18,6 +18,8 @@ const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
 const BODY_BYTES_MAX: usize = 5 << 20;
 /// The rest of a response is not read. Even as a JSON string, this much fits into a report.
 const RESPONSE_BYTES_MAX: usize = 128 << 10;
+const JAVA_TEXT: &str =
+    "values are sent as Java's text, such as {n=1} or Struct{n=1}. For JSON, set request.body.format=json";
 
 pub(crate) struct Poster {
     options: Arc<Options>,
@@ -98,6 +100,9 @@ impl Poster {
     fn post(&mut self, pending: &Pending<'_>) -> Result<Option<Post>, BadRecord> {
         let (first, record) = &pending.records[0];
         let Some(head) = self.head(record)? else { return Ok(None) };
+        if self.options.format.is_java_text(record) {
+            self.options.warnings.once(JAVA_TEXT);
+        }
         let values = if head.method == Method::DELETE { Vec::new() } else { self.values(&head, pending)? };
         let body = if values.is_empty() { Vec::new() } else { self.options.format.frame.join(&values) };
         let count = values.len().max(1);
@@ -152,13 +157,19 @@ impl Poster {
     }
 
     /// Fails unless the records are at fault. A wrong setting must not turn a whole topic into dead letters.
-    fn check_refusal(&mut self, reply: &Reply) -> Result<(), Setback> {
+    fn check_refusal(&mut self, reply: &Reply, offset: i64) -> Result<(), Setback> {
         let Options { server, url_setting, retried, retries_max, .. } = &*self.options;
         let secrets = self.secrets();
         let status = reply.status.as_u16();
         let is_listed = retried.has(status);
-        if reply.is_passing() && (is_listed || status < 500) {
+        if matches!(status, 408 | 429 | 502..=504) {
             return Err(Setback::busy(server, reply, &secrets));
+        }
+        if reply.is_passing() && is_listed {
+            return Err(Setback::busy(server, reply, &secrets).and(&format!(
+                "The request begins at offset {offset} of {}. If the service never takes it, leave {status} out of retry.on.status.codes",
+                self.place
+            )));
         }
         if is_listed && self.retries < *retries_max {
             self.retries += 1;
@@ -242,7 +253,7 @@ impl Courier for Poster {
             self.accept(post.count, reply, pending).await;
             return Ok(());
         }
-        self.check_refusal(&reply)?;
+        self.check_refusal(&reply, pending.records[0].0)?;
         if post.count > 1 {
             // The halves of the request find the bad records.
             self.limit.halve(post.count);

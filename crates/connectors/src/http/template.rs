@@ -48,6 +48,10 @@ impl Template {
         self.0.iter().any(|piece| matches!(piece, Piece::Placeholder(name) if name != "topic"))
     }
 
+    pub(super) fn has_key(&self) -> bool {
+        self.0.iter().any(|piece| matches!(piece, Piece::Placeholder(name) if name == "key"))
+    }
+
     /// Returns the text, with `null` for what the record lacks.
     pub(super) fn text(&self, record: &Record) -> String {
         let text = |piece: &Piece| match piece {

@@ -26,6 +26,9 @@ pub(super) enum Verb {
 pub(super) struct Action {
     #[serde(skip)]
     pub(super) verb: Verb,
+    /// Whether the id is `topic+partition+offset`.
+    #[serde(skip)]
+    pub(super) has_place_id: bool,
     #[serde(rename = "_index")]
     pub(super) index: String,
     #[serde(rename = "_id", skip_serializing_if = "Option::is_none")]
@@ -73,13 +76,15 @@ impl Lines<'_> {
         let document = document.transpose().map_err(invalid)?;
         if document.as_ref().is_some_and(|document| !document.starts_with(b"{")) {
             let kind = record.value.value.type_name();
-            let why =
-                format!("its value is a {kind}, but a document is an object; see value.converter, or use HoistField");
+            let why = format!(
+                "its value has the type {kind}, but a document is an object; see value.converter, or use HoistField"
+            );
             return Err(options.malformed.bad(why));
         }
         let version = version(options, verb, offset, record).map_err(invalid)?;
         let action = Action {
             verb,
+            has_place_id: ids(options, record) == Ids::Place,
             index,
             id: id(options, offset, record).map_err(invalid)?,
             routing: routing(&options.routing, record, document.as_deref()).map_err(invalid)?,

@@ -3,13 +3,15 @@
 use super::Original;
 use super::options::{self, Ids, Names, Options, Routing, Stream, Tombstones, Topics};
 use crate::client::{Secrets, Timeouts, Transport, settings_with_tls};
-use crate::delivery::{Handling, Policy};
+use crate::delivery::{Handling, Policy, Warnings};
 use ottla_connector::{About, Done, Fault, Kind, Properties, Setting, Valid};
 use std::sync::Arc;
 use std::time::Duration;
 
 const BULK_BYTES_MAX: usize = 5 << 20;
 const IDLE_MAX: Duration = Duration::from_secs(60);
+const METHOD: Setting = options::write_method("index.write.method");
+const OTHER_METHOD: Setting = options::other_method("write.method");
 const MAPPING: Setting = Setting::new("topic.to.existing.resource.mapping", Kind::List, "").doc(
     "Pairs topic:name of indexes, data streams or aliases that exist. They count if existing.resource.type is set.",
 );
@@ -24,7 +26,7 @@ settings_with_tls! { "connection.", pub(crate) struct Aiven {
     tombstones: String = options::tombstones("ignore"),
     keyless_topics: Vec<String> = options::NO_KEY_TOPICS,
     schemaless_topics: Vec<String> = options::NO_SCHEMA_TOPICS,
-    method: String = options::write_method("index.write.method"),
+    method: String = METHOD,
     other_ids: String = Setting::new("key.ignore.id.strategy", Kind::String, "topic.partition.offset")
         .valid(Valid::OneOfAnyCase(&["topic.partition.offset", "record.key", "none"]))
         .doc("The id if key.ignore is true. With none, the server chooses it, and a crash can repeat documents."),
@@ -54,6 +56,7 @@ settings_with_tls! { "connection.", pub(crate) struct Aiven {
     template: Option<String> = Setting::new("data.streams.existing.index.template.name", Kind::String, "").null()
         .doc("Index template of the data streams. It is created if it is missing."),
     ;
+    OTHER_METHOD,
     options::IN_FLIGHT,
     options::LINGER,
     options::BUFFERED,
@@ -91,7 +94,7 @@ impl Original for Aiven {
         let is_stream = self.has_streams || self.kind.to_lowercase().starts_with("data_stream");
         let conflicts =
             Policy { handling: Handling::named(Some(&self.conflicts)), remedy: "behavior.on.version.conflict=ignore" };
-        Ok(Options {
+        let options = Options {
             nodes: options::nodes(&self.urls, self.user.as_deref())?,
             transport: Arc::new(Transport::new(given, "connection.", None, timeouts)?),
             authorization: options::login(self.user.as_deref(), self.password.as_deref(), &mut secrets),
@@ -112,9 +115,11 @@ impl Original for Aiven {
             version_header: None,
             invalid: options::invalid_policy(self.drops_invalid),
             malformed: options::malformed_policy(&self.malformed),
-            // With warn, the one warning of each request is enough, and a repeated record must be no dead letter.
+            // With warn, the warning of each minute is enough, and a repeated record must be no dead letter.
             conflicts: matches!(conflicts.handling, Handling::Tolerance | Handling::Fail).then_some(conflicts),
-        })
+            warnings: Warnings::default(),
+        };
+        Ok(options.with_other_method(given, &METHOD, &OTHER_METHOD))
     }
 }
 

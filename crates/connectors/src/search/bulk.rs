@@ -2,7 +2,8 @@
 
 use super::action::{self, Action, Lines};
 use super::cluster::{CHECK_LOGIN, Cluster};
-use super::document::Documents;
+use super::collision::{Collisions, Sent};
+use super::document::{Documents, contains_decimals};
 use super::index;
 use super::options::Options;
 use super::outcome::{self, Item, Outcome};
@@ -20,6 +21,8 @@ const CONFLICTS: Metric = Metric::counter(
     "Records that were not written, because their document has the same or a higher version",
 )
 .with_labels(&["connector", "task"]);
+const BASE64_DECIMALS: &str = "decimals are written as Base64, because the schema is ignored. \
+    For numbers, set schema.ignore=false, or convert them with the transform Cast";
 
 pub(crate) struct Bulks {
     options: Arc<Options>,
@@ -28,6 +31,9 @@ pub(crate) struct Bulks {
     limit: Limit,
     /// The indexes that exist, and whether their mapping was looked at.
     prepared: BTreeMap<String, bool>,
+    /// Those that were prepared before a rest. The server would create a deleted one again without its mapping.
+    rested: BTreeMap<String, bool>,
+    collisions: Collisions,
 }
 
 /// What becomes of one of the first pending records.
@@ -61,9 +67,17 @@ struct Tally {
 }
 
 impl Bulks {
-    pub(super) fn new(options: Arc<Options>, cluster: Cluster) -> Bulks {
+    pub(super) fn new(options: Arc<Options>, cluster: Cluster, collisions: Collisions) -> Bulks {
         let limit = Limit::new(options.documents_max);
-        Bulks { options, cluster, documents: Documents::new(), limit, prepared: BTreeMap::new() }
+        Bulks {
+            options,
+            cluster,
+            documents: Documents::new(),
+            limit,
+            prepared: BTreeMap::new(),
+            rested: BTreeMap::new(),
+            collisions,
+        }
     }
 
     fn plan(&mut self, pending: &Pending<'_>) -> Plan {
@@ -77,6 +91,7 @@ impl Bulks {
                     let schema = mapped_schema(options, record);
                     if self.prepared.get(&index).is_none_or(|is_mapped| schema.is_some() && !is_mapped) {
                         if steps.is_empty() {
+                            warn_of_decimals(options, record);
                             return Plan::Prepare { index, schema: schema.cloned() };
                         }
                         break;
@@ -96,11 +111,17 @@ impl Bulks {
     }
 
     async fn prepare(&mut self, index: String, schema: Option<&Schema>) -> Result<(), Setback> {
-        index::prepare(&mut self.cluster, &self.options, &index, schema).await?;
+        let is_mapped = match self.rested.remove(&index) {
+            Some(is_mapped) if index::remains(&mut self.cluster, &index).await? => is_mapped,
+            Some(_) | None => {
+                index::prepare(&mut self.cluster, &self.options, &index, schema).await?;
+                schema.is_some()
+            }
+        };
         if self.prepared.len() == PREPARED_MAX {
             self.prepared.clear();
         }
-        self.prepared.insert(index, schema.is_some());
+        self.prepared.insert(index, is_mapped);
         Ok(())
     }
 
@@ -141,6 +162,7 @@ impl Bulks {
             let settled = match step {
                 Step::Send(action) => {
                     let item = items.next().expect("each action has its item");
+                    self.note_collision(&Sent { offset, record: &record, action: &action, item: &item });
                     self.settle_action(action, &item, offset, pending, &mut tally)
                 }
                 Step::Pass => Ok(()),
@@ -152,18 +174,19 @@ impl Bulks {
         }
         tally.kept.into_iter().rev().for_each(|kept| pending.records.push_front(kept));
         pending.count(&CONFLICTS, tally.conflicts);
-        if tally.conflicts > 0 {
-            tracing::warn!(
-                records = tally.conflicts,
-                "records were not written, because their documents are as new or newer. That is normal after a crash. \
-                 If the topic was created again or has more partitions, use a new index"
-            );
-        }
         match tally.setback {
             Some(_) => self.limit.halve(count),
             None => self.limit.double(),
         }
         tally.setback.map_or(Ok(()), Err)
+    }
+
+    fn note_collision(&mut self, sent: &Sent<'_>) {
+        if sent.item.outcome(sent.action.verb) == Outcome::Conflict {
+            self.collisions.refused(&self.options, sent);
+        } else if sent.action.has_place_id && sent.item.has_replaced() {
+            self.collisions.replaced(&self.options, sent);
+        }
     }
 
     /// Fails if the record must stay: with its setback, or with None if it only follows another that stays.
@@ -210,6 +233,12 @@ impl Courier for Bulks {
             Plan::Send { steps, lines } => self.write(steps, lines, pending).await,
         }
     }
+
+    fn rest(&mut self) {
+        if !self.prepared.is_empty() {
+            self.rested = std::mem::take(&mut self.prepared);
+        }
+    }
 }
 
 impl Tally {
@@ -217,6 +246,12 @@ impl Tally {
     fn keep(&mut self, record: (i64, Record), setback: Option<Setback>) {
         self.kept.push(record);
         self.setback = self.setback.take().or(setback);
+    }
+}
+
+fn warn_of_decimals(options: &Options, record: &Record) {
+    if options.ignores_schema.has(&record.topic) && record.value.schema.as_deref().is_some_and(contains_decimals) {
+        options.warnings.once(BASE64_DECIMALS);
     }
 }
 

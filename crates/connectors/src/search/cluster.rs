@@ -16,6 +16,7 @@ const RESPONSE_BYTES_MAX: usize = 16 << 20;
 const BULK: &str = "/_bulk?filter_path=error,items.*.status,items.*.error";
 const JSON: HeaderValue = HeaderValue::from_static("application/json");
 pub(super) const CHECK_LOGIN: &str = "Check connection.username, connection.password and the privileges of the user";
+const CHECK_URL: &str = "Check connection.url: it must name OpenSearch or Elasticsearch, and have a path only for a proxy, not for an index";
 
 pub(super) struct Cluster {
     options: Arc<Options>,
@@ -45,7 +46,12 @@ impl Cluster {
             reply if reply.status == StatusCode::UNAUTHORIZED || reply.status.is_redirection() => {
                 Err(self.setback(&reply))
             }
-            _ => Ok(()),
+            reply => {
+                if !reply.is_passing() && reply.status != StatusCode::FORBIDDEN && !tells_version(&reply) {
+                    self.options.warnings.note(format!("{} does not tell its version. {CHECK_URL}", self.server()));
+                }
+                Ok(())
+            }
         }
     }
 
@@ -75,7 +81,7 @@ impl Cluster {
 
     /// Returns what follows from a response that is no success.
     pub(super) fn setback(&self, reply: &Reply) -> Setback {
-        let remedy = if matches!(reply.status.as_u16(), 401 | 403) { CHECK_LOGIN } else { "Check connection.url" };
+        let remedy = if matches!(reply.status.as_u16(), 401 | 403) { CHECK_LOGIN } else { CHECK_URL };
         Setback::of_reply(self.server(), reply, &self.options.secrets, remedy)
     }
 
@@ -95,6 +101,10 @@ impl Cluster {
         self.has_failed = !replied.as_ref().is_ok_and(|reply| !reply.status.is_server_error());
         replied
     }
+}
+
+fn tells_version(reply: &Reply) -> bool {
+    serde_json::from_slice::<serde_json::Value>(&reply.body).is_ok_and(|root| root["version"]["number"].is_string())
 }
 
 fn gzip(bytes: &[u8]) -> Vec<u8> {

@@ -2,7 +2,7 @@
 
 use super::options::{Options, Stream};
 use crate::json::{Decimals, Json};
-use ottla_connector::data::{BadRecord, Type};
+use ottla_connector::data::{BadRecord, Logical, Type};
 use ottla_connector::{Record, Schema, Value};
 use serde_json::{Map, Value as Tree};
 
@@ -39,6 +39,11 @@ impl Documents {
 /// Returns whether a map with these keys is written as an array of entries.
 pub(super) fn has_entries(keys: &Schema, is_compact: bool) -> bool {
     !is_compact || keys.kind != Type::String
+}
+
+pub(super) fn contains_decimals(schema: &Schema) -> bool {
+    let mut inner = schema.items().into_iter().chain(schema.fields().iter().map(|field| &field.schema));
+    matches!(schema.logical(), Some(Logical::Decimal(_))) || inner.any(|inner| contains_decimals(inner))
 }
 
 fn contains_entries(schema: &Schema, is_compact: bool) -> bool {

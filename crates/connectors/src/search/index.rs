@@ -77,6 +77,11 @@ pub(super) async fn prepare(
     if reply.status.is_success() { Ok(()) } else { Err(refused(cluster, &reply)) }
 }
 
+/// Returns false if an index has been deleted.
+pub(super) async fn remains(cluster: &mut Cluster, name: &str) -> Result<bool, Setback> {
+    exists(cluster, &format!("/{}", escape(name))).await
+}
+
 /// Returns true also if the user may not look.
 async fn exists(cluster: &mut Cluster, path: &str) -> Result<bool, Setback> {
     let reply = cluster.call(Method::HEAD, path, Bytes::new()).await?;

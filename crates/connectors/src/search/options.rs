@@ -1,9 +1,9 @@
 //! What a search sink does, whichever class has configured it, and the rows that both classes have.
 
 use crate::client::{Secrets, Transport, Url};
-use crate::delivery::{ENDLESS, Handling, Policy};
+use crate::delivery::{ENDLESS, Handling, Policy, Warnings};
 use hyper::header::HeaderValue;
-use ottla_connector::{Done, Fault, Kind, Setting, Valid};
+use ottla_connector::{Done, Fault, Kind, Properties, Setting, Valid};
 use ottla_net::http::basic;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -37,7 +37,7 @@ pub(super) const NO_KEY_TOPICS: Setting =
     Setting::new("topic.key.ignore", Kind::List, "").doc("Topics for which key.ignore is true.");
 pub(super) const NO_SCHEMA: Setting = Setting::new("schema.ignore", Kind::Boolean, "false")
     .high()
-    .doc("With false, an index without a mapping gets one from the schema of its first record.");
+    .doc("With false, an index without a mapping gets one from the schema of its first record. With true, decimals are written as Base64, and compact.map.entries has no effect.");
 pub(super) const NO_SCHEMA_TOPICS: Setting =
     Setting::new("topic.schema.ignore", Kind::List, "").doc("Topics for which schema.ignore is true.");
 pub(super) const COMPACT: Setting = Setting::new("compact.map.entries", Kind::Boolean, "true")
@@ -62,6 +62,13 @@ pub(super) const fn write_method(name: &'static str) -> Setting {
     Setting::new(name, Kind::String, "insert")
         .valid(Valid::OneOfAnyCase(&["insert", "upsert"]))
         .doc("An insert replaces the document. An upsert changes only the fields that the record has.")
+}
+
+/// The name that the other class has for the method.
+pub(super) const fn other_method(name: &'static str) -> Setting {
+    Setting::new(name, Kind::String, "")
+        .low()
+        .doc("The other class's name for the method. It counts if this class's own is not set.")
 }
 
 pub(super) const fn tombstones(default: &'static str) -> Setting {
@@ -96,6 +103,7 @@ pub(crate) struct Options {
     pub(super) malformed: Policy,
     /// None if a conflict of versions counts as success.
     pub(super) conflicts: Option<Policy>,
+    pub(super) warnings: Warnings,
 }
 
 /// The topics for which a switch is on.
@@ -204,6 +212,62 @@ pub(super) fn malformed_policy(behavior: &str) -> Policy {
 }
 
 impl Options {
+    /// Takes upserts from the other class's name for the method. The originals ignore it, so it makes no config invalid.
+    pub(super) fn with_other_method(mut self, given: &Properties, own: &Setting, other: &Setting) -> Options {
+        let is_asked = given.get(other.name).is_some_and(|method| method.trim().eq_ignore_ascii_case("upsert"));
+        if !is_asked || self.upserts {
+            return self;
+        }
+        let obstacle = if given.contains_key(own.name) {
+            format!("{} is insert", own.name)
+        } else if self.stream.is_some() {
+            "a data stream takes no upserts".to_owned()
+        } else if self.has_ids(Ids::Generated) {
+            "the server chooses the ids".to_owned()
+        } else {
+            self.upserts = true;
+            return self;
+        };
+        self.warnings.note(format!("{}=upsert has no effect, because {obstacle}. Remove one of the two", other.name));
+        self
+    }
+
+    /// Returns whether topics whose key is ignored have these ids.
+    pub(super) fn has_ids(&self, ids: Ids) -> bool {
+        self.other_ids == ids && self.ignores_key.is_for_any()
+    }
+
+    /// Notes the settings that do not do what they promise.
+    pub(super) fn note_doubts(&self, given: &Properties) {
+        let warnings = &self.warnings;
+        let lacks_keys = self.has_ids(Ids::Place) || self.has_ids(Ids::Generated);
+        let deletes = self.tombstones == Tombstones::Delete;
+        let routes_by_time =
+            given.iter().any(|(name, class)| name.starts_with("transforms.") && class.contains("TimestampRouter"));
+        warnings.note_if(
+            self.version_header.is_some() && (self.upserts || self.stream.is_some() || lacks_keys),
+            "external.version.header has no effect on upserts, in data streams or where the key is ignored, so an older \
+             record can win. Use write.method=insert and key.ignore=false with an index",
+        );
+        warnings.note_if(
+            deletes && lacks_keys,
+            "behavior.on.null.values=delete deletes nothing where the key is not the id. Set key.ignore=false, without generated ids",
+        );
+        warnings.note_if(
+            deletes && matches!(self.routing, Routing::Value(_)),
+            "each tombstone is a bad record, because it has no value for routing.type=value. Use routing.type=key",
+        );
+        warnings.note_if(
+            deletes && routes_by_time,
+            "a tombstone deletes only in the index of its own time. To delete older documents, use one index for the topic",
+        );
+        warnings.note_if(
+            !self.has_compact_maps && self.ignores_schema.is_for_any(),
+            "compact.map.entries=false has no effect where the schema is ignored. Set schema.ignore=false",
+        );
+        self.transport.early_end.iter().for_each(|text| warnings.note(text));
+    }
+
     pub(super) fn checked(self) -> Done<Options> {
         self.nodes.iter().try_for_each(|node| self.transport.check(&node.server))?;
         let wrong = if self.nodes.is_empty() {
@@ -214,7 +278,7 @@ impl Options {
             "a data stream takes no upserts; use the method insert"
         } else if self.stream.is_some() && self.tombstones == Tombstones::Delete {
             "behavior.on.null.values must not be delete, because a data stream takes no deletes"
-        } else if self.upserts && self.other_ids == Ids::Generated && self.ignores_key.is_for_any() {
+        } else if self.upserts && self.has_ids(Ids::Generated) {
             "key.ignore.id.strategy must not be none, because an upsert needs an id"
         } else {
             return Ok(self);

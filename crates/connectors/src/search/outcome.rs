@@ -80,6 +80,11 @@ impl Item {
         }
     }
 
+    /// Returns whether a write has met a document. A new one has status 201.
+    pub(super) fn has_replaced(&self) -> bool {
+        self.status == 200
+    }
+
     pub(super) fn lacks_index(&self) -> bool {
         self.error["type"] == "index_not_found_exception"
     }

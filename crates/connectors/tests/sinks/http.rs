@@ -1,3 +1,4 @@
+use crate::log;
 use crate::mock::{Answer, Mock, closed_port, status, with_header};
 use crate::task::{Task, record, refusal};
 use ottla_connector::{Data, Record};
@@ -264,4 +265,68 @@ async fn wrong_settings_are_named_without_their_secrets() {
         let why = refusal(class, &format!("http.url={url} http.api.url={url} {settings}")).await;
         assert!(why.contains(expected) && !why.contains("hunter2"), "{why}");
     }
+}
+
+#[tokio::test]
+async fn outage_drains_no_topic_whatever_statuses_are_listed() {
+    let service = Mock::answering([502, 503, 504].map(|code| status(code, "")));
+    let mut task = open(&service, "/ retry.on.status.codes=400-500 max.retries=0 behavior.on.error=log").await;
+    task.put(letters("a")).await.unwrap();
+    assert_eq!((service.bodies().concat(), task.count("dropped_records_total")), ("aaaa".into(), 0));
+}
+
+#[tokio::test]
+async fn record_that_always_meets_500_is_named_with_the_remedy() {
+    let service = Mock::start(|seen| status(if seen.text() == "b" { 500 } else { 200 }, ""));
+    let why = open(&service, "/").await.wait(letters("ab")).await;
+    assert!(why.contains("offset 1 of t-0") && why.contains("leave 500 out of retry.on.status.codes"), "{why}");
+}
+
+#[tokio::test]
+async fn surprising_setting_is_accepted_and_logged_once() {
+    let service = Mock::answering([]);
+    let cases = [
+        (CONFLUENT, "/ connection.user=me connection.password=hunter2", "Set auth.type=BASIC"),
+        (CONFLUENT, "/ oauth2.client.id=me", "Set auth.type=OAUTH2"),
+        (CONFLUENT, "/ request.body.format=json batch.prefix=x", "no effect on the format json"),
+        (CONFLUENT, "/${key", "Close the placeholder"),
+        (CONFLUENT, "/ behavior.on.null.values=delete", "Put ${key} into http.api.url"),
+        (CONFLUENT, "/ http.request.timeout.ms=60000", "task.progress.timeout.ms=60000"),
+        (CONFLUENT, "/", "set request.body.format=json"),
+        (AIVEN, "/ http.timeout=120", "timeout of 120000 ms"),
+        (AIVEN, "/ batch.suffix=x", "Set batching.enabled=true"),
+        (AIVEN, "/ oauth2.client.id=me", "Set http.authorization.type=oauth2"),
+    ];
+    for (class, settings, expected) in cases {
+        let mut task = Task::open(class, &format!("http.url={0} http.api.url={0}{settings}", service.url)).await;
+        task.identify(1).await;
+        task.put([record("a", "{}"), record("b", "{}")]).await.unwrap();
+        assert_eq!(log::with(expected).len(), 1, "{settings}");
+    }
+    let settings =
+        "/${key} behavior.on.null.values=delete http.request.timeout.ms=60000 task.progress.timeout.ms=99000";
+    open(&service, settings).await.put(letters("a")).await.unwrap();
+    assert_eq!(log::with(""), [""; 0]);
+}
+
+#[tokio::test]
+async fn first_ignored_record_is_logged() {
+    let mut task = open(&Mock::start(|_| status(400, "")), "/ behavior.on.error=ignore").await;
+    task.put(letters("ab")).await.unwrap();
+    task.put(letters("c")).await.unwrap();
+    assert_eq!((log::with("a bad record is skipped").len(), task.count("dropped_records_total")), (1, 3));
+}
+
+#[tokio::test]
+async fn https_on_a_plain_port_names_the_scheme() {
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("http.url=https://{}", listener.local_addr().unwrap());
+    std::thread::spawn(move || {
+        for mut stream in listener.incoming().map(Result::unwrap) {
+            let sent = std::io::Write::write_all(&mut stream, b"HTTP/1.1 400 Bad Request\r\n\r\n");
+            drop(sent.and_then(|()| std::io::copy(&mut stream, &mut std::io::sink())));
+        }
+    });
+    let why = Task::open(AIVEN, &url).await.wait(letters("a")).await;
+    assert!(why.contains("begin the URL with http://"), "{why}");
 }

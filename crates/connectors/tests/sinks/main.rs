@@ -2,6 +2,8 @@
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
 mod http;
+mod log;
 mod mock;
 mod search;
+mod search_warnings;
 mod task;

@@ -5,8 +5,8 @@ use ottla_connector::{Data, Record, Schema, Value};
 use serde_json::{Value as Json, json};
 use std::io::Read;
 
-const CONFLUENT: &str = "ElasticsearchSink";
-const AIVEN: &str = "OpenSearchSink";
+pub(crate) const CONFLUENT: &str = "ElasticsearchSink";
+pub(crate) const AIVEN: &str = "OpenSearchSink";
 
 fn lines(seen: &Seen) -> Vec<Json> {
     seen.text().lines().map(|line| serde_json::from_str(line).unwrap()).collect()
@@ -21,7 +21,7 @@ fn ids(seen: &Seen) -> Vec<String> {
 }
 
 /// Returns a result for each word: a status, with the type of its error behind a colon.
-fn results(words: &str) -> Answer {
+pub(crate) fn results(words: &str) -> Answer {
     let item = |word: &str| match word.split_once(':') {
         Some((status, kind)) => {
             json!({"index": {"status": status.parse::<u16>().unwrap(), "error": {"type": kind, "reason": "why"}}})
@@ -31,21 +31,21 @@ fn results(words: &str) -> Answer {
     status(200, &json!({"items": words.split_whitespace().map(item).collect::<Vec<_>>()}).to_string())
 }
 
-fn stored(seen: &Seen) -> Answer {
+pub(crate) fn stored(seen: &Seen) -> Answer {
     results(&"201 ".repeat(ids(seen).len()))
 }
 
 /// A node that has each index. It gives these answers to its first bulk requests, and stores the later ones.
-fn node(answers: impl Into<Vec<Answer>>) -> Mock {
+pub(crate) fn node(answers: impl Into<Vec<Answer>>) -> Mock {
     let mut answers = answers.into().into_iter();
     node_with(move |seen| answers.next().unwrap_or_else(|| stored(seen)))
 }
 
-fn node_with(mut bulk: impl FnMut(&Seen) -> Answer + Send + 'static) -> Mock {
+pub(crate) fn node_with(mut bulk: impl FnMut(&Seen) -> Answer + Send + 'static) -> Mock {
     Mock::start(move |seen| if seen.line.contains("/_bulk") { bulk(seen) } else { status(200, "") })
 }
 
-fn bulks(node: &Mock) -> Vec<Seen> {
+pub(crate) fn bulks(node: &Mock) -> Vec<Seen> {
     node.seen().into_iter().filter(|seen| seen.line.contains("/_bulk")).collect()
 }
 
@@ -54,11 +54,11 @@ fn sent(node: &Mock) -> String {
     bulks(node).iter().map(|seen| ids(seen).concat()).collect::<Vec<_>>().join(" ")
 }
 
-fn documents(keys: &str) -> Vec<Record> {
+pub(crate) fn documents(keys: &str) -> Vec<Record> {
     keys.chars().map(|key| record(&key.to_string(), "{}")).collect()
 }
 
-async fn open(class: &str, node: &Mock, settings: &str) -> Task {
+pub(crate) async fn open(class: &str, node: &Mock, settings: &str) -> Task {
     Task::open(class, &format!("connection.url={} {settings}", node.url)).await
 }
 

@@ -1,13 +1,15 @@
 //! Calls a sink as the worker does.
 
 use ottla_connector::context::Context;
-use ottla_connector::plugin::{AnyWriter, Instance};
+use ottla_connector::plugin::{AnySink, AnyWriter, Instance};
 use ottla_connector::{Batch, Data, Done, Fault, Properties, Record, TopicPartition};
+use ottla_wire::Uuid;
 use std::collections::BTreeMap;
 
 /// The writer of partition 0 of the topic `t`.
 pub(crate) struct Task {
     context: Context,
+    sink: Box<dyn AnySink>,
     writer: Box<dyn AnyWriter>,
     pub(crate) batch: Batch,
     /// The last result of `put`.
@@ -32,6 +34,7 @@ impl Task {
     }
 
     async fn try_open(class: &str, settings: &str) -> Done<Task> {
+        crate::log::begin();
         let pairs = ["retry.backoff.ms=1"].into_iter().chain(settings.split_whitespace());
         let config: Properties =
             pairs.map(|pair| pair.split_once('=').unwrap()).map(|(name, value)| (name.into(), value.into())).collect();
@@ -40,7 +43,13 @@ impl Task {
         let Instance::Sink(sink) = context.run(connector.code.open(&config)).await?.instance else { unreachable!() };
         let (writer, _) = context.run(sink.write(&TopicPartition::new("t", 0), None)).await?;
         let batch = Batch { may_reject: config.contains_key("errors.tolerance"), ..Batch::new(Vec::new(), 0) };
-        Ok(Task { context, writer, batch, safe: 0 })
+        Ok(Task { context, sink, writer, batch, safe: 0 })
+    }
+
+    /// Replaces the writer by one for the topic with this id.
+    pub(crate) async fn identify(&mut self, id: u8) {
+        let place = TopicPartition::new("t", 0);
+        self.writer = self.context.run(self.sink.write(&place, Some(Uuid([id; 16])))).await.unwrap().0;
     }
 
     /// Appends records with the next offsets.
