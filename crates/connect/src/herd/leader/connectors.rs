@@ -117,7 +117,8 @@ impl Herd {
 fn warn_of_plain_passwords(connector: &str, config: &Properties) {
     let secrets = Secrets::of(config, &[]);
     for (setting, value) in config {
-        if secrets.has(setting) && !value.is_empty() && !value.contains("${") {
+        // A setting such as `http.authorization.type` only chooses a kind of login.
+        if secrets.has(setting) && !setting.ends_with(".type") && !value.is_empty() && !value.contains("${") {
             tracing::warn!(
                 connector,
                 setting,
