@@ -183,7 +183,14 @@ impl ExactlyOnce {
             Event::Records(batch) => self.gathered.0.push(batch),
             Event::Assigned(_) => {}
             Event::Revoked(revocation) => self.let_go(revocation.partitions()),
-            Event::Lost(partitions) => self.let_go(&partitions),
+            Event::Lost(partitions) => {
+                self.let_go(&partitions);
+                // They may be back already, and an aborted step may then have rewound them to records that another member
+                // has committed since. Events come before records, so none has been read from there.
+                for place in &partitions {
+                    self.consumer.seek(place, Start::Committed);
+                }
+            }
         }
     }
 

@@ -7,6 +7,7 @@ mod cluster;
 mod copier;
 mod member;
 mod queue;
+mod returning;
 mod story;
 mod writer;
 
