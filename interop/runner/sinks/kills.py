@@ -13,7 +13,15 @@ from ..waiting import until
 from .opensearch import OpenSearch
 from .service import Request, Response, Service, forward
 from .services import DOCUMENTS
-from .topics import AIVEN_HTTP, CONFLUENT_HTTP, ELASTIC, OPEN_SEARCH, SinkWorker, create, produce
+from .topics import (
+    AIVEN_HTTP,
+    CONFLUENT_HTTP,
+    ELASTIC,
+    OPEN_SEARCH,
+    SinkWorker,
+    create,
+    produce,
+)
 
 PARTITIONS = 3
 KEYS = 150

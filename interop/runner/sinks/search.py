@@ -4,7 +4,15 @@ import json
 from ..servers import Node
 from .opensearch import OpenSearch
 from .service import Request, Response, Service, forward
-from .topics import ELASTIC, OPEN_SEARCH, SinkWorker, consume, create, dead_letters, produce
+from .topics import (
+    ELASTIC,
+    OPEN_SEARCH,
+    SinkWorker,
+    consume,
+    create,
+    dead_letters,
+    produce,
+)
 
 MALFORMED = 617
 

@@ -10,7 +10,14 @@ from ..waiting import until
 from .opensearch import OpenSearch
 from .search import MALFORMED, check_thousand, thousand
 from .service import Request, Response, Service
-from .topics import AIVEN_HTTP, CONFLUENT_HTTP, SinkWorker, consume, dead_letters, produce
+from .topics import (
+    AIVEN_HTTP,
+    CONFLUENT_HTTP,
+    SinkWorker,
+    consume,
+    dead_letters,
+    produce,
+)
 
 DOCUMENTS = {"request.method": "PUT", "request.body.format": "json", "batch.json.as.array": "false"}
 
