@@ -4,6 +4,7 @@ use std::fs::File;
 use std::io::{BufRead, BufReader, Lines};
 use std::net::SocketAddr;
 use std::process::{Child, ChildStdout, Command, Stdio};
+use std::sync::atomic::{AtomicU64, Ordering};
 
 /// A broker that was started as a user does.
 pub(crate) struct Server {
@@ -12,6 +13,8 @@ pub(crate) struct Server {
     /// Its standard output stays open, so that the rest of the banner goes somewhere.
     _output: Lines<BufReader<ChildStdout>>,
     data: tempfile::TempDir,
+    /// The most bytes of the program that were seen in RAM.
+    program_peak: AtomicU64,
 }
 
 /// File with the log, in the folder of the data.
@@ -54,7 +57,7 @@ impl Server {
         let line = line.expect("the banner tells where the broker is");
         let port = line.split_whitespace().next().and_then(|at| at.rsplit_once(':')).unwrap().1;
         let address = SocketAddr::from(([127, 0, 0, 1], port.parse().unwrap()));
-        Server { child, address, _output: banner, data }
+        Server { child, address, _output: banner, data, program_peak: AtomicU64::new(0) }
     }
 
     /// A number of `/proc/PID/status` in bytes.
@@ -66,12 +69,15 @@ impl Server {
 
     /// Memory that it has in RAM, without the pages of the program. Those are most of an unoptimized build.
     pub(crate) fn resident(&self) -> u64 {
-        self.bytes_of("VmRSS") - self.bytes_of("RssFile")
+        self.bytes_of("RssAnon")
     }
 
-    /// The most that it ever had in RAM, likewise.
+    /// The most that it ever had in RAM, likewise. The peak may be from before the server has unmapped its program, so the
+    /// most pages of the program that any call has seen are left out.
     pub(crate) fn resident_peak(&self) -> u64 {
-        self.bytes_of("VmHWM") - self.bytes_of("RssFile")
+        let program = self.bytes_of("RssFile");
+        let earlier = self.program_peak.fetch_max(program, Ordering::Relaxed);
+        self.bytes_of("VmHWM").saturating_sub(program.max(earlier))
     }
 
     /// What it has logged.

@@ -36,6 +36,7 @@ fn under_with(environment: &[(&str, &str)], settings: &[&str], attack: impl FnOn
     let server = Server::start_with_environment(environment, settings);
     let mut witness = Witness::new(server.address);
     witness.works();
+    assert!(server.resident_peak() <= RESIDENT_MAX, "it is too large before the attack");
     attack(&server, &mut witness);
     witness.works();
     let peak = server.resident_peak();
