@@ -105,7 +105,9 @@ impl House {
 
     fn new() -> House {
         let first_port = loop {
-            let first = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port().min(u16::MAX - PORTS);
+            // The ports lie below the range from which Linux serves other tests, which could take one before its process starts.
+            let drawn = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
+            let first = 10_000 + drawn % 20_000;
             if (first..first + PORTS).all(|port| TcpListener::bind(("127.0.0.1", port)).is_ok()) {
                 break first;
             }
