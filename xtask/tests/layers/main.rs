@@ -25,12 +25,14 @@ const IMPORTS: &[(&str, &str)] = &[
     ("connect", "java host net wire messages client logging web schema connector"),
     ("databases", "java host net connector"),
     ("connectors", "java host net connector"),
+    ("mongodb", "java host net connector"),
     ("web", "java host net wire messages client"),
     ("search", "java host wire messages client schema"),
     ("proxy", "java host net wire messages client web schema search"),
-    ("console", "java host net wire messages client metadata web schema search balance"),
+    ("console", "java host net wire messages client metadata web schema search balance mirror"),
     ("balance", "host wire messages client"),
-    ("tools", "java host net wire messages client metadata balance"),
+    ("tools", "java host net wire messages client metadata balance mirror"),
+    ("lake", "java host net wire messages client web objects schema connector"),
     ("demo", "client registry streams"),
     ("logging", "host"),
     ("log", "host wire messages"),
@@ -41,7 +43,8 @@ const IMPORTS: &[(&str, &str)] = &[
     ("share", "host wire metadata"),
     ("objects", "host net"),
     ("tier", "java host wire messages log metadata objects"),
-    ("broker", "java host net wire messages client log metadata raft replica coordinator share tier"),
+    ("mirror", "java host net wire messages client metadata"),
+    ("broker", "java host net wire messages client log metadata raft replica coordinator share tier mirror"),
 ];
 
 /// Crates at the top, which may import everything.

@@ -1,0 +1,1 @@
+//! Topics as Apache Iceberg tables, and the S3 sink.
