@@ -59,6 +59,7 @@ impl ServerTls {
         let mut config = builder.with_cert_resolver(Arc::new(SingleCertAndKey::from(key)));
         // Each connection shows its certificate anew, so that a changed trust holds for all.
         config.send_tls13_tickets = 0;
+        config.enable_secret_extraction = true;
         Ok(ServerTls { config: Arc::new(config), expires })
     }
 
@@ -90,10 +91,11 @@ impl ClientTls {
         let own = settings.keystore.as_ref().map(|store| store.key(disk, &provider)).transpose()?;
         let builder = versions(ClientConfig::builder_with_provider(provider), settings)?;
         let builder = builder.dangerous().with_custom_certificate_verifier(Arc::new(servers));
-        let config = match own.flatten() {
+        let mut config = match own.flatten() {
             Some(key) => builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(key))),
             None => builder.with_no_client_auth(),
         };
+        config.enable_secret_extraction = true;
         Ok(ClientTls(Arc::new(config)))
     }
 
@@ -118,7 +120,7 @@ impl TlsStream {
     /// Returns the subject of the certificate that the other end has shown, as Java prints it; None if it has shown none.
     #[must_use]
     pub fn subject(&self) -> Option<String> {
-        name::subject(self.certificate()?)
+        name::subject(self.certificate.as_ref()?)
     }
 }
 

@@ -1,17 +1,23 @@
 //! An encrypted stream inside another.
 
 mod buffers;
+mod key;
+mod records;
 mod session;
+mod side;
 #[cfg(test)]
 mod tests;
 
-pub(super) use session::Side;
+pub(super) use side::Side;
 
-use buffers::{WRITE_BYTES, with_plain};
+use buffers::WRITE_BYTES;
 use bytes::BytesMut;
+use key::RECORD_BYTES;
 use ottla_host::disk::File;
 use ottla_host::net::Stream;
-use session::{RECORD_BYTES, Session, encrypted_size};
+use rustls::pki_types::CertificateDer;
+use session::{Fill, Session};
+use side::encrypted_size;
 use std::future::poll_fn;
 use std::io::{self, IoSlice};
 use std::net::SocketAddr;
@@ -28,6 +34,8 @@ const ALERT: [u8; 7] = [0x15, 3, 3, 0, 2, 2, 10];
 pub struct TlsStream {
     inner: Box<dyn Stream>,
     session: Session,
+    /// The certificate that the other end has shown.
+    pub(super) certificate: Option<CertificateDer<'static>>,
     /// Whether anything has arrived.
     has_received: bool,
     /// Bytes that were taken from the caller, who does not know it yet because they are still being sent.
@@ -40,17 +48,19 @@ impl TlsStream {
     /// Shakes hands. The error of a peer that cannot be trusted, or speaks no TLS, has the kind `InvalidData`.
     pub(super) async fn open(inner: Box<dyn Stream>, side: Side) -> io::Result<TlsStream> {
         let session = Session::new(side);
-        let mut stream = TlsStream { inner, session, has_received: false, taken: 0, is_holding: false };
+        let mut stream =
+            TlsStream { inner, session, certificate: None, has_received: false, taken: 0, is_holding: false };
         // A client speaks first.
         stream.session.decrypt(&mut BytesMut::new())?;
         poll_fn(|cx| stream.poll_handshake(cx)).await?;
+        stream.certificate = stream.session.certificate();
         Ok(stream)
     }
 
     fn poll_handshake(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         loop {
             ready!(self.poll_send(cx))?;
-            if !self.session.state().is_handshaking() {
+            if !self.session.is_handshaking() {
                 return Poll::Ready(Ok(()));
             }
             if !ready!(self.poll_receive(cx, &mut BytesMut::new()))? {
@@ -60,14 +70,9 @@ impl TlsStream {
         }
     }
 
-    /// Returns the certificate that the other end has shown.
-    pub(super) fn certificate(&self) -> Option<&[u8]> {
-        self.session.state().peer_certificates()?.first().map(AsRef::as_ref)
-    }
-
     /// Sends what is encrypted; ready when all is sent.
     fn poll_send(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        let unsent = self.session.unsent();
+        let unsent = &mut self.session.bytes.unsent;
         while !unsent.bytes().is_empty() {
             match ready!(self.inner.poll_write(cx, &[IoSlice::new(unsent.bytes())]))? {
                 0 => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),
@@ -79,7 +84,7 @@ impl TlsStream {
 
     /// Reads about as much as `buffer` has room for, and decrypts it into that room. False when the other end has closed.
     fn poll_receive(&mut self, cx: &mut Context<'_>, buffer: &mut BytesMut) -> Poll<io::Result<bool>> {
-        if self.session.has_peer_closed() {
+        if self.session.bytes.has_peer_closed {
             return Poll::Ready(Ok(false));
         }
         let room = (buffer.capacity() - buffer.len()).clamp(RECORD_BYTES, READ_BYTES_MAX);
@@ -89,14 +94,14 @@ impl TlsStream {
             Poll::Ready(Ok(0) | Err(_)) | Poll::Pending => Ok(()),
         };
         // The allocator hands the same memory to the next read of this thread, so it stays in the processor's cache.
-        let received = self.session.received();
+        let received = &mut self.session.bytes.received;
         *received = BytesMut::from(&received[..]);
         read.map(|read| decrypted.and(read).map(|count| count > 0))
     }
 
     /// Reads up to `count` bytes behind those of an incomplete record.
     fn poll_encrypted(&mut self, cx: &mut Context<'_>, count: usize) -> Poll<io::Result<usize>> {
-        let received = self.session.received();
+        let received = &mut self.session.bytes.received;
         if received.len() > INCOMPLETE_MAX {
             return Poll::Ready(Err(io::Error::new(io::ErrorKind::InvalidData, "a TLS message is too long")));
         }
@@ -114,7 +119,7 @@ impl TlsStream {
 
     /// Names a peer that does not speak TLS: its first byte begins neither a handshake nor an alert.
     fn check_first(&mut self, cx: &mut Context<'_>) -> io::Result<()> {
-        if matches!(self.session.received().first(), Some(0x15 | 0x16)) {
+        if matches!(self.session.bytes.received.first(), Some(0x15 | 0x16)) {
             return Ok(());
         }
         let _ = self.inner.poll_write(cx, &[IoSlice::new(&ALERT)]);
@@ -122,33 +127,38 @@ impl TlsStream {
         Err(io::Error::new(io::ErrorKind::InvalidData, text))
     }
 
-    /// Encrypts what `fill` writes into a buffer of at most `length` bytes, sends it, and then returns how much that was.
+    /// Encrypts at most `length` bytes of `fill`, sends them, and then returns how many that were.
     ///
     /// Bytes count as taken only once they are sent, because the caller would not come back to have the rest sent. Until
     /// then it has to come with the same bytes again. A caller that holds bytes back does come back, to flush them.
-    fn poll_take(
-        &mut self,
-        cx: &mut Context<'_>,
-        length: usize,
-        fill: impl FnOnce(&mut [u8]) -> io::Result<usize>,
-    ) -> Poll<io::Result<usize>> {
+    fn poll_take(&mut self, cx: &mut Context<'_>, length: usize, fill: Fill<'_>) -> Poll<io::Result<usize>> {
         if self.taken == 0 {
             ready!(self.poll_send_unless_held(cx))?;
-            self.taken = with_plain(length, |plain| {
-                let filled = fill(plain)?;
-                self.session.encrypt(&plain[..filled]).map(|()| filled)
-            })?;
+            self.taken = self.session.encrypt(length.min(WRITE_BYTES), fill)?;
         }
         ready!(self.poll_send_unless_held(cx))?;
         Poll::Ready(Ok(std::mem::take(&mut self.taken)))
     }
 
     fn poll_send_unless_held(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        if self.is_holding && self.session.unsent().filled() < WRITE_BYTES {
+        if self.is_holding && self.session.bytes.unsent.filled() < WRITE_BYTES {
             return Poll::Ready(Ok(()));
         }
         self.poll_send(cx)
     }
+}
+
+/// Copies the bytes of `parts` after the first `skipped` ones into `room`, and returns how many fit.
+fn copy_parts(parts: &[IoSlice<'_>], mut skipped: usize, room: &mut [u8]) -> usize {
+    let mut copied = 0;
+    for part in parts {
+        let rest = part.get(skipped..).unwrap_or_default();
+        skipped = skipped.saturating_sub(part.len());
+        let count = rest.len().min(room.len() - copied);
+        room[copied..copied + count].copy_from_slice(&rest[..count]);
+        copied += count;
+    }
+    copied
 }
 
 impl Stream for TlsStream {
@@ -165,7 +175,7 @@ impl Stream for TlsStream {
             buffer.reserve(RECORD_BYTES);
         }
         let before = buffer.len();
-        self.session.take_plain(buffer);
+        self.session.bytes.take_plain(buffer);
         while buffer.len() == before {
             self.session.check()?;
             // The protocol's own messages leave now if they can, and else with the next write.
@@ -185,7 +195,7 @@ impl Stream for TlsStream {
 
     fn poll_write(&mut self, cx: &mut Context<'_>, parts: &[IoSlice<'_>]) -> Poll<io::Result<usize>> {
         let length = parts.iter().map(|part| part.len()).sum();
-        self.poll_take(cx, length, |mut plain| io::Write::write_vectored(&mut plain, parts))
+        self.poll_take(cx, length, &mut |skipped, room| Ok(copy_parts(parts, skipped, room)))
     }
 
     fn poll_send_file(
@@ -195,7 +205,7 @@ impl Stream for TlsStream {
         at: u64,
         len: usize,
     ) -> Poll<io::Result<usize>> {
-        self.poll_take(cx, len, |plain| file.read_at(plain, at))
+        self.poll_take(cx, len, &mut |skipped, room| file.read_at(room, at + skipped as u64))
     }
 
     fn hold_back(&mut self, hold: bool) {
@@ -217,7 +227,7 @@ impl Drop for TlsStream {
     /// Tells the other end that nothing is missing, if that can leave at once. Bytes that are held back never leave: their
     /// sender has given up the answer that they belong to.
     fn drop(&mut self) {
-        if !self.is_holding && !self.session.state().is_handshaking() && self.session.close().is_ok() {
+        if !self.is_holding && !self.session.is_handshaking() && self.session.close().is_ok() {
             let _ = self.poll_send(&mut Context::from_waker(Waker::noop()));
         }
     }

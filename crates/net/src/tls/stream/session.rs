@@ -1,213 +1,170 @@
-//! The TLS protocol of one connection, without a socket: it decrypts what has arrived in place, and encrypts into the bytes
-//! to send.
+//! The TLS protocol of one connection, without a socket: it decrypts what has arrived, and encrypts into the bytes to send.
 
-use super::buffers::Unsent;
+use super::buffers::{Buffered, with_plain};
+use super::key::whole_record;
+use super::records::{Content, Records};
+use super::side::{Side, Write};
 use bytes::{Buf, BytesMut};
-use rustls::CommonState;
-use rustls::client::UnbufferedClientConnection;
-use rustls::server::UnbufferedServerConnection;
-use rustls::unbuffered::{ConnectionState, EncodeError, EncryptError, InsufficientSizeError};
-use rustls::unbuffered::{UnbufferedStatus, WriteTraffic};
+use rustls::pki_types::CertificateDer;
 use std::io;
 
-/// Plain bytes of a full record.
-pub(super) const RECORD_BYTES: usize = 16 << 10;
-/// Most bytes that header and encryption add to a record of the ciphers that we offer.
-const RECORD_OVERHEAD: usize = 29;
-
-/// Returns the most bytes that `plain` bytes take in full records.
-pub(super) fn encrypted_size(plain: usize) -> usize {
-    plain + plain.div_ceil(RECORD_BYTES) * RECORD_OVERHEAD
-}
-
-/// Our end of the protocol.
-pub(in crate::tls) enum Side {
-    Client(UnbufferedClientConnection),
-    Server(UnbufferedServerConnection),
-}
-
-/// What to encrypt once all that has arrived is processed.
-#[derive(Clone, Copy)]
-enum Write<'a> {
-    Nothing,
-    Data(&'a [u8]),
-    Close,
-}
+/// Writes the data from a position on into the room that it gets, and returns how much that was. Less than the room is the
+/// end of the data.
+pub(super) type Fill<'a> = &'a mut dyn FnMut(usize, &mut [u8]) -> io::Result<usize>;
 
 /// The state of the protocol with the bytes on both of its sides.
 pub(super) struct Session {
-    side: Side,
-    bytes: Buffered,
-    /// The first error. Nothing is decrypted or encrypted after it.
-    failure: Option<rustls::Error>,
+    protocol: Protocol,
+    pub(super) bytes: Buffered,
+    /// Whether we have said that we send no more.
+    is_closed: bool,
 }
 
-#[derive(Default)]
-struct Buffered {
-    /// Encrypted bytes that have arrived. Between calls, they are an incomplete record or handshake message.
-    received: BytesMut,
-    /// Decrypted bytes for which the reader had no room.
-    plain: BytesMut,
-    unsent: Unsent,
-    has_peer_closed: bool,
+/// The code that protects the records.
+enum Protocol {
+    Rustls(Box<Side>),
+    InPlace(Box<Records>),
+    /// The first error. Nothing is decrypted or encrypted after it.
+    Failed(rustls::Error),
 }
 
 impl Session {
     pub(super) fn new(side: Side) -> Session {
-        Session { side, bytes: Buffered::default(), failure: None }
+        Session { protocol: Protocol::Rustls(Box::new(side)), bytes: Buffered::default(), is_closed: false }
     }
 
-    pub(super) fn state(&self) -> &CommonState {
-        match &self.side {
-            Side::Client(client) => client,
-            Side::Server(server) => server,
-        }
+    pub(super) fn is_handshaking(&self) -> bool {
+        matches!(&self.protocol, Protocol::Rustls(side) if side.state().is_handshaking())
     }
 
-    pub(super) fn received(&mut self) -> &mut BytesMut {
-        &mut self.bytes.received
-    }
-
-    pub(super) fn unsent(&mut self) -> &mut Unsent {
-        &mut self.bytes.unsent
-    }
-
-    /// Returns whether the other end has said that it sends no more.
-    pub(super) fn has_peer_closed(&self) -> bool {
-        self.bytes.has_peer_closed
-    }
-
-    /// Moves decrypted bytes that were left over into the room that `buffer` has.
-    pub(super) fn take_plain(&mut self, buffer: &mut BytesMut) {
-        let plain = &mut self.bytes.plain;
-        let count = plain.len().min(buffer.capacity() - buffer.len());
-        buffer.extend_from_slice(&plain[..count]);
-        plain.advance(count);
-        if plain.is_empty() {
-            *plain = BytesMut::new();
-        }
-    }
-
-    /// Processes all whole records that have arrived. Their data fills the room that `buffer` has, and the rest is kept.
-    pub(super) fn decrypt(&mut self, buffer: &mut BytesMut) -> io::Result<()> {
-        self.process(buffer, Write::Nothing)
-    }
-
-    pub(super) fn encrypt(&mut self, data: &[u8]) -> io::Result<()> {
-        self.process(&mut BytesMut::new(), Write::Data(data))
-    }
-
-    /// Queues the notice that nothing more is sent, once.
-    pub(super) fn close(&mut self) -> io::Result<()> {
-        self.process(&mut BytesMut::new(), Write::Close)
-    }
-
-    fn process(&mut self, buffer: &mut BytesMut, write: Write<'_>) -> io::Result<()> {
-        while self.failure.is_none() {
-            match self.step(buffer, write) {
-                Ok(Step::Again) => {}
-                Ok(Step::Done) => return Ok(()),
-                Ok(Step::Closed) => return Err(io::ErrorKind::BrokenPipe.into()),
-                Err(error) => self.failure = Some(error),
-            }
-        }
-        // The alert that tells the other end why. rustls hands it out before it looks at further records.
-        while self.state().wants_write() && self.step(buffer, Write::Nothing).is_ok() {}
-        self.check()
+    /// Returns the certificate that the other end has shown. It is known from the handshake until the first write.
+    pub(super) fn certificate(&self) -> Option<CertificateDer<'static>> {
+        let Protocol::Rustls(side) = &self.protocol else { return None };
+        side.state().peer_certificates()?.first().cloned()
     }
 
     /// Returns the error that has ended the connection, if there is one.
     pub(super) fn check(&self) -> io::Result<()> {
-        self.failure.clone().map_or(Ok(()), |error| Err(io::Error::new(io::ErrorKind::InvalidData, error)))
-    }
-
-    fn step(&mut self, buffer: &mut BytesMut, write: Write<'_>) -> Result<Step, rustls::Error> {
-        let mut received = std::mem::take(&mut self.bytes.received);
-        let followed = match &mut self.side {
-            Side::Client(client) => self.bytes.follow(client.process_tls_records(&mut received), buffer, write),
-            Side::Server(server) => self.bytes.follow(server.process_tls_records(&mut received), buffer, write),
-        };
-        received.advance(followed.consumed);
-        self.bytes.received = received;
-        followed.step
-    }
-}
-
-enum Step {
-    Again,
-    /// More has to arrive before anything else happens.
-    Done,
-    /// The data cannot be encrypted, because the connection is closed.
-    Closed,
-}
-
-struct Followed {
-    /// Received bytes that rustls no longer needs.
-    consumed: usize,
-    step: Result<Step, rustls::Error>,
-}
-
-impl Buffered {
-    /// Does what rustls asks for.
-    fn follow<Data>(
-        &mut self,
-        status: UnbufferedStatus<'_, '_, Data>,
-        buffer: &mut BytesMut,
-        write: Write<'_>,
-    ) -> Followed {
-        let mut consumed = status.discard;
-        let step = status.state.and_then(|state| {
-            match state {
-                ConnectionState::ReadTraffic(mut traffic) => {
-                    while let Some(record) = traffic.next_record().transpose()? {
-                        consumed += record.discard;
-                        self.deliver(record.payload, buffer);
-                    }
-                }
-                ConnectionState::EncodeTlsData(mut data) => self.unsent.append(0, |room| encoded(data.encode(room)))?,
-                // The bytes stay in `unsent`, before all later ones.
-                ConnectionState::TransmitTlsData(data) => data.done(),
-                ConnectionState::PeerClosed => self.has_peer_closed = true,
-                ConnectionState::WriteTraffic(traffic) => return self.write(traffic, write).map(|()| Step::Done),
-                _ if matches!(write, Write::Data(_)) => return Ok(Step::Closed),
-                _ => return Ok(Step::Done),
-            }
-            Ok(Step::Again)
-        });
-        Followed { consumed, step }
-    }
-
-    /// Hands decrypted bytes to the reader, in order: none passes those that are kept.
-    fn deliver(&mut self, data: &[u8], buffer: &mut BytesMut) {
-        let room = if self.plain.is_empty() { buffer.capacity() - buffer.len() } else { 0 };
-        let (fitting, rest) = data.split_at(room.min(data.len()));
-        buffer.extend_from_slice(fitting);
-        self.plain.extend_from_slice(rest);
-    }
-
-    fn write<Data>(&mut self, mut traffic: WriteTraffic<'_, Data>, write: Write<'_>) -> Result<(), rustls::Error> {
-        match write {
-            Write::Nothing => Ok(()),
-            Write::Data(data) => {
-                self.unsent.append(encrypted_size(data.len()), |room| encrypted(traffic.encrypt(data, room)))
-            }
-            Write::Close => self.unsent.append(0, |room| encrypted(traffic.queue_close_notify(room))),
+        match &self.protocol {
+            Protocol::Rustls(_) | Protocol::InPlace(_) => Ok(()),
+            Protocol::Failed(error) => Err(io::Error::new(io::ErrorKind::InvalidData, error.clone())),
         }
     }
+
+    fn end_on_error(&mut self, result: Result<(), rustls::Error>) -> io::Result<()> {
+        if let Err(error) = result {
+            self.protocol = Protocol::Failed(error);
+        }
+        self.check()
+    }
+
+    /// Processes all whole records that have arrived. Their data fills the room that `buffer` has, and the rest is kept.
+    pub(super) fn decrypt(&mut self, buffer: &mut BytesMut) -> io::Result<()> {
+        let result = match &mut self.protocol {
+            Protocol::Rustls(side) => side.process(&mut self.bytes, buffer, Write::Nothing),
+            Protocol::InPlace(records) => open_all(records, &mut self.bytes, buffer).or_else(|error| {
+                if !self.is_closed {
+                    records.refuse(&mut self.bytes.unsent, &error)?;
+                }
+                Err(error)
+            }),
+            Protocol::Failed(_) => Ok(()),
+        };
+        self.end_on_error(result)
+    }
+
+    /// Encrypts up to `length` bytes of `fill`, and returns how many that were.
+    pub(super) fn encrypt(&mut self, length: usize, fill: Fill<'_>) -> io::Result<usize> {
+        self.check()?;
+        if self.is_closed {
+            return Err(io::ErrorKind::BrokenPipe.into());
+        }
+        let mut taken = Ok(0);
+        let result = match &mut self.protocol {
+            Protocol::Rustls(side) => with_plain(length, |plain| {
+                taken = fill(0, plain);
+                let data = &plain[..*taken.as_ref().unwrap_or(&0)];
+                side.process(&mut self.bytes, &mut BytesMut::new(), Write::Data(data))
+            }),
+            Protocol::InPlace(records) => seal_all(records, &mut self.bytes, length, fill).map(|sealed| taken = sealed),
+            Protocol::Failed(_) => Ok(()),
+        };
+        self.end_on_error(result)?;
+        if matches!(taken, Ok(1..)) {
+            self.leave_rustls()?;
+        }
+        taken
+    }
+
+    /// Goes on in place with TLS 1.3. This follows a write of data, before which rustls has sent any KeyUpdate that it owed.
+    /// The parts of an incomplete handshake message stay in `received`, so rustls holds none while that is empty.
+    fn leave_rustls(&mut self) -> io::Result<()> {
+        let Protocol::Rustls(side) = &self.protocol else { return Ok(()) };
+        let Some(records_max) = side.tls13_records_max().filter(|_| self.bytes.received.is_empty()) else {
+            return Ok(());
+        };
+        let between = Protocol::Failed(rustls::Error::HandshakeNotComplete);
+        if let Protocol::Rustls(side) = std::mem::replace(&mut self.protocol, between) {
+            self.protocol =
+                side.into_records(records_max).map(Box::new).map_or_else(Protocol::Failed, Protocol::InPlace);
+        }
+        self.check()
+    }
+
+    /// Queues the notice that nothing more is sent, once.
+    pub(super) fn close(&mut self) -> io::Result<()> {
+        if std::mem::replace(&mut self.is_closed, true) {
+            return self.check();
+        }
+        let result = match &mut self.protocol {
+            Protocol::Rustls(side) => side.process(&mut self.bytes, &mut BytesMut::new(), Write::Close),
+            Protocol::InPlace(records) => records.close(&mut self.bytes.unsent),
+            Protocol::Failed(_) => Ok(()),
+        };
+        self.end_on_error(result)
+    }
+
+    #[cfg(test)]
+    pub(super) fn records(&mut self) -> Option<&mut Records> {
+        if let Protocol::InPlace(records) = &mut self.protocol { Some(records) } else { None }
+    }
 }
 
-type Written = Result<Result<usize, InsufficientSizeError>, rustls::Error>;
-
-fn encoded(result: Result<usize, EncodeError>) -> Written {
-    result.map(Ok).or_else(|error| match error {
-        EncodeError::InsufficientSize(size) => Ok(Err(size)),
-        EncodeError::AlreadyEncoded => Err(rustls::Error::General(error.to_string())),
-    })
+/// Decrypts the whole records that have arrived, up to the other end's last one.
+fn open_all(records: &mut Records, bytes: &mut Buffered, buffer: &mut BytesMut) -> Result<(), rustls::Error> {
+    let mut received = std::mem::take(&mut bytes.received);
+    while !bytes.has_peer_closed
+        && let Some(size) = whole_record(&received)?
+    {
+        match records.open(&mut received[..size])? {
+            Content::Data(data) => bytes.deliver(data, buffer),
+            Content::End => bytes.has_peer_closed = true,
+        }
+        received.advance(size);
+    }
+    bytes.received = received;
+    Ok(())
 }
 
-fn encrypted(result: Result<usize, EncryptError>) -> Written {
-    result.map(Ok).or_else(|error| match error {
-        EncryptError::InsufficientSize(size) => Ok(Err(size)),
-        EncryptError::EncryptExhausted => Err(rustls::Error::EncryptError),
-    })
+/// Lets `fill` write each record's content into the bytes to send. Returns how much it wrote, or its error if that was
+/// nothing. Otherwise the next call meets that error again.
+fn seal_all(
+    records: &mut Records,
+    bytes: &mut Buffered,
+    length: usize,
+    fill: Fill<'_>,
+) -> Result<io::Result<usize>, rustls::Error> {
+    let mut taken = 0;
+    while taken < length {
+        let room = records.room(&mut bytes.unsent, length - taken)?;
+        let wanted = room.len();
+        let filled = fill(taken, room);
+        let count = *filled.as_ref().unwrap_or(&0);
+        records.seal(&mut bytes.unsent, count)?;
+        taken += count;
+        if count < wanted {
+            return Ok(if taken == 0 { filled } else { Ok(taken) });
+        }
+    }
+    Ok(Ok(taken))
 }

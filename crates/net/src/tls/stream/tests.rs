@@ -7,7 +7,7 @@ use ottla_host::disk::{Disk, File, Open};
 use ottla_host::net::Stream;
 use ottla_host::real::RealDisk;
 use parking_lot::Mutex;
-use rustls::ClientConnection;
+use rustls::{ClientConnection, Connection};
 use std::collections::VecDeque;
 use std::io::{self, IoSlice, Read, Write};
 use std::net::SocketAddr;
@@ -17,7 +17,7 @@ use std::task::{Context, Poll, Waker};
 
 const VERSIONS: [&str; 2] = ["TLSv1.2", "TLSv1.3"];
 
-type Wire = Arc<Mutex<VecDeque<u8>>>;
+pub(super) type Wire = Arc<Mutex<VecDeque<u8>>>;
 
 /// One end of a pipe, which moves at most `step` bytes in a call and holds at most four times as many.
 #[derive(Clone)]
@@ -67,7 +67,7 @@ impl Stream for End {
     }
 }
 
-fn task() -> Context<'static> {
+pub(super) fn task() -> Context<'static> {
     Context::from_waker(Waker::noop())
 }
 
@@ -83,14 +83,14 @@ fn settings(version: &str) -> TlsSettings {
     TlsSettings::read(&lookup).unwrap()
 }
 
-struct Pair {
-    client: TlsStream,
-    server: TlsStream,
+pub(super) struct Pair {
+    pub(super) client: TlsStream,
+    pub(super) server: TlsStream,
     /// The bytes on their way to the server.
-    to_server: Wire,
+    pub(super) to_server: Wire,
 }
 
-fn connected(version: &str, step: usize) -> Pair {
+pub(super) fn connected(version: &str, step: usize) -> Pair {
     let [near, far] = pipe(step);
     let to_server = near.outgoing.clone();
     let client = ClientTls::open(&RealDisk::new(), &settings(version)).unwrap();
@@ -108,7 +108,7 @@ fn pattern(length: usize) -> Vec<u8> {
 }
 
 /// Reads until nothing more is there, into buffers of `room` bytes. Returns the error or the end that stopped it.
-fn drain(stream: &mut TlsStream, room: usize, read: &mut Vec<u8>) -> Poll<io::Result<()>> {
+pub(super) fn drain(stream: &mut TlsStream, room: usize, read: &mut Vec<u8>) -> Poll<io::Result<()>> {
     loop {
         let mut buffer = BytesMut::with_capacity(room);
         let count = std::task::ready!(stream.poll_read(&mut task(), &mut buffer))?;
@@ -120,7 +120,7 @@ fn drain(stream: &mut TlsStream, room: usize, read: &mut Vec<u8>) -> Poll<io::Re
     }
 }
 
-fn write(stream: &mut TlsStream, bytes: &[u8]) -> usize {
+pub(super) fn write(stream: &mut TlsStream, bytes: &[u8]) -> usize {
     let (first, second) = bytes.split_at(bytes.len().min(10));
     match stream.poll_write(&mut task(), &[IoSlice::new(first), IoSlice::new(second)]) {
         Poll::Ready(taken) => taken.unwrap(),
@@ -143,7 +143,7 @@ fn bytes_arrive_whole_and_in_order_for_any_size_of_packet_and_buffer() {
                 }
             }
             assert!(read[0] == sent && read[1] == sent, "{version}, packets of {step}, buffers of {room}");
-            assert_eq!(server.session.received().capacity(), 0, "an idle connection holds no buffer");
+            assert_eq!(server.session.bytes.received.capacity(), 0, "an idle connection holds no buffer");
         }
     }
 }
@@ -201,7 +201,7 @@ fn nothing_is_read_from_a_changed_record_on_and_the_sender_learns_why() {
 }
 
 /// Moves bytes between the pipe and a buffered connection of rustls.
-fn exchange(peer: &mut ClientConnection, end: &End) {
+fn exchange(peer: &mut Connection, end: &End) {
     while peer.wants_write() {
         peer.write_tls(&mut *end.outgoing.lock()).unwrap();
     }
@@ -217,7 +217,7 @@ fn a_peer_may_split_its_handshake_into_small_records_and_change_keys() {
     let [near, far] = pipe(50);
     let mut config = ClientTls::open(&RealDisk::new(), &settings("TLSv1.3")).unwrap().config();
     config.max_fragment_size = Some(32);
-    let mut peer = ClientConnection::new(Arc::new(config), "node".try_into().unwrap()).unwrap();
+    let mut peer = Connection::from(ClientConnection::new(Arc::new(config), "node".try_into().unwrap()).unwrap());
     peer.writer().write_all(b"early").unwrap();
     let tls = ServerTls::open(&RealDisk::new(), &settings("TLSv1.3")).unwrap();
     let mut accepted = pin!(tls.accept(Box::new(far)));
@@ -240,4 +240,68 @@ fn a_peer_may_split_its_handshake_into_small_records_and_change_keys() {
         assert_eq!(&answer, b"pong");
     }
     assert_eq!(read, b"early ping ping ping");
+}
+
+/// Our server after its first write, and a client of rustls alone.
+pub(super) struct Judged {
+    pub(super) server: TlsStream,
+    pub(super) peer: Connection,
+    near: End,
+}
+
+impl Judged {
+    pub(super) fn new(cipher: &str) -> Judged {
+        let [near, far] = pipe(1 << 20);
+        let settings = TlsSettings { ciphers: vec![cipher.to_owned()], ..settings("TLSv1.3") };
+        let config = ClientTls::open(&RealDisk::new(), &settings).unwrap().config();
+        let mut peer = Connection::from(ClientConnection::new(Arc::new(config), "node".try_into().unwrap()).unwrap());
+        peer.set_buffer_limit(None);
+        let tls = ServerTls::open(&RealDisk::new(), &settings).unwrap();
+        let mut accepted = pin!(tls.accept(Box::new(far)));
+        loop {
+            exchange(&mut peer, &near);
+            if let Poll::Ready(server) = accepted.as_mut().poll(&mut task()) {
+                let mut judged = Judged { server: server.unwrap(), peer, near };
+                write(&mut judged.server, b"first");
+                assert_eq!(judged.arrived(), b"first");
+                return judged;
+            }
+        }
+    }
+
+    /// Sends what the peer has written, and returns the data that has arrived there.
+    pub(super) fn arrived(&mut self) -> Vec<u8> {
+        while self.peer.wants_write() {
+            self.peer.write_tls(&mut *self.near.outgoing.lock()).unwrap();
+        }
+        let mut data = Vec::new();
+        let mut incoming = self.near.incoming.lock();
+        while !incoming.is_empty() {
+            self.peer.read_tls(&mut *incoming).unwrap();
+            self.peer.process_new_packets().unwrap();
+            assert_eq!(self.peer.reader().read_to_end(&mut data).unwrap_err().kind(), io::ErrorKind::WouldBlock);
+        }
+        data
+    }
+}
+
+#[test]
+fn each_cipher_in_place_agrees_with_rustls_on_data_files_and_new_keys() {
+    let dir = tempfile::tempdir().unwrap();
+    let sent = pattern(40_000);
+    std::fs::write(dir.path().join("records"), &sent).unwrap();
+    let file = RealDisk::new().open(&dir.path().join("records"), Open::Read).unwrap();
+    for cipher in ["TLS_AES_128_GCM_SHA256", "TLS_AES_256_GCM_SHA384", "TLS_CHACHA20_POLY1305_SHA256"] {
+        let mut judged = Judged::new(cipher);
+        assert!(judged.server.session.records().is_some());
+        judged.peer.refresh_traffic_keys().unwrap();
+        judged.peer.writer().write_all(&sent).unwrap();
+        assert_eq!(judged.arrived(), b"");
+        let mut read = Vec::new();
+        assert!(drain(&mut judged.server, 30_000, &mut read).is_pending());
+        assert!(read == sent, "{cipher}");
+        assert!(matches!(judged.server.poll_send_file(&mut task(), &*file, 7, 50_000), Poll::Ready(Ok(39_993))));
+        assert_eq!(write(&mut judged.server, &sent), sent.len());
+        assert!(judged.arrived() == [&sent[7..], &sent].concat(), "{cipher}");
+    }
 }
