@@ -5,6 +5,7 @@ pub mod convert;
 pub mod definition;
 pub mod generate;
 pub mod image;
+pub mod java;
 mod names;
 pub mod package;
 pub mod soak;

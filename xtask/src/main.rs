@@ -4,12 +4,13 @@
 use std::env;
 use std::path::Path;
 use std::process::{Command, ExitCode};
-use xtask::{convert, generate, image, package, soak};
+use xtask::{convert, generate, image, java, package, soak};
 
 const USAGE: &str = "cargo xtask convert PATH          definitions from Kafka's schema JSON below PATH
 cargo xtask convert --check PATH  compare the definitions with the schemas, prose left out
 cargo xtask generate              Rust of every message from the definitions
 cargo xtask docs                  the generated parts of docs/reference
+cargo xtask java [--check]        the jar that runs Java plug-ins, from its source
 cargo xtask package [--binary PATH] [--out DIRECTORY]
                                   the tar.gz, the deb and the rpm, in target/package
 cargo xtask image [--binary PATH] [--out DIRECTORY]
@@ -40,6 +41,8 @@ fn main() -> ExitCode {
         ["convert", path] => convert::convert(Path::new(path), root).map(|count| format!("{count} messages converted")),
         ["generate"] => generate::write(root).map(|count| format!("{count} files written")),
         ["docs"] => docs(root),
+        ["java"] => java::write(root),
+        ["java", "--check"] => java::check(root),
         ["image", options @ ..] => image::image(root, options),
         ["package", options @ ..] => package::package(root, options),
         ["soak"] => soak::soak(root).map(|count| format!("{count} suites passed, kept in target/soak.md")),

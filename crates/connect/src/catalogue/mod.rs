@@ -9,6 +9,7 @@ use crate::config::rows;
 use crate::connectors::file_sink::FileSink;
 use crate::connectors::file_source::FileSource;
 use crate::convert::{CONVERTERS, ConverterClass, SIMPLE_HEADER, WITH_REGISTRY};
+use crate::plugin::java::JavaClass;
 use crate::plugin::process;
 use crate::transform::{PREDICATES, TRANSFORMS};
 use crate::{KAFKA_VERSION, Setting, Sink, Source};
@@ -89,7 +90,7 @@ impl Catalogue {
         let version = || KAFKA_VERSION.to_owned();
         let classes =
             self.classes().map(|(kind, name, _)| PluginInfo { class: name.to_owned(), kind, version: version() });
-        let mut plugins: Vec<PluginInfo> = self.connectors.iter().map(info).chain(classes).collect();
+        let mut plugins: Vec<PluginInfo> = self.connectors.iter().map(PluginInfo::of).chain(classes).collect();
         plugins.sort_by_cached_key(|plugin| (plugin.kind, plugin.class.clone()));
         plugins
     }
@@ -99,7 +100,7 @@ impl Catalogue {
     /// # Errors
     /// There is none.
     pub fn connector(&self, class: &str) -> Result<PluginInfo, UnknownClass> {
-        self.find(class).map(info)
+        self.find(class).map(PluginInfo::of)
     }
 
     /// Returns the settings of any plugin. Those of a connector include the settings that all connectors have.
@@ -124,7 +125,7 @@ impl Catalogue {
         let exact = self.connectors.iter().find(|it| it.about.class() == name || it.about.name == own);
         exact.or_else(|| self.connectors.iter().find(has_alias)).ok_or_else(|| {
             let known: Vec<&str> = self.connectors.iter().map(|connector| connector.about.class()).collect();
-            let missing = if name.contains("FileStream") { "connect-file" } else { "the connector's executable" };
+            let missing = if name.contains("FileStream") { "connect-file" } else { "the connector" };
             UnknownClass { missing, name: name.to_owned(), known: format!("[{}]", known.join(", ")) }
         })
     }
@@ -151,10 +152,13 @@ fn entry<T>(kind: PluginType) -> impl Fn(&Class<T>) -> Entry {
     move |class| (kind, class.name, class.rows)
 }
 
-fn info(connector: &Connector) -> PluginInfo {
-    PluginInfo {
-        class: connector.about.class().to_owned(),
-        kind: connector.kind,
-        version: connector.about.version.to_owned(),
+impl PluginInfo {
+    pub(crate) fn of(connector: &Connector) -> PluginInfo {
+        let version = connector.about.version.to_owned();
+        PluginInfo { class: connector.about.class().to_owned(), kind: connector.kind, version }
+    }
+
+    pub(crate) fn of_java(class: &JavaClass) -> PluginInfo {
+        PluginInfo { class: class.name.to_owned(), kind: class.kind, version: class.version.to_owned() }
     }
 }

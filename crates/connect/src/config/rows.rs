@@ -21,13 +21,23 @@ pub(crate) const CLASS: Setting = Setting::new("connector.class", Kind::String, 
     .form(COMMON, 2, Long, "Connector class")
     .doc("The connector's plugin, by its full or short name.");
 pub(crate) const VERSION: Setting = version("connector.plugin.version").form(COMMON, 3, Medium, "Connector version");
+pub(crate) const RUNTIME: Setting = Setting::new("connector.runtime", Kind::String, "auto")
+    .valid(Valid::OneOf(&["auto", "java"]))
+    .internal()
+    .doc("With `auto`, a class that is built in runs without Java. `java` selects the Java class from `plugin.path`.");
 pub(crate) const SUPPORT: Setting = Setting::new("exactly.once.support", Kind::String, "requested")
     .valid(Valid::OneOfAnyCase(&["REQUIRED", "REQUESTED"]))
     .form(EXACTLY_ONCE, 2, Short, "Exactly once support")
     .doc("With `required`, the connector refuses to run if a record could arrive twice.");
 
+pub(crate) const RELOAD: Setting = Setting::new("config.action.reload", Kind::String, "restart")
+    .valid(Valid::OneOf(&["none", "restart"]))
+    .low()
+    .form(COMMON, 14, Medium, "Reload Action")
+    .doc("Whether the connector and its tasks restart when a value of a Java config provider expires.");
+
 pub(crate) const fn version(name: &'static str) -> Setting {
-    Setting::new(name, Kind::String, "").null().without_effect("a worker has one version of each plugin")
+    Setting::new(name, Kind::String, "").null().without_effect("only Java connectors can have several versions")
 }
 
 const fn converter(name: &'static str, order: i16, label: &'static str) -> Setting {
@@ -56,8 +66,8 @@ settings! {
             .doc("Aliases of the transforms, in the order in which they run."),
         Setting::new("predicates", Kind::List, "").low().form("Predicates", 13, Long, "Predicates")
             .doc("Aliases of the predicates that transforms refer to."),
-        Setting::new("config.action.reload", Kind::String, "restart").valid(Valid::OneOf(&["none", "restart"])).low()
-            .form(COMMON, 14, Medium, "Reload Action").without_effect("providers are read at each start of a task"),
+        RELOAD,
+        RUNTIME,
     }
 }
 

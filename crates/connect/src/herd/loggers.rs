@@ -1,10 +1,12 @@
 //! The levels of a worker's log, and when each was changed (KIP-495, KIP-976).
 
+use crate::plugin::java::Java;
 use ottla_host::Host;
 use ottla_host::loggers::{LogLevel, ROOT};
 use parking_lot::Mutex;
 use serde::Serialize;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 /// Scripts name Java's packages. Each of these stands for a part of this program.
 const JAVA_PACKAGES: [(&str, &str); 2] =
@@ -12,6 +14,7 @@ const JAVA_PACKAGES: [(&str, &str); 2] =
 
 pub(crate) struct LogLevels {
     host: Host,
+    java: Arc<Java>,
     /// A leaf of the lock order.
     loggers: Mutex<BTreeMap<String, Logger>>,
 }
@@ -23,10 +26,14 @@ pub(crate) struct Logger {
 }
 
 impl LogLevels {
-    pub(super) fn new(host: &Host) -> LogLevels {
+    pub(super) fn new(host: &Host, java: &Arc<Java>) -> LogLevels {
         let logger =
             |(name, level): (String, LogLevel)| (name, Logger { level: level.name().to_owned(), last_modified: None });
-        LogLevels { host: host.clone(), loggers: Mutex::new(host.loggers.levels().into_iter().map(logger).collect()) }
+        LogLevels {
+            host: host.clone(),
+            java: java.clone(),
+            loggers: Mutex::new(host.loggers.levels().into_iter().map(logger).collect()),
+        }
     }
 
     pub(crate) fn all(&self) -> BTreeMap<String, Logger> {
@@ -40,6 +47,7 @@ impl LogLevels {
     /// Sets the level of all loggers whose names begin with `namespace`, and returns those that had another.
     pub(crate) fn set(&self, namespace: &str, level: &str) -> Vec<String> {
         let Some(parsed) = parse(level) else { return Vec::new() };
+        self.java.set_level(namespace, level);
         let changed = Logger { level: level.to_owned(), last_modified: Some(self.host.clock.wall().0) };
         let part = JAVA_PACKAGES.iter().find(|(package, _)| *package == namespace).map(|(_, part)| *part);
         let mut loggers = self.loggers.lock();

@@ -79,7 +79,7 @@ impl Herd {
             }
         };
         Ok(Herd {
-            loggers: loggers::LogLevels::new(&host),
+            loggers: loggers::LogLevels::new(&host, runner.java()),
             url: origin.to_string(),
             view: watch::Sender::default(),
             jobs: local::Jobs::default(),
@@ -108,6 +108,7 @@ impl Herd {
             refusal = self.statuses.failed() => Err(refusal),
             refusal = Box::pin(group.take_part()) => Err(refusal),
             never = Box::pin(self.follow_configs()) => match never {},
+            never = Box::pin(self.follow_java()) => match never {},
             never = Box::pin(self.publish_statuses()) => match never {},
             never = Box::pin(self.start_rebalances()) => match never {},
             never = Box::pin(self.report_long_rebalances()) => match never {},
@@ -116,6 +117,7 @@ impl Herd {
         self.resign();
         let farewells = self.farewells();
         self.release(|_| true).await;
+        self.runner.java().close();
         if !matches!(self.host.within(RETRY_PAUSE, self.statuses.write(&farewells)).await, Some(Ok(()))) {
             tracing::warn!(
                 "the status topic may show the tasks of this worker as running until another worker takes them"
@@ -132,7 +134,7 @@ impl Herd {
 
     /// Returns None if this worker lacks the class.
     pub(crate) fn plugin(&self, connector: &Connector) -> Option<PluginInfo> {
-        self.runner.catalogue().connector(connector.class()).ok()
+        self.runner.plugin(&connector.config).ok()
     }
 
     /// Returns a text without the values that config providers give to a connector.

@@ -92,11 +92,11 @@ impl Herd {
         self.view.send_modify(|view| view.leader = Leader::Unknown);
     }
 
-    /// Returns all jobs with the full names of their classes.
+    /// Returns all jobs with what a worker must offer to run them.
     pub(super) fn jobs_with_classes(&self) -> BTreeMap<Job, String> {
         let mut jobs = Vec::new();
         for (name, connector) in &self.configs.image().connectors {
-            let class = self.plugin(connector).map_or_else(|| connector.class().to_owned(), |plugin| plugin.class);
+            let class = self.runner.need(&connector.config);
             jobs.extend(connector.jobs(name).map(|job| (job, class.clone())));
         }
         jobs.into_iter().collect()

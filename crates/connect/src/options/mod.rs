@@ -2,16 +2,17 @@
 
 mod rows;
 
-pub(crate) use rows::{GroupSettings, StandaloneSettings, WorkerSettings};
+pub(crate) use rows::{GroupSettings, SESSION_TIMEOUT, StandaloneSettings, WorkerSettings};
 
 use crate::Properties;
+use crate::plugin::java::JavaSettings;
 use crate::task::{ExactlyOnce, TaskDefaults};
 use ottla_client::config::client;
 use ottla_host::setting::{Fault, Setting, Settings, nearest};
 
 /// All settings of workers that have a fixed name, apart from those of their connections.
-pub const WORKER_SETTINGS: [&[Setting]; 4] =
-    [WorkerSettings::ROWS, TaskDefaults::ROWS, GroupSettings::ROWS, StandaloneSettings::ROWS];
+pub const WORKER_SETTINGS: [&[Setting]; 5] =
+    [WorkerSettings::ROWS, TaskDefaults::ROWS, GroupSettings::ROWS, StandaloneSettings::ROWS, JavaSettings::ROWS];
 
 /// Settings with these prefixes are passed on to those who check them.
 const PREFIXES: [&str; 15] = [

@@ -12,6 +12,9 @@ const BASIC_AUTH: &str = "org.apache.kafka.connect.rest.basic.auth.extension.Bas
 const COUNT: Valid = Valid::BetweenOrMinusOne(1, i32::MAX as i64);
 const SCRAPED: &str = "metrics are read from `/metrics`";
 const NEVER_BEHIND: &str = "a worker reads the config topic before it acts on an assignment";
+pub(crate) const SESSION_TIMEOUT: Setting = Setting::new("session.timeout.ms", Kind::Int, "10000")
+    .valid(Valid::AtLeast(1))
+    .doc("A worker is removed from its group if it sends no heartbeat for this time.");
 
 settings! {
     /// What both kinds of workers have.
@@ -38,7 +41,7 @@ settings! {
         pub(crate) node_secret: String = NODE_SECRET,
         pub(crate) hosts: Vec<String> = ALLOWED_HOSTS,
         pub(crate) plugin_path: Vec<String> = Setting::new("plugin.path", Kind::List, "")
-            .doc("Directories with connectors that are programs named `connect-*`."),
+            .doc("Directories with Java plug-ins, and with connectors that are programs named `connect-*`."),
         pub(crate) tracks_topics: bool = Setting::new("topic.tracking.enable", Kind::Boolean, "true")
             .doc("Whether the topics that each connector uses are recorded."),
         pub(crate) may_reset_topics: bool = Setting::new("topic.tracking.allow.reset", Kind::Boolean, "true")
@@ -48,7 +51,8 @@ settings! {
         version("key.converter.plugin.version"),
         version("value.converter.plugin.version"),
         version("header.converter.plugin.version"),
-        Setting::new("plugin.discovery", Kind::String, "hybrid_warn").without_effect("no Java classes are loaded"),
+        Setting::new("plugin.discovery", Kind::String, "hybrid_warn")
+            .doc("How Java plug-ins are found, as in Kafka. `service_load` is fastest, but misses plug-ins without a manifest."),
         Setting::new("metric.reporters", Kind::List, "").without_effect(SCRAPED),
         Setting::new("metrics.num.samples", Kind::Int, "2").without_effect(SCRAPED),
         Setting::new("metrics.recording.level", Kind::String, "INFO").without_effect(SCRAPED),
@@ -89,8 +93,7 @@ settings! {
         pub(crate) exactly_once: Option<String> = Setting::new("exactly.once.source.support", Kind::String, "").null()
             .valid(Valid::OneOfAnyCase(&["disabled", "preparing", "enabled"]))
             .doc("Whether source connectors write in transactions: `enabled`, `preparing` or `disabled`. If unset, they do if the broker allows it."),
-        pub(crate) session_timeout: Duration = Setting::new("session.timeout.ms", Kind::Int, "10000")
-            .valid(Valid::AtLeast(1)).doc("A worker is removed from its group if it sends no heartbeat for this time."),
+        pub(crate) session_timeout: Duration = SESSION_TIMEOUT,
         pub(crate) heartbeat_interval: Duration = Setting::new("heartbeat.interval.ms", Kind::Int, "3000")
             .valid(Valid::AtLeast(1)).doc("Maximum time between heartbeats. A worker sends at least two each second."),
         pub(crate) rebalance_timeout: Duration = Setting::new("rebalance.timeout.ms", Kind::Int, "60000")

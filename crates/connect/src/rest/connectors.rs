@@ -120,7 +120,11 @@ pub(super) async fn patch(call: &Call) -> Outcome<Response> {
 
 pub(super) async fn tasks(call: &Call) -> Outcome<Response> {
     let tasks = (0..).zip(call.herd.connector(call.name())?.tasks.configs);
-    let tasks = tasks.map(|(task, config)| json!({ "id": TaskId { connector: call.name(), task }, "config": *config }));
+    let tasks = tasks.map(|(task, config)| {
+        let mut config = Properties::clone(&config);
+        config.remove(crate::store::config::CONNECTOR_HASH);
+        json!({ "id": TaskId { connector: call.name(), task }, "config": config })
+    });
     ok(&tasks.collect::<Json>())
 }
 

@@ -35,17 +35,18 @@ pub(super) async fn alter(call: &Call) -> Outcome<Response> {
         ));
     }
     let offsets = offsets.into_iter().map(|Offset { partition, offset }| (partition.into(), offset.map(Json::Object)));
-    call.herd.change_offsets(call.name(), OffsetChange::Alter(offsets.collect())).await?;
-    changed(call, "altered")
+    change(call, OffsetChange::Alter(offsets.collect()), "altered").await
 }
 
 pub(super) async fn reset(call: &Call) -> Outcome<Response> {
-    call.herd.change_offsets(call.name(), OffsetChange::Reset).await?;
-    changed(call, "reset")
+    change(call, OffsetChange::Reset, "reset").await
 }
 
 /// Offsets that a sink keeps in its target win over those of its group. Kafka's own sinks keep none.
-fn changed(call: &Call, verb: &str) -> Outcome<Response> {
+async fn change(call: &Call, change: OffsetChange, verb: &str) -> Outcome<Response> {
+    if let Some(message) = call.herd.change_offsets(call.name(), change).await? {
+        return ok(&json!({ "message": message }));
+    }
     let plugin = call.herd.plugin(&call.herd.connector(call.name())?);
     if plugin.is_some_and(|plugin| plugin.kind == PluginType::Source || plugin.class.starts_with("org.apache.kafka.")) {
         return ok(&json!({ "message": format!("The offsets for this connector have been {verb} successfully") }));

@@ -12,6 +12,8 @@ const FENCING: &str = "tasks-fencing-";
 const TARGET_STATE: &str = "target-state-";
 const RESTART: &str = "restart-connector-";
 const LOGGER: &str = "logger-cluster-";
+/// In the config of a Java connector's task, the hash of the connector's config from which the task was made.
+pub(crate) const CONNECTOR_HASH: &str = "task.connector.hash";
 const SESSION_KEY: &str = "session-key";
 
 /// The image of the config topic.
@@ -166,10 +168,6 @@ impl Image for Configs {
 }
 
 impl Connector {
-    pub(crate) fn class(&self) -> &str {
-        self.config.get("connector.class").map_or("", |class| class.trim())
-    }
-
     /// Returns the connector itself and its tasks.
     pub(crate) fn jobs(&self, name: &str) -> impl Iterator<Item = Job> {
         [Job::connector(name)].into_iter().chain((0..self.tasks.count()).map(move |task| Job::task(name, task)))
@@ -193,10 +191,17 @@ impl Restart {
     }
 }
 
-/// Whether a task was derived from this config. A task's config repeats that of its connector.
+/// Whether a task was derived from this config. A task's config repeats that of its connector, or has its hash.
 pub(crate) fn is_made_for(task: &Properties, connector: &Properties) -> bool {
+    if let Some(hash) = task.get(CONNECTOR_HASH).filter(|hash| connector.get(CONNECTOR_HASH) != Some(hash)) {
+        return *hash == config_hash(connector);
+    }
     let is_of_task = |name: &str| ["task.class", "task.partitions"].contains(&name);
     connector.iter().all(|(name, value)| is_of_task(name) || task.get(name) == Some(value))
+}
+
+pub(crate) fn config_hash(connector: &Properties) -> String {
+    format!("{:032x}", twox_hash::XxHash3_128::oneshot(json!(connector).to_string().as_bytes()))
 }
 
 fn field<T: serde::de::DeserializeOwned>(entry: &Entry, name: &str) -> Option<T> {

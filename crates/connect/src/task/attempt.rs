@@ -2,11 +2,18 @@
 
 use super::job::Job;
 use super::metrics::Counts;
-use super::reports::{Reports, State};
+use super::reports::{OffsetStore, Reports, State};
+use crate::Properties;
 use ottla_host::Monotonic;
 use parking_lot::Mutex;
 use std::sync::{Arc, OnceLock};
 use tokio::sync::watch;
+
+/// What the attempts run.
+pub(super) enum Work {
+    Connector,
+    Task { id: u32, task: Properties, offsets: Arc<dyn OffsetStore> },
+}
 
 /// What outlives the attempts.
 pub(super) struct Status {

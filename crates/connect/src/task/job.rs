@@ -5,12 +5,13 @@ use crate::catalogue::Catalogue;
 use crate::config::clients::{Policy, Role};
 use crate::config::rows::{CLASS, Common, Limits, NAME, SUPPORT, TaskDefaults};
 use crate::convert::{CONVERTER_TYPE, Converter, ConverterClass, SIMPLE_HEADER};
+use crate::plugin::java::{Java, Resolver};
 use crate::{Done, Fault, OldName, Properties, Settings};
 use ottla_client::{Client, Topic};
 use ottla_connector::class::{self, Invalid, below};
 use ottla_connector::context::Context;
-use ottla_connector::plugin::{Connector, Opened, PluginType};
-use ottla_host::properties::providers::{Providers, Resolved};
+use ottla_connector::plugin::{Connector, Instance, Opened};
+use ottla_host::properties::providers::Resolved;
 use ottla_host::{BoxFuture, Host, panics};
 use ottla_wire::ErrorCode;
 use std::sync::Arc;
@@ -53,25 +54,38 @@ pub(super) struct Shared {
     pub(super) group: String,
     pub(super) exactly_once: ExactlyOnce,
     pub(super) worker: Arc<Resolved>,
-    pub(super) providers: Providers,
+    pub(super) providers: Resolver,
     pub(super) defaults: TaskDefaults,
     pub(super) policy: Policy,
     pub(super) tasks: Tasks,
 }
 
 impl Shared {
-    pub(super) fn new(setup: Setup) -> Done<Shared> {
+    pub(super) fn new(setup: Setup, providers: Resolver) -> Done<Shared> {
         let Setup { host, catalogue, mut worker, group, exactly_once } = setup;
         worker.entry("header.converter".to_owned()).or_insert_with(|| SIMPLE_HEADER.name.to_owned());
-        let providers = Providers::new(&worker, ottla_java::pattern::matches)?;
         let worker = Arc::new(providers.resolve(&worker)?);
         let secrets = worker.clone();
         let hidden = |invalid: Invalid| Fault::Stuck(secrets.hide(&invalid.message));
         let defaults = TaskDefaults::read(&worker.values).map_err(|fault| hidden(fault.into()))?;
         let (policy, tasks) = (Policy::new(&defaults).map_err(hidden)?, Tasks::default());
         let shared = Shared { host, catalogue, group, exactly_once, worker, providers, defaults, policy, tasks };
-        PARTS.iter().try_for_each(|part| shared.converter(part, &Properties::new()).map(drop)).map_err(hidden)?;
         Ok(shared)
+    }
+
+    /// Checks the worker's converters. Those in Java are checked only by their names, after [`Shared::list_java`].
+    pub(super) fn check_converters(&self) -> Done {
+        let none = Properties::new();
+        let in_java = self.java_steps(&none);
+        let check = |part: &str| match in_java.iter().find(|step| step.chooser.starts_with(part)) {
+            Some(step) => self.java_class(step).map(drop),
+            None => self.converter(part, &none).map(drop),
+        };
+        PARTS.into_iter().try_for_each(check).map_err(|invalid| Fault::Stuck(self.worker.hide(&invalid.message)))
+    }
+
+    pub(super) fn java(&self) -> &Arc<Java> {
+        &self.providers.java
     }
 
     /// Returns the class and the settings of the converter for one of [`PARTS`]: the connector's, or else the worker's.
@@ -118,16 +132,18 @@ impl Shared {
 /// A connector's config for one attempt to run it. Providers are read anew for each.
 pub(super) struct Job {
     pub(super) shared: Arc<Shared>,
-    pub(super) connector: Connector,
     pub(super) context: Context,
     pub(super) common: Common,
     pub(super) limits: Limits,
+    /// The time after which a value of a provider expires.
+    pub(super) lifetime: Option<Duration>,
     resolved: Arc<Resolved>,
 }
 
 impl Job {
     pub(super) fn new(shared: &Arc<Shared>, written: &Properties) -> Done<Job> {
         let named = written.get(CLASS.name).and_then(|class| shared.catalogue.find(class).ok());
+        let named = named.filter(|_| shared.is_built_in(written));
         let renamed =
             OldName::resolve(named.map_or(&[], |connector| connector.old_names), written).map_err(Fault::stuck)?;
         let resolved = Arc::new(shared.providers.resolve(&renamed)?);
@@ -136,7 +152,6 @@ impl Job {
         // The leader fences transactional ids by the name as it is written, neither trimmed nor resolved.
         common.name = written.get(NAME.name).cloned().unwrap_or(common.name);
         let limits = Limits::read(&resolved.values).map_err(|fault| hidden(&fault.0))?;
-        let connector = shared.catalogue.find(&common.class).map_err(|unknown| hidden(&unknown.to_string()))?.clone();
         if let Some(violation) = shared.policy.violations(written).first() {
             return Err(Fault::stuck(violation));
         }
@@ -145,7 +160,21 @@ impl Job {
             secrets: vec![resolved.clone(), shared.worker.clone()],
             waits: Default::default(),
         };
-        Ok(Job { shared: shared.clone(), connector, context, common, limits, resolved })
+        Ok(Job { shared: shared.clone(), context, common, limits, lifetime: None, resolved })
+    }
+
+    /// Returns the class of a connector that does not run in Java.
+    pub(super) fn built_in(&self) -> Done<&Connector> {
+        self.shared.catalogue.find(&self.common.class).map_err(|unknown| self.context.conceal(Fault::stuck(unknown)))
+    }
+
+    /// Returns when a value of a provider has expired.
+    pub(super) async fn expired(&self) {
+        match self.lifetime {
+            Some(lifetime) => self.host().sleep(lifetime).await,
+            None => std::future::pending().await,
+        }
+        tracing::info!("restarts, because a value of a config provider has expired");
     }
 
     /// Returns the config with the values of providers.
@@ -177,12 +206,12 @@ impl Job {
     }
 
     pub(super) async fn open(&self) -> Done<Opened> {
-        self.call("open", self.connector.code.open(self.config())).await
+        self.call("open", self.built_in()?.code.open(self.config())).await
     }
 
     /// Warns of settings that are named like filters but mean nothing to this connector.
-    pub(super) fn warn_of_foreign_filters(&self) {
-        for setting in self.config().keys().filter(|name| is_foreign_filter(name, &self.connector)) {
+    pub(super) fn warn_of_foreign_filters(&self, connector: &Connector) {
+        for setting in self.config().keys().filter(|name| is_foreign_filter(name, connector)) {
             tracing::warn!(setting, "the connector does not know this setting, so it hides nothing; remove it");
         }
     }
@@ -193,7 +222,8 @@ impl Job {
 
     /// Fails if the config requires more than the worker or the connector can guarantee.
     pub(super) fn check_guarantee(&self, opened: &Opened) -> Result<(), Invalid> {
-        let lack = if self.connector.kind == PluginType::Source && self.shared.exactly_once == ExactlyOnce::Disabled {
+        let is_source = matches!(opened.instance, Instance::Source(_));
+        let lack = if is_source && self.shared.exactly_once == ExactlyOnce::Disabled {
             "This worker does not have exactly-once source support enabled."
         } else if !opened.is_exactly_once {
             "The connector does not support exactly-once semantics with the provided configuration."

@@ -5,11 +5,13 @@ use ottla_host::metric::{Counter, Metric, Scrape, Unit};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 
 /// The numbers of one task.
 #[derive(Default)]
 pub(super) struct Counts {
+    /// Whether it is a source or a sink, once its class is known.
+    pub(super) kind: OnceLock<PluginType>,
     /// Records before the transforms.
     pub(super) read: Counter,
     /// Records that were given to the producer or to a writer.
@@ -83,22 +85,21 @@ metrics! {
 
 /// The counts of all tasks by connector and number.
 #[derive(Default)]
-pub(super) struct Tasks(Mutex<BTreeMap<(String, u32), Entry>>);
-
-type Entry = (Option<PluginType>, Weak<Counts>);
+pub(super) struct Tasks(Mutex<BTreeMap<(String, u32), Weak<Counts>>>);
 
 impl Tasks {
     /// Returns the counts of a new task. They are shown until they are dropped.
-    pub(super) fn add(&self, connector: &str, id: u32, kind: Option<PluginType>) -> Arc<Counts> {
+    pub(super) fn add(&self, connector: &str, id: u32) -> Arc<Counts> {
         let (counts, mut tasks) = (Arc::default(), self.0.lock());
-        tasks.retain(|_, (_, counts)| counts.strong_count() > 0);
-        tasks.insert((connector.to_owned(), id), (kind, Arc::downgrade(&counts)));
+        tasks.retain(|_, counts| counts.strong_count() > 0);
+        tasks.insert((connector.to_owned(), id), Arc::downgrade(&counts));
         counts
     }
 
     pub(super) fn scrape(&self, scrape: &mut Scrape<'_>) {
-        for ((connector, id), (kind, counts)) in self.0.lock().iter() {
+        for ((connector, id), counts) in self.0.lock().iter() {
             let (Some(counts), id) = (counts.upgrade(), id.to_string()) else { continue };
+            let kind = &counts.kind.get().copied();
             for (metric, (_, value)) in METRICS.iter().zip(READINGS).filter(|(_, (of, _))| of.is_none() || of == kind) {
                 scrape.put(metric, &[connector, &id], value(&counts) as f64);
             }

@@ -1,6 +1,7 @@
 //! Runs connectors and their tasks. A worker decides what runs where, and stores states and offsets.
 
 mod attempt;
+mod java;
 mod job;
 mod metrics;
 mod partitions;
@@ -18,17 +19,21 @@ pub use metrics::METRICS;
 pub use reports::{OffsetRecord, OffsetStore, Reports, State};
 pub use supervise::{Handle, Target};
 
-use crate::catalogue::{Catalogue, ConfigInfos};
+use crate::catalogue::{Catalogue, ConfigInfos, PluginInfo, PluginType};
 use crate::config::clients::Role;
+use crate::plugin::java::{Java, Resolver};
 use crate::{Done, Properties};
+use attempt::Work;
 use job::{Job, Shared};
 use ottla_client::Client;
 use ottla_host::metric::Scrape;
 use ottla_host::panics;
 use ottla_host::properties::providers::Resolved;
 use serde_json::Value as Json;
+use std::collections::BTreeSet;
 use std::sync::Arc;
-use supervise::{Supervisor, Work};
+use std::time::Duration;
+use supervise::Supervisor;
 
 /// Runs the connectors and tasks of one worker. No text that it returns or reports holds a value of a config provider.
 #[derive(Clone)]
@@ -56,7 +61,42 @@ impl Runner {
     /// # Errors
     /// A converter, a provider or the override policy cannot be used.
     pub fn new(setup: Setup) -> Done<Runner> {
-        Ok(Runner(Arc::new(Shared::new(setup)?)))
+        let providers = Resolver::new(&setup.host, &setup.worker, Duration::ZERO)?;
+        let shared = Shared::new(setup, providers)?;
+        shared.check_converters()?;
+        Ok(Runner(Arc::new(shared)))
+    }
+
+    /// Like [`Runner::new`] for a worker whose own settings may need Java. It waits for Java only if they do.
+    pub(crate) async fn start(setup: Setup, providers: Resolver) -> Done<Runner> {
+        let shared = Shared::new(setup, providers)?;
+        if !shared.java_steps(&Properties::new()).is_empty() {
+            shared.list_java().await?;
+        }
+        shared.check_converters()?;
+        shared.java().discover();
+        Ok(Runner(Arc::new(shared)))
+    }
+
+    pub(crate) fn java(&self) -> &Arc<Java> {
+        self.0.java()
+    }
+
+    /// Returns the class of a connector on the side that its config selects, or why there is none.
+    pub(crate) fn plugin(&self, config: &Properties) -> Result<PluginInfo, String> {
+        self.0.plugin(config).map(|plugin| plugin.info())
+    }
+
+    /// Returns what a worker must have among its [`Runner::offers`] to run a connector.
+    pub(crate) fn need(&self, config: &Properties) -> String {
+        self.0.need(config)
+    }
+
+    /// Returns the needs of connectors that this worker meets.
+    pub(crate) fn offers(&self) -> BTreeSet<String> {
+        let plugins = self.catalogue().plugins().into_iter();
+        let connectors = plugins.filter(|plugin| matches!(plugin.kind, PluginType::Source | PluginType::Sink));
+        connectors.map(|plugin| plugin.class).chain(self.0.java_offers()).collect()
     }
 
     /// Returns the plugins.
@@ -94,8 +134,9 @@ impl Runner {
         offsets: Vec<(Json, Option<Json>)>,
     ) -> Done<Vec<(Json, Option<Json>)>> {
         let job = Job::new(&self.0, config)?;
+        let code = &job.built_in()?.code;
         let check = |(partition, cursor): (Json, Option<Json>)| -> Done<_> {
-            Ok((panics::catch(|| job.connector.code.check_offset(job.config(), partition, cursor.as_ref()))??, cursor))
+            Ok((panics::catch(|| code.check_offset(job.config(), partition, cursor.as_ref()))??, cursor))
         };
         offsets.into_iter().map(check).collect::<Done<_>>().map_err(|fault| job.context.conceal(fault))
     }
@@ -106,7 +147,7 @@ impl Runner {
     /// The target cannot be reached.
     pub async fn forget_offsets(&self, config: &Properties, partitions: Option<&[crate::TopicPartition]>) -> Done {
         let job = Job::new(&self.0, config)?;
-        job.context.run(job.call("forget", job.connector.code.forget(job.config(), partitions))).await
+        job.context.run(job.call("forget", job.built_in()?.code.forget(job.config(), partitions))).await
     }
 
     /// Returns a config with the values of providers, which the caller must not show.
@@ -142,6 +183,7 @@ impl Runner {
     }
 
     async fn client(&self, config: &Properties, role: Role) -> Done<Client> {
+        self.0.providers.fetch(config).await?;
         let job = Job::new(&self.0, config)?;
         job.client(role, &[]).await.map_err(|fault| job.context.conceal(fault))
     }

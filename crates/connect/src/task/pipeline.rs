@@ -1,12 +1,15 @@
 //! The converters and transforms between a connector and Kafka, and what becomes of a record that they refuse.
 
 use super::attempt::Attempt;
+use super::java::Steps;
+use super::job::PARTS;
+use super::reports::Refusal;
 use crate::config::rows::Errors;
 use crate::convert::{ConvertError, Converter, Encoded, LookupError, Origin};
 use crate::data::BadRecord;
 use crate::transform::{Chain, Fate};
-use crate::{Data, Done, Fault, Record};
-use ottla_host::Backoff;
+use crate::{Data, Done, Fault, Properties, Record};
+use ottla_host::{Backoff, BoxFuture};
 use std::fmt::Display;
 use std::ops::Range;
 use std::time::Duration;
@@ -21,13 +24,6 @@ pub(super) enum Part {
     Header,
 }
 
-/// A bad record: Kafka's name of the stage, the class that ran, and its reason.
-pub(super) struct Refusal {
-    pub(super) stage: &'static str,
-    pub(super) class: &'static str,
-    pub(super) why: String,
-}
-
 /// Why a record has not passed a converter.
 pub(super) enum Obstacle {
     Refused(Refusal),
@@ -38,17 +34,25 @@ pub(super) struct Pipeline<'a> {
     attempt: &'a Attempt<'a>,
     /// Class name and converter by [`Part`].
     converters: [(&'static str, Box<dyn Converter>); 3],
+    /// Empty if there are Java steps.
     chain: Chain,
+    pub(super) java: Option<Steps<'a>>,
     errors: Errors,
 }
 
 impl<'a> Pipeline<'a> {
-    pub(super) fn new(attempt: &'a Attempt<'a>) -> Done<Pipeline<'a>> {
+    pub(super) async fn new(attempt: &'a Attempt<'a>) -> Done<Pipeline<'a>> {
         let job = attempt.job;
-        let [key, value, header] =
-            super::job::PARTS.map(|part| job.shared.converter(part, job.config()).map_err(Fault::stuck));
-        let chain = Chain::new(job.config()).map_err(Fault::stuck)?;
-        Ok(Pipeline { attempt, converters: [key?, value?, header?], chain, errors: job.settings()? })
+        let opening: BoxFuture<'_, _> = Box::pin(Steps::open(job));
+        let java = opening.await?;
+        let converter = |at: usize| {
+            let bytes = Properties::from([(format!("{}.converter", PARTS[at]), "ByteArrayConverter".to_owned())]);
+            let config = if java.as_ref().is_some_and(|java| java.converts(at)) { &bytes } else { job.config() };
+            job.shared.converter(PARTS[at], config).map_err(Fault::stuck)
+        };
+        let converters = [converter(0)?, converter(1)?, converter(2)?];
+        let chain = if java.is_some() { Chain::default() } else { Chain::new(job.config()).map_err(Fault::stuck)? };
+        Ok(Pipeline { attempt, converters, chain, java, errors: job.settings()? })
     }
 
     pub(super) fn transform(&mut self, record: &mut Record) -> Result<Fate, Refusal> {

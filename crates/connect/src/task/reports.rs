@@ -32,6 +32,13 @@ pub trait Reports: Send + Sync {
     fn tasks(&self, configs: Vec<Properties>);
 }
 
+/// A bad record: Kafka's name of the stage, the class that ran, and its reason.
+pub(super) struct Refusal {
+    pub(super) stage: &'static str,
+    pub(super) class: &'static str,
+    pub(super) why: String,
+}
+
 /// A record of the offsets topic.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct OffsetRecord {

@@ -1,11 +1,12 @@
 //! The life of a connector or task: open, run, fail, wait, open again. A pause closes it like any other stop.
 
-use super::attempt::{Attempt, Status};
+use super::attempt::{Attempt, Status, Work};
+use super::java::{self, Plugin};
 use super::job::{Job, Shared};
-use super::reports::{OffsetStore, Reports, State};
+use super::reports::{Reports, State};
 use super::restarts::{Failure, Restarts};
 use super::{partitions, sink, source};
-use crate::config::rows::{CLASS, Limits, NAME};
+use crate::config::rows::{Limits, NAME, RELOAD};
 use crate::{Done, Fault, Properties, Settings};
 use ottla_connector::plugin::Instance;
 use ottla_host::BoxFuture;
@@ -58,11 +59,6 @@ impl Handle {
     }
 }
 
-pub(super) enum Work {
-    Connector,
-    Task { id: u32, task: Properties, offsets: Arc<dyn OffsetStore> },
-}
-
 pub(super) struct Supervisor {
     shared: Arc<Shared>,
     /// The connector's config as it is written.
@@ -80,15 +76,13 @@ impl Supervisor {
         reports: Arc<dyn Reports>,
     ) -> Handle {
         let connector = config.get(NAME.name).map_or("", String::as_str);
-        let kind = config.get(CLASS.name).and_then(|class| shared.catalogue.find(class).ok()).map(|found| found.kind);
         let (span, counts) = match work {
             Work::Connector => (tracing::error_span!("connector", connector), Arc::default()),
-            Work::Task { id, .. } => {
-                (tracing::error_span!("task", connector, id), shared.tasks.add(connector, id, kind))
-            }
+            Work::Task { id, .. } => (tracing::error_span!("task", connector, id), shared.tasks.add(connector, id)),
         };
         let status = Status { reports, counts, state: None.into() };
         let supervisor = Supervisor { shared: shared.clone(), config, work, status };
+        supervisor.note_kind();
         let (orders, received) = watch::channel(Orders { target, restarts: 0 });
         let (end, ended) = oneshot::channel();
         let life = async move {
@@ -112,7 +106,12 @@ impl Supervisor {
                 let _ = orders.changed().await;
                 continue;
             }
-            let verdict = match Job::new(&self.shared, &self.config) {
+            let job = tokio::select! {
+                biased;
+                _ = orders.changed() => continue,
+                job = Box::pin(self.job()) => job,
+            };
+            let verdict = match job {
                 Ok(job) => self
                     .attempt(&job, target, &mut orders)
                     .await
@@ -129,6 +128,20 @@ impl Supervisor {
                 None => continue,
             }
             self.status.counts.restarts.add(1);
+        }
+    }
+
+    async fn job(&self) -> Done<Job> {
+        let lifetime = self.shared.prepare(&self.config).await?;
+        self.note_kind();
+        let mut job = Job::new(&self.shared, &self.config)?;
+        job.lifetime = lifetime.filter(|_| job.config().get(RELOAD.name).is_none_or(|action| action.trim() != "none"));
+        Ok(job)
+    }
+
+    fn note_kind(&self) {
+        if let Ok(plugin) = self.shared.plugin(&self.config) {
+            self.status.counts.kind.get_or_init(|| plugin.info().kind);
         }
     }
 
@@ -154,7 +167,7 @@ impl Supervisor {
         wait
     }
 
-    /// Works until a fault, which it returns, or until the orders change.
+    /// Works until a fault, which it returns, or until the orders change or a value of a provider expires.
     async fn attempt(&self, job: &Job, target: Target, orders: &mut watch::Receiver<Orders>) -> Option<Failure> {
         let attempt = Attempt {
             job,
@@ -169,13 +182,17 @@ impl Supervisor {
         tokio::select! {
             biased;
             _ = orders.changed() => attempt.is_stopping.send_replace(true),
+            () = job.expired() => attempt.is_stopping.send_replace(true),
             never = job.context.waits.follow(|reasons| self.status.reports.waits(reasons)) => never,
             result = &mut work => {
                 let ran = attempt.running_since.get().map_or(Duration::ZERO, |since| attempt.now() - *since);
                 return result.err().map(|fault| Failure { fault, ran, commits: attempt.counts().commits.get() - commits });
             }
         };
-        if matches!(self.work, Work::Task { .. }) && attempt.running_since.get().is_some() {
+        if !self.shared.is_built_in(job.config()) {
+            // A Java job stops in its own time, and ends its host if it is late.
+            job.host().within(java::stop_timeout(&self.shared, &self.work), work).await;
+        } else if matches!(self.work, Work::Task { .. }) && attempt.running_since.get().is_some() {
             let late = || Err(Fault::stuck("task.shutdown.graceful.timeout.ms has passed"));
             if let Err(fault) = job.host().within(self.shared.defaults.grace, work).await.unwrap_or_else(late) {
                 tracing::warn!(%fault, "stopped without a last commit, so its latest work will be repeated");
@@ -185,6 +202,15 @@ impl Supervisor {
     }
 
     async fn work(&self, attempt: &Attempt<'_>, target: Target) -> Done {
+        if let Plugin::Java(class) = self.shared.plugin(attempt.job.config()).map_err(Fault::Stuck)? {
+            if target == Target::Started {
+                return Box::pin(java::run(attempt, class, &self.work, &self.config)).await;
+            }
+            // As in Kafka, a paused Java connector is not started, and keeps the tasks that it has.
+            self.status.show(State::Paused);
+            attempt.stopping().await;
+            return Ok(());
+        }
         let opened = attempt.job.open().await?;
         attempt.job.check_guarantee(&opened).map_err(Fault::stuck)?;
         match (&self.work, opened.instance) {
@@ -206,9 +232,10 @@ impl Supervisor {
                 Target::Paused => self.status.show(State::Paused),
             }
         };
-        job.warn_of_foreign_filters();
+        let connector = job.built_in()?;
+        job.warn_of_foreign_filters(connector);
         let mut base = self.config.clone();
-        let class = job.connector.java_task.unwrap_or(job.connector.about.class());
+        let class = connector.java_task.unwrap_or(connector.about.class());
         base.insert("task.class".to_owned(), class.to_owned());
         let Instance::Source(source) = instance else {
             drop(instance);
@@ -223,7 +250,7 @@ impl Supervisor {
                 );
             }
             // With the config that Java's connector writes, either kind of worker takes the task over as it is.
-            let is_as_in_java = listed.len() == 1 && job.connector.java_task.is_some();
+            let is_as_in_java = listed.len() == 1 && connector.java_task.is_some();
             report(if is_as_in_java {
                 vec![base.clone()]
             } else {

@@ -20,13 +20,12 @@ mod timestamp_converter;
 mod timezone;
 mod value_to_key;
 
-pub(crate) use predicates::PREDICATES;
+pub(crate) use predicates::{PREDICATES, Predicate};
 pub(crate) use table::TRANSFORMS;
 
 use crate::data::BadRecord;
 use crate::{Data, Kind, OldName, Properties, Record, Setting, Settings, settings};
 use ottla_connector::class::{self, Class, Invalid, below};
-use predicates::Predicate;
 
 /// Whether a record goes on.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -66,6 +65,7 @@ settings! { pub(crate) struct Condition {
 } }
 
 /// The transforms of a connector, in order.
+#[derive(Default)]
 pub(crate) struct Chain(Vec<Step>);
 
 struct Step {
@@ -75,10 +75,18 @@ struct Step {
     is_negated: bool,
 }
 
+/// A transform in the config, whichever side runs it.
+pub(crate) struct Link {
+    /// Begins the names of its settings.
+    pub(crate) prefix: String,
+    /// The prefix of its predicate.
+    pub(crate) predicate: Option<String>,
+    pub(crate) is_negated: bool,
+}
+
 impl Chain {
     pub(crate) fn new(config: &Properties) -> Result<Chain, Invalid> {
-        let (transforms, predicates) = (aliases("transforms", config)?, aliases("predicates", config)?);
-        transforms.iter().map(|alias| Step::new(alias, &predicates, config)).collect::<Result<_, _>>().map(Chain)
+        links(config)?.iter().map(|link| Step::new(link, config)).collect::<Result<_, _>>().map(Chain)
     }
 
     /// An error comes with the class that has raised it.
@@ -92,17 +100,14 @@ impl Chain {
     }
 }
 
-impl Step {
-    fn new(alias: &str, predicates: &[String], config: &Properties) -> Result<Step, Invalid> {
+impl Link {
+    fn new(alias: &str, predicates: &[String], config: &Properties) -> Result<Link, Invalid> {
         const CONDITION: Class<Condition> =
             Class { name: "", rows: Condition::ROWS, make: |given| Ok(Condition::read(given)?) };
         let prefix = format!("transforms.{alias}.");
-        let (class, transform) = configure(TRANSFORMS, &prefix, config)?;
         let Condition { predicate, is_negated } = CONDITION.configure(&prefix, &below(config, &prefix))?;
         let predicate = match predicate {
-            Some(name) if predicates.contains(&name) => {
-                Some(configure(PREDICATES, &format!("predicates.{name}."), config)?.1)
-            }
+            Some(name) if predicates.contains(&name) => Some(format!("predicates.{name}.")),
             Some(name) => {
                 return Err(Invalid::value("predicate", name, "Add this alias to 'predicates'").under(&prefix));
             }
@@ -114,7 +119,15 @@ impl Step {
             }
             None => None,
         };
-        Ok(Step { class, transform, predicate, is_negated })
+        Ok(Link { prefix, predicate, is_negated })
+    }
+}
+
+impl Step {
+    fn new(link: &Link, config: &Properties) -> Result<Step, Invalid> {
+        let (class, transform) = configure(TRANSFORMS, &link.prefix, config)?;
+        let predicate = link.predicate.as_ref().map(|prefix| configure(PREDICATES, prefix, config)).transpose()?;
+        Ok(Step { class, transform, predicate: predicate.map(|(_, predicate)| predicate), is_negated: link.is_negated })
     }
 
     fn apply(&mut self, record: &mut Record) -> Result<Fate, BadRecord> {
@@ -123,7 +136,19 @@ impl Step {
     }
 }
 
-fn configure<T>(classes: &[Class<T>], prefix: &str, config: &Properties) -> Result<(&'static str, T), Invalid> {
+/// Returns the transforms of a config in their order.
+pub(crate) fn links(config: &Properties) -> Result<Vec<Link>, Invalid> {
+    let transforms = aliases("transforms", config)?;
+    let predicates = aliases("predicates", config)?;
+    transforms.iter().map(|alias| Link::new(alias, &predicates, config)).collect()
+}
+
+/// Makes the built-in transform or predicate whose settings begin with `prefix`, and returns it with its class.
+pub(crate) fn configure<T>(
+    classes: &[Class<T>],
+    prefix: &str,
+    config: &Properties,
+) -> Result<(&'static str, T), Invalid> {
     let class = class::find(classes.iter(), &format!("{prefix}type"), config)?;
     Ok((class.name, class.configure(prefix, &below(config, prefix))?))
 }

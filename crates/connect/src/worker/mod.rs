@@ -7,19 +7,18 @@ pub use process::LOGGERS;
 
 use crate::catalogue::Catalogue;
 use crate::herd::{Failing, Herd, Outcome, Refusal};
-use crate::options::{Mode, Options};
+use crate::options::{Mode, Options, SESSION_TIMEOUT};
+use crate::plugin::java::{Resolver, is_file_plugin};
 use crate::rest::Listeners;
 use crate::task::{Runner, Setup};
-use crate::{Connector, Properties, Sink, Source};
+use crate::{Connector, Done, Properties, Sink, Source};
 use ottla_host::Host;
-use ottla_host::properties::providers;
+use ottla_host::properties::providers::Resolved;
 use ottla_net::http::Origin;
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::sync::{oneshot, watch};
-
-/// What `plugin.path` must name for the file connectors to be offered.
-const FILE_PLUGIN: &str = "connect-file";
 
 /// A worker with the built-in connectors and any of your own.
 ///
@@ -77,12 +76,13 @@ impl Worker {
     /// # Errors
     /// A setting is wrong, a port is taken, or the brokers or the worker's topics cannot be used.
     pub async fn start(self, host: Host, mode: Mode, settings: Properties) -> Result<RunningWorker, WorkerError> {
-        let resolved = providers::resolve(&settings, ottla_java::pattern::matches)
-            .failed_to("read the worker's settings")
-            .map_err(WorkerError)?;
+        let (providers, resolved) =
+            resolve(&host, mode, &settings).await.failed_to("read the worker's settings").map_err(WorkerError)?;
+        let java = providers.java.clone();
         let hide = |text: String| WorkerError(Refusal::Failed(resolved.hide(&text)));
         let options = Options::read(mode, resolved.values.clone()).map_err(|fault| hide(fault.0))?;
-        Box::pin(self.open(host, options, settings)).await.map_err(|refusal| hide(refusal.to_string()))
+        let opened = Box::pin(self.open(host, options, settings, providers)).await;
+        opened.inspect_err(|_| java.close()).map_err(|refusal| hide(refusal.to_string()))
     }
 
     /// Returns the method and the path of each route of the REST interface.
@@ -92,12 +92,19 @@ impl Worker {
         crate::rest::routes()
     }
 
-    async fn open(self, host: Host, options: Options, settings: Properties) -> Outcome<RunningWorker> {
-        let runner = self.into_runner(&host, &options, settings).await?;
+    async fn open(
+        self,
+        host: Host,
+        options: Options,
+        settings: Properties,
+        providers: Resolver,
+    ) -> Outcome<RunningWorker> {
+        let runner = self.into_runner(&host, &options, settings, providers).await?;
         let listeners = Listeners::open(&host, &options).await?;
         let origins = listeners.origins();
         let advertised = listeners.advertised.clone();
         let herd = Arc::new(Box::pin(Herd::open(host, options, runner, &advertised)).await?);
+        herd.serve_offsets();
         let ports = listeners.serve(&herd).await;
         tracing::info!("the REST interface is at {advertised}");
         let ((stop, stopped), (sender, outcome), running) = (oneshot::channel(), watch::channel(None), herd.clone());
@@ -110,7 +117,13 @@ impl Worker {
         Ok(RunningWorker { herd, origins, stop, outcome })
     }
 
-    async fn into_runner(self, host: &Host, options: &Options, mut settings: Properties) -> Outcome<Runner> {
+    async fn into_runner(
+        self,
+        host: &Host,
+        options: &Options,
+        mut settings: Properties,
+        providers: Resolver,
+    ) -> Outcome<Runner> {
         let (mut catalogue, plugin_path) = (self.catalogue, &options.worker.plugin_path);
         // With the file connectors, every user of the REST interface can read and write the worker's files.
         if options.group().is_none() || plugin_path.iter().any(|path| names_file_plugin(host, path)) {
@@ -119,14 +132,20 @@ impl Worker {
         catalogue.discover(host, plugin_path).await;
         settings.retain(|name, _| !name.starts_with("admin.listeners"));
         let group = options.group().map(|group| group.id.clone()).unwrap_or_default();
-        Ok(Runner::new(Setup {
-            host: host.clone(),
-            catalogue,
-            worker: settings,
-            group,
-            exactly_once: options.exactly_once(),
-        })?)
+        let exactly_once = options.exactly_once();
+        Ok(Runner::start(Setup { host: host.clone(), catalogue, worker: settings, group, exactly_once }, providers)
+            .await?)
     }
+}
+
+/// Returns the worker's providers, and its settings with their values.
+async fn resolve(host: &Host, mode: Mode, settings: &Properties) -> Done<(Resolver, Resolved)> {
+    // The JVM may be needed to resolve the settings, so a session timeout that is a reference counts as the default.
+    let session = SESSION_TIMEOUT.field(settings).or_else(|_| SESSION_TIMEOUT.field(&Properties::new()))?;
+    let providers = Resolver::new(host, settings, if mode == Mode::Distributed { session } else { Duration::ZERO })?;
+    providers.fetch(settings).await?;
+    let resolved = providers.resolve(settings)?;
+    Ok((providers, resolved))
 }
 
 impl RunningWorker {
@@ -159,12 +178,4 @@ fn names_file_plugin(host: &Host, path: &str) -> bool {
     let inner: Vec<_> = outer.iter().flat_map(|entry| list(&Path::new(path).join(&entry.name))).collect();
     let names = outer.iter().chain(&inner).map(|entry| entry.name.as_str());
     names.chain(path.trim_end_matches('/').rsplit('/').next()).any(is_file_plugin)
-}
-
-/// Accepts `connect-file` and `connect-file-4.3.1.jar`, but not `connect-file-pulse`.
-fn is_file_plugin(name: &str) -> bool {
-    let version = name.trim_end_matches(".jar").strip_prefix(FILE_PLUGIN);
-    version.is_some_and(|version| {
-        version.trim_start_matches('-').chars().next().is_none_or(|first| first.is_ascii_digit())
-    })
 }

@@ -91,6 +91,9 @@ impl Resolved {
 /// The providers that `config.providers` names. A Connect worker names them, and its connectors refer to them.
 pub struct Providers(BTreeMap<String, Source>);
 
+/// The texts of providers whose classes are not built in, by their references as they are written.
+pub type ForeignTexts = BTreeMap<String, String>;
+
 /// A reference in a value.
 struct Reference<'a> {
     /// The reference as it is written.
@@ -115,7 +118,36 @@ impl Providers {
     /// # Errors
     /// A provider cannot be used.
     pub fn new(given: &BTreeMap<String, String>, matches: Matches) -> Result<Providers, ProviderError> {
+        let providers = Providers::with_foreign(given, matches)?;
+        let foreign = providers.foreign().next().map(|(name, class)| (name.to_owned(), class.to_owned()));
+        foreign.map_or(Ok(providers), |(name, class)| Err(ProviderError::Class { name, class }))
+    }
+
+    /// Like [`Providers::new`], but accepts classes that are not built in. The caller fetches their texts.
+    ///
+    /// # Errors
+    /// A built-in provider cannot be used.
+    pub fn with_foreign(given: &BTreeMap<String, String>, matches: Matches) -> Result<Providers, ProviderError> {
         sources(given, matches).map(Providers)
+    }
+
+    /// Returns the name and the class of each provider that is not built in.
+    pub fn foreign(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.0.iter().filter_map(|(name, source)| Some((name.as_str(), source.foreign_class()?)))
+    }
+
+    /// Returns the references to providers that are not built in, each with the first setting that has it.
+    #[must_use]
+    pub fn foreign_references<'a>(&self, given: &'a BTreeMap<String, String>) -> BTreeMap<&'a str, &'a str> {
+        let mut references = BTreeMap::new();
+        for (setting, text) in given.iter().filter(|(setting, _)| !setting.starts_with(PROVIDERS)) {
+            for (_, reference, _) in std::iter::successors(next(text), |(_, _, after)| next(after)) {
+                if self.0.get(reference.provider).and_then(Source::foreign_class).is_some() {
+                    references.entry(reference.text).or_insert(setting.as_str());
+                }
+            }
+        }
+        references
     }
 
     /// Replaces the references to these providers. Providers that `given` names itself are not used.
@@ -123,9 +155,21 @@ impl Providers {
     /// # Errors
     /// A provider has nothing under a key.
     pub fn resolve(&self, given: &BTreeMap<String, String>) -> Result<Resolved, ProviderError> {
+        self.resolve_with(given, &ForeignTexts::new())
+    }
+
+    /// Like [`Providers::resolve`], with the texts that were fetched for [`Providers::foreign_references`].
+    ///
+    /// # Errors
+    /// A provider has nothing under a key.
+    pub fn resolve_with(
+        &self,
+        given: &BTreeMap<String, String>,
+        foreign: &ForeignTexts,
+    ) -> Result<Resolved, ProviderError> {
         let mut resolved = Resolved { values: given.clone(), ..Resolved::default() };
         for (setting, text) in given.iter().filter(|(setting, _)| !setting.starts_with(PROVIDERS)) {
-            if let Some(value) = expand(&self.0, setting, text, &mut resolved.secrets)? {
+            if let Some(value) = expand(&self.0, foreign, setting, text, &mut resolved.secrets)? {
                 resolved.values.insert(setting.clone(), value);
                 resolved.provided.insert(setting.clone());
             }
@@ -150,6 +194,7 @@ fn sources(given: &BTreeMap<String, String>, matches: Matches) -> Result<BTreeMa
 /// Returns the value with its references replaced, or None if it has none.
 fn expand(
     sources: &BTreeMap<String, Source>,
+    foreign: &ForeignTexts,
     setting: &str,
     text: &str,
     secrets: &mut BTreeSet<String>,
@@ -162,10 +207,9 @@ fn expand(
             rest = after;
             continue;
         };
-        let read = source.read(reference.path, reference.key).map_err(|reason| ProviderError::Value {
-            setting: setting.to_owned(),
-            reference: reference.text.to_owned(),
-            reason,
+        let fetched = foreign.get(reference.text).cloned();
+        let read = fetched.map_or_else(|| source.read(reference.path, reference.key), Ok).map_err(|reason| {
+            ProviderError::Value { setting: setting.to_owned(), reference: reference.text.to_owned(), reason }
         })?;
         value.push_str(before);
         value.push_str(&read);

@@ -3,7 +3,6 @@
 //! The group has Kafka's type `connect` and the protocol `ottla`, so the broker refuses a mix with Java's workers.
 
 use crate::assign::{Candidate, assign};
-use crate::catalogue::PluginType;
 use crate::herd::view::{Leader, Plan};
 use crate::herd::{Failing, Herd, Outcome, worker_id};
 use crate::store::Job;
@@ -59,9 +58,7 @@ impl Assignor for Protocol {
 
     fn user_data(&self, _: &Standing<'_>) -> Option<Vec<u8>> {
         self.herd.view.send_modify(|view| view.is_rebalancing = true);
-        let plugins = self.herd.runner.catalogue().plugins().into_iter();
-        let connectors = plugins.filter(|plugin| matches!(plugin.kind, PluginType::Source | PluginType::Sink));
-        let classes = connectors.map(|plugin| plugin.class).collect();
+        let classes = self.herd.runner.offers();
         serde_json::to_vec(&Offer { url: self.herd.url.clone(), classes }).ok()
     }
 

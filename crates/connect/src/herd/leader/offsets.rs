@@ -1,7 +1,7 @@
 //! Requests that read, alter and reset the offsets of a connector (KIP-875).
 
 use super::Turn;
-use super::sink_offsets::SinkOffsets;
+use super::sink_offsets::{SinkOffsets, parse};
 use crate::herd::stores::ConnectorOffsets;
 use crate::herd::view::{Plan, View};
 use crate::herd::{Herd, Outcome, Refusal};
@@ -19,7 +19,10 @@ pub(crate) enum OffsetChange {
 impl Herd {
     /// Returns each partition with its committed offset. Every worker can do this.
     pub(crate) async fn offsets(self: &Arc<Self>, name: &str) -> Outcome<Vec<(Json, Json)>> {
-        let connector = self.connector_with_class(name)?;
+        let connector = self.connector(name)?;
+        if self.runner.runs_in_java(&connector.config).await? {
+            return Ok(self.runner.java_offsets(&connector.config).await?);
+        }
         if self.is_sink(&connector) {
             return SinkOffsets::open(&self.runner, name, &connector.config).await?.all().await;
         }
@@ -28,10 +31,11 @@ impl Herd {
         Ok(offsets.all())
     }
 
-    /// The turn holds back a resume, so that no task runs while offsets change.
-    pub(crate) async fn change_offsets(self: &Arc<Self>, name: &str, change: OffsetChange) -> Outcome {
+    /// The turn holds back a resume, so that no task runs while offsets change. Returns the message of a Java connector.
+    pub(crate) async fn change_offsets(self: &Arc<Self>, name: &str, change: OffsetChange) -> Outcome<Option<String>> {
         let turn = self.turn(name).await?;
-        let connector = self.connector_with_class(name)?;
+        let connector = self.connector(name)?;
+        let is_in_java = self.runner.runs_in_java(&connector.config).await?;
         if self.configs.image().target(name) != TargetState::Stopped || connector.tasks.count() > 0 {
             return Err(Refusal::Invalid(format!(
                 "Connectors must be in the STOPPED state before their offsets can be modified. This can be done for the \
@@ -43,10 +47,33 @@ impl Herd {
             |plan: Arc<Plan>| plan.holders.range(Job::task(name, 0)..=Job::task(name, u32::MAX)).next().is_some();
         self.until(|view: &View| !view.plan().is_ok_and(has_tasks)).await;
         self.view.borrow().plan()?;
-        if self.is_sink(&connector) {
-            return SinkOffsets::open(&self.runner, name, &connector.config).await?.change(change).await;
+        if is_in_java {
+            return self.change_java_offsets(&turn, &connector, change).await.map(Some);
         }
-        self.change_source_offsets(&turn, &connector, change).await
+        if self.is_sink(&connector) {
+            SinkOffsets::open(&self.runner, name, &connector.config).await?.change(change).await?;
+        } else {
+            self.change_source_offsets(&turn, &connector, change).await?;
+        }
+        Ok(None)
+    }
+
+    async fn change_java_offsets(
+        self: &Arc<Self>,
+        turn: &Turn<'_>,
+        connector: &Connector,
+        change: OffsetChange,
+    ) -> Outcome<String> {
+        let offsets = match &change {
+            OffsetChange::Alter(offsets) => Some(&offsets[..]),
+            OffsetChange::Reset => None,
+        };
+        if self.is_sink(connector) {
+            offsets.into_iter().flatten().try_for_each(|(place, offset)| parse(place, offset.as_ref()).map(drop))?;
+        } else if self.uses_transactions() {
+            self.fence_in(turn).await?;
+        }
+        Ok(self.runner.change_java_offsets(&connector.config, offsets).await?)
     }
 
     async fn change_source_offsets(
@@ -65,12 +92,5 @@ impl Herd {
             OffsetChange::Reset => offsets.all().into_iter().map(|(partition, _)| (partition, None)).collect(),
         };
         offsets.write(&changed).await
-    }
-
-    /// Without its class it is unknown where a connector has its offsets.
-    fn connector_with_class(&self, name: &str) -> Outcome<Connector> {
-        let connector = self.connector(name)?;
-        self.runner.catalogue().connector(connector.class()).map_err(|error| Refusal::Failed(error.to_string()))?;
-        Ok(connector)
     }
 }

@@ -78,7 +78,7 @@ impl<'a> SinkOffsets<'a> {
     }
 }
 
-fn parse(partition: &Json, offset: Option<&Json>) -> Outcome<(TopicPartition, Option<i64>)> {
+pub(super) fn parse(partition: &Json, offset: Option<&Json>) -> Outcome<(TopicPartition, Option<i64>)> {
     let invalid = |text: &str| Err(Refusal::Invalid(text.to_owned()));
     let place = match (partition.get(TOPIC), partition.get(PARTITION)) {
         _ if partition.is_null() => {

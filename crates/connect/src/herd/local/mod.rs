@@ -1,5 +1,6 @@
 //! The connectors and tasks that are assigned to this worker. Each has a task of its own, so that a slow stop delays no other.
 
+mod java;
 mod job;
 mod offsets;
 

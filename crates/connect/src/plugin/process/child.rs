@@ -1,14 +1,14 @@
 //! A child process and its three pipes.
 
+use crate::plugin::group::ProcessGroup;
 use crate::{Done, Fault, background, host};
 use ottla_connector::context::Context;
-use rustix::process::{Pid, Signal, kill_process_group};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use std::collections::VecDeque;
 use std::os::unix::process::CommandExt;
 use std::path::Path;
-use std::process::{self, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::time::Duration;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::unix::pipe::{Receiver, Sender};
@@ -25,26 +25,12 @@ const INHERITED: [&str; 6] = ["PATH", "HOME", "LANG", "LC_ALL", "TZ", "TMPDIR"];
 
 pub(super) struct Child {
     name: String,
-    _process: Process,
+    _process: ProcessGroup,
     input: Sender,
     output: BufReader<Receiver>,
     trace: watch::Receiver<VecDeque<String>>,
     /// Whether a call has failed or was dropped. The next line might then be the result of the wrong call.
     is_out_of_step: bool,
-}
-
-/// Kills the process and its descendants when it is dropped.
-struct Process(Option<process::Child>, ottla_host::Host);
-
-impl Drop for Process {
-    fn drop(&mut self) {
-        let Some(mut child) = self.0.take() else { return };
-        // The process has not been waited for, so its id cannot belong to another one.
-        let _ = kill_process_group(Pid::from_child(&child), Signal::KILL);
-        let _ = child.kill();
-        let reaped = self.1.tasks.offload("connect-children", Box::new(move || drop(child.wait())));
-        self.1.tasks.spawn("connector process ends", reaped);
-    }
 }
 
 /// The part of a result that any call may have.
@@ -69,7 +55,7 @@ impl Child {
         let mut child = command.spawn().map_err(|error| Fault::Retry(format!("cannot start {name}: {error}")))?;
         let pipes = child.stdin.take().zip(child.stdout.take()).zip(child.stderr.take());
         let ((input, output), errors) = pipes.expect("all three streams are piped");
-        let process = Process(Some(child), host());
+        let process = ProcessGroup::new(child, host());
         let (lines, trace) = watch::channel(VecDeque::new());
         background(log(BufReader::new(Receiver::from_owned_fd(errors.into())?), lines));
         let (input, output) =

@@ -4,7 +4,7 @@ use crate::Done;
 use crate::config::clients::Role;
 use crate::config::rows::SinkSettings;
 use crate::task::job::Job;
-use crate::task::pipeline::Refusal;
+use crate::task::reports::Refusal;
 use ottla_client::{NewRecord, Producer, Record as Raw, SendError, Topic};
 
 const EXCEPTION: &str = "org.apache.kafka.connect.errors.DataException";

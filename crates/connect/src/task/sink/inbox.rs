@@ -5,7 +5,9 @@ use crate::config::rows::SinkSettings;
 use crate::convert::Origin;
 use crate::data::utf8_lossy;
 use crate::task::attempt::Attempt;
-use crate::task::pipeline::{Obstacle, Part, Pipeline, Refusal};
+use crate::task::java::Carried;
+use crate::task::pipeline::{Obstacle, Part, Pipeline};
+use crate::task::reports::Refusal;
 use crate::transform::Fate;
 use crate::{Batch, Done, Fault, Record};
 use ottla_client::{Batch as Consumed, Record as Raw};
@@ -20,7 +22,7 @@ pub(super) struct Inbox<'a> {
 
 impl<'a> Inbox<'a> {
     pub(super) async fn new(attempt: &'a Attempt<'a>, id: u32, settings: &SinkSettings) -> Done<Inbox<'a>> {
-        let pipeline = Pipeline::new(attempt)?;
+        let pipeline = Pipeline::new(attempt).await?;
         Ok(Inbox { attempt, pipeline, dead_letters: DeadLetters::start(attempt.job, id, settings).await? })
     }
 
@@ -38,6 +40,10 @@ impl<'a> Inbox<'a> {
                 bad.push((raw, refusal));
             }
         }
+        if let Some(java) = &mut self.pipeline.java {
+            let carried = Box::pin(java.inbound(records.drain(..).map(|(_, record)| record).collect())).await?;
+            sort_out(carried, consumed, &mut records, &mut bad);
+        }
         self.skip(&bad).await?;
         self.attempt.counts().written.add(records.len() as u64);
         Ok(Batch { may_reject: self.pipeline.is_tolerant(), ..Batch::new(records, consumed.end().offset) })
@@ -48,7 +54,7 @@ impl<'a> Inbox<'a> {
         if reasons.is_empty() {
             return Ok(());
         }
-        let class = self.attempt.job.connector.about.class();
+        let class = self.attempt.job.built_in()?.about.class();
         let bad: Vec<_> = (consumed.into_iter().flat_map(Consumed::records))
             .filter_map(|raw| Some((raw, Refusal { stage: "TASK_PUT", class, why: reasons.remove(&raw.offset)? })))
             .collect();
@@ -75,6 +81,25 @@ impl<'a> Inbox<'a> {
             .await
             .map_err(|error| Fault::Retry(format!("cannot write a dead letter: {error}")))
     }
+}
+
+/// Adds the records that have passed Java steps to the good or the bad ones. Both stay in the order of their offsets.
+fn sort_out<'a>(
+    carried: Vec<Carried>,
+    consumed: &'a Consumed,
+    records: &mut Vec<(i64, Record)>,
+    bad: &mut Vec<(Raw<'a>, Refusal)>,
+) {
+    let mut raws = consumed.records();
+    for Carried { record, fate, .. } in carried {
+        let raw = raws.find(|raw| Some(raw.offset) == record.offset).expect("steps keep the order and the offsets");
+        match fate {
+            Ok(Fate::Keep) => records.push((raw.offset, record)),
+            Ok(Fate::Drop) => {}
+            Err(refusal) => bad.push((raw, refusal)),
+        }
+    }
+    bad.sort_by_key(|(raw, _)| raw.offset);
 }
 
 /// Converts and transforms a record, and appends it unless a transform drops it.

@@ -14,6 +14,7 @@ mod lane;
 mod subscription;
 
 use super::attempt::Attempt;
+use super::job::Job;
 use crate::config::clients::Role;
 use crate::config::rows::SinkSettings;
 use crate::{Batch, Done, Fault, TopicPartition, waits};
@@ -21,7 +22,7 @@ use futures_util::stream::{FuturesUnordered, StreamExt};
 use inbox::Inbox;
 use lane::Lane;
 use ottla_client::admin::{Group, Members, Topic};
-use ottla_client::{Admin, Batch as Consumed, Committed, Consumer, Event, Partitions, RequestError, Start};
+use ottla_client::{Admin, Batch as Consumed, Client, Committed, Consumer, Event, Partitions, RequestError, Start};
 use ottla_connector::plugin::{AnySink, AnyWriter};
 use ottla_host::{BoxFuture, Monotonic};
 use ottla_wire::{ErrorCode, Uuid};
@@ -67,9 +68,8 @@ pub(super) async fn run(attempt: &Attempt<'_>, sink: &dyn AnySink, id: u32) -> D
     let settings: SinkSettings = job.settings()?;
     settings.violations().first().map_or(Ok(()), |violation| Err(Fault::stuck(violation)))?;
     let inbox = Box::pin(Inbox::new(attempt, id, &settings)).await?;
-    let client_id = format!("connector-consumer-{}-{id}", job.common.name);
     let defaults = [
-        ("client.id", client_id.clone()),
+        ("client.id", client_id(job, id)),
         ("auto.offset.reset", "earliest".to_owned()),
         // Sources write in transactions by default, and their aborted records must not reach a target.
         ("isolation.level", "read_committed".to_owned()),
@@ -77,9 +77,7 @@ pub(super) async fn run(attempt: &Attempt<'_>, sink: &dyn AnySink, id: u32) -> D
     ];
     let client = job.client(Role::Consumer, &defaults).await?;
     let group = job.shared.sink_group(job.config());
-    if let Err(error) = Box::pin(remove_predecessor(&client.admin(), &group, &client_id)).await {
-        tracing::debug!(code = ?error.code(), "no earlier run of the task was removed from its consumer group");
-    }
+    Box::pin(remove_predecessor(job, &client, id)).await;
     let subscription = Subscription::new(attempt.now());
     let builder = subscription.choose_topics(client.consumer(&group).manual_commit(), &settings)?;
     let consumer = builder.idle_fetch_wait(IDLE_FETCH_WAIT).start().await.map_err(Fault::stuck)?;
@@ -101,7 +99,18 @@ pub(super) async fn run(attempt: &Attempt<'_>, sink: &dyn AnySink, id: u32) -> D
 }
 
 /// Removes the member that this task had on a killed worker. Its partitions would else wait for the end of its session.
-async fn remove_predecessor(admin: &Admin, group: &str, client_id: &str) -> Result<(), RequestError> {
+pub(super) async fn remove_predecessor(job: &Job, client: &Client, id: u32) {
+    if let Err(error) = remove_member(&client.admin(), &job.shared.sink_group(job.config()), &client_id(job, id)).await
+    {
+        tracing::debug!(code = ?error.code(), "no earlier run of the task was removed from its consumer group");
+    }
+}
+
+fn client_id(job: &Job, id: u32) -> String {
+    format!("connector-consumer-{}-{id}", job.common.name)
+}
+
+async fn remove_member(admin: &Admin, group: &str, client_id: &str) -> Result<(), RequestError> {
     for member in admin.describe(Group::named(group)).await?.members {
         if member.client == client_id && member.instance.is_none() {
             admin.delete(Members::of(group).with_id(member.id)).await?;

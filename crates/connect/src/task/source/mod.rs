@@ -95,7 +95,7 @@ impl<'a> Writing<'a> {
         Ok(Writing {
             attempt,
             creation: creation.transpose().map_err(Fault::stuck)?.flatten(),
-            pipeline: Pipeline::new(attempt)?,
+            pipeline: Pipeline::new(attempt).await?,
             outbox: Outbox::new(job)?,
             output: waits::logged(
                 job.host(),

@@ -1,8 +1,10 @@
 //! The records of one poll as bytes, in buffers that are used again for the next.
 
 use crate::config::clients::Role;
+use crate::task::java::Carried;
 use crate::task::job::Job;
-use crate::task::pipeline::{Obstacle, Part, Pipeline, Refusal};
+use crate::task::pipeline::{Obstacle, Part, Pipeline};
+use crate::task::reports::Refusal;
 use crate::transform::Fate;
 use crate::{Done, Fault, Record};
 use ottla_client::NewRecord;
@@ -54,6 +56,18 @@ impl Outbox {
         self.headers.clear();
         for record in &mut records {
             record.timestamp = record.timestamp.filter(|ms| *ms >= 0).or(Some(now.0));
+        }
+        if let Some(java) = &mut pipeline.java {
+            let carried = Box::pin(java.outbound(std::mem::take(&mut records))).await?;
+            for Carried { record, fate, .. } in carried {
+                match fate {
+                    Ok(Fate::Keep) => records.push(record),
+                    Ok(Fate::Drop) => {}
+                    Err(refusal) => tolerate(pipeline, &refusal, &record)?,
+                }
+            }
+        }
+        for record in &mut records {
             let added = match pipeline.transform(record) {
                 Ok(Fate::Keep) => self.add(record, pipeline),
                 Ok(Fate::Drop) => Ok(()),
@@ -62,7 +76,7 @@ impl Outbox {
             if let Err(obstacle) = added
                 && let Err(refusal) = pipeline.overcome(obstacle, |pipeline| self.add(record, pipeline)).await?
             {
-                pipeline.tolerate(&refusal, format_args!("a record of topic {}", record.topic), Some(record))?;
+                tolerate(pipeline, &refusal, record)?;
             }
         }
         Ok(())
@@ -119,4 +133,8 @@ impl Outbox {
             .iter()
             .fold(record, |record, (name, value)| record.raw_header(&self.bytes[name.clone()], bytes(value)))
     }
+}
+
+fn tolerate(pipeline: &Pipeline<'_>, refusal: &Refusal, record: &Record) -> Done {
+    pipeline.tolerate(refusal, format_args!("a record of topic {}", record.topic), Some(record))
 }

@@ -3,12 +3,14 @@
 use crate::catalogue::{ConfigInfos, ConfigKeyInfo};
 use crate::config::clients::Role;
 use crate::config::rows;
+use crate::task::java::JavaStep;
 use crate::task::job::{PARTS, Shared};
 use crate::transform::{Condition, PREDICATES, TRANSFORMS, aliases};
 use crate::{KAFKA_VERSION, Kind, Properties, Setting, Settings, Width};
 use ottla_connector::class::{self, Class, Invalid, below};
-use ottla_connector::plugin::Connector;
+use ottla_connector::plugin::{Connector, PluginType};
 use ottla_host::secrets::HIDDEN;
+use std::collections::BTreeSet;
 
 const TYPE: Setting =
     Setting::new("type", Kind::Class, "").required().high().form("", 0, Width::Long, "").doc("The plugin's class.");
@@ -17,6 +19,7 @@ const VERSION: Setting = rows::version("plugin.version").high().form("", 1, Widt
 pub(super) struct Form<'a> {
     shared: &'a Shared,
     config: &'a Properties,
+    in_java: &'a [JavaStep],
     pub(super) infos: ConfigInfos,
     /// The names of all settings, also of those that are not shown.
     pub(super) known: Vec<String>,
@@ -28,20 +31,27 @@ struct Family<T: 'static> {
     list: &'static str,
     heading: &'static str,
     noun: &'static str,
+    kind: PluginType,
     classes: &'static [Class<T>],
     /// The rows that each member has.
     rows: &'static [Setting],
 }
 
 impl<'a> Form<'a> {
-    pub(super) fn fill(shared: &'a Shared, connector: &Connector, config: &'a Properties) -> Form<'a> {
-        let mut form = Form { shared, config, infos: ConfigInfos::default(), known: Vec::new() };
+    pub(super) fn fill(
+        shared: &'a Shared,
+        connector: &Connector,
+        config: &'a Properties,
+        in_java: &'a [JavaStep],
+    ) -> Form<'a> {
+        let mut form = Form { shared, config, in_java, infos: ConfigInfos::default(), known: Vec::new() };
         rows::shared(connector.kind).for_each(|row| form.add(row, "", config, row.into()));
         form.offer_version(rows::VERSION.name, connector.about.version);
         form.family(&Family {
             list: "transforms",
             heading: "Transforms",
             noun: "Transformation",
+            kind: PluginType::Transformation,
             classes: TRANSFORMS,
             rows: Condition::ROWS,
         });
@@ -49,6 +59,7 @@ impl<'a> Form<'a> {
             list: "predicates",
             heading: "Predicates",
             noun: "Predicate",
+            kind: PluginType::Predicate,
             classes: PREDICATES,
             rows: &[],
         });
@@ -96,13 +107,27 @@ impl<'a> Form<'a> {
     fn offer_classes<T: 'static>(
         &mut self,
         name: &str,
+        kind: PluginType,
         chosen: Option<&str>,
         classes: impl Iterator<Item = &'static Class<T>>,
     ) {
         let shown = &mut self.infos.entry(name).value;
         shown.value = chosen.map(str::to_owned);
-        shown.recommended_values = classes.map(|class| class.name.to_owned()).collect();
-        shown.recommended_values.sort();
+        let of_java = self.shared.java().classes();
+        let of_java = of_java.iter().filter(|class| class.kind == kind).map(|class| class.name);
+        let names: BTreeSet<&str> = classes.map(|class| class.name).chain(of_java).collect();
+        shown.recommended_values = names.into_iter().map(str::to_owned).collect();
+    }
+
+    /// Returns whether the step that `chooser` names is for Java, and then shows its class or why there is none.
+    fn choose_java(&mut self, chooser: &str) -> bool {
+        let Some(step) = self.in_java.iter().find(|step| step.chooser == chooser) else { return false };
+        // Only the plug-in knows which names it reads.
+        self.known.extend(self.config.keys().filter(|name| name.starts_with(&step.prefix)).cloned());
+        let class = self.shared.java_class(step);
+        self.infos.entry(chooser).value.value = class.as_ref().ok().map(|class| class.name.to_owned());
+        self.refuse_all(class.err());
+        true
     }
 
     fn family<T>(&mut self, family: &Family<T>) {
@@ -110,7 +135,12 @@ impl<'a> Form<'a> {
             let prefix = format!("{}.{alias}.", family.list);
             let (settings, chooser) = (below(self.config, &prefix), format!("{prefix}type"));
             let found = class::find(family.classes.iter(), &chooser, self.config);
-            let own = found.iter().flat_map(|class| family.rows.iter().chain(class.rows));
+            let step = self.in_java.iter().find(|step| step.chooser == chooser);
+            let rows = match step {
+                Some(step) => self.shared.java_class(step).ok().map(|_| &[][..]),
+                None => found.as_ref().ok().map(|class| class.rows),
+            };
+            let own = rows.into_iter().flat_map(|rows| family.rows.iter().chain(rows));
             for (order, row) in (0..).zip([TYPE, VERSION].iter().chain(own)) {
                 let mut key = ConfigKeyInfo::from(row);
                 (key.group, key.order_in_group) = (Some(format!("{}: {alias}", family.heading)), order);
@@ -120,7 +150,15 @@ impl<'a> Form<'a> {
                 }
                 self.add(row, &prefix, &settings, key);
             }
-            self.offer_classes(&chooser, found.as_ref().ok().map(|class| class.name), family.classes.iter());
+            self.offer_classes(
+                &chooser,
+                family.kind,
+                found.as_ref().ok().map(|class| class.name),
+                family.classes.iter(),
+            );
+            if self.choose_java(&chooser) {
+                continue;
+            }
             if found.is_ok() {
                 self.offer_version(&format!("{prefix}{}", VERSION.name), KAFKA_VERSION);
             }
@@ -148,9 +186,13 @@ impl<'a> Form<'a> {
         }
         self.offer_classes(
             &chooser,
+            if part == "header" { PluginType::HeaderConverter } else { PluginType::Converter },
             found.as_ref().ok().map(|(class, _)| class.name),
             shared.catalogue.converters(part),
         );
+        if self.choose_java(&chooser) {
+            return;
+        }
         if let Ok((class, settings)) = found {
             self.offer_version(&version, KAFKA_VERSION);
             let own = if self.config.contains_key(&chooser) { class.rows } else { &[] };

@@ -1,16 +1,18 @@
 //! Validates a connector's config, and shows each error at its setting.
 
 mod form;
+mod java;
 mod urls;
 
+use super::java::Plugin;
 use super::job::{Job, Shared};
 use crate::catalogue::ConfigInfos;
-use crate::config::rows::{CLASS, Errors, NAME, SinkSettings, SourceSettings};
+use crate::config::rows::{CLASS, Errors, Limits, NAME, SinkSettings, SourceSettings};
 use crate::config::topics::Creation;
-use crate::transform::Chain;
-use crate::{OldName, Properties, Settings};
+use crate::transform::links;
+use crate::{Connector, OldName, Properties, Settings};
 use form::Form;
-use ottla_connector::class::Invalid;
+use ottla_connector::class::{self, Invalid};
 use ottla_connector::plugin::PluginType;
 use ottla_host::properties::providers::{ProviderError, Resolved};
 use ottla_host::setting::nearest;
@@ -28,20 +30,53 @@ pub(super) async fn validate(shared: &Arc<Shared>, written: &Properties) -> Resu
         let name = written.get("name").map(|name| format!("name={name}")).unwrap_or_default();
         format!("Connector config {{{name}}} contains no connector type")
     })?;
-    let connector = shared.catalogue.find(class).map_err(|unknown| unknown.to_string())?;
     let aliases = ["transforms", "predicates", "topic.creation.groups"].map(|list| written.get(list));
     if written.len() + aliases.iter().flatten().map(|list| list.split(',').count()).sum::<usize>() > ENTRIES_MAX {
         return Err(format!("Connector config has more than {ENTRIES_MAX} settings and aliases"));
     }
+    shared.prepare(written).await.map_err(|fault| fault.to_string())?;
+    let mut infos = match shared.plugin(written)? {
+        Plugin::BuiltIn(connector) => Box::pin(of_built_in(shared, connector, written)).await,
+        Plugin::Java(class) => Box::pin(of_java(shared, class.kind, written)).await?,
+    };
+    infos.name.clone_from(class);
+    urls::hide(&mut infos, written);
+    Ok(infos)
+}
+
+async fn of_java(shared: &Shared, kind: PluginType, written: &Properties) -> Result<ConfigInfos, String> {
+    let resolved = shared.providers.resolve(written).map_err(|error| unresolved(&error));
+    let config = resolved.as_ref().map_or(written, |resolved| &resolved.values);
+    let hidden = |text: String| resolved.as_ref().map_or(text.clone(), |resolved| resolved.hide(&text));
+    let checked = java::connector(shared, config, resolved.as_ref().ok()).await;
+    let mut infos = checked.map_err(|fault| hidden(fault.to_string()))?;
+    let conflict = group_conflict(shared, config).filter(|_| kind == PluginType::Sink);
+    let limits = Limits::ROWS.iter().filter_map(|row| class::read(row, "", config).err());
+    for invalid in conflict.into_iter().chain(limits).chain(resolved.as_ref().err().cloned()) {
+        infos.add_error(&invalid.setting, invalid.message);
+    }
+    if let Ok(resolved) = &resolved {
+        hide(&mut infos, resolved, written);
+    }
+    Ok(infos)
+}
+
+async fn of_built_in(shared: &Arc<Shared>, connector: &Connector, written: &Properties) -> ConfigInfos {
     let renamed = OldName::resolve(connector.old_names, written);
     let shown = renamed.as_ref().unwrap_or(written);
     let resolved = shared.providers.resolve(shown);
     let config = resolved.as_ref().map_or(shown, |resolved| &resolved.values);
-    let mut form = Form::fill(shared, connector, config);
+    let steps = shared.java_steps(config);
+    let mut form = Form::fill(shared, connector, config, &steps);
+    for step in steps.iter().filter(|step| config.contains_key(&step.chooser)) {
+        if let Ok(class) = shared.java_class(step) {
+            java::step(shared, &mut form, step, class).await;
+        }
+    }
     form.refuse_all(resolved.as_ref().err().map(unresolved));
     form.refuse_all(renamed.as_ref().err().cloned());
     form.refuse_all(check_name(config));
-    form.refuse_all(Chain::new(config).err());
+    form.refuse_all(links(config).err());
     form.refuse_all(shared.policy.violations(config));
     form.refuse_all(if connector.kind == PluginType::Source {
         check_source(shared, config)
@@ -52,12 +87,12 @@ pub(super) async fn validate(shared: &Arc<Shared>, written: &Properties) -> Resu
     if form.infos.error_count == 0 {
         form.refuse_all(open(shared, written, &form.known).await.err());
     }
-    let mut infos = ConfigInfos { name: class.clone(), ..form.infos };
+    let mut infos = form.infos;
+    java::suggest_original(shared, connector, config, &mut infos).await;
     if let Ok(resolved) = &resolved {
         hide(&mut infos, resolved, shown);
     }
-    urls::hide(&mut infos, written);
-    Ok(infos)
+    infos
 }
 
 fn unresolved(error: &ProviderError) -> Invalid {
@@ -88,17 +123,18 @@ fn check_source(shared: &Shared, config: &Properties) -> Vec<Invalid> {
 }
 
 fn check_sink(shared: &Shared, config: &Properties) -> Vec<Invalid> {
+    let violations = SinkSettings::read(config).map(|settings| settings.violations()).unwrap_or_default();
+    violations.into_iter().chain(group_conflict(shared, config)).collect()
+}
+
+fn group_conflict(shared: &Shared, config: &Properties) -> Option<Invalid> {
     const GROUP: &str = "consumer.override.group.id";
-    let mut violations = SinkSettings::read(config).map(|settings| settings.violations()).unwrap_or_default();
-    if shared.sink_group(config) == shared.group {
-        let conflict = format!("conflicts with Connect worker group {}", shared.group);
-        let name = config.get(NAME.name).map_or("", String::as_str);
-        violations.push(match config.get(GROUP) {
-            Some(group) => Invalid::new(GROUP, format!("Consumer group {group} {conflict}")),
-            None => Invalid::new(NAME.name, format!("Consumer group for sink connector named {name} {conflict}")),
-        });
-    }
-    violations
+    let conflict = format!("conflicts with Connect worker group {}", shared.group);
+    let name = config.get(NAME.name).map_or("", String::as_str);
+    (shared.sink_group(config) == shared.group).then(|| match config.get(GROUP) {
+        Some(group) => Invalid::new(GROUP, format!("Consumer group {group} {conflict}")),
+        None => Invalid::new(NAME.name, format!("Consumer group for sink connector named {name} {conflict}")),
+    })
 }
 
 /// Refuses an unknown name that is close to a setting which was not given. Other unknown names pass, as in Kafka.
@@ -124,14 +160,17 @@ async fn open(shared: &Arc<Shared>, written: &Properties, known: &[String]) -> R
     let place = |fault: crate::Fault| Invalid::new(named_setting(&fault.to_string(), known), fault.to_string());
     let job = Job::new(shared, written).map_err(place)?;
     job.settings::<Errors>().map_err(place)?;
-    let open = job.context.run(async { Ok(job.check_guarantee(&job.connector.code.open(job.config()).await?)) });
+    let open = job.context.run(async { Ok(job.check_guarantee(&job.built_in()?.code.open(job.config()).await?)) });
     shared.host.within(OPEN_TIMEOUT, open).await.map_or(Ok(()), |opened| opened.map_err(place)?)
 }
 
-/// Returns the first setting that a fault names, or else the class. A name without a dot may be an ordinary word.
+/// Returns the first setting that a fault names, or else the class. A name without a dot may be an ordinary word, so it
+/// counts only at the start of the fault or in Kafka's phrase for a wrong value.
 fn named_setting<'a>(fault: &str, known: &'a [String]) -> &'a str {
     let words = fault.split(|letter: char| !letter.is_alphanumeric() && !matches!(letter, '.' | '_' | '-'));
-    let mut names = words.map(|word| word.trim_end_matches('.')).filter(|word| word.contains('.'));
+    let is_subject =
+        |word: &str| fault.starts_with(&format!("{word}: ")) || fault.contains(&format!("for configuration {word}:"));
+    let mut names = words.map(|word| word.trim_end_matches('.')).filter(|word| word.contains('.') || is_subject(word));
     names.find_map(|name| known.iter().find(|known| *known == name)).map_or(CLASS.name, String::as_str)
 }
 

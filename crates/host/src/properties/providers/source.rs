@@ -24,6 +24,8 @@ pub(super) enum Source {
     Directory(Allowed),
     /// Environment variables whose whole name matches (`allowlist.pattern`).
     Environment(Option<(String, Matches)>),
+    /// A class that is not built in.
+    Foreign(String),
 }
 
 /// Directories and files that a provider may read; None for all (`allowed.paths`).
@@ -51,8 +53,13 @@ impl Source {
                 matches(pattern, "").map_err(|error| wrong(PATTERN, error.to_string()))?;
                 Ok(Source::Environment(Some((pattern.clone(), matches))))
             }
-            Some(_) | None => Err(ProviderError::Class { name: name.to_owned(), class: class.to_owned() }),
+            Some(_) | None => Ok(Source::Foreign(class.to_owned())),
         }
+    }
+
+    /// Returns the class if it is not built in.
+    pub(super) fn foreign_class(&self) -> Option<&str> {
+        if let Source::Foreign(class) = self { Some(class) } else { None }
     }
 
     /// Returns the text under a key, or the reason why there is none.
@@ -71,6 +78,7 @@ impl Source {
                 let file = allowed.check(path)?.join(key);
                 String::from_utf8(bytes(&file)?).map_err(|_| "the file is not UTF-8 text".to_owned())
             }
+            Source::Foreign(class) => Err(format!("{class} has no such key")),
             Source::Environment(_) if !path.is_empty() => Err("environment variables have no path".to_owned()),
             Source::Environment(Some((pattern, matches)))
                 if !matches(pattern, key).map_err(|error| error.to_string())? =>

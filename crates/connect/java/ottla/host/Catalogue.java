@@ -1,0 +1,99 @@
+package ottla.host;
+
+import com.fasterxml.jackson.databind.JsonNode;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import org.apache.kafka.common.config.ConfigTransformer;
+import org.apache.kafka.common.config.ConfigTransformerResult;
+import org.apache.kafka.common.config.provider.ConfigProvider;
+import org.apache.kafka.common.utils.AppInfoParser;
+import org.apache.kafka.common.utils.Utils;
+import org.apache.kafka.connect.runtime.isolation.LoaderSwap;
+import org.apache.kafka.connect.runtime.isolation.PluginDesc;
+import org.apache.kafka.connect.runtime.isolation.Plugins;
+import org.slf4j.LoggerFactory;
+
+/** The plug-ins of plugin.path and of the class path. */
+final class Catalogue {
+    /** The releases of Apache Kafka whose internal classes fit this program, as 100 * major + minor. */
+    private static final int OLDEST = 309;
+    private static final int NEWEST = 404;
+
+    final Plugins plugins;
+    private final Map<String, ConfigProvider> providers = new HashMap<>();
+
+    Catalogue(Map<String, String> settings) {
+        checkRelease(AppInfoParser.getVersion());
+        Runtime.Version java = Runtime.version();
+        if (java.feature() == 17 && java.update() < 3 || java.feature() == 18 && java.update() < 1) {
+            LoggerFactory.getLogger(Catalogue.class).warn("Java {} accepts forged ECDSA signatures (CVE-2022-21449). Update it.", java);
+        }
+        plugins = new Plugins(settings);
+    }
+
+    private static void checkRelease(String version) {
+        String[] parts = version.split("\\D+");
+        int release = parts.length < 2 ? 0 : 100 * Integer.parseInt(parts[0]) + Integer.parseInt(parts[1]);
+        // Confluent's 7.9 is Apache's 3.9.
+        release -= version.endsWith("-ccs") || version.endsWith("-ce") ? 400 : 0;
+        if (release < OLDEST || release > NEWEST) {
+            throw new IllegalStateException("Apache Kafka's jars have the version " + version
+                + ", but 3.9 to 4.4 is needed. Name other jars in java.worker.classpath");
+        }
+    }
+
+    List<Map<String, String>> list() {
+        List<Map<String, String>> all = new ArrayList<>();
+        add(all, "sink", plugins.sinkConnectors());
+        add(all, "source", plugins.sourceConnectors());
+        add(all, "transformation", plugins.transformations());
+        add(all, "predicate", plugins.predicates());
+        add(all, "converter", plugins.converters());
+        add(all, "header_converter", plugins.headerConverters());
+        return all;
+    }
+
+    private static void add(List<Map<String, String>> all, String type, Collection<? extends PluginDesc<?>> found) {
+        found.forEach(plugin -> all.add(Map.of("class", plugin.className(), "type", type, "version", String.valueOf(plugin.version()))));
+    }
+
+    Object instantiate(String name) throws ReflectiveOperationException {
+        Class<?> type = plugins.delegatingLoader().loadClass(name);
+        try (LoaderSwap swap = plugins.withClassLoader(type.getClassLoader())) {
+            return Utils.newInstance(type);
+        }
+    }
+
+    /** Returns the text of each reference that its provider knows, and the time after which the first of them expires. */
+    Map<String, Object> resolve(Map<String, String> settings, JsonNode references) throws ReflectiveOperationException {
+        Map<String, String> texts = new HashMap<>();
+        List<Long> lifetimes = new ArrayList<>();
+        for (JsonNode node : references) {
+            String reference = node.asText();
+            String name = reference.substring("${".length(), reference.indexOf(':'));
+            ConfigProvider provider = provider(name, settings);
+            try (LoaderSwap swap = plugins.withClassLoader(provider.getClass().getClassLoader())) {
+                ConfigTransformerResult result = new ConfigTransformer(Map.of(name, provider)).transform(Map.of(reference, reference));
+                texts.putAll(result.data());
+                texts.remove(reference, reference);
+                lifetimes.addAll(result.ttls().values());
+            }
+        }
+        return Map.of("texts", texts, "lifetimes_ms", lifetimes);
+    }
+
+    private synchronized ConfigProvider provider(String name, Map<String, String> settings) throws ReflectiveOperationException {
+        if (!providers.containsKey(name)) {
+            String prefix = "config.providers." + name;
+            ConfigProvider provider = (ConfigProvider) instantiate(settings.get(prefix + ".class").trim());
+            try (LoaderSwap swap = plugins.withClassLoader(provider.getClass().getClassLoader())) {
+                provider.configure(Utils.entriesWithPrefix(settings, prefix + ".param."));
+            }
+            providers.put(name, provider);
+        }
+        return providers.get(name);
+    }
+}

@@ -1,0 +1,206 @@
+package ottla.host;
+
+import com.fasterxml.jackson.databind.JsonNode;
+import java.lang.reflect.InvocationHandler;
+import java.lang.reflect.Proxy;
+import java.util.Collection;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
+import org.apache.kafka.common.utils.Utils;
+import org.apache.kafka.connect.runtime.CloseableConnectorContext;
+import org.apache.kafka.connect.runtime.ConnectorConfig;
+import org.apache.kafka.connect.runtime.ConnectorStatus;
+import org.apache.kafka.connect.runtime.SinkConnectorConfig;
+import org.apache.kafka.connect.runtime.SourceConnectorConfig;
+import org.apache.kafka.connect.runtime.TargetState;
+import org.apache.kafka.connect.runtime.TaskStatus;
+import org.apache.kafka.connect.runtime.TopicStatus;
+import org.apache.kafka.connect.runtime.Worker;
+import org.apache.kafka.connect.storage.ClusterConfigState;
+import org.apache.kafka.connect.storage.StatusBackingStore;
+import org.apache.kafka.connect.util.ConnectorTaskId;
+
+/** One run of a connector or task in Apache's worker. Its listeners are proxies, because their methods differ between releases. */
+final class Job {
+    private final Link link;
+    private final Executor threads;
+    private final long number;
+    private final JsonNode order;
+    private final Map<String, String> config;
+    private final String name;
+    /** Null for a connector. */
+    private final ConnectorTaskId task;
+    private final CompletableFuture<Void> stopping = new CompletableFuture<>();
+    private final Object planning = new Object();
+    /** Null until the job has started. */
+    private volatile Embedded embedded;
+    private volatile Object pluginMetrics;
+    private volatile Map<String, Long> reported = Map.of();
+
+    Job(Link link, Executor threads, long number, JsonNode order) {
+        this.link = link;
+        this.threads = threads;
+        this.number = number;
+        this.order = order;
+        config = Link.texts(order.get("config"));
+        name = config.get("name");
+        task = order.has("task") ? new ConnectorTaskId(name, order.get("task").asInt()) : null;
+    }
+
+    synchronized Object start(Embedded in) {
+        if (stopping.isDone()) {
+            return null;
+        }
+        embedded = in;
+        if (task != null) {
+            startTask(in.worker, Link.texts(order.get("task_config")));
+            return null;
+        }
+        in.worker.startConnector(name, config, context(), listener(ConnectorStatus.Listener.class), TargetState.STARTED, (error, state) -> {
+            if (error == null) {
+                threads.execute(this::plan);
+            } else {
+                fail(error);
+            }
+        });
+        return null;
+    }
+
+    private void startTask(Worker worker, Map<String, String> own) {
+        ClusterConfigState state = new ClusterConfigState(0, null, Map.of(name, task.task() + 1), Map.of(name, config),
+            Map.of(name, TargetState.STARTED), Map.of(task, own), Map.of(), Map.of(), Map.of(), Set.of(), Set.of());
+        TaskStatus.Listener listener = listener(TaskStatus.Listener.class);
+        if (order.get("kind").asText().equals("sink")) {
+            worker.startSinkTask(task, state, config, own, listener, TargetState.STARTED);
+        } else if (embedded.config.exactlyOnceSourceEnabled()) {
+            worker.startExactlyOnceSourceTask(task, state, config, own, listener, TargetState.STARTED, this::fence, this::fence);
+        } else {
+            worker.startSourceTask(task, state, config, own, listener, TargetState.STARTED);
+        }
+    }
+
+    /** Returns once the producers of earlier tasks are fenced and this task is known to be current. */
+    private void fence() {
+        CompletableFuture.anyOf(link.ask("fence", number), stopping).join();
+        if (stopping.isDone()) {
+            throw new IllegalStateException("the task was stopped while it started");
+        }
+    }
+
+    /** Sends the configs of the connector's tasks. */
+    private void plan() {
+        synchronized (planning) {
+            try {
+                embedded.plugins.compareAndSwapWithDelegatingLoader();
+                ConnectorConfig parsed = embedded.worker.isSinkConnector(name)
+                    ? new SinkConnectorConfig(embedded.plugins, config)
+                    : new SourceConnectorConfig(embedded.plugins, config, embedded.config.topicCreationEnable());
+                link.tell(number, "tasks", embedded.worker.connectorTaskConfigs(name, parsed));
+            } catch (Throwable error) {
+                fail(error);
+            }
+        }
+    }
+
+    private void fail(Throwable error) {
+        link.tell(number, "failed", Link.trace(error));
+    }
+
+    /** The herder learns each state too, because Apache's JMX metrics read it there. */
+    private <T> T listener(Class<T> type) {
+        return proxy(type, (self, method, arguments) -> {
+            switch (method.getName()) {
+                case "onStartup" -> link.tell(number, "running", true);
+                case "onFailure" -> fail((Throwable) arguments[1]);
+                default -> { }
+            }
+            return method.invoke(embedded.herder, arguments);
+        });
+    }
+
+    private CloseableConnectorContext context() {
+        return proxy(CloseableConnectorContext.class, (self, method, arguments) -> {
+            switch (method.getName()) {
+                case "requestTaskReconfiguration" -> threads.execute(this::plan);
+                case "raiseError" -> fail((Throwable) arguments[0]);
+                case "close" -> Utils.maybeCloseQuietly(pluginMetrics, "the metrics of " + name);
+                case "pluginMetrics" -> {
+                    if (pluginMetrics == null) {
+                        Object metrics = embedded.worker.metrics();
+                        pluginMetrics = metrics.getClass().getMethod("connectorPluginMetrics", String.class).invoke(metrics, name);
+                    }
+                    return pluginMetrics;
+                }
+                default -> {
+                    return method.invoke(this, arguments);
+                }
+            }
+            return null;
+        });
+    }
+
+    private static <T> T proxy(Class<T> type, InvocationHandler handler) {
+        return type.cast(Proxy.newProxyInstance(type.getClassLoader(), new Class<?>[] {type}, handler));
+    }
+
+    /** Returns when the job's thread has ended. Apache's worker only cancels a job that is late, so that may be never. */
+    boolean stop() throws InterruptedException {
+        stopping.complete(null);
+        synchronized (this) {
+            if (embedded == null) {
+                return true;
+            }
+        }
+        report(List.of(this));
+        if (task == null) {
+            embedded.worker.stopAndAwaitConnector(name);
+        } else {
+            embedded.worker.stopAndAwaitTask(task);
+        }
+        String thread = task == null ? "connector-thread-" + name : "task-thread-" + task;
+        while (Thread.getAllStackTraces().keySet().stream().anyMatch(live -> live.getName().equals(thread))) {
+            Thread.sleep(100);
+        }
+        return true;
+    }
+
+    /** Sends the topics that tasks have used since the last report, and their counts if these have changed. */
+    static void report(Collection<Job> jobs) {
+        Map<ConnectorTaskId, Job> tasks = new HashMap<>();
+        jobs.stream().filter(job -> job.task != null && job.embedded != null).forEach(job -> tasks.put(job.task, job));
+        if (tasks.isEmpty()) {
+            return;
+        }
+        Map<ConnectorTaskId, Map<String, Long>> counts = counts(tasks.values().iterator().next().embedded.worker);
+        tasks.forEach((id, job) -> job.report(counts.getOrDefault(id, job.reported)));
+    }
+
+    private static Map<ConnectorTaskId, Map<String, Long>> counts(Worker worker) {
+        Map<ConnectorTaskId, Map<String, Long>> counts = new HashMap<>();
+        worker.metrics().metrics().metrics().forEach((name, metric) -> {
+            boolean isOfTask = name.group().endsWith("-task-metrics") || name.group().equals("task-error-metrics");
+            boolean isCount = name.name().contains("total") || name.name().endsWith("-count") || name.name().endsWith("-requests");
+            if (isOfTask && isCount && name.tags().containsKey("task") && metric.metricValue() instanceof Number value) {
+                ConnectorTaskId id = new ConnectorTaskId(name.tags().get("connector"), Integer.parseInt(name.tags().get("task")));
+                counts.computeIfAbsent(id, any -> new HashMap<>()).put(name.name(), value.longValue());
+            }
+        });
+        return counts;
+    }
+
+    private void report(Map<String, Long> counts) {
+        if (!counts.equals(reported)) {
+            link.tell(number, "counts", reported = counts);
+        }
+        StatusBackingStore statuses = embedded.herder.statusBackingStore();
+        for (TopicStatus used : List.copyOf(statuses.getAllTopics(name))) {
+            // The task notes the topic anew with its next record, so it returns after an operator's reset.
+            statuses.deleteTopic(name, used.topic());
+            link.tell(number, "topic", used.topic());
+        }
+    }
+}
