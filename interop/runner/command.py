@@ -10,7 +10,7 @@ import shutil
 import tempfile
 
 from . import (answers, cache, client, clients, cluster, compaction, connect, corpus, cuts, databases, dependency, elections, exchange,
-               figures, groups, image, kerberos, members, monitoring, mqtt, packages, promises, quick, registry, registry_figures, rest, security, share, sinks, stored, streams,
+               figures, groups, image, java_plugins, kerberos, members, monitoring, mqtt, packages, promises, quick, registry, registry_figures, rest, security, share, sinks, stored, streams,
                streams_groups, streams_judge, streams_random, tier, tools, transactions, typed)
 from .bench import bench
 from .console import figures as console_figures
@@ -154,6 +154,8 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "connect": connect.run,
     "connect-java": connect.run_java,
     "connect-figures": connect.run_figures,
+    "java-plugins": java_plugins.run,
+    "java-plugins-short": java_plugins.run_short,
     "databases": databases.run,
     "databases-short": databases.run_short,
     "databases-debezium": databases.run_with_debezium,
@@ -215,10 +217,10 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
 
 # Lanes that look for new differences, measure, or are a part of another. They run only if they are named, so that the gate has the same result for the same tree.
 SEARCHES = {name for name in LANES if name.endswith(("figures", "-short"))} | {
-    "streams-random", "connect-java", "databases-debezium", "sinks", "mqtt", "console-scale", "readme-picture", "tier-apache"}
+    "streams-random", "connect-java", "java-plugins", "databases-debezium", "sinks", "mqtt", "console-scale", "readme-picture", "tier-apache"}
 
 # The lanes of `.ci/run`, the longest first. docs/internals/testing.md has the reasons.
-GATE = ["console-short", "answers", "connect", "packages-short", "image-short", "databases-short", "registry", "rest-short", "java",
+GATE = ["console-short", "answers", "connect", "packages-short", "image-short", "databases-short", "registry", "rest-short", "java", "java-plugins-short",
         "quick-short", "librdkafka", "kill9", "examples", "tutorial", "monitoring-short", "tier-short", "kerberos-short", "stored", "promises", "book"]
 
 

@@ -1,7 +1,9 @@
 //! The plugins that a worker has, by the names that configs use for them.
 
+mod groups;
 mod info;
 
+pub(crate) use groups::grouped;
 pub use info::{ConfigInfo, ConfigInfos, ConfigKeyInfo, ConfigValueInfo};
 pub use ottla_connector::plugin::PluginType;
 
@@ -108,7 +110,7 @@ impl Catalogue {
     pub fn definitions(&self, plugin: &str) -> Option<Vec<ConfigKeyInfo>> {
         if let Ok(connector) = self.find(plugin) {
             let mut keys: Vec<ConfigKeyInfo> =
-                rows::of(connector).filter(|row| !row.internal).map(Into::into).collect();
+                rows::of(connector).filter(|row| !row.internal).map(|row| grouped(connector, row)).collect();
             let version = keys.iter_mut().find(|key| key.name == rows::VERSION.name)?;
             version.default_value = Some(connector.about.version.to_owned());
             return Some(keys);

@@ -7,14 +7,17 @@ use crate::herd::{Outcome, Refusal};
 use ottla_net::http::{Response, StatusCode};
 use serde_json::{Value as Json, json};
 
-/// Lists a Java class only if no built-in plugin has its name. With `?runtime=java`, lists all Java classes and no others.
+/// Lists a Java class only if no built-in plugin has its name. `?runtime=java` and `?runtime=builtin` list one side.
 pub(super) async fn list(call: &Call) -> Outcome<Response> {
     let runner = &call.herd.runner;
-    // Without Java, the built-in plugins are still listed. A failure of the JVM is in the log.
-    drop(runner.java().list().await);
+    let has_java = call.query.get("runtime").is_none_or(|runtime| runtime != "builtin");
+    if has_java {
+        // Without Java, the built-in plugins are still listed. A failure of the JVM is in the log.
+        drop(runner.java().list().await);
+    }
     let mut plugins = if asks_for_java(call) { Vec::new() } else { runner.catalogue().plugins() };
     let mut of_java: Vec<PluginInfo> = runner.java().classes().iter().map(PluginInfo::of_java).collect();
-    of_java.retain(|java| !plugins.iter().any(|own| own.class == java.class && own.kind == java.kind));
+    of_java.retain(|java| has_java && !plugins.iter().any(|own| own.class == java.class && own.kind == java.kind));
     plugins.extend(of_java);
     plugins.sort_by(|one, other| (one.kind, &one.class).cmp(&(other.kind, &other.class)));
     if call.query.get("connectorsOnly").is_none() || call.query.flag("connectorsOnly") {

@@ -13,6 +13,9 @@ pub(super) const KIND: Kind = Kind {
     page: "/connectors",
     has_own_codes: false,
 };
+/// The setting by which Ottla's workers run the Java original of a built-in connector, and its value.
+pub(crate) const RUNTIME: &str = "connector.runtime";
+pub(crate) const JAVA: &str = "java";
 pub(crate) const CLASS: &str = "connector.class";
 const FAILED: &str = "FAILED";
 
@@ -42,12 +45,22 @@ pub(crate) struct Plugin {
     pub(crate) class: String,
     pub(crate) kind: String,
     pub(crate) version: String,
+    /// None if the workers have no Java classes beside their own, or only Java classes.
+    pub(crate) side: Option<Side>,
+}
+
+/// Where one of Ottla's workers runs a connector.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Side {
+    BuiltIn,
+    Java,
 }
 
 /// A setting as a worker has validated it. It has no value, which may be the resolved reference to a secret.
 #[derive(Clone, Default)]
 pub(crate) struct Checked {
     pub(crate) name: String,
+    pub(crate) group: String,
     pub(crate) doc: String,
     pub(crate) default: String,
     pub(crate) is_password: bool,
@@ -130,7 +143,12 @@ impl Workers<'_> {
         let mut declared = Vec::new();
         for (name, class) in config {
             let Some(prefix) = prefix_of_plugin(name) else { continue };
-            let definitions = match self.get("/connector-plugins/*/config", &[class]).await {
+            let runtime = if prefix.is_empty() { RUNTIME.to_owned() } else { format!("{prefix}runtime") };
+            let is_in_java =
+                [RUNTIME, &runtime].iter().any(|name| config.get(*name).is_some_and(|it| it.trim() == JAVA));
+            let route =
+                if is_in_java { "/connector-plugins/*/config?runtime=java" } else { "/connector-plugins/*/config" };
+            let definitions = match self.get(route, &[class]).await {
                 Err(ServiceError::Missing(_) | ServiceError::Refused(_)) => Value::Null,
                 definitions => definitions?,
             };
@@ -150,13 +168,20 @@ impl Workers<'_> {
         Ok(items(&self.get("/connectors/*/topics", &[name]).await?[name]["topics"]).map(text).collect())
     }
 
+    /// Apache's workers ignore `runtime`, and mark no plugin with it.
     pub(crate) async fn plugins(self) -> Result<Vec<Plugin>, ServiceError> {
+        let built_in = self.get("/connector-plugins?runtime=builtin", &[]).await?;
+        let of_java = self.get("/connector-plugins?runtime=java", &[]).await?;
+        let of_java: Vec<&Value> = items(&of_java).filter(|plugin| plugin["runtime"] == JAVA).collect();
         let plugin = |plugin: &Value| Plugin {
             class: text(&plugin["class"]),
             kind: text(&plugin["type"]),
             version: text(&plugin["version"]),
+            side: of_java.first().map(|_| if plugin["runtime"] == JAVA { Side::Java } else { Side::BuiltIn }),
         };
-        Ok(items(&self.get("/connector-plugins", &[]).await?).map(plugin).collect())
+        let mut plugins: Vec<Plugin> = items(&built_in).chain(of_java.iter().copied()).map(plugin).collect();
+        plugins.sort_by(|one, other| (&one.kind, &one.class).cmp(&(&other.kind, &other.class)));
+        Ok(plugins)
     }
 
     /// Returns the settings that a form for this config has.
@@ -186,6 +211,7 @@ fn checked(row: &Value) -> Checked {
         choices = vec!["true".to_owned(), "false".to_owned()];
     }
     Checked {
+        group: text(&definition["group"]),
         doc: text(&definition["documentation"]),
         default: text(&definition["default_value"]),
         is_password: definition["type"] == "PASSWORD" || is_secret_name(&name),

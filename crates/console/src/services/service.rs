@@ -108,6 +108,12 @@ impl Call {
         Call { body: Some(body), ..self }
     }
 
+    /// A worker may have to start a JVM before it can describe its plugins or read the offsets of one.
+    fn read_timeout(&self) -> Duration {
+        let may_start_java = self.target.starts_with("/connector-plugins") || self.target.ends_with("/offsets");
+        if may_start_java { WRITE_TIMEOUT } else { READ_TIMEOUT }
+    }
+
     /// Whether a name would lead to another route, because servers resolve dots and skip empty segments.
     fn leaves_its_route(&self) -> bool {
         let path = self.target.split('?').next().unwrap_or_default();
@@ -153,8 +159,11 @@ impl Service {
         let mut request = request(call.method.clone(), &call.target, body).ok_or_else(unusable)?;
         request.headers_mut().extend([(ACCEPT, JSON), (CONTENT_TYPE, JSON)]);
         request.headers_mut().extend(self.authorization.clone().map(|value| (AUTHORIZATION, value)));
-        let failover =
-            if call.method == Method::GET { Failover::Always(READ_TIMEOUT) } else { Failover::IfUnsent(WRITE_TIMEOUT) };
+        let failover = if call.method == Method::GET {
+            Failover::Always(call.read_timeout())
+        } else {
+            Failover::IfUnsent(WRITE_TIMEOUT)
+        };
         let called = self.nodes.call(host, &request, failover, |url, response| Ok(self.read(url, response))).await;
         called
             .map_err(|error| match error {

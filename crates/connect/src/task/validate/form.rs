@@ -1,6 +1,6 @@
 //! Lists the settings of a connector and of the plugins that its config names, each with its checked value.
 
-use crate::catalogue::{ConfigInfos, ConfigKeyInfo};
+use crate::catalogue::{ConfigInfos, ConfigKeyInfo, grouped};
 use crate::config::clients::Role;
 use crate::config::rows;
 use crate::task::java::JavaStep;
@@ -63,7 +63,7 @@ impl<'a> Form<'a> {
             classes: PREDICATES,
             rows: &[],
         });
-        connector.rows.iter().for_each(|row| form.add(row, "", config, row.into()));
+        connector.rows.iter().for_each(|row| form.add(row, "", config, grouped(connector, row)));
         form.known.extend(connector.old_names.iter().map(|name| name.old.to_owned()));
         Role::ALL.into_iter().for_each(|role| form.overrides(role));
         ["header", PARTS[0], PARTS[1]].into_iter().for_each(|part| form.converter(part));

@@ -168,8 +168,9 @@ async fn open(shared: &Arc<Shared>, written: &Properties, known: &[String]) -> R
 /// counts only at the start of the fault or in Kafka's phrase for a wrong value.
 fn named_setting<'a>(fault: &str, known: &'a [String]) -> &'a str {
     let words = fault.split(|letter: char| !letter.is_alphanumeric() && !matches!(letter, '.' | '_' | '-'));
-    let is_subject =
-        |word: &str| fault.starts_with(&format!("{word}: ")) || fault.contains(&format!("for configuration {word}:"));
+    let is_subject = |word: &str| {
+        fault.split([' ', ':']).next() == Some(word) || fault.contains(&format!("for configuration {word}:"))
+    };
     let mut names = words.map(|word| word.trim_end_matches('.')).filter(|word| word.contains('.') || is_subject(word));
     names.find_map(|name| known.iter().find(|known| *known == name)).map_or(CLASS.name, String::as_str)
 }
@@ -193,9 +194,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn fault_is_shown_at_the_first_dotted_setting_that_it_names() {
-        let known = ["name", "database.user", "database.password"].map(String::from);
+    fn fault_is_shown_at_the_first_setting_that_it_names() {
+        let known = ["name", "database.user", "database.password", "headers"].map(String::from);
         assert_eq!(named_setting("db.example refuses the name: check database.password.", &known), "database.password");
         assert_eq!(named_setting("the name database.users is unknown", &known), CLASS.name);
+        assert_eq!(named_setting("headers cannot be used, because its item 1 is not Name:value", &known), "headers");
     }
 }

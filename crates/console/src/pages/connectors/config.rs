@@ -9,7 +9,7 @@ use crate::parts::PageAddress;
 use crate::parts::form::{self, Field};
 use crate::parts::table::{self, Column};
 use crate::parts::text::{plain, visible, without_tags};
-use crate::services::connect::{CLASS, Checked, Plugin, Workers};
+use crate::services::connect::{CLASS, Checked, JAVA, Plugin, RUNTIME, Side, Workers};
 use crate::services::{Call, ServiceError};
 use crate::visit::{Answer, Outcome, Page, PageContext, Problem};
 use maud::{Markup, html};
@@ -23,6 +23,9 @@ const NAME: &str = "name";
 const FIELD: &str = "set.";
 /// Stands for the name while a new connector has none, because Java's workers do not validate without one.
 const UNNAMED: &str = "new-connector";
+/// The groups that all connectors have. A connector's own come before them.
+const SHARED: [&str; 7] =
+    ["Common", "Transforms", "Predicates", "Error Handling", "Topic Creation", "Exactly Once Support", "offsets.topic"];
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Stage {
@@ -146,7 +149,10 @@ pub(super) async fn ask_new(cx: &PageContext) -> Outcome {
     if cx.query("class").is_empty() {
         return Ok(render_plugins(&cx.place, &workers.plugins().await?).into());
     }
-    let draft = Draft::open(workers, None, cx.query("class")).await?;
+    let mut draft = Draft::open(workers, None, cx.query("class")).await?;
+    if cx.query("runtime") == JAVA {
+        draft.config.insert(RUNTIME.to_owned(), JAVA.to_owned());
+    }
     Ok(render(&cx.place, &draft.check(workers, Stage::Opened).await?.0).into())
 }
 
@@ -192,9 +198,12 @@ async fn save(cx: &PageContext, connector: Option<&str>) -> Outcome {
 
 pub(super) fn render_plugins(place: &PageAddress, plugins: &[Plugin]) -> Page {
     let rows = html! {
-        @for Plugin { class, kind, version } in plugins {
+        @for plugin @ Plugin { class, kind, version, .. } in plugins {
             tr {
-                td.name { a.link href=(place.with(&[("class", class)])) { (visible(class.rsplit('.').next().unwrap_or(class))) } }
+                td.name {
+                    a.link href=(place.with(&[("class", class), ("runtime", runtime(plugin, plugins))])) { (visible(simple_name(class))) }
+                    @if let Some(remark) = remark(plugin, plugins) { " " small.quiet { (visible(&remark)) } }
+                }
                 td { @if kind == "sink" { "writes from topics to another system" } @else { "reads from another system into topics" } }
                 td.wide.quiet { (visible(class)) }
                 td.wide.quiet { (visible(version)) }
@@ -213,6 +222,48 @@ pub(super) fn render_plugins(place: &PageAddress, plugins: &[Plugin]) -> Page {
     )
     .section("/connectors")
     .still()
+}
+
+fn simple_name(class: &str) -> &str {
+    class.rsplit('.').next().unwrap_or(class)
+}
+
+/// Only the original of a built-in class has to be selected by a setting.
+fn runtime(plugin: &Plugin, all: &[Plugin]) -> &'static str {
+    let is_built_in =
+        |other: &Plugin| other.side == Some(Side::BuiltIn) && simple_name(&other.class) == simple_name(&plugin.class);
+    if plugin.side == Some(Side::Java) && all.iter().any(is_built_in) { JAVA } else { "" }
+}
+
+/// Returns what tells a plugin from others with its simple name: the start of its package, and where it runs.
+fn remark(plugin: &Plugin, all: &[Plugin]) -> Option<String> {
+    let has_namesake =
+        all.iter().any(|other| other.class != plugin.class && simple_name(&other.class) == simple_name(&plugin.class));
+    let vendor = has_namesake.then(|| plugin.class.split('.').take(2).collect::<Vec<_>>().join("."));
+    let side = plugin.side.map(|side| if side == Side::Java { "Java" } else { "built in" }.to_owned());
+    vendor.into_iter().chain(side).reduce(|vendor, side| format!("{vendor}, {side}"))
+}
+
+/// Puts rows into a folded section for each of their groups. Settings that do nothing come last.
+fn sections(rows: &[&Row], stage: Stage) -> Markup {
+    let mut groups: Vec<&str> = Vec::new();
+    for row in rows {
+        if !groups.contains(&row.setting.group.as_str()) {
+            groups.push(&row.setting.group);
+        }
+    }
+    groups.sort_by_key(|group| {
+        (["Without effect", "Not supported"].contains(group), group.is_empty(), SHARED.contains(group))
+    });
+    html! {
+        @for group in groups {
+            @let own: Vec<_> = rows.iter().filter(|row| row.setting.group == group).collect();
+            details {
+                summary { @if group.is_empty() { "Other settings" } @else { (visible(group)) } " (" (own.len()) ")" }
+                @for row in own { (field(row, stage)) }
+            }
+        }
+    }
 }
 
 pub(super) fn render(place: &PageAddress, data: &Data) -> Page {
@@ -234,7 +285,7 @@ pub(super) fn render(place: &PageAddress, data: &Data) -> Page {
             form.fields method="post" action=(place.here()) autocomplete="off" {
                 (form::hidden("class", &data.class))
                 @for row in first { (field(row, data.stage)) }
-                details { summary { "Other settings (" (others.len()) ")" } @for row in others { (field(row, data.stage)) } }
+                (sections(&others, data.stage))
                 (Field::new("further", "Settings without a field").hint("One per line, as name=value.").area())
                 div.bar { button.go { "Save" } button name="check" value="only" { "Only check" } }
             }
@@ -272,5 +323,24 @@ fn field(Row { setting, value }: &Row, stage: Stage) -> Markup {
             },
         }
         @if stage == Stage::Checked || value.is_some() { @for error in &setting.errors { p.bad.reason { (visible(error)) } } }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn plugins_with_one_simple_name_differ_by_vendor_and_side() {
+        let plugin = |class: &str, side| Plugin { class: class.into(), kind: "sink".into(), version: "1".into(), side };
+        let shown = |all: &[Plugin]| -> Vec<String> {
+            all.iter().map(|it| format!("{} {}", remark(it, all).unwrap_or_default(), runtime(it, all))).collect()
+        };
+        assert_eq!(
+            shown(&["io.a.x.Http", "io.b.Http", "io.b.Mqtt"].map(|it| plugin(it, None))),
+            ["io.a ", "io.b ", " "]
+        );
+        let sides = [("io.a.Http", Side::BuiltIn), ("io.a.Http", Side::Java), ("io.c.Ice", Side::Java)];
+        assert_eq!(shown(&sides.map(|(class, side)| plugin(class, Some(side)))), ["built in ", "Java java", "Java "]);
     }
 }

@@ -1,0 +1,1 @@
+../../crates/connect/java/pom.xml
