@@ -156,6 +156,7 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "connect-figures": connect.run_figures,
     "java-plugins": java_plugins.run,
     "java-plugins-short": java_plugins.run_short,
+    "java-figures": java_plugins.run_figures,
     "databases": databases.run,
     "databases-short": databases.run_short,
     "databases-debezium": databases.run_with_debezium,
@@ -231,7 +232,7 @@ def _parse(arguments):
     parser.add_argument("--promise", action="store_true", help="only add today's names to the lists in interop/promises")
     parser.add_argument("--server", choices=SERVERS, default="ottla",
                         help="the server under test; `kafka` proves the lanes themselves")
-    parser.add_argument("--rounds", type=int, default=5, help="kills of the lanes kill9, connect and registry, and rounds of streams-random (default 5)")
+    parser.add_argument("--rounds", type=int, default=5, help="kills of the lanes kill9, connect, java-plugins and registry, and rounds of streams-random (default 5)")
     parser.add_argument("--megabytes", type=int, default=10_000, help="of the lane tier-figures, the size of the topic (default 10000)")
     parser.add_argument("--nodes", help="of the lane cluster, the server of each node, such as ottla,ottla,kafka; "
                                         "ottla:broker or kafka:controller has one role")
@@ -239,7 +240,7 @@ def _parse(arguments):
     parser.add_argument("--become", choices=SERVERS, help="in the lane cluster, the server as which each node is restarted")
     parser.add_argument("--network", action="store_true",
                         help="in the lane cluster, also cut links, slow them down and fill a disk; needs root")
-    parser.add_argument("--only", help="of the lanes groups, transactions, network, connect, kerberos, databases, sinks and mqtt, only checks whose names hold this; "
+    parser.add_argument("--only", help="of the lanes groups, transactions, network, connect, java-plugins, kerberos, databases, sinks and mqtt, only checks whose names hold this; "
                                        "of the lane answers, one file of stories; `identities` of the lane oracle; `shares` of oracle and mixed; "
                                        "`elections` of mixed")
     parser.add_argument("--classpath", choices=("broker", "tools", "platform", "streams"),

@@ -13,8 +13,8 @@ cargo xtask docs                  the generated parts of docs/reference
 cargo xtask java [--check]        the jar that runs Java plug-ins, from its source
 cargo xtask package [--binary PATH] [--out DIRECTORY]
                                   the tar.gz, the deb and the rpm, in target/package
-cargo xtask image [--binary PATH] [--out DIRECTORY]
-                                  the container image, in target/package
+cargo xtask image [--java] [--binary PATH] [--out DIRECTORY]
+                                  the container image, or its variant with Java, in target/package
 cargo xtask soak                  the heavy suites in full size, kept in target/soak.md";
 
 /// Runs the tests that check the generated parts of `docs/`, and has them write those parts instead.

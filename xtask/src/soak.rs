@@ -49,6 +49,8 @@ const SUITES: &[(&str, &str)] = &[
     ("Adding, draining and replacing nodes of Apache Kafka", "interop/run growing --server kafka"),
     ("Connect and the schema registry: 100 kills each", "interop/run connect registry --only kills --rounds 100"),
     ("Connect: what needs further starts of Java's worker", "interop/run connect-java"),
+    ("Java plug-ins: failures, originals, and 20 kills", "interop/run java-plugins --rounds 20"),
+    ("Figures of Java plug-ins", "interop/run java-figures"),
     ("Connectors for databases beside Debezium", "interop/run databases-debezium"),
     ("Connectors for databases: 100 kills each", "interop/run databases --only kills --rounds 100"),
     ("Search sink and HTTP sink against OpenSearch: 100 kills each", "interop/run sinks --rounds 100"),

@@ -7,6 +7,9 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import org.apache.kafka.clients.producer.ProducerInterceptor;
+import org.apache.kafka.clients.producer.ProducerRecord;
+import org.apache.kafka.clients.producer.RecordMetadata;
 import org.apache.kafka.common.config.ConfigData;
 import org.apache.kafka.common.config.ConfigDef;
 import org.apache.kafka.common.config.ConfigDef.Importance;
@@ -19,6 +22,7 @@ import org.apache.kafka.connect.data.Schema;
 import org.apache.kafka.connect.data.SchemaAndValue;
 import org.apache.kafka.connect.errors.DataException;
 import org.apache.kafka.connect.errors.RetriableException;
+import org.apache.kafka.connect.sink.SinkRecord;
 import org.apache.kafka.connect.source.SourceConnector;
 import org.apache.kafka.connect.source.SourceRecord;
 import org.apache.kafka.connect.source.SourceTask;
@@ -67,6 +71,9 @@ public final class Samples {
 
         public void start(Map<String, String> given) {
             config = given;
+            while (read(config.get("orders")).equals("dawdle")) {
+                java.util.concurrent.locks.LockSupport.parkNanos(100_000_000);
+            }
             Map<String, Object> offset = context.offsetStorageReader().offset(PARTITION);
             next = offset == null ? 0 : (Long) offset.get("next");
             System.out.println("{\"id\":1} a plug-in prints " + config.get("prefix"));
@@ -97,7 +104,8 @@ public final class Samples {
         }
     }
 
-    /** Appends `suffix` to a text, and refuses the text `bad`. While the file `outage` has text, it fails for all. */
+    /** Appends `suffix` to a text, and refuses the text `bad` and a sink's record that is not of the topic `origin`.
+     * While the file `outage` has text, it fails for all. */
     public static class Suffix<R extends ConnectRecord<R>> implements Transformation<R> {
         private Map<String, ?> config;
 
@@ -108,6 +116,9 @@ public final class Samples {
         public R apply(R record) {
             if (!read(String.valueOf(config.get("outage"))).isEmpty()) {
                 throw new RetriableException("the service is away");
+            }
+            if (record instanceof SinkRecord consumed && !consumed.originalTopic().equals(config.get("origin"))) {
+                throw new DataException("the record comes from " + consumed.originalTopic());
             }
             if (record.value().equals("bad")) {
                 throw new DataException("this text is bad");
@@ -141,6 +152,14 @@ public final class Samples {
             }
             return new SchemaAndValue(Schema.STRING_SCHEMA, new StringBuilder(new String(bytes, StandardCharsets.UTF_8)).reverse().toString());
         }
+    }
+
+    /** A client setting that only Java's clients can follow. */
+    public static class Interceptor implements ProducerInterceptor<byte[], byte[]> {
+        public void configure(Map<String, ?> given) {}
+        public void close() {}
+        public ProducerRecord<byte[], byte[]> onSend(ProducerRecord<byte[], byte[]> record) { return record; }
+        public void onAcknowledgement(RecordMetadata metadata, Exception error) {}
     }
 
     /** The key `text` has the content of the file at the path. The key `brief` has it too, but expires after two seconds. */

@@ -6,7 +6,7 @@ import pathlib
 from collections.abc import Callable, Iterator
 
 from ..tally import Tally
-from . import archive, chart, compose, figures, life, modules, parts
+from . import archive, chart, compose, figures, java, life, modules, parts
 from .archive import Image
 
 Check = tuple[str, Callable[[Image, pathlib.Path], None]]
@@ -14,7 +14,7 @@ Check = tuple[str, Callable[[Image, pathlib.Path], None]]
 
 def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
     """Runs all checks whose names hold `--only`."""
-    checks = itertools.chain(archive.CHECKS, life.CHECKS, modules.checks(), compose.checks(), chart.CHECKS, parts.CHECKS)
+    checks = itertools.chain(archive.CHECKS, life.CHECKS, modules.checks(), compose.checks(), chart.CHECKS, parts.CHECKS, java.CHECKS)
     return _run((check for check in checks if (options.only or "") in check[0]), folder, tally)
 
 

@@ -6,6 +6,7 @@ import os
 import pathlib
 import subprocess
 import tarfile
+from collections.abc import Sequence
 from typing import Any
 
 from .. import cache, servers
@@ -31,12 +32,12 @@ def tool(package: str, name: str) -> str:
     return str(cache.conda_package(package) / "bin" / name)
 
 
-def build(folder: pathlib.Path, umask: int = 0o022) -> pathlib.Path:
+def build(folder: pathlib.Path, umask: int = 0o022, words: Sequence[str] = ()) -> pathlib.Path:
     """Runs `cargo xtask image` and returns the archive. Without OTTLA_BIN it has the static program that is shipped."""
     cache.debian_program("zstd", "zstd")
     binary = ["--binary", os.environ["OTTLA_BIN"]] if os.environ.get("OTTLA_BIN") else []
     environment = os.environ | {"OTTLA_IMAGE_SYSTEM": str(cache.debian_packages(*PACKAGES))}
-    command = [*servers.xtask(), "image", *binary, "--out", str(folder)]
+    command = [*servers.xtask(), "image", *words, *binary, "--out", str(folder)]
     subprocess.run(command, env=environment, umask=umask, stdout=subprocess.DEVNULL, check=True)
     [archive] = folder.glob("*.tar")
     return archive

@@ -6,7 +6,7 @@ import pathlib
 from ..connect import Checks, run_checks
 from ..servers import Node
 from ..tally import Tally
-from . import basics, failures, originals
+from . import basics, equal, failures, figures, originals
 from .site import JavaWorker
 
 
@@ -18,11 +18,12 @@ def run_short(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -
 def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
     """The lane `java-plugins`."""
     return run_checks(options, folder, tally, _basics(10) | {
-        "a task fails, exits, runs out of memory and hangs": failures.of_tasks,
+        "a task starts slowly, fails, exits, runs out of memory and hangs": failures.of_tasks,
         "the JVM halts if its worker freezes or dies": failures.of_worker,
         "no JVM runs while no Java plug-in is used": failures.no_idle_jvm,
         "a standalone worker has one offsets file for both sides": failures.standalone,
         f"{options.rounds} kills of JVM or worker: each record once": functools.partial(failures.kills, options.rounds),
+        "transforms of Kafka give equal bytes on both sides": equal.transforms,
         "release 3.9 of Kafka's jars": functools.partial(failures.release, "3.9.1"),
         "release 4.4 of Kafka's jars": functools.partial(failures.release, "4.4.0"),
         "original: MongoDB's source and sink": originals.mongodb,
@@ -30,6 +31,11 @@ def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool
         "original: Iceberg's sink commits to a table": originals.iceberg,
         "original: MirrorMaker copies a topic": originals.mirror,
     })
+
+
+def run_figures(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
+    """The lane `java-figures`. It prints measurements and judges none."""
+    return run_checks(options, folder, tally, {"CPU per record": functools.partial(figures.compare, 100_000 * options.rounds)})
 
 
 def _basics(turns: int) -> Checks:

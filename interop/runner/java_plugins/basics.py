@@ -58,7 +58,9 @@ def steps(node: Node, worker: JavaWorker) -> None:
     outage.write_text("away")
     letters = {"errors.tolerance": "all", "errors.deadletterqueue.topic.name": "letters", "transforms.s.outage": str(outage),
                "errors.deadletterqueue.topic.replication.factor": "1", "errors.deadletterqueue.context.headers.enable": "true"}
-    worker.configure("steps-out", sink("steps", copy) | SUFFIX | BACKWARDS | letters | QUICK_RESTARTS)
+    routed = {"transforms": "r,s", "transforms.r.type": "RegexRouter", "transforms.r.regex": ".+", "transforms.r.replacement": "other",
+              "transforms.s.origin": "steps"}
+    worker.configure("steps-out", sink("steps", copy) | SUFFIX | routed | BACKWARDS | letters | QUICK_RESTARTS)
     until("the outage shows", lambda: "the service is away" in worker.trace("steps-out"))
     outage.unlink()
     wait_for_copy(copy, "ab!\nc!!\nde!\n")

@@ -18,9 +18,12 @@ def of_tasks(node: Node) -> None:
         append(lines, range(1))
         worker.start()
         worker.configure("bystander", source(lines, "bystander"))
+        orders.write_text("dawdle")
         worker.configure("faulty", numbers("faulty", 1, {"orders": str(orders)}))
+        until("the status shows where the start is stuck", lambda: "NumbersTask.start" in worker.trace("faulty"))
+        orders.unlink()
         worker.wait_for("faulty", "RUNNING", "RUNNING")
-        for order, sign in [("throw", "ordered to fail"), ("exit", "it has exited or was killed"), ("hoard", "Raise -Xmx")]:
+        for order, sign in [("throw", "ordered to fail"), ("exit", "task-thread-faulty-0 has called System.exit"), ("hoard", "Raise -Xmx")]:
             before = worker.running_jvm()
             orders.write_text(order)
             worker.wait_for_log(sign)
@@ -52,6 +55,7 @@ def of_worker(node: Node) -> None:
             worker.running().send_signal(how)
             _wait_for_end(jvm)
             worker.running().send_signal(signal.SIGCONT)
+            worker.wait_for_log("the worker was silent for session.timeout.ms")
 
 
 def no_idle_jvm(node: Node) -> None:
@@ -70,7 +74,7 @@ def no_idle_jvm(node: Node) -> None:
 
 
 def kills(rounds: int, node: Node) -> None:
-    settings = {"exactly.once.source.support": "enabled", "session.timeout.ms": "4000", "producer.partitioner.class": "org.apache.kafka.clients.producer.RoundRobinPartitioner"}
+    settings = {"exactly.once.source.support": "enabled", "session.timeout.ms": "4000", "producer.interceptor.classes": "samples.Samples$Interceptor"}
     with JavaWorker(node, "kills", settings) as worker:
         worker.start()
         worker.configure("killed", numbers("killed", ENDLESS))
@@ -83,7 +87,8 @@ def kills(rounds: int, node: Node) -> None:
             else:
                 os.kill(worker.running_jvm(), signal.SIGKILL)
         values = wait_for_values(node, "killed", len(records(node, "killed")) + 100)
-        assert values == [str(number) for number in range(len(values))], "a number is missing or repeated"
+        wrong = [(at, value) for at, value in enumerate(values) if value != str(at)]
+        assert not wrong, f"a number is missing or repeated; the first place and its number: {wrong[0]}"
 
 
 def standalone(node: Node) -> None:

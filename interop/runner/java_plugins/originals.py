@@ -61,7 +61,7 @@ def debezium(node: Node) -> None:
 def iceberg(node: Node) -> None:
     with JavaWorker(node, "iceberg", None, plugin("iceberg", "*.jar")) as worker:
         warehouse = worker.folder / "warehouse"
-        produce(node, "to-lake", [json.dumps({"id": number}) for number in range(100)])
+        _produce(node, "to-lake", [json.dumps({"id": number}) for number in range(100)])
         tool(node, "topics", "--create", "--topic", "control-iceberg")
         worker.start()
         worker.configure("lake", PLAIN_JSON | {
@@ -74,7 +74,7 @@ def iceberg(node: Node) -> None:
 def mirror(node: Node) -> None:
     """The connector is among Kafka's own jars."""
     with JavaWorker(node, "mirror") as worker:
-        produce(node, "original", ["a", "b", "c"])
+        _produce(node, "original", ["a", "b", "c"])
         worker.start()
         worker.configure("mirror", {
             "connector.class": "org.apache.kafka.connect.mirror.MirrorSourceConnector", "topics": "original",
@@ -85,7 +85,7 @@ def mirror(node: Node) -> None:
         assert wait_for_values(node, "west.original", 3) == ["a", "b", "c"]
 
 
-def produce(node: Node, topic: str, values: list[str]) -> None:
+def _produce(node: Node, topic: str, values: list[str]) -> None:
     cache.output([ottla_binary(), "console-producer", "--bootstrap-server", node.address, "--topic", topic], "\n".join(values) + "\n")
 
 

@@ -1,5 +1,6 @@
 //! `cargo xtask image`: the container image as an archive for `docker load` and `podman load`, built without an engine.
 
+mod java;
 mod oci;
 mod system;
 mod tree;
@@ -15,9 +16,12 @@ const BYTES_MAX: u64 = 15_000_000;
 /// Names a folder with Debian's packages, unpacked, in place of the installed ones.
 const SYSTEM_VARIABLE: &str = "OTTLA_IMAGE_SYSTEM";
 
-/// Builds the image, and returns a line with its path, size and digest.
+/// Builds the image, and returns a line with its path, size and digest. `--java` selects the variant for Java plug-ins.
 pub fn image(root: &Path, words: &[&str]) -> Result<String, String> {
-    let options = Options::parse(root, words)?;
+    let has_java = words.contains(&"--java");
+    let words: Vec<&str> = words.iter().copied().filter(|word| *word != "--java").collect();
+    let options = Options::parse(root, &words)?;
+    let tag = if has_java { format!("{VERSION}-java") } else { VERSION.to_owned() };
     // A missing package must not show up only after the long build.
     let system = System::find(std::env::var_os(SYSTEM_VARIABLE).map_or_else(|| "/".into(), PathBuf::from))?;
     shell::run(Command::new("zstd").arg("--version"))?;
@@ -30,17 +34,21 @@ pub fn image(root: &Path, words: &[&str]) -> Result<String, String> {
     system.add_to(&tree)?;
     // A program with shared libraries is a build for tests, which may be large and should be packed quickly.
     let is_static = system::add_libraries(&program, &tree)? == 0;
+    if has_java {
+        java::add(root, &tree)?;
+    }
     let layer = work.join("layer.tar");
     tree.pack(&layer, epoch)?;
     let layout = work.join("layout");
-    let digest = oci::write(&layout, &layer, if is_static { 19 } else { 1 }, epoch)?;
-    let file = options.out.join(format!("ottla-{VERSION}-image-{}.tar", oci::architecture()));
+    let variant = oci::Variant { tag: &tag, variables: if has_java { &java::VARIABLES } else { &[] } };
+    let digest = oci::write(&layout, &layer, &variant, if is_static { 19 } else { 1 }, epoch)?;
+    let file = options.out.join(format!("ottla-{tag}-image-{}.tar", oci::architecture()));
     archive::settle(&layout, epoch)?;
     archive::tar(&layout, &file, epoch)?;
     shell::remove(&work)?;
     let bytes = oci::size(&file)?;
-    if is_static && bytes > BYTES_MAX {
+    if is_static && !has_java && bytes > BYTES_MAX {
         return Err(format!("{} has {bytes} bytes, more than {BYTES_MAX}", file.display()));
     }
-    Ok(format!("{}: ottla:{VERSION}, {bytes} bytes, {digest}", file.display()))
+    Ok(format!("{}: ottla:{tag}, {bytes} bytes, {digest}", file.display()))
 }

@@ -7,6 +7,14 @@ use std::path::Path;
 use std::process::Command;
 
 const MEDIA_TYPE: &str = "application/vnd.oci.image";
+const PATH: &str = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+
+/// What differs between the images of one release, apart from their files.
+pub(super) struct Variant<'a> {
+    pub(super) tag: &'a str,
+    /// Its environment, beside `PATH`.
+    pub(super) variables: &'a [&'a str],
+}
 
 /// A file that is stored under its checksum.
 struct Blob {
@@ -39,9 +47,16 @@ impl Blob {
 }
 
 /// Writes the layout of an image with one layer, which it compresses and takes. Returns the digest of the image.
-pub(super) fn write(layout: &Path, layer: &Path, level: u8, epoch: u64) -> Result<String, String> {
+pub(super) fn write(
+    layout: &Path,
+    layer: &Path,
+    variant: &Variant<'_>,
+    level: u8,
+    epoch: u64,
+) -> Result<String, String> {
+    let tag = variant.tag;
     let created = shell::run(Command::new("date").args(["--utc", &format!("--date=@{epoch}"), "+%FT%TZ"]))?;
-    let config = Blob::of_json(layout, &config(&sha256(layer)?, created.trim()))?;
+    let config = Blob::of_json(layout, &config(&sha256(layer)?, created.trim(), variant.variables))?;
     // Zstandard makes the layer a fifth smaller than gzip does.
     shell::run(Command::new("zstd").args(["--quiet", "--single-thread", "--rm", &format!("-{level}")]).arg(layer))?;
     let layer = Blob::of_file(layout, &layer.with_added_extension("zst"))?;
@@ -55,11 +70,11 @@ pub(super) fn write(layout: &Path, layer: &Path, level: u8, epoch: u64) -> Resul
     let mut entry = manifest.descriptor("manifest.v1+json");
     entry["platform"] = json!({"os": "linux", "architecture": architecture()});
     entry["annotations"] = json!({
-        "io.containerd.image.name": format!("docker.io/library/ottla:{VERSION}"),
-        "org.opencontainers.image.ref.name": VERSION,
+        "io.containerd.image.name": format!("docker.io/library/ottla:{tag}"),
+        "org.opencontainers.image.ref.name": tag,
     });
     let index = json!({"schemaVersion": 2, "mediaType": format!("{MEDIA_TYPE}.index.v1+json"), "manifests": [entry]});
-    let docker = json!([{"Config": config.path(), "RepoTags": [format!("ottla:{VERSION}")], "Layers": [layer.path()]}]);
+    let docker = json!([{"Config": config.path(), "RepoTags": [format!("ottla:{tag}")], "Layers": [layer.path()]}]);
     let version = json!({"imageLayoutVersion": "1.0.0"});
     for (name, value) in [("index.json", index), ("manifest.json", docker), ("oci-layout", version)] {
         shell::write(&layout.join(name), value.to_string(), 0o644)?;
@@ -68,7 +83,8 @@ pub(super) fn write(layout: &Path, layer: &Path, level: u8, epoch: u64) -> Resul
 }
 
 /// Returns how a container of the image runs. The user is a number, which `runAsNonRoot` of Kubernetes demands.
-fn config(layer_sum: &str, created: &str) -> Value {
+fn config(layer_sum: &str, created: &str, variables: &[&str]) -> Value {
+    let environment = [&[PATH], variables].concat();
     json!({
         "created": created,
         "os": "linux",
@@ -76,7 +92,7 @@ fn config(layer_sum: &str, created: &str) -> Value {
         "config": {
             "User": USER.to_string(),
             "WorkingDir": "/home/appuser",
-            "Env": ["PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"],
+            "Env": environment,
             "Cmd": ["/etc/kafka/docker/run"],
             "ExposedPorts": {"9092/tcp": {}},
             "Volumes": {"/etc/kafka/secrets": {}, "/mnt/shared/config": {}, "/var/lib/kafka/data": {}},

@@ -91,7 +91,8 @@ pub(super) fn add_libraries(program: &Path, tree: &Tree) -> Result<usize, String
     // `ldd` fails for some static programs, so its exit code means nothing here.
     let listed = Command::new("ldd").arg(program).output().map_err(|error| format!("run ldd: {error}"))?;
     let listed = String::from_utf8_lossy(&listed.stdout);
-    let paths: Vec<&str> = listed.split_whitespace().filter_map(|word| word.strip_prefix('/')).collect();
+    let outside = listed.split_whitespace().filter(|word| !Path::new(word).starts_with(&tree.dir));
+    let paths: Vec<&str> = outside.filter_map(|word| word.strip_prefix('/')).collect();
     for path in &paths {
         shell::copy(&Path::new("/").join(path), &tree.dir.join(path), 0o755)?;
     }

@@ -7,8 +7,15 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 /// Programs that a machine with a Rust toolchain may lack, and the Debian package of each.
-const PACKAGES: [(&str, &str); 4] =
-    [("zstd", "zstd"), ("rpmbuild", "rpm"), ("dpkg-deb", "dpkg"), ("objcopy", "binutils")];
+const PACKAGES: [(&str, &str); 7] = [
+    ("zstd", "zstd"),
+    ("rpmbuild", "rpm"),
+    ("dpkg-deb", "dpkg"),
+    ("objcopy", "binutils"),
+    ("javac", "openjdk-17-jdk-headless"),
+    ("jlink", "openjdk-17-jdk-headless"),
+    ("mvn", "maven"),
+];
 
 /// Runs a command and returns its standard output. Its standard error is shown.
 pub(crate) fn run(command: &mut Command) -> Result<String, String> {

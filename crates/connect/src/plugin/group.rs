@@ -1,7 +1,7 @@
 //! A child process that leads a process group.
 
 use ottla_host::Host;
-use rustix::process::{Pid, Signal, kill_process_group};
+use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, WaitIdStatus, kill_process_group, waitid};
 use std::process::Child;
 
 /// Kills the process and its descendants when it is dropped.
@@ -13,6 +13,12 @@ pub(super) struct ProcessGroup {
 impl ProcessGroup {
     pub(super) fn new(child: Child, host: Host) -> ProcessGroup {
         ProcessGroup { child: Some(child), host }
+    }
+
+    /// Returns how the process has ended, if it has. Its id stays reserved.
+    pub(super) fn status(&self) -> Option<WaitIdStatus> {
+        let options = WaitIdOptions::EXITED | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT;
+        waitid(WaitId::Pid(Pid::from_child(self.child.as_ref()?)), options).ok()?
     }
 }
 

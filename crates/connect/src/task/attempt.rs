@@ -6,6 +6,7 @@ use super::reports::{OffsetStore, Reports, State};
 use crate::Properties;
 use ottla_host::Monotonic;
 use parking_lot::Mutex;
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 use tokio::sync::watch;
 
@@ -38,6 +39,8 @@ pub(super) struct Attempt<'a> {
     pub(super) status: &'a Status,
     /// When it has opened. Before that, it has nothing to commit and may be dropped.
     pub(super) running_since: OnceLock<Monotonic>,
+    /// Whether its fault is the end of a JVM that another connector has caused.
+    pub(super) is_blameless: AtomicBool,
     pub(super) is_stopping: watch::Sender<bool>,
 }
 

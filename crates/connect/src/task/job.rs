@@ -12,6 +12,7 @@ use ottla_connector::class::{self, Invalid, below};
 use ottla_connector::context::Context;
 use ottla_connector::plugin::{Connector, Instance, Opened};
 use ottla_host::properties::providers::Resolved;
+use ottla_host::setting::Effect;
 use ottla_host::{BoxFuture, Host, panics};
 use ottla_wire::ErrorCode;
 use std::sync::Arc;
@@ -233,8 +234,13 @@ impl Job {
         if self.requires_exactly_once() { Err(Invalid::new(SUPPORT.name, lack)) } else { Ok(()) }
     }
 
+    /// For a Java connector, these clients only fence its tasks, so they leave out what only Java's clients can do.
     pub(super) fn client_settings(&self, role: Role) -> Properties {
-        role.settings(&self.shared.worker.values, self.config())
+        let mut settings = role.settings(&self.shared.worker.values, self.config());
+        if !self.shared.is_built_in(self.config()) {
+            settings.retain(|name, _| !role.row(name).is_some_and(|row| matches!(row.effect, Effect::Refused(_))));
+        }
+        settings
     }
 
     /// Connects a client. The settings of the worker and of the connector replace `defaults`.

@@ -4,7 +4,7 @@ use ottla_connector::plugin::PluginType;
 use ottla_host::metric::{Counter, Metric, Scrape, Unit};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock, Weak};
 
 /// The numbers of one task.
@@ -12,6 +12,7 @@ use std::sync::{Arc, OnceLock, Weak};
 pub(super) struct Counts {
     /// Whether it is a source or a sink, once its class is known.
     pub(super) kind: OnceLock<PluginType>,
+    pub(super) is_in_java: AtomicBool,
     /// Records before the transforms.
     pub(super) read: Counter,
     /// Records that were given to the producer or to a writer.
@@ -44,6 +45,8 @@ type Reading = (Option<PluginType>, fn(&Counts) -> u64);
 
 const SOURCE: Option<PluginType> = Some(PluginType::Source);
 const SINK: Option<PluginType> = Some(PluginType::Sink);
+/// The ends of the metrics that Apache's worker does not measure. A Java task lacks them, because 0 would look healthy.
+const UNKNOWN_IN_JAVA: [&str; 2] = ["_seconds_behind", "_rejected_records_total"];
 
 macro_rules! metrics {
     ($($kind:ident $name:literal $unit:ident $of:ident $value:expr, $doc:literal;)+) => {
@@ -101,7 +104,9 @@ impl Tasks {
             let (Some(counts), id) = (counts.upgrade(), id.to_string()) else { continue };
             let kind = &counts.kind.get().copied();
             for (metric, (_, value)) in METRICS.iter().zip(READINGS).filter(|(_, (of, _))| of.is_none() || of == kind) {
-                scrape.put(metric, &[connector, &id], value(&counts) as f64);
+                if !counts.is_in_java.load(Relaxed) || !UNKNOWN_IN_JAVA.iter().any(|end| metric.name.ends_with(end)) {
+                    scrape.put(metric, &[connector, &id], value(&counts) as f64);
+                }
             }
             counts.own.lock().values().for_each(|(metric, value)| scrape.put(metric, &[connector, &id], *value));
         }

@@ -108,8 +108,8 @@ impl Runner {
     /// Checks each setting. If all are right, it opens the connector, so that a wrong password shows, too.
     ///
     /// # Errors
-    /// `connector.class` is missing or unknown.
-    pub async fn validate(&self, config: &Properties) -> Result<ConfigInfos, String> {
+    /// [`Fault::Stuck`](crate::Fault::Stuck) if `connector.class` is missing or unknown. Any other fault says nothing about the config.
+    pub async fn validate(&self, config: &Properties) -> Done<ConfigInfos> {
         validate::validate(&self.0, config).await
     }
 

@@ -11,6 +11,7 @@ use crate::{Done, Fault, Properties, Settings};
 use ottla_connector::plugin::Instance;
 use ottla_host::BoxFuture;
 use std::future::pending;
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::sync::{oneshot, watch};
@@ -117,7 +118,7 @@ impl Supervisor {
                     .await
                     .map(|failure| self.fail(&failure, &job.limits, &mut restarts)),
                 Err(fault) => Some(self.fail(
-                    &Failure { fault, ran: Duration::ZERO, commits: 0 },
+                    &Failure { fault, ran: Duration::ZERO, commits: 0, is_blameless: false },
                     &self.written_limits(),
                     &mut restarts,
                 )),
@@ -142,6 +143,7 @@ impl Supervisor {
     fn note_kind(&self) {
         if let Ok(plugin) = self.shared.plugin(&self.config) {
             self.status.counts.kind.get_or_init(|| plugin.info().kind);
+            self.status.counts.is_in_java.store(matches!(plugin, Plugin::Java(_)), Relaxed);
         }
     }
 
@@ -173,6 +175,7 @@ impl Supervisor {
             job,
             status: &self.status,
             running_since: OnceLock::new(),
+            is_blameless: false.into(),
             is_stopping: watch::Sender::new(false),
         };
         let commits = attempt.counts().commits.get();
@@ -186,7 +189,8 @@ impl Supervisor {
             never = job.context.waits.follow(|reasons| self.status.reports.waits(reasons)) => never,
             result = &mut work => {
                 let ran = attempt.running_since.get().map_or(Duration::ZERO, |since| attempt.now() - *since);
-                return result.err().map(|fault| Failure { fault, ran, commits: attempt.counts().commits.get() - commits });
+                let commits = attempt.counts().commits.get() - commits;
+                return result.err().map(|fault| Failure { fault, ran, commits, is_blameless: attempt.is_blameless.load(Relaxed) });
             }
         };
         if !self.shared.is_built_in(job.config()) {

@@ -1,5 +1,6 @@
 //! Connect against a broker in the test's process.
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
+mod java;
 mod tasks;
 mod workers;

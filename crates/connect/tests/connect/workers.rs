@@ -83,17 +83,17 @@ impl Reader for Counting {
     }
 }
 
-fn host() -> Host {
+pub(crate) fn host() -> Host {
     host_of_caller().unwrap()
 }
 
-struct Node {
-    worker: RunningWorker,
+pub(crate) struct Node {
+    pub(crate) worker: RunningWorker,
     settings: Properties,
 }
 
 impl Node {
-    async fn start(broker: &Broker, more: &[(&str, &str)]) -> Node {
+    pub(crate) async fn start(broker: &Broker, more: &[(&str, &str)]) -> Node {
         let mut settings = properties::parse(&format!("{WORKER}\nbootstrap.servers={}", broker.address())).unwrap();
         settings.extend(more.iter().map(|(name, value)| (name.to_string(), value.to_string())));
         let worker =
@@ -103,18 +103,18 @@ impl Node {
         node
     }
 
-    async fn send(&self, listener: usize, request: Request) -> Response {
+    pub(crate) async fn send(&self, listener: usize, request: Request) -> Response {
         let find = |name: &str| self.settings.get(&format!("listeners.https.{name}")).cloned();
         HttpEndpoint::new(&self.worker.urls()[listener], &find).unwrap().call(&host(), request, PATIENCE).await.unwrap()
     }
 
-    async fn call(&self, line: &str, body: Json) {
+    pub(crate) async fn call(&self, line: &str, body: Json) {
         let response = self.send(0, request(line, &body)).await;
         assert!(response.status().is_success(), "{line}: {response:?}");
     }
 
     /// Returns the first response to GET for which `holds` is true.
-    async fn until(&self, path: &str, holds: impl Fn(&Json) -> bool) -> Json {
+    pub(crate) async fn until(&self, path: &str, holds: impl Fn(&Json) -> bool) -> Json {
         let (host, mut found) = (host(), Json::Null);
         let deadline = host.clock.monotonic() + PATIENCE;
         while host.clock.monotonic() < deadline {
@@ -129,7 +129,7 @@ impl Node {
     }
 
     /// Waits until the tasks of the connector have these states, in the order of the alphabet.
-    async fn until_tasks(&self, wanted: &[&str]) {
+    pub(crate) async fn until_tasks(&self, wanted: &[&str]) {
         let holds = |status: &Json| {
             let mut states: Vec<_> = items(&status["tasks"]).filter_map(|task| task["state"].as_str()).collect();
             states.sort_unstable();
@@ -152,7 +152,7 @@ fn items(list: &Json) -> impl Iterator<Item = &Json> {
     list.as_array().into_iter().flatten()
 }
 
-fn request(line: &str, body: &Json) -> Request {
+pub(crate) fn request(line: &str, body: &Json) -> Request {
     let (method, path) = line.split_once(' ').unwrap();
     http::request(method.parse().unwrap(), path, body.to_string()).unwrap()
 }

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 pub(super) const KIND: Kind = Kind {
     title: "Connect",
     prefix: "ottla.console.connect.",
-    probe: "/connector-plugins",
+    probe: "/connector-plugins?runtime=builtin",
     page: "/connectors",
     has_own_codes: false,
 };

@@ -1,15 +1,17 @@
 package ottla.host;
 
 import com.fasterxml.jackson.databind.JsonNode;
+import java.io.IOException;
+import java.io.InputStream;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Properties;
 import org.apache.kafka.common.config.ConfigTransformer;
 import org.apache.kafka.common.config.ConfigTransformerResult;
 import org.apache.kafka.common.config.provider.ConfigProvider;
-import org.apache.kafka.common.utils.AppInfoParser;
 import org.apache.kafka.common.utils.Utils;
 import org.apache.kafka.connect.runtime.isolation.LoaderSwap;
 import org.apache.kafka.connect.runtime.isolation.PluginDesc;
@@ -25,13 +27,23 @@ final class Catalogue {
     final Plugins plugins;
     private final Map<String, ConfigProvider> providers = new HashMap<>();
 
-    Catalogue(Map<String, String> settings) {
-        checkRelease(AppInfoParser.getVersion());
+    Catalogue(Map<String, String> settings) throws IOException {
+        checkRelease(kafkaVersion());
         Runtime.Version java = Runtime.version();
         if (java.feature() == 17 && java.update() < 3 || java.feature() == 18 && java.update() < 1) {
             LoggerFactory.getLogger(Catalogue.class).warn("Java {} accepts forged ECDSA signatures (CVE-2022-21449). Update it.", java);
         }
         plugins = new Plugins(settings);
+    }
+
+    private static String kafkaVersion() throws IOException {
+        Properties release = new Properties();
+        try (InputStream file = Catalogue.class.getResourceAsStream("/kafka/kafka-version.properties")) {
+            if (file != null) {
+                release.load(file);
+            }
+        }
+        return release.getProperty("version", "unknown").trim();
     }
 
     private static void checkRelease(String version) {
@@ -53,7 +65,7 @@ final class Catalogue {
         add(all, "predicate", plugins.predicates());
         add(all, "converter", plugins.converters());
         add(all, "header_converter", plugins.headerConverters());
-        return all;
+        return all.stream().distinct().toList();
     }
 
     private static void add(List<Map<String, String>> all, String type, Collection<? extends PluginDesc<?>> found) {
@@ -67,22 +79,31 @@ final class Catalogue {
         }
     }
 
-    /** Returns the text of each reference that its provider knows, and the time after which the first of them expires. */
-    Map<String, Object> resolve(Map<String, String> settings, JsonNode references) throws ReflectiveOperationException {
+    /** Returns the text of each reference that its provider knows, the errors of providers, and when the texts expire. */
+    Map<String, Object> resolve(Map<String, String> settings, JsonNode references) {
         Map<String, String> texts = new HashMap<>();
+        Map<String, String> errors = new HashMap<>();
         List<Long> lifetimes = new ArrayList<>();
         for (JsonNode node : references) {
             String reference = node.asText();
-            String name = reference.substring("${".length(), reference.indexOf(':'));
-            ConfigProvider provider = provider(name, settings);
-            try (LoaderSwap swap = plugins.withClassLoader(provider.getClass().getClassLoader())) {
-                ConfigTransformerResult result = new ConfigTransformer(Map.of(name, provider)).transform(Map.of(reference, reference));
+            try {
+                ConfigTransformerResult result = resolve(settings, reference);
                 texts.putAll(result.data());
                 texts.remove(reference, reference);
                 lifetimes.addAll(result.ttls().values());
+            } catch (ReflectiveOperationException | RuntimeException | LinkageError error) {
+                errors.put(reference, Link.summary(error));
             }
         }
-        return Map.of("texts", texts, "lifetimes_ms", lifetimes);
+        return Map.of("texts", texts, "errors", errors, "lifetimes_ms", lifetimes);
+    }
+
+    private ConfigTransformerResult resolve(Map<String, String> settings, String reference) throws ReflectiveOperationException {
+        String name = reference.substring("${".length(), reference.indexOf(':'));
+        ConfigProvider provider = provider(name, settings);
+        try (LoaderSwap swap = plugins.withClassLoader(provider.getClass().getClassLoader())) {
+            return new ConfigTransformer(Map.of(name, provider)).transform(Map.of(reference, reference));
+        }
     }
 
     private synchronized ConfigProvider provider(String name, Map<String, String> settings) throws ReflectiveOperationException {

@@ -3,12 +3,15 @@ package ottla.host;
 import com.fasterxml.jackson.databind.JsonNode;
 import java.io.IOException;
 import java.io.InputStream;
+import java.util.Arrays;
 import java.util.Map;
 import java.util.concurrent.Callable;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
+import org.apache.kafka.common.config.ConfigException;
+import org.slf4j.LoggerFactory;
 
 /** Runs Java plug-ins for an Ottla worker, which starts this program and sends it calls. */
 public final class Host {
@@ -22,6 +25,7 @@ public final class Host {
     public static void main(String[] arguments) {
         // Standard input is the socket to the worker, and plug-ins must not read from it.
         System.setIn(InputStream.nullInputStream());
+        System.setOut(Logs.printedLines());
         try {
             new Host().serve();
         } catch (Throwable error) {
@@ -33,10 +37,12 @@ public final class Host {
 
     private void serve() throws IOException {
         Executors.newSingleThreadScheduledExecutor().scheduleWithFixedDelay(this::report, 1, 1, TimeUnit.SECONDS);
+        Runtime.getRuntime().addShutdownHook(new Thread(this::explainExit));
         for (Link.Call call = link.next(); call != null; call = link.next()) {
             long id = call.line().get("id").asLong();
+            String name = call.line().get("call").asText();
             Callable<Object> work = accept(call);
-            threads.execute(() -> run(id, work));
+            threads.execute(() -> run(id, name, work));
         }
     }
 
@@ -89,7 +95,7 @@ public final class Host {
         }
     }
 
-    private void run(long id, Callable<Object> work) {
+    private void run(long id, String name, Callable<Object> work) {
         try {
             if (catalogue != null) {
                 catalogue.plugins.compareAndSwapWithDelegatingLoader();
@@ -97,20 +103,37 @@ public final class Host {
             link.reply(id, work.call());
         } catch (Throwable error) {
             link.refuse(id, error);
+            LoggerFactory.getLogger(Host.class).warn("The call `{}` has failed", name, error);
         }
     }
 
     /** Apache's worker needs the brokers, so it starts only for the first call that uses it. */
     private synchronized Embedded embedded(JsonNode line) {
         if (embedded == null) {
-            embedded = new Embedded(catalogue.plugins, Link.texts(line.get("worker")), new Offsets(link));
+            try {
+                embedded = new Embedded(catalogue.plugins, Link.texts(line.get("worker")), new Offsets(link));
+            } catch (ConfigException wrong) {
+                throw new IllegalStateException("Java connectors cannot run until the worker's properties file is corrected", wrong);
+            }
         }
         return embedded;
+    }
+
+    /** Names the thread that has called System.exit, so that an operator finds the plug-in. */
+    private void explainExit() {
+        Thread.getAllStackTraces().forEach((thread, frames) -> {
+            if (Arrays.stream(frames).anyMatch(frame -> frame.getClassName().equals("java.lang.Runtime") && frame.getMethodName().equals("exit"))) {
+                String text = "The thread " + thread.getName() + " has called System.exit" + Logs.frames(thread);
+                System.err.println("ERROR " + text);
+                jobs.values().forEach(job -> job.confessIfOwn(thread, text));
+            }
+        });
     }
 
     private void report() {
         try {
             Job.report(jobs.values());
+            jobs.values().forEach(Job::reportWait);
         } catch (RuntimeException error) {
             error.printStackTrace();
         }

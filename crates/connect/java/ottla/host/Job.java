@@ -7,9 +7,11 @@ import java.util.Collection;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
+import java.util.concurrent.atomic.AtomicReference;
 import org.apache.kafka.common.utils.Utils;
 import org.apache.kafka.connect.runtime.CloseableConnectorContext;
 import org.apache.kafka.connect.runtime.ConnectorConfig;
@@ -23,9 +25,13 @@ import org.apache.kafka.connect.runtime.Worker;
 import org.apache.kafka.connect.storage.ClusterConfigState;
 import org.apache.kafka.connect.storage.StatusBackingStore;
 import org.apache.kafka.connect.util.ConnectorTaskId;
+import org.slf4j.LoggerFactory;
 
 /** One run of a connector or task in Apache's worker. Its listeners are proxies, because their methods differ between releases. */
 final class Job {
+    /** A start that takes longer than this is reported. */
+    private static final long PATIENCE_NS = 15_000_000_000L;
+
     private final Link link;
     private final Executor threads;
     private final long number;
@@ -40,6 +46,12 @@ final class Job {
     private volatile Embedded embedded;
     private volatile Object pluginMetrics;
     private volatile Map<String, Long> reported = Map.of();
+    /** The call into the plug-in that the worker waits for, or null. */
+    private final AtomicReference<Wait> wait = new AtomicReference<>();
+    private Wait reportedWait;
+
+    /** The thread is the one that has begun the call. A start goes on in the job's own thread. */
+    private record Wait(String call, Thread thread, long sinceNs) {}
 
     Job(Link link, Executor threads, long number, JsonNode order) {
         this.link = link;
@@ -56,6 +68,7 @@ final class Job {
             return null;
         }
         embedded = in;
+        wait.set(new Wait("start()", Thread.currentThread(), System.nanoTime()));
         if (task != null) {
             startTask(in.worker, Link.texts(order.get("task_config")));
             return null;
@@ -94,6 +107,7 @@ final class Job {
     /** Sends the configs of the connector's tasks. */
     private void plan() {
         synchronized (planning) {
+            wait.set(new Wait("taskConfigs()", Thread.currentThread(), System.nanoTime()));
             try {
                 embedded.plugins.compareAndSwapWithDelegatingLoader();
                 ConnectorConfig parsed = embedded.worker.isSinkConnector(name)
@@ -103,6 +117,7 @@ final class Job {
             } catch (Throwable error) {
                 fail(error);
             }
+            wait.set(null);
         }
     }
 
@@ -114,7 +129,10 @@ final class Job {
     private <T> T listener(Class<T> type) {
         return proxy(type, (self, method, arguments) -> {
             switch (method.getName()) {
-                case "onStartup" -> link.tell(number, "running", true);
+                case "onStartup" -> {
+                    wait.updateAndGet(now -> now != null && now.call().equals("start()") ? null : now);
+                    link.tell(number, "running", true);
+                }
                 case "onFailure" -> fail((Throwable) arguments[1]);
                 default -> { }
             }
@@ -161,11 +179,44 @@ final class Job {
         } else {
             embedded.worker.stopAndAwaitTask(task);
         }
-        String thread = task == null ? "connector-thread-" + name : "task-thread-" + task;
-        while (Thread.getAllStackTraces().keySet().stream().anyMatch(live -> live.getName().equals(thread))) {
+        thread().ifPresent(late -> LoggerFactory.getLogger(Job.class).warn("{} has not stopped in time{}", late.getName(), Logs.frames(late)));
+        while (thread().isPresent()) {
             Thread.sleep(100);
         }
         return true;
+    }
+
+    /** Apache's worker gives this name to the thread of a job until the job has ended. */
+    private String threadName() {
+        return task == null ? "connector-thread-" + name : "task-thread-" + task;
+    }
+
+    private Optional<Thread> thread() {
+        return Thread.getAllStackTraces().keySet().stream().filter(live -> live.getName().equals(threadName())).findAny();
+    }
+
+    /** Tells the worker that this job ends the JVM, if the thread is its own. */
+    void confessIfOwn(Thread exiting, String trace) {
+        Wait now = wait.get();
+        if (exiting.getName().equals(threadName()) || now != null && now.thread() == exiting && now.call().equals("taskConfigs()")) {
+            link.tell(number, "exits", trace);
+        }
+    }
+
+    /** Sends the place where a long start is stuck, and an empty text once it has gone on. */
+    void reportWait() {
+        Wait now = wait.get();
+        Wait overdue = now != null && System.nanoTime() - now.sinceNs() > PATIENCE_NS ? now : null;
+        if (overdue == reportedWait) {
+            return;
+        }
+        reportedWait = overdue;
+        if (overdue == null) {
+            link.tell(number, "waits", "");
+            return;
+        }
+        Thread thread = overdue.call().equals("start()") ? thread().orElse(overdue.thread()) : overdue.thread();
+        link.tell(number, "waits", "still waiting for " + overdue.call() + " of the Java plug-in" + Logs.frames(thread));
     }
 
     /** Sends the topics that tasks have used since the last report, and their counts if these have changed. */

@@ -24,6 +24,8 @@ import java.util.concurrent.atomic.AtomicLong;
 /** The socket to the worker. A message is a line of JSON, followed by as many raw bytes as its field "bytes" gives. */
 final class Link {
     static final ObjectMapper JSON = new ObjectMapper();
+    /** The exit code by which the worker learns that it was silent. A line in the log could block on its full pipe. */
+    private static final int SILENT_WORKER = 75;
     private static final long TICK_MS = 250;
     private static final int TRACE_LENGTH_MAX = 64 << 10;
 
@@ -70,7 +72,7 @@ final class Link {
     void haltAfterSilence(long sessionMs) {
         Runnable check = () -> {
             if (silentMs.addAndGet(TICK_MS) > sessionMs) {
-                Runtime.getRuntime().halt(1);
+                Runtime.getRuntime().halt(SILENT_WORKER);
             }
         };
         if (sessionMs > 0) {

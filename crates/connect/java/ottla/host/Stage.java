@@ -145,7 +145,7 @@ final class Stage {
         return headers;
     }
 
-    /** Only the records of a sink have an offset. */
+    /** Only the records of a sink have an offset, and their original place. */
     private static ConnectRecord record(Input input) {
         String topic = input.text();
         Integer partition = (Integer) input.value(null);
@@ -161,7 +161,10 @@ final class Stage {
             return new SourceRecord(Map.of(), Map.of(), topic, partition, key.schema(), key.value(), value.schema(), value.value(), timestamp, headers);
         }
         TimestampType type = timestamp == null ? TimestampType.NO_TIMESTAMP_TYPE : TimestampType.CREATE_TIME;
-        return new SinkRecord(topic, partition, key.schema(), key.value(), value.schema(), value.value(), offset, timestamp, type, headers);
+        String originalTopic = input.text();
+        Integer originalPartition = (Integer) input.value(null);
+        return new SinkRecord(topic, partition == null ? originalPartition : partition, key.schema(), key.value(), value.schema(),
+            value.value(), offset, timestamp, type, headers, originalTopic, originalPartition, offset);
     }
 
     private static void write(ConnectRecord<?> record, Output output) {

@@ -1,10 +1,10 @@
 //! Requests that create, change and delete connectors.
 
-use crate::Properties;
 use crate::catalogue::ConfigInfos;
 use crate::herd::{Herd, Outcome, Refusal};
 use crate::store::config::{self, Connector, Restart, TargetState};
 use crate::store::{Entry, Job};
+use crate::{Fault, Properties};
 use ottla_host::secrets::Secrets;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,7 +17,10 @@ pub(crate) type Draft = BTreeMap<String, Option<String>>;
 
 impl Herd {
     pub(crate) async fn validate(&self, draft: &Draft) -> Outcome<ConfigInfos> {
-        let mut infos = self.runner.validate(&without_nulls(draft)).await.map_err(Refusal::Invalid)?;
+        let mut infos = self.runner.validate(&without_nulls(draft)).await.map_err(|fault| match fault {
+            Fault::Stuck(text) => Refusal::Invalid(text),
+            Fault::Retry(text) => Refusal::Failed(text),
+        })?;
         for (name, _) in draft.iter().filter(|(_, value)| value.is_none()) {
             infos.add_error(name, "Null value can not be supplied as the configuration value.");
         }

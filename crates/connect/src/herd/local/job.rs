@@ -57,7 +57,7 @@ struct Condition {
     state: Option<State>,
     /// Why the tasks of a connector are not stored. It shows FAILED meanwhile.
     obstacle: Option<String>,
-    /// Why it waits while it runs.
+    /// Why it waits while it starts or runs.
     waits: Option<String>,
 }
 
@@ -75,6 +75,8 @@ impl Duty {
         let (revision, task) = match job.task.map(|id| (id, tasks.configs.get(id as usize))) {
             None => (connector.revision, None),
             Some((id, Some(config))) if tasks.is_current => (tasks.revision, Some((id, config.clone()))),
+            // A paused Java connector makes no tasks for its new config until it is resumed.
+            Some((_, Some(_))) if target == Target::Paused => return Duty::Rest(JobState::Paused),
             Some(_) => return unassigned,
         };
         let instance = Instance { revision, connector: connector.config.clone(), task };
@@ -193,8 +195,8 @@ impl Reporter {
             (Some(State::Failed(trace)), _) | (_, Some(trace)) => (JobState::Failed, Some(trace.as_str())),
             (Some(State::Running), None) => (JobState::Running, condition.waits.as_deref()),
             (Some(State::Paused), None) => (JobState::Paused, None),
-            (Some(State::Restarting), None) => (JobState::Restarting, None),
-            (None, None) => (JobState::Unassigned, None),
+            (Some(State::Restarting), None) => (JobState::Restarting, condition.waits.as_deref()),
+            (None, None) => (JobState::Unassigned, condition.waits.as_deref()),
         };
         self.herd.report(&self.job, state, trace);
     }
@@ -211,9 +213,7 @@ impl Reports for Reporter {
         let mut condition = self.condition.lock();
         if condition.waits != reasons {
             condition.waits = reasons;
-            if condition.state.is_some() {
-                self.show(&condition);
-            }
+            self.show(&condition);
         }
     }
 

@@ -82,12 +82,29 @@ impl Cache {
     }
 }
 
+/// Returns the settings with which the host finds plug-ins. For an empty entry of `plugin.path`, Kafka would scan the current
+/// folder, and its sample file has had one for years.
+pub(super) fn discovery(worker: &Properties, launch: Option<&Launch>) -> Properties {
+    let file_plugin = launch.and_then(|launch| launch.file_plugin.as_deref()?.to_str()).unwrap_or_default();
+    let mut entries: Vec<&str> = Vec::new();
+    for entry in worker.get("plugin.path").into_iter().flat_map(|list| list.split(',')).map(str::trim) {
+        // The bare word selects the built-in file connectors, and so their originals.
+        let entry = if is_file_plugin(entry) && !Path::new(entry).exists() { file_plugin } else { entry };
+        if !entry.is_empty() && !entries.contains(&entry) {
+            entries.push(entry);
+        }
+    }
+    let path = (!entries.is_empty()).then(|| ("plugin.path".to_owned(), entries.join(",")));
+    let mode = worker.get_key_value("plugin.discovery").map(|(name, mode)| (name.clone(), mode.clone()));
+    path.into_iter().chain(mode).collect()
+}
+
 pub(super) fn has_plugins(discovery: &Properties) -> bool {
     code_files(plugin_path(discovery).collect()).iter().any(|file| !is_file_plugin(&file_name(file)))
 }
 
 fn plugin_path(discovery: &Properties) -> impl Iterator<Item = PathBuf> {
-    discovery.get("plugin.path").into_iter().flat_map(|list| list.split(',')).map(|entry| entry.trim().into())
+    discovery.get("plugin.path").into_iter().flat_map(|list| list.split(',')).map(PathBuf::from)
 }
 
 /// Returns the archives and classes at or below the paths, sorted.

@@ -31,6 +31,9 @@ const TICK: Duration = Duration::from_secs(1);
 const OPEN_TIMEOUT: Duration = Duration::from_secs(900);
 /// The time for the last lines of the log after the host has closed its socket.
 const TRACE_WAIT: Duration = Duration::from_secs(2);
+/// The exit codes of `-XX:+ExitOnOutOfMemoryError` and of the host's watch on the worker.
+const OUT_OF_MEMORY: i32 = 3;
+const SILENT_WORKER: i32 = 75;
 
 #[derive(Deserialize, Default)]
 #[serde(default)]
@@ -153,17 +156,36 @@ impl Driver {
 
     async fn exited(&self) -> String {
         let mut trace = self.trace.clone();
-        self.java.host.within(TRACE_WAIT, async { while trace.changed().await.is_ok() {} }).await;
-        let lines = Vec::from(trace.borrow().clone()).join("\n");
-        if lines.contains("UnsupportedClassVersionError") {
-            return "this Java is too old. Install Java 17 or newer, and name it in JAVA_HOME".to_owned();
-        }
-        let remedy = if lines.contains("OutOfMemoryError") { " Raise -Xmx in KAFKA_HEAP_OPTS." } else { "" };
-        format!("it has exited or was killed.{remedy} The last warnings in its log:\n{lines}")
+        let end = async {
+            while trace.changed().await.is_ok() {}
+            while self.link.exit_status().is_none() {
+                self.java.host.sleep(Duration::from_millis(10)).await;
+            }
+        };
+        self.java.host.within(TRACE_WAIT, end).await;
+        let lines = Vec::from(self.trace.borrow().clone()).join("\n");
+        let status = self.link.exit_status();
+        let why = match (status.and_then(|it| it.exit_status()), status.and_then(|it| it.terminating_signal())) {
+            _ if lines.contains("UnsupportedClassVersionError") => {
+                "this Java is too old. Name Java 17 or newer in JAVA_HOME".into()
+            }
+            (Some(OUT_OF_MEMORY), _) if lines.contains("OutOfMemoryError") => {
+                "it has run out of memory. Raise -Xmx in KAFKA_HEAP_OPTS".into()
+            }
+            (Some(SILENT_WORKER), _) => "it has halted, because the worker was silent for session.timeout.ms".into(),
+            (Some(code), _) => format!("it has exited with the code {code}"),
+            (None, Some(libc::SIGKILL)) => "it was killed by SIGKILL, perhaps by the kernel for lack of memory".into(),
+            (None, Some(signal)) => format!("it was ended by the signal {signal}"),
+            (None, None) => "it has closed its socket".to_owned(),
+        };
+        if lines.is_empty() { why } else { format!("{why}. The last warnings in its log:\n{lines}") }
     }
 
     fn handle(&self, message: Message, bytes: Vec<u8>) {
         let Message { id, number, result, error, news, question, .. } = message;
+        if let Some(News::Exits(_)) = news {
+            self.link.blame(number);
+        }
         match (news, question) {
             (Some(news), _) => drop(self.link.listener(number).inspect(|listener| listener.hear(news))),
             (None, Some(question)) => {

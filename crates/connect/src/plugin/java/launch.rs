@@ -54,6 +54,8 @@ pub(super) enum Missing {
 pub(super) struct Launch {
     pub(super) program: PathBuf,
     pub(super) classpath: Vec<PathBuf>,
+    /// The jar with Kafka's file connectors, which is not on the class path.
+    pub(super) file_plugin: Option<PathBuf>,
 }
 
 /// A private folder with the host's files. It is deleted when it is dropped.
@@ -65,12 +67,14 @@ impl Launch {
         let home = PathBuf::from(variable("KAFKA_HOME").unwrap_or_else(|| DEFAULT_KAFKA_HOME.into()));
         let given = settings.classpath.clone().unwrap_or_else(|| home.join("libs").display().to_string());
         let mut classpath: Vec<PathBuf> = given.split(':').flat_map(kafka_jars).collect();
+        // Kafka's scripts leave it out too, because it gives every user of the REST interface the worker's files.
+        let file_plugin = classpath.extract_if(.., |jar| is_file_plugin(&file_name(jar))).last();
         if !classpath.iter().any(|jar| file_name(jar).starts_with("connect-runtime")) {
             return Err(Missing::Jars(given));
         }
         // As in Kafka's scripts, the user's own entries come first.
         classpath.splice(0..0, variable("CLASSPATH").iter().flat_map(std::env::split_paths));
-        Ok(Launch { program, classpath })
+        Ok(Launch { program, classpath, file_plugin })
     }
 
     /// The host inherits the whole environment, because plug-ins read their credentials there.
@@ -115,12 +119,11 @@ fn program(settings: &JavaSettings) -> Result<PathBuf, Missing> {
     std::env::split_paths(&folders).map(|folder| folder.join("java")).find(|path| path.is_file()).ok_or(Missing::Java)
 }
 
-/// Kafka's scripts leave out the file connectors too, because these give every user of the REST interface the worker's files.
 fn kafka_jars(entry: &str) -> Vec<PathBuf> {
     let path = Path::new(entry.trim().trim_end_matches('*'));
     let Ok(folder) = path.read_dir() else { return Vec::from_iter(path.is_file().then(|| path.to_owned())) };
     let mut jars: Vec<PathBuf> = folder.flatten().map(|found| found.path()).collect();
-    jars.retain(|jar| jar.extension().is_some_and(|end| end == "jar") && !is_file_plugin(&file_name(jar)));
+    jars.retain(|jar| jar.extension().is_some_and(|end| end == "jar"));
     jars.sort();
     jars
 }

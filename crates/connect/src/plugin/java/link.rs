@@ -14,6 +14,7 @@ use crate::{Done, Fault};
 use ottla_host::properties::providers::Resolved;
 use ottla_host::{BoxFuture, Host, Monotonic};
 use parking_lot::Mutex;
+use rustix::process::WaitIdStatus;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value as Json;
@@ -48,6 +49,8 @@ struct State {
     last_number: u64,
     calls: BTreeMap<u64, oneshot::Sender<Done<Reply>>>,
     listeners: BTreeMap<u64, Arc<dyn Listener>>,
+    /// The job that has caused the end of the host, if that is known.
+    culprit: Option<u64>,
     leases: usize,
     /// Without leases, the host ends at this time.
     idle_until: Monotonic,
@@ -79,6 +82,10 @@ pub(crate) enum News {
     Running(bool),
     /// With Java's trace.
     Failed(String),
+    /// It has called `System.exit`, with this trace.
+    Exits(String),
+    /// Where its start is stuck; empty if it has gone on.
+    Waits(String),
     Tasks(Vec<BTreeMap<String, Option<String>>>),
     Topic(String),
     /// The totals of this run, by the names of Apache's metrics.
@@ -126,6 +133,20 @@ impl Link {
     /// Kills the host. When this returns, none of its tasks runs on.
     pub(crate) fn end(&self, reason: String) {
         self.end_locked(&mut self.state.lock(), reason);
+    }
+
+    /// Notes that a job causes the end of the host, unless that has ended.
+    pub(crate) fn blame(&self, number: u64) {
+        let mut state = self.state.lock();
+        state.culprit = state.culprit.or(state.process.is_some().then_some(number));
+    }
+
+    pub(crate) fn culprit(&self) -> Option<u64> {
+        self.state.lock().culprit
+    }
+
+    pub(super) fn exit_status(&self) -> Option<WaitIdStatus> {
+        self.state.lock().process.as_ref()?.status()
     }
 
     /// A host that is starting stays, because its list of plug-ins is needed.

@@ -58,9 +58,9 @@ pub(crate) struct Java {
 impl Java {
     fn new(host: &Host, worker: &Properties, session: Duration) -> Done<Arc<Java>> {
         let settings = JavaSettings::read(worker).map_err(Fault::stuck)?;
-        let mut discovery = worker.clone();
-        discovery.retain(|name, _| name == "plugin.path" || name == "plugin.discovery");
-        let cache = Launch::find(&settings).ok().map(|launch| Cache::new(&settings, &launch, &discovery));
+        let launch = Launch::find(&settings).ok();
+        let discovery = classes::discovery(worker, launch.as_ref());
+        let cache = launch.map(|launch| Cache::new(&settings, &launch, &discovery));
         Ok(Arc::new(Java {
             host: host.clone(),
             has_plugins: classes::has_plugins(&discovery),

@@ -9,6 +9,7 @@ use ottla_java::pattern::matches;
 use parking_lot::Mutex;
 use serde::Deserialize;
 use serde_json::json;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -21,13 +22,15 @@ pub(crate) struct Resolver {
     providers: Providers,
     /// The worker's `config.providers.*`.
     settings: Properties,
-    /// The last text that Java has given for each reference. A leaf of the lock order.
-    texts: Mutex<ForeignTexts>,
+    /// What Java has last given for each reference. A leaf of the lock order.
+    known: Mutex<Fetched>,
 }
 
-#[derive(Deserialize)]
+#[derive(Clone, Default, Deserialize)]
 struct Fetched {
     texts: ForeignTexts,
+    /// Why a provider has failed, by the reference.
+    errors: BTreeMap<String, String>,
     lifetimes_ms: Vec<u64>,
 }
 
@@ -48,7 +51,7 @@ impl Resolver {
             // No Java class can be meant, so a class that is not built in is a mistake.
             Providers::new(worker, matches)?;
         }
-        Ok(Resolver { java, providers, settings: part(|name| name.starts_with(PROVIDERS)), texts: Mutex::default() })
+        Ok(Resolver { java, providers, settings: part(|name| name.starts_with(PROVIDERS)), known: Mutex::default() })
     }
 
     /// Asks Java's providers for the texts that a config refers to. Returns the time after which the first of them expires.
@@ -67,10 +70,14 @@ impl Resolver {
         let settings = Vec::from_iter(references.values().copied()).join(", ");
         let explain =
             |fault: Fault| fault.map(|why| format!("{settings} cannot be read from a Java config provider: {why}"));
-        let Fetched { texts: fetched, lifetimes_ms } = fetch.await.map_err(explain)?;
-        let mut texts = self.texts.lock();
-        texts.retain(|reference, _| !references.contains_key(reference.as_str()));
-        texts.extend(fetched);
+        let Fetched { texts, errors, lifetimes_ms } = fetch.await.map_err(explain)?;
+        let mut known = self.known.lock();
+        for reference in references.keys() {
+            known.texts.remove(*reference);
+            known.errors.remove(*reference);
+        }
+        known.texts.extend(texts);
+        known.errors.extend(errors);
         Ok(lifetimes_ms.into_iter().min().map(|ms| Duration::from_millis(ms).max(LIFETIME_MIN)))
     }
 
@@ -81,7 +88,13 @@ impl Resolver {
 
     /// Replaces the references. Those to Java's providers need [`Resolver::fetch`] first.
     pub(crate) fn resolve(&self, config: &Properties) -> Result<Resolved, ProviderError> {
-        let texts = self.texts.lock().clone();
-        self.providers.resolve_with(config, &texts)
+        let Fetched { texts, mut errors, .. } = self.known.lock().clone();
+        let mut resolved = self.providers.resolve_with(config, &texts);
+        if let Err(ProviderError::Value { reference, reason, .. }) = &mut resolved
+            && let Some(why) = errors.remove(reference)
+        {
+            *reason = why;
+        }
+        resolved
     }
 }

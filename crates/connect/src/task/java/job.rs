@@ -10,7 +10,7 @@ use crate::task::job::{ExactlyOnce, Job, Shared};
 use crate::task::metrics::Counts;
 use crate::task::reports::{OffsetStore, Reports};
 use crate::task::sink;
-use crate::{Done, Fault, Properties};
+use crate::{Done, Fault, Properties, begin_wait};
 use ottla_host::BoxFuture;
 use parking_lot::Mutex;
 use serde_json::{Value as Json, json};
@@ -44,7 +44,7 @@ struct Relay {
     /// The names of its settings that refer to providers.
     provided: Vec<String>,
     progress: watch::Sender<Progress>,
-    /// The last totals from the host. A leaf of the lock order.
+    /// The highest totals from the host. A leaf of the lock order.
     totals: Mutex<BTreeMap<String, u64>>,
 }
 
@@ -52,6 +52,8 @@ struct Relay {
 struct Progress {
     is_running: bool,
     failure: Option<String>,
+    /// Empty if it does not wait.
+    wait: String,
 }
 
 /// Returns the time after which a job that does not stop is ended together with its host.
@@ -75,10 +77,11 @@ pub(in crate::task) async fn run(attempt: &Attempt<'_>, class: JavaClass, work: 
     let outcome = tokio::select! {
         biased;
         () = attempt.stopping() => Ok(()),
+        fault = relay.follow(attempt) => Err(fault),
         fault = started.lease.ended() => Err(fault),
         Err(fault) = started.start(arguments(&job.shared, order)) => Err(fault),
-        fault = relay.follow(attempt) => Err(fault),
     };
+    attempt.is_blameless.store(started.lease.culprit().is_some_and(|culprit| culprit != started.number), Relaxed);
     job.host().within(stop_timeout(&job.shared, work), started.stop()).await;
     relay.counts.partitions.store(0, Relaxed);
     outcome
@@ -103,7 +106,7 @@ async fn prepare(job: &Job, class: JavaClass, work: &Work) -> Done<(Lease, Json)
     Ok((lease, json!({ "config": config, "kind": class.kind, "task": id, "task_config": task })))
 }
 
-/// The settings of the consumer may be such that only Java's client knows them.
+/// Only saves time, so a failure is left to the task's own consumer to report.
 async fn remove_predecessor(job: &Job, id: u32) {
     if let Ok(client) = job.client(Role::Consumer, &[]).await {
         sink::remove_predecessor(job, &client, id).await;
@@ -126,6 +129,7 @@ impl Drop for Started {
     fn drop(&mut self) {
         self.lease.forget(self.number);
         if !self.has_stopped {
+            self.lease.blame(self.number);
             self.lease.end(format!(
                 "it was killed, because {} has not stopped in time. If it needs longer, raise \
                  task.shutdown.graceful.timeout.ms",
@@ -153,14 +157,17 @@ impl Relay {
     /// Shows the job as running, and returns its failure.
     async fn follow(&self, attempt: &Attempt<'_>) -> Fault {
         let mut changes = self.progress.subscribe();
+        let mut shown = None;
         loop {
-            let Progress { is_running, failure } = changes.borrow_and_update().clone();
+            let Progress { is_running, failure, wait } = changes.borrow_and_update().clone();
             if let Some(trace) = failure {
                 return Fault::Retry(trace);
             }
             if is_running {
                 attempt.become_running();
             }
+            drop(shown.take());
+            shown = (!wait.is_empty()).then(|| begin_wait(&wait));
             drop(changes.changed().await);
         }
     }
@@ -175,11 +182,13 @@ impl Relay {
         task
     }
 
-    fn count(&self, totals: BTreeMap<String, u64>) {
+    fn count(&self, totals: &BTreeMap<String, u64>) {
         let counts = &self.counts;
         let mut last = self.totals.lock();
-        for (name, total) in &totals {
-            let more = total.saturating_sub(last.get(name).copied().unwrap_or(0));
+        for (name, total) in totals {
+            let seen = last.entry(name.clone()).or_default();
+            let more = total.saturating_sub(*seen);
+            *seen += more;
             match name.as_str() {
                 "source-record-poll-total" | "sink-record-read-total" => counts.read.add(more),
                 "sink-record-send-total" => counts.written.add(more),
@@ -198,7 +207,6 @@ impl Relay {
                 _ => {}
             }
         }
-        last.extend(totals);
     }
 }
 
@@ -206,10 +214,17 @@ impl Listener for Relay {
     fn hear(&self, news: News) {
         match news {
             News::Running(is_running) => self.progress.send_modify(|progress| progress.is_running = is_running),
-            News::Failed(trace) => self.progress.send_modify(|progress| _ = progress.failure.get_or_insert(trace)),
-            News::Tasks(tasks) => self.reports.tasks(tasks.into_iter().map(|task| self.stored(task)).collect()),
+            News::Exits(trace) | News::Failed(trace) => {
+                self.progress.send_modify(|progress| _ = progress.failure.get_or_insert(trace))
+            }
+            News::Waits(wait) => self.progress.send_modify(|progress| progress.wait = wait),
+            News::Tasks(tasks) => {
+                // Like a task's commit, this lets a connector count as recovered after a short time.
+                self.counts.commits.add(1);
+                self.reports.tasks(tasks.into_iter().map(|task| self.stored(task)).collect());
+            }
             News::Topic(topic) => self.reports.topic(&topic),
-            News::Counts(totals) => self.count(totals),
+            News::Counts(totals) => self.count(&totals),
         }
     }
 

@@ -7,10 +7,12 @@ use crate::task::Runner;
 use crate::task::job::{Job, PARTS, Shared};
 use crate::{Done, Fault, Properties};
 use ottla_connector::class::Invalid;
+use ottla_host::properties::providers::Resolved;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value as Json, json};
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 /// Stands in for a default converter of the worker that Java lacks. No connector runs with it.
 const PLACEHOLDER: &str = "org.apache.kafka.connect.converters.ByteArrayConverter";
@@ -42,8 +44,10 @@ struct Changed {
 /// Adds the settings of Apache's worker to the arguments of a call. The first such call starts that worker in the host.
 pub(in crate::task) fn arguments(shared: &Shared, mut own: Json) -> Json {
     let mut worker = shared.worker.values.clone();
-    // References are resolved here, and the host has no REST interface.
-    worker.retain(|name, _| !["config.providers", "listeners", "rest."].iter().any(|prefix| name.starts_with(prefix)));
+    // References are resolved here, the plug-ins are found already, and the host has no REST interface.
+    worker.retain(|name, _| {
+        !["config.providers", "plugin.path", "listeners", "rest."].iter().any(|prefix| name.starts_with(prefix))
+    });
     if shared.group.is_empty() {
         worker.remove("group.id");
     }
@@ -78,9 +82,16 @@ impl Shared {
         lacking.map(explain).collect()
     }
 
-    pub(in crate::task) async fn check_step(&self, step: &JavaStep, class: JavaClass) -> Done<Checked> {
+    pub(in crate::task) async fn check_step(
+        &self,
+        step: &JavaStep,
+        class: JavaClass,
+        secrets: &[Arc<Resolved>],
+    ) -> Done<Checked> {
         let call = json!({ "class": class.name, "kind": class.kind, "settings": step.settings });
-        self.java().lease().await?.call("check", call).await
+        let lease = self.java().lease().await?;
+        lease.conceal(secrets);
+        lease.call("check", call).await
     }
 }
 

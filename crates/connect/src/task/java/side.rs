@@ -29,7 +29,8 @@ pub(in crate::task) struct JavaStep {
     name: String,
     /// What the plug-in is configured with.
     pub(in crate::task) settings: Properties,
-    is_built_in: bool,
+    /// The built-in classes of its kind.
+    built_in: Vec<&'static str>,
 }
 
 impl Plugin<'_> {
@@ -134,10 +135,14 @@ impl Shared {
     pub(in crate::task) fn java_class(&self, step: &JavaStep) -> Result<JavaClass, Invalid> {
         self.java().find(&[step.kind], &step.name).ok_or_else(|| {
             let JavaStep { name, prefix, .. } = step;
-            let remedy = if step.is_built_in {
+            let remedy = if step.built_in.iter().any(|class| is_named(class, name)) {
                 format!("Or remove {prefix}{STEP_RUNTIME} to use the built-in class")
             } else {
-                "GET /connector-plugins?connectorsOnly=false lists the classes of this worker".to_owned()
+                let classes = self.java().classes();
+                let of_java = classes.iter().filter(|class| class.kind == step.kind).map(|class| class.name);
+                let mut known = step.built_in.clone();
+                known.extend(of_java.filter(|class| !step.built_in.contains(class)));
+                format!("Available classes are: {}", known.join(", "))
             };
             Invalid::value(
                 &step.chooser,
@@ -155,7 +160,7 @@ impl JavaStep {
         chooser: String,
         prefix: String,
         kind: PluginType,
-        built_in: &[&str],
+        built_in: &[&'static str],
     ) -> Option<JavaStep> {
         let name = config.get(&chooser).map(|name| name.trim()).filter(|name| !name.is_empty())?.to_owned();
         let is_built_in = built_in.iter().any(|class| is_named(class, &name));
@@ -165,7 +170,7 @@ impl JavaStep {
         }
         let mut settings = below(config, &prefix);
         settings.retain(|name, _| name != STEP_RUNTIME || !asks_for_java);
-        Some(JavaStep { prefix, chooser, kind, name, settings, is_built_in })
+        Some(JavaStep { prefix, chooser, kind, name, settings, built_in: built_in.to_vec() })
     }
 }
 

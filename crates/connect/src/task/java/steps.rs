@@ -13,12 +13,15 @@ use crate::task::reports::Refusal;
 use crate::transform::{self, Fate, PREDICATES, Predicate, TRANSFORMS, Transform};
 use crate::{Data, Done, Fault, Record, Value};
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 const TRANSFORMATION: &str = "TRANSFORMATION";
 const HEADER_CONVERTER: &str = "HEADER_CONVERTER";
 /// Kafka's name of the stage, and the part that it converts.
-const BODIES: [(&str, fn(&mut Record) -> &mut Data); 2] =
+const BODIES: [(&str, Body); 2] =
     [("KEY_CONVERTER", |record| &mut record.key), ("VALUE_CONVERTER", |record| &mut record.value)];
+
+type Body = fn(&mut Record) -> &mut Data;
 
 pub(in crate::task) struct Steps<'a> {
     job: &'a Job,
@@ -44,6 +47,9 @@ struct Link {
 pub(in crate::task) struct Carried {
     pub(in crate::task) record: Record,
     pub(in crate::task) fate: Result<Fate, Refusal>,
+    /// The topic and the partition that it had before the transforms.
+    original_topic: Arc<str>,
+    original_partition: Option<i32>,
     /// Whether the next step applies to it.
     is_selected: bool,
 }
@@ -109,7 +115,8 @@ impl<'a> Steps<'a> {
                 convert_headers(&mut it.record, |topic, data| encode(&mut **converter, topic, data))
             }),
             Some(Side::Java(stage)) => {
-                let write = |record: &mut Record, out: &mut Writer| write_headers(record, out, Writer::data);
+                let write =
+                    |Carried { record, .. }: &mut Carried, out: &mut Writer| write_headers(record, out, Writer::data);
                 let read = |it: &mut Carried, from: &mut Reader<'_>| read_raw_headers(&mut it.record, from);
                 Call { verb: "encode_headers", stage: HEADER_CONVERTER, write, read }
                     .run(self.job, stage, &mut batch)
@@ -119,7 +126,7 @@ impl<'a> Steps<'a> {
         }
         for (stage, (name, part)) in self.bodies.iter_mut().zip(BODIES) {
             let Some(stage) = stage else { continue };
-            let write = |record: &mut Record, out: &mut Writer| {
+            let write = |Carried { record, .. }: &mut Carried, out: &mut Writer| {
                 write_headers(record, out, write_raw);
                 out.data(part(record));
             };
@@ -137,7 +144,7 @@ impl<'a> Steps<'a> {
         let mut batch = carry(records);
         for (stage, (name, part)) in self.bodies.iter_mut().zip(BODIES) {
             let Some(stage) = stage else { continue };
-            let write = |record: &mut Record, out: &mut Writer| {
+            let write = |Carried { record, .. }: &mut Carried, out: &mut Writer| {
                 write_headers(record, out, write_raw);
                 write_raw(out, part(record));
             };
@@ -152,7 +159,8 @@ impl<'a> Steps<'a> {
                 })
             }),
             Some(Side::Java(stage)) => {
-                let write = |record: &mut Record, out: &mut Writer| write_headers(record, out, write_raw);
+                let write =
+                    |Carried { record, .. }: &mut Carried, out: &mut Writer| write_headers(record, out, write_raw);
                 let read = |it: &mut Carried, from: &mut Reader<'_>| read_headers(&mut it.record, from);
                 Call { verb: "decode_headers", stage: HEADER_CONVERTER, write, read }
                     .run(self.job, stage, &mut batch)
@@ -211,7 +219,7 @@ impl<T> Side<T> {
 
 impl<W, R> Call<W, R>
 where
-    W: Fn(&mut Record, &mut Writer),
+    W: Fn(&mut Carried, &mut Writer),
     R: Fn(&mut Carried, &mut Reader<'_>) -> Result<(), Malformed>,
 {
     async fn run(self, job: &Job, stage: &mut Stage, batch: &mut [Carried]) -> Done {
@@ -219,7 +227,7 @@ where
             return Ok(());
         }
         let mut items = Writer::default();
-        selected(batch).for_each(|it| items.item(|out| (self.write)(&mut it.record, out)));
+        selected(batch).for_each(|it| items.item(|out| (self.write)(it, out)));
         let class = stage.class;
         let applied = job.call("a Java step", stage.apply(self.verb, items)).await;
         let mut results = applied.map_err(|fault| fault.map(|why| format!("{class}: {why}")))?;
@@ -236,7 +244,14 @@ where
 }
 
 fn carry(records: Vec<Record>) -> Vec<Carried> {
-    records.into_iter().map(|record| Carried { record, fate: Ok(Fate::Keep), is_selected: true }).collect()
+    let carried = |record: Record| Carried {
+        original_topic: record.topic.clone(),
+        original_partition: record.partition,
+        record,
+        fate: Ok(Fate::Keep),
+        is_selected: true,
+    };
+    records.into_iter().map(carried).collect()
 }
 
 fn selected(batch: &mut [Carried]) -> impl Iterator<Item = &mut Carried> {
@@ -306,7 +321,8 @@ fn read_headers(record: &mut Record, from: &mut Reader<'_>) -> Result<(), Malfor
     Ok(())
 }
 
-fn write_record(record: &mut Record, out: &mut Writer) {
+fn write_record(it: &mut Carried, out: &mut Writer) {
+    let record = &it.record;
     out.text(&record.topic);
     out.value(&record.partition.map_or(Value::Null, Value::Int32));
     out.value(&record.timestamp.map_or(Value::Null, Value::Int64));
@@ -314,6 +330,10 @@ fn write_record(record: &mut Record, out: &mut Writer) {
     out.data(&record.key);
     out.data(&record.value);
     write_list(record, out, Writer::data);
+    if record.offset.is_some() {
+        out.text(&it.original_topic);
+        out.value(&it.original_partition.map_or(Value::Null, Value::Int32));
+    }
 }
 
 fn read_record(it: &mut Carried, from: &mut Reader<'_>) -> Result<(), Malformed> {

@@ -41,8 +41,9 @@ impl<'a> Inbox<'a> {
             }
         }
         if let Some(java) = &mut self.pipeline.java {
-            let carried = Box::pin(java.inbound(records.drain(..).map(|(_, record)| record).collect())).await?;
-            sort_out(carried, consumed, &mut records, &mut bad);
+            let (offsets, decoded): (Vec<i64>, Vec<Record>) = records.drain(..).unzip();
+            let carried = Box::pin(java.inbound(decoded)).await?;
+            sort_out(offsets.into_iter().zip(carried), consumed, &mut records, &mut bad);
         }
         self.skip(&bad).await?;
         self.attempt.counts().written.add(records.len() as u64);
@@ -85,14 +86,14 @@ impl<'a> Inbox<'a> {
 
 /// Adds the records that have passed Java steps to the good or the bad ones. Both stay in the order of their offsets.
 fn sort_out<'a>(
-    carried: Vec<Carried>,
+    carried: impl Iterator<Item = (i64, Carried)>,
     consumed: &'a Consumed,
     records: &mut Vec<(i64, Record)>,
     bad: &mut Vec<(Raw<'a>, Refusal)>,
 ) {
     let mut raws = consumed.records();
-    for Carried { record, fate, .. } in carried {
-        let raw = raws.find(|raw| Some(raw.offset) == record.offset).expect("steps keep the order and the offsets");
+    for (offset, Carried { record, fate, .. }) in carried {
+        let raw = raws.find(|raw| raw.offset == offset).expect("the offsets are those of the batch, in its order");
         match fate {
             Ok(Fate::Keep) => records.push((raw.offset, record)),
             Ok(Fate::Drop) => {}

@@ -25,8 +25,14 @@ pub(super) async fn connector(shared: &Shared, config: &Properties, resolved: Op
 }
 
 /// Adds the settings of a Java step to the form of a built-in connector.
-pub(super) async fn step(shared: &Shared, form: &mut Form<'_>, step: &JavaStep, class: JavaClass) {
-    let Checked { infos, errors } = match shared.check_step(step, class).await {
+pub(super) async fn step(
+    shared: &Shared,
+    form: &mut Form<'_>,
+    step: &JavaStep,
+    class: JavaClass,
+    secrets: &[Arc<Resolved>],
+) {
+    let Checked { infos, errors } = match shared.check_step(step, class, secrets).await {
         Ok(checked) => checked,
         Err(fault) => return form.refuse_all([Invalid::value(&step.chooser, class.name, fault)]),
     };

@@ -10,7 +10,7 @@ use crate::catalogue::ConfigInfos;
 use crate::config::rows::{CLASS, Errors, Limits, NAME, SinkSettings, SourceSettings};
 use crate::config::topics::Creation;
 use crate::transform::links;
-use crate::{Connector, OldName, Properties, Settings};
+use crate::{Connector, Done, Fault, OldName, Properties, Settings};
 use form::Form;
 use ottla_connector::class::{self, Invalid};
 use ottla_connector::plugin::PluginType;
@@ -24,18 +24,18 @@ const OPEN_TIMEOUT: Duration = Duration::from_secs(5);
 /// The time of a validation grows with the square of the settings and aliases.
 const ENTRIES_MAX: usize = 5000;
 
-pub(super) async fn validate(shared: &Arc<Shared>, written: &Properties) -> Result<ConfigInfos, String> {
+pub(super) async fn validate(shared: &Arc<Shared>, written: &Properties) -> Done<ConfigInfos> {
     let class = written.get(CLASS.name).ok_or_else(|| {
         // Java repeats all settings here, passwords too.
         let name = written.get("name").map(|name| format!("name={name}")).unwrap_or_default();
-        format!("Connector config {{{name}}} contains no connector type")
+        Fault::Stuck(format!("Connector config {{{name}}} contains no connector type"))
     })?;
     let aliases = ["transforms", "predicates", "topic.creation.groups"].map(|list| written.get(list));
     if written.len() + aliases.iter().flatten().map(|list| list.split(',').count()).sum::<usize>() > ENTRIES_MAX {
-        return Err(format!("Connector config has more than {ENTRIES_MAX} settings and aliases"));
+        return Err(Fault::Stuck(format!("Connector config has more than {ENTRIES_MAX} settings and aliases")));
     }
-    shared.prepare(written).await.map_err(|fault| fault.to_string())?;
-    let mut infos = match shared.plugin(written)? {
+    shared.prepare(written).await?;
+    let mut infos = match shared.plugin(written).map_err(Fault::Stuck)? {
         Plugin::BuiltIn(connector) => Box::pin(of_built_in(shared, connector, written)).await,
         Plugin::Java(class) => Box::pin(of_java(shared, class.kind, written)).await?,
     };
@@ -44,12 +44,12 @@ pub(super) async fn validate(shared: &Arc<Shared>, written: &Properties) -> Resu
     Ok(infos)
 }
 
-async fn of_java(shared: &Shared, kind: PluginType, written: &Properties) -> Result<ConfigInfos, String> {
+async fn of_java(shared: &Shared, kind: PluginType, written: &Properties) -> Done<ConfigInfos> {
     let resolved = shared.providers.resolve(written).map_err(|error| unresolved(&error));
     let config = resolved.as_ref().map_or(written, |resolved| &resolved.values);
-    let hidden = |text: String| resolved.as_ref().map_or(text.clone(), |resolved| resolved.hide(&text));
+    let hidden = |text: &str| resolved.as_ref().map_or_else(|_| text.to_owned(), |resolved| resolved.hide(text));
     let checked = java::connector(shared, config, resolved.as_ref().ok()).await;
-    let mut infos = checked.map_err(|fault| hidden(fault.to_string()))?;
+    let mut infos = checked.map_err(|fault| fault.map(hidden))?;
     let conflict = group_conflict(shared, config).filter(|_| kind == PluginType::Sink);
     let limits = Limits::ROWS.iter().filter_map(|row| class::read(row, "", config).err());
     for invalid in conflict.into_iter().chain(limits).chain(resolved.as_ref().err().cloned()) {
@@ -66,11 +66,12 @@ async fn of_built_in(shared: &Arc<Shared>, connector: &Connector, written: &Prop
     let shown = renamed.as_ref().unwrap_or(written);
     let resolved = shared.providers.resolve(shown);
     let config = resolved.as_ref().map_or(shown, |resolved| &resolved.values);
+    let secrets = Vec::from_iter(resolved.iter().cloned().map(Arc::new));
     let steps = shared.java_steps(config);
     let mut form = Form::fill(shared, connector, config, &steps);
     for step in steps.iter().filter(|step| config.contains_key(&step.chooser)) {
         if let Ok(class) = shared.java_class(step) {
-            java::step(shared, &mut form, step, class).await;
+            java::step(shared, &mut form, step, class, &secrets).await;
         }
     }
     form.refuse_all(resolved.as_ref().err().map(unresolved));
@@ -157,7 +158,7 @@ fn misspellings(config: &Properties, known: &[String]) -> Vec<Invalid> {
 }
 
 async fn open(shared: &Arc<Shared>, written: &Properties, known: &[String]) -> Result<(), Invalid> {
-    let place = |fault: crate::Fault| Invalid::new(named_setting(&fault.to_string(), known), fault.to_string());
+    let place = |fault: Fault| Invalid::new(named_setting(&fault.to_string(), known), fault.to_string());
     let job = Job::new(shared, written).map_err(place)?;
     job.settings::<Errors>().map_err(place)?;
     let open = job.context.run(async { Ok(job.check_guarantee(&job.built_in()?.code.open(job.config()).await?)) });

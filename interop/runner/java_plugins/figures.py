@@ -1,0 +1,75 @@
+"""Measures Java connectors beside Apache's worker, and a Java step. The figures need a release build on a quiet machine."""
+import os
+import pathlib
+import subprocess
+
+from .. import cache
+from ..connect.figures import SETTINGS
+from ..connect.worker import Settings, append, sink, size, source
+from ..servers import Node
+from ..waiting import until
+from .site import IN_JAVA, JavaWorker
+
+HEAP = "-Xmx512m"
+STEP = {"transforms": "t", "transforms.t.type": "org.apache.kafka.connect.transforms.InsertHeader", "transforms.t.header": "h",
+        "transforms.t.value.literal": "v"}
+# The first copies let the JVM compile its hot code.
+WARM_UPS = 2
+RUNS = 3
+
+
+def compare(lines: int, node: Node) -> None:
+    file = node.directory / "figures.in"
+    append(file, range(10**9, 10**9 + lines))
+    with _worker(node, "apache") as worker:
+        _launch_apache(worker)
+        worker.wait_until_healthy()
+        apache = _measure(worker, "apache", file, {})
+    with _worker(node, "ours") as worker:
+        worker.start()
+        built_in = _measure(worker, "built-in", file, STEP)
+        in_java = _measure(worker, "java", file, IN_JAVA)
+        stepped = _measure(worker, "step", file, STEP | {"transforms.t.runtime": "java"})
+    print(f"     file to topic to file, {lines} lines; CPU of the worker and its JVM, the lowest of {RUNS} runs after {WARM_UPS} more")
+    for name, cpu_s in [("Java connectors, Apache's worker", apache), ("Java connectors, Ottla's worker", in_java),
+                        ("built-in connectors and transforms", built_in), ("built-in connectors, two Java steps", stepped)]:
+        print(f"     {name:<40}{1e6 * cpu_s / lines:8.2f} µs per record")
+    print(f"     Java connectors take {in_java / apache:.0%} of the CPU that they take in Apache's worker (goal: at most 105%)")
+    print(f"     one Java step adds {1e6 * (stepped - built_in) / lines / 2:.2f} µs per record (goal: at most 20)")
+
+
+def _worker(node: Node, name: str) -> JavaWorker:
+    worker = JavaWorker(node, f"figures-{name}", SETTINGS | {"consumer.isolation.level": "read_committed"})
+    worker.environment |= {"KAFKA_OPTS": "", "KAFKA_HEAP_OPTS": HEAP}
+    return worker
+
+
+def _launch_apache(worker: JavaWorker) -> None:
+    log4j = f"-Dlog4j2.configurationFile={cache.INTEROP / 'kafka' / 'log4j2.properties'}"
+    command = ["java", HEAP, log4j, "-cp", cache.jars("connect"), "org.apache.kafka.connect.cli.ConnectDistributed", str(worker.properties)]
+    with worker.log.open("ab") as log:
+        worker.process = subprocess.Popen(command, stdout=log, stderr=log)
+
+
+def _measure(worker: JavaWorker, name: str, file: pathlib.Path, settings: Settings) -> float:
+    """Both connectors keep running, and each run appends the lines to their input again."""
+    lines, copy = worker.folder / f"{name}.in", worker.folder / f"{name}.out"
+    lines.touch()
+    worker.configure(f"{name}-in", source(lines, f"figures-{name}") | settings)
+    worker.configure(f"{name}-out", sink(f"figures-{name}", copy) | settings)
+    worker.wait_for(f"{name}-out", "RUNNING", "RUNNING")
+    times = []
+    for _ in range(WARM_UPS + RUNS):
+        before = _cpu_s(worker)
+        with lines.open("ab") as text:
+            text.write(file.read_bytes())
+        # Java's source keeps the last lines of a full buffer until further ones come.
+        until("the copy is complete", lambda: size(copy) >= size(lines) - min(size(file) // 100, 1 << 16))
+        times.append(_cpu_s(worker) - before)
+    worker.delete(f"{name}-in", f"{name}-out")
+    return min(times[WARM_UPS:])
+
+
+def _cpu_s(worker: JavaWorker) -> float:
+    stats = [pathlib.Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split() for pid in (worker.running().pid, worker.jvm()) if pid]
+    return sum(int(fields[11]) + int(fields[12]) for fields in stats) / os.sysconf("SC_CLK_TCK")
