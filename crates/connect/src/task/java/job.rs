@@ -63,7 +63,7 @@ pub(in crate::task) fn stop_timeout(shared: &Shared, work: &Work) -> Duration {
 
 pub(in crate::task) async fn run(attempt: &Attempt<'_>, class: JavaClass, work: &Work, written: &Properties) -> Done {
     let job = attempt.job;
-    job.shared.check_java_converters(job.config()).first().map_or(Ok(()), |lack| Err(Fault::stuck(lack)))?;
+    job.shared.java_obstacles(class.kind, job.config()).first().map_or(Ok(()), |lack| Err(Fault::stuck(lack)))?;
     let (lease, order) = tokio::select! {
         biased;
         () = attempt.stopping() => return Ok(()),

@@ -2,9 +2,10 @@
 
 use super::side::{JavaStep, Plugin};
 use crate::catalogue::{ConfigInfos, ConfigKeyInfo, PluginType};
+use crate::config::clients::Role;
 use crate::plugin::java::JavaClass;
 use crate::task::Runner;
-use crate::task::job::{Job, PARTS, Shared};
+use crate::task::job::{ExactlyOnce, Job, PARTS, Shared};
 use crate::{Done, Fault, Properties};
 use ottla_connector::class::Invalid;
 use ottla_host::properties::providers::Resolved;
@@ -69,8 +70,39 @@ impl Shared {
         })
     }
 
+    /// Returns what keeps a Java connector from running with this worker's settings.
+    pub(in crate::task) fn java_obstacles(&self, kind: PluginType, config: &Properties) -> Vec<Invalid> {
+        let has_dead_letters =
+            config.get("errors.deadletterqueue.topic.name").is_some_and(|name| !name.trim().is_empty());
+        let roles = [
+            (Role::Producer, kind == PluginType::Source || has_dead_letters),
+            (Role::Consumer, kind == PluginType::Sink || self.exactly_once == ExactlyOnce::Enabled),
+        ];
+        let clients =
+            roles.into_iter().filter(|(_, is_used)| *is_used).filter_map(|(role, _)| self.check_tls(role, config));
+        clients.chain(self.check_java_converters(config)).collect()
+    }
+
+    /// Java's client takes a TLS alert for a length of 350 MB (KAFKA-4090), which would end the JVM of all connectors.
+    fn check_tls(&self, role: Role, config: &Properties) -> Option<Invalid> {
+        const PROTOCOL: &str = "security.protocol";
+        const SERVERS: &str = "bootstrap.servers";
+        let has_tls =
+            |it: &Properties| it.get(PROTOCOL).is_some_and(|name| name.trim().to_uppercase().ends_with("SSL"));
+        let worker = &self.worker.values;
+        let client = role.settings(worker, config);
+        (has_tls(worker) && !has_tls(&client) && client.get(SERVERS) == worker.get(SERVERS)).then(|| {
+            let name = role.name();
+            let text = format!(
+                "The brokers speak TLS, but the connector's {name} would use plain text. As in Kafka, repeat the worker's \
+                 {PROTOCOL}, ssl.* and sasl.* with the prefix `{name}.`, or set them under `{name}.override.`"
+            );
+            Invalid::new(&format!("{}{PROTOCOL}", role.overrides()), text)
+        })
+    }
+
     /// Returns an error for each default converter that a Java connector would use, although Java lacks it.
-    pub(in crate::task) fn check_java_converters(&self, config: &Properties) -> Vec<Invalid> {
+    fn check_java_converters(&self, config: &Properties) -> Vec<Invalid> {
         let lacking = self.converters_that_java_lacks().filter(|(setting, _)| !config.contains_key(setting));
         let explain = |(setting, class): (String, &String)| {
             let text = format!(
@@ -136,5 +168,34 @@ impl Runner {
     ) -> Done<String> {
         let job = Job::new(&self.0, config)?;
         Ok(job.ask_java::<Changed>("change_offsets", json!({ "offsets": offsets })).await?.message)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::task::Setup;
+    use ottla_host::properties::parse;
+
+    #[tokio::test]
+    async fn plain_client_of_a_java_connector_is_refused_at_brokers_with_tls() {
+        let worker = "key.converter=String\nvalue.converter=String\nbootstrap.servers=b:1\nsecurity.protocol=SASL_SSL\n\
+            consumer.security.protocol=SASL_SSL";
+        let setup = Setup {
+            host: crate::host(),
+            catalogue: Default::default(),
+            worker: parse(worker).unwrap(),
+            group: "g".into(),
+            exactly_once: ExactlyOnce::IfAllowed,
+        };
+        let runner = Runner::new(setup).unwrap();
+        let refuses = |kind, config: &str| {
+            let obstacles = runner.0.java_obstacles(kind, &parse(config).unwrap());
+            obstacles.iter().any(|it| it.setting.ends_with("security.protocol"))
+        };
+        assert!(refuses(PluginType::Source, "") && refuses(PluginType::Sink, "errors.deadletterqueue.topic.name=d"));
+        assert!(
+            !refuses(PluginType::Sink, "") && !refuses(PluginType::Source, "producer.override.bootstrap.servers=c:1")
+        );
     }
 }

@@ -136,7 +136,7 @@ impl Shared {
         self.java().find(&[step.kind], &step.name).ok_or_else(|| {
             let JavaStep { name, prefix, .. } = step;
             let remedy = if step.built_in.iter().any(|class| is_named(class, name)) {
-                format!("Or remove {prefix}{STEP_RUNTIME} to use the built-in class")
+                format!("Remove {prefix}{STEP_RUNTIME} to use the built-in class")
             } else {
                 let classes = self.java().classes();
                 let of_java = classes.iter().filter(|class| class.kind == step.kind).map(|class| class.name);
@@ -147,7 +147,7 @@ impl Shared {
             Invalid::value(
                 &step.chooser,
                 name,
-                format!("Class {name} could not be found. {}. {remedy}", self.java().lack()),
+                format!("Class {name} could not be found. {remedy}. {}", self.java().lack()),
             )
         })
     }

@@ -13,12 +13,17 @@ use serde_json::json;
 use std::sync::Arc;
 
 /// Returns Apache's validation of a Java connector. `config` is `resolved`, or the written one if that has failed.
-pub(super) async fn connector(shared: &Shared, config: &Properties, resolved: Option<&Resolved>) -> Done<ConfigInfos> {
+pub(super) async fn connector(
+    shared: &Shared,
+    kind: PluginType,
+    config: &Properties,
+    resolved: Option<&Resolved>,
+) -> Done<ConfigInfos> {
     let lease = shared.java().lease().await?;
     lease.conceal(&Vec::from_iter(resolved.cloned().map(Arc::new)));
     let Checked { mut infos, errors } = lease.call("validate", arguments(shared, json!({ "config": config }))).await?;
     errors.into_iter().for_each(|(setting, error)| infos.add_error(&setting, error));
-    for invalid in shared.check_java_converters(config).into_iter().chain(class::read(&RUNTIME, "", config).err()) {
+    for invalid in shared.java_obstacles(kind, config).into_iter().chain(class::read(&RUNTIME, "", config).err()) {
         infos.add_error(&invalid.setting, invalid.message);
     }
     Ok(infos)

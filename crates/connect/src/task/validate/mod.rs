@@ -48,7 +48,7 @@ async fn of_java(shared: &Shared, kind: PluginType, written: &Properties) -> Don
     let resolved = shared.providers.resolve(written).map_err(|error| unresolved(&error));
     let config = resolved.as_ref().map_or(written, |resolved| &resolved.values);
     let hidden = |text: &str| resolved.as_ref().map_or_else(|_| text.to_owned(), |resolved| resolved.hide(text));
-    let checked = java::connector(shared, config, resolved.as_ref().ok()).await;
+    let checked = java::connector(shared, kind, config, resolved.as_ref().ok()).await;
     let mut infos = checked.map_err(|fault| fault.map(hidden))?;
     let conflict = group_conflict(shared, config).filter(|_| kind == PluginType::Sink);
     let limits = Limits::ROWS.iter().filter_map(|row| class::read(row, "", config).err());
