@@ -1,7 +1,9 @@
 //! The plugins that a worker has, by the names that configs use for them.
 
+mod groups;
 mod info;
 
+pub(crate) use groups::grouped;
 pub use info::{ConfigInfo, ConfigInfos, ConfigKeyInfo, ConfigValueInfo};
 pub use ottla_connector::plugin::PluginType;
 
@@ -9,6 +11,7 @@ use crate::config::rows;
 use crate::connectors::file_sink::FileSink;
 use crate::connectors::file_source::FileSource;
 use crate::convert::{CONVERTERS, ConverterClass, SIMPLE_HEADER, WITH_REGISTRY};
+use crate::plugin::java::JavaClass;
 use crate::plugin::process;
 use crate::transform::{PREDICATES, TRANSFORMS};
 use crate::{KAFKA_VERSION, Setting, Sink, Source};
@@ -89,7 +92,7 @@ impl Catalogue {
         let version = || KAFKA_VERSION.to_owned();
         let classes =
             self.classes().map(|(kind, name, _)| PluginInfo { class: name.to_owned(), kind, version: version() });
-        let mut plugins: Vec<PluginInfo> = self.connectors.iter().map(info).chain(classes).collect();
+        let mut plugins: Vec<PluginInfo> = self.connectors.iter().map(PluginInfo::of).chain(classes).collect();
         plugins.sort_by_cached_key(|plugin| (plugin.kind, plugin.class.clone()));
         plugins
     }
@@ -99,7 +102,7 @@ impl Catalogue {
     /// # Errors
     /// There is none.
     pub fn connector(&self, class: &str) -> Result<PluginInfo, UnknownClass> {
-        self.find(class).map(info)
+        self.find(class).map(PluginInfo::of)
     }
 
     /// Returns the settings of any plugin. Those of a connector include the settings that all connectors have.
@@ -107,7 +110,7 @@ impl Catalogue {
     pub fn definitions(&self, plugin: &str) -> Option<Vec<ConfigKeyInfo>> {
         if let Ok(connector) = self.find(plugin) {
             let mut keys: Vec<ConfigKeyInfo> =
-                rows::of(connector).filter(|row| !row.internal).map(Into::into).collect();
+                rows::of(connector).filter(|row| !row.internal).map(|row| grouped(connector, row)).collect();
             let version = keys.iter_mut().find(|key| key.name == rows::VERSION.name)?;
             version.default_value = Some(connector.about.version.to_owned());
             return Some(keys);
@@ -124,7 +127,7 @@ impl Catalogue {
         let exact = self.connectors.iter().find(|it| it.about.class() == name || it.about.name == own);
         exact.or_else(|| self.connectors.iter().find(has_alias)).ok_or_else(|| {
             let known: Vec<&str> = self.connectors.iter().map(|connector| connector.about.class()).collect();
-            let missing = if name.contains("FileStream") { "connect-file" } else { "the connector's executable" };
+            let missing = if name.contains("FileStream") { "connect-file" } else { "the connector" };
             UnknownClass { missing, name: name.to_owned(), known: format!("[{}]", known.join(", ")) }
         })
     }
@@ -151,10 +154,13 @@ fn entry<T>(kind: PluginType) -> impl Fn(&Class<T>) -> Entry {
     move |class| (kind, class.name, class.rows)
 }
 
-fn info(connector: &Connector) -> PluginInfo {
-    PluginInfo {
-        class: connector.about.class().to_owned(),
-        kind: connector.kind,
-        version: connector.about.version.to_owned(),
+impl PluginInfo {
+    pub(crate) fn of(connector: &Connector) -> PluginInfo {
+        let version = connector.about.version.to_owned();
+        PluginInfo { class: connector.about.class().to_owned(), kind: connector.kind, version }
+    }
+
+    pub(crate) fn of_java(class: &JavaClass) -> PluginInfo {
+        PluginInfo { class: class.name.to_owned(), kind: class.kind, version: class.version.to_owned() }
     }
 }

@@ -2,11 +2,19 @@
 
 use super::job::Job;
 use super::metrics::Counts;
-use super::reports::{Reports, State};
+use super::reports::{OffsetStore, Reports, State};
+use crate::Properties;
 use ottla_host::Monotonic;
 use parking_lot::Mutex;
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 use tokio::sync::watch;
+
+/// What the attempts run.
+pub(super) enum Work {
+    Connector,
+    Task { id: u32, task: Properties, offsets: Arc<dyn OffsetStore> },
+}
 
 /// What outlives the attempts.
 pub(super) struct Status {
@@ -31,6 +39,8 @@ pub(super) struct Attempt<'a> {
     pub(super) status: &'a Status,
     /// When it has opened. Before that, it has nothing to commit and may be dropped.
     pub(super) running_since: OnceLock<Monotonic>,
+    /// Whether its fault is the end of a JVM that another connector has caused.
+    pub(super) is_blameless: AtomicBool,
     pub(super) is_stopping: watch::Sender<bool>,
 }
 

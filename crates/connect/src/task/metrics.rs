@@ -4,12 +4,15 @@ use ottla_connector::plugin::PluginType;
 use ottla_host::metric::{Counter, Metric, Scrape, Unit};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, Weak};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::sync::{Arc, OnceLock, Weak};
 
 /// The numbers of one task.
 #[derive(Default)]
 pub(super) struct Counts {
+    /// Whether it is a source or a sink, once its class is known.
+    pub(super) kind: OnceLock<PluginType>,
+    pub(super) is_in_java: AtomicBool,
     /// Records before the transforms.
     pub(super) read: Counter,
     /// Records that were given to the producer or to a writer.
@@ -42,6 +45,8 @@ type Reading = (Option<PluginType>, fn(&Counts) -> u64);
 
 const SOURCE: Option<PluginType> = Some(PluginType::Source);
 const SINK: Option<PluginType> = Some(PluginType::Sink);
+/// The ends of the metrics that Apache's worker does not measure. A Java task lacks them, because 0 would look healthy.
+const UNKNOWN_IN_JAVA: [&str; 2] = ["_seconds_behind", "_rejected_records_total"];
 
 macro_rules! metrics {
     ($($kind:ident $name:literal $unit:ident $of:ident $value:expr, $doc:literal;)+) => {
@@ -83,24 +88,25 @@ metrics! {
 
 /// The counts of all tasks by connector and number.
 #[derive(Default)]
-pub(super) struct Tasks(Mutex<BTreeMap<(String, u32), Entry>>);
-
-type Entry = (Option<PluginType>, Weak<Counts>);
+pub(super) struct Tasks(Mutex<BTreeMap<(String, u32), Weak<Counts>>>);
 
 impl Tasks {
     /// Returns the counts of a new task. They are shown until they are dropped.
-    pub(super) fn add(&self, connector: &str, id: u32, kind: Option<PluginType>) -> Arc<Counts> {
+    pub(super) fn add(&self, connector: &str, id: u32) -> Arc<Counts> {
         let (counts, mut tasks) = (Arc::default(), self.0.lock());
-        tasks.retain(|_, (_, counts)| counts.strong_count() > 0);
-        tasks.insert((connector.to_owned(), id), (kind, Arc::downgrade(&counts)));
+        tasks.retain(|_, counts| counts.strong_count() > 0);
+        tasks.insert((connector.to_owned(), id), Arc::downgrade(&counts));
         counts
     }
 
     pub(super) fn scrape(&self, scrape: &mut Scrape<'_>) {
-        for ((connector, id), (kind, counts)) in self.0.lock().iter() {
+        for ((connector, id), counts) in self.0.lock().iter() {
             let (Some(counts), id) = (counts.upgrade(), id.to_string()) else { continue };
+            let kind = &counts.kind.get().copied();
             for (metric, (_, value)) in METRICS.iter().zip(READINGS).filter(|(_, (of, _))| of.is_none() || of == kind) {
-                scrape.put(metric, &[connector, &id], value(&counts) as f64);
+                if !counts.is_in_java.load(Relaxed) || !UNKNOWN_IN_JAVA.iter().any(|end| metric.name.ends_with(end)) {
+                    scrape.put(metric, &[connector, &id], value(&counts) as f64);
+                }
             }
             counts.own.lock().values().for_each(|(metric, value)| scrape.put(metric, &[connector, &id], *value));
         }
