@@ -1,0 +1,1 @@
+"""The sink and the source for MongoDB against the real server."""
