@@ -10,7 +10,7 @@ import shutil
 import tempfile
 
 from . import (answers, cache, client, clients, cluster, compaction, connect, corpus, cuts, databases, dependency, elections, exchange,
-               figures, groups, image, kerberos, members, monitoring, mqtt, packages, promises, quick, registry, registry_figures, rest, security, share, sinks, stored, streams,
+               figures, groups, image, kerberos, members, mongodb, monitoring, mqtt, packages, promises, quick, registry, registry_figures, rest, security, share, sinks, stored, streams,
                streams_groups, streams_judge, streams_random, tier, tools, transactions, typed)
 from .bench import bench
 from .console import figures as console_figures
@@ -161,6 +161,9 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "sinks": sinks.run,
     "mqtt": mqtt.run,
     "mqtt-figures": mqtt.run_figures,
+    "mongodb": mongodb.run,
+    "mongodb-short": mongodb.run_short,
+    "mongodb-figures": mongodb.run_figures,
     "console": run_console,
     "console-short": run_console_short,
     "console-figures": console_figures.run,
@@ -215,11 +218,11 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
 
 # Lanes that look for new differences, measure, or are a part of another. They run only if they are named, so that the gate has the same result for the same tree.
 SEARCHES = {name for name in LANES if name.endswith(("figures", "-short"))} | {
-    "streams-random", "connect-java", "databases-debezium", "sinks", "mqtt", "console-scale", "readme-picture", "tier-apache"}
+    "streams-random", "connect-java", "databases-debezium", "sinks", "mqtt", "mongodb", "console-scale", "readme-picture", "tier-apache"}
 
 # The lanes of `.ci/run`, the longest first. docs/internals/testing.md has the reasons.
 GATE = ["console-short", "answers", "connect", "packages-short", "image-short", "databases-short", "registry", "rest-short", "java",
-        "quick-short", "librdkafka", "kill9", "examples", "tutorial", "monitoring-short", "tier-short", "kerberos-short", "stored", "promises", "book"]
+        "quick-short", "librdkafka", "kill9", "examples", "tutorial", "monitoring-short", "tier-short", "kerberos-short", "mongodb-short", "stored", "promises", "book"]
 
 
 def _parse(arguments):
@@ -237,7 +240,7 @@ def _parse(arguments):
     parser.add_argument("--become", choices=SERVERS, help="in the lane cluster, the server as which each node is restarted")
     parser.add_argument("--network", action="store_true",
                         help="in the lane cluster, also cut links, slow them down and fill a disk; needs root")
-    parser.add_argument("--only", help="of the lanes groups, transactions, network, connect, kerberos, databases, sinks and mqtt, only checks whose names hold this; "
+    parser.add_argument("--only", help="of the lanes groups, transactions, network, connect, kerberos, databases, sinks, mqtt and mongodb, only checks whose names hold this; "
                                        "of the lane answers, one file of stories; `identities` of the lane oracle; `shares` of oracle and mixed; "
                                        "`elections` of mixed")
     parser.add_argument("--classpath", choices=("broker", "tools", "platform", "streams"),

@@ -134,7 +134,7 @@ def ottla_binary():
     named = os.environ.get("OTTLA_BIN")
     if named:
         return named
-    subprocess.run(["cargo", "build", "--release", "--quiet"], cwd=REPOSITORY, check=True)
+    subprocess.run(["cargo", "build", "--release", "--quiet", "--features", "ottla-cli/mongodb"], cwd=REPOSITORY, check=True)
     target = pathlib.Path(os.environ.get("CARGO_TARGET_DIR") or REPOSITORY / "target")
     return str(REPOSITORY / target / "release" / "ottla")
 

@@ -54,6 +54,8 @@ const SUITES: &[(&str, &str)] = &[
     ("Search sink and HTTP sink against OpenSearch: 100 kills each", "interop/run sinks --rounds 100"),
     ("MQTT source against Mosquitto: 100 kills", "interop/run mqtt --rounds 100"),
     ("Figures of the MQTT source", "interop/run mqtt-figures"),
+    ("MongoDB's sink and source beside the original: 100 kills", "interop/run mongodb --rounds 100"),
+    ("Figures of MongoDB's sink and source", "interop/run mongodb-figures"),
     ("Figures of Connect and the schema registry", "interop/run connect-figures databases-figures registry-figures"),
     ("Figures of the container image and the console", "interop/run image-figures console-figures console-scale"),
     (
@@ -74,7 +76,7 @@ const SUITES: &[(&str, &str)] = &[
 /// Runs every suite and puts what they printed at the top of `target/soak.md`, under commit and date. Returns how many
 /// suites ran; an error names those that failed, after all have run.
 pub fn soak(root: &Path) -> Result<usize, String> {
-    run("build", root, "cargo build --release").map_err(|error| error.to_string())?;
+    run("build", root, "cargo build --release --features ottla-cli/mongodb").map_err(|error| error.to_string())?;
     let mut section = format!(
         "## {} at {}\n",
         said(root, &["date", "+%Y-%m-%d"]),

@@ -85,7 +85,8 @@ impl Levels {
     }
 
     fn filter(&self) -> EnvFilter {
-        EnvFilter::new(self.directives())
+        // Some builds have rustls with its own log, which would warn of each failed handshake a second time.
+        EnvFilter::new(format!("rustls=off,{}", self.directives()))
     }
 
     fn of(&self, name: &str) -> LogLevel {

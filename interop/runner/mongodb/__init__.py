@@ -1,1 +1,51 @@
 """The sink and the source for MongoDB against the real server."""
+import argparse
+import functools
+import pathlib
+from collections.abc import Callable
+
+from ..connect import run_checks
+from ..servers import Node
+from ..tally import Tally
+from . import beside, faults, figures, kills
+from .mongod import Mongod
+from .rig import Rig
+
+Checks = dict[str, Callable[[Rig], None]]
+
+SHORT: Checks = {
+    "one malformed document of 1,000 is the only dead letter": faults.malformed,
+    "texts from records stay texts in queries and names": faults.texts_stay_texts,
+}
+
+
+def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
+    """The lane `mongodb`."""
+    return run_with_server(options, folder, tally, SHORT | {
+        "a server that is away or frozen loses nothing, and the status says why": faults.away,
+        "lost responses and unknown commits repeat nothing": faults.lost_responses,
+        "a stream goes on behind drops, and stops if its history is lost": faults.stream_survives,
+        "deleted offsets replay a topic, also into a capped collection": faults.replay,
+        "a standalone server takes writes, and has no changes": faults.standalone,
+        "beside the original: equal collections and topics, and hand-over both ways": beside.check,
+        f"{options.rounds} kills: each change, document and write once": functools.partial(kills.check, options.rounds),
+    })
+
+
+def run_short(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
+    """The lane `mongodb-short`."""
+    return run_with_server(options, folder, tally, SHORT | {"3 kills: each change, document and write once": functools.partial(kills.check, 3)})
+
+
+def run_figures(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
+    """The lane `mongodb-figures`. It prints measurements and judges none."""
+    return run_with_server(options, folder, tally, {"CPU and memory beside the original": functools.partial(figures.check, options.rounds)})
+
+
+def run_with_server(options: argparse.Namespace, folder: pathlib.Path, tally: Tally, checks: Checks) -> bool:
+    folder.mkdir(parents=True, exist_ok=True)
+    with Mongod(folder, flags=["--setParameter", "enableTestCommands=1"]) as server:
+        def on_rig(check: Callable[[Rig], None], node: Node) -> None:
+            check(Rig(node, server))
+
+        return run_checks(options, folder, tally, {name: functools.partial(on_rig, check) for name, check in checks.items()})

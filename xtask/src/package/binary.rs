@@ -7,6 +7,8 @@ use std::process::Command;
 
 /// The profile in `Cargo.toml`.
 const PROFILE: &str = "shipped";
+/// The optional parts that packages have.
+pub(super) const FEATURES: &str = "--features=mongodb";
 /// Largest size of the stripped program. It is a little above the present size, so that growth is noticed.
 const BYTES_MAX: u64 = 33_000_000;
 /// The linker folds equal functions and packs relocations, which saves megabytes.
@@ -63,7 +65,17 @@ fn build(root: &Path) -> Result<PathBuf, String> {
     };
     let flags = [FLAGS.map(str::to_owned).to_vec(), mapped("--remap-path-prefix")].concat();
     let mut command = Command::new("cargo");
-    command.args(["build", "--locked", "--package", "ottla-cli", "--profile", PROFILE, "--target", &triple()]);
+    command.args([
+        "build",
+        "--locked",
+        "--package",
+        "ottla-cli",
+        FEATURES,
+        "--profile",
+        PROFILE,
+        "--target",
+        &triple(),
+    ]);
     command.env("CARGO_ENCODED_RUSTFLAGS", flags.join("\x1f")).env("CFLAGS", mapped("-ffile-prefix-map").join(" "));
     // The allocator's C code has the day of its compilation in it.
     run(command.env("SOURCE_DATE_EPOCH", "0").env("CARGO_INCREMENTAL", "0").current_dir(root))?;

@@ -1,6 +1,6 @@
 //! The list of all that is linked into the program, with the text of each licence.
 
-use super::binary::triple;
+use super::binary::{FEATURES, triple};
 use super::shell::{self, run};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,7 +16,8 @@ const DEPTH_MAX: usize = 3;
 /// Returns the list, followed by each distinct text with the crates that it belongs to.
 pub(crate) fn text(root: &Path) -> Result<String, String> {
     let cargo = |arguments: &[&str]| run(Command::new("cargo").args(arguments).arg("--locked").current_dir(root));
-    let tree = cargo(&["tree", "--package", "ottla-cli", "--edges", "normal,no-proc-macro", "--prefix", "none"])?;
+    let tree =
+        cargo(&["tree", "--package", "ottla-cli", FEATURES, "--edges", "normal,no-proc-macro", "--prefix", "none"])?;
     let linked: BTreeSet<String> =
         tree.lines().map(|line| line.split(' ').take(2).collect::<Vec<_>>().join(" ")).collect();
     let metadata = cargo(&["metadata", "--format-version", "1", "--filter-platform", &triple()])?;

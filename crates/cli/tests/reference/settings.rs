@@ -120,4 +120,7 @@ fn pages_of_the_sinks_have_the_declared_settings() {
         };
         keep_settings(page, connector.about.name, connector.rows);
     }
+    for connector in ottla_mongodb::connectors() {
+        keep_settings("mongodb", connector.about.name, connector.rows);
+    }
 }

@@ -125,6 +125,9 @@ impl Catalogue {
         exact.or_else(|| self.connectors.iter().find(has_alias)).ok_or_else(|| {
             let known: Vec<&str> = self.connectors.iter().map(|connector| connector.about.class()).collect();
             let missing = if name.contains("FileStream") { "connect-file" } else { "the connector's executable" };
+            let mongodb = "the cargo feature mongodb to the build, as the packages and the image do, or MongoDB's jar";
+            let missing =
+                if name.starts_with("com.mongodb.kafka.") || name.starts_with("MongoS") { mongodb } else { missing };
             UnknownClass { missing, name: name.to_owned(), known: format!("[{}]", known.join(", ")) }
         })
     }

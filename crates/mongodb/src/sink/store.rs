@@ -1,0 +1,202 @@
+//! Stores the chunks of one partition: with its offset in a transaction, or else without.
+
+use super::chunk::{Chunk, Step, runs};
+use super::options::Options;
+use super::shape::Namespace;
+use super::target::{Failure, Target};
+use crate::server::{Server, Setback};
+use mongodb::bson::{Document, RawDocumentBuf, rawdoc};
+use ottla_connector::{Record, TopicPartition};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// The most collections that a writer remembers as prepared.
+const PREPARED_MAX: usize = 4096;
+
+pub(super) struct Store {
+    options: Arc<Options>,
+    target: Target,
+    mode: Mode,
+    /// The id of the document that names the session of the partition's writer.
+    writer_id: RawDocumentBuf,
+    /// The id of the document with the offset. A topic that is created again has another one.
+    offset_id: RawDocumentBuf,
+    /// The time series that exist.
+    prepared: BTreeSet<Namespace>,
+    has_skipped: bool,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Mode {
+    /// The server was not asked yet.
+    Unknown,
+    Transactions,
+    Plain,
+}
+
+/// Why a chunk is not stored as a whole.
+pub(super) struct Halt {
+    /// The records before this index are stored.
+    pub(super) stored: usize,
+    pub(super) cause: Cause,
+}
+
+pub(super) enum Cause {
+    Setback(Setback),
+    /// The server will never take the record at this index.
+    Refused {
+        at: usize,
+        why: String,
+    },
+    /// The server will never take one of the records, and a smaller chunk will show which.
+    RefusedOne,
+    /// The next try differs.
+    Again,
+}
+
+impl Store {
+    pub(super) async fn new(
+        server: Server,
+        options: Arc<Options>,
+        place: &TopicPartition,
+        topic_id: &str,
+    ) -> Result<Store, Setback> {
+        let writer_id =
+            rawdoc! { "connector": options.name.as_str(), "topic": &*place.topic, "partition": place.partition };
+        let mut offset_id = writer_id.clone();
+        offset_id.append(mongodb::bson::raw::cstr!("topic_id"), topic_id);
+        let is_plain = options.offsets.is_empty() || options.of(&place.topic).series.is_some();
+        Ok(Store {
+            target: Target::new(server).await?,
+            mode: if is_plain { Mode::Plain } else { Mode::Unknown },
+            options,
+            writer_id,
+            offset_id,
+            prepared: BTreeSet::new(),
+            has_skipped: false,
+        })
+    }
+
+    pub(super) fn hosts(&self) -> &str {
+        &self.target.server.hosts
+    }
+
+    pub(super) async fn store(&mut self, chunk: &Chunk, records: &[(i64, Record)]) -> Result<(), Halt> {
+        let mut run: &[Step] = &[];
+        let Err(failure) = self.attempt(chunk, records, &mut run).await else { return Ok(()) };
+        self.target.abort().await;
+        let cause = match failure {
+            Failure::Setback(setback) => Cause::Setback(setback),
+            Failure::Refused { index, why } if index < run.len() => Cause::Refused { at: run[index].at, why },
+            Failure::RefusedOne(why) if run.len() == 1 => Cause::Refused { at: run[0].at, why },
+            Failure::RefusedOne(_) => Cause::RefusedOne,
+            Failure::Refused { why, .. } => Cause::Setback(Setback::Stuck(why)),
+            Failure::NoTransaction(why) => {
+                self.overcome(&run[0].namespace, &why).await.map_or_else(Cause::Setback, |()| Cause::Again)
+            }
+            Failure::NoOffsets(why) => self.become_plain(&why).map_or_else(Cause::Setback, |()| Cause::Again),
+        };
+        let stored = match cause {
+            _ if self.mode != Mode::Plain => 0,
+            Cause::Again => 0,
+            Cause::Refused { at, .. } => at,
+            Cause::Setback(_) | Cause::RefusedOne => run.first().map_or(0, |step| step.at),
+        };
+        Err(Halt { stored, cause })
+    }
+
+    /// After a failure, `run` has the steps of the command that has failed.
+    async fn attempt<'a>(
+        &mut self,
+        chunk: &'a Chunk,
+        records: &[(i64, Record)],
+        run: &mut &'a [Step],
+    ) -> Result<(), Failure> {
+        let mut steps = chunk.steps.as_slice();
+        if steps.is_empty() {
+            return Ok(());
+        }
+        for first in runs(steps).map(|run| &run[0]).collect::<Vec<_>>() {
+            self.prepare(&first.namespace, &records[first.at].1.topic).await?;
+        }
+        if self.mode == Mode::Unknown {
+            Box::pin(self.choose_mode()).await?;
+        }
+        if self.mode == Mode::Transactions {
+            let next =
+                Box::pin(self.target.begin(&self.options, &self.offset_id, records[chunk.count - 1].0 + 1)).await?;
+            steps = &steps[steps.partition_point(|step| records[step.at].0 < next)..];
+            self.note_skips(chunk.steps.len() - steps.len(), next);
+        }
+        for next in runs(steps) {
+            *run = next;
+            Box::pin(self.target.write(&next[0].namespace, next[0].write.verb, next.iter().map(Step::write))).await?;
+        }
+        *run = &[];
+        if self.mode == Mode::Transactions {
+            Box::pin(self.target.commit()).await?;
+        }
+        Ok(())
+    }
+
+    async fn choose_mode(&mut self) -> Result<(), Failure> {
+        if self.target.server.asks_if_standalone().await? {
+            return Ok(self.become_plain("MongoDB is a standalone server, which has no transactions")?);
+        }
+        self.target.succeed(&self.options, &self.writer_id).await?;
+        self.mode = Mode::Transactions;
+        Ok(())
+    }
+
+    fn become_plain(&mut self, why: &str) -> Result<(), Setback> {
+        if self.options.needs_transactions {
+            return Err(Setback::Stuck(format!(
+                "exactly.once.support is required, but no offsets can be stored: {why}"
+            )));
+        }
+        tracing::warn!(
+            "a crash can repeat writes of this partition, because no offsets are stored with its documents: {why}"
+        );
+        self.mode = Mode::Plain;
+        Ok(())
+    }
+
+    /// A transaction over several shards cannot create its collection. Capped collections and time series take none at all.
+    async fn overcome(&mut self, namespace: &Namespace, why: &str) -> Result<(), Setback> {
+        match self.target.kind(namespace).await? {
+            _ if self.mode == Mode::Plain => Err(Setback::Stuck(why.to_owned())),
+            None => self.target.create(namespace, Document::new()).await.map(drop),
+            Some(_) => self.become_plain(why),
+        }
+    }
+
+    /// Creates the time series that the settings of a topic ask for.
+    async fn prepare(&mut self, namespace: &Namespace, topic: &str) -> Result<(), Setback> {
+        let Some(series) = self.options.of(topic).series.as_ref().filter(|_| !self.prepared.contains(namespace)) else {
+            return Ok(());
+        };
+        match Box::pin(self.target.kind(namespace)).await?.as_deref() {
+            Some("timeseries") => {}
+            None if Box::pin(self.target.create(namespace, series.clone())).await? => {}
+            None => return Err(Setback::Later(format!("another client has just created {namespace}"))),
+            Some(_) => {
+                let why = format!("{namespace} exists and is no time series. Drop it, or remove timeseries.timefield");
+                return Err(Setback::Stuck(why));
+            }
+        }
+        if self.prepared.len() == PREPARED_MAX {
+            self.prepared.clear();
+        }
+        self.prepared.insert(namespace.clone());
+        Ok(())
+    }
+
+    fn note_skips(&mut self, count: usize, next: i64) {
+        if count > 0 && !std::mem::replace(&mut self.has_skipped, true) {
+            tracing::warn!(
+                "the records below offset {next} are skipped, because MongoDB has them already, which is normal after a crash. \
+                 To write them again, stop the connector and alter its offsets through Connect's REST interface"
+            );
+        }
+    }
+}

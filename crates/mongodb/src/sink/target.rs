@@ -1,0 +1,185 @@
+//! The commands of one writer, in its own session.
+
+use super::options::Options;
+use super::shape::{Namespace, Verb, Write};
+use crate::server::{Server, Setback, code_of};
+use mongodb::ClientSession;
+use mongodb::bson::raw::cstr;
+use mongodb::bson::{Bson, Document, RawArrayBuf, RawBsonRef, RawDocumentBuf, doc, rawdoc};
+use mongodb::error::Error;
+use mongodb::options::{ReadConcern, ReadPreference, SelectionCriteria, WriteConcern};
+
+pub(super) const UNAUTHORIZED: i32 = 13;
+const EXISTS: i32 = 48;
+const NOT_IN_TRANSACTION: i32 = 263;
+/// The codes with which one statement makes its whole command fail: bad values, types, depths, sizes and names.
+const OF_STATEMENT: [i32; 8] = [2, 9, 14, 15, 22, 73, 10334, 13297];
+/// The codes of single statements that any other statement would get too: rights, views, quotas, blocked writes, full disks.
+const OF_SERVER: [i32; 8] = [1, 8, UNAUTHORIZED, 166, 371, 8000, 12501, 14031];
+
+/// Why a command has not stored its statements.
+pub(super) enum Failure {
+    Setback(Setback),
+    /// The server will never take the statement at this index. Outside of a transaction, those before it are stored.
+    Refused {
+        index: usize,
+        why: String,
+    },
+    /// The server will never take one of the statements. None is stored.
+    RefusedOne(String),
+    /// The collection takes no writes in transactions, or does not exist and cannot be created in one.
+    NoTransaction(String),
+    /// The user has no rights for the offsets.
+    NoOffsets(String),
+}
+
+pub(super) struct Target {
+    pub(super) server: Server,
+    session: ClientSession,
+    is_in_transaction: bool,
+}
+
+impl From<Setback> for Failure {
+    fn from(setback: Setback) -> Failure {
+        Failure::Setback(setback)
+    }
+}
+
+impl Target {
+    pub(super) async fn new(server: Server) -> Result<Target, Setback> {
+        let session = server.client.start_session().await.map_err(|error| server.setback(&error))?;
+        Ok(Target { server, session, is_in_transaction: false })
+    }
+
+    async fn run(&mut self, database: &str, mut command: RawDocumentBuf) -> Result<Document, Error> {
+        if let Some(concern) = self.server.client.write_concern().filter(|_| !self.is_in_transaction) {
+            command.append(cstr!("writeConcern"), mongodb::bson::serialize_to_raw_document_buf(concern)?);
+        }
+        self.server.client.database(database).run_raw_command(command).session(&mut self.session).await
+    }
+
+    /// Ends the open transaction of the writer before this one. After a crash, it would hold its locks for a minute.
+    pub(super) async fn succeed(&mut self, options: &Options, partition: &RawDocumentBuf) -> Result<(), Failure> {
+        let own = RawDocumentBuf::try_from(self.session.id()).expect("the id of a session is a document");
+        let previous = self.modify(options, partition, rawdoc! { "$set": { "session": own } }).await?;
+        if let Some(session) =
+            previous.get("session").filter(|session| session.as_document() != Some(self.session.id()))
+        {
+            let killed = self.server.client.database("admin").run_command(doc! { "killSessions": [session] }).await;
+            if let Err(error) = killed {
+                tracing::info!(error = %error.kind, "the session of an earlier writer was not ended, so its transaction may delay this one");
+            }
+        }
+        Ok(())
+    }
+
+    /// Changes a document among the offsets, and returns it as it was.
+    async fn modify(
+        &mut self,
+        options: &Options,
+        id: &RawDocumentBuf,
+        update: RawDocumentBuf,
+    ) -> Result<Document, Failure> {
+        let command = rawdoc! { "findAndModify": options.offsets.as_str(), "query": { "_id": id.clone() }, "update": update, "upsert": true };
+        let mut response =
+            self.run(&options.database, command).await.map_err(|error| match self.server.setback(&error) {
+                Setback::Stuck(why) if code_of(&error) == Some(UNAUTHORIZED) => Failure::NoOffsets(why),
+                setback => setback.into(),
+            })?;
+        Ok(if let Some(Bson::Document(previous)) = response.remove("value") { previous } else { Document::new() })
+    }
+
+    /// Begins a transaction that moves an offset to `end`. Returns the offset below which the server has all records.
+    pub(super) async fn begin(&mut self, options: &Options, id: &RawDocumentBuf, end: i64) -> Result<i64, Failure> {
+        let durability = self.server.client.write_concern().cloned().unwrap_or_else(WriteConcern::majority);
+        let start = self.session.start_transaction().read_concern(ReadConcern::local()).write_concern(durability);
+        start
+            .selection_criteria(SelectionCriteria::ReadPreference(ReadPreference::Primary))
+            .await
+            .map_err(|error| self.server.setback(&error))?;
+        self.is_in_transaction = true;
+        Ok(self.modify(options, id, rawdoc! { "$max": { "next": end } }).await?.get_i64("next").unwrap_or(0))
+    }
+
+    pub(super) async fn commit(&mut self) -> Result<(), Setback> {
+        self.is_in_transaction = false;
+        self.session.commit_transaction().await.map_err(|error| self.server.setback(&error))
+    }
+
+    pub(super) async fn abort(&mut self) {
+        if std::mem::take(&mut self.is_in_transaction) {
+            // The server aborts it in any case when the session begins its next transaction.
+            drop(self.session.abort_transaction().await);
+        }
+    }
+
+    /// Returns false if the collection exists already.
+    pub(super) async fn create(&mut self, namespace: &Namespace, options: Document) -> Result<bool, Setback> {
+        let database = self.server.client.database(&namespace.database);
+        let mut command = doc! { "create": &*namespace.collection };
+        command.extend(options);
+        match database.run_command(command).await {
+            Err(error) if code_of(&error) == Some(EXISTS) => Ok(false),
+            created => created.map(|_| true).map_err(|error| self.server.setback(&error)),
+        }
+    }
+
+    /// Returns the type of a collection, such as `timeseries`, or None if it does not exist.
+    pub(super) async fn kind(&self, namespace: &Namespace) -> Result<Option<String>, Setback> {
+        let command = doc! { "listCollections": 1, "filter": { "name": &*namespace.collection }, "nameOnly": true, "authorizedCollections": true };
+        let listed = self.server.client.database(&namespace.database).run_command(command).await;
+        let listed = listed.map_err(|error| self.server.setback(&error))?;
+        let first = listed
+            .get_document("cursor")
+            .ok()
+            .and_then(|cursor| cursor.get_array("firstBatch").ok()?.first()?.as_document());
+        Ok(first.map(|entry| entry.get_str("type").unwrap_or("collection").to_owned()))
+    }
+
+    /// Runs statements of one verb in their order, up to the first that fails.
+    pub(super) async fn write(
+        &mut self,
+        namespace: &Namespace,
+        verb: Verb,
+        writes: impl Iterator<Item = &Write>,
+    ) -> Result<(), Failure> {
+        let statements: RawArrayBuf = writes.map(|write| &*write.statement).collect();
+        let [name, list] = match verb {
+            Verb::Insert => [cstr!("insert"), cstr!("documents")],
+            Verb::Update => [cstr!("update"), cstr!("updates")],
+            Verb::Delete => [cstr!("delete"), cstr!("deletes")],
+        };
+        let mut command = crate::document::with_capacity(statements.as_bytes().len() + 1024);
+        command.append(name, &*namespace.collection);
+        command.append(list, RawBsonRef::Array(&statements));
+        drop(statements);
+        match self.run(&namespace.database, command).await {
+            Ok(response) => self.check(namespace, &response),
+            Err(error) => Err(match (code_of(&error), self.server.setback(&error)) {
+                (Some(NOT_IN_TRANSACTION), Setback::Stuck(why)) => Failure::NoTransaction(why),
+                (Some(code), Setback::Stuck(why)) if OF_STATEMENT.contains(&code) => Failure::RefusedOne(why),
+                (_, setback) => setback.into(),
+            }),
+        }
+    }
+
+    fn check(&self, namespace: &Namespace, response: &Document) -> Result<(), Failure> {
+        let code = |error: &Document| error.get_i32("code").unwrap_or(1);
+        let message = |error: &Document| error.get_str("errmsg").unwrap_or_default().to_owned();
+        if let Ok(error) = response.get_document("writeConcernError") {
+            return Err(Setback::of_code(&self.server.hosts, code(error), &message(error)).into());
+        }
+        let Some(error) = response.get_array("writeErrors").ok().and_then(|errors| errors.first()?.as_document())
+        else {
+            return Ok(());
+        };
+        let details = error.get_document("errInfo").map(|details| format!(": {details}")).unwrap_or_default();
+        let why = format!("the collection {namespace} returns error {}: {}{details}", code(error), message(error));
+        Err(match (code(error), error.get_i32("index").ok().and_then(|index| index.try_into().ok())) {
+            (NOT_IN_TRANSACTION, _) => Failure::NoTransaction(why),
+            (code, _) if Setback::is_passing(code) => Setback::Later(why).into(),
+            (code, Some(index)) if !OF_SERVER.contains(&code) => Failure::Refused { index, why },
+            _ => Setback::Stuck(why).into(),
+        })
+    }
+}

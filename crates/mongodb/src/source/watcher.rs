@@ -1,0 +1,265 @@
+//! Reads the first copy and then the change stream.
+
+use super::originals;
+use super::plan::{Original, Plan};
+use super::position::{Copied, Cursor, Position};
+use super::query::{Query, Response};
+use super::records::Records;
+use super::settings::SourceSettings;
+use crate::document::{ID, get, lookup};
+use crate::json::Style;
+use crate::server::{Patience, Server, Setback, code_of};
+use mongodb::bson::{RawBson, RawDocument, RawDocumentBuf};
+use mongodb::error::Error;
+use ottla_connector::data::Type;
+use ottla_connector::{Data, Done, Fault, Metric, Reader, Record, Room, Schema, Unit, Value, host};
+use ottla_host::Monotonic;
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::Duration;
+
+const POLL_TIME: Duration = Duration::from_secs(1);
+/// Without records, the offset is stored this often, because each move costs a commit in Kafka.
+const IDLE_MOVE: Duration = Duration::from_secs(10);
+/// A response that is this late is shown in the status.
+const LATE: Duration = Duration::from_secs(5);
+/// After this time without a response, a change stream is opened anew.
+const SILENCE_MAX: Duration = Duration::from_secs(300);
+const HISTORY_LOST: [i32; 3] = [136, 260, 286];
+const STREAM_FATAL: i32 = 280;
+const TOO_LARGE: i32 = 10334;
+const NO_REPLICA_SET: i32 = 40573;
+pub(super) const NEEDS_REPLICA_SET: &str = "connection.uri names a standalone server, which has no change streams. \
+    Start it with --replSet and run rs.initiate(); one member is enough";
+
+const SKIPPED: Metric = Metric::counter(
+    "kafka_connect_mongodb_skipped_events_total",
+    Unit::Records,
+    "Change events that did not fit their schema and were tolerated",
+)
+.with_labels(&["connector", "task"]);
+
+pub(crate) struct Watcher {
+    server: Server,
+    plan: Arc<Plan>,
+    records: Records,
+    /// It lies behind the records that were pushed. A new query begins there.
+    position: Position,
+    /// The collections that the copy has yet to finish. None until they are listed.
+    originals: Option<VecDeque<Original>>,
+    query: Option<Query>,
+    response: Option<Response>,
+    /// When the query was begun, or last asked for a response.
+    asked: Option<Monotonic>,
+    /// When the cursor was last moved.
+    moved: Option<Monotonic>,
+    poll_size: usize,
+    heartbeats: Heartbeats,
+    patience: Patience,
+}
+
+struct Heartbeats {
+    topic: Arc<str>,
+    /// Zero if there are none.
+    interval: Duration,
+    last: Option<(Monotonic, RawDocumentBuf)>,
+}
+
+impl Reader for Watcher {
+    type Cursor = Cursor;
+
+    async fn poll(&mut self, cursor: &mut Cursor, room: &mut Room) -> Done {
+        let was_copying = self.position.copy.is_some();
+        if self.response.is_none()
+            && let Err(setback) = Box::pin(self.receive()).await
+        {
+            self.query = None;
+            return self.patience.bear(setback).await;
+        }
+        let now = host().clock.monotonic();
+        if self.response.is_some() {
+            self.take(room)?;
+            if room.is_empty() && !was_copying {
+                room.extend(self.heartbeats.due(now, self.position.token.as_deref())?);
+            }
+        }
+        let is_due = was_copying || !room.is_empty() || self.moved.is_none_or(|moved| now - moved >= IDLE_MOVE);
+        if is_due && self.position.token.is_some() {
+            *cursor = self.position.cursor().map_err(Fault::stuck)?;
+            self.moved = Some(now);
+        }
+        room.measure(&SKIPPED, self.records.skipped as f64);
+        Ok(())
+    }
+}
+
+impl Watcher {
+    pub(super) fn new(
+        server: Server,
+        plan: Arc<Plan>,
+        records: Records,
+        position: Position,
+        settings: &SourceSettings,
+    ) -> Watcher {
+        Watcher {
+            server,
+            plan,
+            records,
+            position,
+            originals: None,
+            query: None,
+            response: None,
+            asked: None,
+            moved: None,
+            poll_size: settings.poll_size,
+            heartbeats: Heartbeats {
+                topic: settings.heartbeat_topic.as_str().into(),
+                interval: settings.heartbeat_interval,
+                last: None,
+            },
+            patience: Patience::default(),
+        }
+    }
+
+    /// A copy begins after the stream's first token is known.
+    fn is_copying(&self) -> bool {
+        self.position.copy.is_some() && self.position.token.is_some()
+    }
+
+    /// Waits for up to a second for the next response.
+    async fn receive(&mut self) -> Result<(), Setback> {
+        let host = host();
+        loop {
+            if self.query.is_none() {
+                self.query = Some(self.begin().await?);
+                self.asked = None;
+            }
+            let asked = *self.asked.get_or_insert(host.clock.monotonic());
+            let query = self.query.as_mut().expect("it was just begun");
+            let Some(next) = host.within(POLL_TIME, query.next()).await else {
+                return self.note_silence(host.clock.monotonic() - asked);
+            };
+            self.asked = None;
+            self.response = next.map_err(|error| self.setback(&error))?;
+            if self.response.is_some() {
+                self.patience.end();
+                return Ok(());
+            }
+            self.query = None;
+            if !self.is_copying() {
+                tracing::info!(
+                    "the watched collection or database was dropped or renamed; the change stream goes on behind that"
+                );
+                return Ok(());
+            }
+            self.originals.as_mut().and_then(VecDeque::pop_front);
+        }
+    }
+
+    async fn begin(&mut self) -> Result<Query, Setback> {
+        if let Position { token: Some(token), copy: Some(copied) } = &mut self.position {
+            if self.originals.is_none() {
+                let all = originals::list(&self.server, &self.plan).await?;
+                self.originals = Some(all.into_iter().filter(|original| original.name >= copied.namespace).collect());
+            }
+            if let Some(next) = self.originals.as_ref().and_then(VecDeque::front) {
+                if next.name != copied.namespace {
+                    tracing::info!(collection = next.name, "the copy of a collection begins");
+                    *copied = Copied { namespace: next.name.clone(), id: None };
+                }
+                return Ok(Query::begin(&self.server, self.plan.copy(next, copied.id.as_ref(), token)));
+            }
+            tracing::info!("the copy is complete, and the changes since its begin follow");
+            self.position.copy = None;
+        }
+        Ok(Query::begin(&self.server, self.plan.watch(self.position.token.as_deref())))
+    }
+
+    fn note_silence(&mut self, time: Duration) -> Result<(), Setback> {
+        let why = format!("MongoDB at {} is slow or does not respond", self.server.hosts);
+        if time >= SILENCE_MAX && !self.is_copying() {
+            return Err(Setback::Later(why));
+        }
+        if time >= self.plan.await_time + LATE {
+            self.patience.show(format!("{why}. The task waits for it"));
+        }
+        Ok(())
+    }
+
+    /// Pushes the events of the response until the room is full, and moves the position behind them.
+    fn take(&mut self, room: &mut Room) -> Done {
+        let Some(mut response) = self.response.take() else { return Ok(()) };
+        let mut count: usize = 0;
+        for event in response.documents() {
+            match self.records.of(event) {
+                Ok(record) => room.extend(record),
+                Err(fault) if count == 0 => return Err(fault),
+                // The events before it are committed first.
+                Err(_) => break,
+            }
+            count += 1;
+            if room.is_full() || room.len() >= self.poll_size {
+                break;
+            }
+        }
+        if let Some(last) = count.checked_sub(1).and_then(|at| response.documents().nth(at)) {
+            self.pass(last)?;
+        }
+        response.advance(count);
+        if !response.is_taken() {
+            self.response = Some(response);
+        } else if !self.is_copying() {
+            self.position.token = response.end_token().map(ToOwned::to_owned).or(self.position.token.take());
+            // The first response has brought the token, and the copy comes next.
+            self.query.take_if(|_| self.position.copy.is_some());
+            if self.position.token.is_none() && self.position.copy.is_some() {
+                return Err(Fault::stuck(
+                    "the server names no place at which its change stream begins, so it cannot be copied",
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    fn pass(&mut self, event: &RawDocument) -> Done {
+        let is_sorted = self.originals.as_ref().and_then(VecDeque::front).is_some_and(|original| original.is_sorted);
+        match &mut self.position.copy {
+            Some(copied) => copied.id = lookup(event, "_id._id").filter(|_| is_sorted).map(RawBson::from),
+            None => {
+                let token = get(event, ID).and_then(|token| token.as_document());
+                let missing = || Fault::stuck("an event has no resume token. The pipeline must keep the field _id");
+                self.position.token = Some(token.ok_or_else(missing)?.to_owned());
+            }
+        }
+        Ok(())
+    }
+
+    fn setback(&self, error: &Error) -> Setback {
+        let why = match self.server.setback(error) {
+            Setback::Stuck(why) => why,
+            later @ Setback::Later(_) => return later,
+        };
+        let is_lost = |code| HISTORY_LOST.contains(&code) || code == STREAM_FATAL && why.contains("was not found");
+        Setback::Stuck(match code_of(error) {
+            Some(NO_REPLICA_SET) => NEEDS_REPLICA_SET.to_owned(),
+            Some(code) if is_lost(code) => format!(
+                "{why}. The changes since the connector's offset or start time are no longer available. To go on without \
+                 them, delete its offsets or set a new offset.partition.name; startup.mode=copy_existing then copies anew"
+            ),
+            Some(TOO_LARGE) => format!("{why}. An event exceeds 16 MiB; remove large fields with $project in pipeline"),
+            _ => why,
+        })
+    }
+}
+
+impl Heartbeats {
+    fn due(&mut self, now: Monotonic, token: Option<&RawDocument>) -> Done<Option<Record>> {
+        let is_new = |token: &&RawDocument| {
+            self.last.as_ref().is_none_or(|(time, last)| now - *time > self.interval && **last != **token)
+        };
+        let Some(token) = token.filter(|_| !self.interval.is_zero()).filter(is_new) else { return Ok(None) };
+        self.last = Some((now, token.to_owned()));
+        let value = Data::new(Schema::of(Type::Bytes).optional(), Value::Null);
+        Ok(Some(Record::new(self.topic.clone(), value).with_key(Style::Relaxed.document(token).map_err(Fault::stuck)?)))
+    }
+}

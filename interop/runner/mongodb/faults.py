@@ -1,0 +1,157 @@
+"""Bad records, and servers that are away, slow or lack something."""
+import json
+import signal
+
+from ..connect.worker import Worker
+from ..sinks.topics import SinkWorker, dead_letters
+from ..waiting import until
+from .mongod import Mongod
+from .rig import Rig, Text, running, wait_for_token
+from .sink_cases import DELETES, handler, ids, model, partial, texts
+
+DOCUMENTS = {"publish.full.document.only": "true", "poll.await.time.ms": "200"}
+REASON = "__connect.errors.exception.message"
+
+
+def numbered(numbers: range) -> list[tuple[Text, Text]]:
+    return texts(*((None, {"n": n}) for n in numbers))
+
+
+def numbers(rig: Rig, database: str, collection: str, count: int) -> list[int]:
+    return [document["n"] for document in rig.wait_for_documents(database, collection, count)]
+
+
+def malformed(rig: Rig) -> None:
+    topic = f"bad-{rig.server.port}"
+    rig.client.bad.create_collection(topic, validator={"n": {"$ne": 500}})
+    rig.produce(topic, numbered(range(1000)))
+    with SinkWorker(rig.node, topic) as worker:
+        worker.configure(topic, rig.sink("bad", topic))
+        worker.wait_for_words(topic, "FAILED", "offset 500")
+        assert numbers(rig, "bad", topic, 500) == list(range(500))
+        worker.configure(topic, rig.sink("bad", topic, dead_letters(f"{topic}.dead")))
+        worker.wait_for_commit(topic, 1000)
+    assert numbers(rig, "bad", topic, 999) == [n for n in range(1000) if n != 500]
+    (letter,) = rig.consume(f"{topic}.dead")
+    assert letter.value == b'{"n": 500}' and b"error 121: Document failed validation" in letter.headers[REASON], letter
+
+
+def texts_stay_texts(rig: Rig) -> None:
+    database = rig.client.texts
+    for collection in ("by-id", "by-fields", "by-event"):
+        database[collection].insert_one({"_id": "victim", "name": "victim"})
+    rig.produce("by-id", texts(({"_id": {"$ne": None}}, None), ({"_id": {"$regex": "^v", "$options": ""}}, None), ({"_id": {"$gt": ""}}, {"name": "x"}),
+                               ({"_id": "victim"}, {"$unset": {"name": 1}})))
+    rig.produce("by-fields", texts((None, {"$where": "true"}), (None, {"name": {"$ne": 1}}), (None, {"other": 1})))
+    rig.produce("by-event", texts((None, {"operationType": "delete", "documentKey": {"_id": {"$exists": True}}}),
+                                  (None, {"operationType": "delete", "documentKey": {}})))
+    rig.produce("by-name", texts(*((None, {"db": db, "to": to}) for db, to in (("admin", "a"), ("a.b", "a"), ("texts", "system.js"), ("texts", "ottla_connect_offsets")))))
+    cases = {"by-id": ids("ProvidedInKey") | DELETES, "by-fields": partial("value", "AllowList", "name.*,$where") | model("DeleteOneBusinessKey"),
+             "by-event": handler("mongodb.ChangeStream"),
+             "by-name": {"namespace.mapper": "FieldPathNamespaceMapper", "namespace.mapper.value.database.field": "db", "namespace.mapper.value.collection.field": "to"}}
+    overrides = {f"topic.override.{topic}.{name}": value for topic, settings in cases.items() for name, value in settings.items()}
+    with SinkWorker(rig.node, "texts") as worker:
+        worker.configure("texts", rig.sink("texts", ",".join(cases), overrides | dead_letters("texts.dead")))
+        worker.wait_for_commit("texts", 13)
+    for collection in ("by-id", "by-fields", "by-event"):
+        assert list(database[collection].find()) == [{"_id": "victim", "name": "victim"}], collection
+    assert len(rig.consume("texts.dead")) == 9
+
+
+def away(rig: Rig) -> None:
+    server = rig.server
+    with SinkWorker(rig.node, "away") as worker:
+        running(worker, "away-in", rig.sink("away", "away", dead_letters("away.dead")))
+        running(worker, "away-out", rig.source("away", "away", DOCUMENTS))
+        wait_for_token(worker, "away-out")
+        rig.produce("away", numbered(range(100)))
+        rig.wait_for_records("away.away", 100)
+        server.kill()
+        rig.produce("away", numbered(range(100, 200)))
+        wait_for_both(worker, "Connection refused")
+        server.start()
+        rig.wait_for_records("away.away", 200)
+        assert server.process
+        server.process.send_signal(signal.SIGSTOP)
+        rig.produce("away", numbered(range(200, 300)))
+        wait_for_both(worker, "does not respond")
+        server.process.send_signal(signal.SIGCONT)
+        assert [json.loads(record.value or "")["n"] for record in rig.wait_for_records("away.away", 300)] == list(range(300))
+        until("the reasons are gone", lambda: worker.task("away-in") == worker.task("away-out") == "RUNNING: ")
+    assert numbers(rig, "away", "away", 300) == list(range(300)) and not rig.consume("away.dead")
+
+
+def wait_for_both(worker: SinkWorker, words: str) -> None:
+    for name in ("away-in", "away-out"):
+        worker.wait_for_words(name, "RUNNING", words)
+
+
+def lost_responses(rig: Rig) -> None:
+    """The server fails commands after it has run them, or closes their connections."""
+    faults = [{"failCommands": ["commitTransaction"], "writeConcernError": {"code": 64, "errmsg": "timed out"}},
+              {"failCommands": ["commitTransaction", "getMore"], "closeConnection": True}, {"failCommands": ["insert", "aggregate"], "errorCode": 189}]
+    with SinkWorker(rig.node, "lost") as worker:
+        running(worker, "lost-in", rig.sink("lost", "lost"))
+        running(worker, "lost-out", rig.source("lost", "lost", DOCUMENTS))
+        wait_for_token(worker, "lost-out")
+        for turn, fault in enumerate(faults):
+            rig.client.admin.command("configureFailPoint", "failCommand", mode={"times": 4}, data=fault | {"appName": "faulty"})
+            for name, settings in (("lost-in", rig.sink("lost", "lost")), ("lost-out", rig.source("lost", "lost", DOCUMENTS))):
+                worker.configure(name, settings | {"connection.uri": f"{rig.server.uri}/?appName=faulty"})
+            rig.produce("lost", numbered(range(turn * 20, turn * 20 + 20)))
+            worker.wait_for_commit("lost-in", turn * 20 + 20)
+        assert [json.loads(record.value or "")["n"] for record in rig.wait_for_records("lost.lost", 60)] == list(range(60))
+    assert numbers(rig, "lost", "lost", 60) == list(range(60))
+
+
+def stream_survives(rig: Rig) -> None:
+    collection = rig.client.dropped.items
+    inserts = DOCUMENTS | {"pipeline": "[{$match: {operationType: 'insert'}}]"}
+    with SinkWorker(rig.node, "dropped") as worker:
+        running(worker, "all", rig.source("dropped", "items", {"heartbeat.interval.ms": "1", "heartbeat.topic.name": "beats"} | DOCUMENTS))
+        running(worker, "inserts", rig.source("dropped", "items", inserts | {"topic.prefix": "inserts"}))
+        for name in ("all", "inserts"):
+            wait_for_token(worker, name)
+        for n in range(3):
+            collection.insert_one({"n": n})
+            collection.drop()
+        for topic in ("dropped.items", "inserts.dropped.items"):
+            assert [json.loads(record.value or "")["n"] for record in rig.wait_for_records(topic, 3)] == [0, 1, 2]
+        assert (rig.wait_for_records("beats", 1)[0].key or b"").startswith(b'{"_data": "82')
+        (offset,) = stopped_offsets(worker, "all")
+        assert offset["partition"] == {"ns": f"{rig.server.uri}/dropped.items"}, offset
+        worker.call("DELETE", "/connectors/inserts")
+        # An oplog has at least 990 MB, so the server is told to report its end.
+        rig.client.admin.command("configureFailPoint", "failCommand", mode={"times": 1}, data={"failCommands": ["aggregate"], "errorCode": 286})
+        assert worker.call("PUT", "/connectors/all/resume").status == 202
+        worker.wait_for_words("all", "FAILED", "offset.partition.name")
+
+
+def stopped_offsets(worker: Worker, name: str) -> list[dict[str, dict[str, str]]]:
+    worker.call("PUT", f"/connectors/{name}/stop")
+    worker.wait_for(name, "STOPPED")
+    return list(worker.call("GET", f"/connectors/{name}/offsets").body["offsets"])
+
+
+def replay(rig: Rig) -> None:
+    rig.client.replay.create_collection("capped", capped=True, size=1 << 20)
+    for topic in ("replay", "capped"):
+        rig.produce(topic, numbered(range(3)))
+    with SinkWorker(rig.node, "replay") as worker:
+        worker.configure("replay", rig.sink("replay", "replay,capped"))
+        worker.wait_for_commit("replay", 6)
+        assert "a crash can repeat writes" in worker.log.read_text()
+        stopped_offsets(worker, "replay")
+        until("the offsets are deleted", lambda: worker.call("DELETE", "/connectors/replay/offsets").status == 200)
+        worker.call("PUT", "/connectors/replay/resume")
+        for collection in ("replay", "capped"):
+            assert numbers(rig, "replay", collection, 6) == [0, 1, 2] * 2
+
+
+def standalone(rig: Rig) -> None:
+    with Mongod(rig.node.directory, replica_set=None) as server, SinkWorker(rig.node, "standalone") as worker:
+        alone = Rig(rig.node, server)
+        malformed(alone)
+        for settings, words in ((alone.source("a", "b"), "--replSet"), (alone.sink("a", "b", {"exactly.once.support": "required"}), "exactly")):
+            response = worker.call("PUT", "/connectors/refused/config", json.dumps(settings))
+            assert response.status == 400 and words in response.body["message"], response
