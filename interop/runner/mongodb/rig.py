@@ -65,10 +65,10 @@ class Rig:
                                  "queue.buffering.max.messages": 0})
 
     def produce(self, topic: str, records: Iterable[tuple[Text, Text]]) -> None:
-        """All records have the same time."""
+        errors: list[object] = []
         for key, value in records:
-            self.producer.produce(topic, value, key, timestamp=1_900_000_000_000)
-        assert self.producer.flush(PATIENCE_S) == 0
+            self.producer.produce(topic, value, key, on_delivery=lambda error, _: errors.append(error))
+        assert self.producer.flush(PATIENCE_S) == 0 and not any(errors), set(map(str, errors))
 
     def topics(self) -> set[str]:
         return set(self.producer.list_topics(timeout=PATIENCE_S).topics)
