@@ -25,8 +25,8 @@ const IN_NAMES: [&str; 17] = [
     "connectionstring",
 ];
 /// A name that ends with the word `key` names a secret, unless one of these words makes it the key of a record.
-const BEFORE_RECORD_KEY: [&str; 8] =
-    ["event", "record", "message", "kafka", "partition", "primary", "routing", "include"];
+const BEFORE_RECORD_KEY: [&str; 11] =
+    ["event", "record", "message", "kafka", "partition", "primary", "routing", "include", "format", "schema", "as"];
 /// What precedes a secret inside a value, such as a JDBC URL.
 const IN_VALUES: [&str; 13] = [
     "password=",
@@ -179,6 +179,8 @@ mod tests {
             ("ssl.key.password", "${env:PASSWORD}"),
             ("url", "http://db:80/a"),
             ("table.field.event.key", "id"),
+            ("output.format.key", "json"),
+            ("change.stream.document.key.as.key", "true"),
         ];
         let config: Config =
             secret.iter().chain(&open).map(|(name, value)| ((*name).into(), (*value).into())).collect();

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from ..connect import run_checks
 from ..servers import Node
 from ..tally import Tally
-from . import beside, faults, figures, kills
+from . import beside, faults, figures, kills, logins, shards
 from .mongod import Mongod
 from .rig import Rig
 
@@ -16,6 +16,7 @@ Checks = dict[str, Callable[[Rig], None]]
 SHORT: Checks = {
     "one malformed document of 1,000 is the only dead letter": faults.malformed,
     "texts from records stay texts in queries and names": faults.texts_stay_texts,
+    "a copy begins right after the last write": faults.quiet_copy,
 }
 
 
@@ -27,6 +28,8 @@ def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool
         "a stream goes on behind drops, and stops if its history is lost": faults.stream_survives,
         "deleted offsets replay a topic, also into a capped collection": faults.replay,
         "a standalone server takes writes, and has no changes": faults.standalone,
+        "logins by password and by certificate, and a user with few rights": logins.check,
+        "a sharded cluster is written, copied and watched": shards.check,
         "beside the original: equal collections and topics, and hand-over both ways": beside.check,
         f"{options.rounds} kills: each change, document and write once": functools.partial(kills.check, options.rounds),
     })

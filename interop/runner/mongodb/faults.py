@@ -133,6 +133,14 @@ def stopped_offsets(worker: Worker, name: str) -> list[dict[str, dict[str, str]]
     return list(worker.call("GET", f"/connectors/{name}/offsets").body["offsets"])
 
 
+def quiet_copy(rig: Rig) -> None:
+    """The time of the stream's first token lies behind the last write."""
+    with SinkWorker(rig.node, "quiet") as worker:
+        rig.client.quiet.items.insert_one({"_id": 1})
+        worker.configure("quiet", rig.source("quiet", "items", DOCUMENTS | {"startup.mode": "copy_existing"}))
+        assert rig.wait_for_records("quiet.items", 1)[0].value == b'{"_id": 1}'
+
+
 def replay(rig: Rig) -> None:
     rig.client.replay.create_collection("capped", capped=True, size=1 << 20)
     for topic in ("replay", "capped"):

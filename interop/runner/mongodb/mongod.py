@@ -40,11 +40,14 @@ class Mongod:
         self.log = logs / f"mongod-{self.port}.log"
         self.data = pathlib.Path(tempfile.mkdtemp(prefix="ottla-mongod-"))
         self.process: subprocess.Popen[bytes] | None = None
-        self.client: Any = driver().MongoClient(self.uri, directConnection=True, serverSelectionTimeoutMS=2000, connect=False)
+        self.client: Any = self._connect()
 
     def __enter__(self) -> Self:
         try:
             self.start()
+            # The first client has seen a server without a replica set, and would refuse sessions for a while.
+            self.client.close()
+            self.client = self._connect()
         except BaseException:
             self.__exit__()
             raise
@@ -69,6 +72,9 @@ class Mongod:
 
     def kill(self) -> None:
         self._end(signal.SIGKILL)
+
+    def _connect(self) -> Any:
+        return driver().MongoClient(self.uri, directConnection=True, serverSelectionTimeoutMS=2000, connect=False)
 
     def _is_writable(self) -> bool:
         if self.process is None or self.process.poll() is not None:

@@ -113,7 +113,7 @@ TEXT_CASES = {
 
 
 def typed() -> list[tuple[Text, Text]]:
-    def field(name: str, kind: str, **more: Any) -> dict[str, Any]:
+    def field(name: str, kind: str, /, **more: Any) -> dict[str, Any]:
         return {"field": name, "type": kind} | more
 
     logical = "org.apache.kafka.connect.data"

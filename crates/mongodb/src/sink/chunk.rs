@@ -6,6 +6,8 @@ use ottla_connector::Record;
 
 /// A chunk takes no further record at this size.
 const BYTES: usize = 4 << 20;
+/// Each command takes a round trip, and the server limits the time of a transaction.
+const COMMANDS_MAX: usize = 100;
 
 pub(super) struct Step {
     /// The index of its record.
@@ -27,14 +29,17 @@ impl Chunk {
     pub(super) fn of(options: &Options, records: &[(i64, Record)], count_max: usize) -> Chunk {
         let mut chunk = Chunk::default();
         let mut bytes = 0;
+        let mut commands = 0;
         for (at, (offset, record)) in records.iter().take(count_max).enumerate() {
             match options.of(&record.topic).shape.write(*offset, record) {
                 Ok(Some((namespace, write))) => {
                     bytes += write.statement.as_bytes().len();
-                    if bytes > BYTES && !chunk.steps.is_empty() {
+                    let step = Step { at, namespace, write };
+                    commands += usize::from(chunk.steps.last().is_none_or(|last| !last.goes_with(&step)));
+                    if bytes > BYTES && !chunk.steps.is_empty() || commands > COMMANDS_MAX {
                         break;
                     }
-                    chunk.steps.push(Step { at, namespace, write });
+                    chunk.steps.push(step);
                 }
                 Ok(None) => {}
                 Err(why) => chunk.bad.push((at, why.0)),

@@ -91,6 +91,8 @@ settings_with_server! { pub(crate) struct SinkSettings {
         .without_effect("a partition is written in order, and the records behind a bad one are not dropped"),
     Setting::new("max.num.retries", Kind::Int, "1").low().without_effect(ENDLESS),
     Setting::new("retries.defer.timeout", Kind::Int, "5000").low().without_effect(ENDLESS),
+    Setting::new("field.renamer.regex", Kind::String, "[]").low()
+        .refused("the original's sample file has this name, but nothing reads it; use field.renamer.regexp"),
     Setting::new("csfle.enabled", Kind::Boolean, "false").low().refused(IN_JAVA),
     text("field.value.transformer").low().refused(IN_JAVA),
 } }

@@ -83,7 +83,14 @@ impl Target {
         let command = rawdoc! { "findAndModify": options.offsets.as_str(), "query": { "_id": id.clone() }, "update": update, "upsert": true };
         let mut response =
             self.run(&options.database, command).await.map_err(|error| match self.server.setback(&error) {
-                Setback::Stuck(why) if code_of(&error) == Some(UNAUTHORIZED) => Failure::NoOffsets(why),
+                Setback::Stuck(_) if code_of(&error) == Some(UNAUTHORIZED) => Failure::NoOffsets(format!(
+                    "the user in connection.uri may not find, insert and update in {}.{}",
+                    options.database, options.offsets
+                )),
+                Setback::Stuck(why) => Setback::Stuck(format!(
+                    "the offset cannot be stored: {why}. With an empty offsets.collection, none is needed"
+                ))
+                .into(),
                 setback => setback.into(),
             })?;
         Ok(if let Some(Bson::Document(previous)) = response.remove("value") { previous } else { Document::new() })
@@ -158,7 +165,8 @@ impl Target {
             Err(error) => Err(match (code_of(&error), self.server.setback(&error)) {
                 (Some(NOT_IN_TRANSACTION), Setback::Stuck(why)) => Failure::NoTransaction(why),
                 (Some(code), Setback::Stuck(why)) if OF_STATEMENT.contains(&code) => Failure::RefusedOne(why),
-                (_, setback) => setback.into(),
+                (_, Setback::Stuck(why)) => Setback::Stuck(format!("cannot write to {namespace}: {why}")).into(),
+                (_, later) => later.into(),
             }),
         }
     }

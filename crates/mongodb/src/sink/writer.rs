@@ -9,6 +9,9 @@ use ottla_host::Monotonic;
 use std::sync::Arc;
 use std::time::Duration;
 
+/// A write can take long, for example without an index. So chunks begin small, and grow only while they are quick.
+const FIRST_LIMIT: usize = 32;
+const QUICK: Duration = Duration::from_secs(1);
 /// A chunk that takes this long is shown in the status.
 const SLOW: Duration = Duration::from_secs(5);
 /// A rest is taken in pieces, so that the task can stop.
@@ -55,9 +58,10 @@ impl Writer for PartitionWriter {
         if !chunk.bad.is_empty() {
             return self.drop_bad(batch, &chunk.bad, 0);
         }
+        let began = host().clock.monotonic();
         match Box::pin(self.store_in_time(&chunk, batch)).await {
             Ok(()) => {
-                self.note_success(&topic);
+                self.note_success(&topic, chunk.count, host().clock.monotonic() - began);
                 batch.records.drain(..chunk.count);
                 Ok(batch.put_off())
             }
@@ -71,7 +75,7 @@ impl PartitionWriter {
         PartitionWriter {
             options,
             store,
-            limit: usize::MAX,
+            limit: FIRST_LIMIT,
             patience: Patience::default(),
             chunks_since_rest: 0,
             rest_end: None,
@@ -147,9 +151,9 @@ impl PartitionWriter {
         Ok(batch.put_off())
     }
 
-    fn note_success(&mut self, topic: &str) {
+    fn note_success(&mut self, topic: &str, count: usize, time: Duration) {
         self.patience.end();
-        self.limit = self.limit.saturating_mul(2);
+        self.limit = if time < QUICK { self.limit.max(count * 2) } else { count.div_ceil(2) };
         let Some(rest) = self.options.of(topic).rest else { return };
         self.chunks_since_rest = (self.chunks_since_rest + 1) % rest.every;
         if self.chunks_since_rest == 0 {

@@ -111,12 +111,13 @@ impl Plan {
             stages.extend_from_slice(&self.pipeline);
             // The original has `ns` behind the fields that a pipeline adds.
             stages.extend([rawdoc! { "$addFields": { "__": "$ns" } }, rawdoc! { "$project": { "ns": 0 } }]);
-            stages.extend([rawdoc! { "$addFields": { "ns": "$__" } }, rawdoc! { "$project": { "__": 0 } }]);
+            stages.push(rawdoc! { "$replaceRoot": { "newRoot": { "$mergeObjects": ["$$ROOT", { "ns": "$__" }] } } });
+            stages.push(rawdoc! { "$project": { "__": 0 } });
         }
         let stages: RawArrayBuf = stages.iter().map(|stage| &**stage).collect();
         let mut command =
             rawdoc! { "aggregate": collection, "pipeline": stages, "allowDiskUse": self.may_use_disk, "cursor": {} };
-        if let Some(time) = time_of(token) {
+        if let Some(time) = time_before(token) {
             command.append(cstr!("readConcern"), rawdoc! { "level": "majority", "afterClusterTime": time });
         }
         Request { database: database.to_owned(), command, batch_size: self.batch_size, await_time: None }
@@ -178,9 +179,9 @@ fn start_time(text: &str) -> Done<Timestamp> {
     })
 }
 
-/// Returns the cluster time at the begin of a token of MongoDB. Servers of other vendors have other tokens.
-fn time_of(token: &RawDocument) -> Option<Timestamp> {
+/// Returns the last cluster time before the stream that begins at a first token. Servers of other vendors have other tokens.
+fn time_before(token: &RawDocument) -> Option<Timestamp> {
     let digits = token.get_str("_data").ok()?.strip_prefix("82")?;
     let part = |at| u32::from_str_radix(digits.get(at..at + 8)?, 16).ok();
-    Some(Timestamp { time: part(0)?, increment: part(8)? })
+    Some(Timestamp { time: part(0)?, increment: part(8)?.saturating_sub(1) })
 }
