@@ -27,6 +27,7 @@ def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool
         "lost responses and unknown commits repeat nothing": faults.lost_responses,
         "a stream goes on behind drops, and stops if its history is lost": faults.stream_survives,
         "deleted offsets replay a topic, also into a capped collection": faults.replay,
+        "without its group, a sink writes again only to a new or missing collection": faults.reload,
         "a standalone server takes writes, and has no changes": faults.standalone,
         "logins by password and by certificate, and a user with few rights": logins.check,
         "a sharded cluster is written, copied and watched": shards.check,

@@ -101,7 +101,7 @@ def contents(database: Any) -> dict[str, list[str]]:
     import bson
 
     def text(name: str, document: dict[str, Any]) -> str:
-        is_generated = name == "uuid" or isinstance(document["_id"], bson.ObjectId) and document["_id"].generation_time.year > 2020
+        is_generated = name == "uuid" or (isinstance(document["_id"], bson.ObjectId) and document["_id"].generation_time.year > 2020)
         for field in {"_insertedTS", "_modifiedTS", *(["_id"] * is_generated)} & set(document):
             document[field] = type(document[field]).__name__
         return str(bson.json_util.dumps(document, json_options=bson.json_util.CANONICAL_JSON_OPTIONS))

@@ -117,6 +117,8 @@ def stream_survives(rig: Rig) -> None:
             collection.drop()
         for topic in ("dropped.items", "inserts.dropped.items"):
             assert [json.loads(record.value or "")["n"] for record in rig.wait_for_records(topic, 3)] == [0, 1, 2]
+        log = worker.log.read_text()
+        assert 'no collection named "items"' in log and "ns.db" not in log, log
         assert (rig.wait_for_records("beats", 1)[0].key or b"").startswith(b'{"_data": "82')
         (offset,) = stopped_offsets(worker, "all")
         assert offset["partition"] == {"ns": f"{rig.server.uri}/dropped.items"}, offset
@@ -154,6 +156,24 @@ def replay(rig: Rig) -> None:
         worker.call("PUT", "/connectors/replay/resume")
         for collection in ("replay", "capped"):
             assert numbers(rig, "replay", collection, 6) == [0, 1, 2] * 2
+
+
+def reload(rig: Rig) -> None:
+    """Only the consumer group is deleted between the runs of a connector."""
+    def run(collection: str) -> list[int]:
+        worker.configure("reload", rig.sink("reload", "reload", {"collection": collection, "max.batch.size": "2"}))
+        worker.wait_for_commit("reload", 5)
+        worker.call("DELETE", "/connectors/reload")
+        until("the group is deleted", lambda: admin.delete_consumer_groups(["connect-reload"])["connect-reload"].exception() is None)
+        return [document["n"] for document in rig.client.reload[collection].find()]
+
+    admin = rig.admin()
+    rig.produce("reload", numbered(range(5)))
+    rig.client.reload.create_collection("second")
+    with SinkWorker(rig.node, "reload") as worker:
+        assert run("first") == run("first") == run("second") == list(range(5))
+        rig.client.reload.first.drop()
+        assert run("first") == list(range(5))
 
 
 def standalone(rig: Rig) -> None:

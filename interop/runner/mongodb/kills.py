@@ -10,13 +10,13 @@ from .sink_cases import ids
 
 # The new worker joins its group sooner.
 SESSION = {"session.timeout.ms": "1000", "offset.flush.interval.ms": "30"}
-EXISTING = 60
+EXISTING = 200
 ADDED = 120
 SMALL_STEPS = {"batch.size": "7", "poll.max.batch.size": "5", "publish.full.document.only": "true"}
 
 
 def check(rounds: int, rig: Rig) -> None:
-    """The sinks generate their ids, so a record that is repeated anywhere shows. The copy lasts for several rounds."""
+    """The sinks generate their ids, so a record that is repeated anywhere shows. The copy is slowed down, so that it is interrupted too."""
     database = rig.client.kills
     # The ids have three types, which a copy must pass in their order.
     database.old.insert_many([{"_id": (n, f"{n}", {"n": n})[n % 3], "n": n} for n in range(EXISTING * rounds)])
@@ -27,13 +27,16 @@ def check(rounds: int, rig: Rig) -> None:
         running(worker, "changes", rig.source("kills", "new", SMALL_STEPS))
         wait_for_token(worker, "changes")
         running(worker, "copies", rig.sink("copies", "kills.new,spread", generated))
-        worker.configure("first", rig.source("kills", "old", SMALL_STEPS | {"startup.mode": "copy_existing", "poll.max.batch.size": "1"}))
+        delay = {"failCommands": ["getMore"], "appName": "slow", "blockConnection": True, "blockTimeMS": 200}
+        rig.client.admin.command("configureFailPoint", "failCommand", mode="alwaysOn", data=delay)
+        worker.configure("first", rig.source("kills", "old", SMALL_STEPS | {"startup.mode": "copy_existing", "connection.uri": f"{rig.server.uri}/?appName=slow"}))
         for turn in range(rounds):
             numbers = range(turn * ADDED, (turn + 1) * ADDED)
             database.new.insert_many([{"_id": n, "n": n} for n in numbers])
             rig.produce("spread", ((f"{n}", json.dumps({"n": n})) for n in numbers))
             kill_at_work(rig, worker)
             worker.start()
+        rig.client.admin.command("configureFailPoint", "failCommand", mode="off")
         check_results(rig, rounds)
 
 

@@ -1,5 +1,6 @@
 """A broker and a MongoDB server, with the configs of connectors and the clients that fill and read topics."""
 import functools
+import importlib
 from collections.abc import Iterable
 from typing import Any, NamedTuple
 
@@ -63,6 +64,10 @@ class Rig:
     def producer(self) -> Any:
         return kafka().Producer({"bootstrap.servers": self.node.address, "enable.idempotence": True, "log_level": 0,
                                  "queue.buffering.max.messages": 0})
+
+    def admin(self) -> Any:
+        kafka()
+        return importlib.import_module("confluent_kafka.admin").AdminClient({"bootstrap.servers": self.node.address})
 
     def produce(self, topic: str, records: Iterable[tuple[Text, Text]]) -> None:
         errors: list[object] = []

@@ -29,7 +29,7 @@ def encrypted(node: Node) -> None:
         response = worker.call("PUT", "/connectors/encrypted/config", json.dumps(wrong))
         assert response.status == 400 and "check mqtt.username and mqtt.password" in str(response.body), response
         worker.configure("encrypted", worker.config(uri, login))
-        worker.wait_for_words("RUNNING", "certificate")
+        worker.wait_for_words("RUNNING", "mqtt.ssl.trust.store.path")
         worker.subscribe(uri, login | stores)
         server.publish("encrypted/a", [b"1"])
         worker.wait_for_values(["1"])

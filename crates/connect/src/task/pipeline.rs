@@ -152,6 +152,10 @@ impl<'a> Pipeline<'a> {
             let remedy = "Correct the connector's config, or set errors.tolerance=all to skip such records.";
             return Err(Fault::Stuck(format!("Tolerance exceeded in error handler. {text}\n{remedy}")));
         }
+        if !self.errors.is_logged && counts.skipped.get() == 0 {
+            let error = self.attempt.job.context.hide(&text);
+            tracing::warn!(error, "a bad record is skipped; errors.log.enable=true also logs the next ones");
+        }
         counts.skipped.add(1);
         Ok(())
     }

@@ -6,6 +6,8 @@ use super::packet::{self, Identity, Incoming, Version, reason};
 use super::server::Server;
 use ottla_connector::host;
 use ottla_host::net::Stream;
+use ottla_net::tls::is_untrusted;
+use std::io;
 use std::time::Duration;
 
 /// A connection that the server has accepted.
@@ -71,7 +73,7 @@ async fn in_version(
     loop {
         // Some servers close the connection in place of refusing a version.
         if let Err(broken) = link.receive().await {
-            return Ok(Response::OtherVersion(broken));
+            return Ok(Response::OtherVersion(unanswered(server, broken)));
         }
         match link.packet()? {
             None => {}
@@ -105,5 +107,23 @@ async fn open(server: &Server, options: &Options) -> Result<Box<dyn Stream>, Str
         return Ok(stream);
     }
     let tls = options.tls.get(&host).map_err(|error| renamed(&error))?;
-    Ok(Box::new(tls.connect(stream, server.host()).await.map_err(|error| error.to_string())?))
+    Ok(Box::new(tls.connect(stream, server.host()).await.map_err(|error| handshake_failure(&error))?))
+}
+
+fn handshake_failure(error: &io::Error) -> String {
+    let remedy = if is_untrusted(error) {
+        "its certificate must name its host, and mqtt.ssl.trust.store.path must have its authority"
+    } else {
+        "it may need tcp://, or a client certificate in mqtt.ssl.key.store.path"
+    };
+    format!("{}; {remedy}", error.to_string().replace(", which ssl.endpoint.identification.algorithm demands", ""))
+}
+
+/// Adds what may be wrong if a server ends a connection before its first packet. With TLS 1.3, a missing certificate shows only then.
+fn unanswered(server: &Server, broken: Broken) -> Broken {
+    let remedy = if server.is_encrypted { "a client certificate in mqtt.ssl.key.store.path" } else { "ssl://" };
+    match broken {
+        Broken::Lost(why) => Broken::Lost(format!("{why}; it may need {remedy}")),
+        refused @ Broken::Refused(_) => refused,
+    }
 }

@@ -1,5 +1,6 @@
 //! The MQTT source: messages of subscriptions become records, and are acknowledged after Kafka has them.
 
+mod filter;
 mod link;
 mod login;
 mod options;
@@ -65,6 +66,16 @@ impl Source for MqttSource {
             tracing::warn!(
                 "MQTT messages are lost whenever the task or its connection is down; \
                  to keep them, set mqtt.qos=1 and mqtt.clean.session.enabled=false"
+            );
+        }
+        if self.0.ignores_stores {
+            tracing::warn!(
+                "the connection is not encrypted although mqtt.ssl.* is set; begin mqtt.server.uri with ssl://"
+            );
+        }
+        if let Some([one, other]) = filter::overlap(&self.0.settings.filters) {
+            tracing::warn!(
+                "a message that matches both {one} and {other} may be written twice; let the filters of mqtt.topics exclude each other"
             );
         }
         Ok(Subscriber::new(self.0.clone()))

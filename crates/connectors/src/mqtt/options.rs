@@ -1,5 +1,6 @@
 //! The checked config of an MQTT source.
 
+use super::filter;
 use super::packet::Version;
 use super::server::Server;
 use super::settings::MqttSettings;
@@ -24,17 +25,21 @@ pub(super) struct Options {
     /// The versions in the order in which they are tried.
     pub(super) versions: &'static [Version],
     pub(super) skips_oversized: bool,
+    /// Whether a key store is set although a server is not reached by TLS.
+    pub(super) ignores_stores: bool,
     pub(super) secrets: Secrets,
     pub(super) tls: Renewed<ClientTls>,
 }
 
 impl Options {
-    pub(super) fn new(settings: MqttSettings, given: &Properties) -> Done<Options> {
+    pub(super) fn new(mut settings: MqttSettings, given: &Properties) -> Done<Options> {
         let servers = settings.servers.iter().map(|uri| Server::parse(uri)).collect::<Done<Vec<_>>>()?;
         if servers.is_empty() {
             return Err(Fault::stuck("mqtt.server.uri must name a server"));
         }
         check_texts(&settings)?;
+        check_topic(&settings.topic, given)?;
+        settings.filters = filter::widest(&settings.filters);
         let find = |name: &str| given.get(TLS_NAMES.iter().find(|(kafka, _)| *kafka == name)?.1).cloned();
         let tls = Renewed::client(TlsSettings::read(&find).map_err(|error| Fault::Stuck(renamed(&error)))?);
         if servers.iter().any(|server| server.is_encrypted) {
@@ -42,7 +47,10 @@ impl Options {
         }
         let mut secrets = Secrets::default();
         secrets.add(&settings.password);
+        let has_stores =
+            TLS_NAMES.iter().any(|(_, name)| given.get(*name).is_some_and(|value| !value.trim().is_empty()));
         Ok(Options {
+            ignores_stores: has_stores && servers.iter().any(|server| !server.is_encrypted),
             servers,
             topic: settings.topic.as_str().into(),
             versions: match settings.version.as_str() {
@@ -81,6 +89,15 @@ fn check_texts(settings: &MqttSettings) -> Done {
         Some((name, _)) => Err(Fault::Stuck(format!("{name} must have at most 65535 bytes, and no null character"))),
         None => Ok(()),
     }
+}
+
+/// A transform may still rename the topic.
+fn check_topic(topic: &str, given: &Properties) -> Done {
+    let is_legal = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
+    if topic.bytes().all(is_legal) || given.get("transforms").is_some_and(|aliases| !aliases.trim().is_empty()) {
+        return Ok(());
+    }
+    Err(Fault::stuck("kafka.topic may have only ASCII letters, digits, and the characters . _ -"))
 }
 
 fn is_text(text: &str) -> bool {

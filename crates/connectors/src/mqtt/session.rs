@@ -5,6 +5,7 @@
 //! - The cursor counts messages. A message is acknowledged when a cursor that counts it is committed.
 //! - Packet ids are forgotten with their connection. The server sends their messages again, and they are written again.
 
+use super::filter;
 use super::link::{Broken, Link};
 use super::login::Login;
 use super::options::Options;
@@ -47,6 +48,8 @@ pub(super) struct Session {
     unacknowledged: VecDeque<Unacknowledged>,
     /// Shows that the server has granted a lower QoS.
     downgrade: Option<Wait>,
+    /// Shows that a message has matched none of the filters.
+    stray: Option<Wait>,
 }
 
 struct Unacknowledged {
@@ -84,6 +87,7 @@ impl Session {
             is_subscribed: false,
             unacknowledged: VecDeque::new(),
             downgrade: None,
+            stray: None,
         }
     }
 
@@ -142,6 +146,7 @@ impl Session {
             match packet {
                 Incoming::Message(message) => {
                     self.count(&message, cursor);
+                    self.note_stray(&message, cursor);
                     room.push(record(&self.options.topic, message));
                 }
                 Incoming::Oversized { message, bytes, .. } => {
@@ -169,6 +174,18 @@ impl Session {
         if message.qos > 0 {
             let ack = if message.qos == 1 { Ack::Stored } else { Ack::Received };
             self.unacknowledged.push_back(Unacknowledged { messages: cursor.messages, packet: ack.of(message.id) });
+        }
+    }
+
+    /// The session may still have messages for a filter that is being unsubscribed.
+    fn note_stray(&mut self, message: &Message, cursor: &Cursor) {
+        let may_share_id = !self.options.settings.client_id.is_empty() && self.stray.is_none();
+        if may_share_id && !cursor.filters.iter().any(|filter| filter::matches(filter, &message.topic)) {
+            self.stray = Some(begin_wait(&format!(
+                "A message on the topic {} is written although it matches no filter of mqtt.topics. Another client may \
+                 have subscribed with the same mqtt.client.id; give each its own.",
+                self.options.secrets.excerpt(message.topic.as_bytes())
+            )));
         }
     }
 

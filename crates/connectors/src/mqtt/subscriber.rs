@@ -149,9 +149,11 @@ impl Subscriber {
         let State::Connected(session) = std::mem::replace(&mut self.state, State::Recording) else { return };
         match broken {
             Broken::Refused(why) => self.state = State::Failing { why, session },
-            Broken::Lost(why) => {
+            Broken::Lost(mut why) => {
                 if host().clock.monotonic().since(session.began) > BACKOFF.longest {
                     self.failures = 0;
+                } else if self.failures > 0 && session.is_subscribed && !self.options.settings.client_id.is_empty() {
+                    why.push_str(" soon after the login. Another client may have the same mqtt.client.id");
                 }
                 self.connect_again(why, cursor);
             }

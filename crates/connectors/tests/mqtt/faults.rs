@@ -26,6 +26,7 @@ async fn wrong_setting_is_refused_with_its_name_and_without_secrets() {
         ("mqtt.topics=a/#/b", "mqtt.topics has the invalid filter"),
         ("mqtt.topics=a+", "mqtt.topics has the invalid filter"),
         ("mqtt.topics=", "mqtt.topics"),
+        ("kafka.topic=a/b", "kafka.topic may have only"),
         ("mqtt.qos=3", "mqtt.qos"),
         ("mqtt.ssl.key.store.file=hunter22", "set mqtt.ssl.key.store.path"),
         (&encrypted, "mqtt.ssl.trust.store.path"),
@@ -42,6 +43,27 @@ async fn status_names_a_server_that_is_away_until_it_is_back() {
     task.shows(&format!("because {uri} cannot be reached")).await;
     let _peer = task.during(Mock(socket.listen(8).unwrap()).session(false, 1)).await;
     task.until(|task| task.waits().is_empty()).await;
+}
+
+#[tokio::test]
+async fn status_names_the_signs_of_another_client_with_the_same_id() {
+    let mock = Mock::start().await;
+    let (mut task, mut peer) = Task::subscribed(&mock, "mqtt.topics=other").await;
+    task.during(peer.publish(0, 0, b"stray")).await;
+    task.shows("a/b is written although it matches no filter").await;
+    drop(peer);
+    drop(task.during(mock.session(true, 1)).await);
+    task.shows("soon after the login. Another client may have the same mqtt.client.id").await;
+}
+
+#[tokio::test]
+async fn status_suggests_the_other_scheme_if_the_server_closes_the_connection_at_once() {
+    for (scheme, words) in [("tcp", "it may need ssl://"), ("ssl", "it may need tcp://")] {
+        let mock = Mock::start().await;
+        let mut task = Task::open(&mock.uri().replace("tcp", scheme), "mqtt.protocol.version=5", None).await.unwrap();
+        drop(task.during(mock.0.accept()).await);
+        task.shows(words).await;
+    }
 }
 
 #[tokio::test]

@@ -109,6 +109,18 @@ impl Server {
         Ok(!["setName", "isreplicaset", "msg"].iter().any(|name| hello.contains_key(name)))
     }
 
+    /// Returns the type of a collection, such as `timeseries`, or None if it does not exist.
+    pub(crate) async fn kind(&self, database: &str, collection: &str) -> Result<Option<String>, Setback> {
+        let command = doc! { "listCollections": 1, "filter": { "name": collection }, "nameOnly": true, "authorizedCollections": true };
+        let listed = self.client.database(database).run_command(command).await;
+        let listed = listed.map_err(|error| self.setback(&error))?;
+        let first = listed
+            .get_document("cursor")
+            .ok()
+            .and_then(|cursor| cursor.get_array("firstBatch").ok()?.first()?.as_document());
+        Ok(first.map(|entry| entry.get_str("type").unwrap_or("collection").to_owned()))
+    }
+
     pub(crate) fn setback(&self, error: &mongodb::error::Error) -> Setback {
         Setback::of_error(&self.hosts, error)
     }

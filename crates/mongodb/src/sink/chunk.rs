@@ -63,6 +63,10 @@ pub(super) fn runs(steps: &[Step]) -> impl Iterator<Item = &[Step]> {
 }
 
 impl Step {
+    pub(super) fn namespace(&self) -> &Namespace {
+        &self.namespace
+    }
+
     pub(super) fn write(&self) -> &Write {
         &self.write
     }

@@ -27,6 +27,8 @@ pub(super) struct Options {
 
 pub(super) struct TopicOptions {
     pub(super) shape: Shape,
+    /// The settings `database` and `collection`, joined by a dot.
+    pub(super) target: String,
     /// The options of the command that creates a time series.
     pub(super) series: Option<Document>,
     pub(super) batch_size: usize,
@@ -111,6 +113,7 @@ impl TopicOptions {
             .filter(|rest| rest.every > 0 && !rest.time.is_zero());
         Ok(TopicOptions {
             shape: Shape::new(settings)?,
+            target: format!("{}.{}", settings.database, settings.collection),
             series: series(settings)?,
             batch_size: match settings.batch_size {
                 0 if rest.is_some() => LIMITED_BATCH_SIZE,

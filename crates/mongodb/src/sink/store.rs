@@ -5,6 +5,7 @@ use super::options::Options;
 use super::shape::Namespace;
 use super::target::{Failure, Target};
 use crate::server::{Server, Setback};
+use mongodb::bson::raw::cstr;
 use mongodb::bson::{Document, RawDocumentBuf, rawdoc};
 use ottla_connector::{Record, TopicPartition};
 use std::collections::BTreeSet;
@@ -19,7 +20,7 @@ pub(super) struct Store {
     mode: Mode,
     /// The id of the document that names the session of the partition's writer.
     writer_id: RawDocumentBuf,
-    /// The id of the document with the offset. A topic that is created again has another one.
+    /// The id of the document with the offset. Another target, or a topic that is created again, has another one.
     offset_id: RawDocumentBuf,
     /// The time series that exist.
     prepared: BTreeSet<Namespace>,
@@ -64,7 +65,8 @@ impl Store {
         let writer_id =
             rawdoc! { "connector": options.name.as_str(), "topic": &*place.topic, "partition": place.partition };
         let mut offset_id = writer_id.clone();
-        offset_id.append(mongodb::bson::raw::cstr!("topic_id"), topic_id);
+        offset_id.append(cstr!("topic_id"), topic_id);
+        offset_id.append(cstr!("target"), options.of(&place.topic).target.as_str());
         let is_plain = options.offsets.is_empty() || options.of(&place.topic).series.is_some();
         Ok(Store {
             target: Target::new(server).await?,
@@ -123,10 +125,7 @@ impl Store {
             Box::pin(self.choose_mode()).await?;
         }
         if self.mode == Mode::Transactions {
-            let next =
-                Box::pin(self.target.begin(&self.options, &self.offset_id, records[chunk.count - 1].0 + 1)).await?;
-            steps = &steps[steps.partition_point(|step| records[step.at].0 < next)..];
-            self.note_skips(chunk.steps.len() - steps.len(), next);
+            steps = Box::pin(self.begin(chunk, records)).await?;
         }
         for next in runs(steps) {
             *run = next;
@@ -137,6 +136,25 @@ impl Store {
             Box::pin(self.target.commit()).await?;
         }
         Ok(())
+    }
+
+    /// Begins a transaction, and returns the steps that the server does not have yet.
+    async fn begin<'a>(&mut self, chunk: &'a Chunk, records: &[(i64, Record)]) -> Result<&'a [Step], Failure> {
+        let end = records[chunk.count - 1].0 + 1;
+        let next = self.target.begin(&self.options, &self.offset_id, end).await?;
+        let (written, new) = chunk.steps.split_at(chunk.steps.partition_point(|step| records[step.at].0 < next));
+        if written.is_empty() {
+            return Ok(new);
+        }
+        for namespace in written.iter().map(Step::namespace).collect::<BTreeSet<_>>() {
+            if self.target.kind(namespace).await?.is_some() {
+                self.note_skips(next);
+                return Ok(new);
+            }
+        }
+        tracing::info!("the records below offset {next} are written again, because their collection does not exist");
+        self.target.rewind(&self.options, &self.offset_id, end).await?;
+        Ok(&chunk.steps)
     }
 
     async fn choose_mode(&mut self) -> Result<(), Failure> {
@@ -191,10 +209,10 @@ impl Store {
         Ok(())
     }
 
-    fn note_skips(&mut self, count: usize, next: i64) {
-        if count > 0 && !std::mem::replace(&mut self.has_skipped, true) {
+    fn note_skips(&mut self, next: i64) {
+        if !std::mem::replace(&mut self.has_skipped, true) {
             tracing::warn!(
-                "the records below offset {next} are skipped, because MongoDB has them already, which is normal after a crash. \
+                "the records below offset {next} are skipped, because this connector has written them before, which is normal after a crash. \
                  To write them again, stop the connector and alter its offsets through Connect's REST interface"
             );
         }

@@ -108,6 +108,11 @@ impl Target {
         Ok(self.modify(options, id, rawdoc! { "$max": { "next": end } }).await?.get_i64("next").unwrap_or(0))
     }
 
+    /// Moves the offset back to `end` in the open transaction.
+    pub(super) async fn rewind(&mut self, options: &Options, id: &RawDocumentBuf, end: i64) -> Result<(), Failure> {
+        self.modify(options, id, rawdoc! { "$set": { "next": end } }).await.map(drop)
+    }
+
     pub(super) async fn commit(&mut self) -> Result<(), Setback> {
         self.is_in_transaction = false;
         self.session.commit_transaction().await.map_err(|error| self.server.setback(&error))
@@ -131,16 +136,8 @@ impl Target {
         }
     }
 
-    /// Returns the type of a collection, such as `timeseries`, or None if it does not exist.
     pub(super) async fn kind(&self, namespace: &Namespace) -> Result<Option<String>, Setback> {
-        let command = doc! { "listCollections": 1, "filter": { "name": &*namespace.collection }, "nameOnly": true, "authorizedCollections": true };
-        let listed = self.server.client.database(&namespace.database).run_command(command).await;
-        let listed = listed.map_err(|error| self.server.setback(&error))?;
-        let first = listed
-            .get_document("cursor")
-            .ok()
-            .and_then(|cursor| cursor.get_array("firstBatch").ok()?.first()?.as_document());
-        Ok(first.map(|entry| entry.get_str("type").unwrap_or("collection").to_owned()))
+        self.server.kind(&namespace.database, &namespace.collection).await
     }
 
     /// Runs statements of one verb in their order, up to the first that fails.

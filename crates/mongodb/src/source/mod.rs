@@ -21,7 +21,7 @@ mod watcher;
 
 use crate::server::{Server, Uri};
 use ottla_connector::class::Configured;
-use ottla_connector::{About, Done, Fault, OldName, Source};
+use ottla_connector::{About, Done, Fault, OldName, Source, host};
 use plan::Plan;
 use position::{Cursor, Position};
 use records::Records;
@@ -29,7 +29,11 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use settings::SourceSettings;
 use std::sync::Arc;
+use std::time::Duration;
 use watcher::{NEEDS_REPLICA_SET, Watcher};
+
+/// The longest wait for the list of collections, which serves only for a warning.
+const LOOK_TIME: Duration = Duration::from_secs(1);
 
 pub(crate) struct MongoSource {
     settings: Configured<SourceSettings>,
@@ -75,6 +79,21 @@ impl Source for MongoSource {
         self.uri.warn_of_unknown_options();
         let Configured { rows, given } = &self.settings;
         let position = Position::read(from, self.plan.copies)?;
+        if position.token.is_none() {
+            tracing::info!(
+                "the source has no offset under the name {}, and begins by its startup.mode. To go on from an offset that \
+                 it had with other hosts, set offset.partition.name to that offset's ns",
+                partition_name(rows, &self.uri)
+            );
+        }
+        if host().within(LOOK_TIME, Box::pin(self.is_missing())).await == Some(true) {
+            tracing::warn!(
+                "the database {} has no collection named {:?}, so there are no records until it is created. \
+                 To watch several collections, leave collection empty and select them in pipeline",
+                rows.database,
+                rows.collection
+            );
+        }
         Ok(Watcher::new(self.server.clone(), self.plan.clone(), Records::new(rows, given)?, position, rows))
     }
 
@@ -85,6 +104,14 @@ impl Source for MongoSource {
             }
             Some(_) | None => Ok(()),
         }
+    }
+}
+
+impl MongoSource {
+    /// Returns false if the server does not tell.
+    async fn is_missing(&self) -> bool {
+        let Plan { database, collection, .. } = &*self.plan;
+        !collection.is_empty() && self.server.kind(database, collection).await.is_ok_and(|kind| kind.is_none())
     }
 }
 

@@ -28,6 +28,8 @@ pub(super) struct Plan {
     /// The options of the stage `$changeStream`, without a place to start.
     stream: RawDocumentBuf,
     pipeline: Vec<RawDocumentBuf>,
+    /// Removes what no record uses from the events of the stream, so that fewer exceed the size of a document.
+    trim: Option<RawDocumentBuf>,
     collation: Option<RawDocumentBuf>,
     copy_pipeline: Vec<RawDocumentBuf>,
     may_use_disk: bool,
@@ -49,6 +51,9 @@ impl Plan {
         let mode = settings.mode.to_lowercase();
         let start_time = (!settings.start_time.is_empty()).then(|| start_time(&settings.start_time)).transpose()?;
         let copy_pattern = (!settings.copy_pattern.is_empty()).then(|| Finder::new(&settings.copy_pattern)).transpose();
+        let pipeline = json::list_setting("pipeline", &settings.pipeline)?;
+        let is_trimmed =
+            settings.documents_only && pipeline.is_empty() && !settings.key_format.eq_ignore_ascii_case("schema");
         Ok(Plan {
             database: settings.database.clone(),
             collection: settings.collection.clone(),
@@ -59,7 +64,8 @@ impl Plan {
             await_time: settings.await_time.min(AWAIT_MAX),
             start_time: start_time.filter(|_| mode == "timestamp"),
             stream: stream_options(settings),
-            pipeline: json::list_setting("pipeline", &settings.pipeline)?,
+            trim: is_trimmed.then(|| rawdoc! { "$project": { "updateDescription": 0 } }),
+            pipeline,
             collation: json::document_setting("collation", &settings.collation)?,
             copy_pipeline: json::list_setting("startup.mode.copy.existing.pipeline", &settings.copy_pipeline)?,
             may_use_disk: settings.may_use_disk,
@@ -76,8 +82,12 @@ impl Plan {
             (None, Some(time)) => options.append(cstr!("startAtOperationTime"), RawBsonRef::Timestamp(time)),
             (None, None) => {}
         }
-        let stages: RawArrayBuf =
-            [rawdoc! { "$changeStream": options }].iter().chain(&self.pipeline).map(|it| &**it).collect();
+        let stages: RawArrayBuf = [rawdoc! { "$changeStream": options }]
+            .iter()
+            .chain(&self.pipeline)
+            .chain(&self.trim)
+            .map(|it| &**it)
+            .collect();
         let target = if self.collection.is_empty() { RawBson::Int32(1) } else { self.collection.as_str().into() };
         let mut command = rawdoc! { "aggregate": target, "pipeline": stages, "cursor": { "batchSize": 0 } };
         if let Some(collation) = &self.collation {

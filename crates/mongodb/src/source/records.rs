@@ -85,6 +85,10 @@ impl Records {
     /// Returns the record of an event or its dead letter, or None if the settings leave it out.
     pub(super) fn of(&mut self, whole: &RawDocument) -> Done<Option<Record>> {
         let event = Event::read(whole).map_err(Fault::stuck)?;
+        // The event that ends a stream has no topic.
+        if event.namespace.is_none() && whole.get_str("operationType").is_ok_and(|name| name == "invalidate") {
+            return Ok(None);
+        }
         let Some(topic) = self.topic(event.namespace.and_then(RawBsonRef::as_document)).map_err(Fault::stuck)? else {
             return Ok(None);
         };

@@ -84,6 +84,15 @@ fn copy_goes_on_behind_its_id_and_reads_no_later_than_the_servers_time() {
 }
 
 #[test]
+fn description_of_an_update_is_not_fetched_if_no_record_uses_it() {
+    let is_trimmed = |text| {
+        let request = Plan::new(&settings(text).0).unwrap().watch(None);
+        Style::Strict.document(&request.command).unwrap().contains("updateDescription")
+    };
+    assert_eq!(["", TYPED, &format!("{TYPED}output.format.key=schema")].map(is_trimmed), [false, true, false]);
+}
+
+#[test]
 fn copy_is_resumed_only_if_its_pipelines_keep_the_ids() {
     let keeps =
         |stage| Plan::new(&settings(&format!("startup.mode.copy.existing.pipeline=[{stage}]")).0).unwrap().keeps_ids();

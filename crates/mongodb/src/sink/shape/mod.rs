@@ -87,7 +87,9 @@ impl Shape {
             _ if !parts.record.value.is_null() => self.model.draft(parts, &self.id),
             _ if parts.record.key.is_null() => Err(bad("the record has neither a key nor a value")),
             Some(model) => model.draft(parts, &self.id),
-            None => Err(bad("the record has no value, and delete.on.null.values is false")),
+            None => Err(bad(
+                "the record has no value, and delete.on.null.values is false. With true, and an id strategy from the key, it deletes its document",
+            )),
         }
     }
 }

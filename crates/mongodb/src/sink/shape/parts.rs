@@ -49,7 +49,13 @@ impl<'a> Parts<'a> {
             Side::Value => (&mut self.value, &self.record.value),
         };
         if slot.is_none() && !data.is_null() {
-            *slot = Some(convert(data).map_err(|why| bad(format_args!("the {} is no document: {why}", side.name())))?);
+            let remedy = match side {
+                Side::Key => ". The transform HoistField$Key with field=_id makes a document of a plain key",
+                Side::Value => "",
+            };
+            *slot = Some(
+                convert(data).map_err(|why| bad(format_args!("the {} is no document: {why}{remedy}", side.name())))?,
+            );
         }
         Ok(slot.as_mut())
     }
