@@ -104,7 +104,8 @@ def contents(database: Any) -> dict[str, list[str]]:
         is_generated = name == "uuid" or (isinstance(document["_id"], bson.ObjectId) and document["_id"].generation_time.year > 2020)
         for field in {"_insertedTS", "_modifiedTS", *(["_id"] * is_generated)} & set(document):
             document[field] = type(document[field]).__name__
-        return str(bson.json_util.dumps(document, json_options=bson.json_util.CANONICAL_JSON_OPTIONS))
+        # The server chooses the order of the fields in a time series.
+        return str(bson.json_util.dumps(document, sort_keys=name.startswith("series"), json_options=bson.json_util.CANONICAL_JSON_OPTIONS))
 
     codec = bson.CodecOptions(datetime_conversion=bson.DatetimeConversion.DATETIME_MS)
     names = [name for name in database.list_collection_names() if not name.startswith(("system.", "ottla_"))]

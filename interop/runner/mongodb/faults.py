@@ -3,7 +3,7 @@ import json
 import signal
 
 from ..connect.worker import Worker
-from ..sinks.topics import SinkWorker, dead_letters
+from ..sinks.topics import SinkWorker, create, dead_letters
 from ..waiting import until
 from .mongod import Mongod
 from .rig import Rig, Text, running, wait_for_token
@@ -45,10 +45,12 @@ def texts_stay_texts(rig: Rig) -> None:
     rig.produce("by-fields", texts((None, {"$where": "true"}), (None, {"name": {"$ne": 1}}), (None, {"other": 1})))
     rig.produce("by-event", texts((None, {"operationType": "delete", "documentKey": {"_id": {"$exists": True}}}),
                                   (None, {"operationType": "delete", "documentKey": {}})))
-    rig.produce("by-name", texts(*((None, {"db": db, "to": to}) for db, to in (("admin", "a"), ("a.b", "a"), ("texts", "system.js"), ("texts", "ottla_connect_offsets")))))
+    targets = (("admin", "a"), ("a.b", "a"), ("texts", "system.js"), ("texts", "ottla_connect_offsets"))
+    rig.produce("by-name", texts(*((None, {"db": db, "to": to}) for db, to in targets)))
     cases = {"by-id": ids("ProvidedInKey") | DELETES, "by-fields": partial("value", "AllowList", "name.*,$where") | model("DeleteOneBusinessKey"),
              "by-event": handler("mongodb.ChangeStream"),
-             "by-name": {"namespace.mapper": "FieldPathNamespaceMapper", "namespace.mapper.value.database.field": "db", "namespace.mapper.value.collection.field": "to"}}
+             "by-name": {"namespace.mapper": "FieldPathNamespaceMapper", "namespace.mapper.value.database.field": "db",
+                         "namespace.mapper.value.collection.field": "to"}}
     overrides = {f"topic.override.{topic}.{name}": value for topic, settings in cases.items() for name, value in settings.items()}
     with SinkWorker(rig.node, "texts") as worker:
         worker.configure("texts", rig.sink("texts", ",".join(cases), overrides | dead_letters("texts.dead")))
@@ -61,6 +63,7 @@ def texts_stay_texts(rig: Rig) -> None:
 def away(rig: Rig) -> None:
     server = rig.server
     with SinkWorker(rig.node, "away") as worker:
+        create(rig.node, "idle", 1)
         running(worker, "away-in", rig.sink("away", "away", dead_letters("away.dead")))
         running(worker, "away-out", rig.source("away", "away", DOCUMENTS))
         wait_for_token(worker, "away-out")
@@ -69,6 +72,8 @@ def away(rig: Rig) -> None:
         server.kill()
         rig.produce("away", numbered(range(100, 200)))
         wait_for_both(worker, "Connection refused")
+        worker.configure("idle", rig.sink("away", "idle"))
+        worker.wait_for_words("idle", "RUNNING", "Connection refused")
         server.start()
         rig.wait_for_records("away.away", 200)
         assert server.process
@@ -77,8 +82,9 @@ def away(rig: Rig) -> None:
         wait_for_both(worker, "does not respond")
         server.process.send_signal(signal.SIGCONT)
         assert [json.loads(record.value or "")["n"] for record in rig.wait_for_records("away.away", 300)] == list(range(300))
-        until("the reasons are gone", lambda: worker.task("away-in") == worker.task("away-out") == "RUNNING: ")
-    assert numbers(rig, "away", "away", 300) == list(range(300)) and not rig.consume("away.dead")
+        until("the reasons are gone", lambda: worker.task("idle") == worker.task("away-in") == worker.task("away-out") == "RUNNING: ")
+    # The server's recovery changes the order in which a collection is read. The topic of its changes has shown the order of writes.
+    assert sorted(numbers(rig, "away", "away", 300)) == list(range(300)) and not rig.consume("away.dead")
 
 
 def wait_for_both(worker: SinkWorker, words: str) -> None:
@@ -88,8 +94,9 @@ def wait_for_both(worker: SinkWorker, words: str) -> None:
 
 def lost_responses(rig: Rig) -> None:
     """The server fails commands after it has run them, or closes their connections."""
-    faults = [{"failCommands": ["commitTransaction"], "writeConcernError": {"code": 64, "errmsg": "timed out"}},
-              {"failCommands": ["commitTransaction", "getMore"], "closeConnection": True}, {"failCommands": ["insert", "aggregate"], "errorCode": 189}]
+    faults: list[dict[str, object]] = [
+        {"failCommands": ["commitTransaction"], "writeConcernError": {"code": 64, "errmsg": "timed out"}},
+        {"failCommands": ["commitTransaction", "getMore"], "closeConnection": True}, {"failCommands": ["insert", "aggregate"], "errorCode": 189}]
     with SinkWorker(rig.node, "lost") as worker:
         running(worker, "lost-in", rig.sink("lost", "lost"))
         running(worker, "lost-out", rig.source("lost", "lost", DOCUMENTS))

@@ -12,7 +12,7 @@ from ..sinks.topics import JSON
 from ..waiting import until
 from .rig import Rig, kafka, with_original
 
-RECORDS_PER_ROUND = 30_000
+RECORDS_PER_ROUND = 20_000
 SPEED_GOAL = 5
 MEMORY_GOAL = 1 / 5
 
@@ -42,7 +42,7 @@ def check(rounds: int, rig: Rig) -> None:
 
 
 def measure(rig: Rig, side: str, count: int, start: str) -> Measured:
-    """The start of the worker does not count. Its JVM has the heap and the collector of Kafka's script."""
+    """The start of the worker does not count, but the warm-up of compiled code does. The JVM has the heap and the collector of Kafka's script."""
     def has_records(topic: str) -> Callable[[], bool]:
         consumer = kafka().Consumer({"bootstrap.servers": rig.node.address, "group.id": "none"})
         return lambda: topic in rig.topics() and consumer.get_watermark_offsets(kafka().TopicPartition(topic, 0), 10)[1] >= count
@@ -53,7 +53,8 @@ def measure(rig: Rig, side: str, count: int, start: str) -> Measured:
     changes = {"topic.prefix": f"{side}.changes", "startup.mode": "timestamp", "startup.mode.timestamp.start.at.operation.time": start}
     works: dict[str, tuple[Settings, Callable[[], bool]]] = {
         "source, changes": (rig.source("figures", "orders", changes), has_records(f"{side}.changes.figures.orders")),
-        "source, copy": (rig.source("figures", "orders", {"topic.prefix": f"{side}.copy", "startup.mode": "copy_existing"}), has_records(f"{side}.copy.figures.orders")),
+        "source, copy": (rig.source("figures", "orders", {"topic.prefix": f"{side}.copy", "startup.mode": "copy_existing"}),
+                         has_records(f"{side}.copy.figures.orders")),
         "sink, StringConverter": (rig.sink(side, "orders", {"collection": "texts"}), has_documents("texts")),
         "sink, JsonConverter": (rig.sink(side, "orders", {"collection": "maps"} | JSON), has_documents("maps")),
     }

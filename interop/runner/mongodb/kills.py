@@ -20,20 +20,21 @@ def check(rounds: int, rig: Rig) -> None:
     database = rig.client.kills
     # The ids have three types, which a copy must pass in their order.
     database.old.insert_many([{"_id": (n, f"{n}", {"n": n})[n % 3], "n": n} for n in range(EXISTING * rounds)])
-    tool(rig.node, "topics", "--create", "--topic", "spread", "--partitions", "3")
+    tool(rig.node, "topics", "--create", "--topic", "keyed", "--partitions", "3")
     generated = ids("Uuid") | {"document.id.strategy.overwrite.existing": "true", "max.batch.size": "10"}
     with Worker(rig.node, "kills", SESSION) as worker:
         worker.start()
         running(worker, "changes", rig.source("kills", "new", SMALL_STEPS))
         wait_for_token(worker, "changes")
-        running(worker, "copies", rig.sink("copies", "kills.new,spread", generated))
+        running(worker, "copies", rig.sink("copies", "kills.new,keyed", generated))
         delay = {"failCommands": ["getMore"], "appName": "slow", "blockConnection": True, "blockTimeMS": 200}
         rig.client.admin.command("configureFailPoint", "failCommand", mode="alwaysOn", data=delay)
-        worker.configure("first", rig.source("kills", "old", SMALL_STEPS | {"startup.mode": "copy_existing", "connection.uri": f"{rig.server.uri}/?appName=slow"}))
+        slow_copy = {"startup.mode": "copy_existing", "connection.uri": f"{rig.server.uri}/?appName=slow"}
+        worker.configure("first", rig.source("kills", "old", SMALL_STEPS | slow_copy))
         for turn in range(rounds):
             numbers = range(turn * ADDED, (turn + 1) * ADDED)
             database.new.insert_many([{"_id": n, "n": n} for n in numbers])
-            rig.produce("spread", ((f"{n}", json.dumps({"n": n})) for n in numbers))
+            rig.produce("keyed", ((f"{n}", json.dumps({"n": n})) for n in numbers))
             kill_at_work(rig, worker)
             worker.start()
         rig.client.admin.command("configureFailPoint", "failCommand", mode="off")
@@ -41,7 +42,7 @@ def check(rounds: int, rig: Rig) -> None:
 
 
 def kill_at_work(rig: Rig, worker: Worker) -> None:
-    target = rig.client.copies.spread
+    target = rig.client.copies.keyed
     before = target.count_documents({})
     until("the sink writes", lambda: target.count_documents({}) > before or before >= rig.client.kills.new.estimated_document_count(), pause_s=0.01)
     time.sleep(random.random() * 0.05)
@@ -53,6 +54,6 @@ def check_results(rig: Rig, rounds: int) -> None:
     assert [json.loads(record.value or "")["n"] for record in rig.wait_for_records("kills.new", len(added))] == added
     copied = [json.loads(record.value or "")["n"] for record in rig.wait_for_records("kills.old", EXISTING * rounds)]
     assert sorted(copied) == list(range(EXISTING * rounds)), "the copy has lost or repeated documents"
-    for collection in ("kills.new", "spread"):
+    for collection in ("kills.new", "keyed"):
         found = [document["n"] for document in rig.wait_for_documents("copies", collection, len(added))]
         assert (found if collection == "kills.new" else sorted(found)) == added, f"{collection} has lost, repeated or reordered records"

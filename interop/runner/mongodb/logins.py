@@ -24,6 +24,7 @@ def check(plain: Rig) -> None:
         wrong = rig.sink("shop", "logins", {"connection.uri": f"mongodb://narrow:{WRONG_PASSWORD}@{server.address}/shop"})
         response = worker.call("PUT", "/connectors/wrong/config", json.dumps(wrong))
         assert response.status == 400 and "refuses the login" in response.body["message"], response
+        assert "needs a login" in str(worker.call("PUT", "/connectors/nobody/config", json.dumps(rig.sink("shop", "logins"))).body)
         # This user has no rights for the offsets, and none for another collection.
         narrow = {"connection.uri": f"mongodb://narrow:{PASSWORD}@{server.address}/shop?socketTimeoutMS=1000"}
         running(worker, "narrow", rig.sink("shop", "logins", narrow))

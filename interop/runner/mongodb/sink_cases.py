@@ -45,7 +45,8 @@ PERSON = {"name": "Ada", "age": 36, "gone": None, "nick_a": 1, "nick_b": 2, "hom
 KEYED = texts(({"_id": 1, "shop": {"no": 7, "z": 1}}, PERSON), ({"_id": 2, "shop": {"no": 8}}, {"name": "Bob", "home": {"city": "Graz"}}),
               ({"_id": 1, "shop": {"no": 7, "z": 1}}, {"name": "Ada", "age": 37, "home": {"city": "Linz"}}))
 WITH_TOMBSTONE = KEYED + texts(({"_id": 2, "shop": {"no": 8}}, None))
-SHELL = ("{_id: ObjectId('5f15aab12435743f9bd126a4') a: NumberLong(5), b: NumberInt('6'), c: NumberDecimal(\"1.10\"), d: ISODate('2020-07-20T14:32:17.5+02:00'),"
+SHELL = ("{_id: ObjectId('5f15aab12435743f9bd126a4') a: NumberLong(5), b: NumberInt('6'), c: NumberDecimal(\"1.10\"),"
+         " d: ISODate('2020-07-20T14:32:17.5+02:00'),"
          f" e: /a\\/b/mi, f: UUID('{UUID}'), g: BinData(5, 'AQI='), h: Timestamp(3, 4), i: new Date(86400000), j: MinKey, k: NaN, l: -Infinity, m: undefined,"
          " n: 2147483648, o: 1e3, p: '\\ud83d\\ude00\\n', a: 'again', q: {$regex: 'x'}, r: {$date: '2020-01-02'}, s: {$type: '80', $binary: 'AQI='},}")
 ROWS = texts(({"id": 1}, {"op": "r", "after": {"id": 1, "n": 1}}), ({"id": 2}, {"op": "c", "after": {"id": 2, "n": 2}}),
@@ -54,7 +55,8 @@ ROWS = texts(({"id": 1}, {"op": "r", "after": {"id": 1, "n": 1}}), ({"id": 2}, {
              (None, {"op": "u", "before": {"a": 1}, "after": {"a": 1, "b": 2}}), (None, {"op": "d", "before": {"a": 2}}))
 DOCUMENT_EVENTS = texts(*(({"id": str(n)}, {"op": "c", "after": json.dumps({"_id": n, "a": 1, "b": 1})}) for n in (1, 2, 3)),
                         ({"id": "1"}, {"op": "u", "patch": '{"$v": 1, "$set": {"a": 2}}', "after": '{"_id": 1, "a": 3}'}),
-                        ({"id": "2"}, {"op": "u", "patch": '{"_id": 2, "c": 1}', "after": '{"_id": 2, "c": 2}'}), ({"id": "3"}, {"op": "d"}), ({"id": "3"}, None))
+                        ({"id": "2"}, {"op": "u", "patch": '{"_id": 2, "c": 1}', "after": '{"_id": 2, "c": 2}'}),
+                        ({"id": "3"}, {"op": "d"}), ({"id": "3"}, None))
 
 
 def change(operation: str, number: int, **fields: Any) -> tuple[None, dict[str, Any]]:

@@ -28,7 +28,8 @@ CASES: dict[str, Settings] = {
     "bson": converters(BYTES) | {"output.format.key": "bson", "output.format.value": "bson", "topic.namespace.map": '{"*": "all"}'},
     "schema": TYPED | {"topic.namespace.map": '{"watched": "db"}'},
     "inferred": TYPED | {"output.schema.infer.value": "true", "output.json.formatter": f"{FORMATTER}.SimplifiedJson",
-                         "output.schema.key": json.dumps({"type": "record", "name": "Key", "fields": [{"name": "documentKey._id", "type": ["string", "null"]}]})},
+                         "output.schema.key": json.dumps({"type": "record", "name": "Key",
+                                                          "fields": [{"name": "documentKey._id", "type": ["string", "null"]}]})},
     "own-schema": TYPED | DOCUMENTS | {"output.schema.value": json.dumps(SCHEMA), "errors.tolerance": "all"},
     "pipeline": {"pipeline": "[{$match: {'ns.coll': {$in: [/^IT/i, 'END']}}}, {$addFields: {seen: true}}]", "collation": "{locale: 'en', strength: 1}"},
     "copy": COPY,
@@ -42,7 +43,8 @@ def all_types(number: int) -> dict[str, Any]:
     import bson
 
     return {
-        "_id": number, "text": 'a"\\/\b\f\n\r\t\x00\x7f é\u00ad\u0301ー漢€\u2028😀', "int": -5, "long": bson.Int64(2**40), "double": 2.5, "doubles": [1e7, 1e-4, -0.0, 1e300, 100.0],
+        "_id": number, "text": 'a"\\/\b\f\n\r\t\x00\x7f é\u00ad\u0301ー漢€\u2028😀', "int": -5, "long": bson.Int64(2**40), "double": 2.5,
+        "doubles": [1e7, 1e-4, -0.0, 1e300, 100.0],
         "decimal": bson.Decimal128("1.10"), "large": bson.Decimal128("1E+20"), "oid": bson.ObjectId("5f15aab12435743f9bd126a4"), "flag": True, "null": None,
         "date": bson.DatetimeMS(1600000000120), "dates": [bson.DatetimeMS(ms) for ms in (0, -1, 60000, 253402300800000, -99999999999999)],
         "timestamp": bson.Timestamp(3, 4), "binary": b"\x01\x02", "own": bson.Binary(b"\xff", 0x8a), "regex": bson.Regex("a/b\\.", "mi"),

@@ -4,7 +4,7 @@ mod setback;
 mod tls;
 mod uri;
 
-pub(crate) use setback::{Patience, Setback, code_of};
+pub(crate) use setback::{Patience, Setback, UNAUTHORIZED, code_of};
 pub(crate) use uri::Uri;
 
 use mongodb::bson::{Document, doc};
@@ -66,6 +66,8 @@ pub(crate) struct Server {
     pub(crate) hosts: String,
     /// None if the server was away at the start.
     pub(crate) is_standalone: Option<bool>,
+    /// Why the server was away at the start.
+    absence: Option<String>,
 }
 
 impl Server {
@@ -87,14 +89,42 @@ impl Server {
             Some(Tls::Enabled(tls)) => tls::export(given, tls)?,
             Some(Tls::Disabled) | None => Vec::new(),
         };
+        let has_login = options.credential.is_some();
         let client = Client::with_options(options).map_err(|error| uri.invalid(&error.kind))?;
-        let mut server = Server { client, hosts: uri.hosts.clone(), is_standalone: None };
-        match host().within(TRIAL_TIMEOUT, Box::pin(server.asks_if_standalone())).await {
+        let mut server = Server { client, hosts: uri.hosts.clone(), is_standalone: None, absence: None };
+        let trial = async {
+            let is_standalone = server.asks_if_standalone().await?;
+            if !has_login && server.needs_login().await {
+                return Err(Setback::Stuck(format!(
+                    "connection.uri has no user, but MongoDB at {} needs a login",
+                    uri.hosts
+                )));
+            }
+            Ok(is_standalone)
+        };
+        match host().within(TRIAL_TIMEOUT, Box::pin(trial)).await {
             Some(Err(Setback::Stuck(why))) => return Err(Fault::Stuck(why)),
             Some(Ok(is_standalone)) => server.is_standalone = Some(is_standalone),
-            Some(Err(Setback::Later(_))) | None => {}
+            Some(Err(Setback::Later(why))) => server.absence = Some(why),
+            None => {}
         }
         Ok(server)
+    }
+
+    /// Returns the patience of a new reader or writer, which shows at once if the server was away.
+    pub(crate) fn patience(&self) -> Patience {
+        let mut patience = Patience::default();
+        self.absence.iter().for_each(|why| patience.show_retry(why));
+        patience
+    }
+
+    async fn needs_login(&self) -> bool {
+        let command = doc! { "listDatabases": 1, "nameOnly": true, "authorizedDatabases": true };
+        self.client
+            .database("admin")
+            .run_command(command)
+            .await
+            .is_err_and(|error| code_of(&error) == Some(UNAUTHORIZED))
     }
 
     /// Returns whether the server is neither a member of a replica set nor a router. It then has no transactions.

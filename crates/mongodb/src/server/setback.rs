@@ -6,7 +6,7 @@ use ottla_host::Monotonic;
 use std::time::Duration;
 
 pub(super) const COMMAND_NOT_FOUND: i32 = 59;
-const UNAUTHORIZED: i32 = 13;
+pub(crate) const UNAUTHORIZED: i32 = 13;
 /// The codes of networks, elections, shutdowns, lost cursors, conflicts of transactions, moving shards and overload.
 const PASSING: [i32; 34] = [
     6, 7, 24, 43, 46, 50, 63, 64, 89, 91, 112, 133, 134, 150, 175, 189, 202, 225, 234, 237, 246, 251, 262, 365, 388,
@@ -127,13 +127,21 @@ impl Patience {
         let host = host();
         let now = host.clock.monotonic();
         if now - *self.since.get_or_insert(now) >= QUIET {
-            self.show(format!("{why}. The task tries again"));
+            self.show_retry(&why);
         }
         self.pause = (self.pause * 2).clamp(FIRST_PAUSE, PAUSE_MAX);
         // Writers that conflict must not return at the same time.
         let jitter = Duration::from_micros(host.chance.below("mongodb pause", self.pause.as_micros() as u64 / 2));
         host.sleep(self.pause - jitter).await;
         Ok(())
+    }
+
+    pub(crate) fn is_shown(&self) -> bool {
+        self.shown.is_some()
+    }
+
+    pub(super) fn show_retry(&mut self, why: &str) {
+        self.show(format!("{why}. The task tries again"));
     }
 
     pub(crate) fn show(&mut self, reason: String) {

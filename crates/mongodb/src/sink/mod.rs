@@ -15,7 +15,7 @@ mod target;
 mod tests;
 mod writer;
 
-use crate::server::{OLD_DEPRECATION, Server, Uri, code_of};
+use crate::server::{OLD_DEPRECATION, Server, UNAUTHORIZED, Uri, code_of};
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
 use mongodb::bson::{Document, doc};
 use options::Options;
@@ -87,7 +87,7 @@ impl Sink for MongoSink {
         let offsets = server.client.database(&options.database).collection::<Document>(&options.offsets);
         match offsets.delete_many(filter).await {
             // Such a user has stored no offsets.
-            Err(error) if code_of(&error) == Some(target::UNAUTHORIZED) => Ok(()),
+            Err(error) if code_of(&error) == Some(UNAUTHORIZED) => Ok(()),
             deleted => deleted.map(drop).map_err(|error| server.setback(&error).into()),
         }
     }

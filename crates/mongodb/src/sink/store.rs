@@ -79,8 +79,8 @@ impl Store {
         })
     }
 
-    pub(super) fn hosts(&self) -> &str {
-        &self.target.server.hosts
+    pub(super) fn server(&self) -> &Server {
+        &self.target.server
     }
 
     pub(super) async fn store(&mut self, chunk: &Chunk, records: &[(i64, Record)]) -> Result<(), Halt> {

@@ -2,14 +2,13 @@
 
 use super::options::Options;
 use super::shape::{Namespace, Verb, Write};
-use crate::server::{Server, Setback, code_of};
+use crate::server::{Server, Setback, UNAUTHORIZED, code_of};
 use mongodb::ClientSession;
 use mongodb::bson::raw::cstr;
 use mongodb::bson::{Bson, Document, RawArrayBuf, RawBsonRef, RawDocumentBuf, doc, rawdoc};
 use mongodb::error::Error;
 use mongodb::options::{ReadConcern, ReadPreference, SelectionCriteria, WriteConcern};
 
-pub(super) const UNAUTHORIZED: i32 = 13;
 const EXISTS: i32 = 48;
 const NOT_IN_TRANSACTION: i32 = 263;
 /// The codes with which one statement makes its whole command fail: bad values, types, depths, sizes and names.

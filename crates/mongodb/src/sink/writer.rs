@@ -44,7 +44,7 @@ enum Fate {
 
 impl Writer for PartitionWriter {
     async fn put(&mut self, batch: &mut Batch) -> Done<i64> {
-        let Some((_, first)) = batch.records.first() else { return Ok(batch.end) };
+        let Some((_, first)) = batch.records.first() else { return Box::pin(self.idle()).await.map(|()| batch.end) };
         let topic = first.topic.clone();
         if self.rest().await {
             return Ok(batch.put_off());
@@ -74,17 +74,29 @@ impl PartitionWriter {
     pub(super) fn new(options: Arc<Options>, store: Store) -> PartitionWriter {
         PartitionWriter {
             options,
-            store,
             limit: FIRST_LIMIT,
-            patience: Patience::default(),
+            patience: store.server().patience(),
+            store,
             chunks_since_rest: 0,
             rest_end: None,
             has_skipped: false,
         }
     }
 
+    /// Without records, only a question to the server can end the wait that the status shows.
+    async fn idle(&mut self) -> Done {
+        if self.patience.is_shown() {
+            match self.store.server().asks_if_standalone().await {
+                Ok(_) => self.patience.end(),
+                Err(setback) => self.patience.bear(setback).await?,
+            }
+        }
+        Ok(())
+    }
+
     async fn store_in_time(&mut self, chunk: &Chunk, batch: &Batch) -> Result<(), Halt> {
-        let slow = format!("MongoDB at {} is slow or does not respond. The task waits for it", self.store.hosts());
+        let slow =
+            format!("MongoDB at {} is slow or does not respond. The task waits for it", self.store.server().hosts);
         let mut storing = Box::pin(self.store.store(chunk, &batch.records));
         if let Some(result) = host().within(SLOW, &mut storing).await {
             return result;

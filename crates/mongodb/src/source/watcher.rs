@@ -8,7 +8,7 @@ use super::records::Records;
 use super::settings::SourceSettings;
 use crate::document::{ID, get, lookup};
 use crate::json::Style;
-use crate::server::{Patience, Server, Setback, code_of};
+use crate::server::{Patience, Server, Setback, UNAUTHORIZED, code_of};
 use mongodb::bson::{RawBson, RawDocument, RawDocumentBuf};
 use mongodb::error::Error;
 use ottla_connector::data::Type;
@@ -102,6 +102,7 @@ impl Watcher {
         settings: &SourceSettings,
     ) -> Watcher {
         Watcher {
+            patience: server.patience(),
             server,
             plan,
             records,
@@ -117,7 +118,6 @@ impl Watcher {
                 interval: settings.heartbeat_interval,
                 last: None,
             },
-            patience: Patience::default(),
         }
     }
 
@@ -246,6 +246,9 @@ impl Watcher {
                 "{why}. The changes since the connector's offset or start time are no longer available. To go on without \
                  them, delete its offsets or set a new offset.partition.name; startup.mode=copy_existing then copies anew"
             ),
+            Some(UNAUTHORIZED) => {
+                format!("{why}. The source needs the actions find and changeStream on all that it watches")
+            }
             Some(TOO_LARGE) => format!("{why}. An event exceeds 16 MiB; remove large fields with $project in pipeline"),
             _ => why,
         })
