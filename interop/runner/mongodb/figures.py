@@ -1,11 +1,8 @@
 """Records per CPU second and peak memory of the worker, with the built-in connectors and with the original."""
 import json
-import os
-import subprocess
 from collections.abc import Callable
 from typing import Any, NamedTuple
 
-from .. import cache
 from ..connect.figures import cpu_s, peak_mb
 from ..connect.worker import Settings, Worker
 from ..sinks.topics import JSON
@@ -42,7 +39,7 @@ def check(rounds: int, rig: Rig) -> None:
 
 
 def measure(rig: Rig, side: str, count: int, start: str) -> Measured:
-    """The start of the worker does not count, but the warm-up of compiled code does. The JVM has the heap and the collector of Kafka's script."""
+    """The start of the worker does not count, but the warm-up of compiled code does. The JVM has a heap of at most 512 MB."""
     def has_records(topic: str) -> Callable[[], bool]:
         consumer = kafka().Consumer({"bootstrap.servers": rig.node.address, "group.id": "none"})
         return lambda: topic in rig.topics() and consumer.get_watermark_offsets(kafka().TopicPartition(topic, 0), 10)[1] >= count
@@ -59,7 +56,7 @@ def measure(rig: Rig, side: str, count: int, start: str) -> Measured:
         "sink, JsonConverter": (rig.sink(side, "orders", {"collection": "maps"} | JSON), has_documents("maps")),
     }
     with Worker(rig.node, f"figures-{side}", with_original() if side == "kafka" else {}) as worker:
-        launch(worker, side)
+        worker.start(side)
         rates = {}
         for number, (work, (settings, is_done)) in enumerate(works.items()):
             before = cpu_s(worker)
@@ -68,13 +65,3 @@ def measure(rig: Rig, side: str, count: int, start: str) -> Measured:
             rates[work] = count / max(cpu_s(worker) - before, 0.01)
             worker.call("DELETE", f"/connectors/{side}-{number}")
         return Measured(rates, peak_mb(worker))
-
-
-def launch(worker: Worker, side: str) -> None:
-    if side == "ottla":
-        return worker.start()
-    command = cache.java("platform", "org.apache.kafka.connect.cli.ConnectDistributed", str(worker.properties), heap="2G")
-    command = [{"-Xms32m": "-Xms256M", cache.QUICK_START[0]: "-XX:+UseG1GC"}.get(word, word) for word in command if word != cache.QUICK_START[1]]
-    with worker.log.open("ab") as log:
-        worker.process = subprocess.Popen(command, stdout=log, stderr=log, env=os.environ)
-    return worker.wait_until_healthy()
