@@ -2,7 +2,7 @@
 
 use crate::cluster::{AddressError, Cluster, RequestError, Route};
 use crate::config::{Given, SettingError, Settings, Source, SourceError, admin, with_pem_files};
-use crate::connection::{Reply, Security, SecurityError};
+use crate::connection::{Connection, Reply, Security, SecurityError};
 use ottla_host::java::SystemProperties;
 use ottla_host::real::host_of_caller;
 use ottla_host::setting::Setting;
@@ -109,6 +109,19 @@ impl Client {
     /// There is no way to that broker, or no answer.
     pub async fn call<R: Request>(&self, route: &Route, request: &R) -> Result<Reply<R::Api>, RequestError> {
         self.cluster.once(route, request, self.cluster.deadline()).await
+    }
+
+    /// Opens a connection that belongs to the caller, for requests that a broker may hold. Dropping it closes it.
+    ///
+    /// # Errors
+    /// There is no way to that broker, or it refuses the login.
+    pub async fn open(&self, route: &Route) -> Result<Connection, RequestError> {
+        if let Route::Broker(id) = route
+            && !self.cluster.metadata().brokers.contains_key(id)
+        {
+            self.cluster.load().await?;
+        }
+        self.cluster.open(route, self.cluster.deadline()).await
     }
 
     /// Asks for the metadata of the topics in use, so that the next records go by their present partitions.

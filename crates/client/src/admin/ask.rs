@@ -58,9 +58,12 @@ impl Admin {
         Ok(self.until_final(None, route, request).await?.named())
     }
 
-    /// Like [`Admin::ask`], in a version that is not above `at_most`. The answer comes back as it is, because results borrow
-    /// from it.
-    pub(super) async fn ask_in<R: Request + Sync>(
+    /// Sends a request that has no noun, in a version that is not above `at_most`. It is repeated while a coordinator or the
+    /// controller moves. The answer comes back as it is, because results borrow from it.
+    ///
+    /// # Errors
+    /// There is no final answer within `default.api.timeout.ms`.
+    pub async fn ask_in<R: Request + Sync>(
         &self,
         at_most: Option<ApiVersion>,
         route: &Route,

@@ -25,6 +25,7 @@ use ottla_messages::metadata::{
 };
 use ottla_wire::Uuid;
 use ottla_wire::ids::{BrokerId, LeaderEpoch};
+use std::collections::BTreeMap;
 use std::fmt::Display;
 
 /// Most partitions in one answer, as in Kafka's clients.
@@ -311,6 +312,24 @@ impl Describe for Topic {
                 return Ok(description);
             }
         }
+    }
+}
+
+impl Describe for Vec<Topic> {
+    type Description = Vec<Result<TopicDescription, RequestError>>;
+
+    /// Sends one Metadata request, whose response has no eligible leaders.
+    async fn describe(self, admin: &Admin) -> Result<Self::Description, RequestError> {
+        let names: Vec<&str> = self.iter().map(|topic| topic.name.as_str()).collect();
+        let reply = admin.ask(&Route::Any, &metadata_request(Some(&names))).await?;
+        let response = read(&reply)?;
+        let by_name: BTreeMap<_, _> = response.topics.iter().map(|topic| (topic.name.as_deref(), topic)).collect();
+        let result = |topic: &Topic| {
+            let found = by_name.get(&Some(topic.name.as_str())).ok_or_else(|| missing(topic.subject()))?;
+            item(topic.subject(), found.error_code, None)?;
+            Ok(of_metadata(found))
+        };
+        Ok(self.iter().map(result).collect())
     }
 }
 
