@@ -1,1 +1,5 @@
 //! Copies of topics in another cluster, with their settings, groups, ACLs and schemas.
+#![forbid(unsafe_code)]
+
+pub mod source;
+pub mod status;

@@ -1,0 +1,116 @@
+//! The reports in the compacted topic `_ottla_mirrors`. Keys and values are JSON, and readers ignore unknown fields.
+
+use serde::{Deserialize, Serialize};
+use std::fmt;
+use std::time::Duration;
+
+/// The topic of the reports. It has one partition, whose leader runs the sync task.
+pub const TOPIC: &str = "_ottla_mirrors";
+/// The settings of that topic. Small segments keep it short, because tools read all of it.
+pub const TOPIC_SETTINGS: [(&str, &str); 4] = [
+    ("cleanup.policy", "compact"),
+    ("segment.bytes", "4194304"),
+    ("segment.ms", "600000"),
+    ("min.cleanable.dirty.ratio", "0.1"),
+];
+/// The longest time between two reports of the same key.
+pub const INTERVAL: Duration = Duration::from_secs(5);
+
+/// The subject of a report.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+#[serde(tag = "kind", rename_all = "snake_case")]
+pub enum Key {
+    /// A [`PartitionReport`], which the partition's leader writes.
+    Partition {
+        /// The name of the mirror.
+        mirror: String,
+        /// The name of the topic.
+        topic: String,
+        /// The number of the partition.
+        partition: i32,
+    },
+}
+
+/// Something that keeps a mirror from copying. Both texts are full sentences.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+pub struct Trouble {
+    /// What has happened, and to which object.
+    pub cause: String,
+    /// What the operator can do.
+    pub remedy: String,
+}
+
+/// What the leader of a mirror partition is doing.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum PartitionState {
+    /// It fetches, or retries after a trouble that may pass.
+    #[default]
+    Mirroring,
+    /// It rests.
+    Paused,
+    /// It fetches the last records of a planned switch.
+    Draining,
+    /// It aborts the open transactions.
+    Stopping,
+    /// It is an ordinary partition.
+    Stopped,
+    /// It does not fetch until the operator acts. The report has the cause.
+    Failed,
+}
+
+/// A transaction that was open when a partition was stopped.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Aborted {
+    /// The id of its producer on the source.
+    pub producer_id: i64,
+    /// The offset of its first record in this partition.
+    pub first_offset: i64,
+}
+
+/// The state of one mirror partition, as its leader has it.
+#[derive(Clone, PartialEq, Eq, Default, Debug, Serialize, Deserialize)]
+#[serde(default)]
+pub struct PartitionReport {
+    /// The leader's wall clock, in ms since 1970.
+    pub time_ms: i64,
+    /// The leader.
+    pub broker: i32,
+    /// The partition's leader epoch here. A report from an earlier epoch than the present one is outdated.
+    pub leader_epoch: i32,
+    /// What the leader is doing.
+    pub state: PartitionState,
+    /// The log start offset here.
+    pub start_offset: i64,
+    /// The high watermark here.
+    pub high_watermark: i64,
+    /// The source's high watermark in its last response, None before the first.
+    pub source_high_watermark: Option<i64>,
+    /// The source's high watermark minus ours, None while it is unknown.
+    pub lag_records: Option<i64>,
+    /// The age of the newest response whose high watermark is committed here, None while it is unknown.
+    pub lag_ms: Option<u64>,
+    /// Why the partition has failed, or why it does not advance at the moment.
+    pub trouble: Option<Trouble>,
+    /// The transactions that a stop has aborted.
+    pub aborted: Vec<Aborted>,
+}
+
+impl Trouble {
+    /// Returns a trouble of two sentences.
+    pub fn new(cause: impl Into<String>, remedy: impl Into<String>) -> Trouble {
+        Trouble { cause: cause.into(), remedy: remedy.into() }
+    }
+}
+
+impl fmt::Display for Trouble {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} {}", self.cause, self.remedy)
+    }
+}
+
+/// Returns the bytes of a key or a report.
+#[must_use]
+pub fn encode(value: &impl Serialize) -> Vec<u8> {
+    serde_json::to_vec(value).expect("keys and reports consist of numbers, texts and lists")
+}
