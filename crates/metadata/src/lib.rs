@@ -9,6 +9,7 @@ pub mod features;
 pub mod image;
 pub mod internal;
 pub mod lifecycle;
+pub mod mirror;
 pub mod quota;
 mod random;
 pub mod settings;
