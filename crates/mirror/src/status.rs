@@ -29,6 +29,20 @@ pub enum Key {
         /// The number of the partition.
         partition: i32,
     },
+    /// A [`SyncReport`].
+    Sync {
+        /// The name of the mirror.
+        mirror: String,
+    },
+    /// Something that the sync task has copied, and has to know again after a restart.
+    Copied {
+        /// The name of the mirror.
+        mirror: String,
+        /// What it is, such as `group` or `acl`.
+        what: String,
+        /// Which one it is.
+        name: String,
+    },
 }
 
 /// Something that keeps a mirror from copying. Both texts are full sentences.
@@ -92,11 +106,69 @@ pub struct PartitionReport {
     pub lag_ms: Option<u64>,
     /// Why the partition has failed, or why it does not advance at the moment.
     pub trouble: Option<Trouble>,
+    /// The first offset that a recovery removes, if the partition has failed because the source lacks records.
+    pub diverges_at: Option<i64>,
     /// The transactions that a stop has aborted.
     pub aborted: Vec<Aborted>,
 }
 
+/// The result of the sync task's last round.
+#[derive(Clone, PartialEq, Eq, Default, Debug, Serialize, Deserialize)]
+#[serde(default)]
+pub struct SyncReport {
+    /// The broker's wall clock at the end of the round, in ms since 1970.
+    pub time_ms: i64,
+    /// The value of `sync.request` with which the round began.
+    pub request: i64,
+    /// Why the round has ended early. Without a failure, the source was reached and is the right one.
+    pub failure: Option<Trouble>,
+    /// What is not copied although it should be.
+    pub obstacles: Vec<Obstacle>,
+    /// Sentences on what is left out by design.
+    pub notes: Vec<String>,
+    /// The number of groups with offsets in mirror topics.
+    pub groups: usize,
+    /// The number of the source's ACLs that exist here.
+    pub acls: usize,
+    /// The number of the source's quotas that exist here.
+    pub quotas: usize,
+    /// The number of the source's schema versions that exist here.
+    pub schemas: usize,
+}
+
+/// A trouble that stands in the way of a switch.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+pub struct Obstacle {
+    /// The topic, if the trouble concerns only one.
+    pub topic: Option<String>,
+    /// What is wrong.
+    #[serde(flatten)]
+    pub trouble: Trouble,
+}
+
+impl Key {
+    /// Returns the name of the mirror.
+    #[must_use]
+    pub fn mirror(&self) -> &str {
+        match self {
+            Key::Partition { mirror, .. } | Key::Sync { mirror } | Key::Copied { mirror, .. } => mirror,
+        }
+    }
+}
+
 impl Trouble {
+    /// Returns the trouble as an obstacle of one topic.
+    #[must_use]
+    pub fn of_topic(self, topic: &str) -> Obstacle {
+        Obstacle { topic: Some(topic.to_owned()), trouble: self }
+    }
+
+    /// Returns the trouble as an obstacle of the whole mirror.
+    #[must_use]
+    pub fn of_mirror(self) -> Obstacle {
+        Obstacle { topic: None, trouble: self }
+    }
+
     /// Returns a trouble of two sentences.
     pub fn new(cause: impl Into<String>, remedy: impl Into<String>) -> Trouble {
         Trouble { cause: cause.into(), remedy: remedy.into() }

@@ -85,6 +85,7 @@ const PURE: &[&str] = &[
     "search/filter",
     "search/plan",
     "search/value",
+    "mirror/plan",
     "connect/assign",
     "connector/data",
     "connect/store",

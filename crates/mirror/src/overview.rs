@@ -1,0 +1,315 @@
+//! The mirrors of a cluster as a client sees them: settings and topics, joined with the latest reports.
+
+use crate::query;
+use crate::status::{self, Key, PartitionReport, PartitionState, SyncReport, Trouble};
+use ottla_client::admin::{self, PartitionDescription, TopicDescription, Topics};
+use ottla_client::{Admin, Client, RequestError, Table, TableError, Topic};
+use ottla_host::WallClock;
+use ottla_metadata::mirror::{Mirror, MirrorTopic, State};
+use ottla_wire::ErrorCode;
+use std::collections::BTreeMap;
+
+/// Age from which a report counts as missing. Six reports in a row have then failed to come.
+pub const REPORT_AGE_MAX_MS: i64 = 30_000;
+
+/// The topic of the reports, which is followed as long as this lives.
+pub struct Reports(Option<Table>);
+
+/// The latest reports at one moment.
+#[derive(Clone, Default, Debug)]
+pub struct Snapshot(BTreeMap<Key, Vec<u8>>);
+
+/// A mirror with its topics.
+#[derive(Clone, Debug)]
+pub struct MirrorView {
+    /// Its name and keys. Secrets are empty.
+    pub mirror: Mirror,
+    /// Its topics by name, stopped ones included.
+    pub topics: Vec<TopicView>,
+    /// The last report of its sync task, unless that is outdated.
+    pub sync: Option<SyncReport>,
+}
+
+/// A mirror topic.
+#[derive(Clone, Debug)]
+pub struct TopicView {
+    /// Its name.
+    pub name: String,
+    /// Its mirror settings.
+    pub settings: MirrorTopic,
+    /// Its partitions by number.
+    pub partitions: Vec<PartitionView>,
+}
+
+/// A mirror partition.
+#[derive(Clone, Debug)]
+pub struct PartitionView {
+    /// Its number.
+    pub partition: i32,
+    /// Whether it has a leader.
+    pub has_leader: bool,
+    /// The state that the controller has given it.
+    pub state: State,
+    /// Its last report, however old.
+    pub last: Option<PartitionReport>,
+    /// Whether that report is recent, and from the present leader epoch.
+    pub is_current: bool,
+}
+
+/// How far some partitions are behind the source.
+#[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
+pub struct Lag {
+    /// The sum of the records that are known to be missing here.
+    pub records: i64,
+    /// The longest known lag in time.
+    pub ms: u64,
+    /// The number of partitions whose lag is known.
+    pub known: usize,
+    /// The number of partitions whose lag is unknown.
+    pub unknown: usize,
+    /// Whether the source may have more records, because a partition does not fetch at the moment.
+    pub is_outdated: bool,
+}
+
+impl Reports {
+    /// Returns reports that are read at their first use.
+    #[must_use]
+    pub fn unread() -> Reports {
+        Reports(None)
+    }
+
+    /// Returns all that was reported before this call. A cluster that has never had a mirror has no reports.
+    ///
+    /// # Errors
+    /// The topic cannot be read.
+    pub async fn snapshot(&mut self, client: &Client) -> Result<Snapshot, TableError> {
+        let table = match self.0.take() {
+            Some(table) => {
+                table.catch_up().await?;
+                table
+            }
+            None => match client.admin().describe(Topic::named(status::TOPIC)).await {
+                Err(error) if error.code() == Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) => {
+                    return Ok(Snapshot::default());
+                }
+                Err(error) => return Err(error.into()),
+                Ok(_) => Box::pin(client.table(status::TOPIC)).await?,
+            },
+        };
+        let rows = table.rows::<Vec<u8>, Vec<u8>>().expect("a table has bytes in each key and value");
+        self.0 = Some(table);
+        // A later release may write keys of other kinds.
+        let known = rows.into_iter().filter_map(|(key, value)| Some((serde_json::from_slice(&key).ok()?, value)));
+        Ok(Snapshot(known.collect()))
+    }
+}
+
+impl Snapshot {
+    /// Returns the last report of a mirror's sync task, however old.
+    #[must_use]
+    pub fn sync(&self, mirror: &str) -> Option<SyncReport> {
+        serde_json::from_slice(self.0.get(&Key::Sync { mirror: mirror.to_owned() })?).ok()
+    }
+
+    fn partition(&self, mirror: &str, topic: &str, partition: i32) -> Option<PartitionReport> {
+        let key = Key::Partition { mirror: mirror.to_owned(), topic: topic.to_owned(), partition };
+        serde_json::from_slice(self.0.get(&key)?).ok()
+    }
+
+    pub(crate) fn rows(&self) -> &BTreeMap<Key, Vec<u8>> {
+        &self.0
+    }
+}
+
+/// Returns the mirrors of a cluster, with empty texts in place of secrets.
+///
+/// # Errors
+/// The settings of the cluster cannot be described.
+pub async fn mirrors(admin: &Admin) -> Result<Vec<Mirror>, RequestError> {
+    let described = admin.describe(admin::Configs::all_brokers()).await?;
+    let settings = described.into_iter().map(|setting| (setting.name, setting.value.unwrap_or_default()));
+    Ok(Mirror::all_of(&settings.collect()))
+}
+
+/// Returns the topics that have mirror settings.
+///
+/// # Errors
+/// A topic's settings cannot be described, so that it may be a mirror topic.
+pub async fn mirror_topics(admin: &Admin) -> Result<Vec<(TopicDescription, MirrorTopic)>, RequestError> {
+    let topics = admin.list(Topics::all().without_internal()).await?;
+    let names: Vec<&str> = topics.iter().map(|topic| topic.name.as_str()).collect();
+    let mut settings = query::topic_settings(admin, &names).await?;
+    let mut found = Vec::new();
+    for topic in topics {
+        match settings.remove(&topic.name) {
+            Some(Ok(settings)) => found.extend(MirrorTopic::of(&settings.overrides).map(|mirror| (topic, mirror))),
+            Some(Err(error)) if error.code() != Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) => return Err(error),
+            Some(Err(_)) | None => {}
+        }
+    }
+    Ok(found)
+}
+
+impl MirrorView {
+    /// Joins a mirror with those of `topics` that belong to it, and with their reports.
+    #[must_use]
+    pub fn of(
+        mirror: Mirror,
+        topics: &[(TopicDescription, MirrorTopic)],
+        reports: &Snapshot,
+        now: WallClock,
+    ) -> MirrorView {
+        let view = |(topic, settings): &(TopicDescription, MirrorTopic)| {
+            let partition = |found: &PartitionDescription| {
+                PartitionView::of(found, settings, reports.partition(&mirror.name, &topic.name, found.partition), now)
+            };
+            let partitions = topic.partitions.iter().map(partition).collect();
+            TopicView { name: topic.name.clone(), settings: settings.clone(), partitions }
+        };
+        let topics = topics.iter().filter(|(_, settings)| settings.mirror == mirror.name).map(view).collect();
+        let sync = reports.sync(&mirror.name).filter(|report| is_recent(report.time_ms, now, 4 * REPORT_AGE_MAX_MS));
+        MirrorView { mirror, topics, sync }
+    }
+
+    /// Returns the lag of all partitions that are not stopped.
+    #[must_use]
+    pub fn lag(&self) -> Lag {
+        Lag::of(self.topics.iter().flat_map(|topic| &topic.partitions))
+    }
+}
+
+fn is_recent(time_ms: i64, now: WallClock, age_max_ms: i64) -> bool {
+    now.0.saturating_sub(time_ms) < age_max_ms
+}
+
+impl PartitionView {
+    fn of(
+        found: &PartitionDescription,
+        settings: &MirrorTopic,
+        last: Option<PartitionReport>,
+        now: WallClock,
+    ) -> PartitionView {
+        let is_current = last.as_ref().is_some_and(|report| {
+            report.leader_epoch >= found.leader_epoch.0 && is_recent(report.time_ms, now, REPORT_AGE_MAX_MS)
+        });
+        let state = settings.state_at(found.leader_epoch);
+        PartitionView { partition: found.partition, has_leader: found.leader.is_some(), state, last, is_current }
+    }
+
+    /// Returns the report of the present leader, unless it is missing or the partition is stopped.
+    #[must_use]
+    pub fn report(&self) -> Option<&PartitionReport> {
+        self.last.as_ref().filter(|_| self.is_current && self.state != State::Stopped)
+    }
+
+    /// Returns whether the partition waits for the operator.
+    #[must_use]
+    pub fn has_failed(&self) -> bool {
+        self.report().is_some_and(|report| report.state == PartitionState::Failed)
+    }
+
+    /// Returns the name of the state, which is `failed` for a partition that has failed.
+    #[must_use]
+    pub fn state_name(&self) -> &'static str {
+        if self.has_failed() { "failed" } else { self.state.name() }
+    }
+
+    /// Returns what keeps the partition from advancing. A missing report is a trouble too.
+    #[must_use]
+    pub fn trouble(&self) -> Option<Trouble> {
+        match self.report() {
+            Some(report) => report.trouble.clone(),
+            None if self.state == State::Stopped => None,
+            None if self.has_leader => Some(Trouble::new(
+                "The leader has not reported, so the lag is unknown.",
+                "If this lasts, check the topic _ottla_mirrors and the clocks of the machines.",
+            )),
+            None => Some(Trouble::new("There is no leader here.", "`ottla explain` names the cause.")),
+        }
+    }
+}
+
+impl Lag {
+    /// Sums up the partitions that are not stopped.
+    pub fn of<'a>(partitions: impl IntoIterator<Item = &'a PartitionView>) -> Lag {
+        let mut lag = Lag::default();
+        for partition in partitions.into_iter().filter(|partition| partition.state != State::Stopped) {
+            let known = partition.report().and_then(|report| Some((report, report.lag_records?, report.lag_ms?)));
+            let Some((report, records, ms)) = known else {
+                lag.unknown += 1;
+                continue;
+            };
+            lag.known += 1;
+            lag.records = lag.records.saturating_add(records.max(0));
+            lag.ms = lag.ms.max(ms);
+            lag.is_outdated |= report.trouble.is_some() || !partition.state.fetches();
+        }
+        lag
+    }
+
+    /// Returns the lag in records as text: `12`, `at least 12`, `unknown`, or `-` if nothing is copied.
+    #[must_use]
+    pub fn records_text(&self) -> String {
+        let is_lower_bound = self.unknown > 0 || self.is_outdated;
+        self.text(is_lower_bound, self.records == 0, &self.records.to_string())
+    }
+
+    /// Returns the lag in time as text, such as `0.4 s`. The other texts are those of [`Lag::records_text`].
+    #[must_use]
+    pub fn seconds_text(&self) -> String {
+        self.text(self.unknown > 0, self.ms < 1000, &format!("{}.{} s", self.ms / 1000, self.ms % 1000 / 100))
+    }
+
+    fn text(&self, is_lower_bound: bool, is_small: bool, number: &str) -> String {
+        match (is_lower_bound, is_small) {
+            (false, _) if self.known == 0 => "-".to_owned(),
+            (false, _) => number.to_owned(),
+            (true, true) => "unknown".to_owned(),
+            (true, false) => format!("at least {number}"),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::settings::tests::configs;
+    use ottla_wire::ids::{BrokerId, LeaderEpoch};
+
+    /// Returns a mirroring partition in epoch 7 at 100 s, whose last report has this epoch, time and lag.
+    fn partition(leader_epoch: i32, time_s: i64, records: i64) -> PartitionView {
+        let found = PartitionDescription {
+            partition: 0,
+            leader: Some(BrokerId(1)),
+            leader_epoch: LeaderEpoch(7),
+            replicas: Vec::new(),
+            isr: Vec::new(),
+            offline: Vec::new(),
+            eligible: None,
+            last_eligible: None,
+        };
+        let settings = MirrorTopic::of(&configs("ottla.mirror.name=a ottla.mirror.state=mirroring")).unwrap();
+        let lag = PartitionReport { lag_records: Some(records), lag_ms: Some(250), ..PartitionReport::default() };
+        let report = PartitionReport { leader_epoch, time_ms: time_s * 1000, ..lag };
+        PartitionView::of(&found, &settings, Some(report), WallClock(100_000))
+    }
+
+    fn texts(partitions: &[PartitionView]) -> [String; 2] {
+        [Lag::of(partitions).records_text(), Lag::of(partitions).seconds_text()]
+    }
+
+    #[test]
+    fn missing_report_is_never_shown_as_zero() {
+        assert_eq!(texts(&[partition(7, 99, 0), partition(7, 99, 0)]), ["0", "0.2 s"]);
+        assert_eq!(texts(&[partition(7, 99, 0), partition(6, 99, 0)]), ["unknown", "unknown"]);
+        assert_eq!(texts(&[partition(7, 99, 5), partition(7, 60, 0)]), ["at least 5", "unknown"]);
+        assert!(partition(7, 60, 0).trouble().is_some());
+    }
+
+    #[test]
+    fn records_are_unknown_while_the_source_is_away() {
+        let mut away = partition(7, 99, 0);
+        away.last.as_mut().unwrap().trouble = Some(Trouble::new("Away.", "Wait."));
+        assert_eq!(texts(&[away]), ["unknown", "0.2 s"]);
+    }
+}

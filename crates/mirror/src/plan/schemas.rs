@@ -1,0 +1,120 @@
+//! Which versions of the source's schema registry are imported or deleted here.
+
+use crate::status::Trouble;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use std::collections::BTreeMap;
+
+/// A version as `GET /schemas` lists it, and as an import sends it.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Version {
+    pub(crate) subject: String,
+    pub(crate) version: i32,
+    pub(crate) id: i32,
+    pub(crate) schema: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) schema_type: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) references: Option<Value>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) metadata: Option<Value>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) rule_set: Option<Value>,
+    /// Whether it is soft-deleted. Its id is still served then.
+    #[serde(skip)]
+    pub(crate) is_deleted: bool,
+}
+
+/// The changes that make our registry follow the source's.
+#[derive(Default, Debug)]
+pub(crate) struct Changes<'a> {
+    /// Versions to send, by ascending id. The registry itself refuses one whose id has other content.
+    pub(crate) import: Vec<&'a Version>,
+    /// Versions to soft-delete after the imports, by descending id, so that no reference is in the way.
+    pub(crate) delete: Vec<&'a Version>,
+    pub(crate) conflicts: Vec<Trouble>,
+}
+
+/// The remedy for a registry here that has other schemas than the source's.
+pub(crate) const REMEDY: &str = "Delete the subject here for good, or copy into an empty registry.";
+
+/// Compares the versions of both registries. `is_verified` knows the versions whose texts differ only in their form.
+pub(crate) fn changes<'a>(
+    source: &'a [Version],
+    ours: &[Version],
+    is_verified: impl Fn(&Version) -> bool,
+) -> Changes<'a> {
+    let ours: BTreeMap<(&str, i32), &Version> = ours.iter().map(|own| ((&*own.subject, own.version), own)).collect();
+    let mut changes = Changes::default();
+    for wanted in source {
+        let own = ours.get(&(&*wanted.subject, wanted.version));
+        if let Some(own) = own.filter(|own| own.id != wanted.id) {
+            let Version { subject, version, id, .. } = wanted;
+            let cause =
+                format!("Version {version} of subject {subject} has the id {id} on the source and {} here.", own.id);
+            changes.conflicts.push(Trouble::new(cause, REMEDY));
+            continue;
+        }
+        let is_there = own.is_some_and(|own| {
+            (own.schema == wanted.schema || is_verified(wanted)) && (wanted.is_deleted || !own.is_deleted)
+        });
+        if !is_there {
+            changes.import.push(wanted);
+        }
+        if wanted.is_deleted && !(is_there && own.is_some_and(|own| own.is_deleted)) {
+            changes.delete.push(wanted);
+        }
+    }
+    changes.import.sort_by_key(|version| version.id);
+    changes.delete.sort_by_key(|version| std::cmp::Reverse(version.id));
+    changes
+}
+
+/// Returns the scope of a subject's context: `:.name:`, or nothing for the default context.
+pub(crate) fn context(subject: &str) -> &str {
+    let end = subject.strip_prefix(":.").and_then(|rest| rest.find(':'));
+    end.map_or("", |end| &subject[..end + 3])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Reads versions of one subject such as `1:7:a`, with number, id and text. A `-` at the end marks a deleted one.
+    fn versions(text: &str) -> Vec<Version> {
+        let version = |word: &str| {
+            let parts: Vec<&str> = word.trim_end_matches('-').split(':').collect();
+            let json = format!(r#"{{"subject":"s","version":{},"id":{},"schema":"{}"}}"#, parts[0], parts[1], parts[2]);
+            Version { is_deleted: word.ends_with('-'), ..serde_json::from_str(&json).unwrap() }
+        };
+        text.split_whitespace().map(version).collect()
+    }
+
+    fn plan(source: &str, ours: &str) -> String {
+        let source = versions(source);
+        let changes = changes(&source, &versions(ours), |version| version.schema == "verified");
+        let ids = |versions: &[&Version]| versions.iter().map(|version| version.id).collect::<Vec<_>>();
+        format!("{:?} {:?} {}", ids(&changes.import), ids(&changes.delete), changes.conflicts.len())
+    }
+
+    #[test]
+    fn missing_versions_are_imported_by_id_and_deleted_ones_are_deleted_again() {
+        assert_eq!(plan("1:9:a 2:7:b- 3:8:c- 4:5:d-", "3:8:c 4:5:d-"), "[7, 9] [8, 7] 0");
+    }
+
+    #[test]
+    fn version_with_another_id_is_a_conflict() {
+        assert_eq!(plan("1:7:a", "1:8:a"), "[] [] 1");
+    }
+
+    #[test]
+    fn other_text_under_the_same_id_is_put_to_the_registry_once() {
+        assert_eq!(plan("1:7:a 2:8:verified", "1:7:x 2:8:y"), "[7] [] 0");
+    }
+
+    #[test]
+    fn context_is_the_qualifier_of_a_subject() {
+        assert_eq!([":.eu:orders", "orders", ":.broken"].map(context), [":.eu:", "", ""]);
+    }
+}

@@ -1,0 +1,131 @@
+//! Questions that the sync task and the tools put to either cluster.
+
+use crate::settings::Filter;
+use ottla_client::admin::{self, ByPartition, GroupListing, LogOffsets, Setting, SettingSource, ShareOffsets};
+use ottla_client::{Admin, CallError, Committed, Groups, Offsets, RequestError, TopicPartition};
+use ottla_metadata::settings::describe::Configs;
+use ottla_wire::ErrorCode;
+use std::collections::BTreeMap;
+
+/// Topics in one DescribeConfigs request.
+const TOPICS_MAX: usize = 200;
+
+/// The offsets of one group.
+pub type GroupOffsets = BTreeMap<TopicPartition, Committed>;
+
+/// The settings of a topic.
+#[derive(Clone, PartialEq, Eq, Default, Debug)]
+pub struct TopicSettings {
+    /// The values that are set for the topic itself.
+    pub overrides: Configs,
+    /// All values, also those from defaults.
+    pub effective: Configs,
+}
+
+/// A group with its offsets. Those of a share group are its start offsets.
+#[derive(Clone, Debug)]
+pub struct Group {
+    /// Its id.
+    pub name: String,
+    /// Whether it is a share group.
+    pub is_share: bool,
+    /// Its offsets, or why they are unknown.
+    pub offsets: Result<GroupOffsets, RequestError>,
+}
+
+/// Returns an offset for each partition. A leader that names none counts as not available.
+///
+/// # Errors
+/// No broker responds.
+pub async fn offsets(admin: &Admin, wanted: LogOffsets) -> Result<ByPartition<i64>, RequestError> {
+    let mut offsets = ByPartition::new();
+    for (place, found) in admin.describe(wanted).await? {
+        let subject = format!("partition {place}");
+        let absent = RequestError::Refused { subject, code: ErrorCode::OFFSET_NOT_AVAILABLE, message: None };
+        offsets.insert(place, found.and_then(|found| found.map(|found| found.offset).ok_or(absent)));
+    }
+    Ok(offsets)
+}
+
+/// Returns the settings of each topic.
+///
+/// # Errors
+/// No broker responds.
+pub async fn topic_settings(
+    admin: &Admin,
+    topics: &[&str],
+) -> Result<BTreeMap<String, Result<TopicSettings, RequestError>>, RequestError> {
+    let mut found = BTreeMap::new();
+    for some in topics.chunks(TOPICS_MAX) {
+        let wanted: Vec<admin::Configs> = some.iter().copied().map(admin::Configs::topic).collect();
+        for (&name, settings) in some.iter().zip(admin.describe(wanted).await?) {
+            found.insert(name.to_owned(), settings.map(TopicSettings::of));
+        }
+    }
+    Ok(found)
+}
+
+impl TopicSettings {
+    /// Sorts described settings. Those without a value are left out.
+    #[must_use]
+    pub fn of(described: Vec<Setting>) -> TopicSettings {
+        let mut settings = TopicSettings::default();
+        for Setting { name, value, source, .. } in described {
+            let Some(value) = value else { continue };
+            if source == SettingSource::Topic {
+                settings.overrides.insert(name.clone(), value.clone());
+            }
+            settings.effective.insert(name, value);
+        }
+        settings
+    }
+}
+
+/// Returns the groups that a filter admits.
+///
+/// # Errors
+/// A broker does not list its groups.
+pub async fn groups(admin: &Admin, filter: &Filter) -> Result<Vec<Group>, RequestError> {
+    if filter.admits_nothing() {
+        return Ok(Vec::new());
+    }
+    let mut listed = admin.list(Groups::all()).await?;
+    listed.retain(|group| filter.admits(&group.name));
+    let (shares, others): (Vec<GroupListing>, Vec<GroupListing>) =
+        listed.into_iter().partition(|group| group.kind.eq_ignore_ascii_case("share"));
+    let wanted: Vec<Offsets> = others.iter().map(|group| Offsets::of(&group.name)).collect();
+    let mut groups = Vec::new();
+    for (group, offsets) in others.into_iter().zip(admin.describe(wanted).await?) {
+        groups.push(Group { name: group.name, is_share: false, offsets: or_none(offsets) });
+    }
+    for group in shares {
+        let offsets = share_offsets(admin, &group.name).await;
+        groups.push(Group { name: group.name, is_share: true, offsets });
+    }
+    Ok(groups)
+}
+
+/// Returns the start offsets of a share group.
+///
+/// # Errors
+/// Its coordinator refuses or does not respond.
+pub async fn share_offsets(admin: &Admin, group: &str) -> Result<GroupOffsets, RequestError> {
+    let found = or_none(admin.describe(ShareOffsets::of(group)).await)?;
+    let start = |offset| Committed { offset, ..Committed::default() };
+    Ok(found.into_iter().filter_map(|(place, found)| Some((place, start(found.start?)))).collect())
+}
+
+/// Counts a group that does not exist as one without offsets.
+pub(crate) fn or_none<T: Default>(found: Result<T, RequestError>) -> Result<T, RequestError> {
+    match found {
+        Err(error) if error.code() == Some(ErrorCode::GROUP_ID_NOT_FOUND) => Ok(T::default()),
+        found => found,
+    }
+}
+
+/// Returns whether a server lacks the API of a request.
+#[must_use]
+pub fn is_unsupported(error: &RequestError) -> bool {
+    matches!(error, RequestError::NoAnswer(CallError::Unsupported { .. }))
+        || error.code() == Some(ErrorCode::UNSUPPORTED_VERSION)
+}

@@ -1,0 +1,210 @@
+//! The sync task of a mirror, which copies everything but the records. It runs on the leader of the topic of the reports,
+//! and is a client of both clusters. It may be aborted at any await: each step can be repeated.
+
+mod access;
+mod groups;
+mod journal;
+mod registry;
+mod round;
+mod schemas;
+mod switched;
+mod topics;
+
+use crate::settings::{REQUEST, Rules};
+use crate::source::{Source, trouble_asking, trouble_connecting};
+use crate::status::{INTERVAL, SyncReport, Trouble};
+use journal::Journal;
+use ottla_client::Client;
+use ottla_client::admin::{ClusterId, Configs, Topics};
+use ottla_host::Monotonic;
+use ottla_metadata::mirror::{self, Mirror, MirrorTopic, SOURCE_CLUSTER_ID};
+pub use round::Site;
+use round::{Findings, Round, trouble_here};
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+/// The time between two rounds that also copy settings, ACLs, quotas and schemas.
+const WHOLE_ROUND_INTERVAL: Duration = Duration::from_secs(30);
+/// The pause after the own cluster has failed the task, as it does until the topic of the reports has a leader.
+const RETRY_PAUSE: Duration = Duration::from_secs(1);
+
+/// The task of one mirror between two rounds.
+struct Task<'a> {
+    site: &'a Site,
+    mirror: &'a Mirror,
+    here: Client,
+    journal: Journal,
+    source: Option<Source>,
+    importer: schemas::Importer,
+    /// What the last whole round has found beyond topics and offsets.
+    slow: Findings,
+    next_whole: Monotonic,
+    /// The troubles of the last report, which are in the log already.
+    logged: BTreeSet<Trouble>,
+}
+
+/// Runs the task of a mirror until it is aborted. It has to be started anew when the mirror's settings change.
+/// `unusable` says why those settings cannot be resolved, if so.
+pub async fn run(site: Site, mirror: Mirror, unusable: Option<Trouble>) {
+    let mut logged = None;
+    loop {
+        let trouble = Box::pin(work(&site, &mirror, unusable.as_ref())).await;
+        if logged.as_ref() != Some(&trouble) {
+            tracing::warn!(mirror = mirror.name, %trouble, "topics and offsets of a mirror are not copied; retrying");
+        }
+        logged = Some(trouble);
+        site.sleep(RETRY_PAUSE).await;
+    }
+}
+
+/// Removes the records of deleted mirrors. The task of any mirror does the same when it starts.
+pub async fn tidy(site: Site) {
+    let tidied = async { Journal::open(&site.connect().await?, "", &*site.image).await };
+    if let Err(trouble) = Box::pin(tidied).await {
+        tracing::warn!(%trouble, "the reports of deleted mirrors stay until the next mirror starts");
+    }
+}
+
+/// Runs rounds until the own cluster takes no report.
+async fn work(site: &Site, mirror: &Mirror, unusable: Option<&Trouble>) -> Trouble {
+    let mut task = match Task::open(site, mirror).await {
+        Ok(task) => task,
+        Err(trouble) => return trouble,
+    };
+    loop {
+        let next = site.host.clock.monotonic() + INTERVAL;
+        let mut findings = Findings::default();
+        let failure = match unusable {
+            Some(trouble) => Some(trouble.clone()),
+            None => Box::pin(task.round(&mut findings)).await.err(),
+        };
+        if let Err(trouble) = task.report(findings, failure).await {
+            return trouble;
+        }
+        site.host.tasks.sleep_until(next).await;
+    }
+}
+
+impl<'a> Task<'a> {
+    async fn open(site: &'a Site, mirror: &'a Mirror) -> Result<Task<'a>, Trouble> {
+        let here = site.connect().await?;
+        Ok(Task {
+            journal: Box::pin(Journal::open(&here, &mirror.name, &*site.image)).await?,
+            site,
+            mirror,
+            here,
+            source: None,
+            importer: schemas::Importer::default(),
+            slow: Findings::default(),
+            next_whole: site.host.clock.monotonic(),
+            logged: BTreeSet::new(),
+        })
+    }
+
+    async fn round(&mut self, findings: &mut Findings) -> Result<(), Trouble> {
+        let rules = Rules::read(&self.mirror.settings)
+            .map_err(|fault| Trouble::new(format!("A setting of the mirror is wrong: {fault}."), "Correct it."))?;
+        let is_requested = rules.request != self.journal.answered;
+        if !self.has_copies() {
+            // A failover needs no source, so this comes before the first request to it.
+            schemas::release(self.site, self.mirror, &rules, &mut self.journal).await?;
+        }
+        let source = self.reach(&rules).await?;
+        let listed = source.admin().list(Topics::all().without_internal()).await;
+        let mut round = Round {
+            site: self.site,
+            mirror: self.mirror,
+            rules: &rules,
+            is_requested,
+            here: self.here.admin(),
+            there: source.admin(),
+            listed: listed.map_err(|error| trouble_asking(&error))?,
+            journal: &mut self.journal,
+        };
+        Box::pin(topics::copy(&mut round, findings)).await?;
+        Box::pin(groups::copy(&mut round, findings)).await;
+        let now = self.site.host.clock.monotonic();
+        if now >= self.next_whole {
+            let mut slow = Findings::default();
+            Box::pin(whole(&mut round, &mut self.importer, &mut slow)).await?;
+            self.slow = slow;
+            self.next_whole = now + WHOLE_ROUND_INTERVAL;
+        }
+        self.source = Some(source);
+        Ok(())
+    }
+
+    fn has_copies(&self) -> bool {
+        MirrorTopic::all(&(self.site.image)())
+            .any(|(_, topic)| topic.mirror == self.mirror.name && topic.state.is_copy())
+    }
+
+    /// Returns a client of the source, which has the right cluster id. A failed round drops it, so that the next one
+    /// reads the mirror's files again.
+    async fn reach(&mut self, rules: &Rules) -> Result<Source, Trouble> {
+        let source = match self.source.take() {
+            Some(source) => source,
+            None => {
+                let settings: Vec<(&str, &str)> =
+                    self.mirror.settings.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect();
+                let connected = Source::connect(&self.site.host, &self.mirror.name, settings).await;
+                connected.map_err(|error| trouble_connecting(&error))?
+            }
+        };
+        let found = source.cluster_id().await.map_err(|error| trouble_asking(&error))?;
+        let admin = self.here.admin();
+        if found == admin.describe(ClusterId).await.map_err(|error| trouble_here(&error))? {
+            return Err(Trouble::new("The source is this cluster itself.", "Name another one in bootstrap.servers."));
+        }
+        match &rules.source_cluster_id {
+            Some(id) if *id != found => Err(Trouble::new(
+                format!("The source has the cluster id {found}, but the mirror was made for {id}."),
+                "Correct bootstrap.servers, or create another mirror for the other cluster.",
+            )),
+            None if !found.is_empty() => {
+                let id = Configs::all_brokers().set(&mirror::key(&self.mirror.name, SOURCE_CLUSTER_ID), found);
+                admin.alter(id).await.map_err(|error| trouble_here(&error))?;
+                Ok(source)
+            }
+            Some(_) | None => Ok(source),
+        }
+    }
+
+    async fn report(&mut self, mut findings: Findings, failure: Option<Trouble>) -> Result<(), Trouble> {
+        findings.add(self.slow.clone());
+        let report = SyncReport {
+            time_ms: self.site.host.clock.wall().0,
+            request: self.mirror.get(REQUEST).and_then(|text| text.parse().ok()).unwrap_or(0),
+            failure,
+            ..findings.into_report()
+        };
+        let obstacles = report.obstacles.iter().map(|obstacle| &obstacle.trouble);
+        let troubles: BTreeSet<Trouble> = report.failure.iter().chain(obstacles).cloned().collect();
+        for trouble in troubles.difference(&self.logged) {
+            tracing::warn!(mirror = self.mirror.name, %trouble, "a mirror does not copy everything");
+        }
+        self.logged = troubles;
+        self.journal.report(&report).await
+    }
+}
+
+/// Copies what changes seldom. A mirror whose topics are all stopped changes nothing any more.
+async fn whole(
+    round: &mut Round<'_>,
+    importer: &mut schemas::Importer,
+    findings: &mut Findings,
+) -> Result<(), Trouble> {
+    switched::check(round, findings).await?;
+    if round.copies().is_empty() {
+        return Ok(());
+    }
+    topics::copy_settings(round, findings).await?;
+    let results = [
+        access::copy_acls(round, findings).await,
+        access::copy_quotas(round, findings).await,
+        Box::pin(importer.copy(round, findings)).await,
+    ];
+    findings.obstacles.extend(results.into_iter().filter_map(Result::err).map(Trouble::of_mirror));
+    access::name_missing_users(round, findings).await;
+    Ok(())
+}
