@@ -167,10 +167,30 @@ pub enum Bug {
     ChangedDataKey,
     /// A replica that starts behind remote records ignores their producer snapshot.
     IgnoredRemoteSnapshot,
+    /// A log remembers the source's producers after a mirror has stopped.
+    KeptProducers,
+    /// The leader of a mirror partition begins its own leader epoch in the log.
+    MirrorEpoch,
+    /// A mirror does not compare its log with that of the source's new leader.
+    UncheckedSource,
+    /// A mirror truncates to the high watermark of the source's new leader.
+    ListedTruncation,
+    /// The leader of a mirror partition takes over the source's high watermark.
+    SourceWatermark,
+    /// Batches of the source are appended after the mirror has stopped.
+    AppendAfterStop,
+    /// A mirror partition is stopped before its abort markers are committed.
+    EarlyStop,
+    /// Copied group offsets are not limited to the mirror's high watermark.
+    UnlimitedOffsets,
+    /// A copied group offset is committed after the mirror has stopped.
+    LateMirrorCommit,
+    /// A planned switch ignores open transactions.
+    HastySwitch,
 }
 
 /// All of them.
-pub const ALL: [Bug; 77] = [
+pub const ALL: [Bug; 87] = [
     Bug::AckBeforeFlush,
     Bug::SkippedTruncate,
     Bug::LostSnapshot,
@@ -248,6 +268,16 @@ pub const ALL: [Bug; 77] = [
     Bug::EmptyLeader,
     Bug::ChangedDataKey,
     Bug::IgnoredRemoteSnapshot,
+    Bug::KeptProducers,
+    Bug::MirrorEpoch,
+    Bug::UncheckedSource,
+    Bug::ListedTruncation,
+    Bug::SourceWatermark,
+    Bug::AppendAfterStop,
+    Bug::EarlyStop,
+    Bug::UnlimitedOffsets,
+    Bug::LateMirrorCommit,
+    Bug::HastySwitch,
 ];
 
 /// Whether this build can plant bugs and play held locks: a debug build, or the tests of any build.
