@@ -17,6 +17,6 @@ pub use config::{LogConfig, Tiering};
 pub use dir::names::PartitionName;
 pub use dir::{Flush, LogDir, PendingDeletion, SyncFailed};
 pub use log::{Append, Appended, BehindError, Log, TierEnd};
-pub use producers::{FirstBatch, Guard, Origin, Refusal};
+pub use producers::{EPOCH_JUMP, FirstBatch, Guard, Origin, Refusal};
 pub use segment::aborted::AbortedTransaction;
-pub use view::{ClosedSegment, LocalAborted, ReadError, Rest, SegmentSize, Slice, TimestampOffset, View};
+pub use view::{LastBatch, ClosedSegment, LocalAborted, ReadError, Rest, SegmentSize, Slice, TimestampOffset, View};

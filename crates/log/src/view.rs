@@ -7,10 +7,12 @@
 
 mod aborted;
 mod closed;
+mod last;
 mod timestamps;
 
 pub use aborted::LocalAborted;
 pub(crate) use closed::marker_at;
+pub use last::LastBatch;
 pub use closed::{ClosedSegment, SegmentFacts, SegmentSize};
 
 use crate::dir::LogDir;

@@ -6,6 +6,7 @@ mod brokers;
 mod command;
 mod configs;
 mod features;
+mod mirrors;
 mod names;
 mod partitions;
 mod producer_ids;
@@ -159,7 +160,7 @@ impl Controller {
                 return Ok(bounded(decision)?.unless(*validate_only));
             }
             Command::AlterConfigs { changes, validate_only } => {
-                let decision = configs::alter(self, image, changes);
+                let decision = configs::alter(self, image, changes, moment.cluster_id);
                 return Ok(bounded(decision)?.unless(*validate_only));
             }
         }?;

@@ -62,6 +62,11 @@ pub const TOPIC_PROPERTIES_EXCLUDE: &str = "topic.properties.exclude";
 /// Key of a mirror: `true` truncates without [`RECOVER`].
 pub const UNCLEAN: &str = "mirror.unclean.leader.election.enable";
 
+/// Key of a mirror: the most bytes of one response of the source.
+pub const FETCH_BYTES: &str = "fetch.max.bytes";
+/// Key of a mirror: the most bytes of one partition in a response of the source.
+pub const PARTITION_FETCH_BYTES: &str = "max.partition.fetch.bytes";
+
 /// Dynamic broker setting: bytes per second that one broker fetches for all mirrors.
 pub const THROTTLED_RATE: &str = "mirror.replication.throttled.rate";
 /// Feature that brokers with mirrors register as supported. It is never finalized.
@@ -71,6 +76,9 @@ pub const MEMBER_ID: &str = "ottla-mirror";
 
 /// Distance between the source's leader epochs and ours. A log forgets its producers where its epoch rises by this much.
 pub const EPOCH_JUMP: i32 = 100_000;
+
+/// A cluster with a mirror gives out producer ids from a multiple of this number on.
+pub const PRODUCER_ID_RANGE: i64 = 1 << 32;
 
 /// Returns whether a partition's leader epoch is so near to the source's that it has to be raised.
 #[must_use]
@@ -233,7 +241,7 @@ impl MirrorTopic {
             mirror,
             state: State::parse(overrides.get(STATE)?)?,
             source_epoch: LeaderEpoch(number(SOURCE_EPOCH).unwrap_or(0)),
-            source_topic_id: overrides.get(SOURCE_TOPIC_ID).and_then(|text| text.trim().parse().ok()),
+            source_topic_id: overrides.get(SOURCE_TOPIC_ID).and_then(|text| Uuid::parse(text.trim())),
             source_partitions: number(SOURCE_PARTITIONS),
             state_epoch: LeaderEpoch(number(STATE_EPOCH).unwrap_or(0)),
             recover_epoch: number(RECOVER_EPOCH).map(LeaderEpoch),
@@ -244,6 +252,12 @@ impl MirrorTopic {
     #[must_use]
     pub fn find(image: &Image, topic: &str) -> Option<MirrorTopic> {
         MirrorTopic::of(image.topic_configs(topic)?)
+    }
+
+    /// Returns the state of a topic in the image. An ordinary topic counts as stopped.
+    #[must_use]
+    pub fn state_of(image: &Image, topic: &str) -> State {
+        MirrorTopic::find(image, topic).map_or(State::Stopped, |topic| topic.state)
     }
 
     /// Returns every topic of the image that has mirror settings, stopped ones included.

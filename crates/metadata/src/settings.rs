@@ -8,6 +8,7 @@ pub mod dynamic;
 pub mod group;
 pub mod group_config;
 pub mod listener;
+pub mod mirror;
 mod replica_set;
 pub mod topic;
 pub mod topic_config;

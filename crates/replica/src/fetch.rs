@@ -452,3 +452,15 @@ pub fn leader_finds(epochs: &Epochs, (start, end): (Offset, Offset), at: Positio
         Some(_) | None => Found::Records,
     }
 }
+
+/// Like [`leader_finds`] for the leader of a mirror partition. It begins no epoch of its own, so a follower may have a newer one.
+#[must_use]
+pub fn mirror_finds(epochs: &Epochs, (start, end): (Offset, Offset), at: Position) -> Found {
+    match epochs.latest() {
+        None => leader_finds(epochs, (start, end), Position { last_epoch: None, ..at }),
+        Some(latest) if at.end >= start && at.last_epoch > Some(latest.epoch) => {
+            Found::Diverging(EpochEnd { epoch: latest.epoch, end })
+        }
+        Some(_) => leader_finds(epochs, (start, end), at),
+    }
+}

@@ -53,6 +53,30 @@ pub struct Assignment {
     pub isr: BTreeSet<BrokerId>,
     /// `min.insync.replicas` of the topic.
     pub min_insync: usize,
+    /// Whose batches the leader appends. It changes only with the leader epoch.
+    pub intake: Intake,
+}
+
+/// Whose batches a leader appends. All but the first are states of a mirror topic.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub enum Intake {
+    /// Those of producers and coordinators.
+    #[default]
+    Open,
+    /// Those of the source. Producers are refused.
+    Mirroring,
+    /// Those of the source. Producers are told to retry.
+    Draining,
+    /// Its own abort markers. Producers are told to retry.
+    Stopping,
+}
+
+impl Intake {
+    /// Returns whether batches keep the offsets and leader epochs of another cluster.
+    #[must_use]
+    pub fn is_copy(self) -> bool {
+        matches!(self, Intake::Mirroring | Intake::Draining)
+    }
 }
 
 /// The ends of the own log.
@@ -99,7 +123,7 @@ pub enum Event {
     Tick,
     /// What the controller made of the proposal with this number.
     IsrAnswered(u64, IsrOutcome),
-    /// The leader has answered a fetch, and what came with it is in the log.
+    /// The leader has answered a fetch, and what came with it is in the log. A mirror's leader hears this of its source.
     Copied {
         /// Own end.
         end: Offset,
@@ -121,6 +145,8 @@ pub enum Effect {
     RaiseStart(Offset),
     /// A leader epoch begins at the own end: note it in the log's epochs.
     BeginEpoch(LeaderEpoch),
+    /// The log goes on with the source's epochs: remove an own epoch in which nothing was written.
+    DropEmptyEpoch,
     /// This replica has stopped leading, or leads in another epoch: waiting requests look again.
     Resign,
     /// Ask the controller for this ISR (AlterPartition).
@@ -210,6 +236,13 @@ impl Replica {
             (Event::Copied { end, watermark, log_start }, Role::Follower { .. }) => {
                 self.follow(end, watermark, log_start, out);
             }
+            (Event::Copied { end, watermark, log_start }, Role::Leader(_)) if planted::active(Bug::SourceWatermark) => {
+                self.follow(end, watermark, log_start, out);
+            }
+            // The source's high watermark says nothing about the replicas here.
+            (Event::Copied { log_start, .. }, Role::Leader(leader)) if leader.intake().is_copy() => {
+                out.push(Effect::RaiseStart(log_start.min(self.watermark)));
+            }
             (Event::Truncated(end), _) => self.truncated(end, out),
             (Event::Fetched(_) | Event::Tick | Event::IsrAnswered(..), Role::Follower { .. })
             | (Event::Copied { .. }, Role::Leader(_)) => {}
@@ -232,11 +265,12 @@ impl Replica {
         }
     }
 
-    /// Takes in that the empty log of a leader continues at `end`, behind its remote records. Those are committed.
+    /// Takes in that the empty log of a leader continues at `end`: behind its remote records, which are committed, or where
+    /// its source starts.
     pub fn resumed(&mut self, end: Offset, out: &mut Vec<Effect>) {
         let Role::Leader(leader) = &mut self.role else { return };
         leader.resume_at(end);
-        out.push(Effect::BeginEpoch(leader.epoch()));
+        out.push(beginning(leader.intake(), leader.epoch()));
         self.commit(end, out);
     }
 
@@ -279,8 +313,12 @@ impl Replica {
                 leader.adopt(assignment, is_newer);
             }
             (role, true) => {
-                out.push(Effect::BeginEpoch(assignment.leader_epoch));
-                let since = if let Role::Leader(leader) = role { leader.since() } else { assignment.leader_epoch };
+                out.push(beginning(assignment.intake, assignment.leader_epoch));
+                // A mirror's leader may truncate, so no producer of an earlier epoch may trust its watermark.
+                let since = match role {
+                    Role::Leader(leader) if !assignment.intake.is_copy() => leader.since(),
+                    Role::Leader(_) | Role::Follower { .. } => assignment.leader_epoch,
+                };
                 self.role = Role::Leader(Leader::new((self.me, self.lag_max), assignment, ends, since, moment.now));
             }
             (Role::Leader(_), false) if planted::active(Bug::LateEpochFence) => {}
@@ -300,6 +338,9 @@ impl Replica {
 
     fn truncated(&mut self, end: Offset, out: &mut Vec<Effect>) {
         self.hand_over.truncated(end);
+        if let Role::Leader(leader) = &mut self.role {
+            leader.truncated(end);
+        }
         if end < self.watermark {
             self.watermark = end;
             out.push(Effect::Watermark(end));
@@ -312,4 +353,10 @@ impl Replica {
             debug_assert!(leader.isr().contains(&self.me), "a leader is in sync with itself");
         }
     }
+}
+
+/// Returns what a new leader does to the epochs of its log. An own epoch in a mirror would end the source's current one, and the
+/// next batch of that epoch would then erase where it began.
+fn beginning(intake: Intake, epoch: LeaderEpoch) -> Effect {
+    if intake.is_copy() && !planted::active(Bug::MirrorEpoch) { Effect::DropEmptyEpoch } else { Effect::BeginEpoch(epoch) }
 }

@@ -4,7 +4,7 @@ use super::Log;
 use super::active::Placed;
 use super::append::first_of;
 use super::roll::Next;
-use crate::producers::{Facts, Refusal};
+use crate::producers::{Facts, Refusal, changes_cluster};
 use ottla_host::WallClock;
 use ottla_wire::batch::{BatchError, StoredBatches, StoredHeader, ValidBatch};
 use ottla_wire::ids::{LeaderEpoch, Offset};
@@ -64,17 +64,24 @@ impl Log {
         let mut at = 0;
         let mut run = self.new_run(0);
         for batch in StoredBatches::new(records) {
-            let (header, bytes) = batch?;
-            if header.leader_epoch() > epoch {
+            if batch.as_ref().is_ok_and(|(header, _)| header.leader_epoch() > epoch) {
                 break;
             }
-            let facts = match check_follows(&header, bytes, run.end) {
-                Ok(facts) => facts,
+            let checked = batch
+                .map_err(FollowError::from)
+                .and_then(|(header, bytes)| check_follows(&header, bytes, run.end).map(|facts| (header, bytes, facts)));
+            let (header, bytes, facts) = match checked {
+                Ok(checked) => checked,
                 Err(error) => {
                     self.write_run(records, run)?;
                     return Err(error);
                 }
             };
+            if changes_cluster(header.leader_epoch(), || self.last_epoch_of(&run)) {
+                written += self.write_run(records, run)?;
+                self.producers.forget_idle();
+                run = self.new_run(at);
+            }
             let position = self.active.as_ref().map_or(0, |active| active.segment.size()) + run.bytes.len() as u64;
             let next = Next {
                 position,
@@ -97,6 +104,11 @@ impl Log {
         written += self.write_run(records, run)?;
         self.check();
         Ok(Followed { end: Offset(self.end()), batches: written })
+    }
+
+    /// Returns the leader epoch of the batch before the next one.
+    fn last_epoch_of(&self, run: &Run) -> Option<LeaderEpoch> {
+        run.epochs.last().map(|(epoch, _)| *epoch).or_else(|| self.view.epoch_before(self.view.end()))
     }
 
     fn new_run(&self, at: usize) -> Run {

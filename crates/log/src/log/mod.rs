@@ -37,7 +37,7 @@ use crate::dir::meta::write_partition_metadata;
 use crate::dir::names::{DirKind, LEADER_EPOCHS, PARTITION_METADATA, PartitionName};
 use crate::epochs::Epochs;
 use crate::home::Home;
-use crate::producers::{FirstBatch, Guard, Producers, Refusal};
+use crate::producers::{FirstBatch, Guard, Producers, Refusal, changes_cluster};
 use crate::view::View;
 use active::Active;
 use ottla_host::WallClock;
@@ -199,7 +199,18 @@ impl Log {
     /// it to the file of leader epochs.
     pub fn assign_epoch(&mut self, epoch: LeaderEpoch) {
         let end = self.view.end();
+        if changes_cluster(epoch, || self.view.epoch_before(end)) {
+            self.producers.forget_idle();
+        }
         self.update_epochs(|epochs| epochs.assign(epoch, end));
+    }
+
+    /// Removes a leader epoch that has begun behind the last record, so that the latest epoch is that of this record.
+    pub fn drop_empty_epoch(&mut self) {
+        let end = self.view.end();
+        if self.view.start() < end {
+            self.update_epochs(|epochs| epochs.truncate_end(end));
+        }
     }
 
     /// Updates the last stable offset after the high watermark has moved: all records below `high_watermark` are

@@ -4,7 +4,7 @@ use super::Log;
 use crate::dir::names::FileKind;
 use crate::epochs::Epochs;
 use crate::producers::snapshot::{self, SNAPSHOT_BYTES_MAX, SnapshotError};
-use crate::producers::{Facts, Producers};
+use crate::producers::{Facts, Producers, changes_cluster};
 use crate::segment::Segment;
 use crate::segment::aborted::AbortedTransaction;
 use crate::segment::lookup::Found;
@@ -84,9 +84,10 @@ impl Log {
     pub(super) fn replay(&mut self, from: i64) -> io::Result<()> {
         let segments = self.view.segments();
         let first = segments.partition_point(|segment| segment.base() <= from).saturating_sub(1);
+        let mut previous = self.view.epoch_before(Offset(from));
         for segment in segments.get(first..).unwrap_or_default() {
             if segment.size() > 0 {
-                self.replay_segment(segment, from)?;
+                self.replay_segment(segment, from, &mut previous)?;
             }
         }
         self.view.set_unstable(self.producers.first_unstable());
@@ -120,7 +121,8 @@ impl Log {
         Ok(())
     }
 
-    fn replay_segment(&mut self, segment: &Segment, from: i64) -> io::Result<()> {
+    /// `previous` is the leader epoch of the batch that was replayed last.
+    fn replay_segment(&mut self, segment: &Segment, from: i64, previous: &mut Option<LeaderEpoch>) -> io::Result<()> {
         let start = match segment.position_of(self.home(), from)? {
             Found::At(position) => position,
             Found::Behind | Found::Damaged(_) => return Ok(()),
@@ -146,6 +148,10 @@ impl Log {
                 continue;
             }
             changed |= note_epoch(&mut epochs, step.epoch, Offset(step.base));
+            let before = previous.replace(step.epoch);
+            if changes_cluster(step.epoch, || before) {
+                self.producers.forget_idle();
+            }
             if step.facts.producer_id >= 0 {
                 self.replay_producer(segment, &*file, step, &mut known)?;
             }

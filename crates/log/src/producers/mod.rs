@@ -9,6 +9,8 @@ pub(crate) use check::{Facts, Verdict};
 pub use check::{Origin, Refusal};
 pub use verify::{FirstBatch, Guard};
 
+use ottla_host::planted::{self, Bug};
+use ottla_wire::ids::LeaderEpoch;
 use std::collections::{BTreeMap, VecDeque};
 use verify::Verification;
 
@@ -18,6 +20,15 @@ pub(crate) const BATCHES_KEPT: usize = 5;
 pub(crate) const NO_SEQUENCE: i32 = -1;
 /// The epoch before the first.
 pub(crate) const NO_EPOCH: i16 = -1;
+
+/// Rise of the leader epoch after which the records come from another cluster, whose producer ids are its own.
+pub const EPOCH_JUMP: i32 = 100_000;
+
+/// Returns whether `epoch` belongs to another cluster than the batch before it. An unknown epoch of that batch counts as 0:
+/// the batch is deleted, so its producer may be forgotten.
+pub(crate) fn changes_cluster(epoch: LeaderEpoch, previous: impl FnOnce() -> Option<LeaderEpoch>) -> bool {
+    epoch.0 >= EPOCH_JUMP && epoch.0 - previous().map_or(0, |previous| previous.0.max(0)) >= EPOCH_JUMP
+}
 
 /// Metadata of a written batch, which is kept to detect duplicates.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -180,6 +191,14 @@ impl Producers {
             producer.open_transaction.is_some() || now.saturating_sub(producer.timestamp) < expiration_ms
         });
         self.verifying.retain(|_, known| now.saturating_sub(known.since) < expiration_ms);
+    }
+
+    /// Removes the producers without an open transaction, where [`changes_cluster`] holds. Otherwise the first batch of a new
+    /// producer could pass for a duplicate of one that the other cluster has written under the same id.
+    pub(crate) fn forget_idle(&mut self) {
+        if !planted::active(Bug::KeptProducers) {
+            self.producers.retain(|_, producer| producer.open_transaction.is_some());
+        }
     }
 
     /// Removes all state.

@@ -8,7 +8,7 @@ use ottla_wire::error::ErrorCode;
 use ottla_wire::ids::BrokerId;
 
 use super::names::check_topic_name;
-use super::{Answer, Controller, Decision, Refusal, Repeated, Repeats};
+use super::{Answer, Controller, Decision, Refusal, Repeated, Repeats, mirrors};
 use crate::features::{ELR_VERSION, METADATA_VERSION};
 use crate::image::{ConfigResource, Image, NO_LEADER};
 use crate::settings::config::cordon::CORDONED_LOG_DIRS;
@@ -65,7 +65,9 @@ impl ConfigChange {
     /// An operation that is repeated, lacks its value, or does not fit the setting.
     pub fn applied_to(&self, before: &Configs) -> Result<Configs, Refusal> {
         check_operations(&self.operations)?;
-        let mut after = if self.replaces { Configs::new() } else { before.clone() };
+        let mut after = before.clone();
+        // A client that replaces all settings cannot read those of mirrors back, and must not end a mirror by mistake.
+        after.retain(|name, _| !self.replaces || name.starts_with(crate::mirror::PREFIX));
         for (name, operation, value) in &self.operations {
             apply(&self.resource, &mut after, (name, *operation, value.as_deref().unwrap_or_default()))?;
         }
@@ -74,19 +76,20 @@ impl ConfigChange {
 }
 
 /// Decides about every resource; one that is refused keeps none of the others back.
-pub(super) fn alter(controller: &Controller, image: &Image, changes: &[ConfigChange]) -> Decision {
+pub(super) fn alter(controller: &Controller, image: &Image, changes: &[ConfigChange], cluster_id: &str) -> Decision {
     let mut records = Vec::new();
     let mut outcomes = Vec::new();
     let mut repeats = Repeats::of(changes.iter().map(|change| &change.resource));
     let has = |kind| changes.iter().any(|change| change.resource.kind == kind);
     let is_mixed = has(ConfigResource::TOPIC) && has(ConfigResource::BROKER);
+    let around = mirrors::Around { cluster_id, is_mixed };
     for change in changes {
         let outcome = match repeats.first(&&change.resource) {
             None => continue,
             Some(Repeated::Yes) => {
                 Err(Refusal::new(ErrorCode::INVALID_REQUEST, "Each resource must appear at most once."))
             }
-            Some(Repeated::No) => alter_one(controller, image, change, is_mixed),
+            Some(Repeated::No) => alter_one(controller, image, change, around),
         };
         outcomes.push((change.resource.clone(), outcome.map(|made| records.extend(made))));
     }
@@ -101,16 +104,16 @@ fn invalid(text: impl Into<String>) -> Refusal {
     Refusal::new(ErrorCode::INVALID_REQUEST, text)
 }
 
-/// `is_mixed` means that the request changes both topics and brokers, so this change alone does not determine a topic's minimum.
 fn alter_one(
     controller: &Controller,
     image: &Image,
     change: &ConfigChange,
-    is_mixed: bool,
+    around: mirrors::Around<'_>,
 ) -> Result<Vec<MetadataRecord<'static>>, Refusal> {
     let resource = &change.resource;
     let before = image.configs(resource).map(|configs| (**configs).clone()).unwrap_or_default();
-    let after = change.applied_to(&before)?;
+    let mut after = change.applied_to(&before)?;
+    let of_mirrors = mirrors::alter(image, resource, &before, &mut after, around)?;
     let names: BTreeSet<&String> = before.keys().chain(after.keys()).collect();
     let changed: Vec<_> = names.into_iter().filter(|name| before.get(*name) != after.get(*name)).collect();
     if changed.iter().filter_map(|name| after.get(*name)).any(|value| value.len() > VALUE_BYTES_MAX) {
@@ -125,9 +128,12 @@ fn alter_one(
     check(controller, image, resource, (&before, &after))?;
     check_exists(controller, image, resource)?;
     let mut records: Vec<_> = changed.iter().map(|name| record(resource, name, after.get(*name))).collect();
+    // Whole partitions come before the changes to their eligible replicas.
+    records.extend(of_mirrors);
     if has_elr(image) && changed.iter().any(|name| *name == MIN_INSYNC) {
         records.push(clear_elr(resource));
-        let keeps = |topic: &str| !is_mixed && keeps_minimum(image, resource, &after, topic);
+        // In a request for topics and brokers, this change alone does not determine a topic's minimum.
+        let keeps = |topic: &str| !around.is_mixed && keeps_minimum(image, resource, &after, topic);
         records.extend(restore_elr(image, resource, keeps));
     }
     Ok(records)

@@ -9,16 +9,16 @@ pub(super) mod reassignments;
 use ottla_messages::records::metadata::{MetadataRecord, PartitionRecord};
 use ottla_wire::Uuid;
 use ottla_wire::error::ErrorCode;
-use ottla_wire::ids::BrokerId;
+use ottla_wire::ids::{BrokerId, LeaderEpoch};
 
 use super::names::check_dispensable;
-use super::{Answer, Decision, Moment, MorePartitions, Refusal, Repeated, Repeats};
+use super::{Answer, Decision, Moment, MorePartitions, Refusal, Repeated, Repeats, mirrors};
 use crate::image::partition::{DIRECTORY_MIGRATING, DIRECTORY_UNASSIGNED};
 use crate::image::{Image, Topic};
 use placement::Placer;
 
 /// The record of a new partition on these brokers; None when none of them serves.
-pub(super) fn record(image: &Image, topic: Uuid, index: i32, replicas: &[BrokerId]) -> Option<MetadataRecord<'static>> {
+pub(super) fn record(image: &Image, topic: Uuid, index: i32, replicas: &[BrokerId], epoch: LeaderEpoch) -> Option<MetadataRecord<'static>> {
     let active = |id: &&BrokerId| image.broker(**id).is_some_and(|broker| broker.is_active());
     let isr: Vec<i32> = replicas.iter().filter(active).map(|id| id.0).collect();
     let leader = *isr.first()?;
@@ -33,7 +33,7 @@ pub(super) fn record(image: &Image, topic: Uuid, index: i32, replicas: &[BrokerI
         replicas: replicas.iter().map(|id| id.0).collect(),
         isr,
         leader,
-        leader_epoch: 0,
+        leader_epoch: epoch.0,
         partition_epoch: 0,
         leader_recovery_state: 0,
         directories,
@@ -107,6 +107,7 @@ fn more_partitions(
     let topic = image.topic(&wanted.name).ok_or(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)?;
     let (first, additional) = check_count(topic, wanted)?;
     check_dispensable(image, &wanted.name)?;
+    let epoch = mirrors::grow(image, &wanted.name, wanted.count)?;
     moment.charge(usize::try_from(additional).unwrap_or(usize::MAX))?;
     let replicas = topic.partitions.values().next().map_or(1, |partition| partition.replicas.as_slice().len());
     let unplaceable = |text: String| Refusal::new(ErrorCode::INVALID_REPLICATION_FACTOR, text);
@@ -122,7 +123,7 @@ fn more_partitions(
             Some(chosen) => check_manual(image, &chosen[at as usize], Some(replicas))?,
             None => placer.place(factor),
         };
-        let made = record(image, topic.id, index, &brokers);
+        let made = record(image, topic.id, index, &brokers, epoch);
         records.push(made.ok_or_else(|| no_serving_broker(wanted, index, factor))?);
     }
     Ok(records)

@@ -11,7 +11,7 @@ use super::names::{Collisions, METADATA_TOPIC, check_dispensable};
 use super::partitions::placement::Placer;
 use super::{
     Answer, Controller, CreatedTopic, Decision, DeletedTopic, Moment, NewTopic, RECORDS_PER_COMMAND_MAX, Refusal,
-    Repeated, Repeats, TopicChoice, partitions,
+    Repeated, Repeats, TopicChoice, mirrors, partitions,
 };
 use crate::image::{ConfigResource, Image};
 use crate::settings::describe::Configs;
@@ -74,13 +74,14 @@ impl<'a> Creation<'a> {
             return Err(Refusal::new(ErrorCode::TOPIC_ALREADY_EXISTS, text));
         }
         collisions.check(&topic.name)?;
-        let configs = self.check_configs(topic)?;
+        let mut configs = self.check_configs(topic)?;
+        let epoch = mirrors::create(self.image, &topic.name, &mut configs)?;
         let assignments = if topic.assignments.is_empty() { self.place(topic)? } else { self.manual(topic)? };
         let id = self.draw_id();
         let mut records = vec![MetadataRecord::Topic(TopicRecord { name: topic.name.clone().into(), topic_id: id })];
         records.extend(config_records(&topic.name, &configs));
         for (index, brokers) in (0..).zip(&assignments) {
-            let made = partitions::record(self.image, id, index, brokers);
+            let made = partitions::record(self.image, id, index, brokers, epoch);
             records.push(made.ok_or_else(|| no_serving_broker(topic, index, brokers.len()))?);
         }
         self.moment.charge(assignments.len())?;

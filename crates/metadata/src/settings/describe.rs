@@ -184,13 +184,17 @@ impl Layers<'_> {
         self.without_secrets(described(setting, value, synonyms, read_only))
     }
 
-    /// Describes a stored setting without a row among the broker's: a rate, or a setting of a listener or a plug-in. Its value
-    /// is shown only if it is known to be no password.
+    /// Describes a stored setting without a row among the broker's: a rate, or a setting of a listener, a mirror or a plug-in.
+    /// Its value is shown only if it is known to be no password.
     #[must_use]
     pub fn describe_foreign(&self, name: &str) -> Described {
         let base = dynamic::find(name);
         let rate = base.filter(|setting| setting.name == name);
-        let sensitive = base.is_none_or(|setting| setting.kind == Kind::Password);
+        let of_mirror = crate::mirror::split_key(name).zip(self.broker_text(name));
+        let sensitive = match of_mirror {
+            Some(((_, key), text)) => super::mirror::is_secret(key, text),
+            None => base.is_none_or(|setting| setting.kind == Kind::Password),
+        };
         let own = self.ranked().into_iter().filter_map(|(layer, source)| Some((layer?.get(name)?, source)));
         let synonyms: Vec<Synonym> = own
             .map(|(text, source)| Synonym {
@@ -205,7 +209,7 @@ impl Layers<'_> {
             value: synonyms.first().and_then(|first| first.value.clone()),
             source: synonyms.first().map_or(Source::Default, |first| first.source),
             synonyms,
-            read_only: rate.is_none(),
+            read_only: rate.is_none() && of_mirror.is_none(),
             sensitive,
             doc: rate.map(Setting::help).unwrap_or_default(),
         })

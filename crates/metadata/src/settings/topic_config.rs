@@ -224,12 +224,14 @@ pub fn find(name: &str) -> Option<&'static TopicSetting> {
 /// # Errors
 /// What is wrong with the first bad one, in Kafka's words where Kafka refuses it too.
 pub fn check_overrides(layers: &Layers<'_>, overrides: &BTreeMap<String, String>) -> Result<(), Fault> {
-    for name in overrides.keys() {
+    // The controller checks the settings of a mirror topic together with their former values.
+    let ordinary = || overrides.iter().filter(|(name, _)| !name.starts_with(crate::mirror::PREFIX));
+    for (name, _) in ordinary() {
         if find(name).is_none() {
             return Err(Fault(format!("Unknown topic config name: {name}")));
         }
     }
-    for (name, text) in overrides {
+    for (name, text) in ordinary() {
         let row = find(name).expect("every name was found above");
         let value = row.setting.check(text)?;
         refuse_unhonoured(row, &value)?;

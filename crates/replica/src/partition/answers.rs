@@ -27,6 +27,12 @@ pub enum AppendError {
     /// NOT_ENOUGH_REPLICAS.
     #[error("fewer replicas are in sync than min.insync.replicas")]
     NotEnoughReplicas,
+    /// POLICY_VIOLATION.
+    #[error("the topic is a read-only mirror of a topic in another cluster: write there, or stop the mirror")]
+    Mirrored,
+    /// NOT_ENOUGH_REPLICAS, after which producers retry.
+    #[error("the topic is a mirror that is being stopped, and takes records soon")]
+    Switching,
     /// The log refuses it.
     #[error(transparent)]
     Refused(#[from] Refusal),

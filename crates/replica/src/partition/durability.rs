@@ -69,7 +69,7 @@ impl Durability {
     }
 
     /// One request syncs, and those that come meanwhile are served by the next sync together.
-    async fn flush_to(&self, partition: &Arc<Partition>, offset: Offset) -> Result<(), Unavailable> {
+    pub(super) async fn flush_to(&self, partition: &Arc<Partition>, offset: Offset) -> Result<(), Unavailable> {
         let signal = ChangeSignal::new();
         let _ringing = partition.ring_on_change(&signal);
         while self.flushed() < offset {
@@ -143,10 +143,10 @@ async fn until_journalled(partition: &Partition, end: Offset) -> Result<(), Unav
     }
 }
 
-/// The journal holds more. A leader counts it; a follower waits for it before it fetches on.
+/// The journal holds more. A leader counts it; whoever copies waits for it before it fetches on.
 pub(super) fn journalled(partition: &Partition) {
     partition.write_queued();
-    if !partition.published.leads() {
+    if !partition.published.leads() || partition.published.mirrors() {
         partition.waiting.progress.notify_waiters();
     }
 }

@@ -1,7 +1,8 @@
 //! Copying from a leader: records as they come, truncation to where the logs part.
 //!
 //! Everything here is for one leader epoch, and is refused in any other: an answer of a former leader that comes late changes
-//! nothing, whatever the controller has decided meanwhile.
+//! nothing, whatever the controller has decided meanwhile. The leader of a mirror partition copies from its source in the
+//! same way, in its own leader epoch.
 
 use super::queue::Writer;
 use super::watch::Change;
@@ -9,6 +10,7 @@ use super::{CopyError, Partition};
 use crate::fetch::{Position, common_end};
 use crate::state::{Event, Role};
 use bytes::Bytes;
+use ottla_host::planted::{self, Bug};
 use ottla_log::dir::checkpoint::{CLEANER, RECOVERY_POINT};
 use ottla_log::epochs::EpochEnd;
 use ottla_wire::batch::{BatchHeader, StoredBatches};
@@ -67,6 +69,9 @@ impl Partition {
             );
             self.leave_aside(writer);
             self.waiting.tell(Change::Grown);
+            if writer.replica.leader().is_some() && !self.context.durable {
+                self.count(writer, self.view.end());
+            }
             appended?;
         }
         let (watermark, log_start) = (fetched.watermark, fetched.log_start);
@@ -146,6 +151,8 @@ impl Partition {
     fn restart_writer(&self, writer: &mut Writer, at: Offset) -> Result<(), CopyError> {
         self.truncate_writer(writer, |log, now| log.truncate_fully(at, now))?;
         // The offsets before are gone for the leader, too: nothing there is left to be committed.
+        writer.replica.resumed(at, &mut writer.effects);
+        self.publish_role(writer);
         self.step(writer, Event::Copied { end: at, watermark: at, log_start: at });
         Ok(())
     }
@@ -172,6 +179,11 @@ impl Partition {
         }
         self.durability.reset_counted(self.view.journalled_end());
         self.step(writer, Event::Truncated(self.view.end()));
+        if writer.replica.leader().is_some() {
+            // Fetches that were reported before the truncation are void.
+            self.reports.lead(None, std::iter::empty());
+            self.publish_role(writer);
+        }
         // A reader may wait for an offset that is gone.
         self.ring();
         Ok(())
@@ -181,6 +193,8 @@ impl Partition {
         self.is_readable()?;
         match writer.replica.role() {
             Role::Follower { epoch: own, .. } if *own == epoch => Ok(()),
+            Role::Leader(leader) if leader.epoch() == epoch && leader.intake().is_copy() => Ok(()),
+            Role::Leader(_) if planted::active(Bug::AppendAfterStop) => Ok(()),
             Role::Follower { .. } | Role::Leader(_) => Err(CopyError::Changed),
         }
     }

@@ -35,7 +35,7 @@ impl TransactionEnd {
         Origin::Marker { strict: self.is_strict() }
     }
 
-    fn batch(&self, now_ms: i64) -> SharedBatch {
+    pub(super) fn batch(&self, now_ms: i64) -> SharedBatch {
         let producer = Producer { id: self.producer_id, epoch: self.producer_epoch, base_sequence: -1 };
         let kind = if self.commit { ControlKind::Commit } else { ControlKind::Abort };
         let end = EndTxn { coordinator_epoch: self.coordinator_epoch };

@@ -2,6 +2,7 @@
 
 use super::Partition;
 use super::answers::{AppendError, RequiredAcks, Written};
+use super::write::Turned;
 use crate::state::{Effect, Replica};
 use crate::submit::{Submit, Weigh};
 use ottla_log::journal::Wake;
@@ -34,6 +35,7 @@ pub(super) struct Writer {
     pub(super) replica: Replica,
     pub(super) appended: Vec<Appended>,
     pub(super) effects: Vec<Effect>,
+    pub(super) turned: Turned,
 }
 
 /// The only way to a partition's writer. Methods that may write take the partition that owns the queue.
@@ -53,7 +55,7 @@ pub(super) struct WriteQueue {
 
 impl WriteQueue {
     pub(super) fn new(log: Log, replica: Replica) -> WriteQueue {
-        let writer = Writer { log, replica, appended: Vec::new(), effects: Vec::new() };
+        let writer = Writer { log, replica, appended: Vec::new(), effects: Vec::new(), turned: Turned::default() };
         WriteQueue { submit: Submit::new(writer), handed_over: AtomicBool::new(false) }
     }
 

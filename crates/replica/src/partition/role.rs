@@ -29,6 +29,8 @@ pub(super) struct Published {
     moved_away: AtomicBool,
     /// It leads with an empty log, and remote storage may have records of the partition.
     awaits_tier: AtomicBool,
+    /// It leads, and appends the batches of another cluster.
+    mirrors: AtomicBool,
 }
 
 impl Published {
@@ -44,6 +46,7 @@ impl Published {
             deleted: AtomicBool::new(false),
             moved_away: AtomicBool::new(false),
             awaits_tier: AtomicBool::new(false),
+            mirrors: AtomicBool::new(false),
         }
     }
 
@@ -96,6 +99,10 @@ impl Published {
         self.awaits_tier.store(awaits, Ordering::SeqCst);
     }
 
+    pub(super) fn mirrors(&self) -> bool {
+        self.mirrors.load(Ordering::SeqCst)
+    }
+
     pub(super) fn move_away(&self) {
         self.moved_away.store(true, Ordering::SeqCst);
     }
@@ -143,6 +150,8 @@ impl Partition {
                 (*epoch, NEVER)
             }
         };
+        let mirrors = writer.replica.leader().is_some_and(|leader| leader.intake().is_copy());
+        self.published.mirrors.store(mirrors, Ordering::SeqCst);
         self.published.leads_since.store(since, Ordering::SeqCst);
         self.published.leader_epoch.store(epoch.0, Ordering::SeqCst);
     }
@@ -274,6 +283,10 @@ impl Partition {
                 }
                 Effect::BeginEpoch(epoch) => {
                     writer.log.assign_epoch(epoch);
+                    change = Some(Change::Other);
+                }
+                Effect::DropEmptyEpoch => {
+                    writer.log.drop_empty_epoch();
                     change = Some(Change::Other);
                 }
                 Effect::Resign => change = Some(Change::Other),

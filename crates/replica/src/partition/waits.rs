@@ -52,12 +52,20 @@ impl Partition {
     /// # Errors
     /// Why it never will be since another broker leads.
     pub async fn committed(self: &Arc<Self>, written: &Written) -> Result<(), Unavailable> {
-        if self.is_committed(written.next_offset, written.leader_epoch)? {
+        self.committed_to(written.next_offset, written.leader_epoch).await
+    }
+
+    /// Waits until the records before `end`, which the log had in `epoch`, are committed. The caller limits the time.
+    ///
+    /// # Errors
+    /// As [`Partition::committed`].
+    pub async fn committed_to(self: &Arc<Self>, end: Offset, epoch: LeaderEpoch) -> Result<(), Unavailable> {
+        if self.is_committed(end, epoch)? {
             return Ok(());
         }
         let signal = ChangeSignal::new();
         let _ringing = self.ring_on_change(&signal);
-        while !self.is_committed(written.next_offset, written.leader_epoch)? {
+        while !self.is_committed(end, epoch)? {
             signal.rung().await;
         }
         Ok(())

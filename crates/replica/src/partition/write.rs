@@ -1,10 +1,14 @@
 //! What the holder of the writer does: it appends queued batches, and tells the state what has arrived meanwhile.
 
+mod mirror;
+
+pub(super) use mirror::Turned;
+
 use super::Partition;
 use super::answers::{AppendError, RequiredAcks, Ticket, Unavailable, outcome};
 use super::queue::{Entry, Writer};
 use super::watch::Change;
-use crate::state::Leader;
+use crate::state::{Intake, Leader};
 use ottla_host::planted::{self, Bug};
 use ottla_log::{Append, Origin};
 use ottla_wire::batch::SharedBatch;
@@ -85,6 +89,9 @@ impl Partition {
             return;
         };
         let epoch = leader.epoch();
+        if leader.intake() != Intake::Open || !writer.turned.is_empty() {
+            writer.turned.sift(leader, group);
+        }
         refuse_some(leader, writer.replica.is_yielding(|| self.clock.monotonic()), group);
         let batches = group.iter().map(|entry| Append { batch: entry.batch.get(), origin: entry.origin });
         writer.appended.clear();

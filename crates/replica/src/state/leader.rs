@@ -15,7 +15,7 @@
 //! that is alive has fetched with a log start behind them ([`Leader::followers_start`]). A broker that is not alive is in no
 //! ISR, and joins one only after it has taken over the log start of the leader.
 
-use super::{Assignment, Effect, Ends, FollowerFetch, IsrOutcome, Moment, Proposal};
+use super::{Assignment, Effect, Ends, FollowerFetch, Intake, IsrOutcome, Moment, Proposal};
 use ottla_host::Monotonic;
 use ottla_host::planted::{self, Bug};
 use ottla_wire::ids::{BrokerId, LeaderEpoch, Offset};
@@ -68,6 +68,7 @@ pub struct Leader {
     me: BrokerId,
     lag_max: u64,
     epoch: LeaderEpoch,
+    intake: Intake,
     /// First epoch since which this replica has led without a break: its log was not truncated since.
     since: LeaderEpoch,
     /// Own log end when the epoch began; a follower is not in sync before it has reached it.
@@ -100,6 +101,7 @@ impl Leader {
             me,
             lag_max,
             epoch: assignment.leader_epoch,
+            intake: assignment.intake,
             since,
             epoch_start: ends.log,
             end: ends.counted,
@@ -122,6 +124,12 @@ impl Leader {
     #[must_use]
     pub fn epoch(&self) -> LeaderEpoch {
         self.epoch
+    }
+
+    /// Whose batches it appends.
+    #[must_use]
+    pub fn intake(&self) -> Intake {
+        self.intake
     }
 
     /// First epoch since which it has led without a break.
@@ -254,6 +262,15 @@ impl Leader {
         self.end = end;
     }
 
+    /// Takes in that a mirror's leader has truncated its log. What followers hold behind `end` is no longer this log's.
+    pub(super) fn truncated(&mut self, end: Offset) {
+        self.epoch_start = self.epoch_start.min(end);
+        self.end = self.end.min(end);
+        for progress in self.followers.values_mut() {
+            progress.end = progress.end.min(end);
+        }
+    }
+
     /// The same epoch with another set of replicas, ISR or settings. `is_newer`: the partition's epoch has risen, so that no
     /// proposal for the former one can be applied any more.
     pub(super) fn adopt(&mut self, assignment: &Assignment, is_newer: bool) {
@@ -275,7 +292,8 @@ impl Leader {
         let Some(progress) = self.followers.get_mut(&fetch.follower) else { return };
         // A fetch of a former incarnation, whose log may have been another one.
         let is_outdated = moment.eligible.get(&fetch.follower).is_some_and(|epoch| *epoch > fetch.broker_epoch);
-        if is_outdated && fetch.broker_epoch != -1 {
+        let precedes_truncation = self.intake.is_copy() && fetch.offset > fetch.leader_end;
+        if (is_outdated && fetch.broker_epoch != -1) || precedes_truncation {
             return;
         }
         // If it has reached by now what was the end at its fetch before, it was caught up then.

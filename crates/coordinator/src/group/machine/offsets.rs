@@ -31,6 +31,9 @@ impl Groups {
             Command::Commit(commit) if !self.has_claim(commit) || self.is_late(commit) => {
                 Err(Refused::Unavailable.into())
             }
+            Command::Commit(commit) if commit.is_copied() => {
+                offsets::commit_copied(&self.settings, &self.image, group, commit, now)
+            }
             Command::Commit(commit) => {
                 offsets::commit(&self.settings, group, commit, now).map(|(mut changes, answer)| {
                     changes.extend(self.heard_of(commit, now));

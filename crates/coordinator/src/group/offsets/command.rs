@@ -52,6 +52,14 @@ pub struct Commit {
     pub topics: Vec<CommitTopic>,
 }
 
+impl Commit {
+    /// Returns whether a mirror commits. The caller has checked that the client may act as one.
+    #[must_use]
+    pub fn is_copied(&self) -> bool {
+        self.transaction.is_none() && &*self.who.member_id == ottla_metadata::mirror::MEMBER_ID
+    }
+}
+
 /// The transaction that offsets belong to. The transaction coordinator has confirmed, after the claim was made, that the
 /// group's partition of `__consumer_offsets` is in it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -6,6 +6,9 @@ use crate::group::{Change, Fault, GroupSettings, Record};
 use crate::machine::Now;
 use ottla_host::planted::{self, Bug};
 use ottla_messages::records::group::{OffsetCommitKey, OffsetCommitValue};
+use ottla_metadata::Image;
+use ottla_metadata::mirror::{MirrorTopic, State};
+use ottla_wire::ErrorCode;
 use std::borrow::Cow;
 
 /// Decides a commit. `group` is None if the group does not exist.
@@ -43,6 +46,46 @@ pub(in crate::group) fn commit(
             of_topic.push((partition.index, Ok(())));
         }
         outcomes.push(of_topic);
+    }
+    Ok((changes, Answer::Committed(outcomes)))
+}
+
+/// Decides a commit of offsets that a mirror has copied from its source.
+///
+/// A stopped topic refuses them, so that a late commit cannot move a group that has gone on here. Members have their own
+/// positions, except while the topic drains: then they still wait for their offsets.
+///
+/// # Errors
+/// The group cannot have offsets.
+pub(in crate::group) fn commit_copied(
+    settings: &GroupSettings,
+    image: &Image,
+    group: Option<&dyn GroupKind>,
+    copied: &Commit,
+    now: Now,
+) -> Result<(Vec<Change>, Answer), Fault> {
+    let outsider = Commit { group: copied.group.clone(), epoch: -1, knows_epochs: true, ..Commit::default() };
+    let has_members = match validate(group, &outsider) {
+        Ok(_) => false,
+        Err(fault) if fault.code() == ErrorCode::UNKNOWN_MEMBER_ID => true,
+        Err(fault) => return Err(fault),
+    };
+    let mut changes = Vec::new();
+    let mut outcomes = Vec::with_capacity(copied.topics.len());
+    for topic in &copied.topics {
+        let state = MirrorTopic::state_of(image, &topic.name);
+        let is_taken = state == State::Draining || (state.is_copy() && !has_members);
+        let mut outcome = |partition: &CommitPartition| {
+            if !is_taken && !planted::active(Bug::LateMirrorCommit) {
+                return Err(Fault::UnknownMember(copied.who.member_id.clone()));
+            }
+            if is_too_long(&partition.metadata, settings.offsets.metadata_bytes_max) {
+                return Err(Fault::OffsetMetadataTooLarge);
+            }
+            changes.push(Change::Record(record(copied, topic, partition, now)));
+            Ok(())
+        };
+        outcomes.push(topic.partitions.iter().map(|partition| (partition.index, outcome(partition))).collect());
     }
     Ok((changes, Answer::Committed(outcomes)))
 }

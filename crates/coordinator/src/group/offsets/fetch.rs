@@ -4,7 +4,9 @@ use super::command::{Answer, Fetch, FetchTopic, Fetched, FetchedTopic};
 use super::store::{Committed, Offsets};
 use crate::group::fault::Fault;
 use crate::group::kind::GroupKind;
+use crate::machine::Refused;
 use ottla_metadata::Image;
+use ottla_metadata::mirror::{MirrorTopic, State};
 use ottla_wire::Uuid;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -21,6 +23,10 @@ pub(in crate::group) fn fetch(
 ) -> Result<Answer, Fault> {
     if let Some(group) = group {
         group.validate_fetch(&fetch.group, fetch.member.as_deref(), fetch.epoch)?;
+    }
+    // Consumers name their topics. Their last offsets from the source are still to come.
+    if fetch.topics.iter().flatten().any(|topic| MirrorTopic::state_of(image, &topic.name) == State::Draining) {
+        return Err(Refused::Loading.into());
     }
     let reader = Reader { image, offsets, group: &fetch.group, require_stable: fetch.require_stable };
     Ok(Answer::Fetched(match &fetch.topics {

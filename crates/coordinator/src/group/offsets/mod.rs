@@ -19,7 +19,7 @@ pub use command::{
 pub use store::{Committed, Offsets};
 
 pub(super) use claims::Claims;
-pub(super) use commit::commit;
+pub(super) use commit::{commit, commit_copied};
 pub(super) use delete::{delete, outdated, tombstones};
 pub(super) use expire::expire;
 pub(super) use fetch::fetch;

@@ -10,7 +10,7 @@ use ottla_wire::ids::BrokerId;
 
 use super::{is_alone, leave};
 use crate::controller::partitions::change::{Gap, Rules, Wish};
-use crate::controller::{Answer, Controller, Decision, Moment, Refusal};
+use crate::controller::{Answer, Controller, Decision, Moment, Refusal, mirrors};
 use crate::features::{KRAFT_VERSION, METADATA_VERSION, SupportedLevels};
 use crate::image::{Broker, Controller as ControllerNode, Image, NO_LEADER, NodeEndpoint, Partition};
 
@@ -78,6 +78,7 @@ pub(in crate::controller) fn register(
     }
     check_directories(image, wanted)?;
     check_features(image, wanted, moment)?;
+    mirrors::check_registration(image, &wanted.features)?;
     let epoch = present.map_or(moment.next_offset, |present| present.epoch);
     let mut records = Vec::new();
     if present.is_none() {

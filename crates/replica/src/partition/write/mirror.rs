@@ -1,0 +1,127 @@
+//! What differs for the leader of a mirror partition: whose batches it takes, how it compares logs, and how it stops.
+
+use crate::fetch::{Found, Position, leader_finds, mirror_finds};
+use crate::partition::queue::Entry;
+use crate::partition::{AppendError, Partition, RequiredAcks, TransactionEnd, Unavailable, Written};
+use crate::state::{Intake, Leader};
+use ottla_host::planted::{self, Bug};
+use ottla_log::Origin;
+use ottla_log::epochs::EpochEnd;
+use ottla_log::log::ProducerFacts;
+use ottla_wire::ids::{LeaderEpoch, Offset, ProducerEpoch, ProducerId};
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+
+/// Most producers that a partition remembers to have turned away.
+const TURNED_MAX: usize = 4096;
+
+/// The first batch of each producer that was told to retry.
+///
+/// A log lets an unknown producer begin at any sequence number. If the mirror stops between two batches in flight, the second
+/// would therefore be stored before the first. So later batches are refused until the first has come again.
+#[derive(Default)]
+pub(in crate::partition) struct Turned(BTreeMap<ProducerId, (ProducerEpoch, i32)>);
+
+impl Turned {
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Completes the entries of `group` that the leader does not append, and takes them out.
+    pub(super) fn sift(&mut self, leader: &Leader, group: &mut VecDeque<Entry>) {
+        for entry in std::mem::take(group) {
+            match self.outcome(leader, &entry) {
+                Some(outcome) => drop(entry.done.send(outcome)),
+                None => group.push_back(entry),
+            }
+        }
+    }
+
+    fn outcome(&mut self, leader: &Leader, entry: &Entry) -> Option<Result<Written, AppendError>> {
+        let batch = entry.batch.get();
+        let (producer, first) = (batch.producer_id(), (batch.producer_epoch(), batch.base_sequence()));
+        match (leader.intake(), entry.origin) {
+            (Intake::Open, Origin::Client | Origin::Verified(_)) => {
+                let awaited = *self.0.get(&producer)?;
+                if first.0 == awaited.0 && first.1 > awaited.1 {
+                    return Some(Err(AppendError::Switching));
+                }
+                self.0.remove(&producer);
+                None
+            }
+            (Intake::Open, _) | (Intake::Stopping, Origin::Replication) => None,
+            // No transaction of this cluster has records here, and its marker could end a copied one with the same id.
+            (_, Origin::Marker { .. }) => {
+                let (nowhere, leader_epoch) = (Offset(0), leader.epoch());
+                Some(Ok(Written { base_offset: nowhere, next_offset: nowhere, append_time: -1, leader_epoch }))
+            }
+            (Intake::Mirroring, _) => {
+                self.0.clear();
+                Some(Err(AppendError::Mirrored))
+            }
+            (Intake::Draining | Intake::Stopping, _) => {
+                if batch.has_producer_id() && self.0.len() < TURNED_MAX {
+                    let awaited = self.0.entry(producer).or_insert(first);
+                    *awaited = if first.0 > awaited.0 { first } else { first.min(*awaited) };
+                }
+                Some(Err(AppendError::Switching))
+            }
+        }
+    }
+}
+
+impl Partition {
+    /// Returns what this leader finds for a reader that stands at `at`.
+    #[must_use]
+    pub fn finds(&self, at: Position) -> Found {
+        let finds = if self.published.mirrors() { mirror_finds } else { leader_finds };
+        finds(&self.view.epochs(), (self.view.start(), self.view.end()), at)
+    }
+
+    /// Returns where a leader epoch ends. In a mirror, epochs that have no batch yet end with the log: clients learn them from
+    /// the metadata and from copied offsets.
+    #[must_use]
+    pub fn epoch_end(&self, epoch: LeaderEpoch) -> Option<EpochEnd> {
+        let end = self.view.end();
+        self.view.epoch_end(epoch).or_else(|| {
+            let is_known = self.published.mirrors() && (0..=self.leader_epoch().0).contains(&epoch.0);
+            is_known.then(|| EpochEnd { epoch: self.view.latest_epoch().unwrap_or(epoch).min(epoch), end })
+        })
+    }
+
+    /// Returns the producers with an open transaction.
+    pub async fn open_transactions(&self) -> Vec<ProducerFacts> {
+        self.when_free(|log| log.producers().filter(|one| one.open_transaction.is_some()).collect()).await
+    }
+
+    /// Aborts the open transactions of a partition that is stopping in `epoch`, and waits until the whole log is committed.
+    /// That includes the markers of earlier leaders. The caller limits the time.
+    ///
+    /// # Errors
+    /// Why a marker may be missing.
+    pub async fn abort_copied(self: &Arc<Self>, epoch: LeaderEpoch) -> Result<(), AppendError> {
+        let open = self.open_transactions().await;
+        for producer in &open {
+            let end = TransactionEnd {
+                producer_id: producer.producer_id,
+                producer_epoch: producer.epoch,
+                commit: false,
+                coordinator_epoch: producer.coordinator_epoch.max(0),
+                transaction_version: 0,
+            };
+            let batch = end.batch(self.clock.wall().0);
+            let ticket = self.submit_in_term(batch, Origin::Replication, RequiredAcks::Nothing, epoch).await;
+            self.write_queued();
+            ticket.await.unwrap_or(Err(Unavailable::NotLeader.into()))?;
+        }
+        if planted::active(Bug::EarlyStop) {
+            return Ok(());
+        }
+        let end = self.view.end();
+        if !open.is_empty() {
+            // No coordinator would write these markers again after a power loss.
+            self.durability.flush_to(self, end).await?;
+        }
+        Ok(self.committed_to(end, epoch).await?)
+    }
+}
