@@ -1,9 +1,9 @@
 //! The mirrors of a cluster as a client sees them: settings and topics, joined with the latest reports.
 
 use crate::query;
-use crate::status::{self, Key, PartitionReport, PartitionState, SyncReport, Trouble};
+use crate::status::{self, IMPORTING, Key, PartitionReport, PartitionState, SyncReport, Trouble};
 use ottla_client::admin::{self, PartitionDescription, TopicDescription, Topics};
-use ottla_client::{Admin, Client, RequestError, Table, TableError, Topic};
+use ottla_client::{Admin, Client, RequestError, Table, TableError, Topic, TopicPartition};
 use ottla_host::WallClock;
 use ottla_metadata::mirror::{Mirror, MirrorTopic, State};
 use ottla_wire::ErrorCode;
@@ -111,6 +111,12 @@ impl Snapshot {
         serde_json::from_slice(self.0.get(&Key::Sync { mirror: mirror.to_owned() })?).ok()
     }
 
+    /// Returns whether a mirror keeps the schema registry here from taking new schemas.
+    #[must_use]
+    pub fn holds_registry(&self, mirror: &str) -> bool {
+        self.0.keys().any(|key| key.mirror() == mirror && matches!(key, Key::Copied { what, .. } if what == IMPORTING))
+    }
+
     fn partition(&self, mirror: &str, topic: &str, partition: i32) -> Option<PartitionReport> {
         let key = Key::Partition { mirror: mirror.to_owned(), topic: topic.to_owned(), partition };
         serde_json::from_slice(self.0.get(&key)?).ok()
@@ -169,6 +175,25 @@ impl MirrorView {
         let topics = topics.iter().filter(|(_, settings)| settings.mirror == mirror.name).map(view).collect();
         let sync = reports.sync(&mirror.name).filter(|report| is_recent(report.time_ms, now, 4 * REPORT_AGE_MAX_MS));
         MirrorView { mirror, topics, sync }
+    }
+
+    /// Returns the troubles of the partitions, each with the partitions that have it.
+    #[must_use]
+    pub fn troubles(&self) -> BTreeMap<Trouble, Vec<TopicPartition>> {
+        let mut troubles: BTreeMap<Trouble, Vec<TopicPartition>> = BTreeMap::new();
+        for (place, partition) in self.partitions() {
+            if let Some(trouble) = partition.trouble() {
+                troubles.entry(trouble).or_default().push(place);
+            }
+        }
+        troubles
+    }
+
+    /// Returns the partitions of all topics.
+    pub fn partitions(&self) -> impl Iterator<Item = (TopicPartition, &PartitionView)> {
+        self.topics.iter().flat_map(|topic| {
+            topic.partitions.iter().map(|partition| (TopicPartition::new(&topic.name, partition.partition), partition))
+        })
     }
 
     /// Returns the lag of all partitions that are not stopped.

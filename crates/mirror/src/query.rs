@@ -9,6 +9,8 @@ use std::collections::BTreeMap;
 
 /// Topics in one DescribeConfigs request.
 const TOPICS_MAX: usize = 200;
+/// The type of a share group.
+const SHARE: &str = "share";
 
 /// The offsets of one group.
 pub type GroupOffsets = BTreeMap<TopicPartition, Committed>;
@@ -27,8 +29,8 @@ pub struct TopicSettings {
 pub struct Group {
     /// Its id.
     pub name: String,
-    /// Whether it is a share group.
-    pub is_share: bool,
+    /// `classic`, `consumer`, `share` or `streams`. Empty before Kafka 3.8.
+    pub kind: String,
     /// Its offsets, or why they are unknown.
     pub offsets: Result<GroupOffsets, RequestError>,
 }
@@ -81,6 +83,14 @@ impl TopicSettings {
     }
 }
 
+impl Group {
+    /// Returns whether it is a share group.
+    #[must_use]
+    pub fn is_share(&self) -> bool {
+        self.kind == SHARE
+    }
+}
+
 /// Returns the groups that a filter admits.
 ///
 /// # Errors
@@ -92,15 +102,15 @@ pub async fn groups(admin: &Admin, filter: &Filter) -> Result<Vec<Group>, Reques
     let mut listed = admin.list(Groups::all()).await?;
     listed.retain(|group| filter.admits(&group.name));
     let (shares, others): (Vec<GroupListing>, Vec<GroupListing>) =
-        listed.into_iter().partition(|group| group.kind.eq_ignore_ascii_case("share"));
+        listed.into_iter().partition(|group| group.kind.eq_ignore_ascii_case(SHARE));
     let wanted: Vec<Offsets> = others.iter().map(|group| Offsets::of(&group.name)).collect();
     let mut groups = Vec::new();
     for (group, offsets) in others.into_iter().zip(admin.describe(wanted).await?) {
-        groups.push(Group { name: group.name, is_share: false, offsets: or_none(offsets) });
+        groups.push(Group { name: group.name, kind: group.kind.to_lowercase(), offsets: or_none(offsets) });
     }
     for group in shares {
         let offsets = share_offsets(admin, &group.name).await;
-        groups.push(Group { name: group.name, is_share: true, offsets });
+        groups.push(Group { name: group.name, kind: SHARE.to_owned(), offsets });
     }
     Ok(groups)
 }

@@ -3,8 +3,9 @@
 use ottla_client::config::Given;
 use ottla_host::setting::{Fault, Kind, Setting, Settings, nearest};
 use ottla_java::pattern::Pattern;
-use ottla_metadata::mirror::{SOURCE_CLUSTER_ID, TOPIC_PROPERTIES_EXCLUDE, UNCLEAN};
+use ottla_metadata::mirror::{SOURCE_CLUSTER_ID, TOPIC_PROPERTIES_EXCLUDE};
 use ottla_metadata::settings::describe::Configs;
+use ottla_metadata::settings::mirror::KEY_ROWS;
 
 /// Key: the topics to copy.
 pub const TOPICS_INCLUDE: &str = "topics.include";
@@ -54,8 +55,7 @@ ottla_host::settings! {
             .doc("Regular expressions of topic settings that are not copied. With `retention.ms`, a mirror topic has a retention of its own."),
         replicas: Option<i16> = Setting::new("replication.factor", Kind::Short, "").null()
             .doc("Number of replicas of new mirror topics. Without it, they have `default.replication.factor`."),
-        source_cluster_id: Option<String> = Setting::new(SOURCE_CLUSTER_ID, Kind::String, "").null()
-            .doc("The id that the source must have. It is set at the first contact."),
+        source_cluster_id: Option<String> = Setting::new(SOURCE_CLUSTER_ID, Kind::String, "").null().internal(),
         registry_url: Option<String> = Setting::new(REGISTRY_URL, Kind::String, "").null()
             .doc("URLs of the source's schema registry, separated by commas. `schema.registry.ssl.*` are its TLS settings."),
         registry_login: Option<String> = Setting::new("basic.auth.user.info", Kind::Password, "").null()
@@ -67,9 +67,6 @@ ottla_host::settings! {
         request: i64 = Setting::new(REQUEST, Kind::Long, "0").internal(),
         adopt_empty: String = Setting::new(ADOPT_EMPTY, Kind::String, "").internal(),
         adopt_related: String = Setting::new(ADOPT_RELATED, Kind::String, "").internal(),
-        ;
-        Setting::new(UNCLEAN, Kind::Boolean, "false")
-            .doc("Whether a partition removes records that the source has lost without waiting for `--recover`."),
     }
 }
 
@@ -256,7 +253,7 @@ impl Keys {
 /// Returns a sentence on a key that neither a mirror nor a client knows.
 #[must_use]
 pub fn unknown(key: &str) -> Option<String> {
-    let names = || Keys::ROWS.iter().map(|row| row.name);
+    let names = || Keys::ROWS.iter().chain(KEY_ROWS).map(|row| row.name);
     if Given::is_known(key) || names().any(|name| name == key) || FAMILIES.iter().any(|family| key.starts_with(family))
     {
         return None;

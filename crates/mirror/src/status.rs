@@ -15,6 +15,8 @@ pub const TOPIC_SETTINGS: [(&str, &str); 4] = [
 ];
 /// The longest time between two reports of the same key.
 pub const INTERVAL: Duration = Duration::from_secs(5);
+/// The kind of [`Key::Copied`] for each context of the schema registry here that is in the mode IMPORT.
+pub(crate) const IMPORTING: &str = "importing context";
 
 /// The subject of a report.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
@@ -185,4 +187,15 @@ impl fmt::Display for Trouble {
 #[must_use]
 pub fn encode(value: &impl Serialize) -> Vec<u8> {
     serde_json::to_vec(value).expect("keys and reports consist of numbers, texts and lists")
+}
+
+/// Returns names for a sentence: `a, b, c`, or the first of them and `and 7 more`.
+pub fn listed(names: impl IntoIterator<Item = impl fmt::Display>) -> String {
+    const NAMES_MAX: usize = 12;
+    let mut names = names.into_iter();
+    let shown: Vec<String> = names.by_ref().take(NAMES_MAX).map(|name| name.to_string()).collect();
+    match names.count() {
+        0 => shown.join(", "),
+        rest => format!("{} and {rest} more", shown.join(", ")),
+    }
 }

@@ -8,6 +8,7 @@ mod cluster;
 pub mod connection;
 pub mod failure;
 mod groups;
+mod mirrors;
 pub mod output;
 pub mod properties;
 mod records;

@@ -1,7 +1,7 @@
 //! The only list of the tools. A tool is a module with `Arguments` and `run`, and a row here.
 
 use crate::failure::Failure;
-use crate::{access, cluster, groups, records, topics};
+use crate::{access, cluster, groups, mirrors, records, topics};
 
 macro_rules! tools {
     ($($(#[$help:meta])+ $name:ident => $folder:ident::$module:ident,)+) => {
@@ -90,6 +90,11 @@ tools! {
     Explain => cluster::explain,
     /// Say where the time of requests goes, and what to do about it.
     WhySlow => cluster::why_slow,
+
+    /// Copy another cluster into this one, and switch to it without loss.
+    Migrate => mirrors::migrate,
+    /// Keep read-only copies of the topics of another cluster, and make them writable.
+    ClusterMirrors => mirrors::cluster_mirrors,
 
     /// Add, remove and list access control lists.
     Acls => access::acls,

@@ -1,6 +1,7 @@
 //! Which offset of a group is committed here.
 
 use ottla_client::Committed;
+use ottla_host::planted::{self, Bug};
 use serde::{Deserialize, Serialize};
 
 /// The offset with which an earlier round has left a partition: it was committed, or the group was ahead of it here.
@@ -14,7 +15,7 @@ pub(crate) struct Settled {
 /// What the group has committed here.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Ours<'a> {
-    /// Coordinators do not tell while a topic drains.
+    /// The coordinator has not responded.
     Unknown,
     Absent,
     At(&'a Committed),
@@ -29,7 +30,7 @@ impl Settled {
 /// Returns the source's offset, or our high watermark if that is lower. After a failover, new records get the offsets
 /// from there on, and a higher offset would skip them.
 pub(crate) fn limited(source: &Committed, high_watermark: i64) -> Committed {
-    if source.offset <= high_watermark {
+    if source.offset <= high_watermark || planted::active(Bug::UnlimitedOffsets) {
         return source.clone();
     }
     Committed { offset: high_watermark, leader_epoch: None, metadata: source.metadata.clone() }
@@ -66,6 +67,8 @@ mod tests {
     fn offset_is_limited_to_our_high_watermark() {
         assert_eq!(limited(&at(100), 100), at(100));
         assert_eq!(limited(&at(101), 100), Committed { leader_epoch: None, ..at(100) });
+        let _planted = planted::plant(Bug::UnlimitedOffsets);
+        assert_eq!(limited(&at(101), 100), at(101), "the check above catches the planted bug");
     }
 
     #[test]
@@ -87,7 +90,7 @@ mod tests {
     }
 
     #[test]
-    fn draining_topic_gets_every_change_of_the_source() {
+    fn every_change_is_committed_if_our_offset_is_unknown() {
         assert_eq!([19, 20, 21].map(|wanted| due(wanted, Ours::Unknown, Some(20))), [true, false, true]);
     }
 }

@@ -1,6 +1,8 @@
 //! When a planned switch may go on: the source has to be quiet, and then the copy has to be whole.
 
+use crate::status::listed;
 use ottla_client::TopicPartition;
+use ottla_host::planted::{self, Bug};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::time::Duration;
@@ -21,7 +23,7 @@ const SETTLED: Duration = Duration::from_secs(2);
 pub struct End {
     /// The high watermark.
     pub high_watermark: i64,
-    /// The last stable offset, which was read before the high watermark.
+    /// The last stable offset.
     pub stable: i64,
 }
 
@@ -64,7 +66,7 @@ pub enum Activity {
 #[derive(Debug)]
 pub struct Watch {
     last: Sample,
-    /// When the watch began, or when it was told to begin anew.
+    /// When the watch began.
     since: Duration,
     /// When each activity was last seen.
     seen: BTreeMap<Activity, Duration>,
@@ -131,8 +133,8 @@ impl Watch {
     }
 
     fn transactions(&self) -> impl Iterator<Item = Activity> {
-        // A partition that is written between the two readings shows as one with new records.
-        let open = self.last.ends.iter().filter(|(_, end)| end.stable != end.high_watermark);
+        let open = self.last.ends.iter().filter(|(_, end)| end.stable < end.high_watermark);
+        let open = open.filter(|_| !planted::active(Bug::HastySwitch));
         let pending = self.last.readers.iter().filter(|(_, reader)| reader.has_pending_offsets);
         let open = open.map(|(place, _)| Activity::Transaction(place.topic.clone()));
         open.chain(pending.map(|(name, _)| Activity::Commits(name.clone())))
@@ -145,12 +147,7 @@ impl fmt::Display for Activity {
             Activity::Records(topic) => write!(f, "Topic {topic} still gets records on the source."),
             Activity::Transaction(topic) => write!(f, "Topic {topic} has an open transaction on the source."),
             Activity::Members(group, members) => {
-                write!(
-                    f,
-                    "Group {group} still has members on the source: {}",
-                    members[..members.len().min(3)].join(", ")
-                )?;
-                if members.len() > 3 { write!(f, " and {} more.", members.len() - 3) } else { f.write_str(".") }
+                write!(f, "Group {group} still has members on the source: {}.", listed(members))
             }
             Activity::Commits(group) => write!(f, "Group {group} still commits offsets on the source."),
             Activity::Behind(topic) => write!(f, "Topic {topic} does not end here where it ends on the source."),
@@ -189,6 +186,8 @@ mod tests {
         let open = Err([Activity::Transaction("t".into())].into());
         assert_eq!(watch.quiet(s(60)), open);
         assert_eq!(watch.settled(s(60), &[(place(), 5)].into()), open);
+        let _planted = planted::plant(Bug::HastySwitch);
+        assert_eq!(watch.quiet(s(60)), Ok(()), "the checks above catch the planted bug");
     }
 
     #[test]

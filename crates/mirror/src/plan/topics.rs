@@ -61,13 +61,14 @@ impl Side {
 /// Decides on a topic here that `mirror` does not copy at the moment.
 pub(crate) fn judge(mirror: &str, name: &str, ours: &Side, source: &Side, may: Permission) -> Verdict {
     let was_ours = ours.mirror.as_ref().is_some_and(|settings| settings.mirror == mirror);
+    let is_former_copy = was_ours && ours.follows(source);
     let exclude = "add it to the mirror's topics.exclude";
     if let Some(other) = ours.mirror.as_ref().filter(|_| ours.is_read_only() && !was_ours) {
         let cause = format!("Topic {name} is not copied, because it belongs to the mirror {} here.", other.mirror);
         return Verdict::Refuse(Trouble::new(cause, format!("Stop it there, or {exclude}.")));
     }
     let is_reverse = source.is_read_only() && source.was_copied_from(ours);
-    if ours.is_read_only() || ((was_ours || is_reverse) && !may.related) {
+    if ours.is_read_only() || ((is_former_copy || is_reverse) && !may.related) {
         return Verdict::Leave;
     }
     if is_reverse {
@@ -79,7 +80,7 @@ pub(crate) fn judge(mirror: &str, name: &str, ours: &Side, source: &Side, may: P
         let cause = format!("Topic {name} is not copied, because it exists here with {counts}.");
         return Verdict::Refuse(Trouble::new(cause, format!("Delete it here, or {exclude}.")));
     }
-    let is_related = source.was_copied_from(ours) || ours.was_copied_from(source) || (was_ours && ours.follows(source));
+    let is_related = source.was_copied_from(ours) || ours.was_copied_from(source) || is_former_copy;
     let start = "`ottla cluster-mirrors --start`";
     let exists = |how: &str, remedy: String| {
         Trouble::new(format!("Topic {name} is not copied, because it exists here{how}."), remedy)
@@ -141,6 +142,7 @@ mod tests {
     #[test]
     fn stopped_topic_stays_writable_until_it_is_started() {
         assert_eq!(verdicts(&copy(1, 2, "m", State::Stopped), &plain(2)), ["adopt", "leave", "leave"]);
+        assert_eq!(verdicts(&copy(1, 9, "m", State::Stopped), &plain(2)), ["if empty", "if empty", "refuse"]);
         assert_eq!(verdicts(&copy(1, 2, "m", State::Stopping), &plain(2)), ["leave"; 3]);
     }
 

@@ -112,13 +112,13 @@ async fn look_here(admin: &Admin, groups: &[Group], states: &BTreeMap<String, St
     let draining: BTreeSet<String> = draining.collect();
     let high_watermarks = query::offsets(admin, LogOffsets::of(places, At::Latest)).await?;
     let mut offsets = BTreeMap::new();
-    let readable: Vec<&Group> = groups.iter().filter(|group| !group.is_share && draining.is_empty()).collect();
+    let readable: Vec<&Group> = groups.iter().filter(|group| !group.is_share()).collect();
     let wanted: Vec<Offsets> = readable.iter().map(|group| Offsets::of(&group.name)).collect();
     for (group, found) in readable.into_iter().zip(admin.describe(wanted).await?) {
         offsets.extend(query::or_none(found).ok().map(|found| (group.name.clone(), found)));
     }
     for group in groups {
-        if group.is_share
+        if group.is_share()
             && let Ok(found) = query::share_offsets(admin, &group.name).await
         {
             offsets.insert(group.name.clone(), found);
@@ -154,7 +154,7 @@ async fn commit(admin: &Admin, group: &Group, due: &GroupOffsets) -> Result<(), 
     if due.is_empty() {
         return Ok(());
     }
-    if group.is_share {
+    if group.is_share() {
         let mut starts = ShareOffsets::of(&group.name);
         for (place, start) in due {
             starts = starts.partition(place.clone(), At::Offset(start.offset));

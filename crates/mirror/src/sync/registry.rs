@@ -52,7 +52,7 @@ impl Registry {
     /// Returns the versions of all contexts, soft-deleted ones included.
     pub(super) async fn versions(&self) -> Result<Vec<Version>, Trouble> {
         let mut all = self.listed(true).await?;
-        // A version that is registered between the two listings is in neither, or only among the live ones.
+        // In this order, a version that is registered between the two listings does not count as deleted.
         let live: BTreeSet<(String, i32)> =
             self.listed(false).await?.into_iter().map(|it| (it.subject, it.version)).collect();
         for version in &mut all {
@@ -65,8 +65,8 @@ impl Registry {
         let mut versions: Vec<Version> = Vec::new();
         while versions.len() < VERSIONS_MAX {
             let page = format!("offset={}&limit={PAGE}", versions.len());
-            let listed =
-                self.must(Method::GET, &format!("/schemas?subjectPrefix=:*:&deleted={with_deleted}&{page}"), None);
+            let target = format!("/schemas?subjectPrefix=:*:&deleted={with_deleted}&{page}");
+            let listed = self.must(Method::GET, &target, None);
             let page: Vec<Version> = serde_json::from_value(listed.await?).map_err(|error| self.trouble(&error))?;
             if page.is_empty() {
                 return Ok(versions);

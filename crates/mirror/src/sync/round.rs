@@ -3,7 +3,7 @@
 use super::journal::Journal;
 use crate::plan::topics::Side;
 use crate::settings::Rules;
-use crate::status::{Obstacle, SyncReport, Trouble};
+use crate::status::{Obstacle, SyncReport, Trouble, listed};
 use ottla_client::admin::TopicDescription;
 use ottla_client::{Admin, Client};
 use ottla_host::Host;
@@ -18,8 +18,6 @@ use std::time::Duration;
 
 /// The most obstacles in a report, which has to fit into one record.
 const OBSTACLES_MAX: usize = 500;
-/// The most names in a sentence.
-const NAMES_MAX: usize = 20;
 /// The timeout of a request to the own cluster.
 const TIMEOUT_MS: u32 = 15_000;
 
@@ -140,11 +138,8 @@ impl Findings {
 
     /// Adds a note that ends in a list of names, unless there are none.
     pub(super) fn note_names(&mut self, beginning: &str, names: &BTreeSet<String>) {
-        let shown: Vec<&str> = names.iter().take(NAMES_MAX).map(String::as_str).collect();
-        let rest =
-            if names.len() > NAMES_MAX { format!(" and {} more", names.len() - NAMES_MAX) } else { String::new() };
         if !names.is_empty() {
-            self.notes.push(format!("{beginning}: {}{rest}.", shown.join(", ")));
+            self.notes.push(format!("{beginning}: {}.", listed(names)));
         }
     }
 

@@ -5,12 +5,9 @@ use super::registry::Registry;
 use super::round::{Findings, Round, Site};
 use crate::plan::schemas::{self, REMEDY, Version};
 use crate::settings::Rules;
-use crate::status::Trouble;
+use crate::status::{IMPORTING, Trouble};
 use ottla_metadata::mirror::Mirror;
 use std::collections::BTreeSet;
-
-/// The kind of the journal's entries, one for each context that imports.
-const KIND: &str = "importing context";
 
 /// What the task has done to the registry since it started.
 #[derive(Default)]
@@ -31,7 +28,7 @@ impl Importer {
         let mut scopes: BTreeSet<&str> = wanted.iter().map(|version| schemas::context(&version.subject)).collect();
         scopes.insert("");
         for context in &scopes {
-            round.journal.remember(KIND, context, &true);
+            round.journal.remember(IMPORTING, context, &true);
             round.journal.flush().await?;
             target.set_mode(context, "IMPORT").await?;
         }
@@ -108,13 +105,13 @@ fn named(version: &Version) -> String {
 /// Lets the registry here take new schemas again.
 pub(super) async fn release(site: &Site, mirror: &Mirror, rules: &Rules, journal: &mut Journal) -> Result<(), Trouble> {
     let Some(registries) = &rules.registries else { return Ok(()) };
-    for context in journal.all::<bool>(KIND).into_keys() {
+    for context in journal.all::<bool>(IMPORTING).into_keys() {
         let target = Registry::new(&site.host, mirror, &registries.target)?;
         target.set_mode(&context, "READWRITE").await.map_err(|trouble| {
             let cause = format!("The registry here takes no new schemas, as it still imports. {}", trouble.cause);
             Trouble::new(cause, trouble.remedy)
         })?;
-        journal.forget(KIND, &context);
+        journal.forget(IMPORTING, &context);
     }
     journal.flush().await
 }

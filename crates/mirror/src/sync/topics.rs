@@ -76,7 +76,7 @@ pub(super) async fn copy(round: &mut Round<'_>, findings: &mut Findings) -> Resu
 fn newcomers(round: &Round<'_>, image: &Image) -> Vec<String> {
     let is_known = |name: &str| {
         let own = MirrorTopic::find(image, name).filter(|topic| topic.mirror == round.mirror.name);
-        own.is_some_and(|topic| topic.state != State::Stopped || !permission(round, name).related)
+        own.is_some_and(|topic| topic.state != State::Stopped)
     };
     // A topic that is being created has no partitions yet.
     let complete = round.listed.iter().filter(|topic| !topic.partitions.is_empty());
@@ -187,7 +187,7 @@ pub(super) async fn copy_settings(round: &Round<'_>, findings: &mut Findings) ->
 
 fn note_differences(round: &Round<'_>, image: &Image, names: &[&str], findings: &mut Findings) {
     let has_fewer = |name: &str| {
-        let ours = image.topic(name)?.partitions.values().map(|partition| partition.replicas.len()).min()?;
+        let ours = image.topic(name)?.partitions.values().map(|partition| partition.replicas.iter().count()).min()?;
         let source = round.source_topic(name)?.partitions.iter().map(|partition| partition.replicas.len()).min()?;
         (ours < source).then(|| format!("{name} ({ours} of {source})"))
     };

@@ -1,0 +1,76 @@
+//! `--recover`: failed partitions drop what the source lacks, and go on.
+
+use super::topics::{REPORTED_WITHIN, has_outcome, matching};
+use crate::failure::{Failure, While};
+use crate::mirrors::target::{Changes, Target};
+use crate::mirrors::words;
+use crate::output;
+use ottla_client::admin::{At, ShareOffsets};
+use ottla_client::{Admin, Offsets, TopicPartition, Wait};
+use ottla_metadata::mirror::RECOVER;
+use ottla_mirror::overview::{MirrorView, PartitionView, TopicView};
+use ottla_mirror::query;
+use ottla_mirror::settings::{Filter, Patterns};
+use std::collections::BTreeMap;
+
+pub(super) fn run(target: &mut Target, name: &str, selected: &Patterns) -> Result<(), Failure> {
+    matching(target, name, selected)?;
+    let is_reported = |view: &MirrorView| view.partitions().all(|(_, partition)| has_outcome(partition));
+    let view = target.view_until(name, selected, REPORTED_WITHIN, &is_reported)?;
+    let failed: Vec<&TopicView> =
+        view.topics.iter().filter(|it| it.partitions.iter().any(PartitionView::has_failed)).collect();
+    if failed.is_empty() {
+        output::line("No partition has failed.");
+        return ended(&view);
+    }
+    let mut cuts = BTreeMap::new();
+    for (place, partition) in view.partitions() {
+        let Some((report, cut)) = partition.report().and_then(|it| Some((it, it.diverges_at?))) else { continue };
+        output::line(format_args!("Removing offsets {cut} to {} of {place}.", cut.max(report.high_watermark - 1)));
+        cuts.insert(place, cut);
+    }
+    lower_offsets(&target.admin, &cuts)?;
+    target.set_for_topics(&failed, RECOVER, "true")?;
+    let has_begun = |now: &MirrorView, old: &TopicView| {
+        now.topics.iter().all(|new| new.name != old.name || new.settings.recover_epoch != old.settings.recover_epoch)
+    };
+    let is_over = |now: &MirrorView| failed.iter().all(|old| has_begun(now, old)) && is_reported(now);
+    let after = target.view_until(name, selected, REPORTED_WITHIN, &is_over)?;
+    target.request(name, Changes::new())?;
+    ended(&after)?;
+    output::line(format_args!("Recovered {}.", words::topics(failed)));
+    Ok(())
+}
+
+fn ended(view: &MirrorView) -> Result<(), Failure> {
+    let troubles = words::partition_troubles(view);
+    troubles.iter().for_each(output::line);
+    if troubles.is_empty() { Ok(()) } else { Err(Failure::new("not every partition is copied")) }
+}
+
+/// Sets groups back to where the records are cut off. Other records get those offsets, and the groups would skip them.
+fn lower_offsets(admin: &Admin, cuts: &BTreeMap<TopicPartition, i64>) -> Result<(), Failure> {
+    if cuts.is_empty() {
+        return Ok(());
+    }
+    let all = Filter { include: Patterns::parse("", ".*").map_err(Failure::of)?, exclude: Patterns::default() };
+    for group in query::groups(admin, &all).wait().during(|| "list the groups".to_owned())? {
+        let offsets = group.offsets.as_ref().during(|| format!("read the offsets of group {}", group.name))?;
+        let is_beyond = |(place, cut): &(&TopicPartition, &i64)| offsets.get(place).is_some_and(|it| it.offset > **cut);
+        for (place, cut) in cuts.iter().filter(is_beyond) {
+            let lowered = if group.is_share() {
+                admin.alter(ShareOffsets::of(&group.name).partition(place.clone(), At::Offset(*cut))).wait()
+            } else {
+                admin.alter(Offsets::of(&group.name).partition(place.clone(), At::Offset(*cut))).wait()
+            };
+            lowered.map_err(|error| {
+                let name = &group.name;
+                Failure::new(format!(
+                    "nothing is removed, because group {name} cannot be set back: {error}. Stop its members."
+                ))
+            })?;
+            output::line(format_args!("Set group {} back to offset {cut} of {place}.", group.name));
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,125 @@
+//! Starts, stops, pauses and resumes the topics of a mirror.
+
+use crate::failure::Failure;
+use crate::mirrors::target::{Target, extended, including, rules};
+use crate::mirrors::{stopping, words};
+use crate::output;
+use ottla_metadata::mirror::State;
+use ottla_mirror::overview::{MirrorView, PartitionView, TopicView};
+use ottla_mirror::settings::{ADOPT_EMPTY, ADOPT_RELATED, Patterns, TOPICS_EXCLUDE};
+use std::time::Duration;
+
+/// How long leaders may take to report after a change.
+pub(super) const REPORTED_WITHIN: Duration = Duration::from_secs(15);
+
+/// Returns whether the leader has compared its log with the source's, or has failed to.
+pub(super) fn has_outcome(partition: &PartitionView) -> bool {
+    let report = partition.report();
+    !partition.state.fetches() || report.is_some_and(|it| it.trouble.is_some() || it.source_high_watermark.is_some())
+}
+
+pub(super) fn start(
+    target: &mut Target,
+    name: &str,
+    selected: &Patterns,
+    exclude: Option<&str>,
+) -> Result<(), Failure> {
+    let before = target.view(name, selected)?;
+    let rules = rules(&before.mirror)?;
+    let mut changes = including(&rules, selected);
+    if let Some(exclude) = exclude {
+        let more = Patterns::parse("--exclude", exclude).map_err(Failure::of)?;
+        changes.insert(TOPICS_EXCLUDE.to_owned(), Some(extended(&rules.topics.exclude, &more)));
+    }
+    changes.extend([ADOPT_EMPTY, ADOPT_RELATED].map(|key| (key.to_owned(), Some(selected.texts().join(",")))));
+    let report = target.round(name, changes)?;
+    let is_reported = |view: &MirrorView| view.partitions().all(|(_, partition)| has_outcome(partition));
+    let view = target.view_until(name, selected, REPORTED_WITHIN, &is_reported)?;
+    let is_copy = |topic: &&TopicView| topic.settings.state.is_copy();
+    let was_copy = |topic: &&TopicView| before.topics.iter().filter(is_copy).any(|old| old.name == topic.name);
+    let (former, new): (Vec<_>, Vec<_>) = view.topics.iter().filter(is_copy).partition(was_copy);
+    let obstacles = words::obstacles(&report, &|topic| selected.matches(topic));
+    if !new.is_empty() {
+        output::line(format_args!("Started {}.", words::topics(new)));
+    } else if former.is_empty() && obstacles.is_empty() {
+        output::line(
+            "No topic of the source matches, or those that do are excluded. Later ones are copied as they appear.",
+        );
+    }
+    if !former.is_empty() {
+        output::line(format_args!("Started before: {}.", words::topics(former)));
+    }
+    report.notes.iter().for_each(|note| output::line(format_args!("Note: {note}")));
+    words::partition_troubles(&view).iter().chain(&obstacles).for_each(output::line);
+    if obstacles.is_empty() {
+        Ok(())
+    } else {
+        Err(Failure::new("not everything is copied; repeat --start when that is mended"))
+    }
+}
+
+/// Returns the view of a mirror in which at least one topic is selected.
+pub(super) fn matching(target: &mut Target, name: &str, selected: &Patterns) -> Result<MirrorView, Failure> {
+    let view = target.view(name, selected)?;
+    if view.topics.is_empty() {
+        return Err(Failure::new(format!("no topic of mirror {name} matches {}", selected.texts().join(","))));
+    }
+    Ok(view)
+}
+
+pub(super) fn stop(target: &mut Target, name: &str, selected: &Patterns) -> Result<(), Failure> {
+    let was_included =
+        rules(&target.mirror(name)?)?.topics.include.texts().iter().any(|it| selected.texts().contains(it));
+    if !was_included {
+        matching(target, name, selected)?;
+    }
+    stopping::retire_patterns(target, name, selected)?;
+    let mut view = target.view(name, selected)?;
+    view.topics.retain(|topic| topic.settings.state != State::Stopped);
+    if view.topics.is_empty() {
+        output::line("No topic that matches is a copy any more.");
+    } else {
+        stopping::stop(target, &view, selected)?;
+        output::line(format_args!("Stopped {}. They take writes now.", words::topics(&view.topics)));
+        print_last_lag(&view);
+        let names: Vec<String> = view.topics.iter().map(|topic| ottla_java::pattern::quote(&topic.name)).collect();
+        let stopped = Patterns::parse("--topics", &names.join(",")).map_err(Failure::of)?;
+        stopping::aborted(target, name, &stopped)?.iter().for_each(output::line);
+    }
+    stopping::release_registry(target, name)?.into_iter().for_each(output::line);
+    Ok(())
+}
+
+fn print_last_lag(view: &MirrorView) {
+    let lag = view.lag();
+    let known = if lag.unknown == 0 {
+        String::new()
+    } else {
+        format!(", and unknown in {}", words::count(lag.unknown, "partition"))
+    };
+    if lag.known == 0 {
+        return output::line("The lag is unknown: the source may have records that are not here.");
+    }
+    let records = output::counted(lag.records, "record");
+    output::line(format_args!("The last known lag was {records} and {:.1} s{known}.", lag.ms as f64 / 1000.0));
+    output::line("What the source has taken since then is not here either.");
+}
+
+/// Moves the selected topics between `mirroring` and `paused`, and names those that are in neither state.
+pub(super) fn change_state(target: &mut Target, name: &str, selected: &Patterns, state: State) -> Result<(), Failure> {
+    let former = if state == State::Paused { State::Mirroring } else { State::Paused };
+    let view = matching(target, name, selected)?;
+    let is_meant = |topic: &&TopicView| [former, state].contains(&topic.settings.state);
+    let (meant, others): (Vec<_>, Vec<_>) = view.topics.iter().partition(is_meant);
+    for topic in others {
+        output::line(format_args!("Topic {} stays {}.", topic.name, topic.settings.state));
+    }
+    if meant.is_empty() {
+        return Err(Failure::new(format!("no topic that matches is {}", former)));
+    }
+    target.set_state(&meant, state)?;
+    target
+        .view_until(name, selected, REPORTED_WITHIN, &|now| now.topics.iter().all(|it| it.settings.state != former))?;
+    output::line(format_args!("Now {}: {}.", state, words::topics(meant)));
+    Ok(())
+}

@@ -1,0 +1,49 @@
+//! Tells what a switch changes on the source and how to undo that, and asks.
+
+use super::fence::Values;
+use super::job::Job;
+use crate::failure::{Failure, While};
+use crate::mirrors::words;
+use ottla_mirror::overview::MirrorView;
+use ottla_mirror::plan::switch::{FENCE_BYTES, FENCE_SETTING};
+use std::io::{IsTerminal, Write, stderr, stdin};
+
+pub(super) fn switch(job: &Job, view: &MirrorView, former: Option<&Values>) {
+    let topics = words::topics(&view.topics);
+    job.say("");
+    let Some(former) = former else {
+        job.say(format_args!("This makes {topics} writable here, and changes nothing on the source."));
+        job.say("A record that the source takes afterwards is not copied.");
+        return job.say("Until step 5, the same command with --abort in place of --switch undoes it.\n");
+    };
+    job.say(format_args!("This makes {topics} writable here."));
+    job.say(format_args!(
+        "On {}, it sets {FENCE_SETTING}={FENCE_BYTES} for them, so that producers are refused.",
+        job.from
+    ));
+    job.say("Until step 5, the same command with --abort in place of --switch undoes it.");
+    job.say("Later, this opens a topic of the source again, without the records that were written here:");
+    let command = format!("  kafka-configs.sh --bootstrap-server {} --alter --topic", job.from);
+    for (topic, value) in former {
+        value.iter().for_each(|value| job.say(format_args!("{command} {topic} --add-config {FENCE_SETTING}={value}")));
+    }
+    if former.values().any(Option::is_none) {
+        job.say(format_args!("{command} TOPIC --delete-config {FENCE_SETTING}"));
+    }
+    job.say("");
+}
+
+/// Asks on a terminal, and fails unless the answer is yes.
+pub(super) fn confirm() -> Result<(), Failure> {
+    if !stdin().is_terminal() {
+        return Ok(());
+    }
+    drop(write!(stderr(), "Switch now? [y/N] "));
+    let mut answer = String::new();
+    stdin().read_line(&mut answer).during(|| "read the answer".to_owned())?;
+    if ["y", "yes"].contains(&answer.trim().to_lowercase().as_str()) {
+        Ok(())
+    } else {
+        Err(Failure::new("not confirmed."))
+    }
+}

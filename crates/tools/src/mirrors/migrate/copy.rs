@@ -1,0 +1,180 @@
+//! The first command, and the check with which a switch begins.
+
+use super::fence;
+use super::job::{Job, of_source};
+use crate::connection::Properties;
+use crate::failure::Failure;
+use crate::mirrors::target::{Changes, including, rules, setting};
+use crate::mirrors::words;
+use crate::output::progress::Amount;
+use ottla_client::admin::{At, ByPartition, LogOffsets, TopicDescription, Topics};
+use ottla_client::{Admin, TopicPartition, Wait};
+use ottla_metadata::mirror::{Mirror, SOURCE_CLUSTER_ID, State};
+use ottla_mirror::overview::{MirrorView, PartitionView};
+use ottla_mirror::plan::switch::LAG_MAX;
+use ottla_mirror::query;
+use ottla_mirror::settings::{ADOPT_EMPTY, Rules};
+use ottla_mirror::status::{SyncReport, listed};
+use std::time::{Duration, Instant};
+
+/// The pause between two looks at the copy.
+const LOOK_AGAIN: Duration = Duration::from_millis(500);
+/// How long partitions may have troubles that can pass.
+const TROUBLE_PATIENCE: Duration = Duration::from_secs(30);
+/// The age from which the report of a round is renewed before the verdict.
+const ROUND_AGE_MAX: Duration = Duration::from_secs(10);
+
+/// Creates or updates the mirror, and waits until it is safe to switch.
+pub(super) fn run(job: &mut Job, mut settings: Properties) -> Result<(), Failure> {
+    settings.insert(SOURCE_CLUSTER_ID.to_owned(), job.source_id.clone());
+    let before = if job.has_mirror { Some(job.view()?) } else { None };
+    let mut merged = before.as_ref().map(|view| view.mirror.settings.clone()).unwrap_or_default();
+    merged.extend(settings.clone());
+    let mut changes = setting(settings);
+    let more = including(&rules(&Mirror { name: job.name.clone(), settings: merged.clone() })?, &job.selected);
+    merged.extend(more.iter().filter_map(|(key, value)| Some((key.clone(), value.clone()?))));
+    changes.extend(more);
+    changes.insert(ADOPT_EMPTY.to_owned(), Some(job.selected.texts().join(",")));
+    let wanted = wanted(job, &Rules::read(&merged).map_err(Failure::of)?)?;
+    if before.is_some_and(|view| wanted.iter().all(|topic| is_switched(&view, topic))) {
+        job.say("These topics are writable here already, and nothing is copied.");
+        return Ok(());
+    }
+    let topics = words::count(wanted.len(), "topic");
+    job.say(format_args!(
+        "Copying {topics} from {} as mirror {}. An interrupt does not stop the brokers.",
+        job.from, job.name
+    ));
+    let view = check(job, changes).map_err(|failure| {
+        Failure::new(format!("{failure} The brokers go on to copy what they can. Repeat this command to check again."))
+    })?;
+    let names: Vec<&str> = view.topics.iter().map(|topic| topic.name.as_str()).collect();
+    if let Err(failure) = fence::probe(&job.source, &names) {
+        job.say(format_args!("Note: --switch will need another login in --from-config, or --no-fence: {failure}"));
+    }
+    if view.topics.iter().any(|topic| topic.settings.state == State::Draining) {
+        job.say("Note: A switch has begun and not ended. Go on with --switch, or undo it with --abort.");
+    }
+    job.say("Safe to switch.");
+    Ok(())
+}
+
+/// Returns the source's topics that are to move.
+fn wanted(job: &Job, rules: &Rules) -> Result<Vec<TopicDescription>, Failure> {
+    let mut topics = job.source.list(Topics::all().without_internal()).wait().map_err(|error| of_source(&error))?;
+    topics.retain(|topic| job.selected.matches(&topic.name) && rules.copies_topic(&topic.name));
+    if topics.is_empty() {
+        let patterns = job.selected.texts().join(",");
+        return Err(Failure::new(format!(
+            "the source shows no topic that matches {patterns} and is not excluded. Its login needs Describe on the topics."
+        )));
+    }
+    Ok(topics)
+}
+
+fn is_switched(view: &MirrorView, source: &TopicDescription) -> bool {
+    view.topics.iter().any(|topic| {
+        let is_same = topic.name == source.name && topic.settings.source_topic_id.is_none_or(|id| id == source.id);
+        is_same && topic.settings.state == State::Stopped
+    })
+}
+
+/// Runs a round with these changes, and waits until it is safe to switch. Returns the topics that are still copies.
+pub(super) fn check(job: &mut Job, changes: Changes) -> Result<MirrorView, Failure> {
+    let mut report = round(job, changes)?;
+    let reported = Instant::now();
+    let view = until_caught_up(job)?;
+    if reported.elapsed() > ROUND_AGE_MAX {
+        report = round(job, Changes::new())?;
+    }
+    job.refuse(&missing(job, &view)?)?;
+    let lag = view.lag();
+    let topics = words::count(view.topics.iter().filter(|topic| topic.settings.state.is_copy()).count(), "topic");
+    job.say(format_args!("Copied {topics} with {}, {}.", words::count(lag.known, "partition"), words::copied(&report)));
+    job.say(format_args!("The lag is {} and {}.", crate::output::counted(lag.records, "record"), lag.seconds_text()));
+    report.notes.iter().for_each(|note| job.say(format_args!("Note: {note}")));
+    let mut copies = view;
+    copies.topics.retain(|topic| topic.settings.state.is_copy());
+    Ok(copies)
+}
+
+/// Runs a round, and fails with its obstacles.
+pub(super) fn round(job: &mut Job, changes: Changes) -> Result<SyncReport, Failure> {
+    let report = job.target.round(&job.name, changes)?;
+    job.refuse(&words::obstacles(&report, &|topic| job.selected.matches(topic)))?;
+    Ok(report)
+}
+
+/// Returns an obstacle if this command sees topics on the source that are to move, but that the mirror does not have.
+pub(super) fn missing(job: &Job, view: &MirrorView) -> Result<Vec<String>, Failure> {
+    let rules = rules(&view.mirror)?;
+    let topics = job.source.list(Topics::all().without_internal()).wait().map_err(|error| of_source(&error))?;
+    let mut names: Vec<String> = topics.into_iter().map(|topic| topic.name).collect();
+    names.retain(|name| job.selected.matches(name) && rules.copies_topic(name));
+    names.retain(|name| view.topics.binary_search_by(|topic| topic.name.cmp(name)).is_err());
+    let why = "They are new, or the mirror's login may not see them, or they are mirrors of this cluster's topics.";
+    Ok(Vec::from_iter(
+        (!names.is_empty()).then(|| format!("These topics of the source are not copied: {}. {why}", listed(names))),
+    ))
+}
+
+/// Returns the obstacles that do not pass by themselves.
+pub(super) fn lasting(view: &MirrorView) -> Vec<String> {
+    let paused: Vec<_> = view.topics.iter().filter(|topic| topic.settings.state == State::Paused).collect();
+    let remedy = "`ottla cluster-mirrors --resume` goes on to copy them.";
+    let paused = (!paused.is_empty()).then(|| format!("The mirror has paused {}. {remedy}", words::topics(paused)));
+    let mut failed = view.clone();
+    failed.topics.iter_mut().for_each(|topic| topic.partitions.retain(PartitionView::has_failed));
+    paused.into_iter().chain(words::partition_troubles(&failed)).collect()
+}
+
+fn until_caught_up(job: &mut Job) -> Result<MirrorView, Failure> {
+    let mut untroubled = Instant::now();
+    loop {
+        let view = job.view()?;
+        job.refuse(&lasting(&view))?;
+        let lag = view.lag();
+        let troubles = words::partition_troubles(&view);
+        if troubles.is_empty() && lag.unknown == 0 && u128::from(lag.ms) < LAG_MAX.as_millis() && is_near(job, &view) {
+            job.progress.show(Amount { done: 1, total: 1 });
+            return Ok(view);
+        }
+        if troubles.is_empty() {
+            untroubled = Instant::now();
+        } else if untroubled.elapsed() > TROUBLE_PATIENCE {
+            job.refuse(&troubles)?;
+        }
+        amount(job, &view).into_iter().for_each(|amount| job.progress.show(amount));
+        job.pause(LOOK_AGAIN)?;
+    }
+}
+
+/// Returns whether each partition has reached the end that its report names for the source. In the first seconds of a
+/// copy, the lag in time is still small however much is left.
+fn is_near(job: &Job, view: &MirrorView) -> bool {
+    let Some(ends) = offsets(&job.target.admin, view, At::Latest) else { return false };
+    view.partitions().filter(|(_, partition)| partition.state.is_copy()).all(|(place, partition)| {
+        let reported = partition.report().and_then(|report| report.source_high_watermark);
+        ends.get(&place).and_then(|end| end.as_ref().ok()).zip(reported).is_some_and(|(ours, source)| *ours >= source)
+    })
+}
+
+fn offsets(admin: &Admin, view: &MirrorView, at: At) -> Option<ByPartition<i64>> {
+    let places = view.partitions().filter(|(_, partition)| partition.state.is_copy()).map(|(place, _)| place);
+    query::offsets(admin, LogOffsets::of(places, at)).wait().ok()
+}
+
+/// Returns how many of the source's offsets are copied. It is None while a leader does not tell.
+fn amount(job: &Job, view: &MirrorView) -> Option<Amount> {
+    let starts = offsets(&job.source, view, At::Earliest)?;
+    let ours = offsets(&job.target.admin, view, At::Latest)?;
+    let mut amount = Amount { done: 0, total: 0 };
+    for (place, end) in offsets(&job.source, view, At::Latest)? {
+        let of = |offsets: &ByPartition<i64>, place: &TopicPartition| offsets.get(place)?.as_ref().ok().copied();
+        let start = of(&starts, &place)?;
+        let end = end.ok()?.max(start);
+        amount.total += end.abs_diff(start);
+        amount.done += of(&ours, &place)?.clamp(start, end).abs_diff(start);
+    }
+    Some(amount)
+}

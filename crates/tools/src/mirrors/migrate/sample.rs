@@ -1,0 +1,106 @@
+//! Reads what still happens on the source: the ends of its partitions, and the groups that read them.
+
+use ottla_client::admin::{self, At, GroupDescription, LogOffsets, MemberDescription, ShareGroup, StreamsGroup};
+use ottla_client::{Admin, CallError, RequestError, Route, Topic, TopicPartition, Wait};
+use ottla_messages::offset_fetch::{self, OffsetFetchRequest};
+use ottla_mirror::plan::switch::{End, Reader, Sample};
+use ottla_mirror::query::{self, Group};
+use ottla_mirror::settings::Filter;
+use ottla_wire::{ApiVersion, ErrorCode};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The names of the topics of a switch.
+pub(super) type Names = BTreeSet<String>;
+
+/// Returns the source's state in these topics.
+pub(super) fn take(source: &Admin, topics: &Names, groups: &Filter) -> Result<Sample, RequestError> {
+    Ok(Sample { readers: readers(source, topics, groups)?, ends: ends(source, topics)? })
+}
+
+/// Returns the end of each partition that the topics have now.
+pub(super) fn ends(source: &Admin, topics: &Names) -> Result<BTreeMap<TopicPartition, End>, RequestError> {
+    let mut places = Vec::new();
+    for topic in source.describe(topics.iter().map(Topic::named).collect::<Vec<_>>()).wait()? {
+        let topic = topic?;
+        places.extend(topic.partitions.iter().map(|found| TopicPartition::new(&topic.name, found.partition)));
+    }
+    // In this order, a record that arrives between the two requests does not look like an open transaction.
+    let high_watermarks = query::offsets(source, LogOffsets::of(places.clone(), At::Latest)).wait()?;
+    let stable = query::offsets(source, LogOffsets::of(places, At::Latest).committed()).wait()?;
+    let mut ends = BTreeMap::new();
+    for ((place, high_watermark), stable) in high_watermarks.into_iter().zip(stable.into_values()) {
+        let stable = stable?;
+        ends.insert(place, End { high_watermark: high_watermark?.max(stable), stable });
+    }
+    Ok(ends)
+}
+
+fn readers(source: &Admin, topics: &Names, filter: &Filter) -> Result<BTreeMap<String, Reader>, RequestError> {
+    let groups = query::groups(source, filter).wait()?;
+    let is_consumer = |group: &&Group| !group.is_share() && group.kind != "streams";
+    let wanted: Vec<admin::Group> = groups.iter().filter(is_consumer).map(|it| admin::Group::named(&it.name)).collect();
+    let mut described = source.describe(wanted).wait()?.into_iter();
+    let mut readers = BTreeMap::new();
+    for group in &groups {
+        let offsets = group.offsets.clone()?.into_iter().filter(|(place, _)| topics.contains(&place.topic));
+        let mut reader =
+            Reader { offsets: offsets.map(|(place, it)| (place, it.offset)).collect(), ..Reader::default() };
+        let description = if is_consumer(&group) { described.next() } else { None };
+        reader.members = match members(source, group, description, topics, &reader) {
+            Err(error) if error.code() == Some(ErrorCode::GROUP_ID_NOT_FOUND) => Vec::new(),
+            members => members?,
+        };
+        if reader.members.is_empty() && !reader.offsets.is_empty() && !group.is_share() {
+            reader.has_pending_offsets = has_pending_offsets(source, &group.name, topics)?;
+        }
+        if reader != Reader::default() {
+            readers.insert(group.name.clone(), reader);
+        }
+    }
+    Ok(readers)
+}
+
+/// Returns the members that read the topics, or that may get them in a rebalance which is under way.
+fn members(
+    source: &Admin,
+    group: &Group,
+    description: Option<Result<GroupDescription, RequestError>>,
+    topics: &Names,
+    reader: &Reader,
+) -> Result<Vec<String>, RequestError> {
+    let description = match description {
+        Some(description) => description?,
+        None if group.is_share() => source.describe(ShareGroup::named(&group.name)).wait()?,
+        None if reader.offsets.is_empty() => return Ok(Vec::new()),
+        None => {
+            let members = source.describe(StreamsGroup::named(&group.name)).wait()?.members;
+            return Ok(members.iter().map(|member| named(&member.client, &member.host)).collect());
+        }
+    };
+    let may_get_any = description.state != "Stable" && !reader.offsets.is_empty();
+    let reads =
+        |member: &&MemberDescription| may_get_any || member.assigned.iter().any(|it| topics.contains(&it.topic));
+    Ok(description.members.iter().filter(reads).map(|member| named(&member.client, &member.host)).collect())
+}
+
+fn named(client: &str, host: &str) -> String {
+    format!("{client} at {}", host.trim_start_matches('/'))
+}
+
+/// Returns whether a transaction has offsets of the group that are not committed yet. Kafka before 2.5 does not tell.
+fn has_pending_offsets(source: &Admin, group: &str, topics: &Names) -> Result<bool, RequestError> {
+    let request = OffsetFetchRequest {
+        group_id: group.into(),
+        topics: None,
+        require_stable: true,
+        ..OffsetFetchRequest::default()
+    };
+    let of_one_group = Some(ApiVersion(offset_fetch::BATCHED.since - 1));
+    let reply = match source.ask_in(of_one_group, &Route::Group(group.to_owned()), &request).wait() {
+        Err(RequestError::NoAnswer(CallError::Encode(_) | CallError::Unsupported { .. })) => return Ok(false),
+        reply => reply?,
+    };
+    let Ok(response) = reply.body() else { return Ok(true) };
+    let mut partitions = response.topics.iter().filter(|it| topics.contains(&*it.name)).flat_map(|it| &it.partitions);
+    Ok(partitions.any(|partition| partition.error_code == ErrorCode::UNSTABLE_OFFSET_COMMIT.code()))
+}
