@@ -14,6 +14,7 @@ mod context;
 mod coordinators;
 mod markers;
 mod metrics;
+mod mirror;
 pub mod net;
 mod outgoing;
 mod own_client;

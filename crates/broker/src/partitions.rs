@@ -5,6 +5,7 @@ use arc_swap::ArcSwap;
 use ottla_host::Host;
 use ottla_log::{LogConfig, Slice, Tiering};
 use ottla_messages::produce;
+use ottla_metadata::mirror::MirrorTopic;
 use ottla_metadata::settings::{ReplicaSet, TimestampType as Stamping};
 use ottla_metadata::{BrokerConfig, TopicConfig};
 use ottla_replica::Partition;
@@ -104,8 +105,10 @@ pub(crate) struct TopicReplicas {
     /// Whether only brokers write to it.
     pub(crate) is_internal: bool,
     pub(crate) rules: Rules,
-    /// Whether `cleanup.policy` lets records be deleted on request.
+    /// Whether records may be deleted on request. That depends on `cleanup.policy`, and a mirror follows its source.
     pub(crate) deletes: bool,
+    /// None unless it is a mirror topic that has not stopped.
+    pub(crate) mirror: Option<Box<MirrorTopic>>,
     /// `min.insync.replicas`.
     pub(crate) min_insync: usize,
     pub(crate) throttled: Throttled,

@@ -19,4 +19,4 @@ pub use dir::{Flush, LogDir, PendingDeletion, SyncFailed};
 pub use log::{Append, Appended, BehindError, Log, TierEnd};
 pub use producers::{EPOCH_JUMP, FirstBatch, Guard, Origin, Refusal};
 pub use segment::aborted::AbortedTransaction;
-pub use view::{LastBatch, ClosedSegment, LocalAborted, ReadError, Rest, SegmentSize, Slice, TimestampOffset, View};
+pub use view::{ClosedSegment, LastBatch, LocalAborted, ReadError, Rest, SegmentSize, Slice, TimestampOffset, View};

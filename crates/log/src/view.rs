@@ -12,8 +12,8 @@ mod timestamps;
 
 pub use aborted::LocalAborted;
 pub(crate) use closed::marker_at;
-pub use last::LastBatch;
 pub use closed::{ClosedSegment, SegmentFacts, SegmentSize};
+pub use last::LastBatch;
 
 use crate::dir::LogDir;
 use crate::dir::names::PartitionName;

@@ -5,7 +5,7 @@
 //!
 //! | to | send |
 //! |---|---|
-//! | create a mirror | alter the broker resource `""`: set [`key`]`(NAME, …)` for [`BOOTSTRAP_SERVERS`], [`SOURCE_CLUSTER_ID`] and any others |
+//! | create a mirror | alter the broker resource `""`: set [`key`]`(NAME, …)` for [`BOOTSTRAP_SERVERS`] and any others |
 //! | list mirrors | DescribeConfigs of the broker resource `""`, then [`Mirror::all_of`]; secrets have no value |
 //! | delete a mirror | alter `""`: delete all its keys; refused while one of its topics is not `stopped` |
 //! | start a new topic | CreateTopics with the settings of [`MirrorTopic::start`] |

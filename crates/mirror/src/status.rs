@@ -92,6 +92,8 @@ pub struct PartitionReport {
     pub lag_ms: Option<u64>,
     /// Why the partition has failed, or why it does not advance at the moment.
     pub trouble: Option<Trouble>,
+    /// The first offset that a recovery removes, if the partition has failed because the source lacks records.
+    pub diverges_at: Option<i64>,
     /// The transactions that a stop has aborted.
     pub aborted: Vec<Aborted>,
 }

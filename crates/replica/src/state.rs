@@ -358,5 +358,9 @@ impl Replica {
 /// Returns what a new leader does to the epochs of its log. An own epoch in a mirror would end the source's current one, and the
 /// next batch of that epoch would then erase where it began.
 fn beginning(intake: Intake, epoch: LeaderEpoch) -> Effect {
-    if intake.is_copy() && !planted::active(Bug::MirrorEpoch) { Effect::DropEmptyEpoch } else { Effect::BeginEpoch(epoch) }
+    if intake.is_copy() && !planted::active(Bug::MirrorEpoch) {
+        Effect::DropEmptyEpoch
+    } else {
+        Effect::BeginEpoch(epoch)
+    }
 }

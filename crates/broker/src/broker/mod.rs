@@ -23,7 +23,7 @@ use crate::outgoing::{self, OutgoingError};
 use crate::replication::Replicator;
 use crate::storage::Storage;
 use crate::timings::traces::Collector;
-use crate::{own_client, tasks};
+use crate::{mirror, own_client, tasks};
 use arc_swap::ArcSwap;
 use dirs::Opened;
 use ottla_host::Host;
@@ -203,6 +203,9 @@ impl Broker {
             return Err(error);
         }
         broker.trace_to(collector);
+        if config.roles.broker {
+            broker.tasks.extend(mirror::start(&broker.server.cx.cluster, &broker.storage));
+        }
         broker.shown.accepting.store(true, Ordering::SeqCst);
         Ok(broker)
     }

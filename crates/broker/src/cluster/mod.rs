@@ -84,7 +84,8 @@ impl Cluster {
     /// No producer id is currently available.
     pub(crate) async fn producer_id(&self) -> Result<ProducerId, ErrorCode> {
         let broker = (self.config.node_id, self.control.membership.broker_epoch());
-        self.producer_ids.next(&self.host, &self.controller, broker).await
+        let unallocated = self.image().producer_ids().next;
+        self.producer_ids.next(&self.host, &self.controller, broker, unallocated).await
     }
 
     /// Returns a partition's leader and leader epoch from the image.

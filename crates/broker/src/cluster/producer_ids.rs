@@ -3,6 +3,7 @@
 use super::channel::ActiveController;
 use ottla_host::Host;
 use ottla_messages::allocate_producer_ids::AllocateProducerIdsRequest;
+use ottla_metadata::mirror::PRODUCER_ID_RANGE;
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::{BrokerId, ProducerId};
 use std::ops::Range;
@@ -19,7 +20,8 @@ pub(crate) struct ProducerIds {
 }
 
 impl ProducerIds {
-    /// Returns an unused producer id. Fetches a new block when the current one is exhausted.
+    /// Returns an unused producer id. Fetches a new block when the current one is exhausted, or lies before the range that the
+    /// cluster has moved to for its mirrors. `unallocated` is the first id that the controller has not given out.
     ///
     /// # Errors
     /// No producer id is currently available.
@@ -28,9 +30,10 @@ impl ProducerIds {
         host: &Host,
         controller: &ActiveController,
         (broker, epoch): (BrokerId, Option<i64>),
+        unallocated: i64,
     ) -> Result<ProducerId, ErrorCode> {
         let mut left = self.left.lock().await;
-        if let Some(id) = left.next() {
+        if let Some(id) = left.next().filter(|id| *id >= PRODUCER_ID_RANGE || unallocated < PRODUCER_ID_RANGE) {
             return Ok(ProducerId(id));
         }
         let broker_epoch = epoch.ok_or(ErrorCode::COORDINATOR_LOAD_IN_PROGRESS)?;

@@ -5,6 +5,7 @@ pub(crate) mod dirs;
 pub(crate) mod groups;
 pub(crate) mod lag;
 pub(crate) mod late;
+mod mirrors;
 pub(crate) mod rates;
 mod requests;
 mod share_states;
@@ -179,6 +180,7 @@ pub(crate) fn collect(cx: &RequestContext, state: State, scrape: &mut Scrape<'_>
     topics::collect(cx, scrape);
     share_states::collect(cx, scrape);
     tier::collect(cx, scrape);
+    mirrors::collect(cx, scrape);
     let settings = cx.partitions.storage.settings();
     scrape.put(
         &CORDONED,

@@ -8,7 +8,7 @@ mod isr;
 mod metrics;
 mod operations;
 mod request;
-mod works;
+pub(crate) mod works;
 
 use crate::brokers;
 use crate::cluster::{ActiveController, Control};

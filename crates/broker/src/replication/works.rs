@@ -15,15 +15,19 @@ struct Work<T> {
 }
 
 /// Operations in progress. They run independently, so a stalled disk blocks only its own partitions.
-pub(super) struct Works<T>(Vec<Work<T>>);
+pub(crate) struct Works<T>(Vec<Work<T>>);
 
 impl<T> Works<T> {
-    pub(super) fn new() -> Works<T> {
+    pub(crate) fn new() -> Works<T> {
         Works(Vec::new())
     }
 
-    pub(super) fn begin(&mut self, future: BoxFuture<'static, T>) {
+    pub(crate) fn begin(&mut self, future: BoxFuture<'static, T>) {
         self.0.push(Work { future, is_late: false });
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
     }
 
     fn poll(&mut self, task: &mut Context<'_>) -> Poll<T> {
@@ -37,12 +41,12 @@ impl<T> Works<T> {
     }
 
     /// Waits for the next operation to finish. Never returns if there is none.
-    pub(super) async fn next(&mut self) -> T {
+    pub(crate) async fn next(&mut self) -> T {
         std::future::poll_fn(|task| self.poll(task)).await
     }
 
     /// Waits a limited time for the next operation to finish. Returns None once all remaining operations are late.
-    pub(super) async fn next_in_time(&mut self, host: &Host, since: Monotonic) -> Option<T> {
+    pub(crate) async fn next_in_time(&mut self, host: &Host, since: Monotonic) -> Option<T> {
         let mut late = None;
         std::future::poll_fn(|task| {
             if self.0.iter().all(|work| work.is_late) {

@@ -9,10 +9,11 @@ use crate::partitions::{PartitionSlot, Rules, Throttled, TopicReplicas, log_conf
 use ottla_log::{LogConfig, LogDir, PartitionName};
 use ottla_metadata::image::{NO_LEADER, Partition as Fact};
 use ottla_metadata::internal::{is_internal_topic, may_tier};
+use ottla_metadata::mirror::{MirrorTopic, State};
 use ottla_metadata::settings::Layers;
 use ottla_metadata::{ConfigResource, Delta, Image, Topic, TopicConfig};
 use ottla_replica::Partition;
-use ottla_replica::state::Assignment;
+use ottla_replica::state::{Assignment, Intake};
 use ottla_tier::plan::TierRules;
 use ottla_wire::Uuid;
 use ottla_wire::ids::{BrokerId, PartitionIndex};
@@ -117,17 +118,16 @@ impl Storage {
                 }
             }
         }
-        let min_insync = hosted.as_ref().map_or(1, |hosted| hosted.min_insync);
+        let Some(hosted) = hosted else { return true };
         for (partition, fact) in changed {
-            self.assign(&partition, fact, min_insync).await;
+            self.assign(&partition, fact, &assignment(fact, hosted.min_insync, hosted.mirror.as_deref())).await;
         }
         true
     }
 
-    async fn assign(&self, partition: &Arc<Partition>, fact: &Fact, min_insync: usize) {
-        let assignment = assignment(fact, min_insync);
-        partition.assign(&assignment).await;
-        self.tell_assigned(partition, &assignment);
+    async fn assign(&self, partition: &Arc<Partition>, fact: &Fact, assignment: &Assignment) {
+        partition.assign(assignment).await;
+        self.tell_assigned(partition, assignment);
         self.compare_directory(partition, fact.directory_of(self.config.node_id));
     }
 
@@ -143,6 +143,7 @@ impl Storage {
         let former = self.registry.by_id(topic.id);
         let settings = self.topic_config(image, topic);
         let (config, min_insync) = (self.log_config_of(&settings), min_insync(&settings));
+        let mirror = MirrorTopic::find(image, &topic.name).filter(|mirror| mirror.state != State::Stopped);
         let count = topic.partitions.keys().next_back().map_or(0, |last| usize::try_from(last.0 + 1).unwrap_or(0));
         let mut slots: Vec<_> = (0..count).map(|_| OnceLock::from(PartitionSlot::Elsewhere)).collect();
         let mut places = Vec::new();
@@ -154,7 +155,7 @@ impl Storage {
             if let Some(partition) = former.as_ref().and_then(|former| former.partition(index.0)) {
                 if concern.names(*index) {
                     partition.set_config(&config).await;
-                    self.assign(partition, fact, min_insync).await;
+                    self.assign(partition, fact, &assignment(fact, min_insync, mirror.as_ref())).await;
                 }
                 *slot = PartitionSlot::Open(partition.clone()).into();
                 continue;
@@ -170,9 +171,10 @@ impl Storage {
         if slots.iter().all(|slot| matches!(slot.get(), Some(PartitionSlot::Elsewhere))) {
             return None;
         }
-        let hosted = Arc::new(hosted(&settings, topic, former.as_deref(), slots));
+        let hosted = Arc::new(hosted(&settings, topic, mirror, former.as_deref(), slots));
         for (index, Place { at, dir_name }, fact) in places {
-            let (config, assignment, node) = (config.clone(), assignment(fact, min_insync), self.config.node_id);
+            let assignment = assignment(fact, min_insync, hosted.mirror.as_deref());
+            let (config, node) = (config.clone(), self.config.node_id);
             let (told, can_refetch) = (fact.directory_of(node), can_refetch(fact, node));
             let one = Pending { hosted: hosted.clone(), index, dir_name, config, assignment, told, can_refetch };
             pending.entry(at).or_default().push_back(one);
@@ -277,6 +279,7 @@ fn min_insync(settings: &TopicConfig) -> usize {
 fn hosted(
     settings: &TopicConfig,
     topic: &Topic,
+    mirror: Option<MirrorTopic>,
     former: Option<&TopicReplicas>,
     slots: Vec<OnceLock<PartitionSlot>>,
 ) -> TopicReplicas {
@@ -285,7 +288,8 @@ fn hosted(
         id: topic.id,
         is_internal: is_internal_topic(&topic.name),
         rules: Rules::of(settings),
-        deletes: settings.delete || !settings.compact,
+        deletes: (settings.delete || !settings.compact) && mirror.is_none(),
+        mirror: mirror.map(Box::new),
         min_insync: min_insync(settings),
         throttled: Throttled {
             as_leader: settings.leader_throttled.clone(),
@@ -297,7 +301,13 @@ fn hosted(
     }
 }
 
-fn assignment(partition: &Fact, min_insync: usize) -> Assignment {
+fn assignment(partition: &Fact, min_insync: usize, mirror: Option<&MirrorTopic>) -> Assignment {
+    let intake = match mirror.map(|mirror| mirror.state_at(partition.leader_epoch)) {
+        None | Some(State::Stopped) => Intake::Open,
+        Some(State::Mirroring | State::Paused) => Intake::Mirroring,
+        Some(State::Draining) => Intake::Draining,
+        Some(State::Stopping) => Intake::Stopping,
+    };
     Assignment {
         leader: Some(partition.leader).filter(|leader| *leader != NO_LEADER),
         leader_epoch: partition.leader_epoch,
@@ -305,5 +315,6 @@ fn assignment(partition: &Fact, min_insync: usize) -> Assignment {
         replicas: partition.replicas.as_slice().to_vec(),
         isr: partition.isr.as_slice().iter().copied().collect(),
         min_insync,
+        intake,
     }
 }

@@ -16,6 +16,7 @@ mod settings;
 mod start;
 pub(crate) mod throttles;
 
+use crate::mirror::copies::Copies;
 use crate::partitions::{Registry, log_config};
 use crate::tier::Tier;
 use crate::tier::fetch::RemoteReader;
@@ -99,6 +100,8 @@ pub(crate) struct Storage {
     given_up: GivenUp,
     moves: Moves,
     throttles: Arc<Throttles>,
+    /// The mirror partitions that this broker leads.
+    pub(crate) copies: Arc<Copies>,
 }
 
 /// Replicates follower partitions, and reports the ISR changes of leader partitions.
@@ -195,6 +198,7 @@ impl Storage {
             misplaced: Misplaced::default(),
             given_up: GivenUp::default(),
             moves,
+            copies: Arc::default(),
             running: ArcSwap::new(config.clone()),
             followers: Mutex::default(),
             config,

@@ -4,6 +4,7 @@
 use super::Storage;
 use crate::partitions::{Registry, TopicReplicas};
 use ottla_host::Monotonic;
+use ottla_metadata::mirror::THROTTLED_RATE;
 use ottla_metadata::quota::Rate;
 use ottla_metadata::settings::config::Windows;
 use ottla_metadata::{BrokerConfig, ConfigResource, Image};
@@ -14,9 +15,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-/// Bytes per second that leaders send and followers fetch for throttled replicas. In Kafka both are only dynamic
-/// settings.
-const RATES: [&str; 2] = ["leader.replication.throttled.rate", "follower.replication.throttled.rate"];
+/// Bytes per second that leaders send and followers fetch for throttled replicas, and that mirrors fetch. All are only
+/// dynamic settings.
+const RATES: [&str; 3] = ["leader.replication.throttled.rate", "follower.replication.throttled.rate", THROTTLED_RATE];
 
 /// The throttle for one direction.
 struct Throttle {
@@ -51,17 +52,25 @@ pub(crate) struct Throttles {
     registry: Arc<Registry>,
     leader: Throttle,
     follower: Throttle,
+    /// For what mirrors fetch from other clusters.
+    mirrors: Throttle,
 }
 
 impl Throttles {
     pub(super) fn new(config: &BrokerConfig, registry: &Arc<Registry>) -> Arc<Throttles> {
         let windows = config.replication_windows;
         let (leader, follower) = (Throttle::new(windows), Throttle::new(windows));
-        Arc::new(Throttles { node: config.node_id, registry: registry.clone(), leader, follower })
+        Arc::new(Throttles {
+            node: config.node_id,
+            registry: registry.clone(),
+            leader,
+            follower,
+            mirrors: Throttle::new(windows),
+        })
     }
 
     fn follow(&self, image: &Image) {
-        for (throttle, name) in [&self.leader, &self.follower].into_iter().zip(RATES) {
+        for (throttle, name) in [&self.leader, &self.follower, &self.mirrors].into_iter().zip(RATES) {
             throttle.limit.store(given(image, self.node, name).unwrap_or(u64::MAX), Ordering::Relaxed);
         }
     }
@@ -78,6 +87,16 @@ impl Throttles {
         if hosted.throttled.as_leader.has(index, self.node) {
             self.leader.record(now, bytes);
         }
+    }
+
+    /// Returns the bytes per second that all mirrors may fetch.
+    pub(crate) fn mirror_limit(&self) -> Option<u64> {
+        self.mirrors.limit()
+    }
+
+    /// Records bytes that a mirror has fetched. Returns the time before the next fetch.
+    pub(crate) fn mirrored(&self, now: Monotonic, bytes: usize) -> Duration {
+        self.mirrors.record(now, bytes)
     }
 
     /// Records bytes fetched for a partition. Returns the throttle time that applies if the partition is out of sync.

@@ -77,15 +77,17 @@ fn alter_mirrors(image: &Image, before: &Configs, after: &Configs, cluster_id: &
         |topic: &MirrorTopic| topic.state != State::Stopped && mirrors.iter().all(|one| one.name != topic.mirror);
     if let Some((name, topic)) = MirrorTopic::all(image).find(|(_, topic)| is_orphan(topic)) {
         let MirrorTopic { mirror, state, .. } = topic;
-        return Err(wrong(format!("Mirror {mirror} cannot be deleted while its topic {name} is {state}: stop it first.")));
+        return Err(wrong(format!(
+            "Mirror {mirror} cannot be deleted while its topic {name} is {state}: stop it first."
+        )));
     }
     Ok(if mirrors.is_empty() { Vec::new() } else { own_producer_ids(image, cluster_id).into_iter().collect() })
 }
 
 fn check_mirror(mirror: &Mirror, cluster_id: &str) -> Result<(), Refusal> {
     let name = &mirror.name;
-    if let Some(key) = [BOOTSTRAP_SERVERS, SOURCE_CLUSTER_ID].iter().find(|key| mirror.get(key).is_none_or(str::is_empty)) {
-        return Err(wrong(format!("Mirror {name} needs the setting {key}.")));
+    if mirror.get(BOOTSTRAP_SERVERS).is_none_or(str::is_empty) {
+        return Err(wrong(format!("Mirror {name} needs the setting {BOOTSTRAP_SERVERS}.")));
     }
     if mirror.get(SOURCE_CLUSTER_ID) == Some(cluster_id) {
         return Err(wrong(format!("The source of mirror {name} has the id of this cluster, {cluster_id}.")));
@@ -99,7 +101,9 @@ fn check_mirror(mirror: &Mirror, cluster_id: &str) -> Result<(), Refusal> {
 /// Moves the next producer id to a range that depends on the cluster's id. All clusters count from 0, and a copied log has the
 /// ids of its source.
 fn own_producer_ids(image: &Image, cluster_id: &str) -> Option<MetadataRecord<'static>> {
-    let hash = cluster_id.bytes().fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3));
+    let hash = cluster_id
+        .bytes()
+        .fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3));
     let first = (1 + ((hash ^ (hash >> 32)) % (1 << 20)) as i64) * mirror::PRODUCER_ID_RANGE;
     let ids = image.producer_ids();
     let record = ProducerIdsRecord { broker_id: ids.broker, broker_epoch: ids.broker_epoch, next_producer_id: first };

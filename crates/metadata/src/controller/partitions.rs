@@ -18,7 +18,13 @@ use crate::image::{Image, Topic};
 use placement::Placer;
 
 /// The record of a new partition on these brokers; None when none of them serves.
-pub(super) fn record(image: &Image, topic: Uuid, index: i32, replicas: &[BrokerId], epoch: LeaderEpoch) -> Option<MetadataRecord<'static>> {
+pub(super) fn record(
+    image: &Image,
+    topic: Uuid,
+    index: i32,
+    replicas: &[BrokerId],
+    epoch: LeaderEpoch,
+) -> Option<MetadataRecord<'static>> {
     let active = |id: &&BrokerId| image.broker(**id).is_some_and(|broker| broker.is_active());
     let isr: Vec<i32> = replicas.iter().filter(active).map(|id| id.0).collect();
     let leader = *isr.first()?;

@@ -206,7 +206,7 @@ impl Layers<'_> {
         self.without_secrets(Described {
             name: name.to_owned().into(),
             kind: base.map(|setting| setting.kind),
-            value: synonyms.first().and_then(|first| first.value.clone()),
+            value: synonyms.first().map_or_else(|| own_default(rate?), |first| first.value.clone()),
             source: synonyms.first().map_or(Source::Default, |first| first.source),
             synonyms,
             read_only: rate.is_none() && of_mirror.is_none(),

@@ -43,7 +43,8 @@ const fn rate(name: &'static str) -> Setting {
 
 /// Returns the setting that a stored name stands for, with or without the prefix of a listener.
 pub(super) fn find(name: &str) -> Option<&'static Setting> {
-    broker::find(behind_listener(name).unwrap_or(name)).or_else(|| RATES.iter().chain([&super::mirror::RATE]).find(|rate| rate.name == name))
+    broker::find(behind_listener(name).unwrap_or(name))
+        .or_else(|| RATES.iter().chain([&super::mirror::RATE]).find(|rate| rate.name == name))
 }
 
 /// Returns whether a stored name stands for a setting whose value is never shown.

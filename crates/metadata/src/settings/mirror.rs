@@ -21,7 +21,7 @@ pub const TOPIC_ROWS: &[Setting] = &[
 /// The keys of a mirror that brokers read, besides those of a client. Each follows `ottla.mirror.NAME.`.
 #[rustfmt::skip]
 pub const KEY_ROWS: &[Setting] = &[
-    Setting::new(mirror::SOURCE_CLUSTER_ID, Kind::String, "").required().doc("The id that the source must have."),
+    Setting::new(mirror::SOURCE_CLUSTER_ID, Kind::String, "").null().doc("The id that the source must have. Nothing is copied until it is set."),
     Setting::new(mirror::UNCLEAN, Kind::Boolean, "false").doc("Whether records that the source has lost are removed here without `--recover`."),
     Setting::new(mirror::FETCH_BYTES, Kind::Int, "8388608").valid(Valid::AtLeast(1)).doc("Maximum bytes of one response from a broker of the source."),
     Setting::new(mirror::PARTITION_FETCH_BYTES, Kind::Int, "2097152").valid(Valid::AtLeast(1)).doc("Maximum bytes of one partition in a response from the source."),
@@ -36,7 +36,8 @@ pub const RATE: Setting = Setting::new(mirror::THROTTLED_RATE, Kind::Long, "9223
 /// Returns whether the value of a mirror's key is never shown.
 #[must_use]
 pub fn is_secret(key: &str, value: &str) -> bool {
-    is_secret_name(key) || is_url_with_secret(value) || key.ends_with("certificates") || key.ends_with("chain")
+    // The notes of a planned switch end with the name of a topic, which may have any word in it.
+    !key.starts_with("migrate.") && (is_secret_name(key) || is_url_with_secret(value))
 }
 
 /// Describes the mirror settings among a topic's overrides. They count as read-only, so that tools which copy the settings of

@@ -43,6 +43,7 @@ fn term(epoch: i32, leader: BrokerId) -> Assignment {
         replicas: vec![ME],
         isr: [ME].into(),
         min_insync: 1,
+        intake: Default::default(),
     }
 }
 

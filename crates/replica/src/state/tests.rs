@@ -42,6 +42,7 @@ impl Scene {
             replicas: words.list("replicas").map(broker).collect(),
             isr: words.list("isr").map(broker).collect(),
             min_insync: words.number("min").unwrap_or(1),
+            intake: Default::default(),
         }
     }
 

@@ -322,6 +322,7 @@ impl World {
             replicas: fact.replicas.as_slice().to_vec(),
             isr: fact.isr.as_slice().iter().copied().collect(),
             min_insync,
+            intake: Default::default(),
         };
         let ends = self.ends(id);
         self.step(id, Event::Assigned { assignment, ends });

@@ -1,8 +1,7 @@
 //! AlterConfigs: replaces all settings of a resource, as clients did before KIP-339.
 
-use super::config_changes::{Outcomes, check_own, check_right, submit, told};
+use super::config_changes::{Outcomes, check_mirror_right, check_own, check_right, submit, told};
 use crate::api::call::Call;
-use crate::api::session::ListenerKind;
 use crate::context::RequestContext;
 use ottla_messages::alter_configs::{
     AlterConfigsRequest, AlterConfigsResource, AlterConfigsResourceResponse, AlterConfigsResponse,
@@ -20,7 +19,7 @@ pub(crate) async fn handle<'a>(
     let (mut changes, mut outcomes) = (Vec::new(), Outcomes::new());
     for resource in asked {
         let key = key(resource);
-        let allowed = check_right(cx, &call, &key).and_then(|()| change(cx, call.peer.kind, resource));
+        let allowed = check_right(cx, &call, &key).and_then(|()| change(cx, &call, resource));
         match allowed {
             Ok(change) => changes.push(change),
             Err(refusal) => drop(outcomes.insert(key, Err(refusal))),
@@ -45,7 +44,7 @@ fn key(resource: &AlterConfigsResource<'_>) -> ConfigResource {
 
 fn change(
     cx: &RequestContext,
-    kind: ListenerKind,
+    call: &Call<'_, AlterConfigsRequest<'_>>,
     resource: &AlterConfigsResource<'_>,
 ) -> Result<ConfigChange, Refusal> {
     let key = key(resource);
@@ -58,6 +57,7 @@ fn change(
         (config.name.to_string(), ConfigOperation::Set, value)
     });
     let change = ConfigChange { resource: key, replaces: true, operations: operations.collect() };
-    check_own(cx, kind, &change)?;
+    check_mirror_right(cx, call, &change)?;
+    check_own(cx, call.peer.kind, &change)?;
     Ok(change)
 }

@@ -11,8 +11,9 @@ use ottla_messages::api::ApiKey;
 use ottla_messages::frame::Head;
 use ottla_messages::incremental_alter_configs::IncrementalAlterConfigsRequest;
 use ottla_metadata::ConfigResource;
-use ottla_metadata::acl::Resource;
-use ottla_metadata::controller::{Answer, Command, ConfigChange, Refusal};
+use ottla_metadata::acl::{Operation, Resource};
+use ottla_metadata::controller::{Answer, Command, ConfigChange, ConfigOperation, Refusal};
+use ottla_metadata::mirror::{PREFIX, SEALED};
 use ottla_metadata::settings::dynamic;
 use ottla_wire::ErrorCode;
 use std::collections::BTreeMap;
@@ -35,6 +36,26 @@ pub(super) fn check_right<R>(
         _ => (Resource::Cluster, ErrorCode::CLUSTER_AUTHORIZATION_FAILED),
     };
     if call.may(cx, asked) { Ok(()) } else { Err(denied.into()) }
+}
+
+/// Checks the rights for a change to the mirror settings of a topic. A mirror reads with its own login, so the right to alter a
+/// topic must not be enough to fill it from the source.
+pub(super) fn check_mirror_right<R>(
+    cx: &RequestContext,
+    call: &Call<'_, R>,
+    change: &ConfigChange,
+) -> Result<(), Refusal> {
+    let image = cx.cluster.image();
+    let stored = image.configs(&change.resource);
+    for (name, operation, value) in change.operations.iter().filter(|(name, ..)| name.starts_with(PREFIX)) {
+        let is_kept =
+            *operation == ConfigOperation::Set && stored.and_then(|stored| stored.get(name)) == value.as_ref();
+        let needed = if name == SEALED { Operation::ClusterAction } else { Operation::AlterConfigs };
+        if !(is_kept && change.replaces) && !cx.access.allows(call.peer, needed, Resource::Cluster) {
+            return Err(ErrorCode::CLUSTER_AUTHORIZATION_FAILED.into());
+        }
+    }
+    Ok(())
 }
 
 /// Checks that a per-node change targets this node, and that the node could run with the result. A broker checks before

@@ -15,7 +15,7 @@ use ottla_messages::describe_configs::{
 use ottla_metadata::ConfigResource;
 use ottla_metadata::acl::{Operation, Resource};
 use ottla_metadata::controller::check_topic_name;
-use ottla_metadata::settings::{Described, Layers, Source, broker, client_metrics, group, topic};
+use ottla_metadata::settings::{Described, Layers, Source, broker, client_metrics, group, mirror, topic};
 use ottla_wire::ErrorCode;
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -84,8 +84,13 @@ fn describe(
             match kind {
                 ConfigResource::BROKER => {
                     let mut configs = describe_broker(cx, name)?;
-                    let is_named = resource.configuration_keys.iter().flatten().any(|key| key == Timings::KEY);
-                    configs.extend((is_named && !name.is_empty()).then(|| timings(cx)));
+                    let is_named = |wanted| resource.configuration_keys.iter().flatten().any(|key| key == wanted);
+                    configs.extend((is_named(Timings::KEY) && !name.is_empty()).then(|| timings(cx)));
+                    // Like Kafka's rates, it is listed only if it is set. Tools name it to learn that there are mirrors.
+                    let rate = mirror::RATE.name;
+                    if is_named(rate) && !name.is_empty() && configs.iter().all(|config| config.name != rate) {
+                        configs.push(Layers::default().describe_foreign(rate));
+                    }
                     Ok(configs)
                 }
                 ConfigResource::LOGGER => Ok(broker_loggers::describe(cx, name)?.into_iter().map(logger).collect()),
@@ -110,7 +115,8 @@ fn describe_topic(cx: &RequestContext, name: &str) -> Result<Vec<Described>, Ref
     let own = image.topic_configs(name);
     let layers = Layers { topic: own.map(|configs| &**configs), ..cx.cluster.control.rules().layers(&image) };
     let rows = topic::ROWS.iter().filter(|row| !row.setting.internal);
-    Ok(rows.map(|row| layers.describe_topic(row)).collect())
+    let of_mirror = own.into_iter().flat_map(|own| mirror::describe_topic(own));
+    Ok(rows.map(|row| layers.describe_topic(row)).chain(of_mirror).collect())
 }
 
 fn logger((name, level): (String, LogLevel)) -> Described {

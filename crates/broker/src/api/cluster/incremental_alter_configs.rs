@@ -2,15 +2,15 @@
 //! (KIP-339, KIP-848). Responds once this broker has applied the changes.
 
 use super::broker_loggers;
-use super::config_changes::{Outcomes, check_own, check_right, submit, told};
+use super::config_changes::{Outcomes, check_mirror_right, check_own, check_right, submit, told};
 use crate::api::call::Call;
-use crate::api::session::ListenerKind;
 use crate::context::RequestContext;
 use ottla_messages::incremental_alter_configs::{
     AlterConfigsResource, AlterConfigsResourceResponse, IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
 };
 use ottla_metadata::ConfigResource;
 use ottla_metadata::controller::{ConfigChange, ConfigOperation, Refusal};
+use ottla_metadata::mirror::SEALED;
 use ottla_wire::ErrorCode;
 
 /// Returns one result per resource, in the order of the request.
@@ -22,7 +22,10 @@ pub(crate) async fn handle<'a>(
     let (mut changes, mut outcomes) = (Vec::new(), Outcomes::new());
     for resource in asked {
         let key = key(resource);
-        let allowed = check_right(cx, &call, &key);
+        // A leader that reports its markers acts as a broker, and needs no right on the topic.
+        let is_report = matches!(&resource.configs[..], [only] if only.name == SEALED);
+        let allowed =
+            if is_report && key.kind == ConfigResource::TOPIC { Ok(()) } else { check_right(cx, &call, &key) };
         if key.kind == ConfigResource::LOGGER {
             let is_repeated = asked.iter().filter(|other| self::key(other) == key).count() > 1;
             let repeated = || Refusal::new(ErrorCode::INVALID_REQUEST, "Each resource must appear at most once.");
@@ -31,7 +34,7 @@ pub(crate) async fn handle<'a>(
             outcomes.insert(key, altered);
             continue;
         }
-        match allowed.and_then(|()| change(cx, call.peer.kind, resource)) {
+        match allowed.and_then(|()| change(cx, &call, resource)) {
             Ok(change) => changes.push(change),
             Err(refusal) => drop(outcomes.insert(key, Err(refusal))),
         }
@@ -69,7 +72,7 @@ fn alter_loggers(
 
 fn change(
     cx: &RequestContext,
-    kind: ListenerKind,
+    call: &Call<'_, IncrementalAlterConfigsRequest<'_>>,
     resource: &AlterConfigsResource<'_>,
 ) -> Result<ConfigChange, Refusal> {
     let operations = resource.configs.iter().map(|config| {
@@ -81,6 +84,7 @@ fn change(
     });
     let operations = operations.collect::<Result<Vec<_>, Refusal>>()?;
     let change = ConfigChange { resource: key(resource), replaces: false, operations };
-    check_own(cx, kind, &change)?;
+    check_mirror_right(cx, call, &change)?;
+    check_own(cx, call.peer.kind, &change)?;
     Ok(change)
 }

@@ -10,7 +10,8 @@ use ottla_messages::offset_commit::{
     self, OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitResponse, OffsetCommitResponsePartition,
     OffsetCommitResponseTopic,
 };
-use ottla_metadata::acl::Resource;
+use ottla_metadata::acl::{Operation, Resource};
+use ottla_metadata::mirror;
 use ottla_wire::ErrorCode;
 use std::sync::Arc;
 
@@ -33,7 +34,9 @@ pub(crate) async fn handle<'a>(cx: &RequestContext, mut call: Asking<'a>) -> Off
 
 async fn commit(cx: &RequestContext, call: &Asking<'_>) -> Codes {
     let request = &call.request;
-    if !call.may(cx, Resource::Group(&request.group_id)) {
+    let may_act = request.member_id != mirror::MEMBER_ID
+        || cx.access.allows(call.peer, Operation::ClusterAction, Resource::Cluster);
+    if !may_act || !call.may(cx, Resource::Group(&request.group_id)) {
         let denied = |count: usize| vec![ErrorCode::GROUP_AUTHORIZATION_FAILED; count];
         return request.topics.iter().map(|topic| denied(topic.partitions.len())).collect();
     }

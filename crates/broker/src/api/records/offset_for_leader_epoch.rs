@@ -27,7 +27,7 @@ pub(crate) async fn handle<'a>(
                 true => led(cx, hosted.as_deref(), &topic.topic, asked.partition, asked.current_leader_epoch),
                 false => Err(ErrorCode::TOPIC_AUTHORIZATION_FAILED),
             };
-            match partition.map(|partition| partition.view().epoch_end(LeaderEpoch(asked.leader_epoch))) {
+            match partition.map(|partition| partition.epoch_end(LeaderEpoch(asked.leader_epoch))) {
                 Ok(Some(end)) => (answer.leader_epoch, answer.end_offset) = (end.epoch.0, end.end.0),
                 Ok(None) => {}
                 Err(code) => answer.error_code = code.code(),

@@ -10,6 +10,7 @@ use ottla_messages::share_group_heartbeat::{
     Assignment, ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse, TopicPartitions,
 };
 use ottla_metadata::acl::{Operation, Resource};
+use ottla_metadata::mirror::{MirrorTopic, State};
 use ottla_wire::ErrorCode;
 use std::sync::Arc;
 
@@ -40,7 +41,16 @@ fn check(cx: &RequestContext, call: &Beating<'_>) -> Result<(), ErrorCode> {
     }
     let mut topics = call.request.subscribed_topic_names.iter().flatten();
     let may_see_all = topics.all(|topic| cx.access.allows(call.peer, Operation::Describe, Resource::Topic(topic)));
-    if may_see_all { Ok(()) } else { Err(ErrorCode::TOPIC_AUTHORIZATION_FAILED) }
+    if !may_see_all {
+        return Err(ErrorCode::TOPIC_AUTHORIZATION_FAILED);
+    }
+    // The last start offsets of a planned switch can be set only while the group has no members.
+    let drains = |topic: &str| MirrorTopic::state_of(&cx.cluster.image(), topic) == State::Draining;
+    if call.request.member_epoch == 0 && call.request.subscribed_topic_names.iter().flatten().any(|topic| drains(topic))
+    {
+        return Err(ErrorCode::COORDINATOR_LOAD_IN_PROGRESS);
+    }
+    Ok(())
 }
 
 async fn beat(cx: &RequestContext, call: &Beating<'_>) -> Result<Box<Beat>, Fault> {

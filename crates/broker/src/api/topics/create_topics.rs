@@ -10,6 +10,7 @@ use ottla_messages::create_topics::{
 };
 use ottla_metadata::acl::{Operation, Resource};
 use ottla_metadata::controller::{Answer, Command, CreatedTopic, NewTopic, Refusal};
+use ottla_metadata::mirror;
 use ottla_metadata::settings::{Layers, topic};
 use ottla_wire::ErrorCode;
 use std::collections::BTreeSet;
@@ -20,8 +21,7 @@ pub(crate) async fn handle<'a>(
     call: Call<'a, CreateTopicsRequest<'a>>,
 ) -> CreateTopicsResponse<'a> {
     let request = &call.request;
-    let (allowed, refused): (Vec<_>, Vec<_>) =
-        request.topics.iter().partition(|topic| may_create(cx, &call, &topic.name));
+    let (allowed, refused): (Vec<_>, Vec<_>) = request.topics.iter().partition(|topic| may_create(cx, &call, topic));
     let command = Command::CreateTopics {
         topics: allowed.iter().map(|topic| new_topic(topic)).collect(),
         validate_only: request.validate_only,
@@ -43,8 +43,13 @@ pub(crate) async fn handle<'a>(
     CreateTopicsResponse { topics: results, ..CreateTopicsResponse::default() }
 }
 
-fn may_create(cx: &RequestContext, call: &Call<'_, CreateTopicsRequest<'_>>, name: &str) -> bool {
-    cx.access.shows(call.peer, Operation::Create, Resource::Cluster) || call.may(cx, Resource::Topic(name))
+fn may_create(cx: &RequestContext, call: &Call<'_, CreateTopicsRequest<'_>>, topic: &CreatableTopic<'_>) -> bool {
+    // A mirror reads with its own login, so only those who manage mirrors may fill a topic from it.
+    let is_mirror = topic.configs.iter().any(|config| config.name.starts_with(mirror::PREFIX));
+    if is_mirror && !cx.access.allows(call.peer, Operation::AlterConfigs, Resource::Cluster) {
+        return false;
+    }
+    cx.access.shows(call.peer, Operation::Create, Resource::Cluster) || call.may(cx, Resource::Topic(&topic.name))
 }
 
 fn new_topic(topic: &CreatableTopic<'_>) -> NewTopic {

@@ -48,6 +48,7 @@ async fn partitions(node: &Node, count: i32) -> Vec<Arc<Partition>> {
             replicas: vec![me],
             isr: [me].into(),
             min_insync: 1,
+            intake: Default::default(),
         };
         partition.assign(&assignment).await;
         made.push(partition);

@@ -89,7 +89,9 @@ pub(super) fn alter(image: &Image, name: &str, before: &Configs, after: &mut Con
 fn read(before: &Configs, after: &Configs) -> Result<MirrorTopic, Refusal> {
     for (name, text) in own(after).filter(|(name, text)| before.get(*name) != Some(text)) {
         let row = TOPIC_ROWS.iter().find(|row| row.name == name);
-        row.ok_or_else(|| wrong(format!("Unknown topic config name: {name}")))?.check(text).map_err(|fault| wrong(fault.0))?;
+        row.ok_or_else(|| wrong(format!("Unknown topic config name: {name}")))?
+            .check(text)
+            .map_err(|fault| wrong(fault.0))?;
         if name == SOURCE_TOPIC_ID && !text.is_empty() && Uuid::parse(text.trim()).is_none() {
             return Err(wrong(format!("Invalid value {text} for configuration {name}: it is no topic id")));
         }
@@ -113,7 +115,11 @@ fn check_change(image: &Image, name: &str, present: Option<&MirrorTopic>, wanted
     if state == wanted.state || (state.is_copy() && wanted.state != State::Stopped) {
         return Ok(());
     }
-    let text = if state.is_copy() { "Set it to stopping, and its leaders complete the stop" } else { "Wait until it is stopped" };
+    let text = if state.is_copy() {
+        "Set it to stopping, and its leaders complete the stop"
+    } else {
+        "Wait until it is stopped"
+    };
     Err(wrong(format!("Topic {name} is {state}, and cannot become {}. {text}.", wanted.state)))
 }
 
@@ -159,7 +165,8 @@ fn seal(image: &Image, topic: &Topic, present: &MirrorTopic, sealed: &str, after
     };
     let sealed: std::collections::BTreeSet<_> = sealed.split(',').filter_map(pair).collect();
     let stopping = topic.partitions.iter().filter(|(_, one)| present.state_at(one.leader_epoch) == State::Stopping);
-    let (done, left): (Vec<_>, Vec<_>) = stopping.partition(|(index, one)| sealed.contains(&(**index, one.leader_epoch)));
+    let (done, left): (Vec<_>, Vec<_>) =
+        stopping.partition(|(index, one)| sealed.contains(&(**index, one.leader_epoch)));
     if present.state == State::Stopping && left.is_empty() {
         after.insert(STATE.to_owned(), State::Stopped.to_string());
     }

@@ -42,6 +42,7 @@ fn assignment(leader: BrokerId, epoch: i32, isr: &[BrokerId]) -> Assignment {
         replicas: vec![ME, OTHER],
         isr: isr.iter().copied().collect(),
         min_insync: 1,
+        intake: Default::default(),
     }
 }
 

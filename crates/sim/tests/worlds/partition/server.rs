@@ -57,6 +57,7 @@ pub(super) fn term(epoch: i32, leads: bool) -> Assignment {
         replicas: vec![ME],
         isr: [ME].into(),
         min_insync: 1,
+        intake: Default::default(),
     }
 }
 

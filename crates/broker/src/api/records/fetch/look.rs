@@ -7,7 +7,7 @@ use crate::serving::sessions::{Item, Seen, Spec, Told};
 use bytes::Bytes;
 use ottla_messages::fetch::{AbortedTransaction, EpochEndOffset};
 use ottla_replica::NotFollower;
-use ottla_replica::fetch::{Found, Position, leader_finds};
+use ottla_replica::fetch::{Found, Position};
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::{BrokerId, LeaderEpoch, Offset};
 use std::sync::Arc;
@@ -203,8 +203,7 @@ fn divergence(partition: &Partition, spec: &Spec) -> Result<Option<EpochEndOffse
 
 /// Compares the end of the reader's log with ours.
 fn compare(partition: &Partition, spec: &Spec) -> Found {
-    let view = partition.view();
-    leader_finds(&view.epochs(), (view.start(), view.end()), position(spec))
+    partition.finds(position(spec))
 }
 
 /// Returns the position of the reader's log.

@@ -1,0 +1,177 @@
+//! The requests of a link. They are a consumer's, in the newest version that the source has.
+
+use super::held::{Around, Held};
+use ottla_client::{Connection, Reply};
+use ottla_log::epochs::EpochEnd;
+use ottla_messages::api::Request;
+use ottla_messages::fetch::{self, FetchPartition, FetchRequest, FetchTopic, ForgottenTopic};
+use ottla_messages::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
+use ottla_messages::metadata::MetadataRequest;
+use ottla_messages::offset_for_leader_epoch::{
+    OffsetForLeaderEpochRequest, OffsetForLeaderPartition, OffsetForLeaderTopic,
+};
+use ottla_mirror::status::Trouble;
+use ottla_replica::fetch::Request as Wanted;
+use ottla_wire::ids::{LeaderEpoch, Offset};
+use ottla_wire::{ApiVersion, ErrorCode, Uuid};
+use std::collections::BTreeMap;
+use std::fmt::Display;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// Time for a response, which may be large and come from far away.
+const RESPONSE_MAX: Duration = Duration::from_secs(30);
+/// The replica id of consumers.
+const CONSUMER: i32 = -1;
+/// The timestamp that stands for the log start.
+const EARLIEST: i64 = -2;
+
+/// Results by topic and partition.
+pub(super) type Results<T> = BTreeMap<(String, i32), Result<T, ErrorCode>>;
+
+/// How the source names a topic.
+pub(super) struct Named {
+    pub(super) name: Arc<str>,
+    pub(super) id: Uuid,
+}
+
+pub(super) fn unreachable(error: &dyn Display) -> Trouble {
+    Trouble::new(
+        format!("A broker of the source does not respond as expected: {error}."),
+        "Check that it runs, and that every broker here reaches its advertised address.",
+    )
+}
+
+/// Explains an error that the source has for one partition.
+pub(super) fn refused(code: ErrorCode) -> Trouble {
+    let remedy = match code {
+        ErrorCode::TOPIC_AUTHORIZATION_FAILED => "Allow the mirror's login Read and Describe on the topic there.",
+        _ => "It is tried again. If this lasts, check the state of the source.",
+    };
+    Trouble::new(format!("The source refuses to serve the partition: {}.", code.name()), remedy)
+}
+
+pub(super) async fn call<R: Request>(
+    around: &Around,
+    connection: &Connection,
+    request: &R,
+    version: Option<ApiVersion>,
+) -> Result<Reply<R::Api>, Trouble> {
+    connection
+        .call(request, version, around.host.clock.monotonic() + RESPONSE_MAX)
+        .await
+        .map_err(|error| unreachable(&error))
+}
+
+/// Returns the id of the cluster that a connection leads to. An address may pass to another cluster at any time.
+pub(super) async fn cluster_id(around: &Around, connection: &Connection) -> Result<String, Trouble> {
+    let request = MetadataRequest { topics: Some(Vec::new()), ..MetadataRequest::default() };
+    let reply = call(around, connection, &request, None).await?;
+    Ok(reply.body().map_err(|error| unreachable(&error))?.cluster_id.unwrap_or_default().into_owned())
+}
+
+fn result<T>(code: i16, value: T) -> Result<T, ErrorCode> {
+    if code == 0 { Ok(value) } else { Err(ErrorCode::from_code(code)) }
+}
+
+/// Asks where an epoch ends in each partition.
+pub(super) async fn epoch_ends(
+    around: &Around,
+    connection: &Connection,
+    asked: &[(&Held, LeaderEpoch)],
+) -> Result<Results<EpochEnd>, Trouble> {
+    let mut topics: BTreeMap<&str, Vec<_>> = BTreeMap::new();
+    for (held, epoch) in asked {
+        let (partition, current_leader_epoch) = (held.copy.partition.index().0, held.route.epoch.0);
+        let one = OffsetForLeaderPartition { partition, current_leader_epoch, leader_epoch: epoch.0 };
+        topics.entry(held.copy.partition.topic()).or_default().push(one);
+    }
+    let topics = topics.into_iter().map(|(name, partitions)| OffsetForLeaderTopic { topic: name.into(), partitions });
+    let request = OffsetForLeaderEpochRequest { replica_id: CONSUMER, topics: topics.collect() };
+    let reply = call(around, connection, &request, None).await?;
+    let mut ends = Results::new();
+    for topic in reply.body().map_err(|error| unreachable(&error))?.topics {
+        for one in topic.partitions {
+            let end = EpochEnd { epoch: LeaderEpoch(one.leader_epoch), end: Offset(one.end_offset) };
+            ends.insert((topic.topic.to_string(), one.partition), result(one.error_code, end));
+        }
+    }
+    Ok(ends)
+}
+
+/// Asks for the log start of each partition.
+pub(super) async fn starts(
+    around: &Around,
+    connection: &Connection,
+    asked: &[Held],
+) -> Result<Results<Offset>, Trouble> {
+    let mut topics: BTreeMap<&str, Vec<_>> = BTreeMap::new();
+    for held in asked {
+        let (partition_index, current_leader_epoch) = (held.copy.partition.index().0, held.route.epoch.0);
+        let one = ListOffsetsPartition { partition_index, current_leader_epoch, timestamp: EARLIEST };
+        topics.entry(held.copy.partition.topic()).or_default().push(one);
+    }
+    let topics = topics.into_iter().map(|(name, partitions)| ListOffsetsTopic { name: name.into(), partitions });
+    let request =
+        ListOffsetsRequest { replica_id: CONSUMER, topics: topics.collect(), ..ListOffsetsRequest::default() };
+    let reply = call(around, connection, &request, None).await?;
+    let mut starts = Results::new();
+    for topic in reply.body().map_err(|error| unreachable(&error))?.topics {
+        for one in topic.partitions {
+            starts.insert((topic.name.to_string(), one.partition_index), result(one.error_code, Offset(one.offset)));
+        }
+    }
+    Ok(starts)
+}
+
+/// Builds a fetch with `read_uncommitted`. `names` has the source's name for each of our topic ids.
+pub(super) fn fetch<'a>(
+    around: &Around,
+    wanted: &Wanted,
+    names: &'a BTreeMap<Uuid, Named>,
+    version: ApiVersion,
+    wait: Duration,
+) -> FetchRequest<'a> {
+    // A throttled mirror takes a second's share at a time, and not a burst with a long pause.
+    let share =
+        around.throttles.mirror_limit().map_or(i32::MAX, |limit| i32::try_from(limit.max(1)).unwrap_or(i32::MAX));
+    let mut request = FetchRequest {
+        replica_id: CONSUMER,
+        max_wait_ms: wait.as_millis() as i32,
+        min_bytes: 1,
+        max_bytes: around.bytes_max.min(share),
+        session_id: wanted.session_id,
+        session_epoch: wanted.session_epoch,
+        ..FetchRequest::default()
+    };
+    for wants in wanted.wants.chunk_by(|one, other| one.partition.topic == other.partition.topic) {
+        let Some(named) = names.get(&wants[0].partition.topic) else { continue };
+        let partitions = wants.iter().map(|want| FetchPartition {
+            partition: want.partition.index.0,
+            current_leader_epoch: want.epoch.0,
+            fetch_offset: want.at.end.0,
+            last_fetched_epoch: want
+                .at
+                .last_epoch
+                .filter(|_| version.can(fetch::DIVERGING_EPOCH))
+                .map_or(-1, |epoch| epoch.0),
+            partition_max_bytes: around.partition_bytes_max,
+            ..FetchPartition::default()
+        });
+        request.topics.push(FetchTopic {
+            topic: (&*named.name).into(),
+            topic_id: named.id,
+            partitions: partitions.collect(),
+        });
+    }
+    for forgotten in wanted.forgotten.chunk_by(|one, other| one.topic == other.topic) {
+        let Some(named) = names.get(&forgotten[0].topic) else { continue };
+        let partitions = forgotten.iter().map(|one| one.index.0).collect();
+        request.forgotten_topics_data.push(ForgottenTopic {
+            topic: (&*named.name).into(),
+            topic_id: named.id,
+            partitions,
+        });
+    }
+    request
+}

@@ -1,0 +1,456 @@
+//! The leader of one mirror partition as numbers: where it fetches, whether the logs agree, and when it gives up.
+//!
+//! ```text
+//! released ── surveyed ──► aligning ── aligned ──► comparing ── fetched ──► fetching ⇄ appending
+//!    ▲                        │ ▲ Truncate
+//!    └── Release: another leader, an error of any kind, or a failure
+//! ```
+//!
+//! Nothing is appended under a leader of the source before two checks have passed. The epochs must show that it has all our
+//! records (KIP-320), and its batch at our end must be our last one. Only the epochs can lead to a truncation.
+
+mod batches;
+mod failure;
+mod markers;
+#[cfg(test)]
+mod tests;
+
+pub use failure::Failure;
+
+use crate::lag::Lag;
+use crate::status::Trouble;
+use markers::MarkerWatch;
+use ottla_host::Monotonic;
+use ottla_host::planted::{self, Bug};
+use ottla_metadata::mirror::EPOCH_JUMP;
+use ottla_wire::Uuid;
+use ottla_wire::batch::{BatchHeader, HEADER_SIZE, StoredBatches};
+use ottla_wire::ids::{BrokerId, LeaderEpoch, Offset};
+use std::time::Duration;
+
+/// Times that a damaged batch is fetched again.
+const DAMAGE_RETRIES: u32 = 3;
+
+/// What the settings say about a partition.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Rules {
+    /// Our leader epoch. Batches of a higher one wait.
+    pub epoch: LeaderEpoch,
+    /// The id that the source's topic must have.
+    pub topic_id: Option<Uuid>,
+    /// The operator has asked for a recovery in this epoch.
+    pub recovers: bool,
+    /// `mirror.unclean.leader.election.enable`.
+    pub always_truncates: bool,
+    /// Whether the log start follows the source's.
+    pub follows_start: bool,
+    /// `delete.retention.ms` of a compacted topic.
+    pub tombstone_time: Option<Duration>,
+}
+
+/// Where the source has a partition.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Route {
+    /// Its leader.
+    pub leader: BrokerId,
+    /// The epoch of that leader; negative if the source has none.
+    pub epoch: LeaderEpoch,
+    /// The id of its topic; zero if the source has none.
+    pub topic_id: Uuid,
+}
+
+/// What the source's metadata says about a partition.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Sighting {
+    /// It has a leader.
+    Led(Route),
+    /// It does not exist.
+    Missing,
+    /// The metadata is that of the cluster with this id.
+    OtherCluster(String),
+    /// It has no leader, or there is no metadata.
+    Unknown(Trouble),
+}
+
+/// Our log.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Log {
+    /// Its start.
+    pub start: Offset,
+    /// Its last stable offset.
+    pub stable: Offset,
+    /// Its high watermark.
+    pub watermark: Offset,
+    /// Its end.
+    pub end: Offset,
+    /// Its newest leader epoch.
+    pub last_epoch: Option<LeaderEpoch>,
+}
+
+/// The last batch of our log.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct LastBatch {
+    /// Its first bytes.
+    pub header: [u8; HEADER_SIZE],
+    /// The time since it was written here.
+    pub age: Duration,
+}
+
+/// The source's response to OffsetForLeaderEpoch.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Parting {
+    /// The source's highest epoch that is not above the requested one.
+    pub epoch: LeaderEpoch,
+    /// The end of that epoch in the log where it ends first.
+    pub common_end: Offset,
+}
+
+/// The source's log, as a fetch response has it.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct SourceLog {
+    /// Its start.
+    pub start: Offset,
+    /// Its last stable offset; negative if the source does not send it.
+    pub stable: Offset,
+    /// Its high watermark.
+    pub watermark: Offset,
+}
+
+/// A fetch response for one partition.
+#[derive(Clone, Copy, Debug)]
+pub struct Fetched<'a> {
+    /// The source's log.
+    pub source: SourceLog,
+    /// The batches. The last may be incomplete.
+    pub batches: &'a [u8],
+    /// No earlier partition of the response has batches, so the first one here is not subject to a size limit (KIP-74).
+    pub is_first: bool,
+}
+
+/// What the driver does next.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Step {
+    /// Fetch from this offset.
+    Fetch(Offset),
+    /// Append the batches, and fetch from the new end.
+    Append {
+        /// Bytes at their beginning that the log already has.
+        skip: usize,
+        /// The log start to follow.
+        start: Option<Offset>,
+    },
+    /// Truncate the log to this end, and align again.
+    Truncate(Offset),
+    /// Remove all records, and fetch from this offset.
+    Restart(Offset),
+    /// Give the partition up until the next survey.
+    Release,
+}
+
+/// One mirror partition in one of our leader epochs.
+#[derive(Clone, Debug)]
+pub struct Follower {
+    /// They may change at any time.
+    pub rules: Rules,
+    /// It may be taken over from the epoch before.
+    pub lag: Lag,
+    /// Offsets that the source has deleted before they were copied.
+    pub lost_offsets: u64,
+    /// None while it is released.
+    route: Option<Route>,
+    /// Counts routes. Whoever works for an earlier one must stop.
+    turn: u64,
+    /// Attempts since the last good response.
+    attempts: u32,
+    trouble: Option<Trouble>,
+    failure: Option<Failure>,
+    /// The route under which the failure would come again.
+    failed_on: Option<Route>,
+    /// Our last batch, until the source has shown the same.
+    comparing: Option<[u8; HEADER_SIZE]>,
+    /// The last response under this route, once the logs agree.
+    source: Option<SourceLog>,
+    /// The logs have agreed in this epoch, which uses up a recovery.
+    has_agreed: bool,
+    /// Nothing was appended for longer than tombstones are kept, and the log has not been current since.
+    is_stale: bool,
+    began_at: Monotonic,
+    damaged: u32,
+    markers: MarkerWatch,
+}
+
+impl Follower {
+    /// Returns a released partition.
+    #[must_use]
+    pub fn new(now: Monotonic, rules: Rules) -> Follower {
+        Follower {
+            rules,
+            lag: Lag::default(),
+            lost_offsets: 0,
+            route: None,
+            turn: 0,
+            attempts: 0,
+            trouble: None,
+            failure: None,
+            failed_on: None,
+            comparing: None,
+            source: None,
+            has_agreed: false,
+            is_stale: false,
+            began_at: now,
+            damaged: 0,
+            markers: MarkerWatch::Idle,
+        }
+    }
+
+    /// Returns the number of the present route, or None while the partition is released.
+    #[must_use]
+    pub fn turn(&self) -> Option<u64> {
+        self.route.map(|_| self.turn)
+    }
+
+    /// Returns how often a released partition has been tried in vain.
+    #[must_use]
+    pub fn attempts(&self) -> Option<u32> {
+        self.route.is_none().then_some(self.attempts)
+    }
+
+    /// Returns why the partition has failed.
+    #[must_use]
+    pub fn failure(&self) -> Option<&Failure> {
+        self.failure.as_ref()
+    }
+
+    /// Returns why the partition does not advance.
+    #[must_use]
+    pub fn trouble(&self) -> Option<Trouble> {
+        self.failure.as_ref().map(Failure::trouble).or_else(|| self.trouble.clone())
+    }
+
+    /// Returns whether a first copy of a compacted topic has taken so long that it may have missed tombstones.
+    #[must_use]
+    pub fn is_slower_than_tombstones(&self, now: Monotonic, watermark: Offset) -> bool {
+        let is_first_copy = self.source.is_some() && self.lag.age(now, watermark).is_none();
+        is_first_copy && self.rules.tombstone_time.is_some_and(|kept| now.since(self.began_at) > kept)
+    }
+
+    /// Takes in the source's metadata. Returns a route on which the partition is to be aligned.
+    pub fn surveyed(&mut self, sighting: Sighting) -> Option<Route> {
+        let route = match sighting {
+            Sighting::Led(route)
+                if route.topic_id.is_zero() || self.rules.topic_id.is_none_or(|id| id == route.topic_id) =>
+            {
+                route
+            }
+            Sighting::Led(_) => return self.fail_outside(Failure::Recreated),
+            Sighting::OtherCluster(id) => return self.fail_outside(Failure::OtherCluster(id)),
+            // The broker that was asked may be behind. The leader's responses decide.
+            Sighting::Missing | Sighting::Unknown(_) if self.route.is_some() => return None,
+            Sighting::Missing => return self.fail_outside(Failure::Deleted),
+            Sighting::Unknown(trouble) => {
+                self.release(Some(trouble));
+                return None;
+            }
+        };
+        if self.route.is_some_and(|held| held == route || held.epoch > route.epoch) {
+            return None;
+        }
+        if self.failed_on == Some(route) || self.failure.as_ref().is_some_and(|failure| !failure.depends_on_leader()) {
+            self.release(None);
+            return None;
+        }
+        self.route = Some(route);
+        self.turn += 1;
+        self.source = None;
+        self.failed_on = None;
+        self.markers = MarkerWatch::Idle;
+        Some(route)
+    }
+
+    /// Gives the route up, so that the next survey finds one.
+    pub fn release(&mut self, trouble: Option<Trouble>) -> Step {
+        self.route = None;
+        self.attempts = self.attempts.saturating_add(1);
+        self.trouble = trouble.or(self.trouble.take());
+        Step::Release
+    }
+
+    /// Fails until the source has another leader.
+    pub fn fail(&mut self, failure: Failure) -> Step {
+        self.failed_on = self.route;
+        self.failure = Some(failure);
+        self.damaged = 0;
+        self.release(None)
+    }
+
+    /// Fails until the metadata says otherwise.
+    fn fail_outside(&mut self, failure: Failure) -> Option<Route> {
+        self.route = None;
+        self.fail(failure);
+        None
+    }
+
+    /// Returns the epoch whose end the source is asked for; None if our log has nothing to compare.
+    #[must_use]
+    pub fn question(&self, log: &Log) -> Option<LeaderEpoch> {
+        let last = log.last_epoch.filter(|_| log.end > Offset(0) && !self.skips_checks())?;
+        // The source knows no epoch above its own. Ours is above it if producers have written here.
+        Some(self.route.map(|route| route.epoch).filter(|epoch| epoch.0 >= 0).map_or(last, |epoch| epoch.min(last)))
+    }
+
+    fn skips_checks(&self) -> bool {
+        self.has_agreed && (planted::active(Bug::UncheckedSource) || planted::active(Bug::ListedTruncation))
+    }
+
+    /// Takes in the response to [`Follower::question`]. `parting` is None if there was no question, or the source has no epochs.
+    pub fn aligned(&mut self, log: &Log, last: Option<LastBatch>, parting: Option<Parting>) -> Step {
+        let Some(route) = self.route else { return Step::Release };
+        let has_records = log.start < log.end;
+        let ahead =
+            log.last_epoch.filter(|_| has_records && route.epoch.0 >= 0).map_or(0, |last| last.0 - route.epoch.0);
+        if (1..EPOCH_JUMP / 2).contains(&ahead) {
+            return self.source_went_back();
+        }
+        if let Some(parting) = parting.filter(|parting| parting.common_end < log.end) {
+            // No leader loses records within its own epoch.
+            let has_shrunk = parting.epoch == route.epoch && log.last_epoch == Some(route.epoch);
+            if has_shrunk && self.rules.topic_id.is_none() {
+                return self.fail(Failure::Recreated);
+            }
+            if !has_records || self.rules.always_truncates || (self.rules.recovers && !self.has_agreed) {
+                return Step::Truncate(parting.common_end);
+            }
+            return self.fail(Failure::Diverged { from: parting.common_end.max(log.start), end: log.end });
+        }
+        let is_old = |kept| last.is_some_and(|last| last.age > kept);
+        self.is_stale |=
+            self.lag.age(self.began_at, log.watermark).is_none() && self.rules.tombstone_time.is_some_and(is_old);
+        let header = last.map(|last| last.header).filter(|header| BatchHeader::read(header).is_ok());
+        self.comparing = header.filter(|_| has_records && !self.skips_checks());
+        Step::Fetch(self.position(log))
+    }
+
+    /// The source's epoch is below that of our last batch.
+    fn source_went_back(&mut self) -> Step {
+        if self.rules.topic_id.is_none() {
+            return self.fail(Failure::Recreated);
+        }
+        self.release(Some(Trouble::new(
+            "The source's leader has an older epoch than the last batch here.",
+            "This passes if that broker is behind its cluster. Otherwise this topic is not a copy of the source's.",
+        )))
+    }
+
+    fn position(&self, log: &Log) -> Offset {
+        if self.comparing.is_some() { log.end.plus(-1) } else { log.end }
+    }
+
+    /// Takes in a fetch response without an error.
+    pub fn fetched(&mut self, now: Monotonic, log: &Log, fetched: &Fetched<'_>) -> Step {
+        if planted::active(Bug::ListedTruncation) && self.source.is_none() && fetched.source.watermark < log.end {
+            return Step::Truncate(fetched.source.watermark);
+        }
+        let skip = match self.compare(log, fetched) {
+            Ok(skip) => skip,
+            Err(step) => return step,
+        };
+        let batches = &fetched.batches[skip..];
+        if let Some(Ok((first, _))) = StoredBatches::new(batches).next()
+            && first.leader_epoch() > self.rules.epoch
+        {
+            return self.release(Some(Trouble::new(
+                "The source's leader epoch is above the one here, so its batches wait.",
+                "The mirror raises the epoch here within seconds, unless it reports another trouble.",
+            )));
+        }
+        if self.may_lack_tombstones(now, log) && batches::has_gap(batches, log.end) {
+            return self.fail(Failure::Tombstones);
+        }
+        self.has_agreed = true;
+        if let Some(first) = self.hear(now, log, fetched.source) {
+            return self.fail(Failure::MissingMarker(first));
+        }
+        Step::Append { skip, start: self.rules.follows_start.then_some(fetched.source.start) }
+    }
+
+    /// Checks the beginning of a response. Returns the number of its bytes that the log already has.
+    fn compare(&mut self, log: &Log, fetched: &Fetched<'_>) -> Result<usize, Step> {
+        let (first, bytes) = match StoredBatches::new(fetched.batches).next() {
+            Some(Ok(first)) => first,
+            Some(Err(_)) => return Err(self.damaged(log)),
+            None if fetched.is_first && !fetched.batches.is_empty() => return Err(self.damaged(log)),
+            // A new leader's high watermark may be below our end for a moment.
+            None if self.comparing.is_some() && (!fetched.is_first || fetched.source.watermark < log.end) => {
+                return Err(Step::Fetch(self.position(log)));
+            }
+            None => {
+                self.comparing = None;
+                return Ok(0);
+            }
+        };
+        // Compaction may have removed our last batch from the source.
+        let Some(ours) = self.comparing.take().filter(|_| first.offset() < log.end) else { return Ok(0) };
+        if first.verify(bytes).is_err() {
+            return Err(self.damaged(log));
+        }
+        if !BatchHeader::read(&ours).is_ok_and(|ours| batches::is_same(&ours, &first)) {
+            return Err(self.fail(Failure::Unrelated(log.end.plus(-1))));
+        }
+        Ok(bytes.len())
+    }
+
+    fn may_lack_tombstones(&self, now: Monotonic, log: &Log) -> bool {
+        let Some(kept) = self.rules.tombstone_time.filter(|_| log.start < log.end) else { return false };
+        let age = self.lag.age(now, log.watermark);
+        let is_accepted = self.rules.recovers && age.is_none_or(|age| age > now.since(self.began_at));
+        !is_accepted && age.map_or(self.is_stale, |age| age > kept)
+    }
+
+    fn hear(&mut self, now: Monotonic, log: &Log, source: SourceLog) -> Option<Offset> {
+        self.source = Some(source);
+        self.lag.heard(now, source.watermark, log.watermark);
+        self.markers.heard(&source, log)
+    }
+
+    /// Takes in a response that leaves the partition out, because nothing has changed on the source (KIP-227).
+    pub fn unchanged(&mut self, now: Monotonic, log: &Log) {
+        if let Some(first) = self.source.and_then(|source| self.hear(now, log, source)) {
+            self.fail(Failure::MissingMarker(first));
+        }
+    }
+
+    /// Takes in that the batches of a response are in the log. Returns whether that ends a trouble or a failure.
+    pub fn appended(&mut self) -> bool {
+        self.attempts = 0;
+        self.damaged = 0;
+        self.trouble.take().is_some() | self.failure.take().is_some()
+    }
+
+    /// Takes in that the batch at the end of the log has arrived damaged.
+    pub fn damaged(&mut self, log: &Log) -> Step {
+        self.damaged += 1;
+        if self.damaged > DAMAGE_RETRIES { self.fail(Failure::Damaged(log.end)) } else { self.release(None) }
+    }
+
+    /// Takes in the source's log start, after it has refused the fetch offset. Its end is not asked for: a new leader may not
+    /// know it yet, so it is never a reason to truncate.
+    pub fn out_of_range(&mut self, log: &Log, start: Offset) -> Step {
+        if start <= self.position(log) {
+            return self.release(Some(Trouble::new(
+                format!("The source's log ends before offset {}, where this one ends.", log.end),
+                "This passes if the source has just elected a leader. Otherwise it has lost records: stop the topic, or delete it.",
+            )));
+        }
+        self.comparing = None;
+        if start == log.end {
+            return Step::Fetch(log.end);
+        }
+        if log.start < log.end && !self.rules.follows_start {
+            return self.fail(Failure::Gap { end: log.end, start });
+        }
+        if log.end > Offset(0) {
+            self.lost_offsets += start.0.abs_diff(log.end.0);
+        }
+        Step::Restart(start)
+    }
+}
