@@ -63,10 +63,12 @@ pub struct Lag {
     pub records: i64,
     /// The longest known lag in time.
     pub ms: u64,
-    /// The number of partitions whose lag is known.
+    /// The number of partitions whose lag in records is known.
     pub known: usize,
-    /// The number of partitions whose lag is unknown.
+    /// The number of partitions whose lag in records is unknown.
     pub unknown: usize,
+    /// The number of partitions whose lag in time is unknown, as it is until they have caught up for the first time.
+    pub untimed: usize,
     /// Whether the source may have more records, because a partition does not fetch at the moment.
     pub is_outdated: bool,
 }
@@ -259,14 +261,16 @@ impl Lag {
     pub fn of<'a>(partitions: impl IntoIterator<Item = &'a PartitionView>) -> Lag {
         let mut lag = Lag::default();
         for partition in partitions.into_iter().filter(|partition| partition.state != State::Stopped) {
-            let known = partition.report().and_then(|report| Some((report, report.lag_records?, report.lag_ms?)));
-            let Some((report, records, ms)) = known else {
+            let ms = partition.report().and_then(|report| report.lag_ms);
+            lag.untimed += usize::from(ms.is_none());
+            lag.ms = lag.ms.max(ms.unwrap_or(0));
+            let Some((report, records)) = partition.report().and_then(|report| Some((report, report.lag_records?)))
+            else {
                 lag.unknown += 1;
                 continue;
             };
             lag.known += 1;
             lag.records = lag.records.saturating_add(records.max(0));
-            lag.ms = lag.ms.max(ms);
             lag.is_outdated |= report.trouble.is_some() || !partition.state.fetches();
         }
         lag
@@ -282,7 +286,7 @@ impl Lag {
     /// Returns the lag in time as text, such as `0.4 s`. The other texts are those of [`Lag::records_text`].
     #[must_use]
     pub fn seconds_text(&self) -> String {
-        self.text(self.unknown > 0, self.ms < 1000, &format!("{}.{} s", self.ms / 1000, self.ms % 1000 / 100))
+        self.text(self.untimed > 0, self.ms < 1000, &format!("{}.{} s", self.ms / 1000, self.ms % 1000 / 100))
     }
 
     fn text(&self, is_lower_bound: bool, is_small: bool, number: &str) -> String {

@@ -204,7 +204,8 @@ impl Broker {
         }
         broker.trace_to(collector);
         if config.roles.broker {
-            broker.tasks.extend(mirror::start(&broker.server.cx.cluster, &broker.storage));
+            let own_client = broker.own_client_settings();
+            broker.tasks.extend(mirror::start(&broker.server.cx.cluster, &broker.storage, own_client));
         }
         broker.shown.accepting.store(true, Ordering::SeqCst);
         Ok(broker)

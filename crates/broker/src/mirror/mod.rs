@@ -10,17 +10,25 @@ mod reports;
 mod settings;
 mod stop;
 mod survey;
+mod sync;
 
 use crate::cluster::Cluster;
 use crate::storage::Storage;
 use ottla_host::tasks::TaskHandle;
+use ottla_metadata::settings::describe::Configs;
 use std::sync::Arc;
 
 const _: () =
     assert!(ottla_log::EPOCH_JUMP == ottla_metadata::mirror::EPOCH_JUMP, "logs forget producers where epochs jump");
 
 /// Starts the tasks of mirrors. Without a mirror they do nothing.
-pub(crate) fn start(cluster: &Arc<Cluster>, storage: &Arc<Storage>) -> Vec<Arc<dyn TaskHandle>> {
+pub(crate) fn start(
+    cluster: &Arc<Cluster>,
+    storage: &Arc<Storage>,
+    own_client: Option<Configs>,
+) -> Vec<Arc<dyn TaskHandle>> {
     let leaders = leaders::follow(cluster.clone(), storage.clone());
-    vec![cluster.host.tasks.spawn("mirror partitions", Box::pin(leaders))]
+    let tasks = &cluster.host.tasks;
+    let syncs = own_client.map(|own| tasks.spawn("mirror syncs", Box::pin(sync::follow(cluster.clone(), own))));
+    syncs.into_iter().chain([tasks.spawn("mirror partitions", Box::pin(leaders))]).collect()
 }

@@ -9,7 +9,7 @@ struct Group {
     names: &'static str,
 }
 
-const GROUPS: [Group; 9] = [
+const GROUPS: [Group; 10] = [
     Group {
         heading: "Commands to run servers",
         names: "start server container server-stop console schema-registry connect-distributed connect-standalone kafka-rest",
@@ -27,6 +27,7 @@ const GROUPS: [Group; 9] = [
         heading: "Commands to operate a cluster",
         names: "storage cluster metadata-quorum features balance drain safe-to-stop reassign-partitions leader-election",
     },
+    Group { heading: "Commands to copy another cluster", names: "migrate cluster-mirrors" },
     Group { heading: "Commands to secure a cluster", names: "secure acls delegation-tokens" },
     Group {
         heading: "Commands to find a problem",

@@ -34,6 +34,8 @@ struct Task<'a> {
     mirror: &'a Mirror,
     here: Client,
     journal: Journal,
+    /// The mirror with its secrets. A failed round drops this and the client, so that the next one reads the files again.
+    resolved: Option<Mirror>,
     source: Option<Source>,
     importer: schemas::Importer,
     /// What the last whole round has found beyond topics and offsets.
@@ -44,11 +46,10 @@ struct Task<'a> {
 }
 
 /// Runs the task of a mirror until it is aborted. It has to be started anew when the mirror's settings change.
-/// `unusable` says why those settings cannot be resolved, if so.
-pub async fn run(site: Site, mirror: Mirror, unusable: Option<Trouble>) {
+pub async fn run(site: Site, mirror: Mirror) {
     let mut logged = None;
     loop {
-        let trouble = Box::pin(work(&site, &mirror, unusable.as_ref())).await;
+        let trouble = Box::pin(work(&site, &mirror)).await;
         if logged.as_ref() != Some(&trouble) {
             tracing::warn!(mirror = mirror.name, %trouble, "topics and offsets of a mirror are not copied; retrying");
         }
@@ -66,7 +67,7 @@ pub async fn tidy(site: Site) {
 }
 
 /// Runs rounds until the own cluster takes no report.
-async fn work(site: &Site, mirror: &Mirror, unusable: Option<&Trouble>) -> Trouble {
+async fn work(site: &Site, mirror: &Mirror) -> Trouble {
     let mut task = match Task::open(site, mirror).await {
         Ok(task) => task,
         Err(trouble) => return trouble,
@@ -74,10 +75,7 @@ async fn work(site: &Site, mirror: &Mirror, unusable: Option<&Trouble>) -> Troub
     loop {
         let next = site.host.clock.monotonic() + INTERVAL;
         let mut findings = Findings::default();
-        let failure = match unusable {
-            Some(trouble) => Some(trouble.clone()),
-            None => Box::pin(task.round(&mut findings)).await.err(),
-        };
+        let failure = Box::pin(task.round(&mut findings)).await.err();
         if let Err(trouble) = task.report(findings, failure).await {
             return trouble;
         }
@@ -93,6 +91,7 @@ impl<'a> Task<'a> {
             site,
             mirror,
             here,
+            resolved: None,
             source: None,
             importer: schemas::Importer::default(),
             slow: Findings::default(),
@@ -102,18 +101,19 @@ impl<'a> Task<'a> {
     }
 
     async fn round(&mut self, findings: &mut Findings) -> Result<(), Trouble> {
-        let rules = Rules::read(&self.mirror.settings)
+        let mirror = self.resolved.take().map_or_else(|| (self.site.resolve)(self.mirror), Ok)?;
+        let rules = Rules::read(&mirror.settings)
             .map_err(|fault| Trouble::new(format!("A setting of the mirror is wrong: {fault}."), "Correct it."))?;
         let is_requested = rules.request != self.journal.answered;
         if !self.has_copies() {
             // A failover needs no source, so this comes before the first request to it.
-            schemas::release(self.site, self.mirror, &rules, &mut self.journal).await?;
+            schemas::release(self.site, &mirror, &rules, &mut self.journal).await?;
         }
-        let source = self.reach(&rules).await?;
+        let source = self.reach(&mirror, &rules).await?;
         let listed = source.admin().list(Topics::all().without_internal()).await;
         let mut round = Round {
             site: self.site,
-            mirror: self.mirror,
+            mirror: &mirror,
             rules: &rules,
             is_requested,
             here: self.here.admin(),
@@ -131,6 +131,7 @@ impl<'a> Task<'a> {
             self.next_whole = now + WHOLE_ROUND_INTERVAL;
         }
         self.source = Some(source);
+        self.resolved = Some(mirror);
         Ok(())
     }
 
@@ -139,14 +140,13 @@ impl<'a> Task<'a> {
             .any(|(_, topic)| topic.mirror == self.mirror.name && topic.state.is_copy())
     }
 
-    /// Returns a client of the source, which has the right cluster id. A failed round drops it, so that the next one
-    /// reads the mirror's files again.
-    async fn reach(&mut self, rules: &Rules) -> Result<Source, Trouble> {
+    /// Returns a client of the source, which has the right cluster id.
+    async fn reach(&mut self, mirror: &Mirror, rules: &Rules) -> Result<Source, Trouble> {
         let source = match self.source.take() {
             Some(source) => source,
             None => {
                 let settings: Vec<(&str, &str)> =
-                    self.mirror.settings.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect();
+                    mirror.settings.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect();
                 let connected = Source::connect(&self.site.host, &self.mirror.name, settings).await;
                 connected.map_err(|error| trouble_connecting(&error))?
             }

@@ -30,6 +30,8 @@ pub struct Site {
     pub client_settings: Configs,
     /// Returns its latest metadata.
     pub image: Arc<dyn Fn() -> Arc<Image> + Send + Sync>,
+    /// Resolves the references to config providers in a mirror's settings.
+    pub resolve: fn(&Mirror) -> Result<Mirror, Trouble>,
     /// Whether the brokers have their rights only because no ACL exists, so that a copied ACL could lock them out.
     pub relies_on_missing_acls: bool,
 }

@@ -187,7 +187,7 @@ pub(super) async fn copy_settings(round: &Round<'_>, findings: &mut Findings) ->
 
 fn note_differences(round: &Round<'_>, image: &Image, names: &[&str], findings: &mut Findings) {
     let has_fewer = |name: &str| {
-        let ours = image.topic(name)?.partitions.values().map(|partition| partition.replicas.iter().count()).min()?;
+        let ours = image.topic(name)?.partitions.values().map(|partition| partition.replicas.as_slice().len()).min()?;
         let source = round.source_topic(name)?.partitions.iter().map(|partition| partition.replicas.len()).min()?;
         (ours < source).then(|| format!("{name} ({ours} of {source})"))
     };

@@ -48,7 +48,7 @@ fn trusted(given: &Properties) -> Option<String> {
         LOCATION => Some(location.clone()),
         _ => given.get(name).filter(|_| name.starts_with("ssl.truststore.")).cloned(),
     };
-    let credentials = TlsSettings::read(&find).ok()?.credentials(&RealDisk).ok()?;
+    let credentials = TlsSettings::read(&find).ok()?.credentials(&RealDisk::default()).ok()?;
     Some(credentials.trusted.iter().map(|certificate| pem(certificate)).collect())
 }
 

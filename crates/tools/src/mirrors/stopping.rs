@@ -5,7 +5,7 @@ use super::words;
 use crate::failure::Failure;
 use ottla_metadata::mirror::State;
 use ottla_mirror::overview::{MirrorView, TopicView};
-use ottla_mirror::settings::{Patterns, TOPICS_INCLUDE};
+use ottla_mirror::settings::{Patterns, REGISTRY_URL, TOPICS_INCLUDE};
 use ottla_mirror::status::{Aborted, PartitionState, listed};
 use std::time::{Duration, Instant};
 
@@ -73,7 +73,7 @@ pub(super) fn retire_patterns(target: &mut Target, name: &str, selected: &Patter
 
 /// Waits until the schema registry here takes new schemas, if the mirror has held it. Returns a sentence on that.
 pub(super) fn release_registry(target: &mut Target, name: &str) -> Result<Option<String>, Failure> {
-    if !target.snapshot()?.holds_registry(name) {
+    if target.mirror(name)?.get(REGISTRY_URL).is_none() || !target.snapshot()?.holds_registry(name) {
         return Ok(None);
     }
     let all = target.view(name, &selection(None)?)?;

@@ -2,15 +2,17 @@
 
 use crate::connection::{Bootstrap, Properties, timeout};
 use crate::failure::{Failure, While};
-use ottla_client::admin::{Brokers, Configs};
+use ottla_client::admin::{Brokers, ConfigKind, Configs};
 use ottla_client::config::client::DEFAULT_API_TIMEOUT_MS;
-use ottla_client::{Admin, Client, RequestError, Wait};
+use ottla_client::{Admin, Client, RequestError, Route, Wait};
 use ottla_host::WallClock;
+use ottla_messages::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
 use ottla_metadata::mirror::{self, Mirror, State, THROTTLED_RATE};
 use ottla_mirror::overview::{self, MirrorView, Reports, Snapshot, TopicView};
 use ottla_mirror::settings::{ADOPT_EMPTY, ADOPT_RELATED, Patterns, REQUEST, Rules, TOPICS_INCLUDE};
 use ottla_mirror::status::{self, SyncReport, listed};
 use ottla_wire::ErrorCode;
+use ottla_wire::ids::BrokerId;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
@@ -33,6 +35,8 @@ pub(super) struct Target {
     client: Client,
     pub(super) admin: Admin,
     reports: Reports,
+    /// Whether the user knows that the reports cannot be read.
+    has_warned: bool,
 }
 
 impl Target {
@@ -43,11 +47,9 @@ impl Target {
         let admin = client.admin();
         let mut troubles = Vec::new();
         for broker in admin.list(Brokers::all()).wait().map_err(refused)? {
-            match admin.describe(Configs::broker(broker.id)).wait() {
-                Ok(settings) if settings.iter().any(|setting| setting.name == THROTTLED_RATE) => {
-                    return Ok(Target { client, admin, reports: Reports::unread() });
-                }
-                Ok(_) => troubles.push(Failure::new(format!(
+            match has_mirrors(&admin, broker.id) {
+                Ok(true) => return Ok(Target { client, admin, reports: Reports::unread(), has_warned: false }),
+                Ok(false) => troubles.push(Failure::new(format!(
                     "{} has no mirrors: --bootstrap-server names the cluster that gets the copies, and its brokers have \
                      to be of this release of Ottla",
                     bootstrap.bootstrap_server
@@ -79,7 +81,13 @@ impl Target {
     pub(super) fn views(&mut self, mirrors: Vec<Mirror>, selected: &Patterns) -> Result<Vec<MirrorView>, Failure> {
         let mut topics = overview::mirror_topics(&self.admin).wait().map_err(refused)?;
         topics.retain(|(topic, _)| selected.matches(&topic.name));
-        let reports = self.snapshot()?;
+        // A failover must not depend on the reports. Without them, each lag is unknown.
+        let reports = self.snapshot().unwrap_or_else(|failure| {
+            if !std::mem::replace(&mut self.has_warned, true) {
+                crate::output::note(format_args!("WARN {failure}"));
+            }
+            Snapshot::default()
+        });
         Ok(mirrors.into_iter().map(|mirror| MirrorView::of(mirror, &topics, &reports, now())).collect())
     }
 
@@ -187,6 +195,26 @@ impl Target {
             rest = others;
         }
         Ok(())
+    }
+}
+
+/// Returns whether a broker knows the throttle of mirrors, which it describes only if that is named.
+fn has_mirrors(admin: &Admin, broker: BrokerId) -> Result<bool, RequestError> {
+    let resource = DescribeConfigsResource {
+        resource_type: ConfigKind::Broker as i8,
+        resource_name: broker.to_string().into(),
+        configuration_keys: Some(vec![THROTTLED_RATE.into()]),
+    };
+    let request = DescribeConfigsRequest { resources: vec![resource], ..DescribeConfigsRequest::default() };
+    let reply = admin.ask_in(None, &Route::Broker(broker), &request).wait()?;
+    let Some(result) = reply.body().ok().and_then(|response| response.results.into_iter().next()) else {
+        return Ok(false);
+    };
+    match ErrorCode::from_code(result.error_code) {
+        ErrorCode::NONE => {
+            Ok(result.configs.iter().any(|setting| setting.name == THROTTLED_RATE && !setting.is_sensitive))
+        }
+        code => Err(RequestError::Refused { subject: format!("the settings of broker {broker}"), code, message: None }),
     }
 }
 

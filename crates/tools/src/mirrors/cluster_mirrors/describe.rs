@@ -88,7 +88,7 @@ fn lag_records(lag: Lag) -> Option<i64> {
 }
 
 fn lag_ms(lag: Lag) -> Option<u64> {
-    Some(lag.ms).filter(|_| lag.known > 0 && lag.unknown == 0)
+    Some(lag.ms).filter(|_| lag.known > 0 && lag.untimed == 0)
 }
 
 pub(super) fn summary(view: &MirrorView) -> Value {

@@ -1,12 +1,12 @@
 //! Starts, stops, pauses and resumes the topics of a mirror.
 
 use crate::failure::Failure;
-use crate::mirrors::target::{Target, extended, including, rules};
+use crate::mirrors::target::{Changes, Target, extended, including, rules};
 use crate::mirrors::{stopping, words};
 use crate::output;
 use ottla_metadata::mirror::State;
 use ottla_mirror::overview::{MirrorView, PartitionView, TopicView};
-use ottla_mirror::settings::{ADOPT_EMPTY, ADOPT_RELATED, Patterns, TOPICS_EXCLUDE};
+use ottla_mirror::settings::{ADOPT_EMPTY, ADOPT_RELATED, ENDS, Patterns, TOPICS_EXCLUDE};
 use std::time::Duration;
 
 /// How long leaders may take to report after a change.
@@ -79,6 +79,10 @@ pub(super) fn stop(target: &mut Target, name: &str, selected: &Patterns) -> Resu
     if view.topics.is_empty() {
         output::line("No topic that matches is a copy any more.");
     } else {
+        // The ends of an earlier or unfinished switch say nothing about this stop.
+        let ends = view.topics.iter().filter(|topic| topic.settings.state.is_copy());
+        let ends: Changes = ends.map(|topic| (format!("{ENDS}{}", topic.name), None)).collect();
+        target.change(name, &ends)?;
         stopping::stop(target, &view, selected)?;
         output::line(format_args!("Stopped {}. They take writes now.", words::topics(&view.topics)));
         print_last_lag(&view);
@@ -92,17 +96,16 @@ pub(super) fn stop(target: &mut Target, name: &str, selected: &Patterns) -> Resu
 
 fn print_last_lag(view: &MirrorView) {
     let lag = view.lag();
-    let known = if lag.unknown == 0 {
-        String::new()
-    } else {
-        format!(", and unknown in {}", words::count(lag.unknown, "partition"))
-    };
     if lag.known == 0 {
         return output::line("The lag is unknown: the source may have records that are not here.");
     }
+    let at_least = if lag.unknown == 0 { "" } else { "at least " };
     let records = output::counted(lag.records, "record");
-    output::line(format_args!("The last known lag was {records} and {:.1} s{known}.", lag.ms as f64 / 1000.0));
-    output::line("What the source has taken since then is not here either.");
+    output::line(format_args!("When the source last responded, {at_least}{records} of it were missing here."));
+    output::line(format_args!(
+        "The lag in time was {}. What the source took in that time may be missing.",
+        lag.seconds_text()
+    ));
 }
 
 /// Moves the selected topics between `mirroring` and `paused`, and names those that are in neither state.

@@ -135,7 +135,7 @@ fn until_caught_up(job: &mut Job) -> Result<MirrorView, Failure> {
         job.refuse(&lasting(&view))?;
         let lag = view.lag();
         let troubles = words::partition_troubles(&view);
-        if troubles.is_empty() && lag.unknown == 0 && u128::from(lag.ms) < LAG_MAX.as_millis() && is_near(job, &view) {
+        if troubles.is_empty() && lag.untimed == 0 && u128::from(lag.ms) < LAG_MAX.as_millis() {
             job.progress.show(Amount { done: 1, total: 1 });
             return Ok(view);
         }
@@ -147,16 +147,6 @@ fn until_caught_up(job: &mut Job) -> Result<MirrorView, Failure> {
         amount(job, &view).into_iter().for_each(|amount| job.progress.show(amount));
         job.pause(LOOK_AGAIN)?;
     }
-}
-
-/// Returns whether each partition has reached the end that its report names for the source. In the first seconds of a
-/// copy, the lag in time is still small however much is left.
-fn is_near(job: &Job, view: &MirrorView) -> bool {
-    let Some(ends) = offsets(&job.target.admin, view, At::Latest) else { return false };
-    view.partitions().filter(|(_, partition)| partition.state.is_copy()).all(|(place, partition)| {
-        let reported = partition.report().and_then(|report| report.source_high_watermark);
-        ends.get(&place).and_then(|end| end.as_ref().ok()).zip(reported).is_some_and(|(ours, source)| *ours >= source)
-    })
 }
 
 fn offsets(admin: &Admin, view: &MirrorView, at: At) -> Option<ByPartition<i64>> {
