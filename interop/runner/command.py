@@ -10,7 +10,7 @@ import shutil
 import tempfile
 
 from . import (answers, cache, client, clients, cluster, compaction, connect, corpus, cuts, databases, dependency, elections, exchange,
-               figures, groups, image, kerberos, members, monitoring, mqtt, packages, promises, quick, registry, registry_figures, rest, security, share, sinks, stored, streams,
+               figures, groups, image, kerberos, members, mirrors, monitoring, mqtt, packages, promises, quick, registry, registry_figures, rest, security, share, sinks, stored, streams,
                streams_groups, streams_judge, streams_random, tier, tools, transactions, typed)
 from .bench import bench
 from .console import figures as console_figures
@@ -198,6 +198,9 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "tier": tier.run,
     "tier-short": tier.run_short,
     "tier-figures": tier.run_figures,
+    "mirrors": mirrors.run,
+    "mirrors-short": mirrors.run_short,
+    "mirror-figures": mirrors.run_figures,
     "monitoring": monitoring.run,
     "monitoring-short": _part(monitoring.run, "rules"),
     "image": image.run,
@@ -219,7 +222,7 @@ SEARCHES = {name for name in LANES if name.endswith(("figures", "-short"))} | {
 
 # The lanes of `.ci/run`, the longest first. docs/internals/testing.md has the reasons.
 GATE = ["console-short", "answers", "connect", "packages-short", "image-short", "databases-short", "registry", "rest-short", "java",
-        "quick-short", "librdkafka", "kill9", "examples", "tutorial", "monitoring-short", "tier-short", "kerberos-short", "stored", "promises", "book"]
+        "quick-short", "mirrors-short", "librdkafka", "kill9", "examples", "tutorial", "monitoring-short", "tier-short", "kerberos-short", "stored", "promises", "book"]
 
 
 def _parse(arguments):

@@ -28,10 +28,10 @@ def compare(directories, metadata_watermark):
 def _same_batches(name, logs, start, end):
     """Counts the batches; the epochs in them say what the files of leader epochs may have."""
     compared, epochs = 0, set()
-    for batches in itertools.zip_longest(*(_batches(log, start, end) for log in logs)):
-        if any(batch != batches[0] for batch in batches):
-            raise AssertionError(f"{name} differs: {'; '.join(_shown(log, batch) for log, batch in zip(logs, batches))}")
-        base, _, epoch = struct.unpack_from(">qii", batches[0])
+    for same in itertools.zip_longest(*(batches(log, start, end) for log in logs)):
+        if any(batch != same[0] for batch in same):
+            raise AssertionError(f"{name} differs: {'; '.join(_shown(log, batch) for log, batch in zip(logs, same))}")
+        base, _, epoch = struct.unpack_from(">qii", same[0])
         if epoch not in {known for known, _ in epochs}:
             epochs.add((epoch, base))
         compared += 1
@@ -43,7 +43,7 @@ def _same_batches(name, logs, start, end):
     return compared
 
 
-def _batches(log, start, end):
+def batches(log, start, end):
     """The batches from `start` on that end before `end`."""
     for segment in sorted(log.glob("*.log")):
         content = segment.read_bytes()

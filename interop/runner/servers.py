@@ -69,7 +69,7 @@ class Node:
     def wait(self, server):
         """Returns when the port answers."""
         deadline = time.monotonic() + READY_WITHIN_S[server]
-        while not self._answers():
+        while not self.answers():
             if self.process.poll() is not None:
                 raise SystemExit(f"{server} ended with {self.process.returncode}:\n{self.log_tail()}")
             if time.monotonic() > deadline:
@@ -94,7 +94,8 @@ class Node:
     def log_tail(self):
         return self.log.read_text(errors="replace")[-4000:]
 
-    def _answers(self):
+    def answers(self):
+        """Whether the port accepts connections."""
         try:
             socket.create_connection((self.host, self.port), 1).close()
             return True

@@ -1,0 +1,60 @@
+//! Runs the sync task of each mirror while this broker leads `_ottla_mirrors`.
+
+use super::copies::Owned;
+use super::settings;
+use crate::cluster::Cluster;
+use ottla_metadata::Image;
+use ottla_metadata::mirror::Mirror;
+use ottla_metadata::settings::describe::Configs;
+use ottla_mirror::status::TOPIC;
+use ottla_mirror::sync::{self, Site};
+use ottla_wire::ids::PartitionIndex;
+use std::sync::Arc;
+
+/// A task, and the settings that it was started with.
+struct Running {
+    mirror: Mirror,
+    _task: Owned,
+}
+
+/// Keeps the tasks in line with the metadata, until the broker stops. A change of a mirror's settings starts its task anew.
+pub(super) async fn follow(cluster: Arc<Cluster>, client_settings: Configs) {
+    let site = site(&cluster, client_settings);
+    let spawn = |name, task| Owned(cluster.host.tasks.spawn(name, task));
+    let membership = &cluster.control.membership;
+    let mut running: Vec<Running> = Vec::new();
+    let mut _tidying = None;
+    while !membership.has_ended() {
+        let image = cluster.image_cell.load_full();
+        let is_leader = leads(&cluster, &image);
+        let mirrors = if is_leader { Mirror::all(&image) } else { Vec::new() };
+        if is_leader && running.iter().any(|one| mirrors.iter().all(|mirror| mirror.name != one.mirror.name)) {
+            _tidying = Some(spawn("mirror tidying", Box::pin(sync::tidy(site.clone()))));
+        }
+        running.retain(|one| mirrors.contains(&one.mirror));
+        for mirror in mirrors {
+            if running.iter().all(|one| one.mirror != mirror) {
+                let task = spawn("mirror sync", Box::pin(sync::run(site.clone(), mirror.clone())));
+                running.push(Running { mirror, _task: task });
+            }
+        }
+        membership.until_shown(|| !Arc::ptr_eq(&image, &cluster.image())).await;
+    }
+}
+
+fn leads(cluster: &Cluster, image: &Image) -> bool {
+    image.partition(TOPIC, PartitionIndex(0)).is_some_and(|partition| partition.leader == cluster.config.node_id)
+}
+
+fn site(cluster: &Arc<Cluster>, client_settings: Configs) -> Site {
+    let given = |name: &str| cluster.config.given.get(name).map_or("", |value| value.trim());
+    let allows_everyone = given("allow.everyone.if.no.acl.found").eq_ignore_ascii_case("true");
+    let shared = cluster.clone();
+    Site {
+        host: cluster.host.clone(),
+        client_settings,
+        image: Arc::new(move || shared.image_cell.load_full()),
+        resolve: settings::resolved,
+        relies_on_missing_acls: allows_everyone && given("super.users").is_empty(),
+    }
+}

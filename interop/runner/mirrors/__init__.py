@@ -1,0 +1,47 @@
+"""Mirrors: `ottla migrate` and `ottla cluster-mirrors`, with Apache Kafka and Ottla as sources."""
+import argparse
+import contextlib
+import functools
+import pathlib
+from collections.abc import Callable
+
+from ..tally import Tally
+from . import belongings, failback, figures, interrupts, stories
+
+# A story gets its folder, a stack that ends its servers, and the number of rounds. It returns its checks in their order.
+Checks = dict[str, Callable[[], None]]
+Story = Callable[[pathlib.Path, contextlib.ExitStack, int], Checks]
+
+PARTS: dict[str, Story] = {
+    "belongings": belongings.story,
+    "interrupts": interrupts.story,
+    "failback": failback.story,
+    "ottla": stories.from_ottla,
+    "oldest": stories.from_oldest_kafka,
+    "secured": stories.from_secured_kafka,
+    "back": stories.back_to_kafka,
+}
+
+
+def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
+    """The lane `mirrors`. `--only` takes some parts, with commas between them."""
+    names = options.only.split(",") if options.only else list(PARTS)
+    if not set(names) <= set(PARTS):
+        raise SystemExit(f"the lane mirrors has the parts {', '.join(PARTS)}")
+    return all(_tell(name, PARTS[name], options.rounds, folder / name, tally) for name in names)
+
+
+def run_short(_options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
+    """The lane `mirrors-short`."""
+    return _tell("short", stories.from_one_kafka, 0, folder, tally)
+
+
+def run_figures(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
+    """The lane `mirror-figures`."""
+    return bool(tally.check("mirrors beside MirrorMaker", functools.partial(figures.measure, folder, min(options.megabytes, 1000))))
+
+
+def _tell(part: str, story: Story, rounds: int, folder: pathlib.Path, tally: Tally) -> bool:
+    folder.mkdir(parents=True)
+    with contextlib.ExitStack() as stack:
+        return all(tally.check(f"{part}: {name}", check) for name, check in story(folder, stack, rounds).items())

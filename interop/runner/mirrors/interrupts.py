@@ -1,0 +1,124 @@
+"""`migrate` is killed at each step, and then repeated or aborted."""
+import contextlib
+import functools
+import os
+import pathlib
+import pty
+import signal
+import subprocess
+from collections.abc import Callable
+
+from ..waiting import PATIENCE_S, until
+from . import records, sites
+from .sites import Site
+from .switch import check_closed
+
+STEPS = ["Until step 5", "Step 1", "Step 2", "Step 3", "Step 4"]
+# The topic has a value of its own, which an abort has to restore, and another one that no request may drop.
+SETTINGS = ("max.message.bytes=2000000", "retention.ms=999999999")
+
+
+def story(folder: pathlib.Path, stack: contextlib.ExitStack, _rounds: int) -> dict[str, Callable[[], None]]:
+    """The part `interrupts`."""
+    source = sites.ottla(folder / "source", stack)
+    target = sites.ottla(folder / "target", stack)
+    return {
+        "a first copy that is killed is repeated, and shows its progress": functools.partial(first_copy, source, target),
+        "after a kill at each step, an abort leaves the source as it was": functools.partial(aborted, source, target, STEPS),
+        "Ctrl-C names the two ways on, and a terminal is asked first": functools.partial(asked, source, target),
+        "a switch that is killed at each step in turn is repeated to its end": functools.partial(repeated, source, target),
+        "--no-fence changes nothing on the source, and later records are named": functools.partial(unfenced, source, target),
+    }
+
+
+def _copied(source: Site, target: Site, topics: dict[str, tuple[str, ...]]) -> list[str]:
+    """Creates topics with their settings, copies them, and returns the options of `migrate` for them."""
+    for topic, settings in topics.items():
+        source.create(topic, records.PARTITIONS, *settings)
+        records.write(source, topic, records.numbered("first", 10))
+    options = [*source.origin, "--topics", ",".join(topics), "--timeout", "3min"]
+    assert "Safe to switch." in target.tool("migrate", *options)
+    return options
+
+
+def _kill_at(target: Site, words: str, *options: str) -> None:
+    with target.running("migrate", *options) as tool:
+        tool.until(words)
+
+
+def first_copy(source: Site, target: Site) -> None:
+    """A throttle keeps the copy from ending."""
+    source.create("large", 1)
+    source.tool("producer-perf-test", "--topic", "large", "--num-records", "20000", "--record-size", "1000", "--throughput", "-1")
+    throttle = ("configs", "--alter", "--entity-type", "brokers", "--entity-default")
+    target.tool(*throttle, "--add-config", "mirror.replication.throttled.rate=300000")
+    options = [*source.origin, "--topics", "large", "--timeout", "2min"]
+    _kill_at(target, "Copying 1 topic", *options)
+    _kill_at(target, "of 20000 records copied, about", *options)
+    target.tool(*throttle, "--delete-config", "mirror.replication.throttled.rate")
+    assert "Safe to switch." in target.tool("migrate", *options)
+    records.check_bytes(source, target, "large")
+
+
+def aborted(source: Site, target: Site, steps: list[str]) -> None:
+    """The copy goes on after each abort."""
+    topics: dict[str, tuple[str, ...]] = {"own": SETTINGS, "default": ()}
+    options = _copied(source, target, topics)
+    before = [source.overrides(topic) for topic in topics]
+    for step in steps:
+        _kill_at(target, step, *options, "--switch", *(() if step == "Step 2" else ("--force",)))
+        if step == "Step 4":
+            check_closed(source, "own")
+        assert "The source is as it was" in target.tool("migrate", *options, "--abort")
+        assert [source.overrides(topic) for topic in topics] == before, step
+        for topic in topics:
+            until("the topic is a copy again", functools.partial(_is_mirroring, target, topic))
+            records.write(source, topic, records.numbered(step, 3))
+            records.check_bytes(source, target, topic)
+    assert target.overrides("own")["max.message.bytes"] == "2000000"
+
+
+def _is_mirroring(target: Site, topic: str) -> bool:
+    return target.states("source", topic) == {"MIRRORING"}
+
+
+def asked(source: Site, target: Site) -> None:
+    """A refusal changes nothing."""
+    options = _copied(source, target, {"asked": ()})
+    ours, theirs = pty.openpty()
+    os.write(ours, b"n\n")
+    refused = subprocess.run(target.command("migrate", *options, "--switch"), stdin=theirs, capture_output=True, text=True, check=False)
+    for end in (ours, theirs):
+        os.close(end)
+    assert refused.returncode == 1 and "Switch now?" in refused.stderr and "--delete-config max.message.bytes" in refused.stdout, refused
+    assert _is_mirroring(target, "asked")
+    with target.running("migrate", *options, "--switch") as tool:
+        tool.until("Step 2")
+        tool.process.send_signal(signal.SIGINT)
+        tool.until("--abort in place of --switch to undo it")
+        assert tool.process.wait(PATIENCE_S) == 1
+    assert "Aborted." in target.tool("migrate", *options, "--abort")
+
+
+def repeated(source: Site, target: Site) -> None:
+    """The value from before the first attempt is what the last one would restore."""
+    options = _copied(source, target, {"repeated": SETTINGS})
+    for step in [*STEPS, "--topic repeated --add-config max.message.bytes=2000000", "Step 5"]:
+        _kill_at(target, step, *options, "--switch", "--force")
+    for _ in range(2):
+        assert "Switched 1 topic" in target.tool("migrate", *options, "--switch")
+    assert "cannot be aborted" in target.tool("migrate", *options, "--abort", code=1)
+    assert "writable here already" in target.tool("migrate", *options)
+    check_closed(source, "repeated")
+    records.write(target, "repeated", records.numbered("second", 10))
+    records.check_equal("repeated", records.values(target, "repeated"), [records.numbered("first", 10) + records.numbered("second", 10)] * 3)
+
+
+def unfenced(source: Site, target: Site) -> None:
+    """Both the command and the mirror's task name the records."""
+    options = _copied(source, target, {"open": ()})
+    assert "Switched 1 topic" in target.tool("migrate", *options, "--switch", "--no-fence")
+    assert not source.overrides("open")
+    records.write(source, "open", records.numbered("late", 2), partitions=1)
+    assert "Offsets 10 to 11 of open-0 exist only on the source." in target.tool("migrate", *options, "--switch", code=1)
+    until("the task names them", lambda: "open-0 has grown on the source" in target.mirrors("source", "--describe"))
