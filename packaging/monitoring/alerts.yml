@@ -153,6 +153,37 @@ groups:
           summary: "{{ $labels.instance }} copies nothing of {{ $labels.topic }} to the object store, and {{ $value }} segments wait"
           description: "They stay on the disk until they are copied. The broker's log names the cause. Leave out topics with a copy lag, whose segments wait by design."
 
+      - alert: KafkaMirrorFailed
+        expr: sum by (job, mirror, topic) (ottla_mirror_failed) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "Mirror {{ $labels.mirror }} has failed in {{ $value }} partitions of {{ $labels.topic }}"
+          description: "They are not copied until you act. ottla cluster-mirrors --describe names the cause and the remedy."
+
+      - alert: KafkaMirrorBehind
+        expr: max by (job, mirror, topic) (ottla_mirror_lag_seconds) > 60
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.topic }} is {{ $value | humanizeDuration }} behind the source of mirror {{ $labels.mirror }}"
+          description: "A failover would lose that time. Run ottla cluster-mirrors --describe, and check the source, the network and the throttle."
+
+      - alert: KafkaMirrorLagUnknown
+        expr: count by (job, mirror, topic) (ottla_mirror_failed unless ottla_mirror_lag_seconds)
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: "The lag of {{ $value }} partitions of {{ $labels.topic }} in mirror {{ $labels.mirror }} is unknown"
+          description: "Their leaders have not caught up with the source. That is normal in a long first copy. Otherwise ottla cluster-mirrors --describe names the cause."
+
+      - alert: KafkaMirrorLostRecords
+        expr: sum by (job, mirror, topic) (increase(ottla_mirror_lost_offsets_total[15m])) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "The source of mirror {{ $labels.mirror }} has deleted records of {{ $labels.topic }} before they were copied"
+          description: "The copy goes on behind the gap. Raise the retention on the source, or remove the cause of the lag."
+
       - alert: KafkaCertificateExpiring
         expr: ottla_listener_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         for: 5m

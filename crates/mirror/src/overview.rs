@@ -1,18 +1,23 @@
 //! The mirrors of a cluster as a client sees them: settings and topics, joined with the latest reports.
 
-use crate::query;
 use crate::status::{self, IMPORTING, Key, PartitionReport, PartitionState, SyncReport, Trouble};
-use ottla_client::admin::{self, PartitionDescription, TopicDescription, Topics};
-use ottla_client::{Admin, Client, RequestError, Table, TableError, Topic, TopicPartition};
+use ottla_client::admin::{self, ConfigKind, PartitionDescription, TopicDescription, Topics};
+use ottla_client::{Admin, Client, RequestError, Route, Table, TableError, Topic, TopicPartition};
 use ottla_host::WallClock;
+use ottla_messages::api::ApiKey;
+use ottla_messages::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
 use ottla_metadata::mirror::{Mirror, MirrorTopic, State};
+use ottla_metadata::settings::mirror::TOPIC_ROWS;
 use ottla_wire::ErrorCode;
 use std::collections::BTreeMap;
 
 /// Age from which a report counts as missing. Six reports in a row have then failed to come.
-pub const REPORT_AGE_MAX_MS: i64 = 30_000;
+const REPORT_AGE_MAX_MS: i64 = 30_000;
+/// Topics in one DescribeConfigs request.
+const TOPICS_MAX: usize = 1_000;
 
-/// The topic of the reports, which is followed as long as this lives.
+/// The topic of the reports, which is followed from its first use on as long as this lives.
+#[derive(Default)]
 pub struct Reports(Option<Table>);
 
 /// The latest reports at one moment.
@@ -26,7 +31,7 @@ pub struct MirrorView {
     pub mirror: Mirror,
     /// Its topics by name, stopped ones included.
     pub topics: Vec<TopicView>,
-    /// The last report of its sync task, unless that is outdated.
+    /// The last report of its sync task, unless that is two minutes old.
     pub sync: Option<SyncReport>,
 }
 
@@ -74,12 +79,6 @@ pub struct Lag {
 }
 
 impl Reports {
-    /// Returns reports that are read at their first use.
-    #[must_use]
-    pub fn unread() -> Reports {
-        Reports(None)
-    }
-
     /// Returns all that was reported before this call. A cluster that has never had a mirror has no reports.
     ///
     /// # Errors
@@ -145,15 +144,41 @@ pub async fn mirrors(admin: &Admin) -> Result<Vec<Mirror>, RequestError> {
 /// A topic's settings cannot be described, so that it may be a mirror topic.
 pub async fn mirror_topics(admin: &Admin) -> Result<Vec<(TopicDescription, MirrorTopic)>, RequestError> {
     let topics = admin.list(Topics::all().without_internal()).await?;
-    let names: Vec<&str> = topics.iter().map(|topic| topic.name.as_str()).collect();
-    let mut settings = query::topic_settings(admin, &names).await?;
     let mut found = Vec::new();
+    for some in topics.chunks(TOPICS_MAX) {
+        let mut settings = mirror_settings(admin, some).await?;
+        found.extend(some.iter().filter_map(|topic| Some((topic.clone(), settings.remove(&topic.name)?))));
+    }
+    Ok(found)
+}
+
+/// Describes only the mirror settings, because tools ask again and again while they wait.
+async fn mirror_settings(
+    admin: &Admin,
+    topics: &[TopicDescription],
+) -> Result<BTreeMap<String, MirrorTopic>, RequestError> {
+    let mut request = DescribeConfigsRequest::default();
     for topic in topics {
-        match settings.remove(&topic.name) {
-            Some(Ok(settings)) => found.extend(MirrorTopic::of(&settings.overrides).map(|mirror| (topic, mirror))),
-            Some(Err(error)) if error.code() != Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) => return Err(error),
-            Some(Err(_)) | None => {}
+        request.resources.push(DescribeConfigsResource {
+            resource_type: ConfigKind::Topic as i8,
+            resource_name: topic.name.as_str().into(),
+            configuration_keys: Some(TOPIC_ROWS.iter().map(|row| row.name.into()).collect()),
+        });
+    }
+    let reply = admin.ask_in(None, &Route::Controller, &request).await?;
+    let unreadable = |error| RequestError::Unreadable { peer: "a broker".into(), api: ApiKey::DescribeConfigs, error };
+    let mut found = BTreeMap::new();
+    for result in reply.body().map_err(unreadable)?.results {
+        let code = ErrorCode::from_code(result.error_code);
+        if code.is_error() && code != ErrorCode::UNKNOWN_TOPIC_OR_PARTITION {
+            return Err(RequestError::Refused {
+                subject: format!("topic {}", result.resource_name),
+                code,
+                message: None,
+            });
         }
+        let values = result.configs.into_iter().filter_map(|it| Some((it.name.into_owned(), it.value?.into_owned())));
+        found.extend(MirrorTopic::of(&values.collect()).map(|topic| (result.resource_name.into_owned(), topic)));
     }
     Ok(found)
 }

@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterator
 
 from .. import cache
 from ..network import SmallDisk
-from ..servers import REPOSITORY, free_ports
+from ..servers import REPOSITORY, Node, free_ports, ottla_binary
 from ..tally import Tally
 from ..waiting import until
 from .prometheus import Prometheus, alert_names, queries
@@ -96,6 +96,8 @@ class Story:
             "clients misbehave": (["KafkaTransactionHanging", "KafkaGroupBehind", "KafkaClientsRefused"], self.clients),
             "a log is damaged, files run short": (["KafkaCompactionFailing", "KafkaOpenFilesNearLimit"], self.damage),
             "the object store is away": (["KafkaRemoteCopiesBehind"], self.store_away),
+            "a mirror's source misbehaves": (["KafkaMirrorFailed", "KafkaMirrorBehind", "KafkaMirrorLagUnknown", "KafkaMirrorLostRecords"],
+                                             self.mirror),
             "a follower is frozen": (["KafkaIsrShrinking"], self.frozen),
             "a broker is killed": (["KafkaNodeDown", "KafkaBrokerFenced", "KafkaPartitionsOffline", "KafkaPartitionsUnderMinIsr",
                                     "KafkaPartitionsAtMinIsr", "KafkaPartitionsUnderReplicated", "KafkaReassignmentStuck"], self.killed),
@@ -179,6 +181,36 @@ class Story:
         with repeated(knock, 0.1):
             yield
         open_one.abort_transaction(60)
+
+    @contextlib.contextmanager
+    def mirror(self) -> Iterator[None]:
+        """While their copies rest, one topic is deleted and another loses records. A third gets a leader that has never fetched."""
+        source = Node(self.folder / "source", {"ottla.http.listener": ""})
+        source.format("ottla")
+        source.start("ottla")
+        mirror = functools.partial(tool, self.address, "cluster-mirrors", "--mirror", "source")
+        try:
+            for topic in ("deleted", "trimmed", "resting"):
+                tool(source.address, "topics", "--create", "--topic", topic)
+                cache.output([ottla_binary(), "console-producer", "--bootstrap-server", source.address, "--topic", topic], "first\n")
+            tool(self.address, "migrate", "--from", source.address)
+            mirror("--pause", "--topics", ".*")
+            self.prometheus.wait_for("count(ottla_mirror_lost_offsets_total) == 3")
+            cache.output([ottla_binary(), "console-producer", "--bootstrap-server", source.address, "--topic", "trimmed"], "a\nb\n")
+            cut = self.folder / "cut.json"
+            cut.write_text(json.dumps({"version": 1, "partitions": [{"topic": "trimmed", "partition": 0, "offset": 3}]}))
+            tool(source.address, "delete-records", "--offset-json-file", str(cut))
+            tool(source.address, "topics", "--delete", "--topic", "deleted")
+            mirror("--resume", "--topics", "deleted,trimmed")
+            leader = self.cluster.leader("resting").number
+            moves = [{"topic": "resting", "partition": 0, "replicas": [number for number in (2, 3, 4) if number != leader]}]
+            cut.write_text(json.dumps({"version": 1, "partitions": moves}))
+            tool(self.address, "reassign-partitions", "--execute", "--reassignment-json-file", str(cut))
+            yield
+            mirror("--stop", "--topics", ".*")
+            mirror("--delete")
+        finally:
+            source.kill()
 
     @contextlib.contextmanager
     def damage(self) -> Iterator[None]:

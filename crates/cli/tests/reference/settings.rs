@@ -4,7 +4,7 @@ use crate::page::{cell, keep_part};
 use ottla_client::config::{admin, client, consumer, producer};
 use ottla_connect::catalogue::PluginType;
 use ottla_host::setting::{Default as SettingDefault, Effect, Reach, Setting};
-use ottla_metadata::settings::{broker, dynamic, group, topic};
+use ottla_metadata::settings::{broker, dynamic, group, mirror, topic};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
@@ -82,6 +82,14 @@ fn object_store_page_has_the_declared_settings() {
 fn topic_and_group_pages_have_the_declared_settings() {
     keep_settings("topic", "settings", topic::ROWS.iter().map(|row| &row.setting).filter(|setting| !setting.internal));
     keep_settings("group", "settings", group::ROWS.iter().map(|row| &row.setting));
+}
+
+#[test]
+fn mirror_page_has_the_declared_settings() {
+    let keys = <ottla_mirror::settings::Keys as ottla_host::setting::Settings>::ROWS.iter().chain(mirror::KEY_ROWS);
+    keep_settings("mirror", "keys", keys.filter(|setting| !setting.internal));
+    keep_settings("mirror", "topics", mirror::TOPIC_ROWS);
+    keep_settings("mirror", "brokers", [&mirror::RATE]);
 }
 
 #[test]

@@ -4,6 +4,7 @@ use super::Total;
 use ottla_balance::tiering::{Rules, Standing};
 use ottla_balance::timings::Window;
 use ottla_host::WallClock;
+use ottla_mirror::overview::MirrorView;
 use ottla_wire::Uuid;
 use ottla_wire::ids::BrokerId;
 use std::collections::BTreeSet;
@@ -32,6 +33,8 @@ pub(crate) struct Facts {
     pub(crate) groups: Vec<Arc<GroupFacts>>,
     /// Empty without the right to see connectors.
     pub(crate) connect: ConnectFacts,
+    /// Empty without the right to see all names and the settings of the cluster.
+    pub(crate) mirrors: Vec<MirrorView>,
     /// The servers that need no login although the cluster has ACLs. Empty without the right to describe the cluster.
     pub(crate) without_login: Vec<&'static crate::services::Kind>,
     /// Whether the schema registry has not responded in two rounds.
@@ -56,6 +59,7 @@ pub(crate) enum Gap {
     Timings,
     Features,
     Connectors,
+    Mirrors,
 }
 
 /// The state of the feature `eligible.leader.replicas.version` (KIP-966).

@@ -1,7 +1,7 @@
 //! Facts from text, for the scripts of rules and for the gallery.
 //!
 //! A line is a noun, its names, and `key=value` pairs or flags. A `disk`, `timings` or `certificate` belongs to the
-//! broker above it, a `partition` to the topic, and an `at` to the group. `timings` has a broker's text, with `;` between lines.
+//! broker above it, a `partition` to the topic, an `at` to the group, and a `copy` to the mirror. `timings` has a broker's text, with `;` between lines.
 
 use super::View;
 use super::facts::{
@@ -14,7 +14,10 @@ use ottla_balance::tiering::{Rules, Standing};
 use ottla_balance::timings::Window;
 use ottla_client::admin::TimingsDescription;
 use ottla_host::WallClock;
-use ottla_wire::ids::BrokerId;
+use ottla_metadata::mirror::{Mirror, MirrorTopic, State};
+use ottla_mirror::overview::{MirrorView, PartitionView, TopicView};
+use ottla_mirror::status::{PartitionReport, PartitionState, SyncReport, Trouble};
+use ottla_wire::ids::{BrokerId, LeaderEpoch};
 use std::sync::Arc;
 
 struct Line<'a>(Vec<&'a str>);
@@ -86,6 +89,8 @@ pub(crate) fn facts(text: &str) -> Facts {
                 let [tasks, failed_tasks] = ["tasks", "failed"].map(|key| line.number(key).unwrap_or(0) as usize);
                 facts.connect.failed.push(FailedConnector { name: line.0[1].to_owned(), tasks, failed_tasks });
             }
+            "mirror" => facts.mirrors.push(mirror(&line)),
+            "copy" => facts.mirrors.last_mut().unwrap().topics.push(copy(&line)),
             "stopped" => facts.connect.stopped.push(line.0[1].to_owned()),
             "silent-registry" => facts.is_registry_silent = true,
             "workers" => facts.connect.fault = Some(line.0[1..].join(" ")),
@@ -213,6 +218,30 @@ fn position(line: &Line<'_>, facts: &Facts) -> Position {
 }
 
 /// Returns the view of facts without a history.
+fn mirror(line: &Line<'_>) -> MirrorView {
+    let name = line.0[1].to_owned();
+    let settings = [("bootstrap.servers".to_owned(), format!("{name}:9092"))].into();
+    let obstacles = line.has("obstacle").then(|| Trouble::new("A topic exists.", "Delete it.").of_mirror());
+    let sync = SyncReport { obstacles: obstacles.into_iter().collect(), ..SyncReport::default() };
+    MirrorView { mirror: Mirror { name, settings }, topics: Vec::new(), sync: Some(sync) }
+}
+
+/// Returns a mirror topic with one partition. Without `records`, its leader has not reported.
+fn copy(line: &Line<'_>) -> TopicView {
+    let states = [State::Stopped, State::Paused];
+    let state = states.into_iter().find(|state| line.has(state.name())).unwrap_or(State::Mirroring);
+    let last = line.number("records").map(|records| PartitionReport {
+        state: if line.has("failed") { PartitionState::Failed } else { PartitionState::Mirroring },
+        trouble: line.has("failed").then(|| Trouble::new("The source lacks records.", "Recover it.")),
+        lag_records: Some(records),
+        lag_ms: line.number("lag").map(i64::unsigned_abs),
+        ..PartitionReport::default()
+    });
+    let settings = MirrorTopic::of(&MirrorTopic::start("", LeaderEpoch(0), None)).unwrap();
+    let partition = PartitionView { partition: 0, has_leader: true, state, is_current: last.is_some(), last };
+    TopicView { name: line.0[1].to_owned(), settings: MirrorTopic { state, ..settings }, partitions: vec![partition] }
+}
+
 pub(crate) fn view_of(facts: Facts) -> View {
     View::sample(facts, History::default())
 }

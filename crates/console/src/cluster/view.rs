@@ -176,12 +176,21 @@ fn reduce(facts: &Facts, names: &Names) -> Facts {
         groups: facts.groups.iter().filter(|group| has(&names.groups, &group.name)).map(group).collect(),
         without_login: facts.without_login.iter().copied().filter(|_| names.describes_cluster).collect(),
         connect: Some(&facts.connect).filter(|_| names.sees_connectors).cloned().unwrap_or_default(),
+        mirrors: Vec::new(),
         is_registry_silent: facts.is_registry_silent,
         changes: facts.changes.iter().filter(is_seen).cloned().collect(),
         has_rates: facts.has_rates,
         fault: facts.fault.clone(),
     };
     note_gaps(&mut reduced, facts, names);
+    // The troubles of a mirror may name any topic or group.
+    if names.describes_configs
+        && reduced.topics.len() == facts.topics.len()
+        && reduced.groups.len() == facts.groups.len()
+    {
+        reduced.mirrors.clone_from(&facts.mirrors);
+    }
+    reduced.lacks(Gap::Mirrors, names.describes_configs && reduced.mirrors.len() < facts.mirrors.len());
     reduced
 }
 

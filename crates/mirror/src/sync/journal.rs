@@ -33,7 +33,7 @@ impl Journal {
         mirror: &str,
         image: &(dyn Fn() -> std::sync::Arc<Image> + Send + Sync),
     ) -> Result<Journal, Trouble> {
-        let snapshot = Reports::unread().snapshot(client).await.map_err(unusable)?;
+        let snapshot = Reports::default().snapshot(client).await.map_err(unusable)?;
         let producer = client.producer().set("linger.ms", 0).set("enable.idempotence", false);
         let producer = producer.set("max.in.flight.requests.per.connection", 1).set("request.timeout.ms", 5_000);
         let producer = producer.set("delivery.timeout.ms", DELIVERY_TIMEOUT_MS).start().await.map_err(unusable)?;

@@ -48,7 +48,7 @@ impl Target {
         let mut troubles = Vec::new();
         for broker in admin.list(Brokers::all()).wait().map_err(refused)? {
             match has_mirrors(&admin, broker.id) {
-                Ok(true) => return Ok(Target { client, admin, reports: Reports::unread(), has_warned: false }),
+                Ok(true) => return Ok(Target { client, admin, reports: Reports::default(), has_warned: false }),
                 Ok(false) => troubles.push(Failure::new(format!(
                     "{} has no mirrors: --bootstrap-server names the cluster that gets the copies, and its brokers have \
                      to be of this release of Ottla",

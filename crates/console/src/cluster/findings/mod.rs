@@ -3,12 +3,14 @@
 mod brokers;
 mod connectors;
 mod groups;
+mod mirrors;
 mod tiers;
 mod timings;
 mod topics;
 mod unchecked;
 
 pub(crate) use groups::is_near_loss;
+pub(crate) use mirrors::BEHIND_MS as MIRROR_BEHIND_MS;
 pub(crate) use unchecked::unchecked;
 
 use super::facts::{Facts, Subject};
@@ -25,6 +27,7 @@ const RULES: &[fn(&Facts, &mut Vec<Finding>)] = &[
     brokers::disks,
     brokers::quorum,
     timings::certificates,
+    mirrors::troubled,
     groups::behind,
     timings::slow,
     topics::held_by_transaction,

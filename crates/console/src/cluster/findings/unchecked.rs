@@ -24,5 +24,6 @@ fn name(gap: Gap) -> &'static str {
         Gap::Timings => "request times and certificates",
         Gap::Features => "feature levels",
         Gap::Connectors => "connectors",
+        Gap::Mirrors => "mirrors",
     }
 }

@@ -8,6 +8,7 @@ mod groups;
 mod kept;
 mod logins;
 mod markers;
+mod mirrors;
 mod tiers;
 mod timings;
 mod topics;
@@ -94,6 +95,7 @@ struct Memory {
     probes: markers::Probes,
     readings: timings::Readings,
     tiers: tiers::Tiers,
+    reports: ottla_mirror::overview::Reports,
     /// The first topic whose settings the next round reads again.
     settings_from: usize,
 }
@@ -218,6 +220,7 @@ async fn round(host: &Host, client: &Client, memory: &mut Memory) -> Result<Fact
     Box::pin(topics::offsets(&admin, &mut topics, &facts.brokers, &before)).await;
     Box::pin(memory.tiers.fill(host, client, &mut topics, &before)).await;
     facts.topics = topics.into_iter().map(Arc::new).collect();
+    Box::pin(mirrors::fill(host, client, &mut memory.reports, &mut facts)).await;
     compare::with(&before, &mut facts);
     memory.ages.forget_deleted(&before, &facts);
     memory.probes.forget_deleted(&facts);

@@ -1,6 +1,7 @@
 //! What needs attention in a cluster, and the jump to any name.
 
 mod jump;
+mod mirrors;
 mod now;
 #[cfg(test)]
 mod samples;

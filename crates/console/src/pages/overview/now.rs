@@ -1,5 +1,6 @@
 //! *Now*: what needs a person, the traffic, the groups furthest behind, and recent changes.
 
+use super::mirrors;
 use crate::cluster::facts::{Change, Gap, GroupFacts, Subject};
 use crate::cluster::findings::unchecked;
 use crate::cluster::history::{LAG, PRODUCE, READ, Traffic, WRITTEN};
@@ -45,6 +46,7 @@ pub(super) fn render(place: &PageAddress, view: &View, rights: Rights) -> Page {
         @if shown == FINDINGS_SHOWN && view.findings().len() > shown { p.empty { a.link href=(place.with(&[("all", "true")])) { "Show more" } } }
         @if !unchecked.is_empty() { p.quiet { "Not checked, because a right is missing or a request has failed: " (unchecked.join("; ")) "." } }
         section { (past::heading(place, "Cluster")) (plots(place, view)) }
+        (mirrors::section(place, &view.mirrors))
         section { (furthest_behind(place, view)) }
         section { (changes(place, view)) }
     };
