@@ -66,6 +66,11 @@ const SUITES: &[(&str, &str)] = &[
     ("Tiered storage: 100 kills", "interop/run tier-kills --rounds 100"),
     ("Tiered storage: 100 kills on MinIO", "interop/run tier-kills --only minio --rounds 100"),
     ("Apache Kafka's tests of tiered storage", "interop/run tier-apache"),
+    (
+        "Mirrors: 100 kills from each source, and ten failbacks",
+        "interop/run mirrors --only secured,oldest,ottla,failback --rounds 100",
+    ),
+    ("Figures of mirrors beside MirrorMaker", "interop/run mirror-figures"),
     ("Share groups: 30 kills", "interop/run share --only kills --rounds 30"),
     ("Figures of share groups and streams groups", "interop/run share-figures streams-groups-figures"),
     ("Comparison with Apache Kafka and the floor", "cargo run --release -p ottla-bench -- compare --rounds 5"),

@@ -220,10 +220,19 @@ impl Rules {
     /// Returns whether a topic of the source is to be copied.
     #[must_use]
     pub fn copies_topic(&self, name: &str) -> bool {
-        let is_of_a_server = name == SCHEMAS_TOPIC || OF_SERVERS.iter().any(|prefix| name.starts_with(prefix));
         let is_named = self.topics.include.texts.iter().any(|text| text == name);
-        self.topics.admits(name) && (is_named || !is_of_a_server) && name != crate::status::TOPIC
+        self.topics.admits(name) && (is_named || !is_of_a_server(name)) && name != crate::status::TOPIC
     }
+
+    /// Returns whether a topic of the source would be copied if all were included.
+    #[must_use]
+    pub fn could_copy_topic(&self, name: &str) -> bool {
+        !self.topics.exclude.matches(name) && !is_of_a_server(name)
+    }
+}
+
+fn is_of_a_server(topic: &str) -> bool {
+    topic == SCHEMAS_TOPIC || OF_SERVERS.iter().any(|prefix| topic.starts_with(prefix))
 }
 
 impl Keys {

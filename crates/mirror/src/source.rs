@@ -11,8 +11,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// Timeouts of a mirror without its own. They are short, because a source that is down has to show in the next reports.
-const TIMEOUTS_MS: [(&str, u32); 3] =
-    [("default.api.timeout.ms", 10_000), ("request.timeout.ms", 10_000), ("socket.connection.setup.timeout.ms", 5_000)];
+const TIMEOUTS_MS: [(&str, u32); 2] = [("default.api.timeout.ms", 10_000), ("request.timeout.ms", 10_000)];
 
 /// A client of the cluster that a mirror copies. Clones are cheap and share sockets.
 #[derive(Clone)]

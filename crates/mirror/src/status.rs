@@ -128,6 +128,8 @@ pub struct SyncReport {
     pub obstacles: Vec<Obstacle>,
     /// Sentences on what is left out by design.
     pub notes: Vec<String>,
+    /// The groups that have read further here than on the source, as last seen.
+    pub ahead: Vec<String>,
     /// The number of groups with offsets in mirror topics.
     pub groups: usize,
     /// The number of the source's ACLs that exist here.
@@ -146,6 +148,23 @@ pub struct Obstacle {
     /// What is wrong.
     #[serde(flatten)]
     pub trouble: Trouble,
+}
+
+impl SyncReport {
+    /// Returns a sentence on the groups that are ahead, if there are any.
+    #[must_use]
+    pub fn ahead_note(&self) -> Option<String> {
+        let remedy = "They go on from there, unless `ottla consumer-groups --reset-offsets` sets them back";
+        (!self.ahead.is_empty()).then(|| {
+            format!("These groups have read further here than on the source: {}. {remedy}.", listed(&self.ahead))
+        })
+    }
+
+    /// Returns all notes.
+    #[must_use]
+    pub fn all_notes(&self) -> Vec<String> {
+        self.ahead_note().into_iter().chain(self.notes.iter().cloned()).collect()
+    }
 }
 
 impl Key {

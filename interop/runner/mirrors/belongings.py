@@ -25,6 +25,8 @@ def story(folder: pathlib.Path, stack: contextlib.ExitStack, _rounds: int) -> di
         "each obstacle is named, and the rest is copied": move.obstacles,
         "settings, partitions, ACLs, quotas, schemas and share groups follow the source": move.follows,
         "what the source removes is removed, and what was made here stays": move.removals,
+        "a group that has read on here is named, and follows the source when it moves there": move.ahead,
+        "a copy that begins later than the source is named, with the groups that would skip records": move.late_start,
         "the console shows the lag, and says when it is unknown": move.console,
         "a failover makes topics and registry writable without the source": move.failover,
     }
@@ -81,7 +83,13 @@ class Move:
             records.write(site, "taken", [field], 1)
             assert _call(registry, "/subjects/part/versions", {"schema": _record("Part", field)})["id"] == 1
         self.source.create("orders", records.PARTITIONS, "segment.ms=77777777", "min.insync.replicas=1")
+        self.source.create("payments", 1)
         records.write(self.source, "empty", ["first"], 1)
+        settings = self.file.read_text()
+        self.file.write_text("replication.factor=3")
+        said = self._migrate(code=1)
+        assert "Lower replication.factor" in said and "The same holds for payments." in said, said
+        self.file.write_text(settings)
         said = self._migrate(code=1)
         assert "Topic taken is not copied, because it exists here with other records." in said, said
         assert "Version 1 of subject part with the id 1 is refused here" in said and said.count("\n- ") == 2, said
@@ -144,6 +152,31 @@ class Move:
         assert "segment.ms" not in target.overrides("orders")
         assert target.committed("billing", "orders", 3) == [4, 10, 10]
 
+    def ahead(self) -> None:
+        """A drill on the standby must not make the real application skip records in silence."""
+        move = ("consumer-groups", "--group", "billing", "--topic", "orders:0", "--reset-offsets", "--execute", "--to-offset")
+        self.target.tool(*move, "9")
+        assert "have read further here than on the source: billing." in self._migrate()
+        self.source.tool(*move, "5")
+        assert "have read further" not in self._migrate()
+        assert self.target.committed("billing", "orders", 1) == [5]
+
+    def late_start(self) -> None:
+        """The records are deleted here while the topic is stopped, as in a failback."""
+        source, target = self.source, self.target
+        records.write(source, "payments", records.numbered("first", 10), 1)
+        source.tool("consumer-groups", "--group", "slow", "--topic", "payments", "--reset-offsets", "--to-offset", "2", "--execute")
+        target.until_copied(source, "payments")
+        target.mirrors("source", "--stop", "--topics", "payments")
+        cut = self.file.with_name("cut.json")
+        cut.write_text(json.dumps({"version": 1, "partitions": [{"topic": "payments", "partition": 0, "offset": 6}]}))
+        target.tool("delete-records", "--offset-json-file", str(cut))
+        said = target.mirrors("source", "--start", "--topics", "payments", code=1)
+        assert "payments-0 (offsets 0 to 5)" in said and "would skip records: slow." in said, said
+        target.tool("topics", "--delete", "--topic", "payments")
+        assert "older records" not in self._migrate()
+        records.check_bytes(source, target, "payments")
+
     def _now(self) -> str:
         with urllib.request.urlopen(self.page, timeout=PATIENCE_S) as response:
             return str(response.read().decode())
@@ -160,7 +193,7 @@ class Move:
         target = self.target
         assert "use --stop first" in target.mirrors("source", "--delete", code=1)
         said = target.mirrors("source", "--stop", "--topics", ".*")
-        assert "Stopped 3 topics" in said and "takes new schemas again" in said, said
+        assert "Stopped 4 topics" in said and "takes new schemas again" in said, said
         assert _call(self.new, "/subjects/own/versions", {"schema": '"bytes"'})["id"] == 4
         records.write(target, "orders", ["after the failover"], 1)
         read = target.tool("console-share-consumer", "--group", "queue", "--topic", "orders", "--max-messages", "1")

@@ -71,7 +71,7 @@ class Trips:
         until("the group is limited to the copy", lambda: west.committed("both", TOPIC, PARTITIONS) == cut)
         east.cluster.kill()
         said = west.mirrors("east", "--stop", *ALL)
-        assert "Stopped 1 topic" in said and "Aborted the open transaction" in said, said
+        assert "Stopped 1 topic" in said and "Aborted the open transaction" in said and "missing in orders (paused)" in said, said
         return cut
 
     def _fail_back(self, cut: list[int]) -> None:

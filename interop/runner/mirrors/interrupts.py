@@ -121,4 +121,10 @@ def unfenced(source: Site, target: Site) -> None:
     assert not source.overrides("open")
     records.write(source, "open", records.numbered("late", 2), partitions=1)
     assert "Offsets 10 to 11 of open-0 exist only on the source." in target.tool("migrate", *options, "--switch", code=1)
-    until("the task names them", lambda: "open-0 has grown on the source" in target.mirrors("source", "--describe"))
+    source.create("forgotten", 1)
+    for words in ("open-0 has grown on the source", "copies them: forgotten."):
+        until("the task names them", functools.partial(_describes, target, words))
+
+
+def _describes(target: Site, words: str) -> bool:
+    return words in target.mirrors("source", "--describe")

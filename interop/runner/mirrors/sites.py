@@ -170,6 +170,7 @@ def secured_kafka(folder: pathlib.Path, stack: contextlib.ExitStack) -> Site:
     file = folder / "from.properties"
     file.write_text("security.protocol=SASL_SSL\nsasl.mechanism=SCRAM-SHA-512\n"
                     'sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username="mover" password="mover-secret";\n'
+                    "socket.connection.setup.timeout.ms=60000\nrequest.timeout.ms=30000\ndefault.api.timeout.ms=60000\n"
                     f"ssl.truststore.location={certificates.truststore}\nssl.truststore.password={STORE_PASSWORD}\n")
     site.origin = ["--from", ",".join(addresses), "--from-config", str(file)]
     return site

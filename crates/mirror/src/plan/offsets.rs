@@ -36,8 +36,8 @@ pub(crate) fn limited(source: &Committed, high_watermark: i64) -> Committed {
     Committed { offset: high_watermark, leader_epoch: None, metadata: source.metadata.clone() }
 }
 
-/// Returns whether `wanted` has to be committed. A group that has read on here keeps its progress, unless it was set
-/// back on the source.
+/// Returns whether `wanted` has to be committed. A group that has read on here keeps its progress only while it rests
+/// on the source. One that is at work there would skip after a failover what was read here.
 pub(crate) fn is_due(wanted: &Committed, ours: Ours<'_>, settled: Option<&Settled>, high_watermark: i64) -> bool {
     let ours = match ours {
         Ours::Unknown => return settled != Some(&Settled::of(wanted)),
@@ -48,7 +48,7 @@ pub(crate) fn is_due(wanted: &Committed, ours: Ours<'_>, settled: Option<&Settle
         return ours.offset < wanted.offset || ours.metadata != wanted.metadata;
     }
     // Without an earlier round, our offset is from before a failback and may count records that the source never got.
-    settled.is_none_or(|settled| wanted.offset < settled.offset) || ours.offset > high_watermark
+    settled.is_none_or(|settled| wanted.offset != settled.offset) || ours.offset > high_watermark
 }
 
 #[cfg(test)]
@@ -72,8 +72,9 @@ mod tests {
     }
 
     #[test]
-    fn offset_is_lowered_only_if_it_has_dropped_on_the_source() {
-        assert!(!due(20, Ours::At(&at(50)), Some(10)));
+    fn offset_is_lowered_only_if_it_has_moved_on_the_source() {
+        assert!(!due(10, Ours::At(&at(50)), Some(10)));
+        assert!(due(20, Ours::At(&at(50)), Some(10)));
         assert!(due(5, Ours::At(&at(50)), Some(10)));
     }
 

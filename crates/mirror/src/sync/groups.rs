@@ -56,6 +56,7 @@ async fn try_copy(round: &mut Round<'_>, findings: &mut Findings) -> Result<(), 
     let states: BTreeMap<String, State> =
         round.copies().into_iter().map(|copy| (copy.name, copy.settings.state)).collect();
     if states.is_empty() {
+        findings.ahead = Some(BTreeSet::new());
         return Ok(());
     }
     let mut groups = query::groups(&round.there, &round.rules.groups).await.map_err(|error| trouble_asking(&error))?;
@@ -73,6 +74,7 @@ async fn try_copy(round: &mut Round<'_>, findings: &mut Findings) -> Result<(), 
     findings.groups = groups.len();
     let here = look_here(&round.here, &groups, &states).await.map_err(|error| trouble_here(&error))?;
     let mut busy = BTreeSet::new();
+    findings.ahead = Some(BTreeSet::new());
     for group in &groups {
         let plan = plan(group, &here, memories.remove(&group.name).unwrap_or_default(), findings);
         match commit(&round.here, group, &plan.due).await {
@@ -145,6 +147,8 @@ fn plan(group: &Group, here: &Here, memory: Memory, findings: &mut Findings) -> 
         let settled = plan.memory.entry(place.topic.clone()).or_default().insert(place.partition, Settled::of(&wanted));
         if offsets::is_due(&wanted, ours, settled.as_ref(), high_watermark) {
             plan.due.insert(place.clone(), wanted);
+        } else if matches!(ours, Ours::At(ours) if ours.offset > source.offset) {
+            findings.ahead.get_or_insert_default().insert(group.name.clone());
         }
     }
     plan
@@ -197,6 +201,18 @@ fn request<'a>(group: &'a str, due: &'a GroupOffsets) -> OffsetCommitRequest<'a>
         topics,
         ..OffsetCommitRequest::default()
     }
+}
+
+/// Returns the offsets that earlier rounds have taken from the source, by group.
+pub(super) fn copied(journal: &Journal) -> BTreeMap<String, BTreeMap<TopicPartition, i64>> {
+    let mut groups: BTreeMap<String, BTreeMap<TopicPartition, i64>> = BTreeMap::new();
+    for (group, memory) in journal.all::<Memory>(KIND) {
+        let offsets = groups.entry(group).or_default();
+        for (topic, partitions) in memory {
+            offsets.extend(partitions.into_iter().map(|(number, it)| (TopicPartition::new(&topic, number), it.offset)));
+        }
+    }
+    groups
 }
 
 /// Forgets what was settled in topics that begin to be copied again. Their groups then get the source's offsets.

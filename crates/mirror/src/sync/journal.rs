@@ -23,6 +23,8 @@ pub(super) struct Journal {
     pending: BTreeMap<Key, Option<Vec<u8>>>,
     /// The request of the last report.
     pub(super) answered: i64,
+    /// The groups that were ahead in the last report.
+    pub(super) ahead: Vec<String>,
 }
 
 impl Journal {
@@ -43,6 +45,7 @@ impl Journal {
             producer,
             copied: own.map(|(key, value)| (key.clone(), value.clone())).collect(),
             pending: orphans(&snapshot, &image()).into_iter().map(|key| (key, None)).collect(),
+            ahead: snapshot.sync(mirror).map(|report| report.ahead).unwrap_or_default(),
             answered: snapshot.sync(mirror).map_or(0, |report| report.request),
         };
         journal.flush().await?;
@@ -81,6 +84,7 @@ impl Journal {
         self.flush().await?;
         self.pending.insert(Key::Sync { mirror: self.mirror.clone() }, Some(encode(report)));
         self.answered = report.request;
+        self.ahead.clone_from(&report.ahead);
         self.flush().await
     }
 

@@ -7,6 +7,7 @@ mod journal;
 mod registry;
 mod round;
 mod schemas;
+mod starts;
 mod switched;
 mod topics;
 
@@ -172,6 +173,7 @@ impl<'a> Task<'a> {
 
     async fn report(&mut self, mut findings: Findings, failure: Option<Trouble>) -> Result<(), Trouble> {
         findings.add(self.slow.clone());
+        findings.ahead.get_or_insert_with(|| self.journal.ahead.iter().cloned().collect());
         let report = SyncReport {
             time_ms: self.site.host.clock.wall().0,
             request: self.mirror.get(REQUEST).and_then(|text| text.parse().ok()).unwrap_or(0),
@@ -199,6 +201,7 @@ async fn whole(
         return Ok(());
     }
     topics::copy_settings(round, findings).await?;
+    starts::check(round, findings).await?;
     let results = [
         access::copy_acls(round, findings).await,
         access::copy_quotas(round, findings).await,

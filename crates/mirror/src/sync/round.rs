@@ -63,6 +63,8 @@ pub(super) struct Copy {
 pub(super) struct Findings {
     pub(super) obstacles: Vec<Obstacle>,
     pub(super) notes: Vec<String>,
+    /// The groups that are ahead of the source here. None if the round could not compare them.
+    pub(super) ahead: Option<BTreeSet<String>>,
     pub(super) groups: usize,
     pub(super) acls: usize,
     pub(super) quotas: usize,
@@ -146,7 +148,8 @@ impl Findings {
     }
 
     pub(super) fn into_report(self) -> SyncReport {
-        let Findings { mut obstacles, notes, groups, acls, quotas, schemas } = self;
+        let Findings { mut obstacles, notes, ahead, groups, acls, quotas, schemas } = self;
+        let ahead = ahead.into_iter().flatten().take(OBSTACLES_MAX).collect();
         obstacles.sort();
         obstacles.dedup();
         if obstacles.len() > OBSTACLES_MAX {
@@ -154,7 +157,7 @@ impl Findings {
             obstacles.truncate(OBSTACLES_MAX);
             obstacles.push(Trouble::new(cause, "They are named once these are gone.").of_mirror());
         }
-        SyncReport { obstacles, notes, groups, acls, quotas, schemas, ..SyncReport::default() }
+        SyncReport { obstacles, notes, ahead, groups, acls, quotas, schemas, ..SyncReport::default() }
     }
 }
 

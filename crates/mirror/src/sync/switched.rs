@@ -16,6 +16,11 @@ pub(super) async fn check(round: &Round<'_>, findings: &mut Findings) -> Result<
     let names: Vec<&str> = switched.keys().map(String::as_str).collect();
     let settings = query::topic_settings(&round.there, &names).await.map_err(|error| trouble_asking(&error))?;
     let image = (round.site.image)();
+    if !switched.is_empty() {
+        let is_left = |name: &&String| round.rules.could_copy_topic(name) && image.topic(name).is_none();
+        let left = round.listed.iter().map(|topic| &topic.name).filter(is_left).cloned().collect();
+        findings.note_names("These topics of the source do not exist here. `ottla migrate` copies them", &left);
+    }
     let mut places = Vec::new();
     for (name, settings) in settings {
         let there = settings.ok().and_then(|settings| MirrorTopic::of(&settings.overrides));

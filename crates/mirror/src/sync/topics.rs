@@ -229,6 +229,9 @@ async fn send(
 
 fn refused(name: &str, error: &RequestError) -> Trouble {
     let cause = format!("Topic {name} cannot be made like the source's: {error}.");
+    if error.code() == Some(ErrorCode::INVALID_REPLICATION_FACTOR) {
+        return Trouble::new(cause, "Lower replication.factor in the mirror's settings, or start more brokers.");
+    }
     Trouble::new(cause, "Remove that cause here, or exclude the topic or its setting from the mirror.")
 }
 

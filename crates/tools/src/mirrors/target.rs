@@ -7,9 +7,11 @@ use ottla_client::config::client::DEFAULT_API_TIMEOUT_MS;
 use ottla_client::{Admin, Client, RequestError, Route, Wait};
 use ottla_host::WallClock;
 use ottla_messages::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
-use ottla_metadata::mirror::{self, Mirror, State, THROTTLED_RATE};
+use ottla_metadata::mirror::{self, Mirror, SOURCE_CLUSTER_ID, State, THROTTLED_RATE};
 use ottla_mirror::overview::{self, MirrorView, Reports, Snapshot, TopicView};
-use ottla_mirror::settings::{ADOPT_EMPTY, ADOPT_RELATED, Patterns, REQUEST, Rules, TOPICS_INCLUDE};
+use ottla_mirror::settings::{
+    ADOPT_EMPTY, ADOPT_RELATED, ENDS, FENCE, Patterns, REQUEST, Rules, TOPICS_EXCLUDE, TOPICS_INCLUDE,
+};
 use ottla_mirror::status::{self, SyncReport, listed};
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::BrokerId;
@@ -229,6 +231,18 @@ pub(super) fn now() -> WallClock {
 /// Returns changes that set all of these keys.
 pub(super) fn setting(properties: Properties) -> Changes {
     properties.into_iter().map(|(key, value)| (key, Some(value))).collect()
+}
+
+/// Returns the changes that replace a mirror's settings. The keys that tools and brokers have written stay, unless
+/// `properties` have them.
+pub(super) fn replacing(mirror: &Mirror, properties: Properties) -> Changes {
+    let stays = |key: &str| {
+        [SOURCE_CLUSTER_ID, TOPICS_INCLUDE, TOPICS_EXCLUDE].contains(&key)
+            || key.starts_with(FENCE)
+            || key.starts_with(ENDS)
+    };
+    let removed = mirror.settings.keys().filter(|key| !stays(key)).map(|key| (key.clone(), None));
+    removed.chain(setting(properties)).collect()
 }
 
 /// Returns the checked keys of a mirror.

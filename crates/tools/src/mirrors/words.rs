@@ -2,7 +2,8 @@
 
 use crate::output::counted;
 use ottla_mirror::overview::{MirrorView, TopicView};
-use ottla_mirror::status::{SyncReport, listed};
+use ottla_mirror::status::{Obstacle, SyncReport, listed};
+use std::collections::BTreeMap;
 
 /// Returns a count with its noun.
 pub(super) fn count(number: usize, noun: &str) -> String {
@@ -23,7 +24,27 @@ pub(super) fn partition_troubles(view: &MirrorView) -> Vec<String> {
 /// Returns a line for the failure of a round, and for each obstacle of the whole mirror or of a selected topic.
 pub(super) fn obstacles(report: &SyncReport, is_selected: &dyn Fn(&str) -> bool) -> Vec<String> {
     let meant = report.obstacles.iter().filter(|obstacle| obstacle.topic.as_deref().is_none_or(is_selected));
-    report.failure.iter().chain(meant.map(|obstacle| &obstacle.trouble)).map(ToString::to_string).collect()
+    let mut alike: BTreeMap<String, Vec<&Obstacle>> = BTreeMap::new();
+    for obstacle in meant {
+        alike.entry(without_topic(obstacle)).or_default().push(obstacle);
+    }
+    let line = |alike: Vec<&Obstacle>| {
+        let (first, others) = alike.split_first()?;
+        let others = listed(others.iter().filter_map(|obstacle| obstacle.topic.as_ref()));
+        Some(if others.is_empty() {
+            first.trouble.to_string()
+        } else {
+            format!("{} The same holds for {others}.", first.trouble)
+        })
+    };
+    report.failure.iter().map(ToString::to_string).chain(alike.into_values().filter_map(line)).collect()
+}
+
+/// Returns the text of an obstacle, which is then equal for topics with the same cause.
+fn without_topic(obstacle: &Obstacle) -> String {
+    let text = obstacle.trouble.to_string();
+    let Some(topic) = &obstacle.topic else { return text };
+    text.replace(&format!("opic {topic} "), "").replace(&format!("opic {topic}:"), "")
 }
 
 /// Returns what a round has copied beside the topics.

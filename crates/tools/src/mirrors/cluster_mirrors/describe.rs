@@ -6,6 +6,7 @@ use ottla_client::TopicPartition;
 use ottla_metadata::mirror::{BOOTSTRAP_SERVERS, SOURCE_CLUSTER_ID, State};
 use ottla_mirror::overview::{Lag, MirrorView, PartitionView};
 use ottla_mirror::settings::{Patterns, TOPICS_INCLUDE};
+use ottla_mirror::status::SyncReport;
 use serde_json::{Value, json};
 
 const NONE: &str = "This cluster has no mirror.";
@@ -59,7 +60,7 @@ pub(super) fn print_partitions(views: &[MirrorView], selected: &Patterns) {
             output::line(format_args!("It has copied {}.", words::copied(report)));
         }
         words::obstacles(report, &|topic| selected.matches(topic)).iter().for_each(output::line);
-        report.notes.iter().for_each(|note| output::line(format_args!("Note: {note}")));
+        report.all_notes().iter().for_each(|note| output::line(format_args!("Note: {note}")));
     }
 }
 
@@ -120,6 +121,6 @@ pub(super) fn details(view: &MirrorView) -> Value {
     let mut details = summary(view);
     details["partitions"] = view.partitions().map(partition).collect();
     details["obstacles"] = json!(view.sync.as_ref().map(|report| words::obstacles(report, &|_| true)));
-    details["notes"] = json!(view.sync.as_ref().map(|report| &report.notes));
+    details["notes"] = json!(view.sync.as_ref().map(SyncReport::all_notes));
     details
 }

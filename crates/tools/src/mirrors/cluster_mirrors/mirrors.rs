@@ -2,11 +2,10 @@
 
 use crate::connection::Properties;
 use crate::failure::Failure;
-use crate::mirrors::target::{Changes, Target, selection, setting};
+use crate::mirrors::target::{Target, replacing, selection, setting};
 use crate::mirrors::{file, stopping, words};
 use crate::output;
 use ottla_metadata::mirror::{BOOTSTRAP_SERVERS, SOURCE_CLUSTER_ID, State, is_valid_name};
-use ottla_mirror::settings::{ENDS, FENCE, TOPICS_EXCLUDE, TOPICS_INCLUDE};
 
 /// Reads the file of `--mirror-config`.
 pub(super) fn settings(path: &str) -> Result<Properties, Failure> {
@@ -37,16 +36,8 @@ pub(super) fn create(target: &mut Target, name: &str, settings: Properties) -> R
     Ok(())
 }
 
-/// Replaces the settings. Those that tools and brokers have written stay, unless the file has them.
 pub(super) fn alter(target: &mut Target, name: &str, settings: Properties) -> Result<(), Failure> {
-    let stays = |key: &str| {
-        [SOURCE_CLUSTER_ID, TOPICS_INCLUDE, TOPICS_EXCLUDE].contains(&key)
-            || key.starts_with(FENCE)
-            || key.starts_with(ENDS)
-    };
-    let former = target.mirror(name)?.settings.into_keys().filter(|key| !stays(key));
-    let mut changes: Changes = former.map(|key| (key, None)).collect();
-    changes.extend(setting(settings));
+    let changes = replacing(&target.mirror(name)?, settings);
     if let Some(trouble) = target.round(name, changes)?.failure {
         return Err(Failure::new(format!(
             "the settings are stored, but mirror {name} does not work with them. {trouble}"

@@ -5,8 +5,9 @@ use crate::mirrors::target::{Changes, Target, extended, including, rules};
 use crate::mirrors::{stopping, words};
 use crate::output;
 use ottla_metadata::mirror::State;
-use ottla_mirror::overview::{MirrorView, PartitionView, TopicView};
+use ottla_mirror::overview::{Lag, MirrorView, PartitionView, TopicView};
 use ottla_mirror::settings::{ADOPT_EMPTY, ADOPT_RELATED, ENDS, Patterns, TOPICS_EXCLUDE};
+use ottla_mirror::status::{SyncReport, listed};
 use std::time::Duration;
 
 /// How long leaders may take to report after a change.
@@ -49,7 +50,7 @@ pub(super) fn start(
     if !former.is_empty() {
         output::line(format_args!("Started before: {}.", words::topics(former)));
     }
-    report.notes.iter().for_each(|note| output::line(format_args!("Note: {note}")));
+    report.all_notes().iter().for_each(|note| output::line(format_args!("Note: {note}")));
     words::partition_troubles(&view).iter().chain(&obstacles).for_each(output::line);
     if obstacles.is_empty() {
         Ok(())
@@ -85,7 +86,7 @@ pub(super) fn stop(target: &mut Target, name: &str, selected: &Patterns) -> Resu
         target.change(name, &ends)?;
         stopping::stop(target, &view, selected)?;
         output::line(format_args!("Stopped {}. They take writes now.", words::topics(&view.topics)));
-        print_last_lag(&view);
+        print_losses(&view);
         let names: Vec<String> = view.topics.iter().map(|topic| ottla_java::pattern::quote(&topic.name)).collect();
         let stopped = Patterns::parse("--topics", &names.join(",")).map_err(Failure::of)?;
         stopping::aborted(target, name, &stopped)?.iter().for_each(output::line);
@@ -94,18 +95,37 @@ pub(super) fn stop(target: &mut Target, name: &str, selected: &Patterns) -> Resu
     Ok(())
 }
 
-fn print_last_lag(view: &MirrorView) {
-    let lag = view.lag();
-    if lag.known == 0 {
-        return output::line("The lag is unknown: the source may have records that are not here.");
+/// Prints what the stop may have lost. The last response of the source says nothing about a topic that did not fetch.
+fn print_losses(view: &MirrorView) {
+    let is_known = |topic: &&TopicView| {
+        let lag = Lag::of(&topic.partitions);
+        topic.settings.state.fetches() && lag.unknown == 0 && !topic.partitions.iter().any(PartitionView::has_failed)
+    };
+    let (known, unknown): (Vec<_>, Vec<_>) = view.topics.iter().partition(is_known);
+    if !known.is_empty() {
+        let lag = Lag::of(known.iter().flat_map(|topic| &topic.partitions));
+        let records = output::counted(lag.records, "record");
+        output::line(format_args!(
+            "When the source last responded, {} lacked {records}.",
+            words::count(known.len(), "topic")
+        ));
+        output::line(format_args!(
+            "Their lag in time was {}. What the source took in that time may be missing.",
+            lag.seconds_text()
+        ));
     }
-    let at_least = if lag.unknown == 0 { "" } else { "at least " };
-    let records = output::counted(lag.records, "record");
-    output::line(format_args!("When the source last responded, {at_least}{records} of it were missing here."));
-    output::line(format_args!(
-        "The lag in time was {}. What the source took in that time may be missing.",
-        lag.seconds_text()
-    ));
+    let why = |topic: &TopicView| {
+        let mut states = topic.partitions.iter().map(PartitionView::state_name);
+        let state = states.find(|state| ["failed", "paused"].contains(state)).unwrap_or("no report");
+        format!("{} ({state})", topic.name)
+    };
+    if !unknown.is_empty() {
+        output::line(format_args!(
+            "It is unknown how many records are missing in {}.",
+            listed(unknown.into_iter().map(why))
+        ));
+    }
+    view.sync.iter().filter_map(SyncReport::ahead_note).for_each(output::line);
 }
 
 /// Moves the selected topics between `mirroring` and `paused`, and names those that are in neither state.

@@ -6,6 +6,8 @@ use crate::failure::{Failure, While};
 use crate::mirrors::words;
 use ottla_mirror::overview::MirrorView;
 use ottla_mirror::plan::switch::{FENCE_BYTES, FENCE_SETTING};
+use ottla_mirror::status::listed;
+use std::collections::BTreeMap;
 use std::io::{IsTerminal, Write, stderr, stdin};
 
 pub(super) fn switch(job: &Job, view: &MirrorView, former: Option<&Values>) {
@@ -24,11 +26,17 @@ pub(super) fn switch(job: &Job, view: &MirrorView, former: Option<&Values>) {
     job.say("Until step 5, the same command with --abort in place of --switch undoes it.");
     job.say("Later, this opens a topic of the source again, without the records that were written here:");
     let command = format!("  kafka-configs.sh --bootstrap-server {} --alter --topic", job.from);
+    let mut by_value: BTreeMap<Option<&String>, Vec<&String>> = BTreeMap::new();
     for (topic, value) in former {
-        value.iter().for_each(|value| job.say(format_args!("{command} {topic} --add-config {FENCE_SETTING}={value}")));
+        by_value.entry(value.as_ref()).or_default().push(topic);
     }
-    if former.values().any(Option::is_none) {
-        job.say(format_args!("{command} TOPIC --delete-config {FENCE_SETTING}"));
+    for (value, topics) in by_value {
+        let change =
+            value.map_or(format!("--delete-config {FENCE_SETTING}"), |it| format!("--add-config {FENCE_SETTING}={it}"));
+        match topics.as_slice() {
+            [topic] => job.say(format_args!("{command} {topic} {change}")),
+            topics => job.say(format_args!("{command} TOPIC {change}    # for {}", listed(topics))),
+        }
     }
     job.say("");
 }

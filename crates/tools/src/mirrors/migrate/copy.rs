@@ -4,7 +4,7 @@ use super::fence;
 use super::job::{Job, of_source};
 use crate::connection::Properties;
 use crate::failure::Failure;
-use crate::mirrors::target::{Changes, including, rules, setting};
+use crate::mirrors::target::{Changes, including, replacing, rules, setting};
 use crate::mirrors::words;
 use crate::output::progress::Amount;
 use ottla_client::admin::{At, ByPartition, LogOffsets, TopicDescription, Topics};
@@ -21,21 +21,33 @@ use std::time::{Duration, Instant};
 const LOOK_AGAIN: Duration = Duration::from_millis(500);
 /// How long partitions may have troubles that can pass.
 const TROUBLE_PATIENCE: Duration = Duration::from_secs(30);
+/// How often a round that has ended early is repeated.
+const REPEATS_MAX: u32 = 2;
 /// The age from which the report of a round is renewed before the verdict.
 const ROUND_AGE_MAX: Duration = Duration::from_secs(10);
 
+/// The settings of the source on the command line.
+pub(super) enum Given {
+    /// Only `--from`. An existing mirror keeps its other settings.
+    Address(Properties),
+    /// Also `--from-config`, which replaces the settings of an existing mirror.
+    File(Properties),
+}
+
 /// Creates or updates the mirror, and waits until it is safe to switch.
-pub(super) fn run(job: &mut Job, mut settings: Properties) -> Result<(), Failure> {
-    settings.insert(SOURCE_CLUSTER_ID.to_owned(), job.source_id.clone());
+pub(super) fn run(job: &mut Job, given: Given) -> Result<(), Failure> {
     let before = if job.has_mirror { Some(job.view()?) } else { None };
-    let mut merged = before.as_ref().map(|view| view.mirror.settings.clone()).unwrap_or_default();
-    merged.extend(settings.clone());
-    let mut changes = setting(settings);
-    let more = including(&rules(&Mirror { name: job.name.clone(), settings: merged.clone() })?, &job.selected);
-    merged.extend(more.iter().filter_map(|(key, value)| Some((key.clone(), value.clone()?))));
-    changes.extend(more);
+    let new = Mirror { name: job.name.clone(), settings: Properties::new() };
+    let mirror = before.as_ref().map_or(&new, |view| &view.mirror);
+    let mut changes = match given {
+        Given::Address(settings) => setting(settings),
+        Given::File(settings) => replacing(mirror, settings),
+    };
+    changes.insert(SOURCE_CLUSTER_ID.to_owned(), Some(job.source_id.clone()));
+    changes.extend(including(&rules(&changed(mirror, &changes))?, &job.selected));
+    let rules = rules(&changed(mirror, &changes))?;
     changes.insert(ADOPT_EMPTY.to_owned(), Some(job.selected.texts().join(",")));
-    let wanted = wanted(job, &Rules::read(&merged).map_err(Failure::of)?)?;
+    let wanted = wanted(job, &rules)?;
     if before.is_some_and(|view| wanted.iter().all(|topic| is_switched(&view, topic))) {
         job.say("These topics are writable here already, and nothing is copied.");
         return Ok(());
@@ -45,7 +57,7 @@ pub(super) fn run(job: &mut Job, mut settings: Properties) -> Result<(), Failure
         "Copying {topics} from {} as mirror {}. An interrupt does not stop the brokers.",
         job.from, job.name
     ));
-    let view = check(job, changes).map_err(|failure| {
+    let view = check(job, &changes).map_err(|failure| {
         Failure::new(format!("{failure} The brokers go on to copy what they can. Repeat this command to check again."))
     })?;
     let names: Vec<&str> = view.topics.iter().map(|topic| topic.name.as_str()).collect();
@@ -57,6 +69,13 @@ pub(super) fn run(job: &mut Job, mut settings: Properties) -> Result<(), Failure
     }
     job.say("Safe to switch.");
     Ok(())
+}
+
+fn changed(mirror: &Mirror, changes: &Changes) -> Mirror {
+    let mut settings = mirror.settings.clone();
+    settings.retain(|key, _| !changes.contains_key(key));
+    settings.extend(changes.iter().filter_map(|(key, value)| Some((key.clone(), value.clone()?))));
+    Mirror { name: mirror.name.clone(), settings }
 }
 
 /// Returns the source's topics that are to move.
@@ -80,27 +99,33 @@ fn is_switched(view: &MirrorView, source: &TopicDescription) -> bool {
 }
 
 /// Runs a round with these changes, and waits until it is safe to switch. Returns the topics that are still copies.
-pub(super) fn check(job: &mut Job, changes: Changes) -> Result<MirrorView, Failure> {
+pub(super) fn check(job: &mut Job, changes: &Changes) -> Result<MirrorView, Failure> {
     let mut report = round(job, changes)?;
     let reported = Instant::now();
     let view = until_caught_up(job)?;
     if reported.elapsed() > ROUND_AGE_MAX {
-        report = round(job, Changes::new())?;
+        report = round(job, &Changes::new())?;
     }
     job.refuse(&missing(job, &view)?)?;
     let lag = view.lag();
     let topics = words::count(view.topics.iter().filter(|topic| topic.settings.state.is_copy()).count(), "topic");
     job.say(format_args!("Copied {topics} with {}, {}.", words::count(lag.known, "partition"), words::copied(&report)));
     job.say(format_args!("The lag is {} and {}.", crate::output::counted(lag.records, "record"), lag.seconds_text()));
-    report.notes.iter().for_each(|note| job.say(format_args!("Note: {note}")));
+    report.all_notes().iter().for_each(|note| job.say(format_args!("Note: {note}")));
     let mut copies = view;
     copies.topics.retain(|topic| topic.settings.state.is_copy());
     Ok(copies)
 }
 
-/// Runs a round, and fails with its obstacles.
-pub(super) fn round(job: &mut Job, changes: Changes) -> Result<SyncReport, Failure> {
-    let report = job.target.round(&job.name, changes)?;
+/// Runs a round, and fails with its obstacles. A round that ends early is repeated, because an election may be the cause.
+pub(super) fn round(job: &mut Job, changes: &Changes) -> Result<SyncReport, Failure> {
+    let mut report = job.target.round(&job.name, changes.clone())?;
+    for _ in 0..REPEATS_MAX {
+        if report.failure.is_some() {
+            job.pause(LOOK_AGAIN)?;
+            report = job.target.round(&job.name, changes.clone())?;
+        }
+    }
     job.refuse(&words::obstacles(&report, &|topic| job.selected.matches(topic)))?;
     Ok(report)
 }

@@ -1,13 +1,13 @@
 //! One run of `migrate`: both clusters, the mirror between them, and the output.
 
 use crate::clients::Stop;
-use crate::connection::Properties;
+use crate::connection::{self, Properties};
 use crate::failure::Failure;
 use crate::mirrors::target::{Target, refused};
 use crate::output::progress::{Amount, Progress};
 use ottla_client::admin::ClusterId;
 use ottla_client::config::Given;
-use ottla_client::{Admin, Client, RequestError, Wait};
+use ottla_client::{Admin, RequestError, Wait};
 use ottla_metadata::mirror::{BOOTSTRAP_SERVERS, Mirror, SOURCE_CLUSTER_ID, is_valid_name};
 use ottla_mirror::overview::MirrorView;
 use ottla_mirror::settings::Patterns;
@@ -17,7 +17,7 @@ use std::time::{Duration, Instant};
 /// The name of a new mirror without `--mirror`.
 const NAME: &str = "source";
 /// The timeout of a call to the source, unless its settings have another.
-const TIMEOUT_MS: u32 = 20_000;
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// What every step needs.
 pub(super) struct Job {
@@ -48,12 +48,12 @@ impl Job {
         timeout: Option<Duration>,
     ) -> Result<Job, Failure> {
         let from = settings.get(BOOTSTRAP_SERVERS).cloned().unwrap_or_default();
-        let config = Client::config().set("client.id", "ottla-migrate").set("default.api.timeout.ms", TIMEOUT_MS);
-        let known = settings.iter().filter(|(name, _)| Given::is_known(name));
-        let config = known.fold(config, |config, (name, value)| config.set(name, value));
-        let source = config.connect_timeout(Duration::from_secs(3)).connect().wait().map_err(|error| {
+        let mut properties = Properties::from([("client.id".to_owned(), "ottla-migrate".to_owned())]);
+        properties.insert("default.api.timeout.ms".to_owned(), TIMEOUT.as_millis().to_string());
+        properties.extend(settings.clone().into_iter().filter(|(name, _)| Given::is_known(name)));
+        let source = connection::client(&properties, TIMEOUT).map_err(|failure| {
             Failure::new(format!(
-                "could not connect to the source {from}: {error}. --from-config takes its TLS and SASL settings."
+                "could not connect to the source {from}: {failure}. --from-config takes its TLS and SASL settings."
             ))
         })?;
         let source = source.admin();

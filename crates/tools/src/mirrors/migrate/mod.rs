@@ -14,6 +14,7 @@ use super::target::{Target, selection};
 use crate::connection::{Bootstrap, Properties, set_nodes};
 use crate::failure::Failure;
 use crate::units;
+use copy::Given;
 use job::Job;
 use ottla_metadata::mirror::BOOTSTRAP_SERVERS;
 use std::time::Duration;
@@ -70,6 +71,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
         let Arguments { force, no_fence, yes, .. } = *arguments;
         switch::run(job, switch::Options { is_forced: force, has_fence: !no_fence, is_confirmed: yes })
     } else {
-        copy::run(job, file::for_brokers(settings))
+        let given = if arguments.from_config.is_some() { Given::File } else { Given::Address };
+        copy::run(job, given(file::for_brokers(settings)))
     }
 }

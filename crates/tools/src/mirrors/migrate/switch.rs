@@ -39,11 +39,12 @@ pub(super) fn run(job: &mut Job, options: Options) -> Result<(), Failure> {
     }
     let groups = rules(&view.mirror)?.groups;
     // The time of the check counts towards the quiet of the source.
-    let first = sample::take(&job.source, &names(&view), &groups).ok().map(|first| Watch::new(job.elapsed(), first));
+    let sampled = names(&view);
+    let first = sample::take(&job.source, &sampled, &groups).ok().map(|first| Watch::new(job.elapsed(), first));
     let has_begun = view.topics.iter().any(|topic| topic.settings.state == State::Draining);
     let explained =
         |failure| Failure::new(format!("{failure} {}", if has_begun { UNFINISHED } else { "Nothing was changed." }));
-    let view = copy::check(job, Changes::new()).map_err(explained)?;
+    let view = copy::check(job, &Changes::new()).map_err(explained)?;
     let former = options.has_fence.then(|| former_values(job, &view)).transpose().map_err(explained)?;
     announce::switch(job, &view, former.as_ref());
     if !options.is_confirmed {
@@ -51,6 +52,8 @@ pub(super) fn run(job: &mut Job, options: Options) -> Result<(), Failure> {
     }
     job.stop = Some(Stop::listen_with_last_words(UNFINISHED)?);
     let switch = Switch { topics: names(&view), view, groups, former, is_forced: options.is_forced };
+    // The topics that the check has added would look as if they had got records.
+    let first = first.filter(|_| sampled == switch.topics);
     switch.prepare(job, first).map_err(|failure| Failure::new(format!("{failure} {UNFINISHED}")))?;
     finish(job)
 }
@@ -121,7 +124,7 @@ impl Switch {
         let ends = loop {
             watched.until_whole(job, &mut watch)?;
             let before = watch.last().clone();
-            copy::round(job, Changes::new())?;
+            copy::round(job, &Changes::new())?;
             // The round has copied the offsets. They are final only if nothing has moved since before it.
             watched.until_whole(job, &mut watch)?;
             if watch.last().ends == before.ends && (self.is_forced || watch.last().readers == before.readers) {
