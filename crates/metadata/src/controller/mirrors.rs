@@ -1,7 +1,5 @@
 //! Mirrors are created and deleted as settings of all brokers. The requests are listed in [`crate::mirror`].
 
-#[cfg(test)]
-mod tests;
 mod topics;
 
 pub(super) use topics::{create, grow};

@@ -611,6 +611,22 @@ fn scripts_have_the_outcomes_that_they_state() {
 }
 
 #[test]
+fn brokers_without_mirrors_and_mirror_topics_exclude_each_other() {
+    let mut old = registration(BrokerId(2), &[]);
+    old.features.remove(crate::mirror::FEATURE);
+    let old = Command::RegisterBroker(old);
+    let create = "create t replicas=1 ottla.mirror.name=east ottla.mirror.state=mirroring";
+    let mut world = World::new();
+    for line in ["register 1", "beat 1", "alter broker - ottla.mirror.east.bootstrap.servers=a:1", create] {
+        world.run(line);
+    }
+    assert!(world.decide(&old).starts_with("refused UNSUPPORTED_VERSION"));
+    world.run("delete t");
+    assert!(world.decide(&old).starts_with("record broker 2"));
+    assert!(world.run(create).contains("Broker 2 does not support mirrors"));
+}
+
+#[test]
 fn a_command_makes_no_more_records_than_the_limit() {
     let mut world = World::new();
     world.run("register 1");

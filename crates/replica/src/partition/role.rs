@@ -127,6 +127,9 @@ impl Partition {
         let event = Event::Assigned { assignment: assignment.clone(), ends: Ends { log, counted } };
         let moment = self.moment();
         writer.replica.step(&moment, event, &mut writer.effects);
+        if writer.replica.leader().is_none() {
+            writer.turned.clear();
+        }
         self.await_tier_if_empty(writer);
         self.publish_role(writer);
         self.publish_followers(writer, &moment);

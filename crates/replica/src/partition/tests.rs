@@ -1,6 +1,7 @@
 //! A partition on a simulated disk.
 
 mod following;
+mod mirroring;
 
 use super::{AppendError, Identity, Partition, RequiredAcks, Ticket, TransactionEnd, Unavailable};
 use crate::partition::BrokerContext;

@@ -151,6 +151,7 @@ fn effect(effect: &Effect) -> String {
         Effect::Watermark(offset) => format!("watermark {offset}"),
         Effect::RaiseStart(offset) => format!("log start {offset}"),
         Effect::BeginEpoch(epoch) => format!("epoch {epoch} begins"),
+        Effect::DropEmptyEpoch => "drop empty epoch".to_owned(),
         Effect::Resign => "waiting requests look again".to_owned(),
         Effect::ProposeIsr(proposal) => {
             let isr: Vec<_> = proposal.isr.iter().map(|(id, epoch)| format!("{id}@{epoch}")).collect();

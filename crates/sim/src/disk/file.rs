@@ -125,12 +125,12 @@ impl File for SimFile {
         match world.begin(Operation::SetLen, &self.path) {
             Ok(Some(_)) => Err(eio()),
             Ok(None) => {
-                world.content(self.id)?.set_len(len);
+                world.modify(self.id)?.set_len(len);
                 Ok(())
             }
             Err(how) => {
                 if world.random.coin() {
-                    world.content(self.id)?.set_len(len);
+                    world.modify(self.id)?.set_len(len);
                 }
                 Err(world.crash_in(Operation::SetLen, &self.path, how))
             }

@@ -72,12 +72,17 @@ impl Names {
         self.nodes.get(&id).expect("entries point to nodes, and handles of purged nodes are refused")
     }
 
-    pub(super) fn content(&mut self, id: u64, now_ms: i64) -> io::Result<&mut Content> {
+    /// Returns the content of a file for a change, which sets its modification time.
+    pub(super) fn modify(&mut self, id: u64, now_ms: i64) -> io::Result<&mut Content> {
+        if let Some(Node::File { modified_ms, .. }) = self.nodes.get_mut(&id) {
+            *modified_ms = now_ms;
+        }
+        self.content(id)
+    }
+
+    pub(super) fn content(&mut self, id: u64) -> io::Result<&mut Content> {
         match self.nodes.get_mut(&id) {
-            Some(Node::File { content, modified_ms }) => {
-                *modified_ms = now_ms;
-                Ok(content)
-            }
+            Some(Node::File { content, .. }) => Ok(content),
             Some(Node::Dir { .. }) => Err(io::ErrorKind::IsADirectory.into()),
             None => Err(io::ErrorKind::NotFound.into()),
         }

@@ -104,8 +104,12 @@ impl World {
     }
 
     pub(super) fn content(&mut self, id: u64) -> io::Result<&mut Content> {
+        self.names.content(id)
+    }
+
+    pub(super) fn modify(&mut self, id: u64) -> io::Result<&mut Content> {
         let now = self.clock.wall().0;
-        self.names.content(id, now)
+        self.names.modify(id, now)
     }
 
     pub(super) fn meet(&mut self, what: &'static str) {
@@ -186,7 +190,7 @@ impl World {
         is_torn: bool,
     ) -> io::Result<()> {
         let (now, rates) = (self.clock.wall().0, self.rates);
-        let content = self.names.content(id, now)?;
+        let content = self.names.modify(id, now)?;
         match (is_durable, is_torn) {
             (true, true) => content.tear_durable_write(at, bytes, &mut self.random),
             (true, false) => content.write_durably(at, bytes),
@@ -200,16 +204,14 @@ impl World {
     }
 
     pub(super) fn write_back(&mut self, id: u64, range: Range<usize>) -> io::Result<()> {
-        let now = self.clock.wall().0;
-        let content = self.names.content(id, now)?;
+        let content = self.names.content(id)?;
         let end = range.end.min(content.len());
         content.write_back(range.start.min(end)..end, &mut self.random);
         Ok(())
     }
 
     pub(super) fn fail_sync(&mut self, id: u64, capture: Capture) -> io::Result<()> {
-        let now = self.clock.wall().0;
-        self.names.content(id, now)?.fail_sync(capture, &mut self.random);
+        self.names.content(id)?.fail_sync(capture, &mut self.random);
         Ok(())
     }
 

@@ -9,6 +9,7 @@ mod compaction;
 mod groups;
 mod isolation;
 mod log;
+mod mirrors;
 mod partition;
 mod producer;
 mod shares;
@@ -68,6 +69,10 @@ fn queue_world(seed: u64) -> Outcome<Totals> {
 
 fn tiers_world(seed: u64) -> Outcome<Totals> {
     Sim::run(seed, tiers::run)
+}
+
+fn mirrors_world(seed: u64) -> Outcome<Totals> {
+    Sim::run(seed, mirrors::run)
 }
 
 /// Faults that a suite of this size has to meet; one that it never met was not tested.
@@ -243,6 +248,12 @@ fn tiered_records_stay_readable_and_no_object_is_left() {
     run_suite(tiers_world, 2, &[]);
 }
 
+#[test]
+fn a_mirror_equals_its_source_through_failovers_and_switches() {
+    // Each seed runs up to six whole brokers.
+    run_suite(mirrors_world, 2, &[]);
+}
+
 /// Seeds within which each planted bug has to show.
 const SEEDS_TO_CATCH: u64 = 1000;
 
@@ -257,6 +268,15 @@ fn world_of(bug: Bug) -> Option<World> {
         }
         // A test of uploads in `ottla-tier` catches the first, and a scene of `tiers` the second.
         Bug::ChangedDataKey | Bug::IgnoredRemoteSnapshot => return None,
+        // The scenes of `mirrors` catch these, and plant them themselves.
+        Bug::KeptProducers
+        | Bug::MirrorEpoch
+        | Bug::UncheckedSource
+        | Bug::SourceWatermark
+        | Bug::EarlyStop
+        | Bug::LateMirrorCommit => return None,
+        // Tests of `ottla-mirror` and `ottla-replica` plant these.
+        Bug::ListedTruncation | Bug::AppendAfterStop | Bug::UnlimitedOffsets | Bug::HastySwitch => return None,
         Bug::EarlyTask | Bug::LostOffsets => streams_world,
         Bug::EarlyFetch | Bug::KeptVoters => return None,
         Bug::UncountedMember

@@ -5,6 +5,7 @@ mod compaction;
 mod crashes;
 mod damage;
 mod durable;
+mod jumps;
 mod legacy;
 mod model;
 mod recall;

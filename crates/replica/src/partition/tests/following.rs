@@ -22,11 +22,11 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-const OTHER: BrokerId = BrokerId(2);
+pub(super) const OTHER: BrokerId = BrokerId(2);
 
 /// Keeps what is proposed, as a controller that has not answered yet.
 #[derive(Default)]
-struct Asked(Mutex<Vec<Proposal>>);
+pub(super) struct Asked(Mutex<Vec<Proposal>>);
 
 impl Proposals for Asked {
     fn propose(&self, _: &Arc<Partition>, proposal: Proposal) {
@@ -34,7 +34,7 @@ impl Proposals for Asked {
     }
 }
 
-fn assignment(leader: BrokerId, epoch: i32, isr: &[BrokerId]) -> Assignment {
+pub(super) fn assignment(leader: BrokerId, epoch: i32, isr: &[BrokerId]) -> Assignment {
     Assignment {
         leader: Some(leader),
         leader_epoch: LeaderEpoch(epoch),
@@ -46,7 +46,7 @@ fn assignment(leader: BrokerId, epoch: i32, isr: &[BrokerId]) -> Assignment {
     }
 }
 
-async fn replica(host: &Host, broker: BrokerId, durable: bool, asked: &Arc<Asked>) -> Arc<Partition> {
+pub(super) async fn replica(host: &Host, broker: BrokerId, durable: bool, asked: &Arc<Asked>) -> Arc<Partition> {
     let dir = LogDir::open(host, Path::new(DATA), 8).expect("a disk that works");
     if durable {
         dir.start_journal(0).expect("room for a journal");
@@ -62,7 +62,7 @@ async fn replica(host: &Host, broker: BrokerId, durable: bool, asked: &Arc<Asked
 }
 
 /// What the leader answers to a follower that stands at `from`.
-fn answer(leader: &Partition, from: Offset) -> FetchedRecords {
+pub(super) fn answer(leader: &Partition, from: Offset) -> FetchedRecords {
     let reading = ReadOptions { from, max_bytes: 1 << 20, at_least_one: true, upto: ReadLimit::End };
     let slice = leader.read(reading).expect("the offset is in the log");
     let mut bytes = vec![0; slice.length as usize];
@@ -86,7 +86,7 @@ async fn fetch(leader: &Partition, follower: &Arc<Partition>) {
     follower.append_fetched(answer(leader, at.end)).await.expect("records of its leader");
 }
 
-async fn fetch_all(leader: &Partition, follower: &Arc<Partition>) {
+pub(super) async fn fetch_all(leader: &Partition, follower: &Arc<Partition>) {
     while follower.view().end() < leader.view().end() {
         fetch(leader, follower).await;
     }

@@ -209,7 +209,12 @@ async fn settle(partition: Arc<Partition>, ticket: Ticket, answer: oneshot::Send
     let outcome = match ticket.await {
         Ok(Ok(written)) => commit(&partition, written).await,
         Ok(Err(AppendError::Refused(refusal))) => Err(Failure::Refused(refusal)),
-        Ok(Err(AppendError::Unavailable(_) | AppendError::NotEnoughReplicas)) => Err(Failure::Deposed),
+        Ok(Err(
+            AppendError::Unavailable(_)
+            | AppendError::NotEnoughReplicas
+            | AppendError::Mirrored
+            | AppendError::Switching,
+        )) => Err(Failure::Deposed),
         Err(_) => Err(Failure::Unknown),
     };
     // The producer may have died.

@@ -1,0 +1,99 @@
+//! A leader that appends the batches of another cluster.
+
+use super::following::{Asked, OTHER, answer, assignment, fetch_all, replica};
+use super::{ME, submit};
+use crate::fetch::{Found, Position};
+use crate::state::{Assignment, Intake};
+use crate::{FetchedRecords, Partition, TransactionEnd};
+use ottla_host::planted::{self, Bug};
+use ottla_log::epochs::EpochEnd;
+use ottla_sim::Sim;
+use ottla_wire::ids::{LeaderEpoch, Offset, ProducerEpoch, ProducerId};
+use std::sync::Arc;
+
+const EPOCH: LeaderEpoch = LeaderEpoch(100_001);
+
+/// A source with three records of epoch 1, and the two replicas of its mirror.
+struct Pair {
+    source: Arc<Partition>,
+    leader: Arc<Partition>,
+    follower: Arc<Partition>,
+}
+
+fn state(epoch: i32, intake: Intake) -> Assignment {
+    Assignment { intake, ..assignment(ME, epoch, &[ME, OTHER]) }
+}
+
+fn play<T>(durable: bool, story: impl AsyncFnOnce(Pair) -> T) -> T {
+    let outcome = Sim::run(7, async |sim: Sim| {
+        let asked = Arc::new(Asked::default());
+        let source = replica(&sim.node("source").host(), ME, false, &asked).await;
+        source.assign(&assignment(ME, 1, &[ME])).await;
+        submit(&source, 3).await;
+        let leader = replica(&sim.node("a").host(), ME, durable, &asked).await;
+        let follower = replica(&sim.node("b").host(), OTHER, durable, &asked).await;
+        for partition in [&leader, &follower] {
+            partition.assign(&state(EPOCH.0, Intake::Mirroring)).await;
+        }
+        story(Pair { source, leader, follower }).await
+    });
+    outcome.answer
+}
+
+impl Pair {
+    /// Appends the source's next batches; false if they are refused.
+    async fn copy(&self) -> bool {
+        let fetched = FetchedRecords { epoch: EPOCH, ..answer(&self.source, self.leader.view().end()) };
+        self.leader.append_fetched(fetched).await.is_ok() && self.leader.promised().await.is_ok()
+    }
+}
+
+#[test]
+fn response_that_arrives_after_the_stop_is_not_appended() {
+    let is_appended = || {
+        play(false, async |pair| {
+            pair.leader.assign(&state(200_001, Intake::Stopping)).await;
+            pair.copy().await
+        })
+    };
+    assert!(!is_appended());
+    let _planted = planted::plant(Bug::AppendAfterStop);
+    assert!(is_appended(), "the bug is caught");
+}
+
+#[test]
+fn what_a_follower_held_before_a_truncation_does_not_commit_new_records() {
+    for durable in [false, true] {
+        play(durable, async |pair| {
+            assert!(pair.copy().await);
+            assert_eq!(pair.leader.watermark(), Offset(0));
+            fetch_all(&pair.leader, &pair.follower).await;
+            assert_eq!(pair.leader.watermark(), Offset(3));
+            pair.leader.truncate_to(EPOCH, Offset(1)).await.expect("it leads a mirror");
+            assert!(pair.copy().await);
+            assert_eq!((pair.leader.view().end(), pair.leader.watermark()), (Offset(3), Offset(1)));
+        });
+    }
+}
+
+#[test]
+fn follower_with_a_newer_epoch_than_the_last_batch_is_told_where_to_truncate() {
+    play(false, async |pair| {
+        let at = |end| Position { start: Offset(0), end: Offset(end), last_epoch: Some(LeaderEpoch(7)) };
+        assert_eq!(pair.leader.finds(at(0)), Found::Records);
+        assert!(pair.copy().await);
+        assert_eq!(pair.leader.finds(at(2)), Found::Diverging(EpochEnd { epoch: LeaderEpoch(1), end: Offset(3) }));
+    });
+}
+
+#[test]
+fn marker_of_a_local_coordinator_is_acknowledged_and_dropped() {
+    play(false, async |pair| {
+        let (producer_id, producer_epoch) = (ProducerId(7), ProducerEpoch(0));
+        let end =
+            TransactionEnd { producer_id, producer_epoch, commit: true, coordinator_epoch: 0, transaction_version: 0 };
+        let written = pair.leader.append_end(&end, 1).await.expect("it is acknowledged");
+        assert_eq!(pair.leader.committed(&written).await, Ok(()));
+        assert_eq!(pair.leader.view().end(), Offset(0));
+    });
+}
