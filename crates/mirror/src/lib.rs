@@ -2,6 +2,11 @@
 #![forbid(unsafe_code)]
 
 pub mod lag;
+pub mod overview;
 pub mod partition;
+pub mod plan;
+pub mod query;
+pub mod settings;
 pub mod source;
 pub mod status;
+pub mod sync;

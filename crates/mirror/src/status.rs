@@ -15,6 +15,8 @@ pub const TOPIC_SETTINGS: [(&str, &str); 4] = [
 ];
 /// The longest time between two reports of the same key.
 pub const INTERVAL: Duration = Duration::from_secs(5);
+/// The kind of [`Key::Copied`] for each context of the schema registry here that is in the mode IMPORT.
+pub(crate) const IMPORTING: &str = "importing context";
 
 /// The subject of a report.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
@@ -28,6 +30,20 @@ pub enum Key {
         topic: String,
         /// The number of the partition.
         partition: i32,
+    },
+    /// A [`SyncReport`].
+    Sync {
+        /// The name of the mirror.
+        mirror: String,
+    },
+    /// Something that the sync task has copied, and has to know again after a restart.
+    Copied {
+        /// The name of the mirror.
+        mirror: String,
+        /// What it is, such as `group` or `acl`.
+        what: String,
+        /// Which one it is.
+        name: String,
     },
 }
 
@@ -98,7 +114,63 @@ pub struct PartitionReport {
     pub aborted: Vec<Aborted>,
 }
 
+/// The result of the sync task's last round.
+#[derive(Clone, PartialEq, Eq, Default, Debug, Serialize, Deserialize)]
+#[serde(default)]
+pub struct SyncReport {
+    /// The broker's wall clock at the end of the round, in ms since 1970.
+    pub time_ms: i64,
+    /// The value of `sync.request` with which the round began.
+    pub request: i64,
+    /// Why the round has ended early. Without a failure, the source was reached and is the right one.
+    pub failure: Option<Trouble>,
+    /// What is not copied although it should be.
+    pub obstacles: Vec<Obstacle>,
+    /// Sentences on what is left out by design.
+    pub notes: Vec<String>,
+    /// The number of groups with offsets in mirror topics.
+    pub groups: usize,
+    /// The number of the source's ACLs that exist here.
+    pub acls: usize,
+    /// The number of the source's quotas that exist here.
+    pub quotas: usize,
+    /// The number of the source's schema versions that exist here.
+    pub schemas: usize,
+}
+
+/// A trouble that stands in the way of a switch.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+pub struct Obstacle {
+    /// The topic, if the trouble concerns only one.
+    pub topic: Option<String>,
+    /// What is wrong.
+    #[serde(flatten)]
+    pub trouble: Trouble,
+}
+
+impl Key {
+    /// Returns the name of the mirror.
+    #[must_use]
+    pub fn mirror(&self) -> &str {
+        match self {
+            Key::Partition { mirror, .. } | Key::Sync { mirror } | Key::Copied { mirror, .. } => mirror,
+        }
+    }
+}
+
 impl Trouble {
+    /// Returns the trouble as an obstacle of one topic.
+    #[must_use]
+    pub fn of_topic(self, topic: &str) -> Obstacle {
+        Obstacle { topic: Some(topic.to_owned()), trouble: self }
+    }
+
+    /// Returns the trouble as an obstacle of the whole mirror.
+    #[must_use]
+    pub fn of_mirror(self) -> Obstacle {
+        Obstacle { topic: None, trouble: self }
+    }
+
     /// Returns a trouble of two sentences.
     pub fn new(cause: impl Into<String>, remedy: impl Into<String>) -> Trouble {
         Trouble { cause: cause.into(), remedy: remedy.into() }
@@ -115,4 +187,15 @@ impl fmt::Display for Trouble {
 #[must_use]
 pub fn encode(value: &impl Serialize) -> Vec<u8> {
     serde_json::to_vec(value).expect("keys and reports consist of numbers, texts and lists")
+}
+
+/// Returns names for a sentence: `a, b, c`, or the first of them and `and 7 more`.
+pub fn listed(names: impl IntoIterator<Item = impl fmt::Display>) -> String {
+    const NAMES_MAX: usize = 12;
+    let mut names = names.into_iter();
+    let shown: Vec<String> = names.by_ref().take(NAMES_MAX).map(|name| name.to_string()).collect();
+    match names.count() {
+        0 => shown.join(", "),
+        rest => format!("{} and {rest} more", shown.join(", ")),
+    }
 }
