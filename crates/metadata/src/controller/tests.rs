@@ -456,13 +456,14 @@ fn shown(record: &MetadataRecord<'_>) -> String {
         MetadataRecord::Topic(one) => format!("topic {} {}", one.name, short(&one.topic_id)),
         MetadataRecord::RemoveTopic(one) => format!("remove {}", short(&one.topic_id)),
         MetadataRecord::Partition(one) => format!(
-            "partition {}-{} replicas {:?} isr {:?} leader {} dirs {:?}",
+            "partition {}-{} replicas {:?} isr {:?} leader {} dirs {:?}{}",
             short(&one.topic_id),
             one.partition_id,
             one.replicas,
             one.isr,
             one.leader,
-            one.directories.iter().map(|id| id.0[15]).collect::<Vec<_>>()
+            one.directories.iter().map(|id| id.0[15]).collect::<Vec<_>>(),
+            if one.leader_epoch > 0 { format!(" epoch {}", one.leader_epoch) } else { String::new() }
         ),
         MetadataRecord::PartitionChange(one) => format!(
             "change {}-{} leader {} isr {:?} dirs {:?}{}{}",

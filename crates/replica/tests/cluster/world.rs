@@ -415,7 +415,7 @@ impl World {
                     self.broker(id).log.begin_epoch(epoch);
                     self.meet("leader change");
                 }
-                Effect::Resign => {}
+                Effect::Resign | Effect::DropEmptyEpoch => {}
                 Effect::ProposeIsr(proposal) => {
                     let broker_epoch = self.brokers[&id].epoch;
                     self.proposals.push(Proposed { from: id, broker_epoch, proposal, is_late: false });
