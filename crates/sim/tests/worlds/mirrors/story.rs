@@ -4,7 +4,8 @@ use super::batches::{self, Batches};
 use super::site::{SECOND, Site};
 use super::writers::{self, Ledger, PLAIN, TABLE};
 use crate::Totals;
-use ottla_client::admin::{At, Configs};
+use ottla_client::TopicPartition;
+use ottla_client::admin::{At, Configs, Offsets};
 use ottla_mirror::status::PartitionState;
 use ottla_sim::net::NetRates;
 use ottla_sim::{Crash, Node, Random, Sim};
@@ -13,6 +14,8 @@ use std::time::Duration;
 
 const TOPICS: [(&str, &str); 2] =
     [(PLAIN, "segment.ms=5000"), (TABLE, "cleanup.policy=compact segment.ms=2000 min.cleanable.dirty.ratio=0.1")];
+/// A group that is always at the end of `PLAIN` on the primary.
+const GROUP: &str = "readers";
 const ROUGH: NetRates =
     NetRates { delay_min: Duration::from_millis(1), delay_max: Duration::from_millis(10), reset: 1_000, partial: 0 };
 
@@ -63,6 +66,13 @@ async fn rounds(sim: Sim, sizes: [usize; 2], count: usize) -> Totals {
     Totals { acknowledgements, failures: 0 }
 }
 
+/// Returns the offset of the group.
+async fn committed(site: &Site) -> Option<i64> {
+    let all =
+        site.until("the offsets are read", async || site.admin.admin().describe(Offsets::of(GROUP)).await.ok()).await;
+    all.get(&TopicPartition::new(PLAIN, 0)).map(|committed| committed.offset)
+}
+
 impl Story {
     async fn round(&mut self, round: usize) {
         self.seen = self.standby.batches(PLAIN).await;
@@ -72,6 +82,7 @@ impl Story {
         self.sim.network().set_rates(ROUGH);
         for _ in 0..self.random.below(4) {
             self.sim.sleep(Duration::from_millis(self.random.below(4_000))).await;
+            drop(self.primary.admin.admin().alter(Offsets::of(GROUP).topic(PLAIN, At::Latest)).await);
             self.disturb().await;
             self.look().await;
         }
@@ -179,7 +190,14 @@ impl Story {
             assert!(attempt < 60, "the standby does not catch up: {:#?}", self.standby.reports().await);
             self.sim.sleep(2 * SECOND).await;
         }
+        let commit = async || self.primary.admin.admin().alter(Offsets::of(GROUP).topic(PLAIN, At::Latest)).await.ok();
+        self.primary.until("the group commits", commit).await;
+        let last = committed(&self.primary).await;
+        self.standby
+            .until("the offset is copied", async || (committed(&self.standby).await == last).then_some(()))
+            .await;
         self.stop().await;
+        assert_eq!(committed(&self.standby).await, last, "the group would repeat or skip records");
         let acknowledged = self.ledger.lock().clone();
         assert_eq!(acknowledged.difference(&self.values().await).next(), None, "an acknowledged record is lost");
         self.may_diverge = false;
@@ -215,6 +233,8 @@ impl Story {
         self.stop().await;
         self.writers.crash(Crash::Process);
         *self.ledger.lock() = self.values().await;
+        let end = self.standby.until("the end is known", async || self.standby.offset(PLAIN, At::Latest).await).await;
+        assert!(self.may_diverge || committed(&self.standby).await <= Some(end), "the group would skip new records");
         self.check_new_producer(round).await;
         self.writers = writers::start(&self.standby, round, &self.ledger);
         self.may_diverge = true;
