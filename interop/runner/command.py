@@ -10,7 +10,7 @@ import shutil
 import tempfile
 
 from . import (answers, cache, client, clients, cluster, compaction, connect, corpus, cuts, databases, dependency, elections, exchange,
-               figures, groups, image, java_plugins, kerberos, members, mongodb, monitoring, mqtt, packages, promises, quick, registry, registry_figures, rest, security, share, sinks, stored, streams,
+               figures, groups, image, java_plugins, kerberos, members, mongodb, mirrors, monitoring, mqtt, packages, promises, quick, registry, registry_figures, rest, security, share, sinks, stored, streams,
                streams_groups, streams_judge, streams_random, tier, tools, transactions, typed)
 from .bench import bench
 from .console import figures as console_figures
@@ -204,6 +204,9 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "tier": tier.run,
     "tier-short": tier.run_short,
     "tier-figures": tier.run_figures,
+    "mirrors": mirrors.run,
+    "mirrors-short": mirrors.run_short,
+    "mirror-figures": mirrors.run_figures,
     "monitoring": monitoring.run,
     "monitoring-short": _part(monitoring.run, "rules"),
     "image": image.run,
@@ -225,7 +228,7 @@ SEARCHES = {name for name in LANES if name.endswith(("figures", "-short"))} | {
 
 # The lanes of `.ci/run`, the longest first. docs/internals/testing.md has the reasons.
 GATE = ["console-short", "answers", "connect", "packages-short", "image-short", "databases-short", "registry", "rest-short", "java", "java-plugins-short",
-        "quick-short", "librdkafka", "kill9", "examples", "tutorial", "monitoring-short", "tier-short", "kerberos-short", "mongodb-short", "stored", "promises", "book"]
+        "quick-short", "mirrors-short", "librdkafka", "kill9", "examples", "tutorial", "monitoring-short", "tier-short", "kerberos-short", "mongodb-short", "stored", "promises", "book"]
 
 
 def _parse(arguments):
@@ -243,7 +246,7 @@ def _parse(arguments):
     parser.add_argument("--become", choices=SERVERS, help="in the lane cluster, the server as which each node is restarted")
     parser.add_argument("--network", action="store_true",
                         help="in the lane cluster, also cut links, slow them down and fill a disk; needs root")
-    parser.add_argument("--only", help="of the lanes groups, transactions, network, connect, java-plugins, kerberos, databases, sinks, mqtt and mqttmongodb, only checks whose names hold this; "
+    parser.add_argument("--only", help="of the lanes groups, transactions, network, connect, java-plugins, kerberos, databases, sinks, mqtt and mongodb, only checks whose names hold this; "
                                        "of the lane answers, one file of stories; `identities` of the lane oracle; `shares` of oracle and mixed; "
                                        "`elections` of mixed")
     parser.add_argument("--classpath", choices=("broker", "tools", "platform", "streams"),

@@ -7,11 +7,13 @@
 
 mod aborted;
 mod closed;
+mod last;
 mod timestamps;
 
 pub use aborted::LocalAborted;
 pub(crate) use closed::marker_at;
 pub use closed::{ClosedSegment, SegmentFacts, SegmentSize};
+pub use last::LastBatch;
 
 use crate::dir::LogDir;
 use crate::dir::names::PartitionName;

@@ -456,13 +456,14 @@ fn shown(record: &MetadataRecord<'_>) -> String {
         MetadataRecord::Topic(one) => format!("topic {} {}", one.name, short(&one.topic_id)),
         MetadataRecord::RemoveTopic(one) => format!("remove {}", short(&one.topic_id)),
         MetadataRecord::Partition(one) => format!(
-            "partition {}-{} replicas {:?} isr {:?} leader {} dirs {:?}",
+            "partition {}-{} replicas {:?} isr {:?} leader {} dirs {:?}{}",
             short(&one.topic_id),
             one.partition_id,
             one.replicas,
             one.isr,
             one.leader,
-            one.directories.iter().map(|id| id.0[15]).collect::<Vec<_>>()
+            one.directories.iter().map(|id| id.0[15]).collect::<Vec<_>>(),
+            if one.leader_epoch > 0 { format!(" epoch {}", one.leader_epoch) } else { String::new() }
         ),
         MetadataRecord::PartitionChange(one) => format!(
             "change {}-{} leader {} isr {:?} dirs {:?}{}{}",
@@ -608,6 +609,22 @@ fn answered(out: &mut String, answer: &Answer) {
 #[test]
 fn scripts_have_the_outcomes_that_they_state() {
     ottla_sim::scripts!("controller/tests", Prompt).check_all(World::new, World::run);
+}
+
+#[test]
+fn brokers_without_mirrors_and_mirror_topics_exclude_each_other() {
+    let mut old = registration(BrokerId(2), &[]);
+    old.features.remove(crate::mirror::FEATURE);
+    let old = Command::RegisterBroker(old);
+    let create = "create t replicas=1 ottla.mirror.name=east ottla.mirror.state=mirroring";
+    let mut world = World::new();
+    for line in ["register 1", "beat 1", "alter broker - ottla.mirror.east.bootstrap.servers=a:1", create] {
+        world.run(line);
+    }
+    assert!(world.decide(&old).starts_with("refused UNSUPPORTED_VERSION"));
+    world.run("delete t");
+    assert!(world.decide(&old).starts_with("record broker 2"));
+    assert!(world.run(create).contains("Broker 2 does not support mirrors"));
 }
 
 #[test]

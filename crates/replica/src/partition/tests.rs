@@ -1,6 +1,7 @@
 //! A partition on a simulated disk.
 
 mod following;
+mod mirroring;
 
 use super::{AppendError, Identity, Partition, RequiredAcks, Ticket, TransactionEnd, Unavailable};
 use crate::partition::BrokerContext;
@@ -43,6 +44,7 @@ fn term(epoch: i32, leader: BrokerId) -> Assignment {
         replicas: vec![ME],
         isr: [ME].into(),
         min_insync: 1,
+        intake: Default::default(),
     }
 }
 

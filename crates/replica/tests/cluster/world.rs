@@ -322,6 +322,7 @@ impl World {
             replicas: fact.replicas.as_slice().to_vec(),
             isr: fact.isr.as_slice().iter().copied().collect(),
             min_insync,
+            intake: Default::default(),
         };
         let ends = self.ends(id);
         self.step(id, Event::Assigned { assignment, ends });
@@ -414,7 +415,7 @@ impl World {
                     self.broker(id).log.begin_epoch(epoch);
                     self.meet("leader change");
                 }
-                Effect::Resign => {}
+                Effect::Resign | Effect::DropEmptyEpoch => {}
                 Effect::ProposeIsr(proposal) => {
                     let broker_epoch = self.brokers[&id].epoch;
                     self.proposals.push(Proposed { from: id, broker_epoch, proposal, is_late: false });
