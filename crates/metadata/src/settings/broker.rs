@@ -2,6 +2,7 @@
 
 mod cluster;
 mod groups;
+pub mod lake;
 mod logs;
 mod network;
 mod observation;
@@ -25,6 +26,7 @@ const TABLES: &[&[Setting]] = &[
     shares::ROWS,
     transactions::ROWS,
     tiered::ROWS,
+    lake::ROWS,
     security::ROWS,
     observation::ROWS,
 ];

@@ -9,6 +9,7 @@ use ottla_host::setting::{Effect, Fault, Value};
 
 use ottla_wire::codec::{Codec, Compression};
 
+use super::broker::lake;
 use super::describe::Layers;
 use super::replica_set::ReplicaSet;
 use super::topic::{self, TopicSetting};
@@ -211,7 +212,7 @@ impl Reader<'_> {
 
 /// The rows by name; settings are looked up for every topic.
 static BY_NAME: LazyLock<BTreeMap<&str, &TopicSetting>> =
-    LazyLock::new(|| topic::ROWS.iter().map(|row| (row.setting.name, row)).collect());
+    LazyLock::new(|| topic::ROWS.iter().chain(lake::TOPIC_ROWS).map(|row| (row.setting.name, row)).collect());
 
 /// The topic setting of this name.
 #[must_use]
@@ -255,5 +256,6 @@ fn check_together(layers: &Layers<'_>) -> Result<(), Fault> {
             "conflict topic config setting min.compaction.lag.ms ({min}) > max.compaction.lag.ms ({max})"
         )));
     }
+    lake::check(layers)?;
     tiering::check(&read)
 }

@@ -1,6 +1,6 @@
 //! AlterConfigs: replaces all settings of a resource, as clients did before KIP-339.
 
-use super::config_changes::{Outcomes, check_own, check_right, submit, told};
+use super::config_changes::{Outcomes, check_own, check_right, submit, told, with_rights};
 use crate::api::call::Call;
 use crate::api::session::ListenerKind;
 use crate::context::RequestContext;
@@ -21,7 +21,7 @@ pub(crate) async fn handle<'a>(
     for resource in asked {
         let key = key(resource);
         let allowed = check_right(cx, &call, &key).and_then(|()| change(cx, call.peer.kind, resource));
-        match allowed {
+        match allowed.and_then(|change| with_rights(cx, &call, change)) {
             Ok(change) => changes.push(change),
             Err(refusal) => drop(outcomes.insert(key, Err(refusal))),
         }

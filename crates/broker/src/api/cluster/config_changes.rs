@@ -11,8 +11,9 @@ use ottla_messages::api::ApiKey;
 use ottla_messages::frame::Head;
 use ottla_messages::incremental_alter_configs::IncrementalAlterConfigsRequest;
 use ottla_metadata::ConfigResource;
-use ottla_metadata::acl::Resource;
+use ottla_metadata::acl::{Operation, Resource};
 use ottla_metadata::controller::{Answer, Command, ConfigChange, Refusal};
+use ottla_metadata::settings::broker::lake;
 use ottla_metadata::settings::dynamic;
 use ottla_wire::ErrorCode;
 use std::collections::BTreeMap;
@@ -35,6 +36,36 @@ pub(super) fn check_right<R>(
         _ => (Resource::Cluster, ErrorCode::CLUSTER_AUTHORIZATION_FAILED),
     };
     if call.may(cx, asked) { Ok(()) } else { Err(denied.into()) }
+}
+
+/// Checks that the caller may read a topic if `names` has a setting of its table, because the lake reads as the broker.
+pub(crate) fn check_lake_right<'n, R>(
+    cx: &RequestContext,
+    call: &Call<'_, R>,
+    topic: &str,
+    mut names: impl Iterator<Item = &'n str>,
+) -> Result<(), Refusal> {
+    match names.find(|name| name.starts_with(lake::PREFIX)) {
+        Some(name) if !cx.access.allows(call.peer, Operation::Read, Resource::Topic(topic)) => Err(Refusal::new(
+            ErrorCode::TOPIC_AUTHORIZATION_FAILED,
+            format!(
+                "Setting {name} also needs the right Read on the topic {topic}, because its table shows the records."
+            ),
+        )),
+        Some(_) | None => Ok(()),
+    }
+}
+
+/// Returns a change if the caller has the rights that its settings need beside AlterConfigs.
+pub(super) fn with_rights<R>(
+    cx: &RequestContext,
+    call: &Call<'_, R>,
+    change: ConfigChange,
+) -> Result<ConfigChange, Refusal> {
+    if change.resource.kind == ConfigResource::TOPIC {
+        check_lake_right(cx, call, &change.resource.name, change.operations.iter().map(|(name, ..)| name.as_str()))?;
+    }
+    Ok(change)
 }
 
 /// Checks that a per-node change targets this node, and that the node could run with the result. A broker checks before

@@ -109,7 +109,7 @@ fn describe_topic(cx: &RequestContext, name: &str) -> Result<Vec<Described>, Ref
     }
     let own = image.topic_configs(name);
     let layers = Layers { topic: own.map(|configs| &**configs), ..cx.cluster.control.rules().layers(&image) };
-    let rows = topic::ROWS.iter().filter(|row| !row.setting.internal);
+    let rows = topic::ROWS.iter().filter(|row| !row.setting.internal).chain(broker::lake::described(&layers));
     Ok(rows.map(|row| layers.describe_topic(row)).collect())
 }
 

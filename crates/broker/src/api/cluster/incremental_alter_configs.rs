@@ -2,7 +2,7 @@
 //! (KIP-339, KIP-848). Responds once this broker has applied the changes.
 
 use super::broker_loggers;
-use super::config_changes::{Outcomes, check_own, check_right, submit, told};
+use super::config_changes::{Outcomes, check_own, check_right, submit, told, with_rights};
 use crate::api::call::Call;
 use crate::api::session::ListenerKind;
 use crate::context::RequestContext;
@@ -31,7 +31,7 @@ pub(crate) async fn handle<'a>(
             outcomes.insert(key, altered);
             continue;
         }
-        match allowed.and_then(|()| change(cx, call.peer.kind, resource)) {
+        match allowed.and_then(|()| with_rights(cx, &call, change(cx, call.peer.kind, resource)?)) {
             Ok(change) => changes.push(change),
             Err(refusal) => drop(outcomes.insert(key, Err(refusal))),
         }

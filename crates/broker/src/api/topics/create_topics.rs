@@ -3,6 +3,7 @@
 
 use super::within;
 use crate::api::call::Call;
+use crate::api::cluster::config_changes::check_lake_right;
 use crate::api::cluster::describe_configs::source_number;
 use crate::context::RequestContext;
 use ottla_messages::create_topics::{
@@ -10,6 +11,7 @@ use ottla_messages::create_topics::{
 };
 use ottla_metadata::acl::{Operation, Resource};
 use ottla_metadata::controller::{Answer, Command, CreatedTopic, NewTopic, Refusal};
+use ottla_metadata::settings::broker::lake;
 use ottla_metadata::settings::{Layers, topic};
 use ottla_wire::ErrorCode;
 use std::collections::BTreeSet;
@@ -20,8 +22,20 @@ pub(crate) async fn handle<'a>(
     call: Call<'a, CreateTopicsRequest<'a>>,
 ) -> CreateTopicsResponse<'a> {
     let request = &call.request;
-    let (allowed, refused): (Vec<_>, Vec<_>) =
-        request.topics.iter().partition(|topic| may_create(cx, &call, &topic.name));
+    let right = |topic: &CreatableTopic<'_>| {
+        if !may_create(cx, &call, &topic.name) {
+            return Err(Refusal::new(ErrorCode::TOPIC_AUTHORIZATION_FAILED, "Authorization failed."));
+        }
+        check_lake_right(cx, &call, &topic.name, topic.configs.iter().map(|config| &*config.name))
+    };
+    let mut allowed = Vec::new();
+    let mut refused = Vec::new();
+    for topic in &request.topics {
+        match right(topic) {
+            Ok(()) => allowed.push(topic),
+            Err(refusal) => refused.push(failed(topic.name.clone().into_owned(), &refusal)),
+        }
+    }
     let command = Command::CreateTopics {
         topics: allowed.iter().map(|topic| new_topic(topic)).collect(),
         validate_only: request.validate_only,
@@ -38,8 +52,7 @@ pub(crate) async fn handle<'a>(
             names.into_iter().map(|name| failed(name.to_owned(), &refusal)).collect()
         }
     };
-    let unauthorized = Refusal::new(ErrorCode::TOPIC_AUTHORIZATION_FAILED, "Authorization failed.");
-    results.extend(refused.iter().map(|topic| failed(topic.name.clone().into_owned(), &unauthorized)));
+    results.extend(refused);
     CreateTopicsResponse { topics: results, ..CreateTopicsResponse::default() }
 }
 
@@ -101,7 +114,7 @@ fn result<'a>(
 fn configs<'a>(cx: &RequestContext, created: &CreatedTopic) -> Vec<CreatableTopicConfigs<'a>> {
     let image = cx.cluster.image();
     let layers = Layers { topic: Some(&created.configs), ..cx.cluster.control.rules().layers(&image) };
-    let rows = topic::ROWS.iter().filter(|row| !row.setting.internal);
+    let rows = topic::ROWS.iter().filter(|row| !row.setting.internal).chain(lake::described(&layers));
     let mut configs: Vec<_> = rows
         .map(|row| layers.describe_topic(row))
         .map(|config| CreatableTopicConfigs {
