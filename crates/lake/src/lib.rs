@@ -1,1 +1,7 @@
 //! Topics as Apache Iceberg tables, and the S3 sink.
+#![forbid(unsafe_code)]
+
+mod columns;
+mod files;
+mod format;
+mod store;

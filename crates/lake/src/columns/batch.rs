@@ -1,0 +1,127 @@
+//! Rows as the leaves of a schema.
+
+use super::leaf::{Leaf, Rows};
+use crate::format::types::{Field, Primitive, Type};
+use std::sync::Arc;
+
+/// A schema with the path of each leaf, in the order of Parquet's columns.
+#[derive(PartialEq, Debug)]
+pub(crate) struct Layout {
+    pub(crate) fields: Vec<Field>,
+    pub(crate) paths: Vec<Path>,
+}
+
+#[derive(Clone, PartialEq, Debug)]
+pub(crate) struct Path {
+    pub(crate) id: i32,
+    /// The names from the top, joined by dots.
+    pub(crate) name: String,
+    pub(crate) primitive: Primitive,
+    /// The definition level of a value.
+    pub(crate) defined: i16,
+    /// The number of lists and maps around it.
+    pub(crate) repeated: i16,
+    /// The outermost comes first.
+    pub(crate) ancestors: Vec<Ancestor>,
+}
+
+/// A struct, a list or a map, with the levels at which its parts are null.
+#[derive(Clone, Copy, PartialEq, Debug)]
+pub(crate) struct Ancestor {
+    pub(crate) id: i32,
+    pub(crate) defined: i16,
+    pub(crate) repeated: i16,
+}
+
+#[derive(Clone, PartialEq, Debug)]
+pub(crate) struct Batch {
+    pub(crate) layout: Arc<Layout>,
+    pub(crate) rows: usize,
+    /// One for each path.
+    pub(crate) leaves: Vec<Leaf>,
+}
+
+impl Layout {
+    pub(crate) fn new(fields: Vec<Field>) -> Layout {
+        let mut paths = Vec::new();
+        fields.iter().for_each(|field| add_paths(field, &field.name, 1, &[], &mut paths));
+        Layout { fields, paths }
+    }
+
+    /// Returns the index of the leaf with this name.
+    pub(crate) fn find(&self, name: &str) -> Option<usize> {
+        self.paths.iter().position(|path| path.name == name)
+    }
+}
+
+impl Path {
+    /// Returns the id of the column of the table that has this leaf.
+    pub(crate) fn top(&self) -> i32 {
+        self.ancestors.first().map_or(self.id, |top| top.id)
+    }
+}
+
+/// `optional` is 1, or 0 for the key of a map.
+fn add_paths(field: &Field, name: &str, optional: i16, ancestors: &[Ancestor], paths: &mut Vec<Path>) {
+    let defined = ancestors.last().map_or(0, |parent| parent.defined) + optional;
+    let repeated = ancestors.last().map_or(0, |parent| parent.repeated);
+    let mut add = |part: &Field, optional, step: i16| {
+        let own = Ancestor { id: field.id, defined: defined + step, repeated: repeated + step };
+        add_paths(part, &format!("{name}.{}", part.name), optional, &[ancestors, &[own]].concat(), paths);
+    };
+    match &field.kind {
+        Type::Struct(fields) => fields.iter().for_each(|part| add(part, 1, 0)),
+        Type::List(element) => add(element, 1, 1),
+        Type::Map { key, value } => {
+            add(key, 0, 1);
+            add(value, 1, 1);
+        }
+        Type::Primitive(primitive) => {
+            let ancestors = ancestors.to_vec();
+            paths.push(Path {
+                id: field.id,
+                name: name.to_owned(),
+                primitive: *primitive,
+                defined,
+                repeated,
+                ancestors,
+            });
+        }
+    }
+}
+
+impl Batch {
+    pub(crate) fn empty(layout: Arc<Layout>) -> Batch {
+        Batch { leaves: layout.paths.iter().map(|path| Leaf::new(path.primitive)).collect(), layout, rows: 0 }
+    }
+
+    pub(crate) fn size(&self) -> usize {
+        self.leaves.iter().map(Leaf::size).sum()
+    }
+
+    pub(crate) fn rows_of(&self, leaf: usize) -> Rows<'_> {
+        self.leaves[leaf].rows(self.layout.paths[leaf].defined)
+    }
+
+    /// Appends some rows of a batch with the same layout.
+    pub(crate) fn append(&mut self, source: &Batch, rows: &[usize]) {
+        for (index, target) in self.leaves.iter_mut().enumerate() {
+            let found = source.rows_of(index);
+            rows.iter().for_each(|row| found.copy(*row, target));
+        }
+        self.rows += rows.len();
+    }
+
+    /// Returns a batch for each list of rows.
+    pub(crate) fn split(&self, groups: &[&[usize]]) -> Vec<Batch> {
+        let empty = |rows: &&[usize]| Batch { rows: rows.len(), ..Batch::empty(self.layout.clone()) };
+        let mut batches: Vec<Batch> = groups.iter().map(empty).collect();
+        for index in 0..self.leaves.len() {
+            let found = self.rows_of(index);
+            for (batch, rows) in batches.iter_mut().zip(groups) {
+                rows.iter().for_each(|row| found.copy(*row, &mut batch.leaves[index]));
+            }
+        }
+        batches
+    }
+}

@@ -1,0 +1,21 @@
+//! Values become columns: a record is read into a [`Tape`], a [`Builder`] finds or makes the column of each value, and a
+//! [`Batch`] holds the result in Parquet's levels.
+
+mod batch;
+mod builder;
+mod column;
+mod connect;
+mod json;
+mod leaf;
+mod names;
+mod rest;
+mod tape;
+
+pub(crate) use batch::{Ancestor, Batch, Layout, Path};
+pub(crate) use builder::Builder;
+pub(crate) use leaf::{Cell, Leaf, Rows, Values};
+pub(crate) use names::{HEADERS, KEY, OFFSET, PARTITION, REASON, TIMESTAMP, VALUE, column_of, kafka_fields};
+pub(crate) use tape::{Item, Tape};
+
+#[cfg(test)]
+mod tests;

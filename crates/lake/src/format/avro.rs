@@ -1,0 +1,164 @@
+//! Avro's container files. Other programs compress them and add fields, so they are read by their own schema.
+
+use ottla_schema::avro::{AvroSchema, Cursor, Kind, TypeId, write_bytes, write_long};
+use std::borrow::Cow;
+use std::io::Read;
+
+const MAGIC: &[u8] = b"Obj\x01";
+const SYNC: &[u8; 16] = b"ottla-lake-sync.";
+/// The most bytes of a block after decompression.
+const BLOCK_BYTES_MAX: u64 = 64 << 20;
+/// No manifest nests deeper.
+const DEPTH_MAX: usize = 12;
+
+/// A manifest or a manifest list that cannot be read.
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+#[error("{0} is malformed")]
+pub(crate) struct Malformed(pub(super) &'static str);
+
+/// A decoded value. A union is its branch, and a map is left out.
+#[derive(Debug)]
+pub(super) enum Datum<'a> {
+    Null,
+    Flag(bool),
+    Whole(i64),
+    Bytes(&'a [u8]),
+    List(Vec<Datum<'a>>),
+    Record(Vec<(&'a str, Datum<'a>)>),
+}
+
+impl<'a> Datum<'a> {
+    /// Returns a field, which is null if the record lacks it.
+    pub(super) fn get(&self, name: &str) -> &Datum<'a> {
+        self.fields().iter().find(|(known, _)| *known == name).map_or(&Datum::Null, |(_, datum)| datum)
+    }
+
+    pub(super) fn fields(&self) -> &[(&'a str, Datum<'a>)] {
+        if let Datum::Record(fields) = self { fields } else { &[] }
+    }
+
+    pub(super) fn items(&self) -> &[Datum<'a>] {
+        if let Datum::List(items) = self { items } else { &[] }
+    }
+
+    pub(super) fn whole(&self) -> Option<i64> {
+        if let Datum::Whole(whole) = self { Some(*whole) } else { None }
+    }
+
+    pub(super) fn bytes(&self) -> Option<Vec<u8>> {
+        if let Datum::Bytes(bytes) = self { Some(bytes.to_vec()) } else { None }
+    }
+
+    pub(super) fn text(&self) -> Option<String> {
+        String::from_utf8(self.bytes()?).ok()
+    }
+}
+
+/// Appends a value of a union of null and `long`.
+pub(super) fn write_optional(number: Option<i64>, out: &mut Vec<u8>) {
+    write_long(number.is_some().into(), out);
+    number.into_iter().for_each(|number| write_long(number, out));
+}
+
+/// Returns a file with one block of `count` encoded records.
+pub(super) fn container(schema: &str, properties: &[(&str, String)], count: usize, records: &[u8]) -> Vec<u8> {
+    let mut out = MAGIC.to_vec();
+    write_long(properties.len() as i64 + 2, &mut out);
+    let given = properties.iter().map(|(name, value)| (*name, value.as_str()));
+    for (name, value) in [("avro.schema", schema), ("avro.codec", "null")].into_iter().chain(given) {
+        write_bytes(name.as_bytes(), &mut out);
+        write_bytes(value.as_bytes(), &mut out);
+    }
+    write_long(0, &mut out);
+    out.extend(SYNC);
+    if count > 0 {
+        write_long(count as i64, &mut out);
+        write_bytes(records, &mut out);
+        out.extend(SYNC);
+    }
+    out
+}
+
+/// Returns what `convert` makes of each record of a file.
+pub(super) fn read<T>(file: &[u8], convert: impl Fn(&Datum<'_>) -> Option<T>) -> Result<Vec<T>, Malformed> {
+    let mut cursor = Cursor::new(file.strip_prefix(MAGIC).ok_or(Malformed("its start"))?);
+    let properties = read_properties(&mut cursor).ok_or(Malformed("its header"))?;
+    let property = |name: &[u8]| properties.iter().find(|[known, _]| *known == name).map(|[_, value]| *value);
+    let schema = property(b"avro.schema").and_then(|text| AvroSchema::parse(str::from_utf8(text).ok()?, &[]).ok());
+    let schema = schema.ok_or(Malformed("its schema"))?;
+    let mut all = Vec::new();
+    while cursor.fixed(SYNC.len()).is_some() && cursor.remaining() > 0 {
+        let count = cursor.count().ok_or(Malformed("a block"))?;
+        let block = cursor.bytes().and_then(|block| decompress(property(b"avro.codec").unwrap_or(b"null"), block));
+        let block = block.filter(|block| count <= block.len()).ok_or(Malformed("a block"))?;
+        let mut records = Cursor::new(&block);
+        for _ in 0..count {
+            let record = decode(&schema, schema.root(), &mut records, 0);
+            all.push(record.as_ref().and_then(&convert).ok_or(Malformed("a record"))?);
+        }
+    }
+    if cursor.remaining() == 0 { Ok(all) } else { Err(Malformed("its end")) }
+}
+
+fn read_properties<'a>(cursor: &mut Cursor<'a>) -> Option<Vec<[&'a [u8]; 2]>> {
+    let mut properties = Vec::new();
+    read_blocks(cursor, |cursor| {
+        properties.push([cursor.bytes()?, cursor.bytes()?]);
+        Some(())
+    })?;
+    Some(properties)
+}
+
+fn read_blocks<'a>(cursor: &mut Cursor<'a>, mut item: impl FnMut(&mut Cursor<'a>) -> Option<()>) -> Option<()> {
+    loop {
+        match cursor.block()?.items {
+            0 => return Some(()),
+            items if items > cursor.remaining() as u64 => return None,
+            items => (0..items).try_for_each(|_| item(cursor))?,
+        }
+    }
+}
+
+fn decompress<'a>(codec: &[u8], block: &'a [u8]) -> Option<Cow<'a, [u8]>> {
+    let mut out = Vec::new();
+    match codec {
+        b"null" => return Some(block.into()),
+        b"deflate" => flate2::read::DeflateDecoder::new(block).take(BLOCK_BYTES_MAX).read_to_end(&mut out).ok()?,
+        b"zstandard" => zstd::Decoder::new(block).ok()?.take(BLOCK_BYTES_MAX).read_to_end(&mut out).ok()?,
+        b"snappy" => {
+            let (block, _checksum) = block.split_last_chunk::<4>()?;
+            out.resize(snap::raw::decompress_len(block).ok().filter(|length| *length as u64 <= BLOCK_BYTES_MAX)?, 0);
+            snap::raw::Decoder::new().decompress(block, &mut out).ok()?
+        }
+        _ => return None,
+    };
+    Some(out.into())
+}
+
+fn decode<'a>(schema: &'a AvroSchema, id: TypeId, cursor: &mut Cursor<'a>, depth: usize) -> Option<Datum<'a>> {
+    let inner = (depth < DEPTH_MAX).then_some(depth + 1)?;
+    Some(match &schema[id].kind {
+        Kind::Null => Datum::Null,
+        Kind::Boolean => Datum::Flag(cursor.boolean()?),
+        Kind::Int | Kind::Long | Kind::Enum { .. } => Datum::Whole(cursor.long()?),
+        Kind::Float => Datum::Bytes(cursor.fixed(4)?),
+        Kind::Double => Datum::Bytes(cursor.fixed(8)?),
+        Kind::Fixed(size) => Datum::Bytes(cursor.fixed(*size)?),
+        Kind::Bytes | Kind::String => Datum::Bytes(cursor.bytes()?),
+        Kind::Union(branches) => decode(schema, *branches.get(cursor.count()?)?, cursor, inner)?,
+        Kind::Record { fields, .. } => {
+            let fields =
+                fields.iter().map(|field| Some((field.name.as_str(), decode(schema, field.of, cursor, inner)?)));
+            Datum::Record(fields.collect::<Option<_>>()?)
+        }
+        Kind::Array(of) => {
+            let mut items = Vec::new();
+            read_blocks(cursor, |cursor| decode(schema, *of, cursor, inner).map(|item| items.push(item)))?;
+            Datum::List(items)
+        }
+        Kind::Map(of) => {
+            read_blocks(cursor, |cursor| cursor.bytes().and_then(|_| decode(schema, *of, cursor, inner)).map(drop))?;
+            Datum::Null
+        }
+    })
+}

@@ -1,0 +1,185 @@
+//! The metadata file of a table. What Ottla does not know is kept as it is.
+
+use super::partition::Spec;
+use super::progress::{OFFSETS, Progress};
+use super::types::{self, Field};
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value as Json, json};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The branch that Ottla writes.
+pub(crate) const MAIN: &str = "main";
+
+pub(crate) type Properties = BTreeMap<String, String>;
+
+/// The first fields tell any two versions apart.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) struct Metadata {
+    pub(crate) format_version: i32,
+    pub(crate) table_uuid: String,
+    pub(crate) last_updated_ms: i64,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    current_snapshot_id: Option<i64>,
+    #[serde(default)]
+    pub(crate) last_sequence_number: i64,
+    pub(crate) location: String,
+    pub(crate) last_column_id: i32,
+    pub(crate) current_schema_id: i32,
+    pub(crate) schemas: Vec<Json>,
+    pub(crate) default_spec_id: i32,
+    pub(crate) partition_specs: Vec<Spec>,
+    pub(crate) last_partition_id: i32,
+    #[serde(default)]
+    pub(crate) properties: Properties,
+    #[serde(default)]
+    pub(crate) refs: Map<String, Json>,
+    #[serde(default)]
+    pub(crate) snapshots: Vec<Snapshot>,
+    #[serde(default)]
+    snapshot_log: Vec<LogEntry>,
+    #[serde(flatten)]
+    other: Map<String, Json>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) struct Snapshot {
+    pub(crate) snapshot_id: i64,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) parent_snapshot_id: Option<i64>,
+    #[serde(default)]
+    pub(crate) sequence_number: i64,
+    pub(crate) timestamp_ms: i64,
+    pub(crate) manifest_list: String,
+    #[serde(default)]
+    pub(crate) summary: Properties,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) schema_id: Option<i32>,
+}
+
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+struct LogEntry {
+    timestamp_ms: i64,
+    snapshot_id: i64,
+}
+
+/// What one commit changes.
+#[derive(Default)]
+pub(crate) struct Update {
+    /// The new current schema, with its id.
+    pub(crate) schema: Option<Json>,
+    pub(crate) last_column_id: i32,
+    /// The new default spec, which the table may have had before.
+    pub(crate) spec: Option<Spec>,
+    /// The new head of `main`.
+    pub(crate) snapshot: Option<Snapshot>,
+    pub(crate) properties: Properties,
+    pub(crate) expired: BTreeSet<i64>,
+}
+
+impl Metadata {
+    /// Returns the metadata of a table without snapshots.
+    pub(crate) fn new(uuid: &str, location: &str, fields: &[Field], properties: &Properties, now_ms: i64) -> Metadata {
+        let metadata = json!({
+            "format-version": 2, "table-uuid": uuid, "last-updated-ms": now_ms, "location": location,
+            "last-column-id": types::last_id(fields), "current-schema-id": 0, "schemas": [types::schema_json(0, fields)],
+            "default-spec-id": 0, "partition-specs": [Spec::default()], "last-partition-id": 999,
+            "default-sort-order-id": 0, "sort-orders": [{"order-id": 0, "fields": []}], "properties": properties,
+        });
+        serde_json::from_value(metadata).expect("the text above has every field")
+    }
+
+    pub(crate) fn schema(&self) -> &Json {
+        let current = self.schemas.iter().find(|schema| schema["schema-id"] == self.current_schema_id);
+        current.unwrap_or(&Json::Null)
+    }
+
+    pub(crate) fn next_schema_id(&self) -> i32 {
+        self.schemas.iter().filter_map(|schema| schema["schema-id"].as_i64()).max().unwrap_or(0) as i32 + 1
+    }
+
+    pub(crate) fn spec(&self, id: i32) -> Option<&Spec> {
+        self.partition_specs.iter().find(|spec| spec.spec_id == id)
+    }
+
+    pub(crate) fn snapshot(&self, id: i64) -> Option<&Snapshot> {
+        self.snapshots.iter().rev().find(|snapshot| snapshot.snapshot_id == id)
+    }
+
+    /// Returns the head of `main`.
+    pub(crate) fn current(&self) -> Option<&Snapshot> {
+        self.snapshot(self.current_snapshot_id?)
+    }
+
+    /// Returns the head of `main` and its ancestors, as far as they are kept.
+    pub(crate) fn ancestors(&self) -> impl Iterator<Item = &Snapshot> {
+        let all = std::iter::successors(self.current(), |snapshot| self.snapshot(snapshot.parent_snapshot_id?));
+        all.take(self.snapshots.len())
+    }
+
+    /// Returns the progress of the newest snapshot that has one. The property stands in if those have expired.
+    pub(crate) fn progress(&self) -> serde_json::Result<Progress> {
+        let text = self.ancestors().find_map(|snapshot| snapshot.summary.get(OFFSETS));
+        text.or(self.properties.get(OFFSETS)).map_or(Ok(Progress::default()), |text| serde_json::from_str(text))
+    }
+
+    /// Returns the next version.
+    pub(crate) fn updated(&self, update: &Update, now_ms: i64) -> Metadata {
+        let mut next = self.clone();
+        next.last_updated_ms = now_ms.max(self.last_updated_ms + 1);
+        next.last_column_id = self.last_column_id.max(update.last_column_id);
+        next.properties.extend(update.properties.clone());
+        if let Some(schema) = &update.schema {
+            next.current_schema_id = self.next_schema_id();
+            next.schemas.push(schema.clone());
+        }
+        if let Some(spec) = &update.spec {
+            next.default_spec_id = spec.spec_id;
+            next.last_partition_id =
+                spec.fields.iter().map(|field| field.field_id).fold(self.last_partition_id, i32::max);
+            next.partition_specs.extend(self.spec(spec.spec_id).is_none().then(|| spec.clone()));
+        }
+        if let Some(snapshot) = &update.snapshot {
+            next.add_snapshot(snapshot);
+        }
+        if !update.expired.is_empty() {
+            next.expire(&update.expired);
+        }
+        next
+    }
+
+    fn add_snapshot(&mut self, snapshot: &Snapshot) {
+        let Snapshot { snapshot_id, timestamp_ms, .. } = *snapshot;
+        self.current_snapshot_id = Some(snapshot_id);
+        self.last_sequence_number = snapshot.sequence_number;
+        self.last_updated_ms = self.last_updated_ms.max(timestamp_ms);
+        self.refs.insert(MAIN.to_owned(), self.main_at(snapshot_id));
+        self.snapshots.push(snapshot.clone());
+        self.snapshot_log.push(LogEntry { timestamp_ms, snapshot_id });
+    }
+
+    /// Returns the reference `main` with another head.
+    pub(crate) fn main_at(&self, snapshot_id: i64) -> Json {
+        let mut main =
+            self.refs.get(MAIN).filter(|main| main.is_object()).cloned().unwrap_or(json!({"type": "branch"}));
+        main["snapshot-id"] = json!(snapshot_id);
+        main
+    }
+
+    fn expire(&mut self, expired: &BTreeSet<i64>) {
+        self.snapshots.retain(|snapshot| !expired.contains(&snapshot.snapshot_id));
+        // A gap in the log would send a query by time to the wrong snapshot.
+        let last_gone = self.snapshot_log.iter().rposition(|entry| expired.contains(&entry.snapshot_id));
+        self.snapshot_log.drain(..last_gone.map_or(0, |at| at + 1));
+        let used: BTreeSet<i32> = self.snapshots.iter().filter_map(|snapshot| snapshot.schema_id).collect();
+        let is_used = |id: i64| id >= self.current_schema_id.into() || used.contains(&(id as i32));
+        self.schemas.retain(|schema| schema["schema-id"].as_i64().is_none_or(is_used));
+        for name in ["statistics", "partition-statistics"] {
+            if let Some(Json::Array(files)) = self.other.get_mut(name) {
+                files.retain(|file| file["snapshot-id"].as_i64().is_none_or(|id| !expired.contains(&id)));
+            }
+        }
+    }
+}

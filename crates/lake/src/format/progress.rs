@@ -1,0 +1,65 @@
+//! How far a table has its topic. It is part of each of our snapshots, so a commit has rows and offsets, or neither.
+
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// Its name in the summary of a snapshot, and among the properties of the table.
+pub(crate) const OFFSETS: &str = "ottla.offsets";
+
+#[derive(Clone, PartialEq, Eq, Default, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) struct Progress {
+    pub(crate) topic_id: String,
+    pub(crate) partitions: BTreeMap<i32, Next>,
+    /// The records that could not become rows.
+    #[serde(default)]
+    pub(crate) bad_records: u64,
+    /// The offsets that the topic had deleted before they were read.
+    #[serde(default)]
+    pub(crate) lost_offsets: u64,
+}
+
+/// The next offset of a partition, and the leader epoch of the record before it, or -1.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(from = "(i64, i32)", into = "(i64, i32)")]
+pub(crate) struct Next {
+    pub(crate) offset: i64,
+    pub(crate) epoch: i32,
+}
+
+impl From<(i64, i32)> for Next {
+    fn from((offset, epoch): (i64, i32)) -> Next {
+        Next { offset, epoch }
+    }
+}
+
+impl From<Next> for (i64, i32) {
+    fn from(next: Next) -> (i64, i32) {
+        (next.offset, next.epoch)
+    }
+}
+
+impl Progress {
+    /// Returns the position in a partition of the topic with this id.
+    pub(crate) fn next(&self, topic_id: &str, partition: i32) -> Option<Next> {
+        self.partitions.get(&partition).copied().filter(|_| self.topic_id == topic_id)
+    }
+
+    /// Returns whether `step`, which was read from `base` on, continues this progress in each of its partitions.
+    pub(crate) fn is_continued_by(&self, step: &Progress, base: &Progress) -> bool {
+        let id = &step.topic_id;
+        let is_known_topic = self.topic_id == *id || self.topic_id == base.topic_id;
+        is_known_topic && step.partitions.keys().all(|partition| self.next(id, *partition) == base.next(id, *partition))
+    }
+
+    /// Adds the positions and the counts of a step.
+    pub(crate) fn advance(&mut self, step: &Progress) {
+        if self.topic_id != step.topic_id {
+            self.topic_id.clone_from(&step.topic_id);
+            self.partitions.clear();
+        }
+        self.partitions.extend(&step.partitions);
+        self.bad_records += step.bad_records;
+        self.lost_offsets += step.lost_offsets;
+    }
+}
