@@ -1,7 +1,24 @@
 //! Topics as Apache Iceberg tables, and the S3 sink.
+//!
+//! ```text
+//! node: group, owners ─► records: decode ─► columns ─► files ─► table: commit, tidy ─► catalog ─► store
+//!                                                                 └─ plan decides, format has the bytes
+//! ```
 #![forbid(unsafe_code)]
 
+mod catalog;
 mod columns;
+mod error;
 mod files;
 mod format;
+mod node;
+mod plan;
+mod records;
+mod settings;
 mod store;
+mod table;
+
+pub use catalog::serve::CatalogServer;
+pub use node::{Lake, LakeTopic, Member, Wanted};
+pub use settings::LakeConfig;
+pub use table::status::Board;

@@ -38,6 +38,8 @@ ottla_host::settings! {
             .doc("Access key for the lake's bucket. Without it, the keys are found as by the AWS SDK."),
         secret_key: Option<String> = Setting::new(NAMES.secret_key, Kind::Password, "").null()
             .doc("Secret key for the lake's bucket."),
+        session_token: Option<String> = Setting::new("ottla.lake.s3.session.token", Kind::Password, "").null().low()
+            .doc("Session token of temporary keys for the lake's bucket."),
     }
 }
 
@@ -61,11 +63,24 @@ pub(crate) struct AccessError {
 }
 
 impl S3Settings {
+    /// Returns these settings with the keys that a catalog hands out, unless they have keys or there are none.
+    pub(crate) fn with_vended(&self, configs: &[&serde_json::Value]) -> Option<S3Settings> {
+        let text = |name: &str| configs.iter().find_map(|config| config[name].as_str()).map(str::to_owned);
+        Some(S3Settings {
+            access_key: Some(text("s3.access-key-id").filter(|_| self.access_key.is_none())?),
+            secret_key: text("s3.secret-access-key"),
+            session_token: text("s3.session-token"),
+            region: self.region.clone().or_else(|| text("client.region")).or_else(|| text("s3.region")),
+            endpoint: self.endpoint.clone().or_else(|| text("s3.endpoint")),
+            path_style: self.path_style,
+        })
+    }
+
     /// Returns the settings of a bucket.
     pub(crate) fn config(&self, bucket: &str) -> Result<S3Config, Fault> {
         let region = self.region.clone().or_else(|| self.endpoint.as_ref().map(|_| "us-east-1".to_owned()));
         let credentials = match (self.access_key.clone(), self.secret_key.clone()) {
-            (Some(id), Some(secret)) => Credentials::Keys(Keys { id, secret, token: None }),
+            (Some(id), Some(secret)) => Credentials::Keys(Keys { id, secret, token: self.session_token.clone() }),
             (None, None) => {
                 let variables = std::env::vars_os()
                     .filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()));

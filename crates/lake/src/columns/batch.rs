@@ -48,6 +48,19 @@ impl Layout {
         Layout { fields, paths }
     }
 
+    /// Returns the leaves of the columns that a field of the records fills.
+    pub(crate) fn leaves_of(&self, source: &[u8]) -> Vec<usize> {
+        let is_filled =
+            |id| self.fields.iter().any(|field| field.id == id && super::names::source_of(field, 0) == source);
+        (0..self.paths.len()).filter(|leaf| is_filled(self.paths[*leaf].top())).collect()
+    }
+
+    /// Returns a layout with only the columns that some fields of the records fill.
+    pub(crate) fn only(&self, sources: &[&[u8]]) -> Layout {
+        let is_wanted = |field: &&Field| sources.contains(&super::names::source_of(field, 0).as_slice());
+        Layout::new(self.fields.iter().filter(is_wanted).cloned().collect())
+    }
+
     /// Returns the index of the leaf with this name.
     pub(crate) fn find(&self, name: &str) -> Option<usize> {
         self.paths.iter().position(|path| path.name == name)
@@ -56,7 +69,7 @@ impl Layout {
 
 impl Path {
     /// Returns the id of the column of the table that has this leaf.
-    pub(crate) fn top(&self) -> i32 {
+    fn top(&self) -> i32 {
         self.ancestors.first().map_or(self.id, |top| top.id)
     }
 }

@@ -24,10 +24,6 @@ impl Builder {
         Builder { root, growth, rows: 0, layout }
     }
 
-    pub(crate) fn rows(&self) -> usize {
-        self.rows
-    }
-
     /// Returns about the bytes that the rows take in memory.
     pub(crate) fn size(&self) -> usize {
         self.growth.size
@@ -40,7 +36,9 @@ impl Builder {
 
     /// Makes a column for each member of a struct, without adding a row.
     pub(crate) fn declare(&mut self, tape: &Tape, at: usize) {
-        self.root.declare(tape, at, &mut self.growth);
+        if matches!(tape.item(at), Item::Struct) {
+            self.root.declare(tape, at, &mut self.growth);
+        }
     }
 
     /// Adds one row with the members of some structs. Values that no column can hold go to `_kafka_rest`.

@@ -132,14 +132,18 @@ impl Leaf {
 }
 
 impl<'a> Rows<'a> {
-    pub(crate) fn len(&self) -> usize {
-        self.starts.len() - 1
-    }
-
     /// Returns the first value of a row.
     pub(crate) fn cell(&self, row: usize) -> Option<Cell<'a>> {
         let first = self.starts[row].value;
         (first < self.starts[row + 1].value).then(|| self.leaf.values.get(first))
+    }
+
+    pub(crate) fn whole(&self, row: usize) -> Option<i64> {
+        if let Cell::Whole(whole) = self.cell(row)? { Some(whole) } else { None }
+    }
+
+    pub(crate) fn bytes(&self, row: usize) -> Option<&'a [u8]> {
+        if let Cell::Bytes(bytes) = self.cell(row)? { Some(bytes) } else { None }
     }
 
     /// Appends a row to another leaf of the same column.

@@ -13,7 +13,7 @@ mod tape;
 
 pub(crate) use batch::{Ancestor, Batch, Layout, Path};
 pub(crate) use builder::Builder;
-pub(crate) use leaf::{Cell, Leaf, Rows, Values};
+pub(crate) use leaf::{Cell, Leaf, Values};
 pub(crate) use names::{HEADERS, KEY, OFFSET, PARTITION, REASON, TIMESTAMP, VALUE, column_of, kafka_fields};
 pub(crate) use tape::{Item, Tape};
 

@@ -80,6 +80,19 @@ impl Tape {
         self.nodes[at].end = self.nodes.len();
     }
 
+    /// Returns a value if it is a struct, or else a new struct whose only member is a copy of it.
+    pub(crate) fn as_struct(&mut self, at: usize, name: &[u8]) -> usize {
+        if matches!(self.item(at), Item::Struct) {
+            return at;
+        }
+        let holder = self.add(b"", Item::Struct);
+        self.nodes.extend_from_within(at..self.nodes[at].end);
+        self.nodes[holder + 1..].iter_mut().for_each(|node| node.end += holder + 1 - at);
+        self.rename(holder + 1, name);
+        self.close(holder);
+        holder
+    }
+
     pub(crate) fn rename(&mut self, at: usize, name: &[u8]) {
         self.nodes[at].name = self.keep(name);
     }

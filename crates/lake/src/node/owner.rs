@@ -1,0 +1,312 @@
+//! The task that reads a topic and decides when its table is committed and tidied.
+
+use super::positions::{locate, unreadable};
+use crate::error::TableError;
+use crate::format::progress::Next;
+use crate::records::Input;
+use crate::table::status::{State, Status};
+use crate::table::{Caches, Context, Job, Writer};
+use ottla_client::{Client, ConsumeError, Consumer, Start, TopicPartition};
+use ottla_host::{Backoff, Host, Monotonic, panics};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+use tokio::sync::watch;
+
+/// After a quiet interval, the first record waits this long for others.
+const GATHER: Duration = Duration::from_millis(500);
+/// An idle table is loaded and tidied this often.
+const IDLE_CHECK: Duration = Duration::from_secs(60);
+/// Offsets that have passed without records, such as the markers of transactions, are committed this often.
+const EMPTY_COMMIT: Duration = Duration::from_secs(3600);
+/// While merges are left, this much time is given to reading between two rounds.
+const BETWEEN_MERGES: Duration = Duration::from_secs(1);
+/// Positions are looked at this long after a commit, because the marker of a transaction follows its records.
+const SETTLE: Duration = Duration::from_secs(2);
+const RETRY: Backoff = Backoff { first: Duration::from_millis(50), longest: Duration::from_secs(10) };
+/// Conflicts are usual while a table moves to another node. So many in a row are reported.
+const QUIET_CONFLICTS: u32 = 5;
+const BATCH_RECORDS: usize = 2000;
+const FETCH_BYTES: std::ops::RangeInclusive<usize> = (128 << 10)..=(4 << 20);
+
+pub(super) struct Owner {
+    pub(super) context: Arc<Context>,
+    pub(super) client: Client,
+    pub(super) job: Job,
+    pub(super) status: watch::Sender<Status>,
+}
+
+/// One writer with its consumer, until the first error.
+struct Session<'a> {
+    owner: &'a Owner,
+    host: &'a Host,
+    writer: Writer<'a>,
+    consumer: Consumer,
+    /// When the records that were taken are committed.
+    commit_at: Option<Monotonic>,
+    committed_at: Option<Monotonic>,
+    tidy_at: Monotonic,
+    tidy_problem: Option<String>,
+}
+
+impl Owner {
+    /// Runs until the sender of `stop` is dropped.
+    pub(super) async fn run(self, mut stop: watch::Receiver<()>) {
+        let host = &self.context.host;
+        let mut caches = Caches::default();
+        let mut failures = 0;
+        loop {
+            let session = panics::contain(Box::pin(self.session(&mut caches, &mut stop, &mut failures))).await;
+            let error = match session {
+                Ok(Ok(())) => return,
+                Ok(Err(error)) => error,
+                Err(panic) => {
+                    caches = Caches::default();
+                    TableError::Refused(format!("the writer has failed, which is a bug of Ottla: {panic}"))
+                }
+            };
+            failures += 1;
+            if failures > QUIET_CONFLICTS || !matches!(error, TableError::Conflict) {
+                self.report_failure(&error);
+            }
+            let pause = if error.needs_person() { RETRY.longest } else { RETRY.jittered(failures, &*host.chance) };
+            if host.within(pause, stop.changed()).await.is_some() {
+                return;
+            }
+        }
+    }
+
+    fn report_failure(&self, error: &TableError) {
+        let state = if error.needs_person() { State::Stopped } else { State::Waiting };
+        let now_ms = self.context.host.clock.wall().0;
+        self.status.send_modify(|status| {
+            match (status.state == state, state) {
+                (true, _) => {}
+                (false, State::Stopped) => tracing::error!("the table {} has stopped: {error}", status.table),
+                (false, _) => tracing::warn!(
+                    "the table {} waits, and its topic keeps the records meanwhile: {error}",
+                    status.table
+                ),
+            }
+            status.state = state;
+            status.problem = Some(error.to_string());
+            status.behind_since_ms.get_or_insert(now_ms);
+        });
+    }
+
+    async fn session(
+        &self,
+        caches: &mut Caches,
+        stop: &mut watch::Receiver<()>,
+        failures: &mut u32,
+    ) -> Result<(), TableError> {
+        let mut session = tokio::select! {
+            biased;
+            _ = stop.changed() => return Ok(()),
+            session = Box::pin(self.begin(caches)) => session?,
+        };
+        loop {
+            let result = session.turn(stop).await;
+            if result.is_err() {
+                session.publish_contents();
+            }
+            if !result? {
+                return session.writer.commit().await;
+            }
+            if session.committed_at.is_some() {
+                *failures = 0;
+            }
+        }
+    }
+
+    async fn begin<'a>(&'a self, caches: &'a mut Caches) -> Result<Session<'a>, TableError> {
+        let mut writer = Box::pin(Writer::open(&self.context, &self.job, caches)).await?;
+        let offsets = Box::pin(locate(&self.client, &self.job, &mut writer)).await?;
+        let share = self.context.memory_bytes / 8 / self.context.tables.load(Relaxed).max(1);
+        let reader = self.client.reader().set("isolation.level", "read_committed").set("auto.offset.reset", "none");
+        let reader = reader
+            .set("allow.auto.create.topics", false)
+            .set("max.poll.records", BATCH_RECORDS)
+            .idle_fetch_wait(Duration::from_secs(10));
+        let reader = reader.set("fetch.max.bytes", share.clamp(*FETCH_BYTES.start(), *FETCH_BYTES.end()));
+        let mut consumer = reader.start().await.map_err(unreadable)?;
+        for (partition, offset) in &offsets {
+            consumer.assign(&[TopicPartition::new(&self.job.topic, *partition)].into(), Start::Offset(*offset));
+        }
+        let host = &self.context.host;
+        // A table that has failed counts as running again after its first commit, or when it has nothing to read.
+        let tidy_at = host.clock.monotonic() + SETTLE;
+        let session = Session {
+            owner: self,
+            host,
+            writer,
+            consumer,
+            commit_at: None,
+            committed_at: None,
+            tidy_at,
+            tidy_problem: None,
+        };
+        if self.status.borrow().state == State::Starting {
+            session.publish();
+        }
+        Ok(session)
+    }
+}
+
+impl Session<'_> {
+    /// Takes one batch, and does what is due. Returns false when the owner is stopped.
+    async fn turn(&mut self, stop: &mut watch::Receiver<()>) -> Result<bool, TableError> {
+        let deadline = self.commit_at.map_or(self.tidy_at, |at| at.min(self.tidy_at));
+        let fetched = tokio::select! {
+            biased;
+            _ = stop.changed() => return Ok(false),
+            batch = self.consumer.next_batch() => batch.map(Option::<&_>::cloned),
+            () = self.host.tasks.sleep_until(deadline) => Ok(None),
+        };
+        match fetched {
+            Ok(Some(batch)) => self.take(&batch.records().map(Input::from).collect::<Vec<_>>()).await?,
+            Ok(None) => {}
+            // The next session finds out what has happened to the log.
+            Err(ConsumeError::OutOfRange { .. }) => return self.writer.commit().await.and(Err(TableError::Conflict)),
+            Err(error) => return self.writer.commit().await.and(Err(unreadable(error))),
+        }
+        let now = self.host.clock.monotonic();
+        if self.commit_at.is_some_and(|at| at <= now) {
+            Box::pin(self.commit()).await?;
+            Box::pin(self.tidy()).await?;
+        } else if self.tidy_at <= now {
+            Box::pin(self.look_after_idle()).await?;
+            Box::pin(self.tidy()).await?;
+        }
+        // Other tables and the client share the thread.
+        tokio::task::yield_now().await;
+        Ok(true)
+    }
+
+    async fn take(&mut self, records: &[Input<'_>]) -> Result<(), TableError> {
+        let job = &self.owner.job;
+        self.check_topic()?;
+        if self.commit_at.is_none() {
+            let gathered = self.host.clock.monotonic() + GATHER.min(job.settings.interval);
+            self.commit_at = Some(self.committed_at.map_or(gathered, |at| gathered.max(at + job.settings.interval)));
+            let now_ms = self.host.clock.wall().0;
+            let since = records.first().map(|first| first.timestamp).filter(|time| (0..now_ms).contains(time));
+            // This alone is no reason for a report.
+            self.owner
+                .status
+                .send_if_modified(|status| status.behind_since_ms.get_or_insert(since.unwrap_or(now_ms)) == &-1);
+        }
+        self.writer.take(records).await
+    }
+
+    /// Fails if the consumer reads another topic of the same name.
+    fn check_topic(&self) -> Result<(), TableError> {
+        let job = &self.owner.job;
+        let is_same = self.consumer.topic_id(&job.topic).is_some_and(|id| id.to_string() == job.topic_id);
+        if is_same { Ok(()) } else { Err(unreadable("it has been deleted")) }
+    }
+
+    /// Returns the positions of the consumer that are ahead of the writer, because offsets have passed without records.
+    fn passed(&self) -> BTreeMap<i32, Next> {
+        let job = &self.owner.job;
+        let passed = |partition| {
+            let position = self.consumer.position(&TopicPartition::new(&job.topic, partition))?;
+            let known = self.writer.position(partition);
+            let epoch = position.leader_epoch.or(known.map(|next| next.epoch)).unwrap_or(-1);
+            known
+                .is_none_or(|next| next.offset < position.offset)
+                .then_some((partition, Next { offset: position.offset, epoch }))
+        };
+        job.share().filter_map(passed).filter(|_| self.check_topic().is_ok()).collect()
+    }
+
+    async fn commit(&mut self) -> Result<(), TableError> {
+        self.committed_at = Some(self.host.clock.monotonic());
+        self.passed().into_iter().for_each(|(partition, next)| self.writer.skip_to(partition, next, 0));
+        self.writer.commit().await?;
+        self.commit_at = None;
+        self.publish();
+        Ok(())
+    }
+
+    async fn look_after_idle(&mut self) -> Result<(), TableError> {
+        if self.commit_at.is_some() {
+            return Ok(());
+        }
+        self.writer.check().await?;
+        let age_ms = self.writer.contents().committed_ms.map_or(0, |time| self.host.clock.wall().0 - time);
+        if age_ms >= EMPTY_COMMIT.as_millis() as i64 && !self.passed().is_empty() {
+            self.commit().await?;
+        }
+        Ok(())
+    }
+
+    /// Rows are still committed if maintenance fails.
+    async fn tidy(&mut self) -> Result<(), TableError> {
+        let outcome = self.writer.tidy().await;
+        let now = self.host.clock.monotonic();
+        let is_fresh = self.committed_at.is_some_and(|at| now - at < SETTLE);
+        let idle = IDLE_CHECK.min(Duration::from_millis(self.owner.job.settings.snapshot_retention_ms.unsigned_abs()));
+        self.tidy_at = now
+            + if matches!(outcome, Ok(true)) {
+                BETWEEN_MERGES
+            } else if is_fresh {
+                SETTLE
+            } else {
+                idle
+            };
+        let problem = match &outcome {
+            Ok(_) | Err(TableError::Conflict) => None,
+            Err(error) => Some(format!("maintenance fails, so files pile up: {error}")),
+        };
+        if let Some(problem) = problem.as_ref().filter(|_| self.tidy_problem.is_none()) {
+            tracing::warn!("table {}: {problem}", self.owner.job.settings.name);
+        }
+        self.tidy_problem = problem;
+        if outcome.is_err() {
+            self.writer.check().await?;
+        }
+        if self.commit_at.is_none() {
+            self.publish();
+        }
+        Ok(())
+    }
+
+    /// Reports that the table runs and has all that was read.
+    fn publish(&self) {
+        let job = &self.owner.job;
+        let contents = self.writer.contents();
+        let absent = contents
+            .absent_columns
+            .first()
+            .map(|name| format!("no record has had the column {name} of ottla.lake.partition.by"));
+        let passed = self.passed();
+        let position =
+            |partition| (partition, passed.get(&partition).copied().or_else(|| self.writer.committed(partition)));
+        let known = self.owner.status.borrow().clone();
+        if matches!(known.state, State::Waiting | State::Stopped) {
+            tracing::info!("the table {} runs again", known.table);
+        }
+        let status = Status {
+            state: State::Running,
+            problem: self.tidy_problem.clone().or(absent),
+            behind_since_ms: None,
+            contents: Some(contents),
+            positions: job.share().map(position).collect(),
+            ..known
+        };
+        self.owner.status.send_if_modified(|known| std::mem::replace(known, status) != *known);
+    }
+
+    /// Reports what the table has when the session fails.
+    fn publish_contents(&self) {
+        self.owner.status.send_modify(|status| {
+            status.contents = Some(self.writer.contents());
+            status
+                .positions
+                .iter_mut()
+                .for_each(|(partition, next)| *next = self.writer.committed(*partition).or(*next));
+        });
+    }
+}

@@ -1,0 +1,83 @@
+//! Finds where a table goes on in the partitions of its topic.
+
+use crate::error::TableError;
+use crate::format::progress::Next;
+use crate::table::{Job, Writer};
+use ottla_client::admin::LogOffsets;
+use ottla_client::{At, Client, Route, TopicPartition};
+use ottla_messages::offset_for_leader_epoch::{
+    OffsetForLeaderEpochRequest, OffsetForLeaderPartition, OffsetForLeaderTopic,
+};
+use std::collections::BTreeMap;
+use std::fmt::Display;
+
+pub(super) fn unreadable(error: impl Display) -> TableError {
+    TableError::Unavailable(format!("the topic cannot be read: {error}"))
+}
+
+/// Moves the writer past what retention has deleted, and back to where a truncated log differs from what it has read.
+/// Returns the offset of each partition, and commits if the table's offsets have moved.
+pub(super) async fn locate(
+    client: &Client,
+    job: &Job,
+    writer: &mut Writer<'_>,
+) -> Result<BTreeMap<i32, i64>, TableError> {
+    let starts = offsets(client, job, At::Earliest).await?;
+    let mut found = BTreeMap::new();
+    for (partition, start) in starts {
+        let Some(next) = writer.position(partition) else {
+            found.insert(partition, start);
+            continue;
+        };
+        let place = format!("{}-{partition}", job.topic);
+        let table = &job.settings.name;
+        let end =
+            if next.offset > start { Box::pin(epoch_end(client, job, partition, next)).await? } else { next.offset };
+        let offset = end.min(next.offset).max(start);
+        if offset > next.offset {
+            tracing::error!(
+                "{place} has deleted the offsets {} to {} before the table {table} had them; raise its retention",
+                next.offset,
+                offset - 1
+            );
+        } else if offset < next.offset {
+            tracing::warn!(
+                "{place} was truncated from {} to {offset}; the table {table} keeps its rows and goes on there",
+                next.offset
+            );
+        }
+        if offset != next.offset {
+            writer.skip_to(partition, Next { offset, epoch: -1 }, (offset - next.offset).max(0).unsigned_abs());
+        }
+        found.insert(partition, offset);
+    }
+    writer.commit().await?;
+    Ok(found)
+}
+
+async fn offsets(client: &Client, job: &Job, at: At) -> Result<BTreeMap<i32, i64>, TableError> {
+    let places = job.share().map(|partition| TopicPartition::new(&job.topic, partition));
+    let found =
+        Box::pin(client.admin().describe(LogOffsets::of(places.collect::<Vec<_>>(), at))).await.map_err(unreadable)?;
+    found
+        .into_iter()
+        .map(|(place, found)| Ok((place.partition, found.map_err(unreadable)?.map_or(0, |found| found.offset))))
+        .collect()
+}
+
+/// Returns the end of the leader epoch of the last record that was read (KIP-320), or else the end of the log. The high
+/// watermark would not do, because that of a new leader may be behind what the former one has served.
+async fn epoch_end(client: &Client, job: &Job, partition: i32, next: Next) -> Result<i64, TableError> {
+    if next.epoch < 0 {
+        return Ok(next.offset);
+    }
+    let partitions = vec![OffsetForLeaderPartition { partition, current_leader_epoch: -1, leader_epoch: next.epoch }];
+    let topics = vec![OffsetForLeaderTopic { topic: job.topic.as_str().into(), partitions }];
+    let request = OffsetForLeaderEpochRequest { replica_id: -1, topics };
+    let reply = client.call(&Route::Leader(job.topic.clone(), partition), &request).await.map_err(unreadable)?;
+    let topics = reply.body().map_err(unreadable)?.topics;
+    match topics.iter().flat_map(|topic| &topic.partitions).next() {
+        Some(found) if found.error_code == 0 => Ok(if found.end_offset < 0 { next.offset } else { found.end_offset }),
+        Some(_) | None => Err(unreadable(format!("the leader of partition {partition} is changing"))),
+    }
+}

@@ -1,0 +1,69 @@
+//! Commits the offsets and the status of a writer to the group `ottla-lake-TOPIC`. Tools and dashboards read them there,
+//! and the lake never does.
+
+use super::LakeTopic;
+use crate::table::status::Status;
+use ottla_client::{Client, CommitError, Committed, Consumer, TopicPartition};
+use ottla_host::Host;
+use std::collections::BTreeMap;
+use std::time::Duration;
+use tokio::sync::watch;
+
+/// A status is repeated this often, so that a reader can tell when its writer is gone.
+const REPEAT: Duration = Duration::from_secs(20);
+const PAUSE: Duration = Duration::from_millis(250);
+/// Brokers take 4,096 bytes of metadata.
+const PROBLEM_CHARS: usize = 700;
+
+/// Reports until the sender of `status` is dropped.
+pub(super) async fn report(host: Host, client: Client, topic: LakeTopic, mut status: watch::Receiver<Status>) {
+    let group = format!("ottla-lake-{}", topic.name);
+    let Ok(consumer) = client.consumer(&group).manual_commit().start().await else { return };
+    let mut has_failed = false;
+    let mut has_warned = false;
+    loop {
+        let now_ms = host.clock.wall().0;
+        let present = status.borrow_and_update().clone();
+        let is_late = topic.retention_ms > 0
+            && present.problem.is_some()
+            && present.behind_since_ms.is_some_and(|since| now_ms - since > topic.retention_ms / 2);
+        if is_late && !has_warned {
+            tracing::warn!(
+                "the table {} is behind by half of the retention of {}; repair it, or raise retention.ms",
+                present.table,
+                topic.name
+            );
+        }
+        has_warned = is_late;
+        let result = Box::pin(commit(&consumer, &topic.name, present, now_ms)).await;
+        if let Some(error) = result.as_ref().err().filter(|_| !has_failed && status.has_changed().is_ok()) {
+            tracing::warn!(%error, "`ottla tables` lacks the state of a table, because the group {group} takes no offsets");
+        }
+        has_failed = result.is_err();
+        if let Some(Err(_)) = host.within(REPEAT, status.changed()).await {
+            return;
+        }
+        host.sleep(PAUSE).await;
+    }
+}
+
+async fn commit(consumer: &Consumer, topic: &str, mut status: Status, now_ms: i64) -> Result<(), CommitError> {
+    let place = |partition: &i32| TopicPartition::new(topic, *partition);
+    let unknown: ottla_client::Partitions =
+        status.positions.iter().filter(|(_, next)| next.is_none()).map(|(partition, _)| place(partition)).collect();
+    let former = if unknown.is_empty() { BTreeMap::new() } else { consumer.committed(&unknown).await? };
+    status.problem = status.problem.map(|problem| problem.chars().take(PROBLEM_CHARS).collect());
+    let mut text = serde_json::to_value(&status).unwrap_or_default();
+    text["reported_ms"] = now_ms.into();
+    // Only the first partition of a writer has the status.
+    let mut metadata = text.to_string();
+    let mut offsets = BTreeMap::new();
+    for (partition, next) in &status.positions {
+        let offset = next.map(|next| next.offset).or_else(|| former.get(&place(partition)).map(|known| known.offset));
+        offsets.insert(
+            place(partition),
+            Committed { offset: offset.unwrap_or(0), leader_epoch: None, metadata: std::mem::take(&mut metadata) },
+        );
+    }
+    consumer.commit_offsets(&offsets).await
+}

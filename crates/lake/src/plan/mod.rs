@@ -1,0 +1,8 @@
+//! Decisions about a table, from facts alone.
+
+pub(crate) mod commit;
+pub(crate) mod expire;
+pub(crate) mod merge;
+pub(crate) mod names;
+pub(crate) mod planted;
+pub(crate) mod spec;

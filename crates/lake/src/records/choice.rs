@@ -1,0 +1,115 @@
+//! What `auto` chooses from the first records. The table stores it.
+
+use super::change::is_envelope;
+use super::{Decoder, Input, Refusal};
+use crate::columns::{Item, Tape};
+use crate::error::TableError;
+use crate::format::metadata::Properties;
+use crate::settings::{Format, Mode, TableSettings, name_of, named};
+
+const FORMAT: &str = "ottla.format";
+const MODE: &str = "ottla.mode";
+const KEY_FORMAT: &str = "ottla.key-format";
+/// The most records that are looked at.
+const SAMPLE_MAX: usize = 100;
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) struct Choice {
+    pub(crate) format: Format,
+    pub(crate) mode: Mode,
+    /// Whether keys are frames of the registry.
+    pub(crate) has_key_schema: bool,
+}
+
+impl Choice {
+    /// Returns what a table has stored. A `format` that is set overrides it.
+    pub(crate) fn stored(properties: &Properties, settings: &TableSettings) -> Result<Option<Choice>, TableError> {
+        let text = |name| properties.get(name).map_or("", String::as_str);
+        let Some((format, mode)) = named(&Format::NAMES, text(FORMAT)).zip(named(&Mode::NAMES, text(MODE))) else {
+            return Ok(None);
+        };
+        if settings.mode.is_some_and(|wanted| wanted != mode) {
+            return Err(TableError::Refused(format!(
+                "the table was filled with ottla.lake.mode={}; set that again, or set ottla.lake.table to fill a new table",
+                text(MODE)
+            )));
+        }
+        Ok(Some(Choice {
+            format: settings.format.unwrap_or(format),
+            mode,
+            has_key_schema: text(KEY_FORMAT) == "registry",
+        }))
+    }
+
+    pub(crate) fn properties(self) -> Properties {
+        let key_format = if self.has_key_schema { "registry" } else { "bytes" };
+        let all = [
+            (FORMAT, name_of(&Format::NAMES, &self.format)),
+            (MODE, name_of(&Mode::NAMES, &self.mode)),
+            (KEY_FORMAT, key_format),
+        ];
+        all.map(|(name, value)| (name.to_owned(), value.to_owned())).into()
+    }
+
+    /// Chooses by the first records that have a value.
+    pub(crate) async fn of(
+        records: &[Input<'_>],
+        decoder: &mut Decoder,
+        settings: &TableSettings,
+        is_compacted: bool,
+    ) -> Result<Choice, TableError> {
+        let sample: Vec<&Input<'_>> = records.iter().filter(|record| record.value.is_some()).take(SAMPLE_MAX).collect();
+        let framed = match settings.format {
+            None | Some(Format::Registry) if decoder.has_registry() => {
+                count(&sample, decoder, Format::Registry).await?
+            }
+            Some(_) | None => Counts::default(),
+        };
+        let json = count(&sample, decoder, Format::Json).await?;
+        let others = sample.len().saturating_sub(framed.read + json.read);
+        let most = [(others, Format::Bytes), (json.read, Format::Json), (framed.read, Format::Registry)];
+        let format = settings.format.or(most.into_iter().max_by_key(|(count, _)| *count).map(|(_, format)| format));
+        let format = format.filter(|_| !sample.is_empty()).or(settings.format).unwrap_or(Format::Json);
+        let changes = match format {
+            Format::Registry => framed.changes,
+            Format::Json => json.changes,
+            Format::Bytes => 0,
+        };
+        let mode = settings.mode.unwrap_or(if is_compacted || changes * 2 > sample.len() {
+            Mode::Upsert
+        } else {
+            Mode::Append
+        });
+        let subject = format!("{}-key", decoder.topic);
+        let has_key_schema = match decoder.keys.as_mut().filter(|_| format == Format::Registry) {
+            Some(keys) => keys.has_subject(&subject).await.map_err(TableError::Unavailable)?,
+            None => false,
+        };
+        Ok(Choice { format, mode, has_key_schema })
+    }
+}
+
+#[derive(Default)]
+struct Counts {
+    /// The records that have a format. Only objects count as JSON.
+    read: usize,
+    /// Those that are Debezium's envelopes and have a key.
+    changes: usize,
+}
+
+async fn count(sample: &[&Input<'_>], decoder: &mut Decoder, format: Format) -> Result<Counts, TableError> {
+    let mut counts = Counts::default();
+    let mut tape = Tape::default();
+    for record in sample {
+        tape.clear();
+        match decoder.value(format, record, &mut tape).await {
+            Ok(Some(decoded)) if decoded.schema.is_some() || matches!(tape.item(decoded.root), Item::Struct) => {
+                counts.read += 1;
+                counts.changes += usize::from(record.key.is_some() && is_envelope(&tape, decoded.root));
+            }
+            Ok(_) | Err(Refusal::Bad(_)) => {}
+            Err(Refusal::Unavailable(why)) => return Err(TableError::Unavailable(why)),
+        }
+    }
+    Ok(counts)
+}

@@ -1,0 +1,246 @@
+//! Finds the row of a key in an upsert table.
+//!
+//! The index is a cache of the table's files. It reads the keys of each file that it does not know, whether a merge, a
+//! former owner or another program has written it. An entry whose row is deleted, or whose file has left, counts as none.
+
+use super::deletes::Deletes;
+use super::reader::Reader;
+use super::state::Table;
+use crate::columns::{Batch, KEY, PARTITION, TIMESTAMP};
+use crate::error::TableError;
+use crate::format::manifest::{Content, DataFile};
+use fjall::{Database, Keyspace, KeyspaceCreateOptions};
+use foldhash::HashMap;
+use parking_lot::Mutex;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use twox_hash::XxHash3_128;
+
+const CACHE_BYTES: u64 = 16 << 20;
+
+/// The disk under the indexes of a process. It is opened when the first one has outgrown its memory.
+pub(crate) struct Indexes {
+    directory: PathBuf,
+    /// The most keys that an index has in memory.
+    pub(super) keys_max: usize,
+    database: Mutex<Option<Database>>,
+    keyspaces: AtomicU64,
+}
+
+/// Where and when a record was written.
+#[derive(Clone, Copy)]
+pub(super) struct Origin {
+    pub(super) partition: i32,
+    pub(super) timestamp: i64,
+}
+
+#[derive(Clone, Copy)]
+struct Slot {
+    file: u32,
+    row: u32,
+    origin: Origin,
+}
+
+/// A row of the table.
+pub(super) struct Found {
+    pub(super) file: Arc<DataFile>,
+    pub(super) row: usize,
+    pub(super) origin: Origin,
+}
+
+#[derive(Default)]
+pub(super) struct Index {
+    head: Option<i64>,
+    /// The files whose keys are entered, by number.
+    files: BTreeMap<u32, Arc<DataFile>>,
+    last_number: u32,
+    memory: HashMap<u128, Slot>,
+    disk: Option<Disk>,
+}
+
+struct Disk {
+    database: Database,
+    keyspace: Keyspace,
+}
+
+pub(super) fn hash(key: &[u8]) -> u128 {
+    XxHash3_128::oneshot(key)
+}
+
+impl Origin {
+    /// Returns whether a record that is read later loses against this one. Within a partition, the offset decides.
+    pub(super) fn beats(self, later: Origin) -> bool {
+        self.partition != later.partition && self.timestamp > later.timestamp
+    }
+}
+
+impl Indexes {
+    /// What an earlier process has left in `directory` is deleted at the first use.
+    pub(crate) fn new(directory: PathBuf, keys_max: usize) -> Indexes {
+        Indexes { directory, keys_max, database: Mutex::default(), keyspaces: AtomicU64::new(0) }
+    }
+
+    fn new_disk(&self) -> fjall::Result<Disk> {
+        let mut opened = self.database.lock();
+        let database = match opened.clone() {
+            Some(database) => database,
+            None => {
+                // If this fails, the new keyspaces are cleared below.
+                let _ = std::fs::remove_dir_all(&self.directory);
+                let builder =
+                    Database::builder(&self.directory).temporary(true).cache_size(CACHE_BYTES).worker_threads(1);
+                opened.insert(builder.open()?).clone()
+            }
+        };
+        let name = self.keyspaces.fetch_add(1, Ordering::Relaxed).to_string();
+        let keyspace = database.keyspace(&name, KeyspaceCreateOptions::default)?;
+        keyspace.clear()?;
+        Ok(Disk { database, keyspace })
+    }
+
+    fn failure(&self, error: &fjall::Error) -> TableError {
+        *self.database.lock() = None;
+        let directory = self.directory.display();
+        TableError::Unavailable(format!("the index in {directory} fails: {error}; check ottla.lake.state.dir"))
+    }
+}
+
+impl Drop for Disk {
+    fn drop(&mut self) {
+        // The directory is deleted at the next start in any case.
+        let _ = self.database.delete_keyspace(self.keyspace.clone());
+    }
+}
+
+impl Slot {
+    fn to_bytes(self) -> Vec<u8> {
+        let Slot { file, row, origin } = self;
+        [&file.to_le_bytes()[..], &row.to_le_bytes(), &origin.partition.to_le_bytes(), &origin.timestamp.to_le_bytes()]
+            .concat()
+    }
+
+    fn parse(bytes: &[u8]) -> Option<Slot> {
+        let word = |at: usize| bytes.get(at..)?.first_chunk().map(|word| u32::from_le_bytes(*word));
+        let origin = Origin { partition: word(8)?.cast_signed(), timestamp: i64::from_le_bytes(*bytes.last_chunk()?) };
+        Some(Slot { file: word(0)?, row: word(4)?, origin })
+    }
+}
+
+impl Index {
+    /// Returns the row of a key, as of the last [`Index::sync`].
+    pub(super) fn find(
+        &mut self,
+        key: u128,
+        deletes: &Deletes,
+        indexes: &Indexes,
+    ) -> Result<Option<Found>, TableError> {
+        let slot = match (self.memory.get(&key), &self.disk) {
+            (Some(slot), _) => Some(*slot),
+            (None, None) => None,
+            (None, Some(disk)) => match disk.keyspace.get(key.to_be_bytes()) {
+                Ok(bytes) => bytes.and_then(|bytes| Slot::parse(&bytes)),
+                Err(error) => return Err(self.fail(indexes, &error)),
+            },
+        };
+        let found = slot.and_then(|slot| {
+            Some(Found { file: self.files.get(&slot.file)?.clone(), row: slot.row as usize, origin: slot.origin })
+        });
+        Ok(found.filter(|found| !deletes.has(&found.file.path, found.row)))
+    }
+
+    fn fail(&mut self, indexes: &Indexes, error: &fjall::Error) -> TableError {
+        *self = Index::default();
+        indexes.failure(error)
+    }
+
+    /// Returns the number of a file whose rows are entered next.
+    pub(super) fn add_file(&mut self, file: &Arc<DataFile>) -> u32 {
+        self.last_number += 1;
+        self.files.insert(self.last_number, file.clone());
+        self.last_number
+    }
+
+    pub(super) fn insert(
+        &mut self,
+        key: u128,
+        file: u32,
+        row: usize,
+        origin: Origin,
+        indexes: &Indexes,
+    ) -> Result<(), TableError> {
+        self.memory.insert(key, Slot { file, row: row as u32, origin });
+        if self.memory.len() < indexes.keys_max {
+            return Ok(());
+        }
+        self.spill(indexes).map_err(|error| self.fail(indexes, &error))
+    }
+
+    fn spill(&mut self, indexes: &Indexes) -> fjall::Result<()> {
+        let disk = match self.disk.take() {
+            Some(disk) => disk,
+            None => indexes.new_disk()?,
+        };
+        let mut entries: Vec<(u128, Slot)> = self.memory.drain().collect();
+        entries.sort_unstable_by_key(|(key, _)| *key);
+        let mut ingestion = self.disk.insert(disk).keyspace.start_ingestion()?;
+        for (key, slot) in entries {
+            ingestion.write(key.to_be_bytes(), slot.to_bytes())?;
+        }
+        ingestion.finish()
+    }
+
+    /// Notes that the entries are those of the table's present snapshot.
+    pub(super) fn stamp(&mut self, table: &Table) {
+        self.head = table.head();
+    }
+
+    /// Enters the rows of new files. After a rollback, that are all files.
+    pub(super) async fn sync(&mut self, table: &Table, deletes: &mut Deletes) -> Result<(), TableError> {
+        deletes.sync(table).await?;
+        if !table.descends_from(self.head) {
+            *self = Index::default();
+        }
+        self.stamp(table);
+        let live: BTreeSet<&str> = table.files(Content::Rows).map(|entry| entry.file.path.as_str()).collect();
+        self.files.retain(|_, file| live.contains(file.path.as_str()));
+        let known: BTreeSet<String> = self.files.values().map(|file| file.path.clone()).collect();
+        let layout = Arc::new(table.layout.only(&[PARTITION, TIMESTAMP, KEY]));
+        let new: Vec<&Arc<DataFile>> =
+            table.files(Content::Rows).map(|entry| &entry.file).filter(|file| !known.contains(&file.path)).collect();
+        for file in new {
+            let reader = Reader::open(table.folder(), file).await?;
+            // The file counts as known only when all its keys are entered.
+            self.last_number += 1;
+            for (group, rows) in reader.groups().into_iter().enumerate() {
+                let is_live = |row: usize| !deletes.has(&file.path, row);
+                self.enter(&reader.batch(group, &layout).await?, rows.start, is_live, &table.context.indexes)?;
+            }
+            self.files.insert(self.last_number, file.clone());
+        }
+        Ok(())
+    }
+
+    fn enter(
+        &mut self,
+        batch: &Batch,
+        first: usize,
+        is_live: impl Fn(usize) -> bool,
+        indexes: &Indexes,
+    ) -> Result<(), TableError> {
+        let column = |source| batch.layout.leaves_of(source).first().map(|leaf| batch.rows_of(*leaf));
+        let [Some(keys), Some(partitions), Some(times)] = [KEY, PARTITION, TIMESTAMP].map(column) else {
+            return Err(TableError::Refused(
+                "the table lacks one of its _kafka columns; roll its schema back".to_owned(),
+            ));
+        };
+        for row in (0..batch.rows).filter(|row| is_live(first + row)) {
+            let Some(key) = keys.bytes(row) else { continue };
+            let timestamp = times.whole(row).map_or(-1, |micros| micros / 1000);
+            let origin = Origin { partition: partitions.whole(row).unwrap_or(-1) as i32, timestamp };
+            self.insert(hash(key), self.last_number, first + row, origin, indexes)?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,149 @@
+//! Rules of single tables, without faults.
+
+use super::check::{Checker, load, scan};
+use super::world::World;
+use crate::columns::KEY;
+use crate::table::{Caches, Writer};
+use ottla_objects::Store;
+use ottla_sim::Sim;
+use std::time::Duration;
+
+const LARGE: &str = "__debezium_unavailable_value";
+
+/// Returns `key=text` of each row.
+async fn texts(world: &World) -> Vec<String> {
+    let table = load(world, &world.job.settings.name).await.unwrap();
+    let batch = scan(&table, table.metadata.current().unwrap(), &[b"text", KEY]).await.unwrap();
+    let cell = |leaf, row| String::from_utf8_lossy(batch.rows_of(leaf).bytes(row).unwrap_or_default()).into_owned();
+    let mut rows: Vec<String> = (0..batch.rows).map(|row| format!("{}={}", cell(1, row), cell(0, row))).collect();
+    rows.sort();
+    rows
+}
+
+fn change(world: &World, partition: usize, key: &str, op: &str, text: &str) {
+    world.send(
+        partition,
+        Some(key),
+        Some(&format!(r#"{{"before":null,"after":{{"text":"{text}"}},"source":{{}},"op":"{op}"}}"#)),
+    );
+}
+
+#[test]
+fn placeholder_takes_the_value_of_a_committed_a_staged_or_a_buffered_row() {
+    Sim::run(0, async |sim| {
+        let world = World::new(&sim, "");
+        let mut caches = Caches::default();
+        change(&world, 0, "a", "r", "committed");
+        world.catch_up(&mut caches).await;
+        let mut writer = Writer::open(&world.plain_context(), &world.job, &mut caches).await.unwrap();
+        change(&world, 0, "b", "c", "staged");
+        world.feed(&world.job, &mut writer).await.unwrap();
+        writer.flush().await.unwrap();
+        change(&world, 0, "c", "c", "buffered");
+        ["a", "b", "c", "a", "b", "c", "d"].iter().for_each(|key| change(&world, 0, key, "u", LARGE));
+        world.feed(&world.job, &mut writer).await.unwrap();
+        writer.commit().await.unwrap();
+        assert_eq!(texts(&world).await, ["a=committed", "b=staged", "c=buffered", &format!("d={LARGE}")]);
+    });
+}
+
+#[test]
+fn later_timestamp_wins_between_partitions() {
+    Sim::run(0, async |sim| {
+        let world = World::new(&sim, "");
+        let mut caches = Caches::default();
+        change(&world, 1, "a", "c", "old");
+        let old = world.topic.lock()[1].pop().unwrap();
+        sim.sleep(Duration::from_secs(1)).await;
+        change(&world, 0, "a", "u", "new");
+        for _ in 0..3 {
+            world.topic.lock()[1].push(old.clone());
+            world.catch_up(&mut caches).await;
+            assert_eq!(texts(&world).await, ["a=new"]);
+        }
+    });
+}
+
+#[test]
+fn truncate_empties_only_the_table_of_one_partition() {
+    for (partitions, rows) in [(1, &["c=3"][..]), (2, &["a=1", "b=2", "c=3"])] {
+        Sim::run(0, async |sim| {
+            let mut world = World::new(&sim, "");
+            world.job.partitions = partitions;
+            change(&world, 0, "a", "c", "1");
+            world.catch_up(&mut Caches::default()).await;
+            [["b", "c", "2"], ["", "t", ""], ["c", "c", "3"]]
+                .iter()
+                .for_each(|[key, op, text]| change(&world, 0, key, op, text));
+            world.catch_up(&mut Caches::default()).await;
+            assert_eq!(texts(&world).await, rows);
+        });
+    }
+}
+
+#[test]
+fn index_on_disk_finds_the_same_rows() {
+    Sim::run(0, async |sim| {
+        let mut world = World::new(&sim, "mode=upsert");
+        world.keys_max = 7;
+        let mut caches = Caches::default();
+        let mut writer = Writer::open(&world.plain_context(), &world.job, &mut caches).await.unwrap();
+        for _ in 0..10 {
+            world.produce(10);
+            world.feed(&world.job, &mut writer).await.unwrap();
+            writer.commit().await.unwrap();
+            writer.tidy().await.unwrap();
+        }
+        assert_eq!(Checker::default().check(&world).await, Ok(()));
+    });
+}
+
+#[test]
+fn retention_removes_the_files_whose_newest_record_is_too_old() {
+    Sim::run(0, async |sim| {
+        let world = World::new(&sim, "retention.ms=1000000");
+        for key in ["a", "b", "c"] {
+            world.send(0, Some(key), Some(r#"{"text":"x"}"#));
+            world.catch_up(&mut Caches::default()).await;
+            sim.sleep(Duration::from_secs(600)).await;
+        }
+        assert_eq!(texts(&world).await, ["b=x", "c=x"]);
+    });
+}
+
+#[test]
+fn table_stops_before_a_bad_record_if_it_is_told_to() {
+    Sim::run(0, async |sim| {
+        let world = World::new(&sim, "errors=stop");
+        [r#"{"text":"x"}"#, "{bad", "{}"].iter().for_each(|value| world.send(0, Some("a"), Some(value)));
+        let mut caches = Caches::default();
+        let mut writer = Writer::open(&world.plain_context(), &world.job, &mut caches).await.unwrap();
+        assert!(
+            world
+                .feed(&world.job, &mut writer)
+                .await
+                .unwrap_err()
+                .to_string()
+                .starts_with("the record at offset 1 of t-0 is bad")
+        );
+        assert_eq!(texts(&world).await, ["a=x"]);
+    });
+}
+
+#[test]
+fn table_of_another_topic_and_a_dropped_table_are_not_written() {
+    Sim::run(0, async |sim| {
+        let mut world = World::new(&sim, "");
+        let mut caches = Caches::default();
+        world.catch_up(&mut caches).await;
+        let refusal = async |world: &World, caches: &mut Caches| {
+            Writer::open(&world.plain_context(), &world.job, caches).await.err().unwrap().to_string()
+        };
+        world.job.topic = "T".into();
+        assert!(refusal(&world, &mut Caches::default()).await.contains("its property ottla.topic is not T"));
+        for key in world.store.keys() {
+            world.store.delete(&key).await.unwrap();
+        }
+        assert!(refusal(&world, &mut caches).await.contains("was dropped or replaced"));
+    });
+}
