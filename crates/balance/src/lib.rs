@@ -10,6 +10,7 @@ mod explain;
 mod facts;
 mod plan;
 mod run;
+pub mod tables;
 #[cfg(test)]
 mod tests;
 pub mod tiering;

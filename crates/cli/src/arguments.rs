@@ -104,6 +104,8 @@ pub(crate) enum Command {
     SchemaRegistry(ServiceArguments),
     /// Start a REST proxy from Confluent's kafka-rest.properties.
     KafkaRest(ServiceArguments),
+    /// Write the topics of any Kafka cluster to Iceberg tables, from a properties file.
+    Lake(crate::server::lake::Arguments),
     /// Make links to this program with the names of Kafka's scripts.
     Links(shell::LinkArguments),
     /// Print the script by which a shell completes the commands and options of this program.

@@ -4,7 +4,7 @@ use crate::failure::{Failure, While};
 use crate::properties;
 use ottla_host::java::SystemProperties;
 use ottla_host::properties::providers::{self, Resolved};
-use ottla_metadata::settings::BrokerConfig;
+use ottla_metadata::settings::{BrokerConfig, broker};
 use std::collections::BTreeMap;
 use std::path::Path;
 
@@ -12,10 +12,15 @@ use std::path::Path;
 pub(crate) const BESIDE: [&str; 5] =
     ["schema.registry.", "ottla.console.", "ottla.rest.", "ottla.connect.", "ottla.quick."];
 
+/// Returns whether the lake of a node reads a setting. The broker has the defaults of the topics' settings.
+pub(crate) fn is_of_lake(name: &str) -> bool {
+    name.starts_with(broker::lake::PREFIX) && broker::find(name).is_none()
+}
+
 /// Reads a properties file, puts the overrides over it and checks every setting of the broker.
 pub(crate) fn load(file: &Path, overrides: &[String]) -> Result<BrokerConfig, Failure> {
     let mut settings = settings(file, overrides)?;
-    settings.retain(|name, _| !BESIDE.iter().any(|prefix| name.starts_with(prefix)));
+    settings.retain(|name, _| !BESIDE.iter().any(|prefix| name.starts_with(prefix)) && !is_of_lake(name));
     checked(&settings)
 }
 

@@ -48,6 +48,7 @@ fn run(arguments: Arguments) -> Result<(), Failure> {
         Some(Command::Console(arguments)) => server::console::run(&arguments),
         Some(Command::SchemaRegistry(arguments)) => server::registry::run(&arguments),
         Some(Command::KafkaRest(arguments)) => server::rest::run(&arguments),
+        Some(Command::Lake(arguments)) => server::lake::run(&arguments),
         Some(Command::Links(arguments)) => arguments::shell::link(&arguments),
         Some(Command::Completions(arguments)) => {
             arguments::shell::complete(&arguments);

@@ -36,7 +36,7 @@ pub(crate) async fn create(client: &Client) -> Result<(), Failure> {
         return Err(taken(&name));
     }
     let topics = [
-        (ORDERS, Topic::named(ORDERS).partitions(PARTITIONS)),
+        (ORDERS, Topic::named(ORDERS).partitions(PARTITIONS).set("ottla.lake.enable", true)),
         (REVENUE, Topic::named(REVENUE).partitions(1).set("cleanup.policy", "compact")),
         (EMAILS, Topic::named(EMAILS).partitions(1)),
         (DEAD_LETTERS, Topic::named(DEAD_LETTERS).partitions(1).set("errors.deadletterqueue.group.enable", true)),

@@ -23,6 +23,8 @@ macro_rules! tools {
 tools! {
     /// Create, list, describe, alter and delete topics.
     Topics => topics::topic_command,
+    /// Print the Iceberg tables of topics: their delay, their files, and why one has stopped.
+    Tables => topics::tables,
     /// Analyze transactions, and recover from those that hang.
     Transactions => topics::transactions,
     /// Print the offsets of partitions at a time.

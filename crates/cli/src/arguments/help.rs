@@ -12,13 +12,16 @@ struct Group {
 const GROUPS: [Group; 9] = [
     Group {
         heading: "Commands to run servers",
-        names: "start server container server-stop console schema-registry connect-distributed connect-standalone kafka-rest",
+        names: "start server container server-stop console schema-registry connect-distributed connect-standalone kafka-rest lake",
     },
     Group {
         heading: "Commands to write and read records",
         names: "console-producer console-consumer console-share-consumer",
     },
-    Group { heading: "Commands to manage topics", names: "topics configs get-offsets delete-records transactions" },
+    Group {
+        heading: "Commands to manage topics",
+        names: "topics tables configs get-offsets delete-records transactions",
+    },
     Group {
         heading: "Commands to manage groups",
         names: "groups consumer-groups share-groups streams-groups streams-application-reset",

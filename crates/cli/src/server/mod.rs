@@ -8,6 +8,8 @@ pub(crate) mod console;
 mod daemon;
 mod demo;
 mod holder;
+#[cfg_attr(not(feature = "lake"), path = "lake/absent.rs")]
+pub(crate) mod lake;
 mod logging;
 mod logins;
 mod nodes;

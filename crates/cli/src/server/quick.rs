@@ -42,6 +42,7 @@ pub(super) fn add_kind(settings: &mut BTreeMap<String, String>, arguments: &Quic
     if arguments.demo {
         "demo".clone_into(kind);
     }
+    super::lake::add_quick_location(settings, &arguments.data);
 }
 
 /// The controller listens on this machine only, one port above the broker.

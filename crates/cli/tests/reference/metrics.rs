@@ -35,7 +35,7 @@ fn declared() -> BTreeMap<String, Declared> {
         Regex::new(r"fn (\w+)\([^)]*\) -> Metric \{\s*Metric::(\w+)\([^)]*\)(?:\s*\.with_labels\(&\[([^\]]*)\])?")
             .expect("a pattern");
     let mut files = Vec::new();
-    for name in ["host", "broker", "raft", "replica", "log", "coordinator", "objects", "tier"] {
+    for name in ["host", "broker", "raft", "replica", "log", "coordinator", "objects", "tier", "lake"] {
         sources(&root().join("crates").join(name).join("src"), &mut files);
     }
     let mut rows = BTreeMap::new();

@@ -79,8 +79,16 @@ fn object_store_page_has_the_declared_settings() {
 }
 
 #[test]
+#[cfg(feature = "lake")]
+fn lake_page_has_the_declared_settings() {
+    keep_settings("lake", "topics", broker::lake::TOPIC_ROWS.iter().map(|row| &row.setting));
+    keep_settings("lake", "nodes", ottla_lake::LakeConfig::rows());
+}
+
+#[test]
 fn topic_and_group_pages_have_the_declared_settings() {
-    keep_settings("topic", "settings", topic::ROWS.iter().map(|row| &row.setting).filter(|setting| !setting.internal));
+    let rows = topic::ROWS.iter().chain(broker::lake::TOPIC_ROWS);
+    keep_settings("topic", "settings", rows.map(|row| &row.setting).filter(|setting| !setting.internal));
     keep_settings("group", "settings", group::ROWS.iter().map(|row| &row.setting));
 }
 

@@ -163,6 +163,8 @@ pub(crate) struct TopicSettings {
     pub(crate) deletes: bool,
     /// Some with `remote.storage.enable`. Brokers report the size of only the local segments.
     pub(crate) tiering: Option<Rules>,
+    /// `ottla.lake.enable`.
+    pub(crate) has_table: bool,
     pub(crate) min_isr: usize,
 }
 

@@ -132,6 +132,7 @@ fn quorum(line: &Line<'_>) -> QuorumFacts {
 
 fn topic(line: &Line<'_>) -> TopicFacts {
     let settings = TopicSettings {
+        has_table: false,
         retention_ms: line.number("retention"),
         retention_bytes: line.number("retention.bytes"),
         is_compacted: line.has("compacted"),

@@ -8,7 +8,7 @@ mod timers;
 pub(super) use running::{Node, Services};
 
 use super::service::{Embedded, Settings};
-use super::{connect, console, registry, rest};
+use super::{connect, console, lake, registry, rest};
 use crate::configuration;
 use crate::failure::Failure;
 use ottla_metadata::settings::BrokerConfig;
@@ -39,6 +39,7 @@ pub(super) struct Beside {
     console: Option<Embedded>,
     rest: Option<Embedded>,
     worker: Option<Settings>,
+    lake: lake::Taken,
 }
 
 impl Quick {
@@ -83,6 +84,7 @@ pub(super) fn split(mut settings: Settings) -> Result<(BrokerConfig, Beside), Fa
     quick.close_unnamed_ports(&mut settings);
     // The registry and the proxy read some settings of the console.
     let registry = registry::take(&mut settings)?;
+    let lake = lake::take(&mut settings, registry.as_ref())?;
     let rest = rest::take(&mut settings, registry.as_ref())?;
     let console = console::take(&mut settings, registry.as_ref())?;
     let worker = if quick == Quick::Off { None } else { connect::take(&mut settings) };
@@ -100,7 +102,7 @@ pub(super) fn split(mut settings: Settings) -> Result<(BrokerConfig, Beside), Fa
     let of_registry = registry.as_ref().map_or(Ok(Vec::new()), |it| registry::warnings(it, &config))?;
     config.warnings.extend(of_registry);
     config.warnings.extend(rest.as_ref().map_or(Ok(Vec::new()), rest::warnings)?);
-    Ok((config, Beside { quick, registry, console, rest, worker }))
+    Ok((config, Beside { quick, registry, console, rest, worker, lake }))
 }
 
 #[cfg(test)]

@@ -8,7 +8,7 @@ use crate::failure::Failure;
 use crate::server::banner::{self, Line};
 use crate::server::holder::holder;
 use crate::server::service::{Embedded, Settings, checked};
-use crate::server::{balancer, connect, console, registry, rest};
+use crate::server::{balancer, connect, console, lake, registry, rest};
 use ottla_broker::Broker;
 use ottla_connect::RunningWorker;
 use ottla_console::Console;
@@ -54,6 +54,7 @@ pub(in crate::server) struct Services<'a> {
     rest: Option<(Option<Part>, RestProxy)>,
     console: Option<Console>,
     balancer: Option<balancer::Running>,
+    lake: Option<lake::Running>,
     timers: Timers,
 }
 
@@ -69,6 +70,7 @@ impl<'a> Services<'a> {
             rest: None,
             console: None,
             balancer: None,
+            lake: None,
             timers: Timers::of(node.host),
         };
         if let Some(embedded) = &beside.registry {
@@ -83,6 +85,9 @@ impl<'a> Services<'a> {
         if let Some(embedded) = &beside.console {
             services.open_console(embedded).await?;
         }
+        let registry_url = services.registry_url();
+        let is_local = beside.quick.is_local();
+        services.lake = Box::pin(lake::open(node, &beside.lake, registry_url, is_local, &mut services.lines)).await?;
         services.balancer = balancer::start(node.config, node.broker)?;
         Ok(services)
     }
@@ -102,6 +107,7 @@ impl<'a> Services<'a> {
     /// Serves until `end` ends. The registry stops last, because the others use it.
     pub(in crate::server) async fn serve(self, end: impl Future<Output = Result<(), Failure>>) -> Result<(), Failure> {
         let Node { config, broker, host } = self.node;
+        let end = Box::pin(lake::serve(self.lake, end));
         let end = Box::pin(async {
             match self.rest {
                 Some((Some(part), proxy)) => part.keep(proxy, end).await,

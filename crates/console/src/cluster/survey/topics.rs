@@ -3,6 +3,7 @@
 use super::RESPONSE_MAX;
 use crate::cluster::facts::{BrokerFacts, DiskFacts, Facts, Gap, LogFacts, PartitionFacts, TopicFacts, TopicSettings};
 use futures_util::future::join_all;
+use ottla_balance::tables;
 use ottla_balance::tiering::Rules;
 use ottla_client::admin::{At, Broker, Brokers, LogDir, LogDirs, LogOffsets, Topics, Versions};
 use ottla_client::{Admin, Client, RequestError, Route, TopicPartition};
@@ -136,7 +137,7 @@ pub(super) async fn settings(client: &Client, topics: &mut [TopicFacts], before:
     let is_new = |topic: &TopicFacts| before.topic(&topic.name).is_none_or(|known| known.id != topic.id);
     let due = topics.iter().enumerate().filter(|(index, topic)| part.contains(index) || is_new(topic));
     let names: Vec<Arc<str>> = due.map(|(_, topic)| topic.name.clone()).collect();
-    let keys: BTreeSet<&str> = SETTINGS.into_iter().chain(Rules::SETTINGS).collect();
+    let keys: BTreeSet<&str> = SETTINGS.into_iter().chain([tables::ENABLE]).chain(Rules::SETTINGS).collect();
     for some in names.chunks(SETTINGS_MAX) {
         let resources = some.iter().map(|name| DescribeConfigsResource {
             resource_type: TOPIC,
@@ -165,6 +166,7 @@ fn settings_of(result: &DescribeConfigsResult<'_>) -> TopicSettings {
         is_compacted: policy.contains("compact"),
         deletes: policy.contains("delete"),
         tiering: Rules::of(text),
+        has_table: text(tables::ENABLE) == Some("true"),
         min_isr: min_isr.parse().unwrap_or(1),
     }
 }

@@ -1,6 +1,7 @@
 //! Topics: the list, the tabs of one topic, and its changes. Its records have their own folder.
 
 pub(super) mod change;
+mod lake;
 mod list;
 mod page;
 mod replication;

@@ -70,7 +70,13 @@ pub(super) async fn show_partitions(cx: &PageContext) -> Outcome {
     let mut points = view.past(Some(Subject::Topic(topic.name.clone())), WRITTEN, past::window(&cx.place));
     past::fill(cx, topic, view.at, &mut points).await;
     let command = cx.shell("topics", &["--describe", "--topic", &topic.name]);
-    Ok(partitions(&cx.place, &loaded, &points, &command).into())
+    let has_table = topic.settings.is_some_and(|settings| settings.has_table);
+    let lake = if has_table {
+        super::lake::section(cx, &topic.name, view.at.0).await?
+    } else {
+        html! {}
+    };
+    Ok(partitions(&cx.place, &loaded, &points, &command, &lake).into())
 }
 
 pub(super) async fn show_groups(cx: &PageContext) -> Outcome {
@@ -91,7 +97,7 @@ async fn load(cx: &PageContext) -> Result<Loaded, Problem> {
     Ok(Loaded { head: TopicHead::of(&view, &topic, head.rights), view, topic })
 }
 
-fn partitions(place: &PageAddress, loaded: &Loaded, points: &[f32], command: &str) -> Page {
+fn partitions(place: &PageAddress, loaded: &Loaded, points: &[f32], command: &str, lake: &Markup) -> Page {
     let Loaded { head, view, topic } = loaded;
     let rows = topic.partitions.iter().enumerate().map(|(number, it)| PartitionRow(number.to_string(), topic, it));
     let cut = table::cut(place, rows.collect(), "partition");
@@ -102,6 +108,7 @@ fn partitions(place: &PageAddress, loaded: &Loaded, points: &[f32], command: &st
         (table::table(place, &PARTITIONS, "partition", html! { @for row in &cut.rows { (row.render(place)) } }))
         div.bar { (table::pager(place, &cut.range)) }
         @if topic.is_tiered() { (tiers(view, topic, &cut.rows)) }
+        (lake)
         (past::heading(place, "Over time"))
         div.plots { (plot(&Plot { title: "Records produced", value, points, step_ms, now: view.at, scale: Scale::RecordsPerSecond })) }
         (shell(command))
@@ -240,7 +247,13 @@ fn sample() -> Loaded {
 #[cfg(test)]
 pub(super) fn sample_partitions(place: &PageAddress) -> Page {
     let points = sample().view.past(Some(Subject::Topic("orders".into())), WRITTEN, past::window(place));
-    partitions(place, &sample(), &points, "ottla topics --bootstrap-server kafka-1:9092 --describe --topic orders")
+    partitions(
+        place,
+        &sample(),
+        &points,
+        "ottla topics --bootstrap-server kafka-1:9092 --describe --topic orders",
+        &html! {},
+    )
 }
 
 #[cfg(test)]

@@ -1,0 +1,139 @@
+//! `ottla lake FILE`: the lake as its own process, beside brokers that do not know its settings.
+
+use super::Arguments;
+use crate::configuration;
+use crate::failure::{Failure, While};
+use crate::server::logging;
+use crate::server::service::{Settings, hidden};
+use ottla_client::admin::{Configs, Setting, TopicDescription, Topics};
+use ottla_client::{Admin, Client, RequestError};
+use ottla_host::Host;
+use ottla_host::real::{Runtime, raise_file_limit, stop_signal};
+use ottla_java::pattern::Pattern;
+use ottla_lake::{Board, CatalogServer, Lake, LakeConfig, LakeTopic, Member, Wanted};
+use ottla_metadata::settings::broker::lake::{ENABLE, PREFIX, effective};
+use ottla_metadata::settings::{Layers, topic_config};
+use std::time::Duration;
+
+const TOPICS: &str = "ottla.lake.topics";
+/// How often the brokers are asked for new topics and partitions.
+const LOOK_EVERY: Duration = Duration::from_secs(5);
+
+/// The parts of the file.
+struct File {
+    pattern: Pattern,
+    /// The value of each topic setting, for all tables.
+    tables: Settings,
+    config: LakeConfig,
+    member: Member,
+}
+
+pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
+    let source = configuration::resolved(&configuration::settings(&arguments.file, &arguments.overrides)?)?;
+    let file = read(source.values.clone()).map_err(|failure| hidden(&source, &failure))?;
+    let loggers = logging::start(arguments.log_format, "info");
+    raise_file_limit();
+    crate::memory::return_unused();
+    let runtime = Runtime::start(1).during(|| "start a thread".to_owned())?;
+    let served = runtime.block_on(Box::pin(serve(Host { loggers, ..runtime.host() }, &file)));
+    runtime.abandon();
+    served.map_err(|failure| hidden(&source, &failure))
+}
+
+fn read(mut given: Settings) -> Result<File, Failure> {
+    let text = given
+        .remove(TOPICS)
+        .ok_or_else(|| Failure::new(format!("set {TOPICS} to a regular expression for the topics")))?;
+    let pattern =
+        Pattern::with_named_classes(text.trim()).map_err(|error| Failure::new(format!("{TOPICS}={text}: {error}")))?;
+    let tables: Settings =
+        given.extract_if(.., |name, _| name.starts_with(PREFIX) && topic_config::find(name).is_some()).collect();
+    if tables.contains_key(ENABLE) {
+        return Err(Failure::new(format!("remove {ENABLE}, because {TOPICS} selects the topics")));
+    }
+    topic_config::check_overrides(&Layers::default(), &tables).map_err(Failure::of)?;
+    let own: Settings = given.extract_if(.., |name, _| name.starts_with(PREFIX)).collect();
+    let config = LakeConfig::parse(&own).map_err(Failure::of)?;
+    if config.location().is_none() && !config.has_foreign_catalog() {
+        return Err(Failure::new(format!("set {} to a directory or to s3://bucket/prefix", LakeConfig::LOCATION)));
+    }
+    if !given.contains_key("bootstrap.servers") {
+        return Err(Failure::new("set bootstrap.servers to the brokers"));
+    }
+    given.retain(|name, _| !name.starts_with("config.providers"));
+    // Processes with other patterns have other tables, so each pattern has its group.
+    let group =
+        given.remove("group.id").unwrap_or_else(|| format!("ottla-lake.{:08x}", ottla_java::hash::code(text.trim())));
+    let machine = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
+    let name = format!("lake-{}-{}", machine.trim(), std::process::id());
+    let member = Member { directory: format!("ottla-index-{name}"), name, group, client: given };
+    Ok(File { pattern, tables: effective(&Layers { topic: Some(&tables), ..Layers::default() }), config, member })
+}
+
+async fn serve(host: Host, file: &File) -> Result<(), Failure> {
+    let mut signal = Box::pin(stop_signal().during(|| "listen for signals".to_owned())?);
+    let settings = file.member.client.iter().fold(Client::config(), |config, (name, value)| config.set(name, value));
+    let client = tokio::select! {
+        biased;
+        _ = &mut signal => return Ok(()),
+        client = Box::pin(settings.connect()) => client.map_err(Failure::of)?,
+    };
+    let catalog = Box::pin(CatalogServer::open(&*host.tasks, &host, &file.config)).await.map_err(Failure::of)?;
+    catalog.iter().for_each(|catalog| tracing::info!("Iceberg catalog on {}", catalog.url()));
+    let lake = Lake::start(file.config.clone(), file.member.clone(), Board::new(&host), host.loggers.clone());
+    let lake = lake.during(|| "start the lake".to_owned())?;
+    let admin = client.admin();
+    tokio::select! {
+        biased;
+        name = signal => tracing::info!("{name}: stopping"),
+        () = Box::pin(follow(&host, &admin, file, &lake)) => {}
+    }
+    lake.stop().await;
+    Ok(())
+}
+
+async fn follow(host: &Host, admin: &Admin, file: &File, lake: &Lake) {
+    let mut said = String::new();
+    loop {
+        let found = Box::pin(topics(admin, file)).await;
+        let news = match &found {
+            Ok(topics) if topics.is_empty() => format!("no topic that this user may describe matches {TOPICS} yet"),
+            Ok(topics) => format!(
+                "writing the tables of {}",
+                topics.iter().map(|topic| topic.name.as_str()).collect::<Vec<_>>().join(", ")
+            ),
+            Err(error) => format!("new topics and partitions are not found: {error}"),
+        };
+        if std::mem::replace(&mut said, news) != said {
+            tracing::info!("{said}");
+        }
+        if let Ok(topics) = found {
+            lake.set(Wanted { topics, is_alone: false });
+        }
+        host.sleep(LOOK_EVERY).await;
+    }
+}
+
+async fn topics(admin: &Admin, file: &File) -> Result<Vec<LakeTopic>, RequestError> {
+    let mut found = admin.list(Topics::all().without_internal()).await?;
+    found.retain(|topic| file.pattern.matches(&topic.name) == Ok(true));
+    let settings = admin.describe(found.iter().map(|topic| Configs::topic(&topic.name)).collect::<Vec<_>>()).await?;
+    found.into_iter().zip(settings).map(|(topic, settings)| Ok(lake_topic(topic, &settings?, file))).collect()
+}
+
+fn lake_topic(topic: TopicDescription, settings: &[Setting], file: &File) -> LakeTopic {
+    let value =
+        |name: &str| settings.iter().find(|setting| setting.name == name).and_then(|setting| setting.value.as_deref());
+    let policy = value("cleanup.policy").unwrap_or_default();
+    LakeTopic {
+        name: topic.name,
+        id: topic.id,
+        partitions: i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX),
+        is_compacted: policy.contains("compact"),
+        retention_ms: value("retention.ms")
+            .filter(|_| policy.contains("delete"))
+            .and_then(|text| text.parse().ok())
+            .unwrap_or(-1),
+        settings: file.tables.clone(),
+    }
+}

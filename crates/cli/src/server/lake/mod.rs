@@ -1,0 +1,237 @@
+//! The lake inside a broker. It has no threads until a topic has a table.
+
+mod apart;
+mod arguments;
+
+pub(crate) use apart::run;
+pub(crate) use arguments::Arguments;
+
+use super::banner::Line;
+use super::beside::Node;
+use super::registry;
+use super::service::{Embedded, Settings, hidden};
+use crate::configuration;
+use crate::failure::Failure;
+use ottla_host::Host;
+use ottla_host::properties::providers::Resolved;
+use ottla_lake::{Board, CatalogServer, Lake, LakeConfig, LakeTopic, Member, Wanted};
+use ottla_metadata::settings::broker::lake::{ENABLE, effective, is_true};
+use ottla_metadata::settings::{BrokerConfig, Layers, TopicConfig};
+use ottla_metadata::{ConfigResource, Image};
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The location that a quick start gives unless the user names one. Its directory is made with the first table.
+const QUICK_LOCATION: &str = "ottla.lake.quick.location";
+const QUICK_LISTENER: &str = "http://127.0.0.1:8181";
+const QUICK_REGISTRY: &str = "http://127.0.0.1:8081";
+/// The name of the catalog's line in the banner.
+const CATALOG: &str = "Iceberg";
+/// How often the broker's metadata is looked at.
+const LOOK_EVERY: Duration = Duration::from_millis(500);
+/// The settings of the lake's bucket, with those of tiered storage that give their defaults.
+const OF_TIERS: [(&str, &str); 6] = [
+    ("region", "s3.region"),
+    ("endpoint.url", "s3.endpoint.url"),
+    ("path.style.access.enabled", "s3.path.style.access.enabled"),
+    ("access.key.id", "aws.access.key.id"),
+    ("secret.access.key", "aws.secret.access.key"),
+    ("session.token", "aws.session.token"),
+];
+
+/// The lake's part of a node's settings.
+pub(super) struct Taken {
+    settings: Settings,
+    makes_directory: bool,
+    source: Resolved,
+}
+
+pub(super) struct Running {
+    host: Host,
+    config: LakeConfig,
+    member: Member,
+    board: Board,
+    /// Returns what the lake has to do, if the metadata has changed.
+    changes: Box<dyn FnMut() -> Option<Wanted>>,
+    _catalog: Option<CatalogServer>,
+}
+
+/// Puts the lake of a quick start beside its data: `./ottla-lake`, or `DATA-lake`.
+pub(super) fn add_quick_location(settings: &mut Settings, data: &Path) {
+    let data = std::path::absolute(data).unwrap_or_else(|_| data.to_owned());
+    let name = data.file_name().unwrap_or_default().to_string_lossy();
+    let location = data
+        .with_file_name(format!("{}-lake", name.strip_suffix("-data").filter(|it| *it == "ottla").unwrap_or(&name)));
+    settings.insert(QUICK_LOCATION.to_owned(), location.display().to_string());
+}
+
+/// Sets up a further node of `--nodes`: the first one serves the catalog and the registry.
+pub(super) fn leave_ports_to_first_node(settings: &mut Settings) {
+    settings.insert(LakeConfig::LISTENERS.to_owned(), String::new());
+    settings.entry(LakeConfig::REGISTRY_URL.to_owned()).or_insert_with(|| QUICK_REGISTRY.to_owned());
+}
+
+/// Takes the lake's settings out of those of a node, and checks them.
+pub(super) fn take(all: &mut Settings, registry: Option<&Embedded>) -> Result<Taken, Failure> {
+    let source = configuration::resolved(all)?;
+    all.retain(|name, _| !configuration::is_of_lake(name));
+    let mut settings = source.values.clone();
+    settings.retain(|name, _| configuration::is_of_lake(name));
+    registry::introduce(registry, "ottla.lake.schema.registry.", &mut settings);
+    let quick = settings.remove(QUICK_LOCATION);
+    add_bucket_of_tiers(&source.values, &mut settings);
+    let quick = quick
+        .filter(|_| !settings.contains_key(LakeConfig::LOCATION) && !settings.contains_key("ottla.lake.catalog.uri"));
+    let makes_directory = quick.is_some();
+    settings.extend(quick.map(|location| (LakeConfig::LOCATION.to_owned(), location)));
+    LakeConfig::parse(&settings).map_err(|fault| hidden(&source, &fault))?;
+    Ok(Taken { settings, makes_directory, source })
+}
+
+/// Gives the lake the server and the keys of tiered storage, unless it names a server of its own.
+fn add_bucket_of_tiers(all: &Settings, settings: &mut Settings) {
+    let prefix = all.get("remote.log.storage.manager.impl.prefix").map_or("rsm.config.", |prefix| prefix.trim());
+    let tiers = |name: &str| all.get(&format!("{prefix}storage.{name}")).map(|value| value.trim().to_owned());
+    let is_tiered = all.get("remote.log.storage.system.enable").is_some_and(|text| is_true(text));
+    let Some(bucket) =
+        tiers("s3.bucket.name").filter(|_| is_tiered && !settings.contains_key("ottla.lake.s3.endpoint.url"))
+    else {
+        return;
+    };
+    let has_keys = settings.contains_key("ottla.lake.s3.access.key.id");
+    for (own, theirs) in OF_TIERS.into_iter().filter(|(_, theirs)| !(has_keys && theirs.starts_with("aws."))) {
+        if let Some(value) = tiers(theirs) {
+            settings.entry(format!("ottla.lake.s3.{own}")).or_insert(value);
+        }
+    }
+    let key_prefix = all.get(&format!("{prefix}key.prefix")).map_or("", |text| text.trim());
+    if !settings.contains_key("ottla.lake.catalog.uri") {
+        settings.entry(LakeConfig::LOCATION.to_owned()).or_insert_with(|| format!("s3://{bucket}/{key_prefix}lake"));
+    }
+}
+
+/// Opens the port of the catalog. Returns None if the node is no broker.
+pub(super) async fn open(
+    node: Node<'_>,
+    taken: &Taken,
+    registry_url: Option<String>,
+    is_local: bool,
+    lines: &mut Vec<Line>,
+) -> Result<Option<Running>, Failure> {
+    let Node { config: own, broker, host } = node;
+    let Some(client) = broker.own_client_settings() else { return Ok(None) };
+    let mut settings = taken.settings.clone();
+    settings.entry(LakeConfig::REGISTRY_URL.to_owned()).or_insert_with(|| registry_url.unwrap_or_default());
+    super::service::admit_advertised(&mut settings, LakeConfig::ALLOWED_HOSTS, own);
+    // The catalog shows the columns of all tables, so it runs unasked only beside a broker that demands no login.
+    let is_open = own.authorizer.is_none() && registry::plain_listener(own).is_some();
+    let is_unasked = is_local
+        && is_open
+        && !settings.contains_key(LakeConfig::LISTENERS)
+        && !settings.contains_key("ottla.lake.catalog.uri");
+    if is_unasked {
+        settings.insert(LakeConfig::LISTENERS.to_owned(), QUICK_LISTENER.to_owned());
+    }
+    let config = LakeConfig::parse(&settings).map_err(|fault| hidden(&taken.source, &fault))?;
+    let config = if taken.makes_directory { config.making_directory() } else { config };
+    let catalog =
+        match Box::pin(CatalogServer::open(&*host.tasks, &ottla_web::threads_on_first_use(host, 1), &config)).await {
+            Ok(catalog) => catalog,
+            Err(fault) if is_unasked => {
+                lines.push(Line::left_out(
+                    CATALOG,
+                    &format!("{fault}; --override {}=http://localhost:PORT names another", LakeConfig::LISTENERS),
+                ));
+                None
+            }
+            Err(fault) => return Err(hidden(&taken.source, &fault)),
+        };
+    lines.extend(catalog.as_ref().map(|catalog| Line::at(CATALOG, catalog.url())));
+    let name = format!("broker-{}", own.node_id);
+    let directory = format!("ottla-index-{}-{}", broker.cluster_id(), own.node_id);
+    let board = Board::new(host);
+    broker.add_metrics(Box::new(board.clone()));
+    let member = Member { name, group: "ottla-lake".to_owned(), directory, client };
+    Ok(Some(Running { host: host.clone(), config, member, board, changes: changes(node), _catalog: catalog }))
+}
+
+fn changes(node: Node<'_>) -> Box<dyn FnMut() -> Option<Wanted>> {
+    let metadata = node.broker.metadata();
+    let own = node.config.clone();
+    // The weak pointer keeps the address of the last image from being reused, but not its content.
+    let mut seen = std::sync::Weak::new();
+    Box::new(move || {
+        let image = metadata.load_full();
+        (!std::mem::replace(&mut seen, Arc::downgrade(&image)).ptr_eq(&seen)).then(|| wanted(&image, &own))
+    })
+}
+
+fn wanted(image: &Image, own: &BrokerConfig) -> Wanted {
+    let stored = |resource| image.configs(&resource).map(|configs| &**configs);
+    let broker = stored(ConfigResource::broker(own.node_id));
+    let node =
+        Layers { broker, cluster: stored(ConfigResource::all_brokers()), file: Some(&own.given), ..Layers::default() };
+    let is_default = own.given.get(ENABLE).is_some_and(|text| is_true(text));
+    let mut topics = Vec::new();
+    for topic in image.topics() {
+        let configs = image.topic_configs(&topic.name).map(|configs| &**configs);
+        let given = configs.and_then(|configs| configs.get(ENABLE));
+        // The default leaves out the topics of the cluster and of the registry.
+        if !given.map_or(is_default && !topic.name.starts_with('_'), |text| is_true(text)) {
+            continue;
+        }
+        let layers = Layers { topic: configs, ..node.clone() };
+        let log = TopicConfig::effective(&layers);
+        topics.push(LakeTopic {
+            name: topic.name.to_string(),
+            id: topic.id,
+            partitions: i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX),
+            is_compacted: log.compact,
+            retention_ms: if log.delete { log.retention_ms } else { -1 },
+            settings: effective(&layers),
+        });
+    }
+    Wanted { topics, is_alone: image.brokers().count() == 1 }
+}
+
+/// Writes the tables until `end` ends.
+pub(super) async fn serve<T>(running: Option<Running>, end: impl Future<Output = T>) -> T {
+    let Some(mut running) = running else { return end.await };
+    let mut lake = None;
+    let ended = tokio::select! {
+        biased;
+        ended = end => ended,
+        never = running.follow(&mut lake) => match never {},
+    };
+    if let Some(lake) = lake {
+        lake.stop().await;
+    }
+    ended
+}
+
+impl Running {
+    async fn follow(&mut self, lake: &mut Option<Lake>) -> std::convert::Infallible {
+        loop {
+            if let Some(wanted) = (self.changes)() {
+                if lake.is_none() && !wanted.topics.is_empty() {
+                    let started = Lake::start(
+                        self.config.clone(),
+                        self.member.clone(),
+                        self.board.clone(),
+                        self.host.loggers.clone(),
+                    );
+                    *lake = started
+                        .inspect_err(
+                            |error| tracing::error!(%error, "no table is written, because the lake has no thread"),
+                        )
+                        .ok();
+                }
+                if let Some(lake) = lake {
+                    lake.set(wanted);
+                }
+            }
+            self.host.sleep(LOOK_EVERY).await;
+        }
+    }
+}
