@@ -10,7 +10,7 @@ import shutil
 import tempfile
 
 from . import (answers, cache, client, clients, cluster, compaction, connect, corpus, cuts, databases, dependency, elections, exchange,
-               figures, groups, image, kerberos, members, monitoring, mqtt, packages, promises, quick, registry, registry_figures, rest, security, share, sinks, stored, streams,
+               figures, groups, image, kerberos, lake, members, monitoring, mqtt, packages, promises, quick, registry, registry_figures, rest, security, share, sinks, stored, streams,
                streams_groups, streams_judge, streams_random, tier, tools, transactions, typed)
 from .bench import bench
 from .console import figures as console_figures
@@ -205,6 +205,11 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "image-figures": image.run_figures,
     "kill9": _kill9_lane,
     "tier-kills": tier_kills.run,
+    "lake": lake.run,
+    "lake-short": lake.run_short,
+    "lake-kills": lake.run_kills,
+    "lake-java": lake.run_java,
+    "lake-figures": lake.run_figures,
     "tier-apache": tier_apache.run,
     "cluster": cluster.run,
     "network": cuts.run,
@@ -215,11 +220,11 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
 
 # Lanes that look for new differences, measure, or are a part of another. They run only if they are named, so that the gate has the same result for the same tree.
 SEARCHES = {name for name in LANES if name.endswith(("figures", "-short"))} | {
-    "streams-random", "connect-java", "databases-debezium", "sinks", "mqtt", "console-scale", "readme-picture", "tier-apache"}
+    "streams-random", "connect-java", "databases-debezium", "sinks", "mqtt", "console-scale", "readme-picture", "tier-apache", "lake-java"}
 
 # The lanes of `.ci/run`, the longest first. docs/internals/testing.md has the reasons.
 GATE = ["console-short", "answers", "connect", "packages-short", "image-short", "databases-short", "registry", "rest-short", "java",
-        "quick-short", "librdkafka", "kill9", "examples", "tutorial", "monitoring-short", "tier-short", "kerberos-short", "stored", "promises", "book"]
+        "quick-short", "librdkafka", "kill9", "examples", "tutorial", "monitoring-short", "tier-short", "lake-short", "kerberos-short", "stored", "promises", "book"]
 
 
 def _parse(arguments):

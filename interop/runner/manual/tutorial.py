@@ -8,6 +8,7 @@ import re
 
 from .. import cache
 from ..databases.servers import Postgres
+from ..lake.readers import duckdb_program
 from ..servers import REPOSITORY
 from ..tally import Tally
 from ..waiting import until
@@ -32,7 +33,7 @@ def run(_options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> boo
     cache.debian_program("curl", "curl")
     cache.debian_program("jq", "jq")
     sections = [section.split("\n", 1) for section in PAGE.read_text().split("\n## ")[1:]]
-    with terminal(folder, Postgres.programs()) as user:
+    with terminal(folder / "user", Postgres.programs(), duckdb_program(folder / "duckdb")) as user:
         return all(tally.check(f"tutorial: {heading}", functools.partial(_follow, user, text))
                    for heading, text in sections if "```" in text)
 

@@ -1,0 +1,100 @@
+"""The lanes `lake*`: topics become Iceberg tables, and other programs judge them."""
+import argparse
+import functools
+import pathlib
+import subprocess
+
+from ..monitoring.world import tool
+from ..servers import ottla_binary
+from ..tally import Tally
+from ..tier import stores
+from ..waiting import until
+from . import figures, jvm, kills, postgres, stories
+from .site import Site, running
+
+CONVERTERS = {"JSON": "org.apache.kafka.connect.json.JsonConverter", "Avro": "io.confluent.connect.avro.AvroConverter"}
+run_figures = figures.run
+
+
+def _tell(site: Site, options: argparse.Namespace, tally: Tally) -> bool:
+    chosen = [story for story in stories.ALL if (options.only or "") in story.__name__]
+    results = [tally.check(f"lake: {story.__doc__}", functools.partial(story, site)) for story in chosen]
+    return all(results)
+
+
+def run_short(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
+    """The lane `lake-short`: the stories on one node with a directory."""
+    with running(folder / "open") as site, running(folder / "token", settings={"ottla.lake.token": "secret"}) as guarded:
+        return _tell(site, options, tally) & tally.check(f"lake: {stories.token.__doc__}", lambda: stories.token(guarded))
+
+
+def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
+    """The lane `lake`: the stories on MinIO, nodes with different lakes, and `ottla lake`."""
+    store = stores.Minio(folder / "minio")
+    try:
+        with running(folder / "bucket", store=store) as site:
+            results = [_tell(site, options, tally), tally.check("lake: `ottla lake` fills the tables of its pattern", lambda: _apart(site))]
+    finally:
+        store.end()
+    return all([*results, tally.check("lake: no table starts if the nodes have different directories", lambda: _unshared(folder / "unshared"))])
+
+
+def _apart(site: Site) -> None:
+    tool(site.address, "topics", "--create", "--topic", "apart.a", "--config", "cleanup.policy=compact")
+    site.send("apart.a", [("k", '{"n": 1}'), ("k", '{"n": 2}')])
+    file = site.folder / "lake.properties"
+    file.write_text(f"bootstrap.servers={site.address}\nottla.lake.topics=apart\\\\..*\nottla.lake.location={site.folder}/lake\n")
+    with (site.folder / "apart.log").open("w") as log:
+        process = subprocess.Popen([ottla_binary(), "lake", file], stdout=log, stderr=log)
+    try:
+        site.wait("apart.a")
+        assert [row["n"] for row in site.readers.rows(f"{site.folder}/lake/kafka/apart_a")] == [2]
+        process.terminate()
+        assert process.wait(30) == 0
+    finally:
+        process.kill()
+
+
+def _unshared(folder: pathlib.Path) -> None:
+    site = Site(folder, 2, None, {})
+    with site.cluster.nodes[1].properties.open("a") as file:
+        file.write(f"ottla.lake.location={folder}\n")
+    try:
+        site.cluster.start()
+        site.create("split")
+        until("the table stops", lambda: "do not see the same lake" in site.report("split"), lambda: site.report("split"), pause_s=0.25)
+    finally:
+        site.cluster.kill()
+
+
+def run_kills(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
+    """The lane `lake-kills`. `--only` takes words of the checks' names."""
+    def story(nodes: int, place: str) -> None:
+        store = stores.Minio(folder / f"minio-{nodes}") if place == "MinIO" else None
+        try:
+            with running(folder / f"kills-{nodes}-{place[-5:].lower()}", nodes, store) as site:
+                kills.kill(site, options.rounds)
+                kills.compare(site)
+        finally:
+            if store:
+                store.end()
+
+    checks = {f"{nodes} node(s) with {place}: each committed record is one row": functools.partial(story, nodes, place)
+              for nodes in (1, 3) for place in ("a directory", "MinIO")}
+    checks |= {f"PostgreSQL as {name}: the table equals the database's": functools.partial(postgres.run, folder / name, options.rounds, converter)
+               for name, converter in CONVERTERS.items()}
+    results = [tally.check(f"lake, {options.rounds} kills, {name}", check) for name, check in checks.items() if (options.only or "") in name]
+    return all(results)
+
+
+def run_java(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
+    """The lane `lake-java`: Spark and Iceberg's library judge the tables of the stories and of `--rounds` kills."""
+    with running(folder / "judged") as site:
+        checks = [_tell(site, options, tally), tally.check("lake: tables are written through kills", lambda: kills.kill(site, options.rounds)),
+                  tally.check("lake: each committed record is one row", lambda: kills.compare(site))]
+        with jvm.judges(folder / "jvm", site.catalog) as judges:
+            checks.append(tally.check("lake: Spark and Iceberg's library agree with DuckDB and PyIceberg", lambda: judges.agree(site)))
+            site.cluster.kill()
+            checks.append(tally.check("lake: a table in a foreign catalog stays right while Spark rewrites, expires and rolls back",
+                                      lambda: judges.maintain(folder / "foreign")))
+    return all(checks)

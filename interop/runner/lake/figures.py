@@ -1,0 +1,127 @@
+"""The lane `lake-figures`: the lake beside Iceberg's own sink connector, on the same topic in one run."""
+import argparse
+import json
+import os
+import pathlib
+import random
+import re
+import subprocess
+import time
+from collections.abc import Callable
+from typing import NamedTuple
+
+from .. import cache
+from ..connect.worker import Worker, write_properties
+from ..monitoring.world import tool
+from ..servers import ottla_binary
+from ..tally import Tally
+from ..waiting import until
+from .jvm import SOURCES
+from .site import Site, running
+
+RECORD_BYTES = 220
+INTERVAL_MS = 10_000
+
+
+class Measured(NamedTuple):
+    """The second burst of a process, and its peak memory."""
+
+    cpu_us: float
+    peak_mb: float
+    wait_s: float
+
+
+def _payloads(file: pathlib.Path) -> None:
+    draw = random.Random(1)
+    lines = (json.dumps({"id": number, "customer": f"customer-{draw.randrange(100_000)}", "country": draw.choice(["DE", "FR", "US", "JP"]),
+                         "item": f"item-{draw.randrange(5000)}", "count": draw.randrange(10), "price": draw.randrange(100_000) / 100 + 0.001,
+                         "paid": draw.random() < 0.9, "at": 1_700_000_000_000 + number, "session": draw.randbytes(16).hex(),
+                         "note": "leave it at the door"}, separators=(",", ":")) for number in range(200_000))
+    file.write_text("\n".join(lines))
+
+
+def _produce(site: Site, topic: str, count: int, rate: int = -1) -> float:
+    """Returns the 99th percentile of the latency in ms."""
+    printed = tool(site.address, "producer-perf-test", "--topic", topic, "--num-records", str(count), "--throughput", str(rate),
+                   "--payload-file", str(site.folder / "payloads"))
+    return float(re.findall(r"([\d.]+) ms 99th", printed)[-1])
+
+
+def _cpu_s(pid: int) -> float:
+    return sum(map(int, pathlib.Path(f"/proc/{pid}/stat").read_text().rsplit(")")[-1].split()[11:13])) / os.sysconf("SC_CLK_TCK")
+
+
+def _rows(table: pathlib.Path) -> int:
+    try:
+        version = (table / "metadata" / "version-hint.text").read_text().strip()
+        return int(json.loads((table / "metadata" / f"v{version}.metadata.json").read_text())["snapshots"][-1]["summary"]["total-records"])
+    except (OSError, LookupError, ValueError):
+        return 0
+
+
+def _measure(site: Site, topic: str, count: int, table: pathlib.Path, start: Callable[[], "subprocess.Popen[bytes]"]) -> Measured:
+    """The first burst warms the process up."""
+    tool(site.address, "topics", "--create", "--topic", topic, "--partitions", "4")
+    _produce(site, topic, count)
+    process = start()
+    try:
+        until("the first burst is committed", lambda: _rows(table) >= count, lambda: _rows(table), pause_s=0.2, within_s=300)
+        before_s = _cpu_s(process.pid)
+        _produce(site, topic, count)
+        produced = time.monotonic()
+        until("the second burst is committed", lambda: _rows(table) >= 2 * count, lambda: _rows(table), pause_s=0.2, within_s=300)
+        peak_kb = int(re.findall(r"VmHWM:\s*(\d+)", pathlib.Path(f"/proc/{process.pid}/status").read_text())[0])
+        return Measured((_cpu_s(process.pid) - before_s) / count * 1e6, peak_kb / 1024, time.monotonic() - produced)
+    finally:
+        process.kill()
+        process.wait()
+
+
+def _start_ours(site: Site) -> "subprocess.Popen[bytes]":
+    file = site.folder / "lake.properties"
+    write_properties(file, {"bootstrap.servers": site.address, "ottla.lake.topics": "ours", "ottla.lake.location": site.location})
+    with (site.folder / "ours.log").open("w") as log:
+        return subprocess.Popen([ottla_binary(), "lake", file], stdout=log, stderr=log)
+
+
+def _start_theirs(site: Site) -> "subprocess.Popen[bytes]":
+    tool(site.address, "topics", "--create", "--topic", "control-iceberg")
+    worker = Worker(site.cluster.nodes[0], "peer", {"offset.storage.file.filename": str(site.folder / "offsets"), "plugin.discovery": "only_scan"})
+    file = site.folder / "sink.properties"
+    write_properties(file, {
+        "name": "peer", "connector.class": "org.apache.iceberg.connect.IcebergSinkConnector", "topics": "theirs",
+        "value.converter": "org.apache.kafka.connect.json.JsonConverter", "value.converter.schemas.enable": "false",
+        "iceberg.tables": "kafka.theirs", "iceberg.tables.auto-create-enabled": "true", "iceberg.tables.evolve-schema-enabled": "true",
+        "iceberg.catalog.type": "hadoop", "iceberg.catalog.warehouse": site.location, "iceberg.kafka.bootstrap.servers": site.address,
+        "iceberg.control.commit.interval-ms": str(INTERVAL_MS), "iceberg.control.commit.timeout-ms": "5000"})
+    classes = f"{cache.jars('platform')}:{cache.project_classes(SOURCES / 'library')}"
+    with worker.log.open("w") as log:
+        return subprocess.Popen(["java", "-Xmx2g", "-cp", classes, "org.apache.kafka.connect.cli.ConnectStandalone", worker.properties, file], stdout=log, stderr=log)
+
+
+def _latencies(site: Site, seconds: int) -> list[float]:
+    """Returns the p99 of a steady producer alone, and while the broker's own lake fills tables with the topic `ours`."""
+    tool(site.address, "topics", "--create", "--topic", "steady")
+    alone = _produce(site, "steady", 5000 * seconds, 5000)
+    for topic in "ours", "theirs":
+        site.alter(topic, f"enable=true,ottla.lake.table=backfill.{topic},ottla.lake.commit.interval.ms={INTERVAL_MS}")
+    return [alone, _produce(site, "steady", 5000 * seconds, 5000)]
+
+
+def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
+    """Each burst has `--megabytes` of JSON, and at most 220."""
+    count = min(options.megabytes, RECORD_BYTES) * 1_000_000 // RECORD_BYTES
+
+    def measure() -> None:
+        with running(folder / "figures") as site:
+            _payloads(site.folder / "payloads")
+            ours = _measure(site, "ours", count, pathlib.Path(site.path("ours")), lambda: _start_ours(site))
+            theirs = _measure(site, "theirs", count, pathlib.Path(site.path("theirs")), lambda: _start_theirs(site))
+            alone, beside = _latencies(site, 5)
+        print(f"{count} records a burst, an interval of {INTERVAL_MS} ms\n{'':34}{'Ottla':>9}{'sink':>9}{'ratio':>7}  goal")
+        lines = {"CPU per record, warm (µs)": "0.2", "peak memory (MB)": "0.2", "wait for the last commit (s)": f"{INTERVAL_MS * 1.2 / 1000} s"}
+        for (name, goal), own, other in zip(lines.items(), ours, theirs, strict=True):
+            print(f"{name:34}{own:9.1f}{other:9.1f}{own / other:7.2f}  {goal}")
+        print(f"p99 of a producer: {alone} ms alone, {beside} ms during a backfill; the goal is at most 1.2 times as much", flush=True)
+
+    return bool(tally.check("lake: figures", measure))

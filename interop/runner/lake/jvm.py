@@ -1,0 +1,120 @@
+"""Iceberg's own library and Spark read our tables, and Spark maintains one in the library's REST catalog while Ottla writes it."""
+import contextlib
+import json
+import os
+import pathlib
+import subprocess
+import sys
+from collections.abc import Iterator
+from typing import Any
+
+from .. import cache
+from ..monitoring.world import repeated
+from ..servers import REPOSITORY, free_ports
+from .readers import ordered
+from .site import Site, running
+
+SOURCES = REPOSITORY / "interop" / "lanes" / "lake"
+QUIET = ["-XX:TieredStopAtLevel=1", "-Xshare:auto", "-XX:+UseSerialGC"]
+
+
+def spark_jar() -> str:
+    """Returns Iceberg's runtime for Spark."""
+    folder = cache.prepared("iceberg-spark-1.12.0", lambda partial: cache.output(
+        ["mvn", "-q", "-B", "-f", SOURCES / "spark" / "pom.xml", "dependency:copy-dependencies", f"-DoutputDirectory={partial}"], within_s=900))
+    return str(next(pathlib.Path(folder).glob("iceberg-spark-runtime*.jar")))
+
+
+class Judges:
+    """One JVM with the library and its catalog, and one with Spark."""
+
+    def __init__(self, folder: pathlib.Path, catalog: str) -> None:
+        self.folder = folder
+        (folder / "warehouse").mkdir(parents=True)
+        (port,) = free_ports(1)
+        self.url = f"http://127.0.0.1:{port}"
+        command = ["java", *QUIET, "-cp", cache.project_classes(SOURCES / "library"), "Judge", str(port), str(folder / "warehouse")]
+        self.spark = self._spark({"ottla": catalog, "other": self.url})
+        with (folder / "library.log").open("w") as log:
+            self.library = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, text=True)
+        assert self._line() == "ready"
+
+    def _spark(self, catalogs: dict[str, str]) -> Any:
+        os.environ["SPARK_LOCAL_IP"] = "127.0.0.1"
+        cache.python_module("pyspark", "pyspark==4.1.*")
+        __import__("pyspark.sql")
+        settings = {"spark.driver.extraClassPath": spark_jar(), "spark.ui.enabled": "false", "spark.ui.showConsoleProgress": "false",
+                    "spark.sql.shuffle.partitions": "1", "spark.log.level": "ERROR", "spark.driver.extraJavaOptions": " ".join(QUIET),
+                    "spark.sql.warehouse.dir": str(self.folder / "spark"), "spark.sql.session.timeZone": "UTC",
+                    "spark.sql.extensions": "org.apache.iceberg.spark.extensions.IcebergSparkSessionExtensions"}
+        for name, url in catalogs.items():
+            own = {"": "org.apache.iceberg.spark.SparkCatalog", ".type": "rest", ".uri": url, ".cache-enabled": "false"}
+            settings |= {f"spark.sql.catalog.{name}{suffix}": value for suffix, value in own.items()}
+        return sys.modules["pyspark.sql"].SparkSession.builder.master("local[1]").config(map=settings).getOrCreate()
+
+    def _line(self) -> str:
+        assert self.library.stdout
+        line = self.library.stdout.readline()
+        assert line, (self.folder / "library.log").read_text()[-3000:]
+        return line.strip()
+
+    def agree(self, site: Site) -> None:
+        """The library has the rows that DuckDB and PyIceberg have, and Spark also has their values."""
+        folders = sorted(pathlib.Path(site.location).glob("*/*/metadata"))
+        assert folders
+        for folder in (metadata.parent for metadata in folders if ".tables" not in str(metadata)):
+            wanted = site.readers.rows(str(folder))
+            print(folder, file=self.library.stdin, flush=True)
+            places = sorted(tuple(map(int, place.split(":"))) for place in self._line().split())
+            assert places == [(row["_kafka_partition"], row["_kafka_offset"]) for row in wanted], f"the library differs in {folder}"
+            found = ordered(self.spark.table(f"ottla.{folder.parent.name}.{folder.name}").toArrow().to_pylist())
+            assert len(found) == len(wanted), f"Spark has {len(found)} of {len(wanted)} rows of {folder}"
+            for one, other in zip(found, wanted, strict=True):
+                assert all(one[name] in (value, str(value)) for name, value in other.items()), f"Spark has {one}, not {other}"
+        print(f"     {len(folders)} tables", flush=True)
+
+    def maintain(self, folder: pathlib.Path) -> None:
+        """Ottla upserts through the library's catalog, while Spark rewrites files and manifests and expires snapshots."""
+        settings = {"ottla.lake.catalog.uri": self.url, "ottla.lake.listeners": "", "ottla.lake.location": "", "ottla.lake.catalog.credential": "id:secret"}
+        with running(folder, settings=settings) as site:
+            site.create("shared", "cleanup.policy=compact", ".partition.by=bucket(2, id)", ".commit.interval.ms=2500", ".snapshot.retention.ms=20000")
+            newest: dict[int, int] = {}
+
+            def write() -> None:
+                step = max(newest.values(), default=0) + 1
+                keys = [(step * 7 + number) % 100 for number in range(10)]
+                site.send("shared", [(str(key), json.dumps({"id": key, "step": step, "more": {f"f{step // 10}": [1]}})) for key in keys])
+                newest.update(dict.fromkeys(keys, step))
+
+            write()
+            site.wait("shared")
+            calls = ["rewrite_data_files(table => 'kafka.shared', options => map('rewrite-all', 'true'))", "rewrite_manifests('kafka.shared')",
+                     "expire_snapshots(table => 'kafka.shared', older_than => TIMESTAMP '2999-01-01', retain_last => 2)"]
+            with repeated(write, 0.5):
+                for call in calls * 2:
+                    # Spark gives a rewrite up if a row of its files has been deleted meanwhile.
+                    with contextlib.suppress(Exception):
+                        self.spark.sql(f"CALL other.system.{call}").collect()
+            site.wait("shared")
+            for call in calls:
+                self.spark.sql(f"CALL other.system.{call}").collect()
+            head = self.spark.sql("SELECT snapshot_id FROM other.kafka.shared.refs").first()[0]
+            for _ in range(2):
+                write()
+                site.wait("shared")
+                table = site.readers.catalog(self.url).load_table("kafka.shared")
+                assert sorted((row["id"], row["step"]) for row in table.scan().to_arrow().to_pylist()) == sorted(newest.items())
+                assert sorted(tuple(row) for row in self.spark.sql("SELECT id, step FROM other.kafka.shared").collect()) == sorted(newest.items())
+                # Ottla writes the records since then again.
+                self.spark.sql(f"CALL other.system.rollback_to_snapshot('kafka.shared', {head})").collect()
+
+
+@contextlib.contextmanager
+def judges(folder: pathlib.Path, catalog: str) -> Iterator[Judges]:
+    """Runs both JVMs during the block. Spark knows Ottla's catalog as `ottla`."""
+    started = Judges(folder, catalog)
+    try:
+        yield started
+    finally:
+        started.library.kill()
+        started.spark.stop()
