@@ -69,6 +69,11 @@ const SUITES: &[(&str, &str)] = &[
     ("Figures of tiered storage", "interop/run tier-figures --megabytes 2000"),
     ("Tiered storage: 100 kills", "interop/run tier-kills --rounds 100"),
     ("Tiered storage: 100 kills on MinIO", "interop/run tier-kills --only minio --rounds 100"),
+    ("The lake on MinIO", "interop/run lake"),
+    ("The lake: 100 kills in each setup", "interop/run lake-kills --rounds 100"),
+    ("The lake: Spark and Iceberg's library", "interop/run lake-java --rounds 100"),
+    ("The lake: 10,000 commits", "cargo test --release -p ottla-lake --lib ten_thousand -- --ignored"),
+    ("Figures of the lake", "interop/run lake-figures"),
     ("Apache Kafka's tests of tiered storage", "interop/run tier-apache"),
     (
         "Mirrors: 100 kills from each source, and ten failbacks",

@@ -1,6 +1,6 @@
 //! AlterConfigs: replaces all settings of a resource, as clients did before KIP-339.
 
-use super::config_changes::{Outcomes, check_mirror_right, check_own, check_right, submit, told};
+use super::config_changes::{Outcomes, check_own, check_right, check_setting_rights, submit, told};
 use crate::api::call::Call;
 use crate::context::RequestContext;
 use ottla_messages::alter_configs::{
@@ -57,7 +57,7 @@ fn change(
         (config.name.to_string(), ConfigOperation::Set, value)
     });
     let change = ConfigChange { resource: key, replaces: true, operations: operations.collect() };
-    check_mirror_right(cx, call, &change)?;
+    check_setting_rights(cx, call, &change)?;
     check_own(cx, call.peer.kind, &change)?;
     Ok(change)
 }

@@ -14,6 +14,7 @@ use ottla_metadata::ConfigResource;
 use ottla_metadata::acl::{Operation, Resource};
 use ottla_metadata::controller::{Answer, Command, ConfigChange, ConfigOperation, Refusal};
 use ottla_metadata::mirror::{PREFIX, SEALED};
+use ottla_metadata::settings::broker::lake;
 use ottla_metadata::settings::dynamic;
 use ottla_wire::ErrorCode;
 use std::collections::BTreeMap;
@@ -38,13 +39,21 @@ pub(super) fn check_right<R>(
     if call.may(cx, asked) { Ok(()) } else { Err(denied.into()) }
 }
 
-/// Checks the rights for a change to the mirror settings of a topic. A mirror reads with its own login, so the right to alter a
-/// topic must not be enough to fill it from the source.
-pub(super) fn check_mirror_right<R>(
+/// Checks the rights that the settings of a change need beside AlterConfigs.
+pub(super) fn check_setting_rights<R>(
     cx: &RequestContext,
     call: &Call<'_, R>,
     change: &ConfigChange,
 ) -> Result<(), Refusal> {
+    if change.resource.kind == ConfigResource::TOPIC {
+        check_lake_right(cx, call, &change.resource.name, change.operations.iter().map(|(name, ..)| name.as_str()))?;
+    }
+    check_mirror_right(cx, call, change)
+}
+
+/// Checks the rights for a change to the mirror settings of a topic. A mirror reads with its own login, so the right to alter a
+/// topic must not be enough to fill it from the source.
+fn check_mirror_right<R>(cx: &RequestContext, call: &Call<'_, R>, change: &ConfigChange) -> Result<(), Refusal> {
     let image = cx.cluster.image();
     let stored = image.configs(&change.resource);
     for (name, operation, value) in change.operations.iter().filter(|(name, ..)| name.starts_with(PREFIX)) {
@@ -56,6 +65,24 @@ pub(super) fn check_mirror_right<R>(
         }
     }
     Ok(())
+}
+
+/// Checks that the caller may read a topic if `names` has a setting of its table, because the lake reads as the broker.
+pub(crate) fn check_lake_right<'n, R>(
+    cx: &RequestContext,
+    call: &Call<'_, R>,
+    topic: &str,
+    mut names: impl Iterator<Item = &'n str>,
+) -> Result<(), Refusal> {
+    match names.find(|name| name.starts_with(lake::PREFIX)) {
+        Some(name) if !cx.access.allows(call.peer, Operation::Read, Resource::Topic(topic)) => Err(Refusal::new(
+            ErrorCode::TOPIC_AUTHORIZATION_FAILED,
+            format!(
+                "Setting {name} also needs the right Read on the topic {topic}, because its table shows the records."
+            ),
+        )),
+        Some(_) | None => Ok(()),
+    }
 }
 
 /// Checks that a per-node change targets this node, and that the node could run with the result. A broker checks before

@@ -2,7 +2,7 @@
 //! (KIP-339, KIP-848). Responds once this broker has applied the changes.
 
 use super::broker_loggers;
-use super::config_changes::{Outcomes, check_mirror_right, check_own, check_right, submit, told};
+use super::config_changes::{Outcomes, check_own, check_right, check_setting_rights, submit, told};
 use crate::api::call::Call;
 use crate::context::RequestContext;
 use ottla_messages::incremental_alter_configs::{
@@ -84,7 +84,7 @@ fn change(
     });
     let operations = operations.collect::<Result<Vec<_>, Refusal>>()?;
     let change = ConfigChange { resource: key(resource), replaces: false, operations };
-    check_mirror_right(cx, call, &change)?;
+    check_setting_rights(cx, call, &change)?;
     check_own(cx, call.peer.kind, &change)?;
     Ok(change)
 }
