@@ -8,6 +8,7 @@ use ottla_host::setting::Settings;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::fmt::Display;
+use std::sync::Arc;
 
 /// A system to write to. Each task opens one, and the task's writers share it.
 pub trait Sink: Sized + Send + Sync + 'static {
@@ -77,6 +78,9 @@ pub struct Batch {
     pub is_put_off: bool,
     #[doc(hidden)]
     pub counts: Vec<(&'static Metric, u64)>,
+    /// The text of the group's offset when `put` is called, and the writer's text when it returns.
+    #[doc(hidden)]
+    pub announcement: Option<Arc<str>>,
 }
 
 impl Batch {
@@ -90,6 +94,7 @@ impl Batch {
             is_given_back: false,
             is_put_off: false,
             counts: Vec::new(),
+            announcement: None,
         }
     }
 
@@ -127,6 +132,23 @@ impl Batch {
     pub fn put_off(&mut self) -> i64 {
         self.is_put_off = !self.records.is_empty();
         self.records.first().map_or(self.end, |(offset, _)| *offset)
+    }
+
+    /// Announces what the writer will do next, so that a successor can do exactly the same after a crash.
+    ///
+    /// The runtime commits the offset that `put` returns, with `text` as its metadata. Only then does it call `put` again,
+    /// with the records that are still in `records`. A former owner of the partition cannot commit, so it gets no such call.
+    /// A text that the group has already costs no commit. Brokers accept 4,096 bytes by default.
+    pub fn announce(&mut self, text: &str) {
+        self.announcement = Some(text.into());
+        self.is_put_off = true;
+    }
+
+    /// Returns the last text that a writer of this partition has announced. It stays until the next one, or until an
+    /// operator changes the offset. Another program may have left its own text.
+    #[must_use]
+    pub fn announced(&self) -> Option<&str> {
+        self.announcement.as_deref()
     }
 
     /// Adds to a counter of the connector's own, whose labels are `connector` and `task`.

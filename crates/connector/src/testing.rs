@@ -1,8 +1,9 @@
 //! Tests a connector without a broker, by dropping it after every step as a crash would. Call it on a tokio runtime.
 
-use crate::plugin::{AnyReader, AnySink, AnySource, OpenWriter};
+use crate::plugin::{AnyReader, AnySink, AnySource, AnyWriter, OpenWriter};
 use crate::{Batch, Done, Fault, OldName, Properties, Record, Room, Settings, Sink, Source, TopicPartition, sleep};
 use serde_json::Value as Json;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// A source that has more polls in one partition counts as endless.
@@ -83,24 +84,22 @@ pub async fn write_with_crashes<S: Sink>(settings: &[(&str, &str)], records: &[R
     let (config, place, last) =
         (properties(S::OLD_NAMES, settings)?, TopicPartition::new(&*first.topic, 0), records.len() as i64);
     let mut committed = 0;
+    let mut announcement = None;
     for (end, is_committed) in (1..=last).flat_map(|end| [(end, false), (end, true)]) {
         let sink = S::open(S::Settings::read(&config)?).await?;
         let (mut writer, stored): OpenWriter = AnySink::write(&sink, &place, Some(ottla_wire::Uuid([1; 16]))).await?;
         let wanted = stored.unwrap_or(committed)..end;
         let batch = (0..).zip(records).filter(|(offset, _)| wanted.contains(offset));
         let batch = batch.map(|(offset, record)| (offset, Record { partition: Some(0), ..record.clone() })).collect();
-        let mut batch = Batch::new(batch, end);
-        let mut safe = writer.put(&mut batch).await?;
-        while std::mem::take(&mut batch.is_put_off) {
-            safe = writer.put(&mut batch).await?;
-        }
+        let safe = put_whole(&mut *writer, Batch::new(batch, end), &mut committed, &mut announcement).await?;
         if is_committed {
             committed = safe.clamp(committed, end);
         }
         for _ in 0..EMPTY_BATCHES_MAX {
             if is_committed && end == last && committed < last {
                 sleep(Duration::from_secs(1)).await;
-                committed = writer.put(&mut Batch::new(Vec::new(), end)).await?;
+                let empty = Batch::new(Vec::new(), end);
+                committed = put_whole(&mut *writer, empty, &mut committed, &mut announcement).await?;
             }
         }
     }
@@ -108,6 +107,26 @@ pub async fn write_with_crashes<S: Sink>(settings: &[(&str, &str)], records: &[R
         Err(Fault::Stuck(format!("the writer has stored only {committed} of {last} records")))
     } else {
         Ok(())
+    }
+}
+
+/// Calls `put` until nothing is put off, and commits each new announcement on the way.
+async fn put_whole(
+    writer: &mut dyn AnyWriter,
+    mut batch: Batch,
+    committed: &mut i64,
+    announcement: &mut Option<Arc<str>>,
+) -> Done<i64> {
+    batch.announcement.clone_from(announcement);
+    loop {
+        let safe = writer.put(&mut batch).await?;
+        if batch.announcement != *announcement {
+            announcement.clone_from(&batch.announcement);
+            *committed = safe.clamp(*committed, batch.end);
+        }
+        if !std::mem::take(&mut batch.is_put_off) {
+            return Ok(safe);
+        }
     }
 }
 

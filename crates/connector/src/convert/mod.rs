@@ -46,6 +46,8 @@ pub static WITH_REGISTRY: &[ConverterClass] = &[registry::AVRO, registry::JSON_S
 
 #[doc(hidden)]
 pub use header::SIMPLE_HEADER;
+#[doc(hidden)]
+pub use registry::AvroEncoder;
 
 /// Converts one part of the records of one task.
 ///

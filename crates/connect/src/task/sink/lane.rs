@@ -4,6 +4,7 @@ use ottla_client::Batch as Consumed;
 use ottla_connector::plugin::AnyWriter;
 use ottla_host::{Monotonic, WallClock};
 use ottla_wire::Uuid;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// A writer gets an empty batch after this time without one. It is less than a second, so that a late tick skips none.
@@ -19,6 +20,12 @@ pub(super) struct Lane {
     /// The target has everything below this offset.
     safe: Option<i64>,
     committed: Option<i64>,
+    /// The metadata of each commit.
+    pub(super) announcement: Option<Arc<str>>,
+    /// Whether the group may lack the announcement. The writer is not called meanwhile.
+    pub(super) is_announcing: bool,
+    /// Whether the partition is paused although no records wait.
+    pub(super) is_turned_away: bool,
     last_put: Monotonic,
     /// The time of the first record in the last batch.
     timestamp: Option<i64>,
@@ -32,6 +39,9 @@ impl Lane {
             topic_id,
             safe: stored,
             committed: None,
+            announcement: None,
+            is_announcing: false,
+            is_turned_away: false,
             last_put: now,
             timestamp: None,
         }
@@ -60,6 +70,16 @@ impl Lane {
         self.safe = self.safe.map(|before| before.max(safe));
     }
 
+    /// Notes the text that a writer has left in its batch. Returns whether it needs a commit.
+    pub(super) fn announce(&mut self, text: Option<Arc<str>>, safe: i64) -> bool {
+        if text != self.announcement {
+            self.announcement = text;
+            self.is_announcing = true;
+            self.safe = self.safe.or(Some(safe));
+        }
+        self.is_announcing
+    }
+
     /// Takes the writer if an empty batch that ends at `position` is due.
     pub(super) fn take_if_quiet(&mut self, now: Monotonic, position: i64) -> Option<Box<dyn AnyWriter>> {
         let writer = self.writer.take_if(|_| now - self.last_put >= QUIET)?;
@@ -70,11 +90,12 @@ impl Lane {
     }
 
     pub(super) fn uncommitted(&self) -> Option<i64> {
-        self.safe.filter(|_| self.safe != self.committed)
+        self.safe.filter(|_| self.is_announcing || self.safe != self.committed)
     }
 
     pub(super) fn become_committed(&mut self) {
         self.committed = self.safe;
+        self.is_announcing = false;
     }
 
     /// Returns the age of the last batch.

@@ -5,6 +5,7 @@
 //! - A target that stores offsets gives a batch with bad records back, so its offsets also move after the dead letters.
 //! - A writer has one batch at a time. A second one waits, and its partition is paused meanwhile.
 //! - Records that a writer puts off return to it before the waiting batch, or go with its lane.
+//! - A writer that has announced a text gets no call until the group has that text.
 //! - After a fault no writer gets another batch. New writers start at the target's offsets, or else at the group's.
 //! - A topic that is created again gets new writers, and no offset of the old topic is committed for it.
 
@@ -32,6 +33,8 @@ use subscription::Subscription;
 
 /// Two empty fetches each second would be most of the CPU time of an idle sink.
 const IDLE_FETCH_WAIT: Duration = Duration::from_secs(10);
+/// Writers that announce are busy for long. The records of further partitions are fetched again instead of held.
+const WAITING_MAX: usize = 4;
 
 struct SinkTask<'a> {
     attempt: &'a Attempt<'a>,
@@ -44,6 +47,8 @@ struct SinkTask<'a> {
     puts: FuturesUnordered<BoxFuture<'a, (Put, Done<i64>)>>,
     /// Writers with records that they have put off. Each has a lane.
     unfinished: Vec<Put>,
+    /// Whether a writer has announced a text since the last attempt to commit.
+    has_news: bool,
 }
 
 /// A writer at work.
@@ -93,6 +98,7 @@ pub(super) async fn run(attempt: &Attempt<'_>, sink: &dyn AnySink, id: u32) -> D
         lanes: BTreeMap::new(),
         puts: FuturesUnordered::new(),
         unfinished: Vec::new(),
+        has_news: false,
     };
     attempt.become_running();
     let result = task.work().await;
@@ -119,7 +125,9 @@ impl SinkTask<'_> {
             || attempt.job.host().tasks.sleep_until(Monotonic((attempt.now().0 + 1).next_multiple_of(interval_ns)));
         let mut tick = next_tick();
         loop {
-            std::mem::take(&mut self.unfinished).into_iter().for_each(|put| self.put(put));
+            let is_free = |put: &mut Put| self.lanes.get(&put.place).is_none_or(|lane| !lane.is_announcing);
+            let free: Vec<Put> = self.unfinished.extract_if(.., is_free).collect();
+            free.into_iter().for_each(|put| self.put(put));
             tokio::select! {
                 biased;
                 () = attempt.stopping() => return Ok(()),
@@ -132,6 +140,7 @@ impl SinkTask<'_> {
                     self.tick();
                     tick = next_tick();
                 }
+                () = std::future::ready(()), if self.has_news => self.commit().await,
                 event = self.consumer.next_event() => {
                     self.handle(event?.expect("a consumer without `until` has no end")).await?;
                 }
@@ -174,12 +183,15 @@ impl SinkTask<'_> {
         // Puts are not polled meanwhile, and one of them may hold a connection that `write` needs.
         self.drain().await?;
         let mut topics = BTreeMap::new();
+        let mut committed = Box::pin(self.consumer.committed(&places)).await?;
         for place in places {
             if !topics.contains_key(&place.topic) {
                 topics.insert(place.topic.clone(), Box::pin(self.identify(&place.topic)).await?);
             }
             let TopicIds { consumed, current } = topics[&place.topic];
-            self.lanes.remove(&place);
+            if self.lanes.remove(&place).is_some_and(|old| old.is_turned_away || old.waiting.is_some()) {
+                self.consumer.resume(&[place.clone()].into());
+            }
             self.unfinished.retain(|put| put.place != place);
             let writing = self.sink.write(&place, Some(current).filter(|id| *id != Uuid::ZERO));
             let (writer, next) = self.attempt.job.call("write", writing).await?;
@@ -190,7 +202,10 @@ impl SinkTask<'_> {
                 self.consumer.seek(&place, start);
             }
             self.consumer.progress();
-            self.lanes.insert(place, Lane::new(writer, consumed, next, self.attempt.now()));
+            let mut lane = Lane::new(writer, consumed, next, self.attempt.now());
+            let text = committed.remove(&place).map(|offset| offset.metadata);
+            lane.announcement = text.filter(|text| !text.is_empty() && otherwise.is_none()).map(Into::into);
+            self.lanes.insert(place, lane);
         }
         Ok(())
     }
@@ -229,8 +244,7 @@ impl SinkTask<'_> {
         let place = consumed.place().clone();
         let lane = self.lanes.get_mut(&place).expect("a partition is assigned before its records come");
         let Some(writer) = lane.writer.take() else {
-            assert!(lane.waiting.replace(consumed).is_none(), "a paused partition brings no records");
-            self.consumer.pause(&[place].into());
+            self.hold(consumed);
             return Ok(());
         };
         lane.begin(&consumed, self.attempt.now());
@@ -239,8 +253,24 @@ impl SinkTask<'_> {
         Ok(())
     }
 
+    /// Pauses the partition of a writer at work.
+    fn hold(&mut self, consumed: Consumed) {
+        let place = consumed.place().clone();
+        let is_full = self.lanes.values().filter(|lane| lane.waiting.is_some()).count() >= WAITING_MAX;
+        let lane = self.lanes.get_mut(&place).expect("a partition is assigned before its records come");
+        let first = consumed.records().next().map(|record| record.offset);
+        if let Some(first) = first.filter(|_| is_full && lane.announcement.is_some()) {
+            lane.is_turned_away = true;
+            self.consumer.seek(&place, Start::Offset(first));
+        } else {
+            assert!(lane.waiting.replace(consumed).is_none(), "a paused partition brings no records");
+        }
+        self.consumer.pause(&[place].into());
+    }
+
     fn put(&mut self, mut put: Put) {
         let job = self.attempt.job;
+        put.batch.announcement = self.lanes.get(&put.place).and_then(|lane| lane.announcement.clone());
         self.puts.push(Box::pin(async move {
             let end = put.batch.end;
             let safe = job.call("put", put.writer.put(&mut put.batch)).await;
@@ -260,10 +290,12 @@ impl SinkTask<'_> {
         let Put { place, writer, batch, consumed } = put;
         self.inbox.reject(consumed.as_ref(), batch.rejected.into_inner()).await?;
         drop(batch.records);
-        let Some(waiting) = self.lanes.get_mut(&place).and_then(|lane| lane.finish(writer, safe)) else {
-            return Ok(());
-        };
-        self.consumer.resume(&[place].into());
+        let Some(lane) = self.lanes.get_mut(&place) else { return Ok(()) };
+        let waiting = lane.finish(writer, safe);
+        if std::mem::take(&mut lane.is_turned_away) || waiting.is_some() {
+            self.consumer.resume(&[place].into());
+        }
+        let Some(waiting) = waiting else { return Ok(()) };
         self.accept(waiting).await
     }
 
@@ -288,6 +320,8 @@ impl SinkTask<'_> {
         self.inbox.reject(put.consumed.as_ref(), std::mem::take(put.batch.rejected.get_mut())).await?;
         if let Some(lane) = self.lanes.get_mut(&put.place) {
             lane.advance(safe);
+            self.has_news |= lane.announce(put.batch.announcement.take(), safe);
+            put.consumed.take_if(|_| put.batch.records.is_empty());
             self.unfinished.push(put);
         }
         // A writer that returns without a wait must not keep the other tasks from their thread.
@@ -330,15 +364,21 @@ impl SinkTask<'_> {
 
     /// A commit names its topic, so the offset of a deleted topic would count for the next one of that name.
     fn uncommitted(&self) -> BTreeMap<TopicPartition, Committed> {
-        let committed = |offset| Committed { offset, leader_epoch: None, metadata: String::new() };
+        let committed = |lane: &Lane| {
+            // While a loss waits to be handled, the member may be in the group again, and the commit would be accepted.
+            let offset = lane.uncommitted().filter(|_| lane.announcement.is_none() || self.consumer.committer().is_some())?;
+            let metadata = lane.announcement.as_deref().unwrap_or_default().to_owned();
+            Some(Committed { offset, leader_epoch: None, metadata })
+        };
         let exists =
             |place: &TopicPartition| self.consumer.topic_id(&place.topic).is_some() && !self.is_replaced(place);
         let offsets =
-            self.lanes.iter().filter_map(|(place, lane)| Some((place.clone(), committed(lane.uncommitted()?))));
+            self.lanes.iter().filter_map(|(place, lane)| Some((place.clone(), committed(lane)?)));
         offsets.filter(|(place, _)| exists(place)).collect()
     }
 
     async fn commit(&mut self) {
+        self.has_news = false;
         let offsets = self.uncommitted();
         if offsets.is_empty() {
             return;

@@ -8,6 +8,8 @@ mod protobuf;
 #[cfg(test)]
 mod tests;
 
+pub use avro::AvroEncoder;
+
 use super::{Class, ConverterClass};
 use crate::{Setting, Settings};
 use ottla_schema::client::ROWS;

@@ -2,6 +2,7 @@
 
 mod define;
 mod derive;
+mod encoder;
 mod read;
 mod schemaless;
 mod settings;
@@ -9,6 +10,7 @@ mod settings;
 mod tests;
 mod write;
 
+pub use encoder::AvroEncoder;
 pub(super) use settings::Avro;
 
 use super::mapping::{Budget, Mapped, Mapping, bad, other_format};
