@@ -1,6 +1,6 @@
 //! The clients of one bucket, and the attempts of a request.
 
-use super::config::{ConfigError, S3Config};
+use super::config::{ConfigError, Encryption, S3Config};
 use super::connector::{Connector, origin};
 use super::credentials;
 use super::driver::Driver;
@@ -40,8 +40,18 @@ pub(super) struct Client {
     pace: Pace,
 }
 
+fn encrypted(builder: AmazonS3Builder, encryption: &Encryption) -> AmazonS3Builder {
+    let kind = "aws_server_side_encryption".parse().expect("object_store has this setting");
+    match encryption {
+        Encryption::OfBucket => builder,
+        Encryption::Aes256 => builder.with_config(kind, "AES256"),
+        Encryption::Kms(None) => builder.with_config(kind, "aws:kms"),
+        Encryption::Kms(Some(key)) => builder.with_sse_kms_encryption(key),
+    }
+}
+
 impl Client {
-    pub(super) fn new(host: &Host, config: S3Config) -> Result<Client, ConfigError> {
+    pub(super) fn new(host: &Host, config: S3Config, encryption: &Encryption) -> Result<Client, ConfigError> {
         let url = config.bucket_url()?;
         let tls = TlsSettings::read(&|_| None).map_err(|error| ConfigError(error.to_string()))?;
         let driver = Driver::new(host);
@@ -54,6 +64,7 @@ impl Client {
             .with_disable_bulk_delete(true)
             .with_retry(RetryConfig { max_retries: 0, ..RetryConfig::default() })
             .with_http_connector(Connector::new(host, driver.clone(), Renewed::client(tls), config.stall_timeout));
+        let builder = encrypted(builder, encryption);
         let build = |builder: AmazonS3Builder| builder.build().map_err(|error| ConfigError(error.to_string()));
         let with_signature = build(credentials::apply(host, &config, builder.clone())?)?;
         let builder = builder.with_credentials(with_signature.credentials().clone());

@@ -32,6 +32,17 @@ pub struct S3Config {
     pub names: SettingNames,
 }
 
+/// How the server encrypts new objects.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Encryption {
+    /// As the bucket's settings say.
+    OfBucket,
+    /// SSE-S3.
+    Aes256,
+    /// SSE-KMS, with the id of a key or else with the account's default.
+    Kms(Option<String>),
+}
+
 /// The names of settings, for the remedies in errors.
 #[derive(Clone, Copy, Debug)]
 pub struct SettingNames {

@@ -10,7 +10,7 @@ mod failure;
 mod pace;
 mod upload;
 
-pub use config::{ConfigError, S3Config, SettingNames};
+pub use config::{ConfigError, Encryption, S3Config, SettingNames};
 pub use credentials::{Credentials, Keys, Provider};
 pub use upload::PARTS_IN_FLIGHT;
 
@@ -35,7 +35,23 @@ impl S3 {
     /// # Errors
     /// A name or the endpoint is unusable, or there is no source of credentials.
     pub fn new(host: &Host, config: S3Config) -> Result<S3, ConfigError> {
-        Ok(S3(Arc::new(Client::new(host, config)?)))
+        S3::encrypted(host, config, &Encryption::OfBucket)
+    }
+
+    /// Makes a store whose puts ask for an encryption.
+    ///
+    /// # Errors
+    /// As for [`S3::new`].
+    pub fn encrypted(host: &Host, config: S3Config, encryption: &Encryption) -> Result<S3, ConfigError> {
+        Ok(S3(Arc::new(Client::new(host, config, encryption)?)))
+    }
+
+    /// Looks for the bucket by reading a key. Credentials that may only write are no error.
+    ///
+    /// # Errors
+    /// The bucket is missing, or the server cannot be reached.
+    pub async fn find_bucket(&self, key: &Key) -> Result<(), StoreError> {
+        Ok(self.0.require_bucket(&path(key)).await?)
     }
 }
 
