@@ -10,7 +10,7 @@ import shutil
 import tempfile
 
 from . import (answers, cache, client, clients, cluster, compaction, connect, corpus, cuts, databases, dependency, elections, exchange,
-               figures, groups, image, kerberos, members, monitoring, mqtt, packages, promises, quick, registry, registry_figures, rest, security, share, sinks, stored, streams,
+               figures, groups, image, kerberos, members, monitoring, mqtt, packages, promises, quick, registry, registry_figures, rest, s3_sink, security, share, sinks, stored, streams,
                streams_groups, streams_judge, streams_random, tier, tools, transactions, typed)
 from .bench import bench
 from .console import figures as console_figures
@@ -159,6 +159,8 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "databases-debezium": databases.run_with_debezium,
     "databases-figures": databases.run_figures,
     "sinks": sinks.run,
+    "s3-sink": s3_sink.run,
+    "s3-sink-figures": s3_sink.run_figures,
     "mqtt": mqtt.run,
     "mqtt-figures": mqtt.run_figures,
     "console": run_console,

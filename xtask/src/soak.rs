@@ -52,6 +52,8 @@ const SUITES: &[(&str, &str)] = &[
     ("Connectors for databases beside Debezium", "interop/run databases-debezium"),
     ("Connectors for databases: 100 kills each", "interop/run databases --only kills --rounds 100"),
     ("Search sink and HTTP sink against OpenSearch: 100 kills each", "interop/run sinks --rounds 100"),
+    ("S3 sink against MinIO: 100 kills", "interop/run s3-sink --rounds 100"),
+    ("Memory of the S3 sink with 200 partitions", "interop/run s3-sink-figures"),
     ("MQTT source against Mosquitto: 100 kills", "interop/run mqtt --rounds 100"),
     ("Figures of the MQTT source", "interop/run mqtt-figures"),
     ("Figures of Connect and the schema registry", "interop/run connect-figures databases-figures registry-figures"),

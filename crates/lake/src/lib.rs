@@ -4,4 +4,7 @@
 mod columns;
 mod files;
 mod format;
+mod sink;
 mod store;
+
+pub use sink::s3_sink;

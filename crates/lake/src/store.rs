@@ -20,7 +20,7 @@ const NAMES: SettingNames = SettingNames {
 };
 const PART_BYTES: usize = 8 << 20;
 /// A request without progress for this long is repeated.
-const STALL_TIMEOUT: Duration = Duration::from_secs(30);
+pub(crate) const STALL_TIMEOUT: Duration = Duration::from_secs(30);
 /// The most bytes of a metadata file or of a manifest.
 const WHOLE_BYTES_MAX: u64 = 256 << 20;
 
@@ -66,11 +66,7 @@ impl S3Settings {
         let region = self.region.clone().or_else(|| self.endpoint.as_ref().map(|_| "us-east-1".to_owned()));
         let credentials = match (self.access_key.clone(), self.secret_key.clone()) {
             (Some(id), Some(secret)) => Credentials::Keys(Keys { id, secret, token: None }),
-            (None, None) => {
-                let variables = std::env::vars_os()
-                    .filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()));
-                Credentials::Chain { providers: Provider::ALL, environment: variables.collect() }
-            }
+            (None, None) => chain(Provider::ALL),
             _ => return Err(Fault(format!("{} and {} must be set together", NAMES.access_key, NAMES.secret_key))),
         };
         Ok(S3Config {
@@ -88,6 +84,13 @@ impl S3Settings {
             names: NAMES,
         })
     }
+}
+
+/// Returns the keys of the first provider that the environment of the process selects.
+pub(crate) fn chain(providers: &'static [Provider]) -> Credentials {
+    let variables =
+        std::env::vars_os().filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()));
+    Credentials::Chain { providers, environment: variables.collect() }
 }
 
 /// Returns a path in the one spelling that Ottla writes: `s3://bucket/key` or `/path`.

@@ -78,7 +78,10 @@ fn run(mode: Mode, arguments: &WorkerArguments, connectors: &[PathBuf]) -> Resul
 }
 
 fn worker() -> Worker {
-    Worker::new().with(ottla_databases::connectors()).with(ottla_connectors::connectors())
+    let worker = Worker::new().with(ottla_databases::connectors()).with(ottla_connectors::connectors());
+    #[cfg(feature = "lake")]
+    let worker = worker.with([ottla_lake::s3_sink()]);
+    worker
 }
 
 /// Takes the worker's settings out of those of a quick start. Returns None if they turn it off.

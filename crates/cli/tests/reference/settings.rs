@@ -111,6 +111,12 @@ fn pages_of_the_http_servers_have_the_declared_settings() {
 }
 
 #[test]
+#[cfg(feature = "lake")]
+fn page_of_the_s3_sink_has_the_declared_settings() {
+    keep_settings("s3-sink", "S3Sink", ottla_lake::s3_sink().rows);
+}
+
+#[test]
 fn pages_of_the_sinks_have_the_declared_settings() {
     for connector in ottla_connectors::connectors() {
         let page = match connector.about.name {

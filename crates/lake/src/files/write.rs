@@ -9,8 +9,9 @@ use parquet::column::writer::{ColumnCloseResult, ColumnWriter, ColumnWriterImpl}
 use parquet::data_type::{ByteArray, DataType};
 use parquet::errors::Result;
 use parquet::file::metadata::ParquetMetaData;
-use parquet::file::properties::{EnabledStatistics, WriterProperties};
+use parquet::file::properties::{EnabledStatistics, WriterProperties, WriterPropertiesBuilder};
 use parquet::file::writer::SerializedFileWriter;
+use parquet::schema::types::TypePtr;
 use std::ops::Range;
 
 /// The levels that are converted at a time.
@@ -42,30 +43,37 @@ pub(crate) struct Finished {
 impl FileWriter {
     /// Begins a file that is compressed with zstd.
     pub(crate) fn new(layout: &Layout, purpose: Purpose) -> Result<FileWriter> {
-        FileWriter::compressed(layout, purpose, Compression::ZSTD(ZstdLevel::default()))
-    }
-
-    pub(crate) fn compressed(layout: &Layout, purpose: Purpose, compression: Compression) -> Result<FileWriter> {
         let properties = WriterProperties::builder()
-            .set_compression(compression)
-            .set_statistics_enabled(EnabledStatistics::Chunk)
+            .set_compression(Compression::ZSTD(ZstdLevel::default()))
             .set_statistics_truncate_length((purpose == Purpose::Rows).then_some(BOUND_BYTES))
-            .set_offset_index_disabled(true)
-            .set_write_batch_size(STEP_LEVELS)
-            .set_dictionary_page_size_limit(DICTIONARY_BYTES)
             .set_column_dictionary_enabled(column_of(OFFSET).into(), false)
             .set_column_dictionary_enabled(column_of(TIMESTAMP).into(), false);
         let repetition = if purpose == Purpose::Rows { Repetition::OPTIONAL } else { Repetition::REQUIRED };
-        let message = schema::message(&layout.fields, repetition)?;
+        FileWriter::of(schema::message(&layout.fields, repetition)?, properties)
+    }
+
+    /// Begins a file with any schema.
+    pub(crate) fn of(message: TypePtr, properties: WriterPropertiesBuilder) -> Result<FileWriter> {
+        let properties = properties
+            .set_statistics_enabled(EnabledStatistics::Chunk)
+            .set_offset_index_disabled(true)
+            .set_write_batch_size(STEP_LEVELS)
+            .set_dictionary_page_size_limit(DICTIONARY_BYTES);
         SerializedFileWriter::new(Vec::new(), message, properties.build().into()).map(FileWriter)
     }
 
     /// Writes a batch with the file's layout as one row group.
     pub(crate) fn write(&mut self, batch: Batch) -> Result<()> {
+        self.write_leaves(batch.leaves)
+    }
+
+    /// Writes a leaf for each column as one row group.
+    pub(crate) fn write_leaves(&mut self, leaves: Vec<Leaf>) -> Result<()> {
+        let levels: Vec<i16> = self.0.schema_descr().columns().iter().map(|column| column.max_def_level()).collect();
         let mut group = self.0.next_row_group()?;
-        for (leaf, path) in batch.leaves.into_iter().zip(&batch.layout.paths) {
+        for (leaf, defined) in leaves.into_iter().zip(levels) {
             let mut column = group.next_column()?.expect("the file has a column for each leaf");
-            write_leaf(column.untyped(), leaf, path.defined)?;
+            write_leaf(column.untyped(), leaf, defined)?;
             column.close()?;
         }
         group.close().map(drop)

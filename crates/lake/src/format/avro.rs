@@ -2,7 +2,7 @@
 
 use ottla_schema::avro::{AvroSchema, Cursor, Kind, TypeId, write_bytes, write_long};
 use std::borrow::Cow;
-use std::io::Read;
+use std::io::{self, Read};
 
 const MAGIC: &[u8] = b"Obj\x01";
 const SYNC: &[u8; 16] = b"ottla-lake-sync.";
@@ -62,21 +62,87 @@ pub(super) fn write_optional(number: Option<i64>, out: &mut Vec<u8>) {
 
 /// Returns a file with one block of `count` encoded records.
 pub(super) fn container(schema: &str, properties: &[(&str, String)], count: usize, records: &[u8]) -> Vec<u8> {
-    let mut out = MAGIC.to_vec();
-    write_long(properties.len() as i64 + 2, &mut out);
-    let given = properties.iter().map(|(name, value)| (*name, value.as_str()));
-    for (name, value) in [("avro.schema", schema), ("avro.codec", "null")].into_iter().chain(given) {
-        write_bytes(name.as_bytes(), &mut out);
-        write_bytes(value.as_bytes(), &mut out);
-    }
-    write_long(0, &mut out);
-    out.extend(SYNC);
+    let container = Container { codec: Codec::Null, sync: *SYNC };
+    let mut out = container.header(schema, properties);
     if count > 0 {
-        write_long(count as i64, &mut out);
-        write_bytes(records, &mut out);
-        out.extend(SYNC);
+        container.block(count, records, &mut out).expect("a block without compression cannot fail");
     }
     out
+}
+
+/// The compression of blocks.
+#[derive(Clone, Copy)]
+pub(crate) enum Codec {
+    Null,
+    Deflate,
+    Snappy,
+    Zstandard,
+}
+
+/// Writes the parts of one file.
+pub(crate) struct Container {
+    pub(crate) codec: Codec,
+    pub(crate) sync: [u8; 16],
+}
+
+impl Codec {
+    /// Returns the codec with a name, or none.
+    pub(crate) fn named(name: &str) -> Codec {
+        [Codec::Deflate, Codec::Snappy, Codec::Zstandard]
+            .into_iter()
+            .find(|codec| codec.name() == name)
+            .unwrap_or(Codec::Null)
+    }
+
+    fn name(self) -> &'static str {
+        match self {
+            Codec::Null => "null",
+            Codec::Deflate => "deflate",
+            Codec::Snappy => "snappy",
+            Codec::Zstandard => "zstandard",
+        }
+    }
+
+    fn compress(self, block: &[u8]) -> io::Result<Cow<'_, [u8]>> {
+        let mut out = Vec::new();
+        match self {
+            Codec::Null => return Ok(block.into()),
+            Codec::Deflate => {
+                _ = flate2::bufread::DeflateEncoder::new(block, flate2::Compression::default()).read_to_end(&mut out)?
+            }
+            Codec::Zstandard => out = zstd::bulk::compress(block, zstd::DEFAULT_COMPRESSION_LEVEL)?,
+            Codec::Snappy => {
+                let mut checksum = flate2::Crc::new();
+                checksum.update(block);
+                out = snap::raw::Encoder::new().compress_vec(block)?;
+                out.extend(checksum.sum().to_be_bytes());
+            }
+        }
+        Ok(out.into())
+    }
+}
+
+impl Container {
+    pub(crate) fn header(&self, schema: &str, properties: &[(&str, String)]) -> Vec<u8> {
+        let mut out = MAGIC.to_vec();
+        write_long(properties.len() as i64 + 2, &mut out);
+        let given = properties.iter().map(|(name, value)| (*name, value.as_str()));
+        for (name, value) in [("avro.schema", schema), ("avro.codec", self.codec.name())].into_iter().chain(given) {
+            write_bytes(name.as_bytes(), &mut out);
+            write_bytes(value.as_bytes(), &mut out);
+        }
+        write_long(0, &mut out);
+        out.extend(self.sync);
+        out
+    }
+
+    /// Appends a block of `count` encoded records.
+    pub(crate) fn block(&self, count: usize, records: &[u8], out: &mut Vec<u8>) -> io::Result<()> {
+        write_long(count as i64, out);
+        write_bytes(&self.codec.compress(records)?, out);
+        out.extend(self.sync);
+        Ok(())
+    }
 }
 
 /// Returns what `convert` makes of each record of a file.

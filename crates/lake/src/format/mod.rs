@@ -1,6 +1,6 @@
 //! The bytes of an Iceberg table of format version 2, apart from its Parquet files.
 
-mod avro;
+pub(crate) mod avro;
 pub(crate) mod manifest;
 pub(crate) mod manifest_list;
 pub(crate) mod metadata;

@@ -366,14 +366,14 @@ impl SinkTask<'_> {
     fn uncommitted(&self) -> BTreeMap<TopicPartition, Committed> {
         let committed = |lane: &Lane| {
             // While a loss waits to be handled, the member may be in the group again, and the commit would be accepted.
-            let offset = lane.uncommitted().filter(|_| lane.announcement.is_none() || self.consumer.committer().is_some())?;
+            let offset =
+                lane.uncommitted().filter(|_| lane.announcement.is_none() || self.consumer.committer().is_some())?;
             let metadata = lane.announcement.as_deref().unwrap_or_default().to_owned();
             Some(Committed { offset, leader_epoch: None, metadata })
         };
         let exists =
             |place: &TopicPartition| self.consumer.topic_id(&place.topic).is_some() && !self.is_replaced(place);
-        let offsets =
-            self.lanes.iter().filter_map(|(place, lane)| Some((place.clone(), committed(lane)?)));
+        let offsets = self.lanes.iter().filter_map(|(place, lane)| Some((place.clone(), committed(lane)?)));
         offsets.filter(|(place, _)| exists(place)).collect()
     }
 

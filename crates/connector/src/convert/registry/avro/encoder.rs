@@ -23,7 +23,8 @@ impl AvroEncoder {
     pub fn new(settings: &Properties, schema: Option<&Schema>) -> Result<AvroEncoder, BadRecord> {
         let mapping = Avro::read(settings).map_err(|fault| bad(fault.0))?;
         let text = mapping.define(schema)?.text;
-        let schema = AvroSchema::parse(&text, &[]).map_err(|error| bad(format!("the schema is invalid in Avro: {error}")))?;
+        let schema =
+            AvroSchema::parse(&text, &[]).map_err(|error| bad(format!("the schema is invalid in Avro: {error}")))?;
         Ok(AvroEncoder { mapping, text, schema })
     }
 
