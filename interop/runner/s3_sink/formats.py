@@ -43,7 +43,7 @@ SCHEMA = {"type": "struct", "name": "shop.Order", "fields": [
 
 def read_avro(content: bytes) -> list[Any]:
     cache.python_module("cramjam", "cramjam==2.11.0")
-    cache.python_module("backports.zstd", "backports.zstd==1.0.0")
+    cache.python_module("zstandard", "zstandard==0.25.0")
     return list(cache.python_module("fastavro", "fastavro==1.12.1").reader(io.BytesIO(content)))
 
 
