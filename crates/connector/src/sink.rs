@@ -18,6 +18,9 @@ pub trait Sink: Sized + Send + Sync + 'static {
     const JAVA_TASK: Option<&'static str> = None;
     /// Earlier names of its settings.
     const OLD_NAMES: &'static [crate::OldName] = &[];
+    /// The most bytes that are fetched ahead for all partitions together, for writers that wait for the same target.
+    #[doc(hidden)]
+    const FETCH_AHEAD_BYTES: Option<usize> = None;
     /// Declared with [`settings!`](crate::settings).
     type Settings: Settings + Send;
     /// Writes one topic partition.

@@ -54,6 +54,7 @@ pub struct ConsumerBuilder {
     assignors: Vec<Arc<dyn Assignor>>,
     streams: Option<Arc<dyn StreamsMember>>,
     idle_wait: Option<Duration>,
+    ahead_bytes: Option<usize>,
     until: Option<BoxFuture<'static, ()>>,
 }
 
@@ -71,6 +72,7 @@ impl ConsumerBuilder {
             assignors,
             streams: None,
             idle_wait: None,
+            ahead_bytes: None,
             until: None,
         }
     }
@@ -142,6 +144,14 @@ impl ConsumerBuilder {
         self
     }
 
+    /// Fetches nothing while so many bytes wait for the application. Those of paused partitions count too, so they can
+    /// hold up the others. With None, the limit is 64 MiB for the partitions that are not paused.
+    #[doc(hidden)]
+    pub fn fetch_ahead(mut self, bytes: Option<usize>) -> ConsumerBuilder {
+        self.ahead_bytes = bytes;
+        self
+    }
+
     /// Ends the loop when `future` does, after the records in hand.
     pub fn until(mut self, future: impl Future + Send + 'static) -> ConsumerBuilder {
         self.until = Some(Box::pin(async move { drop(future.await) }));
@@ -157,6 +167,7 @@ impl ConsumerBuilder {
         let mut options = Options::read(&settings)?;
         options.reset = self.start.or(options.reset);
         options.resets = self.starts;
+        options.ahead_bytes = self.ahead_bytes;
         options.idle_wait = self.idle_wait.filter(|_| options.fetch_min_bytes == 1);
         let cluster = self.client.cluster().clone();
         let member = self.group.as_deref().map(|group| options::member(&settings, group, self.assignors));

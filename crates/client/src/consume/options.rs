@@ -28,6 +28,8 @@ pub(super) struct Options {
     pub(super) fetch_wait: Duration,
     /// Replaces `fetch_wait` while no records come.
     pub(super) idle_wait: Option<Duration>,
+    /// The most fetched bytes that wait, in paused partitions too.
+    pub(super) ahead_bytes: Option<usize>,
     pub(super) rack: String,
     pub(super) metadata_age_max: Duration,
     /// `auto.commit.interval.ms`; None without automatic commits.
@@ -51,6 +53,7 @@ impl Options {
             partition_bytes: bytes(&consumer::MAX_PARTITION_FETCH_BYTES),
             fetch_wait: settings.ms(&consumer::FETCH_MAX_WAIT_MS),
             idle_wait: None,
+            ahead_bytes: None,
             rack: settings.text(&client::CLIENT_RACK),
             metadata_age_max: settings.ms(&client::METADATA_MAX_AGE_MS),
             commit_interval: commits.then(|| settings.ms(&consumer::AUTO_COMMIT_INTERVAL_MS)),

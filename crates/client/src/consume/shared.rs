@@ -313,9 +313,12 @@ impl Shared {
     }
 
     /// Whether nothing more may be fetched before the application has read some of what waits.
-    pub(super) fn is_full(state: &State) -> bool {
+    pub(super) fn is_full(&self, state: &State) -> bool {
         let State { positions, buffers, .. } = state;
-        buffers.total(|place, version| positions.is_readable(place, version)) >= BUFFERED_BYTES_MAX
+        match self.options.ahead_bytes {
+            Some(limit) => buffers.total(|place, version| positions.is_wanted(place, version)) >= limit,
+            None => buffers.total(|place, version| positions.is_readable(place, version)) >= BUFFERED_BYTES_MAX,
+        }
     }
 
     /// No more records are handed out.

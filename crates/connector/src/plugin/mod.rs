@@ -90,6 +90,11 @@ pub type OpenWriter = (Box<dyn AnyWriter>, Option<i64>);
 pub trait AnySink: Send + Sync {
     /// The id is None if the brokers have no topic ids.
     fn write<'a>(&'a self, partition: &'a TopicPartition, topic_id: Option<Uuid>) -> BoxFuture<'a, Done<OpenWriter>>;
+
+    /// Returns [`crate::Sink::FETCH_AHEAD_BYTES`].
+    fn fetch_ahead_bytes(&self) -> Option<usize> {
+        None
+    }
 }
 
 /// A [`crate::Writer`] of any type.

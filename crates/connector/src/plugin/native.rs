@@ -117,6 +117,10 @@ impl<S: Sink> Code for SinkCode<S> {
 }
 
 impl<S: Sink> AnySink for S {
+    fn fetch_ahead_bytes(&self) -> Option<usize> {
+        S::FETCH_AHEAD_BYTES
+    }
+
     fn write<'a>(&'a self, partition: &'a TopicPartition, topic_id: Option<Uuid>) -> BoxFuture<'a, Done<OpenWriter>> {
         Box::pin(async move {
             let (writer, next) = match topic_id {

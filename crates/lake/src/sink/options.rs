@@ -74,7 +74,7 @@ impl Options {
             rotation,
             compatibility: Compatibility::named(&settings.compatibility),
             tombstones,
-            memory_bytes: settings.buffer_bytes / 2,
+            memory_bytes: settings.buffer_bytes,
             part_bytes: settings.part_bytes,
             first_pause: settings.first_pause,
         })

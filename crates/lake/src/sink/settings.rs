@@ -104,8 +104,8 @@ settings! { pub(super) struct S3SinkSettings {
     pub(super) key_format: String = Setting::new("keys.format.class", Kind::String, AVRO).low().doc("Format of the files of keys."),
     pub(super) has_headers: bool = Setting::new("store.kafka.headers", Kind::Boolean, "false").doc("Whether headers are written to files of their own."),
     pub(super) header_format: String = Setting::new("headers.format.class", Kind::String, AVRO).low().doc("Format of the files of headers."),
-    pub(super) buffer_bytes: usize = Setting::new("task.buffer.bytes", Kind::Int, "33554432").valid(Valid::AtLeast(2 << 20)).low()
-        .doc("Default of fetch.max.bytes. Open files that exceed half of it go to the worker's temporary directory."),
+    pub(super) buffer_bytes: usize = Setting::new("task.buffer.bytes", Kind::Int, "16777216").valid(Valid::AtLeast(2 << 20)).low()
+        .doc("Bytes of open files that a task keeps in memory. The rest goes to the worker's temporary directory."),
     ;
     Setting::new(SEPARATOR, Kind::String, "").null().low().doc("Text behind each record in a file of bytes. By default it is a line feed."),
     Setting::new("storage.class", Kind::String, "io.confluent.connect.s3.storage.S3Storage").refused("only S3Storage is built in; remove it"),

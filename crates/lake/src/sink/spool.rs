@@ -123,7 +123,9 @@ impl Spill {
         spools.iter_mut().for_each(|spool| spool.seal());
         let chunks: Vec<Chunk> = spools.iter().flat_map(|spool| &spool.chunks[spool.spilled..]).cloned().collect();
         let append = Spill { file: self.file.clone(), end: self.end }.append(host.clone(), chunks);
-        let file = on_thread(host, "s3 spill", append).await?;
+        // The task takes further batches while it waits. If the disk falls behind, only a write in place slows it down.
+        let is_behind = spools.first().is_some_and(|spool| spool.memory.used.load(Relaxed) > 2 * spool.memory.limit);
+        let file = if is_behind { append()? } else { on_thread(host, "s3 spill", append).await? };
         for spool in spools {
             for chunk in &mut spool.chunks[spool.spilled..] {
                 chunk.stored = Stored::Disk { file: file.clone(), at: self.end };

@@ -116,7 +116,7 @@ fn plan(shared: &Shared, broker: BrokerId) -> Plan {
         due: state.positions.due(now),
     };
     let room = usize::try_from(shared.options.partition_bytes).unwrap_or_default().max(1);
-    let is_full = Shared::is_full(&state);
+    let is_full = shared.is_full(&state);
     for (place, version, position, replica) in state.positions.fetchable(now, |place| leader_epoch(&metadata, place)) {
         let Some((leader, epoch)) = metadata.leader(&place.topic, place.partition) else { continue };
         if replica.unwrap_or(leader) != broker {

@@ -273,6 +273,11 @@ impl Positions {
         reading.is_some_and(|reading| !reading.is_paused && !reading.is_leaving)
     }
 
+    /// Returns whether records of a version are handed out now, or after the partition is resumed.
+    pub(in crate::consume) fn is_wanted(&self, place: &TopicPartition, version: u64) -> bool {
+        self.partitions.get(place).is_some_and(|reading| reading.version == version && !reading.is_leaving)
+    }
+
     /// Hands out the records up to `end`, if they are still wanted.
     pub(in crate::consume) fn hand(&mut self, place: &TopicPartition, version: u64, end: Position) -> Option<Ticket> {
         let reading = self.current(place, version).filter(|reading| !reading.is_paused && !reading.is_leaving)?;

@@ -24,8 +24,8 @@ pub(super) struct Lane {
     pub(super) announcement: Option<Arc<str>>,
     /// Whether the group may lack the announcement. The writer is not called meanwhile.
     pub(super) is_announcing: bool,
-    /// Whether the partition is paused although no records wait.
-    pub(super) is_turned_away: bool,
+    /// Whether the partition is paused until the writer has finished its batch.
+    pub(super) is_paused: bool,
     last_put: Monotonic,
     /// The time of the first record in the last batch.
     timestamp: Option<i64>,
@@ -41,7 +41,7 @@ impl Lane {
             committed: None,
             announcement: None,
             is_announcing: false,
-            is_turned_away: false,
+            is_paused: false,
             last_put: now,
             timestamp: None,
         }

@@ -33,8 +33,6 @@ use subscription::Subscription;
 
 /// Two empty fetches each second would be most of the CPU time of an idle sink.
 const IDLE_FETCH_WAIT: Duration = Duration::from_secs(10);
-/// Writers that announce are busy for long. The records of further partitions are fetched again instead of held.
-const WAITING_MAX: usize = 4;
 
 struct SinkTask<'a> {
     attempt: &'a Attempt<'a>,
@@ -78,7 +76,7 @@ pub(super) async fn run(attempt: &Attempt<'_>, sink: &dyn AnySink, id: u32) -> D
         ("auto.offset.reset", "earliest".to_owned()),
         // Sources write in transactions by default, and their aborted records must not reach a target.
         ("isolation.level", "read_committed".to_owned()),
-        ("fetch.max.bytes", job.limits.buffer_bytes.to_string()),
+        ("fetch.max.bytes", sink.fetch_ahead_bytes().map_or(job.limits.buffer_bytes, |bytes| bytes / 4).to_string()),
     ];
     let client = job.client(Role::Consumer, &defaults).await?;
     let group = job.shared.sink_group(job.config());
@@ -87,6 +85,7 @@ pub(super) async fn run(attempt: &Attempt<'_>, sink: &dyn AnySink, id: u32) -> D
     }
     let subscription = Subscription::new(attempt.now());
     let builder = subscription.choose_topics(client.consumer(&group).manual_commit(), &settings)?;
+    let builder = builder.fetch_ahead(sink.fetch_ahead_bytes());
     let consumer = builder.idle_fetch_wait(IDLE_FETCH_WAIT).start().await.map_err(Fault::stuck)?;
     let mut task = SinkTask {
         attempt,
@@ -189,7 +188,7 @@ impl SinkTask<'_> {
                 topics.insert(place.topic.clone(), Box::pin(self.identify(&place.topic)).await?);
             }
             let TopicIds { consumed, current } = topics[&place.topic];
-            if self.lanes.remove(&place).is_some_and(|old| old.is_turned_away || old.waiting.is_some()) {
+            if self.lanes.remove(&place).is_some_and(|old| old.is_paused || old.waiting.is_some()) {
                 self.consumer.resume(&[place.clone()].into());
             }
             self.unfinished.retain(|put| put.place != place);
@@ -244,28 +243,14 @@ impl SinkTask<'_> {
         let place = consumed.place().clone();
         let lane = self.lanes.get_mut(&place).expect("a partition is assigned before its records come");
         let Some(writer) = lane.writer.take() else {
-            self.hold(consumed);
+            assert!(lane.waiting.replace(consumed).is_none(), "a paused partition brings no records");
+            self.consumer.pause(&[place].into());
             return Ok(());
         };
         lane.begin(&consumed, self.attempt.now());
         let batch = self.inbox.convert(&consumed).await?;
         self.put(Put { place, writer, batch, consumed: Some(consumed) });
         Ok(())
-    }
-
-    /// Pauses the partition of a writer at work.
-    fn hold(&mut self, consumed: Consumed) {
-        let place = consumed.place().clone();
-        let is_full = self.lanes.values().filter(|lane| lane.waiting.is_some()).count() >= WAITING_MAX;
-        let lane = self.lanes.get_mut(&place).expect("a partition is assigned before its records come");
-        let first = consumed.records().next().map(|record| record.offset);
-        if let Some(first) = first.filter(|_| is_full && lane.announcement.is_some()) {
-            lane.is_turned_away = true;
-            self.consumer.seek(&place, Start::Offset(first));
-        } else {
-            assert!(lane.waiting.replace(consumed).is_none(), "a paused partition brings no records");
-        }
-        self.consumer.pause(&[place].into());
     }
 
     fn put(&mut self, mut put: Put) {
@@ -292,7 +277,7 @@ impl SinkTask<'_> {
         drop(batch.records);
         let Some(lane) = self.lanes.get_mut(&place) else { return Ok(()) };
         let waiting = lane.finish(writer, safe);
-        if std::mem::take(&mut lane.is_turned_away) || waiting.is_some() {
+        if std::mem::take(&mut lane.is_paused) || waiting.is_some() {
             self.consumer.resume(&[place].into());
         }
         let Some(waiting) = waiting else { return Ok(()) };
@@ -321,6 +306,13 @@ impl SinkTask<'_> {
         if let Some(lane) = self.lanes.get_mut(&put.place) {
             lane.advance(safe);
             self.has_news |= lane.announce(put.batch.announcement.take(), safe);
+            // A writer that announces is busy for long. Its next records stay with the consumer, which bounds them.
+            if lane.announcement.is_some()
+                && put.batch.records.is_empty()
+                && !std::mem::replace(&mut lane.is_paused, true)
+            {
+                self.consumer.pause(&[put.place.clone()].into());
+            }
             put.consumed.take_if(|_| put.batch.records.is_empty());
             self.unfinished.push(put);
         }
