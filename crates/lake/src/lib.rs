@@ -15,10 +15,12 @@ mod node;
 mod plan;
 mod records;
 mod settings;
+mod sink;
 mod store;
 mod table;
 
 pub use catalog::serve::CatalogServer;
 pub use node::{Lake, LakeTopic, Member, Wanted};
 pub use settings::LakeConfig;
+pub use sink::s3_sink;
 pub use table::status::Board;

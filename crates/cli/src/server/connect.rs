@@ -81,6 +81,8 @@ fn worker() -> Worker {
     let worker = Worker::new().with(ottla_databases::connectors()).with(ottla_connectors::connectors());
     #[cfg(feature = "mongodb")]
     let worker = worker.with(ottla_mongodb::connectors());
+    #[cfg(feature = "lake")]
+    let worker = worker.with([ottla_lake::s3_sink()]);
     worker
 }
 

@@ -5,6 +5,7 @@
 //! - A target that stores offsets gives a batch with bad records back, so its offsets also move after the dead letters.
 //! - A writer has one batch at a time. A second one waits, and its partition is paused meanwhile.
 //! - Records that a writer puts off return to it before the waiting batch, or go with its lane.
+//! - A writer that has announced a text gets no call until the group has that text.
 //! - After a fault no writer gets another batch. New writers start at the target's offsets, or else at the group's.
 //! - A topic that is created again gets new writers, and no offset of the old topic is committed for it.
 
@@ -45,6 +46,8 @@ struct SinkTask<'a> {
     puts: FuturesUnordered<BoxFuture<'a, (Put, Done<i64>)>>,
     /// Writers with records that they have put off. Each has a lane.
     unfinished: Vec<Put>,
+    /// Whether a writer has announced a text since the last attempt to commit.
+    has_news: bool,
 }
 
 /// A writer at work.
@@ -73,13 +76,14 @@ pub(super) async fn run(attempt: &Attempt<'_>, sink: &dyn AnySink, id: u32) -> D
         ("auto.offset.reset", "earliest".to_owned()),
         // Sources write in transactions by default, and their aborted records must not reach a target.
         ("isolation.level", "read_committed".to_owned()),
-        ("fetch.max.bytes", job.limits.buffer_bytes.to_string()),
+        ("fetch.max.bytes", sink.fetch_ahead_bytes().map_or(job.limits.buffer_bytes, |bytes| bytes / 4).to_string()),
     ];
     let client = job.client(Role::Consumer, &defaults).await?;
     let group = job.shared.sink_group(job.config());
     Box::pin(remove_predecessor(job, &client, id)).await;
     let subscription = Subscription::new(attempt.now());
     let builder = subscription.choose_topics(client.consumer(&group).manual_commit(), &settings)?;
+    let builder = builder.fetch_ahead(sink.fetch_ahead_bytes());
     let consumer = builder.idle_fetch_wait(IDLE_FETCH_WAIT).start().await.map_err(Fault::stuck)?;
     let mut task = SinkTask {
         attempt,
@@ -91,6 +95,7 @@ pub(super) async fn run(attempt: &Attempt<'_>, sink: &dyn AnySink, id: u32) -> D
         lanes: BTreeMap::new(),
         puts: FuturesUnordered::new(),
         unfinished: Vec::new(),
+        has_news: false,
     };
     attempt.become_running();
     let result = task.work().await;
@@ -128,7 +133,9 @@ impl SinkTask<'_> {
             || attempt.job.host().tasks.sleep_until(Monotonic((attempt.now().0 + 1).next_multiple_of(interval_ns)));
         let mut tick = next_tick();
         loop {
-            std::mem::take(&mut self.unfinished).into_iter().for_each(|put| self.put(put));
+            let is_free = |put: &mut Put| self.lanes.get(&put.place).is_none_or(|lane| !lane.is_announcing);
+            let free: Vec<Put> = self.unfinished.extract_if(.., is_free).collect();
+            free.into_iter().for_each(|put| self.put(put));
             tokio::select! {
                 biased;
                 () = attempt.stopping() => return Ok(()),
@@ -141,6 +148,7 @@ impl SinkTask<'_> {
                     self.tick();
                     tick = next_tick();
                 }
+                () = std::future::ready(()), if self.has_news => self.commit().await,
                 event = self.consumer.next_event() => {
                     self.handle(event?.expect("a consumer without `until` has no end")).await?;
                 }
@@ -183,12 +191,15 @@ impl SinkTask<'_> {
         // Puts are not polled meanwhile, and one of them may hold a connection that `write` needs.
         self.drain().await?;
         let mut topics = BTreeMap::new();
+        let mut committed = Box::pin(self.consumer.committed(&places)).await?;
         for place in places {
             if !topics.contains_key(&place.topic) {
                 topics.insert(place.topic.clone(), Box::pin(self.identify(&place.topic)).await?);
             }
             let TopicIds { consumed, current } = topics[&place.topic];
-            self.lanes.remove(&place);
+            if self.lanes.remove(&place).is_some_and(|old| old.is_paused || old.waiting.is_some()) {
+                self.consumer.resume(&[place.clone()].into());
+            }
             self.unfinished.retain(|put| put.place != place);
             let writing = self.sink.write(&place, Some(current).filter(|id| *id != Uuid::ZERO));
             let (writer, next) = self.attempt.job.call("write", writing).await?;
@@ -199,7 +210,10 @@ impl SinkTask<'_> {
                 self.consumer.seek(&place, start);
             }
             self.consumer.progress();
-            self.lanes.insert(place, Lane::new(writer, consumed, next, self.attempt.now()));
+            let mut lane = Lane::new(writer, consumed, next, self.attempt.now());
+            let text = committed.remove(&place).map(|offset| offset.metadata);
+            lane.announcement = text.filter(|text| !text.is_empty() && otherwise.is_none()).map(Into::into);
+            self.lanes.insert(place, lane);
         }
         Ok(())
     }
@@ -250,6 +264,7 @@ impl SinkTask<'_> {
 
     fn put(&mut self, mut put: Put) {
         let job = self.attempt.job;
+        put.batch.announcement = self.lanes.get(&put.place).and_then(|lane| lane.announcement.clone());
         self.puts.push(Box::pin(async move {
             let end = put.batch.end;
             let safe = job.call("put", put.writer.put(&mut put.batch)).await;
@@ -269,10 +284,12 @@ impl SinkTask<'_> {
         let Put { place, writer, batch, consumed } = put;
         self.inbox.reject(consumed.as_ref(), batch.rejected.into_inner()).await?;
         drop(batch.records);
-        let Some(waiting) = self.lanes.get_mut(&place).and_then(|lane| lane.finish(writer, safe)) else {
-            return Ok(());
-        };
-        self.consumer.resume(&[place].into());
+        let Some(lane) = self.lanes.get_mut(&place) else { return Ok(()) };
+        let waiting = lane.finish(writer, safe);
+        if std::mem::take(&mut lane.is_paused) || waiting.is_some() {
+            self.consumer.resume(&[place].into());
+        }
+        let Some(waiting) = waiting else { return Ok(()) };
         self.accept(waiting).await
     }
 
@@ -297,6 +314,15 @@ impl SinkTask<'_> {
         self.inbox.reject(put.consumed.as_ref(), std::mem::take(put.batch.rejected.get_mut())).await?;
         if let Some(lane) = self.lanes.get_mut(&put.place) {
             lane.advance(safe);
+            self.has_news |= lane.announce(put.batch.announcement.take(), safe);
+            // A writer that announces is busy for long. Its next records stay with the consumer, which bounds them.
+            if lane.announcement.is_some()
+                && put.batch.records.is_empty()
+                && !std::mem::replace(&mut lane.is_paused, true)
+            {
+                self.consumer.pause(&[put.place.clone()].into());
+            }
+            put.consumed.take_if(|_| put.batch.records.is_empty());
             self.unfinished.push(put);
         }
         // A writer that returns without a wait must not keep the other tasks from their thread.
@@ -339,15 +365,21 @@ impl SinkTask<'_> {
 
     /// A commit names its topic, so the offset of a deleted topic would count for the next one of that name.
     fn uncommitted(&self) -> BTreeMap<TopicPartition, Committed> {
-        let committed = |offset| Committed { offset, leader_epoch: None, metadata: String::new() };
+        let committed = |lane: &Lane| {
+            // While a loss waits to be handled, the member may be in the group again, and the commit would be accepted.
+            let offset =
+                lane.uncommitted().filter(|_| lane.announcement.is_none() || self.consumer.committer().is_some())?;
+            let metadata = lane.announcement.as_deref().unwrap_or_default().to_owned();
+            Some(Committed { offset, leader_epoch: None, metadata })
+        };
         let exists =
             |place: &TopicPartition| self.consumer.topic_id(&place.topic).is_some() && !self.is_replaced(place);
-        let offsets =
-            self.lanes.iter().filter_map(|(place, lane)| Some((place.clone(), committed(lane.uncommitted()?))));
+        let offsets = self.lanes.iter().filter_map(|(place, lane)| Some((place.clone(), committed(lane)?)));
         offsets.filter(|(place, _)| exists(place)).collect()
     }
 
     async fn commit(&mut self) {
+        self.has_news = false;
         let offsets = self.uncommitted();
         if offsets.is_empty() {
             return;
