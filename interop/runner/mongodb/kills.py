@@ -12,6 +12,7 @@ from .sink_cases import ids
 SESSION = {"session.timeout.ms": "1000", "offset.flush.interval.ms": "30"}
 EXISTING = 200
 ADDED = 120
+BACKLOG_ROUNDS = 10
 SMALL_STEPS = {"batch.size": "7", "poll.max.batch.size": "5", "publish.full.document.only": "true"}
 
 
@@ -35,6 +36,8 @@ def check(rounds: int, rig: Rig) -> None:
             numbers = range(turn * ADDED, (turn + 1) * ADDED)
             database.new.insert_many([{"_id": n, "n": n} for n in numbers])
             rig.produce("keyed", ((f"{n}", json.dumps({"n": n})) for n in numbers))
+            # Otherwise a busy machine would leave a backlog that outlasts the last wait.
+            rig.wait_for_documents("copies", "kills.new", (turn - BACKLOG_ROUNDS) * ADDED)
             kill_at_work(rig, worker)
             worker.start()
         rig.client.admin.command("configureFailPoint", "failCommand", mode="off")
