@@ -1,5 +1,6 @@
 """Kafka's transforms and converters give the same bytes built in and as Java steps."""
 import json
+import re
 from typing import Any, NamedTuple
 
 from ..connect.worker import Settings
@@ -32,7 +33,7 @@ def transforms(node: Node) -> None:
 
 
 def _cases() -> list[Case]:
-    """Returns the cases of Kafka's own transforms that have a result. The others include wrong settings."""
+    """Returns the cases of Kafka's own transforms that have a result. The others have wrong settings or an illegal topic."""
     cases: list[Case] = []
     value = case = ""
     for line in CASES.read_text().splitlines():
@@ -41,7 +42,7 @@ def _cases() -> list[Case]:
             value = rest
         elif mark == ">":
             case = rest
-        elif mark == "<" and rest != "error" and "debezium" not in case:
+        elif mark == "<" and rest != "error" and re.fullmatch(r"[\w.-]+", rest.split(" ")[0], re.ASCII) and "debezium" not in case:
             name, *pairs = case.split(" | ")
             cases.append(Case(json.loads(value), {"type": name} | dict(pair.split("=", 1) for pair in pairs)))
     return cases

@@ -108,8 +108,13 @@ impl Runner {
     /// Checks each setting. If all are right, it opens the connector, so that a wrong password shows, too.
     ///
     /// # Errors
-    /// [`Fault::Stuck`](crate::Fault::Stuck) if `connector.class` is missing or unknown. Any other fault says nothing about the config.
-    pub async fn validate(&self, config: &Properties) -> Done<ConfigInfos> {
+    /// `connector.class` is missing or unknown, or the JVM has failed.
+    pub async fn validate(&self, config: &Properties) -> Result<ConfigInfos, String> {
+        self.check(config).await.map_err(|fault| fault.to_string())
+    }
+
+    /// Like [`Runner::validate`]. Only a fault that is `Stuck` says that the config is wrong.
+    pub(crate) async fn check(&self, config: &Properties) -> Done<ConfigInfos> {
         validate::validate(&self.0, config).await
     }
 

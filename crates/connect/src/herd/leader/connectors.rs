@@ -17,7 +17,7 @@ pub(crate) type Draft = BTreeMap<String, Option<String>>;
 
 impl Herd {
     pub(crate) async fn validate(&self, draft: &Draft) -> Outcome<ConfigInfos> {
-        let mut infos = self.runner.validate(&without_nulls(draft)).await.map_err(|fault| match fault {
+        let mut infos = self.runner.check(&without_nulls(draft)).await.map_err(|fault| match fault {
             Fault::Stuck(text) => Refusal::Invalid(text),
             Fault::Retry(text) => Refusal::Failed(text),
         })?;
