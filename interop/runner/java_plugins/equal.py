@@ -42,7 +42,7 @@ def _cases() -> list[Case]:
             value = rest
         elif mark == ">":
             case = rest
-        elif mark == "<" and rest != "error" and re.fullmatch(r"[\w.-]+", rest.split(" ")[0], re.ASCII) and "debezium" not in case:
+        elif mark == "<" and re.match(r"dropped|[\w.-]+ 3 ", rest, re.ASCII) and "debezium" not in case:
             name, *pairs = case.split(" | ")
             cases.append(Case(json.loads(value), {"type": name} | dict(pair.split("=", 1) for pair in pairs)))
     return cases
