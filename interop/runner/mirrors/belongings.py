@@ -92,7 +92,7 @@ class Move:
         self.file.write_text(settings)
         said = self._migrate(code=1)
         assert "Topic taken is not copied, because it exists here with other records." in said, said
-        assert "Version 1 of subject part with the id 1 is refused here" in said and said.count("\n- ") == 2, said
+        assert "Version 1 of subject part with the id 1 is refused here" in said and "Subject part has that id here" in said and said.count("\n- ") == 2, said
         records.check_bytes(self.source, self.target, "empty")
         self.target.tool("topics", "--delete", "--topic", "taken")
         for query in ("", "?permanent=true"):
@@ -156,7 +156,9 @@ class Move:
         """A drill on the standby must not make the real application skip records in silence."""
         move = ("consumer-groups", "--group", "billing", "--topic", "orders:0", "--reset-offsets", "--execute", "--to-offset")
         self.target.tool(*move, "9")
-        assert "have read further here than on the source: billing." in self._migrate()
+        self.source.tool("share-groups", "--group", "jobs", "--topic", "orders:0", "--reset-offsets", "--to-earliest", "--execute")
+        said = self._migrate()
+        assert "have read further here than on the source: billing." in said and "moves it on: jobs." in said, said
         self.source.tool(*move, "5")
         assert "have read further" not in self._migrate()
         assert self.target.committed("billing", "orders", 1) == [5]
@@ -194,7 +196,7 @@ class Move:
         assert "use --stop first" in target.mirrors("source", "--delete", code=1)
         said = target.mirrors("source", "--stop", "--topics", ".*")
         assert "Stopped 4 topics" in said and "takes new schemas again" in said, said
-        assert _call(self.new, "/subjects/own/versions", {"schema": '"bytes"'})["id"] == 4
+        assert _call(self.new, "/subjects/own/versions", {"schema": '"bytes"'})["id"] == 10_004, "the next ids of the source stay unused"
         records.write(target, "orders", ["after the failover"], 1)
         read = target.tool("console-share-consumer", "--group", "queue", "--topic", "orders", "--max-messages", "1")
         assert "after the failover" in read, read

@@ -36,8 +36,10 @@ pub(crate) struct Changes<'a> {
     pub(crate) conflicts: Vec<Trouble>,
 }
 
+/// The number of ids that stay unused when a registry takes new schemas again.
+const GAP: i32 = 10_000;
 /// The remedy for a registry here that has other schemas than the source's.
-pub(crate) const REMEDY: &str = "Delete the subject here for good, or copy into an empty registry.";
+const REMEDY: &str = "Delete the subject here for good, or copy into an empty registry.";
 
 /// Compares the versions of both registries. `is_verified` knows the versions whose texts differ only in their form.
 pub(crate) fn changes<'a>(
@@ -69,6 +71,36 @@ pub(crate) fn changes<'a>(
     changes.import.sort_by_key(|version| version.id);
     changes.delete.sort_by_key(|version| std::cmp::Reverse(version.id));
     changes
+}
+
+/// Returns a version whose import leaves a gap behind the ids of a context. Records that were copied may have ids which
+/// the source gave out after the last copy of its schemas, and no other schema may get those.
+pub(crate) fn gap(ours: &[Version], scope: &str) -> Version {
+    let highest = ours.iter().filter(|own| context(&own.subject) == scope).map(|own| own.id).max().unwrap_or(0);
+    let id = highest.saturating_add(GAP);
+    Version {
+        subject: format!("{scope}_ottla-gap-{id}"),
+        version: 1,
+        id,
+        schema: format!(r#"{{"type":"record","name":"OttlaGap{id}","fields":[]}}"#),
+        schema_type: None,
+        references: None,
+        metadata: None,
+        rule_set: None,
+        is_deleted: true,
+    }
+}
+
+/// Returns the remedy for a version that the registry here has refused.
+pub(crate) fn remedy(refused: &Version, ours: &[Version]) -> String {
+    let has_id = |own: &&Version| own.id == refused.id && context(&own.subject) == context(&refused.subject);
+    match ours.iter().find(has_id) {
+        Some(own) => format!(
+            "Subject {} has that id here. Delete it here for good, or copy into an empty registry.",
+            own.subject
+        ),
+        None => "Remove that cause in one of the registries.".to_owned(),
+    }
 }
 
 /// Returns the scope of a subject's context: `:.name:`, or nothing for the default context.

@@ -85,9 +85,19 @@ async fn try_copy(round: &mut Round<'_>, findings: &mut Findings) -> Result<(), 
             Err(error) => findings.obstacles.push(uncommitted(&group.name, &error).of_mirror()),
         }
     }
+    let unfinished = groups.iter().filter(|group| group.is_share() && is_behind(group, &here));
+    let unfinished: BTreeSet<String> = unfinished.map(|group| group.name.clone()).collect();
+    let again = "These share groups get every record from their start offset again, also acknowledged ones, unless \
+                 `ottla share-groups --reset-offsets` moves it on";
+    findings.note_names(again, &unfinished);
     memories.keys().for_each(|gone| round.journal.forget(KIND, gone));
     findings.note_names("These groups have members here, so their offsets are not copied before a switch", &busy);
     Ok(())
+}
+
+fn is_behind(group: &Group, here: &Here) -> bool {
+    let mut offsets = group.offsets.iter().flatten();
+    offsets.any(|(place, start)| matches!(here.high_watermarks.get(place), Some(Ok(end)) if start.offset < *end))
 }
 
 fn is_busy(error: &RequestError) -> bool {

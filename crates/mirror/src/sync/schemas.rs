@@ -3,7 +3,7 @@
 use super::journal::Journal;
 use super::registry::Registry;
 use super::round::{Findings, Round, Site};
-use crate::plan::schemas::{self, REMEDY, Version};
+use crate::plan::schemas::{self, Version};
 use crate::settings::Rules;
 use crate::status::{IMPORTING, Trouble};
 use ottla_metadata::mirror::Mirror;
@@ -48,7 +48,10 @@ impl Importer {
             }
         }
         let refused = refused.into_iter().map(|(version, text)| {
-            Trouble::new(format!("{} with the id {} is refused here: {text}.", named(version), version.id), REMEDY)
+            Trouble::new(
+                format!("{} with the id {} is refused here: {text}.", named(version), version.id),
+                schemas::remedy(version, &ours),
+            )
         });
         findings.obstacles.extend(changes.conflicts.into_iter().chain(refused).map(Trouble::of_mirror));
         scopes.extend(wanted.iter().filter(|version| !version.is_deleted).map(|version| version.subject.as_str()));
@@ -102,12 +105,29 @@ fn named(version: &Version) -> String {
     format!("Version {} of subject {}", version.version, version.subject)
 }
 
+async fn reopen(target: &Registry, context: &str) -> Result<(), Trouble> {
+    let gap = schemas::gap(&target.versions().await?, context);
+    target.set_mode(context, "IMPORT").await?;
+    let left = match target.import(&gap).await? {
+        Ok(_) => target.soft_delete(&gap).await?,
+        Err(refusal) => Err(refusal),
+    };
+    if let Err(refusal) = left {
+        tracing::warn!(
+            subject = gap.subject,
+            reason = refusal.text,
+            "the registry may give out ids that copied records use"
+        );
+    }
+    target.set_mode(context, "READWRITE").await
+}
+
 /// Lets the registry here take new schemas again.
 pub(super) async fn release(site: &Site, mirror: &Mirror, rules: &Rules, journal: &mut Journal) -> Result<(), Trouble> {
     let Some(registries) = &rules.registries else { return Ok(()) };
     for context in journal.all::<bool>(IMPORTING).into_keys() {
         let target = Registry::new(&site.host, mirror, &registries.target)?;
-        target.set_mode(&context, "READWRITE").await.map_err(|trouble| {
+        Box::pin(reopen(&target, &context)).await.map_err(|trouble| {
             let cause = format!("The registry here takes no new schemas, as it still imports. {}", trouble.cause);
             Trouble::new(cause, trouble.remedy)
         })?;

@@ -16,6 +16,10 @@ const REPORTED_WITHIN: Duration = Duration::from_secs(7);
 /// How long the schema registry may take to leave the mode IMPORT.
 const RELEASED_WITHIN: Duration = Duration::from_secs(30);
 
+/// What holds for the registry afterwards.
+const RELEASED: &str = "The schema registry takes new schemas again. Those that the source got in the last 30 s of the \
+    copy may be missing, and their ids stay unused here.";
+
 /// Stops the topics of a view, and returns when they are writable.
 pub(super) fn stop(target: &mut Target, view: &MirrorView, selected: &Patterns) -> Result<(), Failure> {
     let copies: Vec<&TopicView> = view.topics.iter().filter(|topic| topic.settings.state.is_copy()).collect();
@@ -86,7 +90,7 @@ pub(super) fn release_registry(target: &mut Target, name: &str) -> Result<Option
     loop {
         let snapshot = target.snapshot()?;
         if !snapshot.holds_registry(name) {
-            return Ok(Some("The schema registry takes new schemas again.".to_owned()));
+            return Ok(Some(RELEASED.to_owned()));
         }
         if begun.elapsed() > RELEASED_WITHIN {
             let why = snapshot.sync(name).and_then(|report| report.failure).map(|trouble| trouble.to_string());

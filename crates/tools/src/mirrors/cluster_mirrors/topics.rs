@@ -85,7 +85,7 @@ pub(super) fn stop(target: &mut Target, name: &str, selected: &Patterns) -> Resu
         let ends: Changes = ends.map(|topic| (format!("{ENDS}{}", topic.name), None)).collect();
         target.change(name, &ends)?;
         stopping::stop(target, &view, selected)?;
-        output::line(format_args!("Stopped {}. They take writes now.", words::topics(&view.topics)));
+        output::line(format_args!("Stopped {}. Producers can write now.", words::topics(&view.topics)));
         print_losses(&view);
         let names: Vec<String> = view.topics.iter().map(|topic| ottla_java::pattern::quote(&topic.name)).collect();
         let stopped = Patterns::parse("--topics", &names.join(",")).map_err(Failure::of)?;

@@ -170,7 +170,7 @@ fn until_caught_up(job: &mut Job) -> Result<MirrorView, Failure> {
             job.refuse(&troubles)?;
         }
         amount(job, &view).into_iter().for_each(|amount| job.progress.show(amount));
-        job.pause(LOOK_AGAIN)?;
+        job.pause(LOOK_AGAIN).or_else(|failure| job.refuse(&troubles).and(Err(failure)))?;
     }
 }
 

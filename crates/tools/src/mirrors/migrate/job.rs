@@ -19,6 +19,10 @@ const NAME: &str = "source";
 /// The timeout of a call to the source, unless its settings have another.
 const TIMEOUT: Duration = Duration::from_secs(20);
 
+/// What a user can do without the source.
+const UNREACHED: &str = "--from-config takes its TLS and SASL settings. If it is gone for good, `ottla cluster-mirrors --stop` \
+    makes the copies writable, also during a switch.";
+
 /// What every step needs.
 pub(super) struct Job {
     pub(super) target: Target,
@@ -52,9 +56,7 @@ impl Job {
         properties.insert("default.api.timeout.ms".to_owned(), TIMEOUT.as_millis().to_string());
         properties.extend(settings.clone().into_iter().filter(|(name, _)| Given::is_known(name)));
         let source = connection::client(&properties, TIMEOUT).map_err(|failure| {
-            Failure::new(format!(
-                "could not connect to the source {from}: {failure}. --from-config takes its TLS and SASL settings."
-            ))
+            Failure::new(format!("could not connect to the source {from}: {failure}\n{UNREACHED}"))
         })?;
         let source = source.admin();
         let source_id = source.describe(ClusterId).wait().map_err(|error| of_source(&error))?;

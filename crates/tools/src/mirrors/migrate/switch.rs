@@ -158,8 +158,10 @@ impl Switch {
         let new: Vec<&TopicView> = view.topics.iter().filter(is_new).collect();
         let mut obstacles = copy::missing(job, &view)?;
         if !new.is_empty() {
-            obstacles
-                .push(format!("The source has got {} during the switch, or they were aborted.", words::topics(new)));
+            obstacles.push(format!(
+                "The source has got {} since the switch began, which a new attempt includes.",
+                words::topics(new)
+            ));
         }
         job.refuse(&obstacles)
     }
@@ -203,7 +205,7 @@ fn finish(job: &mut Job) -> Result<(), Failure> {
     if !grown.is_empty() {
         return Err(Failure::new("the topics are writable here, but the source has taken records since the switch"));
     }
-    job.say(format_args!("Switched {}. They take writes here now.", words::topics(&view.topics)));
+    job.say(format_args!("Switched {}. Producers can write here now.", words::topics(&view.topics)));
     Ok(())
 }
 
@@ -239,7 +241,7 @@ pub(super) fn abort(job: &mut Job) -> Result<(), Failure> {
         job.say("No switch is under way. The source is as it was.");
     } else {
         job.say(format_args!(
-            "Aborted. The source is as it was, and {} are read-only copies again.",
+            "Aborted. The source is as it was, and the brokers go on to copy {}.",
             words::topics(draining)
         ));
     }
