@@ -1,6 +1,8 @@
 //! The partitions of this broker. Lookups by topic name or id take no lock. Partitions are created and removed as the
 //! image changes.
 
+pub(crate) mod copies;
+
 use arc_swap::ArcSwap;
 use ottla_host::Host;
 use ottla_log::{LogConfig, Slice, Tiering};

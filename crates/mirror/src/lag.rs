@@ -44,6 +44,11 @@ impl Lag {
         }
     }
 
+    /// Makes the lag in records unknown, because the source is no longer asked.
+    pub fn forget_source(&mut self) {
+        self.source_watermark = None;
+    }
+
     /// Keeps the present values for good, because nothing is copied behind `end`.
     pub fn stop(&mut self, now: Monotonic, end: Offset) {
         self.stopped.get_or_insert(Seen { end, at: now });

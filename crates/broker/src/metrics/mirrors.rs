@@ -3,32 +3,30 @@
 use crate::context::RequestContext;
 use ottla_host::metric::{Metric, Scrape, Unit};
 
-const LABELS: &[&str] = &["mirror", "topic", "partition"];
-
 const LAG_RECORDS: Metric = Metric::gauge(
     "ottla_mirror_lag_records",
     Unit::Records,
-    "The source's high watermark minus the one here; absent until the source has responded",
+    "The source's high watermark minus the one here; absent until the source has responded, and while paused or failed",
 )
-.with_labels(LABELS);
+.with_labels(&["mirror", "topic", "partition"]);
 const LAG_SECONDS: Metric = Metric::gauge(
     "ottla_mirror_lag_seconds",
     Unit::Seconds,
     "Age of the source's newest response whose records are all committed here; absent until there is one",
 )
-.with_labels(LABELS);
+.with_labels(&["mirror", "topic", "partition"]);
 const FAILED: Metric = Metric::gauge(
     "ottla_mirror_failed",
     Unit::Count,
     "1 if the mirror partition has failed and needs an operator, else 0",
 )
-.with_labels(LABELS);
+.with_labels(&["mirror", "topic", "partition"]);
 const LOST: Metric = Metric::counter(
     "ottla_mirror_lost_offsets_total",
     Unit::Records,
     "Offsets that the source has deleted before they were copied",
 )
-.with_labels(LABELS);
+.with_labels(&["mirror", "topic", "partition"]);
 const BYTES: Metric =
     Metric::counter("ottla_mirror_bytes_total", Unit::Bytes, "Bytes of batches from a mirror's source")
         .with_labels(&["mirror"]);

@@ -1,9 +1,9 @@
 //! Follows the metadata: which mirror partitions this broker leads, in which state, and which tasks they need.
 
-use super::copies::{Copied, Owned};
 use super::survey::Survey;
 use super::{reports, settings, stop};
 use crate::cluster::Cluster;
+use crate::partitions::copies::{Copied, Owned};
 use crate::storage::Storage;
 use ottla_metadata::Image;
 use ottla_metadata::mirror::{Mirror, MirrorTopic, State};
@@ -137,6 +137,9 @@ impl Leaders {
         if let Some(before) = former.map(|former| former.follower.lock()) {
             follower.lag.clone_from(&before.lag);
             follower.lost_offsets = before.lost_offsets;
+        }
+        if state == State::Paused {
+            follower.lag.forget_source();
         }
         if !state.is_copy() {
             follower.lag.stop(now, partition.view().end());

@@ -3,7 +3,6 @@
 //! `leaders` follows the metadata and owns the other tasks. Each mirror has a `survey`, which finds the source's leaders and hands
 //! the partitions to one `link` for each of them. `ottla_mirror::partition` decides; nothing here does.
 
-pub(crate) mod copies;
 mod leaders;
 mod link;
 mod reports;

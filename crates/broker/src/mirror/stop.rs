@@ -1,7 +1,7 @@
 //! Stops mirror partitions: each leader aborts the open transactions, and reports to the controller when that is committed.
 
-use super::copies::{Copied, Copies};
 use crate::cluster::{ActiveController, Cluster};
+use crate::partitions::copies::{Copied, Copies};
 use ottla_host::Host;
 use ottla_log::log::ProducerFacts;
 use ottla_messages::incremental_alter_configs::{

@@ -1,8 +1,8 @@
 //! Finds where the source of a mirror has its partitions, and hands each to the link of its leader there.
 
-use super::copies::{Copied, Owned};
 use super::link::{Around, Held, Inbox, Link};
 use super::settings;
+use crate::partitions::copies::{Copied, Owned};
 use crate::storage::Storage;
 use ottla_host::{Backoff, Monotonic};
 use ottla_metadata::mirror::{FETCH_BYTES, Mirror, PARTITION_FETCH_BYTES, SOURCE_CLUSTER_ID};

@@ -1,8 +1,8 @@
 //! Runs the sync task of each mirror while this broker leads `_ottla_mirrors`.
 
-use super::copies::Owned;
 use super::settings;
 use crate::cluster::Cluster;
+use crate::partitions::copies::Owned;
 use ottla_metadata::Image;
 use ottla_metadata::mirror::Mirror;
 use ottla_metadata::settings::describe::Configs;

@@ -16,7 +16,7 @@ mod settings;
 mod start;
 pub(crate) mod throttles;
 
-use crate::mirror::copies::Copies;
+use crate::partitions::copies::Copies;
 use crate::partitions::{Registry, log_config};
 use crate::tier::Tier;
 use crate::tier::fetch::RemoteReader;

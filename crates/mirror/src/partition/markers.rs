@@ -4,7 +4,7 @@
 //! two at different moments, so the high watermark is taken from the next response. Once that is committed here, our last stable
 //! offset must have reached the source's.
 
-use super::{Log, SourceLog};
+use super::facts::{Log, SourceLog};
 use ottla_wire::ids::Offset;
 
 /// The comparison that is under way.

@@ -122,9 +122,26 @@ impl Partition {
             this.check_follows(writer, epoch)?;
             let to = to(&this);
             this.keep_removed(to);
+            let to = if writer.is_copy { this.sound_end(writer, to) } else { to };
             this.truncate_writer(writer, |log, now| log.truncate_to(to, now).map(drop))
         };
         self.write_on_directory_thread(work).await
+    }
+
+    /// Returns where a mirror truncates if its log parts from the source's at `parting`. What it has deleted for the sake of the
+    /// later records is fetched again: everything before a log start among them, and the keys that they have replaced.
+    fn sound_end(&self, writer: &Writer, parting: Offset) -> Offset {
+        let start = self.view.start();
+        if parting >= self.view.end() {
+            parting
+        } else if parting <= start {
+            // The epochs before the start are gone, so the logs may part anywhere before it.
+            Offset(0)
+        } else if writer.log.cleaned().is_some_and(|cleaned| parting < cleaned) {
+            start
+        } else {
+            parting
+        }
     }
 
     /// Removes all records; the log goes on at `at`, where the leader's starts.

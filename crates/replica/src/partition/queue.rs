@@ -36,6 +36,8 @@ pub(super) struct Writer {
     pub(super) appended: Vec<Appended>,
     pub(super) effects: Vec<Effect>,
     pub(super) turned: Turned,
+    /// It is a replica of a mirror topic, as a leader or as a follower.
+    pub(super) is_copy: bool,
 }
 
 /// The only way to a partition's writer. Methods that may write take the partition that owns the queue.
@@ -55,7 +57,14 @@ pub(super) struct WriteQueue {
 
 impl WriteQueue {
     pub(super) fn new(log: Log, replica: Replica) -> WriteQueue {
-        let writer = Writer { log, replica, appended: Vec::new(), effects: Vec::new(), turned: Turned::default() };
+        let writer = Writer {
+            log,
+            replica,
+            appended: Vec::new(),
+            effects: Vec::new(),
+            turned: Turned::default(),
+            is_copy: false,
+        };
         WriteQueue { submit: Submit::new(writer), handed_over: AtomicBool::new(false) }
     }
 

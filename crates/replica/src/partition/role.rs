@@ -127,6 +127,7 @@ impl Partition {
         let event = Event::Assigned { assignment: assignment.clone(), ends: Ends { log, counted } };
         let moment = self.moment();
         writer.replica.step(&moment, event, &mut writer.effects);
+        writer.is_copy = assignment.intake.is_copy();
         if writer.replica.leader().is_none() {
             writer.turned.clear();
         }

@@ -1,6 +1,6 @@
 //! A partition that a link fetches, and the work on its log.
 
-use crate::mirror::copies::{Copied, Copies};
+use crate::partitions::copies::{Copied, Copies};
 use crate::storage::throttles::Throttles;
 use bytes::Bytes;
 use ottla_host::Host;

@@ -50,7 +50,8 @@ fn lag_grows_while_the_source_is_unreachable_or_the_topic_is_paused() {
         scene.west.set_state(TOPIC, "paused").await;
         scene.east.restart(0);
         scene.east.write(TOPIC, "b").await;
-        scene.west.report(TOPIC, |report| report.state == PartitionState::Paused && report.lag_ms > Some(25_000)).await;
+        let report = scene.west.report(TOPIC, |report| report.lag_ms > Some(25_000)).await;
+        assert_eq!((report.state, report.lag_records), (PartitionState::Paused, None), "unknown is not zero");
         assert_eq!(scene.records().await, "0:a");
         scene.west.set_state(TOPIC, "mirroring").await;
         scene.west.report(TOPIC, |report| report.high_watermark == 2 && report.lag_ms < Some(1_000)).await;
@@ -192,6 +193,49 @@ fn gaps_are_copied_unless_tombstones_may_be_gone() {
         scene.west.failure(TOPIC, "delete.retention.ms").await;
         scene.west.recover(TOPIC).await;
         scene.west.report(TOPIC, |report| report.high_watermark > end && report.trouble.is_none()).await;
+    });
+}
+
+#[test]
+fn recovery_brings_back_what_compaction_has_dropped_for_the_removed_records() {
+    Stage { nodes: 3, ..COMPACTED }.play(async |scene| {
+        let (east, west) = (&scene.east, &scene.west);
+        scene.copy("k, other").await;
+        west.stop(TOPIC).await;
+        west.write(TOPIC, "-k").await;
+        let is_dropped = async || {
+            west.write(TOPIC, "filler").await;
+            scene.sleep(2).await;
+            (0..3).all(|at| !west.stored(at, TOPIC).contains_key(&0)).then_some(())
+        };
+        west.until("every replica has dropped the first record", is_dropped).await;
+        let away = (west.leader(TOPIC).await + 1) % 3;
+        west.nodes[away].crash(Crash::Process);
+        west.set(Configs::topic(TOPIC), &west.settings_for(east, TOPIC).await).await;
+        west.failure(TOPIC, "lacks the records at offsets 2 to").await;
+        west.recover(TOPIC).await;
+        scene.until_equal().await;
+        west.restart(away);
+        let agree = async || (0..3).all(|at| west.stored(at, TOPIC) == east.stored(0, TOPIC)).then_some(());
+        west.until("all replicas have the first record again", agree).await;
+    });
+}
+
+#[test]
+fn recovery_brings_back_what_was_deleted_with_the_removed_records() {
+    TRIPLE.play(async |scene| {
+        let (east, west) = (&scene.east, &scene.west);
+        scene.copy("a, b").await;
+        west.stop(TOPIC).await;
+        west.write(TOPIC, "x, y").await;
+        west.admin.admin().delete(Records::before(TopicPartition::new(TOPIC, 0), 3)).await.unwrap();
+        east.write(TOPIC, "c").await;
+        west.set(Configs::topic(TOPIC), &west.settings_for(east, TOPIC).await).await;
+        west.failure(TOPIC, "lacks the records at offsets 3 to 3").await;
+        west.recover(TOPIC).await;
+        scene.until_equal().await;
+        let agree = async || (0..3).all(|at| west.stored(at, TOPIC) == east.stored(0, TOPIC)).then_some(());
+        west.until("all replicas have the first records again", agree).await;
     });
 }
 

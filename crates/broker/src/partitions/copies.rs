@@ -18,22 +18,22 @@ pub(crate) struct Copied {
     pub(crate) partition: Arc<Partition>,
     pub(crate) mirror: Arc<str>,
     pub(crate) state: State,
-    pub(super) epoch: LeaderEpoch,
+    pub(crate) epoch: LeaderEpoch,
     /// Lock order: a leaf, like the other locks here.
     pub(crate) follower: Mutex<Follower>,
     /// The transactions that a stop has aborted.
-    pub(super) aborted: Mutex<Vec<Aborted>>,
+    pub(crate) aborted: Mutex<Vec<Aborted>>,
     /// It is stopping, and all its markers are committed.
-    pub(super) is_sealed: AtomicBool,
+    pub(crate) is_sealed: AtomicBool,
 }
 
 impl Copied {
-    pub(super) fn id(&self) -> PartitionId {
+    pub(crate) fn id(&self) -> PartitionId {
         PartitionId { topic: self.partition.topic_id(), index: self.partition.index() }
     }
 
     /// Returns the present offsets of the log.
-    pub(super) fn log(&self) -> Log {
+    pub(crate) fn log(&self) -> Log {
         let view = self.partition.view();
         let watermark = self.partition.watermark();
         Log {
@@ -49,13 +49,13 @@ impl Copied {
 /// All of them.
 #[derive(Default)]
 pub(crate) struct Copies {
-    pub(super) by_id: Mutex<BTreeMap<PartitionId, Arc<Copied>>>,
+    pub(crate) by_id: Mutex<BTreeMap<PartitionId, Arc<Copied>>>,
     /// Bytes fetched, by mirror.
-    pub(super) fetched: Mutex<BTreeMap<Arc<str>, u64>>,
+    pub(crate) fetched: Mutex<BTreeMap<Arc<str>, u64>>,
     /// Is notified when a report may differ from the last one.
-    pub(super) changed: Notify,
+    pub(crate) changed: Notify,
     /// Is notified when a partition is sealed.
-    pub(super) sealed: Notify,
+    pub(crate) sealed: Notify,
 }
 
 impl Copies {
@@ -71,7 +71,7 @@ impl Copies {
 }
 
 /// A task that ends with its owner.
-pub(super) struct Owned(pub(super) Arc<dyn TaskHandle>);
+pub(crate) struct Owned(pub(crate) Arc<dyn TaskHandle>);
 
 impl Drop for Owned {
     fn drop(&mut self) {
