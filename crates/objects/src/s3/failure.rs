@@ -78,6 +78,11 @@ impl Failure {
         StoreError::Failed(excerpt(&error.to_string())).into()
     }
 
+    /// Interprets the failure of an upload that had no CRC. The server then lacks something else, such as an encryption.
+    pub(super) fn without_crc(self) -> Failure {
+        if let Failure::Checksum(answer) = self { StoreError::Refused(answer).into() } else { self }
+    }
+
     /// Returns whether another attempt may succeed.
     pub(super) fn is_transient(&self) -> bool {
         matches!(self, Failure::Other(StoreError::Busy | StoreError::Failed(_)))

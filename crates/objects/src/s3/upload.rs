@@ -40,7 +40,7 @@ pub(super) async fn put(client: &Arc<Client>, path: &Path, pieces: Parts<'_>, ho
     let attempt =
         || client.transfer(put_whole(client.uploader().clone(), path.clone(), first.clone(), options.clone()));
     match client.send(attempt).await {
-        Err(Failure::Checksum(_)) => client.send(attempt).await,
+        Err(Failure::Checksum(_)) => client.send(attempt).await.map_err(Failure::without_crc),
         result => result,
     }
 }
@@ -61,7 +61,7 @@ async fn put_part(
 
 async fn put_parts(client: &Arc<Client>, path: &Path, first: PutPayload, cutter: Cutter<'_>) -> Result<(), Failure> {
     let (bucket, id) = match begin(client, path).await {
-        Err(Failure::Checksum(_)) => begin(client, path).await?,
+        Err(Failure::Checksum(_)) => begin(client, path).await.map_err(Failure::without_crc)?,
         begun => begun?,
     };
     let mut unfinished = Unfinished { client: client.clone(), path: path.clone(), id: Some(id.clone()) };
