@@ -8,6 +8,8 @@ use ottla_connector::{Data, Done, Fault, Record, TopicPartition, Value};
 use ottla_objects::Key;
 use std::fmt::Write;
 
+/// Other servers than Amazon's keep objects as files, and refuse a name with a longer part.
+const PART_BYTES_MAX: usize = 255;
 const HOUR_MS: i64 = 3_600_000;
 
 pub(super) struct Names {
@@ -16,6 +18,7 @@ pub(super) struct Names {
     delimiter: String,
     file_delimiter: String,
     digits: usize,
+    has_short_parts: bool,
     partitioner: Partitioner,
     affix: Affix,
     tombstones: String,
@@ -66,6 +69,10 @@ impl Names {
             delimiter,
             file_delimiter: settings.file_delimiter.clone(),
             digits: settings.digits,
+            has_short_parts: settings
+                .endpoint
+                .as_ref()
+                .is_some_and(|url| !url.is_empty() && !url.contains(".amazonaws.com")),
             partitioner: Partitioner::new(settings, zone)?,
             affix,
             tombstones: settings.tombstone_directory.clone(),
@@ -89,7 +96,8 @@ impl Names {
         ];
         match parts.iter().find(|(_, text)| !text.is_empty() && Key::new(text).is_none()) {
             Some((setting, _)) => Err(Fault::Stuck(format!(
-                "{setting} gives an unusable object name; remove slashes at its ends, double slashes, the parts . and .., and control characters"
+                "{setting} gives an unusable object name; remove slashes at its ends, double slashes, the parts . and .., and control characters. \
+                 New objects then get another prefix than those that the original has written"
             ))),
             None => Ok(()),
         }
@@ -119,7 +127,8 @@ impl Names {
         place: &mut Place,
     ) -> Result<(), BadRecord> {
         place.directory.clear();
-        escape(&record.topic, &mut place.directory);
+        // A transform may put slashes into the topic. `Key` refuses those that would leave `topics.dir`.
+        place.directory.push_str(&record.topic);
         place.directory.push_str(&self.delimiter);
         if record.value.is_null() {
             place.time = record.timestamp.filter(|_| self.is_timed());
@@ -175,6 +184,9 @@ impl Names {
         let TopicPartition { topic, partition } = source;
         let name =
             format!("{top}{directory}{delimiter}{topic}{between}{partition}{between}{offset:0digits$}{extension}");
+        if self.has_short_parts && name.split('/').any(|part| part.len() > PART_BYTES_MAX) {
+            return Err(BadRecord(format!("the name of its object has a part of over {PART_BYTES_MAX} bytes")));
+        }
         Key::new(name)
             .ok_or_else(|| BadRecord("the name of its object has over 1,024 bytes, or an unusable topic".into()))
     }
@@ -248,6 +260,7 @@ impl Extractor {
         };
         let value = nested(&record.value, name, "timestamp.field")?;
         let time = match value {
+            Value::Null => return Err(BadRecord(format!("the field {name} of timestamp.field is missing or null"))),
             Value::String(text) => time::parse(text),
             Value::Float64(number) if number.is_finite() => Some(*number as i64),
             Value::Date(days) => Some(i64::from(*days) * 24 * HOUR_MS),
@@ -256,7 +269,7 @@ impl Extractor {
         };
         time.ok_or_else(|| {
             BadRecord(format!(
-                "the field {name} of timestamp.field is a {} that is neither ms since 1970 nor a time of ISO 8601",
+                "the field {name} of timestamp.field has a value of the type {} that is neither ms since 1970 nor a time of ISO 8601",
                 value.type_name()
             ))
         })

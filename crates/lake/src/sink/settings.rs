@@ -24,7 +24,7 @@ const NO_ROLE: &str = "the sink assumes no role by itself; give the worker the r
 settings! { pub(super) struct S3SinkSettings {
     bucket: String = Setting::new(NAMES.bucket, Kind::String, "").required().high().doc("Bucket of the objects. It must exist."),
     region: String = Setting::new(NAMES.region, Kind::String, "us-west-2").high().doc("Region of the bucket."),
-    endpoint: Option<String> = Setting::new(NAMES.endpoint, Kind::String, "").null().high()
+    pub(super) endpoint: Option<String> = Setting::new(NAMES.endpoint, Kind::String, "").null().high()
         .doc("URL of the S3 server, if that is not Amazon's."),
     path_style: Option<bool> = Setting::new("s3.path.style.access.enabled", Kind::Boolean, "").null().low()
         .doc("Whether the bucket is named in the path instead of the host. By default it is if store.url is set."),
@@ -55,7 +55,7 @@ settings! { pub(super) struct S3SinkSettings {
         .valid(Valid::OneOfAnyCase(&["BASE64", "NUMERIC"])).low().doc("How decimals are written in JSON."),
     pub(super) extension: String = Setting::new("format.bytearray.extension", Kind::String, ".bin").low().doc("End of the names of files of bytes."),
     pub(super) is_enhanced: bool = Setting::new("enhanced.avro.schema.support", Kind::Boolean, "true").low()
-        .doc("Whether enums stay enums in Avro and Parquet. The converter needs this setting too."),
+        .doc("Whether enums stay enums in Avro and Parquet. With false, they become strings."),
     pub(super) has_metadata: bool = Setting::new("connect.meta.data", Kind::Boolean, "true").low()
         .doc("Whether Avro schemas carry Connect's names, versions and parameters."),
     pub(super) allows_optional_keys: bool = Setting::new("allow.optional.map.keys", Kind::Boolean, "false").low()

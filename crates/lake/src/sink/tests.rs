@@ -215,6 +215,21 @@ async fn text_of_a_record_stays_within_one_directory() {
 }
 
 #[tokio::test]
+async fn part_that_other_servers_refuse_makes_a_bad_record() {
+    let log = || vec![at(NOW, json!({"f": "x".repeat(254)}))];
+    let settings = "flush.size=1 partitioner.class=FieldPartitioner partition.field.name=f";
+    assert_eq!(written(settings, log()).await.starts(), [0]);
+    assert!(written(&format!("{settings} store.url=http://localhost:9000"), log()).await.rejected[&0].contains("255"));
+}
+
+#[tokio::test]
+async fn renamed_topic_makes_folders_but_stays_below_the_top() {
+    let world = written("flush.size=1", ["db/a", "../a"].map(|topic| Record::new(topic, 1)).into()).await;
+    assert_eq!(world.names(), ["topics/db/a/partition=3/t+3+0000000000.json"]);
+    assert!(world.rejected.contains_key(&1));
+}
+
+#[tokio::test]
 async fn timestamps_and_directories_cut_as_in_the_original() {
     let log = || [0, 5, 10, 25, 31, 29, 32].map(|minutes| at(NOW + minutes * MINUTE, json!(1))).into();
     let hourly = "partitioner.class=HourlyPartitioner timestamp.extractor=Record";

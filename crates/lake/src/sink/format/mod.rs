@@ -260,7 +260,7 @@ fn no_key() -> BadRecord {
 }
 
 fn no_schema() -> BadRecord {
-    BadRecord("ParquetFormat needs a schema; use a converter that gives one, or JsonFormat".into())
+    BadRecord("ParquetFormat needs a schema. If no record has one, use another converter or JsonFormat, because skipping them archives nothing".into())
 }
 
 fn bad(error: ConvertError) -> BadRecord {
