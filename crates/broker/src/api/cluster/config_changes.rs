@@ -60,7 +60,8 @@ fn check_mirror_right<R>(cx: &RequestContext, call: &Call<'_, R>, change: &Confi
         let is_kept =
             *operation == ConfigOperation::Set && stored.and_then(|stored| stored.get(name)) == value.as_ref();
         let needed = if name == SEALED { Operation::ClusterAction } else { Operation::AlterConfigs };
-        if !(is_kept && change.replaces) && !cx.access.allows(call.peer, needed, Resource::Cluster) {
+        let is_allowed = (is_kept && change.replaces) || cx.access.allows(call.peer, needed, Resource::Cluster);
+        if !is_allowed {
             return Err(ErrorCode::CLUSTER_AUTHORIZATION_FAILED.into());
         }
     }
