@@ -13,7 +13,7 @@ use ottla_connector::{Done, Fault};
 type Make = fn(&SinkSettings) -> Done<Id>;
 
 const STRATEGIES: [(&str, Make); 10] = [
-    ("BsonOidStrategy", |_| Ok(Id::NewObjectId)),
+    ("BsonOidStrategy", |_| Ok(Id::NewOid)),
     ("UuidStrategy", |settings| Ok(Id::NewUuid { is_text: settings.uuid_format.eq_ignore_ascii_case("string") })),
     ("KafkaMetaDataStrategy", |_| Ok(Id::Place)),
     ("FullKeyStrategy", |_| Ok(Id::Key)),
@@ -30,7 +30,7 @@ const STRATEGIES: [(&str, Make); 10] = [
 ];
 
 pub(super) enum Id {
-    NewObjectId,
+    NewOid,
     NewUuid {
         is_text: bool,
     },
@@ -55,7 +55,7 @@ impl Id {
 
     pub(super) fn of(&self, parts: &mut Parts<'_>) -> Checked<RawBson> {
         Ok(match self {
-            Id::NewObjectId => ObjectId::new().into(),
+            Id::NewOid => ObjectId::new().into(),
             Id::NewUuid { is_text: true } => Uuid::new().to_string().into(),
             Id::NewUuid { is_text: false } => Binary::from_uuid(Uuid::new()).into(),
             Id::Place => {

@@ -86,7 +86,7 @@ fn add_id(parts: &mut Parts<'_>, id: &Id, overwrites: bool) -> Checked<()> {
     }
     let made = id.of(parts)?;
     put(parts.get(Side::Value)?.expect("the record has a value"), cstr!("_id"), made.as_raw_bson_ref());
-    parts.has_new_id = matches!(id, Id::NewObjectId | Id::NewUuid { .. });
+    parts.has_new_id = matches!(id, Id::NewOid | Id::NewUuid { .. });
     parts.has_key_as_id = matches!(id, Id::Key);
     Ok(())
 }
