@@ -64,14 +64,16 @@ def check(source: Site, target: Site, rounds: int) -> None:
 
 
 def _until_more_is_copied(target: Site) -> None:
-    until("the copy has leaders", lambda: len(target.ends("mixed")) == PARTITIONS)
-    before = target.ends("mixed")
+    """Each partition has to grow, so that a single one which stalls is found."""
+    seen: list[list[int]] = []
 
     def has_grown() -> bool:
-        now = target.ends("mixed")
-        return len(now) == len(before) and all(new > old for new, old in zip(now, before, strict=True))
+        now = target.ends("mixed") + target.ends("compacting")
+        if len(now) == 2 * PARTITIONS:
+            seen.append(now)
+        return bool(seen) and all(new > old for new, old in zip(seen[-1], seen[0], strict=True))
 
-    until("the copy goes on", has_grown, lambda: target.tool("cluster-mirrors", "--describe"))
+    until("the copy goes on", has_grown, lambda: f"{seen[:1]} {seen[-1:]}\n{target.tool('cluster-mirrors', '--describe')}")
 
 
 def _codecs(site: Site) -> set[int]:
