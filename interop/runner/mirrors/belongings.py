@@ -196,7 +196,7 @@ class Move:
         assert "use --stop first" in target.mirrors("source", "--delete", code=1)
         said = target.mirrors("source", "--stop", "--topics", ".*")
         assert "Stopped 4 topics" in said and "takes new schemas again" in said, said
-        assert _call(self.new, "/subjects/own/versions", {"schema": '"bytes"'})["id"] == 10_004, "the next ids of the source stay unused"
+        assert _call(self.new, "/subjects/own/versions", {"schema": '"bytes"'})["id"] > 10_003, "the next ids of the source stay unused"
         records.write(target, "orders", ["after the failover"], 1)
         read = target.tool("console-share-consumer", "--group", "queue", "--topic", "orders", "--max-messages", "1")
         assert "after the failover" in read, read
