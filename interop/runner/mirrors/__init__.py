@@ -19,6 +19,7 @@ PARTS: dict[str, Story] = {
     "ottla": stories.from_ottla,
     "oldest": stories.from_oldest_kafka,
     "secured": stories.from_secured_kafka,
+    "secured-alone": functools.partial(stories.from_secured_kafka, nodes=1),
     "back": stories.back_to_kafka,
 }
 

@@ -31,6 +31,7 @@ sync.group.offsets.interval.seconds=1
 emit.checkpoints.interval.seconds=1
 emit.heartbeats.enabled=false
 sync.topic.acls.enabled=false
+plugin.discovery=service_load
 replication.factor=1
 checkpoints.topic.replication.factor=1
 heartbeats.topic.replication.factor=1

@@ -150,16 +150,16 @@ def ottla(folder: pathlib.Path, stack: contextlib.ExitStack, nodes: int = 1, set
     return Site(folder, stack, ["ottla"] * nodes, settings).start()
 
 
-def secured_kafka(folder: pathlib.Path, stack: contextlib.ExitStack) -> Site:
-    """Starts three nodes of Apache Kafka with ACLs. The mirror logs in by SCRAM over TLS, and the lane's own clients use plain text."""
+def secured_kafka(folder: pathlib.Path, stack: contextlib.ExitStack, nodes: int) -> Site:
+    """Starts Apache Kafka with ACLs. The mirror logs in by SCRAM over TLS, and the lane's own clients use plain text."""
     certificates = Certificates(folder / "certificates")
     # A broker that is killed is replaced soon, but one that is merely short of CPU is not.
-    site = Site(folder, stack, ["kafka"] * 3, AUTHORIZER | certificates.server(certificates.sign("node")["store"]) | {
-        "broker.session.timeout.ms": "9000", "replica.lag.time.max.ms": "15000",
+    site = Site(folder, stack, ["kafka"] * nodes, AUTHORIZER | certificates.server(certificates.sign("node")["store"]) | {
+        "broker.session.timeout.ms": "9000", "replica.lag.time.max.ms": "15000", "controller.quorum.fetch.timeout.ms": "8000",
         "listener.security.protocol.map": "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,SECRET:SASL_SSL",
         "listener.name.secret.sasl.enabled.mechanisms": "SCRAM-SHA-512",
         "listener.name.secret.scram-sha-512.sasl.jaas.config": "org.apache.kafka.common.security.scram.ScramLoginModule required;"})
-    addresses = [f"127.0.0.1:{port}" for port in free_ports(3)]
+    addresses = [f"127.0.0.1:{port}" for port in free_ports(nodes)]
     for node, address in zip(site.nodes, addresses, strict=True):
         clients = f"PLAINTEXT://{node.address},SECRET://{address}"
         add_settings(node, {"listeners": f"{clients},CONTROLLER://{node.controller_address}", "advertised.listeners": clients})

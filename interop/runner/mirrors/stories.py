@@ -32,10 +32,10 @@ def from_oldest_kafka(folder: pathlib.Path, stack: contextlib.ExitStack, rounds:
             SWITCHED: functools.partial(switch.check, source, target, "classic", has_copier=False)}
 
 
-def from_secured_kafka(folder: pathlib.Path, stack: contextlib.ExitStack, rounds: int) -> Checks:
+def from_secured_kafka(folder: pathlib.Path, stack: contextlib.ExitStack, rounds: int, nodes: int = 3) -> Checks:
     """The mirror has only the rights that the manual names."""
-    source = sites.secured_kafka(folder / "source", stack)
-    target = sites.ottla(folder / "target", stack, 3, AUTHORIZER)
+    source = sites.secured_kafka(folder / "source", stack, nodes)
+    target = sites.ottla(folder / "target", stack, nodes, AUTHORIZER)
 
     def lacks_right() -> None:
         said = target.tool("migrate", *source.origin, "--switch", code=1)
