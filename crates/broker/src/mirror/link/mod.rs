@@ -10,6 +10,7 @@ pub(super) use held::{Around, Held};
 
 use crate::replication::works::Works;
 use bytes::Bytes;
+use futures_util::FutureExt;
 use held::Next;
 use ottla_client::Connection;
 use ottla_host::Monotonic;
@@ -149,6 +150,10 @@ impl Link {
         }
         let since = self.now();
         while let Some(next) = self.works.next_in_time(&self.around.host, since).await {
+            self.place(next);
+        }
+        // That wait leaves out work that is late. Fetches are short while there is some, so it goes on from here.
+        while let Some(next) = self.works.next().now_or_never() {
             self.place(next);
         }
     }

@@ -272,6 +272,21 @@ fn new_leader_goes_on_at_its_own_end_and_keeps_the_epochs_of_the_source() {
 }
 
 #[test]
+fn partition_goes_on_after_a_slow_write_while_the_others_of_its_link_are_idle() {
+    Stage { brokers: "ottla.durable.acks=true", ..SINGLE }.play(async |scene| {
+        scene.east.create("idle", "").await;
+        scene.west.create("idle", &scene.west.settings_for(&scene.east, "idle").await).await;
+        scene.copy("a").await;
+        scene.sleep(2).await;
+        scene.west.nodes[0].disk().stall_lane("journal", SECOND);
+        scene.east.write(TOPIC, "b").await;
+        scene.sleep(3).await;
+        scene.east.write(TOPIC, "c").await;
+        scene.until_equal().await;
+    });
+}
+
+#[test]
 fn throttle_limits_what_a_broker_fetches() {
     SINGLE.play(async |scene| {
         scene.west.set(Configs::all_brokers(), &format!("{}=2000", mirror::THROTTLED_RATE)).await;
