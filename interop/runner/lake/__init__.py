@@ -88,12 +88,18 @@ def run_kills(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -
 
 
 def run_java(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
-    """The lane `lake-java`: Spark and Iceberg's library judge the tables of the stories and of `--rounds` kills."""
+    """The lane `lake-java`: Spark and Iceberg's library judge the tables of the stories and of `--rounds` kills.
+
+    `--only foreign` leaves those out, and only writes to the library's catalog.
+    """
     with running(folder / "judged") as site:
-        checks = [_tell(site, options, tally), tally.check("lake: tables are written through kills", lambda: kills.kill(site, options.rounds)),
-                  tally.check("lake: each committed record is one row", lambda: kills.compare(site))]
+        checks = []
+        if options.only != "foreign":
+            checks += [_tell(site, options, tally), tally.check("lake: tables are written through kills", lambda: kills.kill(site, options.rounds)),
+                       tally.check("lake: each committed record is one row", lambda: kills.compare(site))]
         with jvm.judges(folder / "jvm", site.catalog) as judges:
-            checks.append(tally.check("lake: Spark and Iceberg's library agree with DuckDB and PyIceberg", lambda: judges.agree(site)))
+            if checks:
+                checks.append(tally.check("lake: Spark and Iceberg's library agree with DuckDB and PyIceberg", lambda: judges.agree(site)))
             site.cluster.kill()
             checks.append(tally.check("lake: a table in a foreign catalog stays right while Spark rewrites, expires and rolls back",
                                       lambda: judges.maintain(folder / "foreign")))

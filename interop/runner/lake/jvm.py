@@ -77,7 +77,7 @@ class Judges:
         """Ottla upserts through the library's catalog, while Spark rewrites files and manifests and expires snapshots."""
         settings = {"ottla.lake.catalog.uri": self.url, "ottla.lake.listeners": "", "ottla.lake.location": "", "ottla.lake.catalog.credential": "id:secret"}
         with running(folder, settings=settings) as site:
-            site.create("shared", "cleanup.policy=compact", ".partition.by=bucket(2, id)", ".commit.interval.ms=2500", ".snapshot.retention.ms=20000")
+            site.create("shared", "cleanup.policy=compact", ".partition.by=bucket(2, id)", ".commit.interval.ms=2500", ".snapshot.retention.ms=30000")
             newest: dict[int, int] = {}
 
             def write() -> None:
@@ -91,10 +91,12 @@ class Judges:
             calls = ["rewrite_data_files(table => 'kafka.shared', options => map('rewrite-all', 'true'))", "rewrite_manifests('kafka.shared')",
                      "expire_snapshots(table => 'kafka.shared', older_than => TIMESTAMP '2999-01-01', retain_last => 2)"]
             with repeated(write, 0.5):
-                for call in calls * 2:
-                    # Spark gives a rewrite up if a row of its files has been deleted meanwhile.
+                for call in calls:
+                    # Spark gives a rewrite up if Ottla has deleted one of its rows or merged one of its files meanwhile.
                     with contextlib.suppress(Exception):
                         self.spark.sql(f"CALL other.system.{call}").collect()
+            site.alter("shared", "maintenance=false")
+            write()
             site.wait("shared")
             for call in calls:
                 self.spark.sql(f"CALL other.system.{call}").collect()

@@ -4,10 +4,14 @@ use super::leaf::{Cell, Leaf, Levels, Values};
 use super::names;
 use super::tape::{Item, Tape};
 use crate::format::types::{Field, Primitive, Type};
-use foldhash::HashMap;
+use foldhash::{HashMap, HashSet};
 
 /// The most leaves of a table.
 const LEAVES_MAX: usize = 1000;
+/// No column is added while the rows take more bytes, because it would begin with a null for each of them.
+const GROWING_BYTES_MAX: usize = 64 << 20;
+/// The most structs of one list times the columns that each of them may have to fill with null.
+const LIST_CELLS_MAX: usize = 8 << 20;
 /// A longer name makes no column.
 const NAME_BYTES_MAX: usize = 255;
 /// A double holds every integer up to this one.
@@ -107,7 +111,8 @@ impl Members {
     #[cold]
     fn grow(&mut self, tape: &Tape, at: usize, growth: &mut Growth) -> Option<usize> {
         let source = tape.name(at);
-        if (growth.leaves >= LEAVES_MAX && !names::is_own(source)) || source.len() > NAME_BYTES_MAX {
+        let is_full = growth.leaves >= LEAVES_MAX || growth.size > GROWING_BYTES_MAX;
+        if (is_full && !names::is_own(source)) || source.len() > NAME_BYTES_MAX {
             return None;
         }
         let kind = type_of(tape, at, self.place.depth + 1)?;
@@ -139,6 +144,10 @@ impl Members {
         for part in tape.parts(at) {
             if matches!(tape.item(part), Item::Null) {
                 guess = guess.map(|index| index + 1);
+                continue;
+            }
+            if is_too_sparse(tape, part, growth.leaves) {
+                growth.homeless.push(part);
                 continue;
             }
             guess = self.find(tape, part, guess.unwrap_or(0), growth).filter(|index| !self.members[*index].is_filled);
@@ -338,6 +347,18 @@ fn type_of(tape: &Tape, at: usize, depth: usize) -> Option<Type> {
         }
         item => primitive_of(item).map(Type::Primitive),
     }
+}
+
+/// Returns whether a small list could take gigabytes, because each of its elements is null in many columns.
+#[inline]
+fn is_too_sparse(tape: &Tape, at: usize, leaves: usize) -> bool {
+    let nodes = &tape.nodes[at..tape.nodes[at].end];
+    if nodes.len() * LEAVES_MAX <= LIST_CELLS_MAX || matches!(tape.item(at), Item::Struct) {
+        return false;
+    }
+    let names: HashSet<&[u8]> = nodes.iter().map(|node| tape.slice(node.name)).collect();
+    let elements = nodes.iter().filter(|node| matches!(node.item, Item::Struct | Item::List | Item::Null)).count();
+    elements * (leaves + names.len()).min(LEAVES_MAX) > LIST_CELLS_MAX
 }
 
 /// Returns whether a value is null, an empty list, or a struct of such values.

@@ -101,6 +101,15 @@ fn table_has_at_most_a_thousand_columns_of_values() {
 }
 
 #[test]
+fn long_list_that_is_null_in_many_columns_takes_little_memory() {
+    let fields: Vec<String> = (0..900).map(|number| format!("\"f{number}\":1")).collect();
+    let mut builder = Builder::new(Vec::new(), 0);
+    push(&mut builder, &format!("{{\"a\":[{{{}}}{}]}}", fields.join(","), ",{}".repeat(20_000)));
+    assert!(builder.size() < 1 << 20);
+    assert_eq!(builder.take().layout.fields[0].name, "_kafka_rest");
+}
+
+#[test]
 fn broken_json_is_refused() {
     for text in
         ["", "{", "{\"a\":01}", "{\"a\":1,}", "[1 2]", "{\"a\":\"\t\"}", "{} x", "{\"a\":NaN}", "\"\\x\"", "-", "1.e3"]

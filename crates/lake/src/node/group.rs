@@ -3,7 +3,7 @@
 
 use super::Member;
 use ottla_client::group::{Assignor, Share, Standing, Subscriber, Topics};
-use ottla_client::{Client, Closing};
+use ottla_client::{Client, Closing, Consumer};
 use ottla_host::{BoxFuture, Host};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -45,10 +45,6 @@ impl Assignor for RosterAssignor {
         false
     }
 
-    fn is_raw(&self) -> bool {
-        true
-    }
-
     fn user_data(&self, _: &Standing<'_>) -> Option<Vec<u8>> {
         serde_json::to_vec(&self.own).ok()
     }
@@ -80,27 +76,20 @@ pub(super) async fn attend(
     membership: watch::Sender<Membership>,
 ) {
     let Member { name, group, .. } = member;
-    let assignor =
-        Arc::new(RosterAssignor { own: [(name.clone(), marker.clone())].into(), membership: membership.clone() });
+    let assignor = Arc::new(RosterAssignor { own: [(name.clone(), marker)].into(), membership: membership.clone() });
     while !membership.is_closed() {
-        let builder =
-            client.consumer(&group).assignor(assignor.clone()).manual_commit().set("group.instance.id", &name);
+        let builder = client
+            .consumer(&group)
+            .topics([""; 0])
+            .assignor(assignor.clone())
+            .manual_commit()
+            .set("group.instance.id", &name);
         let watched = membership.clone();
         let builder = builder.set("session.timeout.ms", SESSION_MS).set("heartbeat.interval.ms", SESSION_MS / 10);
         let failure = match builder.until(async move { watched.closed().await }).start().await {
             Ok(mut consumer) => {
                 consumer.at_close(Closing::Leave);
-                let failure = loop {
-                    match consumer.next_event().await {
-                        Ok(Some(_)) if matches!(&*membership.borrow(), Membership::Joined(roster) if roster.get(&name) != Some(&marker)) =>
-                        {
-                            consumer.rejoin("this member sees another lake now");
-                        }
-                        Ok(Some(_)) => {}
-                        Ok(None) => break None,
-                        Err(error) => break Some(error.to_string()),
-                    }
-                };
+                let failure = follow(&mut consumer, &assignor).await;
                 // The member has no offsets, and the coordinator removes it if it cannot leave.
                 let _ = consumer.close().await;
                 failure
@@ -111,6 +100,21 @@ pub(super) async fn attend(
         membership.send_replace(Membership::Refused(format!("this node cannot join the group {group}: {failure}")));
         host.within(REJOIN_PAUSE, membership.closed()).await;
     }
+}
+
+/// Returns why the membership has ended, or None if it is not wanted any more.
+async fn follow(consumer: &mut Consumer, assignor: &RosterAssignor) -> Option<String> {
+    while !assignor.membership.is_closed() {
+        if let Err(error) = consumer.next_event_within(REJOIN_PAUSE).await {
+            return Some(error.to_string());
+        }
+        // A restarted member gets its former assignment, which has the lake that it has seen then.
+        let lacks = |roster: &Roster| assignor.own.iter().any(|(name, marker)| roster.get(name) != Some(marker));
+        if matches!(&*assignor.membership.borrow(), Membership::Joined(roster) if lacks(roster)) {
+            consumer.rejoin("this member sees another lake now");
+        }
+    }
+    None
 }
 
 /// Returns the member that runs a writer of a topic. Few tables move when the members change.

@@ -25,8 +25,8 @@ const BETWEEN_MERGES: Duration = Duration::from_secs(1);
 /// Positions are looked at this long after a commit, because the marker of a transaction follows its records.
 const SETTLE: Duration = Duration::from_secs(2);
 const RETRY: Backoff = Backoff { first: Duration::from_millis(50), longest: Duration::from_secs(10) };
-/// Conflicts are usual while a table moves to another node. So many in a row are reported.
-const QUIET_CONFLICTS: u32 = 5;
+/// Conflicts are usual while a table moves to another node. More failures in a row than these are reported.
+const QUIET_FAILURES: u32 = 5;
 const BATCH_RECORDS: usize = 2000;
 const FETCH_BYTES: std::ops::RangeInclusive<usize> = (128 << 10)..=(4 << 20);
 
@@ -48,6 +48,8 @@ struct Session<'a> {
     committed_at: Option<Monotonic>,
     tidy_at: Monotonic,
     tidy_problem: Option<String>,
+    /// Whether it has committed, or has found nothing to commit.
+    has_proved: bool,
 }
 
 impl Owner {
@@ -67,8 +69,8 @@ impl Owner {
                 }
             };
             failures += 1;
-            if failures > QUIET_CONFLICTS || !matches!(error, TableError::Conflict) {
-                self.report_failure(&error);
+            if failures > QUIET_FAILURES || !matches!(error, TableError::Conflict) {
+                self.report_failure(&error, failures);
             }
             let pause = if error.needs_person() { RETRY.longest } else { RETRY.jittered(failures, &*host.chance) };
             if host.within(pause, stop.changed()).await.is_some() {
@@ -77,17 +79,15 @@ impl Owner {
         }
     }
 
-    fn report_failure(&self, error: &TableError) {
+    /// A wait is logged once, after some attempts, because short ones are usual while brokers start and stop.
+    fn report_failure(&self, error: &TableError, failures: u32) {
         let state = if error.needs_person() { State::Stopped } else { State::Waiting };
         let now_ms = self.context.host.clock.wall().0;
         self.status.send_modify(|status| {
-            match (status.state == state, state) {
-                (true, _) => {}
-                (false, State::Stopped) => tracing::error!("the table {} has stopped: {error}", status.table),
-                (false, _) => tracing::warn!(
-                    "the table {} waits, and its topic keeps the records meanwhile: {error}",
-                    status.table
-                ),
+            if state == State::Stopped && status.state != state {
+                tracing::error!("the table {} has stopped: {error}", status.table);
+            } else if state == State::Waiting && failures == QUIET_FAILURES + 1 {
+                tracing::warn!("the table {} waits, and its topic keeps the records meanwhile: {error}", status.table);
             }
             status.state = state;
             status.problem = Some(error.to_string());
@@ -114,7 +114,7 @@ impl Owner {
             if !result? {
                 return session.writer.commit().await;
             }
-            if session.committed_at.is_some() {
+            if session.has_proved {
                 *failures = 0;
             }
         }
@@ -146,6 +146,7 @@ impl Owner {
             committed_at: None,
             tidy_at,
             tidy_problem: None,
+            has_proved: false,
         };
         if self.status.borrow().state == State::Starting {
             session.publish();
@@ -192,10 +193,7 @@ impl Session<'_> {
             self.commit_at = Some(self.committed_at.map_or(gathered, |at| gathered.max(at + job.settings.interval)));
             let now_ms = self.host.clock.wall().0;
             let since = records.first().map(|first| first.timestamp).filter(|time| (0..now_ms).contains(time));
-            // This alone is no reason for a report.
-            self.owner
-                .status
-                .send_if_modified(|status| status.behind_since_ms.get_or_insert(since.unwrap_or(now_ms)) == &-1);
+            self.owner.status.send_modify(|status| _ = status.behind_since_ms.get_or_insert(since.unwrap_or(now_ms)));
         }
         self.writer.take(records).await
     }
@@ -268,6 +266,7 @@ impl Session<'_> {
             self.writer.check().await?;
         }
         if self.commit_at.is_none() {
+            self.has_proved = true;
             self.publish();
         }
         Ok(())

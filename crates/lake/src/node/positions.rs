@@ -65,11 +65,11 @@ async fn offsets(client: &Client, job: &Job, at: At) -> Result<BTreeMap<i32, i64
         .collect()
 }
 
-/// Returns the end of the leader epoch of the last record that was read (KIP-320), or else the end of the log. The high
-/// watermark would not do, because that of a new leader may be behind what the former one has served.
+/// Returns the end of the leader epoch of the last record that was read (KIP-320), or else the end of the log.
 async fn epoch_end(client: &Client, job: &Job, partition: i32, next: Next) -> Result<i64, TableError> {
+    let log_end = async || Ok(offsets(client, job, At::Latest).await?.get(&partition).copied().unwrap_or(next.offset));
     if next.epoch < 0 {
-        return Ok(next.offset);
+        return log_end().await;
     }
     let partitions = vec![OffsetForLeaderPartition { partition, current_leader_epoch: -1, leader_epoch: next.epoch }];
     let topics = vec![OffsetForLeaderTopic { topic: job.topic.as_str().into(), partitions }];
@@ -77,7 +77,8 @@ async fn epoch_end(client: &Client, job: &Job, partition: i32, next: Next) -> Re
     let reply = client.call(&Route::Leader(job.topic.clone(), partition), &request).await.map_err(unreadable)?;
     let topics = reply.body().map_err(unreadable)?.topics;
     match topics.iter().flat_map(|topic| &topic.partitions).next() {
-        Some(found) if found.error_code == 0 => Ok(if found.end_offset < 0 { next.offset } else { found.end_offset }),
+        Some(found) if found.error_code == 0 && found.end_offset < 0 => log_end().await,
+        Some(found) if found.error_code == 0 => Ok(found.end_offset),
         Some(_) | None => Err(unreadable(format!("the leader of partition {partition} is changing"))),
     }
 }

@@ -87,7 +87,7 @@ mod tests {
     #[test]
     fn full_file_is_rewritten_only_for_its_deleted_rows() {
         let full = file(1_000_000);
-        assert_eq!(groups(&[full; 9]), []);
+        assert!(groups(&[full; 9]).is_empty());
         assert_eq!(
             groups(&[full, Candidate { deleted: 300_000, ..full }, Candidate { deleted: 1, ..full }]),
             vec![1..2; 1]

@@ -13,9 +13,10 @@ mod upserts;
 mod writer;
 
 pub(crate) use index::Indexes;
-pub(crate) use writer::{Caches, Job, Writer};
+pub(crate) use writer::{Caches, Writer};
 
 use crate::catalog::Catalog;
+use crate::settings::TableSettings;
 use ottla_host::Host;
 use std::collections::BTreeMap;
 use std::sync::atomic::AtomicUsize;
@@ -34,6 +35,25 @@ pub(crate) struct Context {
     pub(crate) indexes: Indexes,
     /// One merge runs at a time, because it holds row groups in memory.
     pub(crate) merging: tokio::sync::Mutex<()>,
+}
+
+/// A topic and the part of it that one writer reads.
+#[derive(Clone, PartialEq, Debug)]
+pub(crate) struct Job {
+    pub(crate) topic: String,
+    pub(crate) topic_id: String,
+    pub(crate) partitions: i32,
+    pub(crate) is_compacted: bool,
+    pub(crate) settings: TableSettings,
+    /// Its number among the writers of the table. The first one also maintains the table.
+    pub(crate) writer: i32,
+}
+
+impl Job {
+    /// Returns the partitions that this writer reads.
+    pub(crate) fn share(&self) -> impl Iterator<Item = i32> + '_ {
+        (0..self.partitions).filter(|partition| partition % self.settings.writers == self.writer)
+    }
 }
 
 impl Context {

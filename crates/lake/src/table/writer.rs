@@ -1,6 +1,5 @@
 //! Takes the records of a topic, and commits them to its table. After an error the writer is dropped.
 
-use super::Context;
 use super::deletes::Deletes;
 use super::garbage::Garbage;
 use super::index::{Index, Origin, hash};
@@ -8,6 +7,7 @@ use super::staging::Staging;
 use super::state::{Identity, Table};
 use super::tidy;
 use super::upserts::Upserts;
+use super::{Context, Job};
 use crate::columns::{Item, REASON, Tape, VALUE, kafka_fields};
 use crate::error::TableError;
 use crate::format::manifest::Content;
@@ -28,18 +28,6 @@ const KEY_BYTES: usize = 96;
 /// The most schemas whose columns are known to exist.
 const DECLARED_MAX: usize = 64;
 
-/// A topic and the part of it that one writer reads.
-#[derive(Clone, PartialEq, Debug)]
-pub(crate) struct Job {
-    pub(crate) topic: String,
-    pub(crate) topic_id: String,
-    pub(crate) partitions: i32,
-    pub(crate) is_compacted: bool,
-    pub(crate) settings: TableSettings,
-    /// Its number among the writers of the table. The first one also maintains the table.
-    pub(crate) writer: i32,
-}
-
 /// What an owner keeps from one writer to the next.
 #[derive(Default)]
 pub(crate) struct Caches {
@@ -53,7 +41,7 @@ pub(crate) struct Caches {
 pub(crate) struct Writer<'a> {
     job: &'a Job,
     caches: &'a mut Caches,
-    rows: Staging,
+    pub(super) rows: Staging,
     /// The errors table, once it is needed.
     errors: Option<Box<Staging>>,
     decoder: Decoder,
@@ -64,13 +52,6 @@ pub(crate) struct Writer<'a> {
     tape: Tape,
     /// This writer's part of [`Context::buffered`].
     buffered: usize,
-}
-
-impl Job {
-    /// Returns the partitions that this writer reads.
-    pub(crate) fn share(&self) -> impl Iterator<Item = i32> + '_ {
-        (0..self.partitions).filter(|partition| partition % self.settings.writers == self.writer)
-    }
 }
 
 impl<'a> Writer<'a> {
@@ -152,6 +133,10 @@ impl<'a> Writer<'a> {
                 break;
             }
             taken += 1;
+            // Few bytes of records can be many bytes of nulls.
+            if self.rows.builder.size() >= 2 * GROUP_BYTES {
+                Box::pin(self.flush()).await?;
+            }
         }
         self.decoder.forget_unknown_ids();
         if let Some(last) = records[..taken].last() {
@@ -304,7 +289,7 @@ impl<'a> Writer<'a> {
         self.rows.table.context.buffered.fetch_add(added, Relaxed).wrapping_add(added)
     }
 
-    async fn flush(&mut self) -> Result<(), TableError> {
+    pub(super) async fn flush(&mut self) -> Result<(), TableError> {
         if let Some(errors) = &mut self.errors {
             errors.flush(&[]).await?;
         }

@@ -18,6 +18,7 @@ use ottla_lake::{Board, CatalogServer, Lake, LakeConfig, LakeTopic, Member, Want
 use ottla_metadata::settings::broker::lake::{ENABLE, effective, is_true};
 use ottla_metadata::settings::{BrokerConfig, Layers, TopicConfig};
 use ottla_metadata::{ConfigResource, Image};
+use ottla_net::http::Origin;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -69,7 +70,9 @@ pub(super) fn add_quick_location(settings: &mut Settings, data: &Path) {
 /// Sets up a further node of `--nodes`: the first one serves the catalog and the registry.
 pub(super) fn leave_ports_to_first_node(settings: &mut Settings) {
     settings.insert(LakeConfig::LISTENERS.to_owned(), String::new());
-    settings.entry(LakeConfig::REGISTRY_URL.to_owned()).or_insert_with(|| QUICK_REGISTRY.to_owned());
+    let named = settings.get(registry::LISTENERS).map(|urls| urls.split(',').next().and_then(Origin::parse));
+    let url = named.map_or(Some(QUICK_REGISTRY.to_owned()), |origin| Some(registry::reachable(origin?).to_string()));
+    settings.entry(LakeConfig::REGISTRY_URL.to_owned()).or_insert_with(|| url.unwrap_or_default());
 }
 
 /// Takes the lake's settings out of those of a node, and checks them.

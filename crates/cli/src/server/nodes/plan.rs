@@ -163,11 +163,11 @@ impl Node {
         }
         settings.extend(given);
         quick::add_kind(&mut settings, arguments);
+        if self.id != 1 {
+            crate::server::lake::leave_ports_to_first_node(&mut settings);
+        }
         // Only one process can have a port, so the servers beside the brokers run in the first node.
         settings.retain(|name, _| self.id == 1 || !configuration::BESIDE.iter().any(|prefix| name.starts_with(prefix)));
-        if self.id != 1 {
-            super::super::lake::leave_ports_to_first_node(&mut settings);
-        }
         Ok(settings)
     }
 }
