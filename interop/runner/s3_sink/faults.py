@@ -108,8 +108,10 @@ def memory(bucket: Bucket, kind: str, node: Node) -> None:
         started = time.monotonic()
         running.sink(name, S3_SINK, bucket.settings(name, kind) | {
             "topics": "wide", "flush.size": str(count // 400), "rotate.interval.ms": "20000", "value.converter.schemas.enable": "true"} | converter)
-        while (committed := running.committed(name)) < count:
-            until("the sink goes on", lambda before=committed: running.committed(name) > before, lambda: running.task(name), pause_s=0.5)
+        committed = 0
+        while committed < count:
+            until("the sink goes on", lambda: running.committed(name) > committed, lambda: running.task(name), pause_s=0.5)  # noqa: B023
+            committed = running.committed(name)
         assert running.process
         process = pathlib.Path(f"/proc/{running.process.pid}")
         peak = int(re.findall(r"VmHWM:\s*(\d+)", (process / "status").read_text())[0]) * 1024

@@ -73,7 +73,7 @@ pub(super) struct Cutter {
     filling: Option<Filling>,
     /// The oldest comes first.
     pub(super) closed: VecDeque<Cut>,
-    /// The offset behind the last batch.
+    /// All records below this offset are taken.
     position: Option<i64>,
 }
 
@@ -120,7 +120,6 @@ impl Cutter {
                 "the log was truncated to offset {first}, so the open files are written anew"
             )));
         }
-        self.position = Some(batch.end);
         if self.is_due(now) || (records.is_empty() && self.is_overdue(now)) {
             self.close();
         }
@@ -161,8 +160,9 @@ impl Cutter {
         }
     }
 
-    /// Closes the repeated cut if all records below an offset complete it.
+    /// Notes that all records below an offset are taken. That may complete the repeated cut.
     fn reach(&mut self, offset: i64) {
+        self.position = Some(offset);
         if let Some(bounds) = self.repeated.take_if(|bounds| offset >= bounds.end) {
             self.closed.extend(self.filling.take().map(|filling| Cut { bounds, ..filling.cut }));
         }

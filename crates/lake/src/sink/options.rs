@@ -45,6 +45,13 @@ pub(super) enum Tombstones {
 
 impl Options {
     pub(super) fn new(settings: &S3SinkSettings, given: &Properties) -> Done<Options> {
+        let is_endpoint =
+            |name: &&String| (name.starts_with("s3.") || name.starts_with("aws.")) && name.contains("endpoint");
+        if let Some(name) = given.keys().find(is_endpoint).filter(|_| settings.endpoint.is_none()) {
+            return Err(Fault::Stuck(format!(
+                "store.url is not set, so the records would go to Amazon; {name} has no effect, so rename or remove it"
+            )));
+        }
         let zone = super::time::zone(&settings.zone)?;
         let formats = Formats::new(settings, given)?;
         let names = Names::new(settings, zone.clone())?;

@@ -230,6 +230,15 @@ async fn renamed_topic_makes_folders_but_stays_below_the_top() {
 }
 
 #[tokio::test]
+async fn full_files_before_a_fatal_record_are_uploaded() {
+    let log = [numbers(5), vec![at(NOW, json!(null))], numbers(3)].concat();
+    let mut world = written("flush.size=2", log).await;
+    assert_eq!((world.starts(), world.committed), (vec![0, 2], 4));
+    let fault = world.writer.as_mut().unwrap().step(&mut Batch::new(Vec::new(), 9), NOW).await.unwrap_err();
+    assert!(fault.to_string().starts_with("offset 5 has no value"), "{fault}");
+}
+
+#[tokio::test]
 async fn timestamps_and_directories_cut_as_in_the_original() {
     let log = || [0, 5, 10, 25, 31, 29, 32].map(|minutes| at(NOW + minutes * MINUTE, json!(1))).into();
     let hourly = "partitioner.class=HourlyPartitioner timestamp.extractor=Record";
@@ -314,6 +323,7 @@ fn unusable_settings_are_named_first() {
         ("topics.dir=a/".to_owned(), "topics.dir"),
         ("format.class=AvroFormat s3.compression.type=gzip".into(), "format.class"),
         ("behavior.on.null.values=write".into(), "behavior.on.null.values"),
+        ("s3.endpoint=http://localhost:9000".into(), "store.url"),
         ("partitioner.class=my.Own".into(), "partitioner.class"),
         ("timezone=Mars/Olympus".into(), "timezone"),
         (format!("{timed} path.format=date=YYYY"), "path.format"),

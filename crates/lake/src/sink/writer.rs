@@ -18,11 +18,13 @@ pub(super) struct PartitionWriter {
     uploads: Arc<Uploads>,
     /// The upload of the oldest closed cut. It begins at the call that follows the announcement.
     upload: Option<BoxFuture<'static, Done>>,
+    /// It is returned when the cuts before its record are uploaded.
+    fault: Option<Fault>,
 }
 
 impl PartitionWriter {
     pub(super) fn new(cutter: Cutter, memory: Arc<Memory>, uploads: Arc<Uploads>) -> PartitionWriter {
-        PartitionWriter { cutter, memory, spill: Spill::default(), uploads, upload: None }
+        PartitionWriter { cutter, memory, spill: Spill::default(), uploads, upload: None, fault: None }
     }
 
     /// Does the work of `put` at a time of the wall clock.
@@ -33,8 +35,10 @@ impl PartitionWriter {
                 self.cutter.closed.pop_front();
                 self.spill = Spill::default();
             }
+        } else if let Some(fault) = &self.fault {
+            return Err(fault.clone());
         } else {
-            self.cutter.take(batch, now)?;
+            self.take(batch, now)?;
             self.limit_memory().await?;
         }
         if let Some(cut) = self.cutter.closed.front_mut() {
@@ -42,6 +46,17 @@ impl PartitionWriter {
             self.upload.get_or_insert_with(|| self.uploads.clone().of(cut));
         }
         Ok(self.cutter.safe())
+    }
+
+    fn take(&mut self, batch: &mut Batch, now: i64) -> Done {
+        match self.cutter.take(batch, now) {
+            Err(fault) if !self.cutter.closed.is_empty() => {
+                self.fault = Some(fault);
+                batch.rejected.get_mut().retain(|_, _| batch.may_reject);
+                Ok(())
+            }
+            result => result,
+        }
     }
 
     async fn limit_memory(&mut self) -> Done {

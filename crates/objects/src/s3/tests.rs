@@ -227,6 +227,12 @@ fn server_without_crc_gets_signed_bodies() {
 }
 
 #[test]
+fn feature_that_the_server_lacks_is_a_refusal() {
+    let lacking = (501, "<Error><Code>NotImplemented</Code></Error>");
+    assert!(matches!(put("x", &[lacking, lacking]).result, Err(StoreError::Refused(_))));
+}
+
+#[test]
 fn address_of_a_bucket_follows_the_style() {
     let url = |bucket: &str, endpoint: Option<&str>, path_style| {
         let config = S3Config { bucket: bucket.into(), endpoint: endpoint.map(Into::into), path_style, ..config("") };
