@@ -23,8 +23,8 @@ pub(crate) enum TableError {
 }
 
 impl TableError {
-    pub(crate) fn file(path: &str, why: impl ToString) -> TableError {
-        TableError::File { path: path.to_owned(), why: why.to_string() }
+    pub(crate) fn file(path: &str, why: &str) -> TableError {
+        TableError::File { path: path.to_owned(), why: why.to_owned() }
     }
 
     /// Returns whether the error lasts until a person acts.
@@ -52,7 +52,7 @@ macro_rules! in_file {
     ($($error:ty),+) => {$(
         impl<T> InFile<T> for Result<T, $error> {
             fn in_file(self, path: &str) -> Result<T, TableError> {
-                self.map_err(|why| TableError::file(path, why))
+                self.map_err(|why| TableError::file(path, &why.to_string()))
             }
         }
     )+};

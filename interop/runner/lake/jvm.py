@@ -101,12 +101,12 @@ class Judges:
             for call in calls:
                 self.spark.sql(f"CALL other.system.{call}").collect()
             head = self.spark.sql("SELECT snapshot_id FROM other.kafka.shared.refs").first()[0]
-            for _ in range(2):
+            for when in "after a rewrite", "after a rollback":
                 write()
                 site.wait("shared")
                 table = site.readers.catalog(self.url).load_table("kafka.shared")
-                assert sorted((row["id"], row["step"]) for row in table.scan().to_arrow().to_pylist()) == sorted(newest.items())
-                assert sorted(tuple(row) for row in self.spark.sql("SELECT id, step FROM other.kafka.shared").collect()) == sorted(newest.items())
+                assert sorted((row["id"], row["step"]) for row in table.scan().to_arrow().to_pylist()) == sorted(newest.items()), when
+                assert sorted(tuple(row) for row in self.spark.sql("SELECT id, step FROM other.kafka.shared").collect()) == sorted(newest.items()), when
                 # Ottla writes the records since then again.
                 self.spark.sql(f"CALL other.system.rollback_to_snapshot('kafka.shared', {head})").collect()
 

@@ -87,11 +87,11 @@ def avro(site: Site) -> None:
     identity = uuid.UUID(int=0xf1 << 120)
     rest = (_long(1) + _long(-1) + _text(b"\xff\x6a") + _text((-10**29).to_bytes(13, "big", signed=True)) + _text(str(identity).encode())
             + _long(1) + _text(b"a") + _long(3) + _long(0) + _long(1) + _text(b"s") + _long(1))
-    key = site.register("avro-key", "AVRO", _record(id="int"))
+    key = site.register("any-name", "AVRO", _record(id="int"))
     first = site.register("avro-value", "AVRO", _record(n="int", x="float", **common))
     site.send("avro", [(key + _long(number), first + _long(number) + struct.pack("<f", 0.5) + rest) for number in (1, 2)])
     site.wait("avro")
-    key = site.register("avro-key", "AVRO", _record(id="long"))
+    key = site.register("any-name", "AVRO", _record(id="long"))
     second = site.register("avro-value", "AVRO", _record(n="long", x="double", **common, later={"type": ["null", "string"], "default": None}))
     site.send("avro", [(key + _long(2), second + _long(1 << 40) + struct.pack("<d", 0.1) + rest + _long(0)), (key + _long(3), b"\0\0\0\x7f\0")])
     rows = site.rows("avro")
@@ -105,13 +105,16 @@ def avro(site: Site) -> None:
 
 
 def other_schemas(site: Site) -> None:
-    """Protobuf and JSON Schema become columns"""
+    """Protobuf and JSON Schema become columns without defaults or losses, and a recursive schema gives errors"""
     site.create("mixed")
     message = site.register("one", "PROTOBUF", 'syntax = "proto3"; message M { int64 id = 1; repeated string tags = 2; }')
-    document = site.register("two", "JSON", json.dumps({"type": "object", "properties": {"id": {"type": "integer"}, "text": {"type": "string"}}}))
-    site.send("mixed", [message + b"\0\x08\x07\x12\x01a", document + b'{"id": 8, "text": "t"}', document + b'{"id": 9}'])
+    document = site.register("two", "JSON", json.dumps({"type": "object", "properties": {"id": {"type": "integer"}, "text": {"type": ["string", "null"], "default": "d"}}}))
+    site.send("mixed", [message + b"\0\x08\x07\x12\x01a", document + b'{"id": 8, "text": "t"}', document + b'{"id": 9, "text": null, "extra": 1}'])
     rows = [values(row) for row in site.rows("mixed")]
-    assert rows == [{"id": 7, "tags": ["a"]}, {"id": 8, "text": "t"}, {"id": 9}], rows
+    assert rows == [{"id": 7, "tags": ["a"]}, {"id": 8, "text": "t"}, {"id": 9, "extra": 1}], rows
+    site.create("recursive")
+    site.send("recursive", [site.register("three", "AVRO", _record(v="int", next=["null", "R"])) + _long(1) + _long(0)])
+    assert site.rows("recursive") == [] and len(site.readers.rows(site.path("recursive_errors"))) == 1
 
 
 def partitions(site: Site) -> None:
@@ -145,6 +148,7 @@ def catalog(site: Site) -> None:
     client = site.readers.catalog(site.catalog)
     assert ("shop",) in client.list_namespaces() and client.list_tables("shop") == [("shop", "listed")]
     assert client.load_table("shop.listed").scan().to_arrow()["id"].to_pylist() == [1] and not client.table_exists("shop.other")
+    assert len(client.load_table("shop.listed").inspect.entries()) == 1
     site.readers.duckdb.sql(f"ATTACH '' AS lake (TYPE iceberg, ENDPOINT '{site.catalog}', AUTHORIZATION_TYPE 'none')")
     assert site.readers.sql("SELECT id FROM lake.shop.listed") == [{"id": 1}]
     table = f"{site.catalog}/v1/namespaces/shop/tables/listed"

@@ -11,7 +11,7 @@ use ottla_host::{Host, Tasks};
 use ottla_net::http::header::{AUTHORIZATION, HeaderValue, WWW_AUTHENTICATE};
 use ottla_net::http::{Handler, Head, Method, Query, Request, Response, StatusCode, empty, response};
 use ottla_web::login::LoginRequirement;
-use ottla_web::{Limits, NoRoute, Port, Ports, Route, Routes, Sites};
+use ottla_web::{Limits, NoRoute, Origins, Port, Ports, Route, Routes, Sites};
 use serde_json::{Value as Json, json};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -71,8 +71,12 @@ impl CatalogServer {
         let port =
             Port::open(host, origin, LIMITS, |name| config.given.get(&format!("ottla.lake.{name}")).cloned()).await;
         let port = port.map_err(|error| Fault(format!("{}={origin}: {error}", LakeConfig::LISTENERS)))?;
-        let sites =
-            Sites { hosts: config.rows.hosts.clone(), hosts_setting: LakeConfig::ALLOWED_HOSTS, ..Sites::default() };
+        let sites = Sites {
+            origins: Origins::Listed(Vec::new()),
+            hosts: config.rows.hosts.clone(),
+            hosts_setting: LakeConfig::ALLOWED_HOSTS,
+            ..Sites::default()
+        };
         let token = config.rows.token.clone();
         let server = Server { catalog, routes: Routes::new(&RESOURCES), sites, token, is_lazy: config.makes_directory };
         let mut ports = Ports::default();

@@ -37,6 +37,7 @@ fn of_column(footer: &ParquetMetaData, index: usize, path: &Path) -> ColumnMetri
     let upper = ranges.iter().map(|[_, upper]| upper).reduce(|most, next| if next > most { next } else { most });
     ColumnMetrics {
         id: path.id,
+        bytes: Some(chunks.clone().map(|chunk| chunk.compressed_size()).sum()),
         values: Some(chunks.map(|chunk| chunk.num_values()).sum()),
         nulls,
         lower: lower.map(|bound| serialize(bound, path.primitive)),

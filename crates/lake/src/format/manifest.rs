@@ -39,6 +39,7 @@ pub(crate) struct DataFile {
 #[derive(Clone, PartialEq, Default, Debug)]
 pub(crate) struct ColumnMetrics {
     pub(crate) id: i32,
+    pub(crate) bytes: Option<i64>,
     pub(crate) values: Option<i64>,
     pub(crate) nulls: Option<i64>,
     pub(crate) lower: Option<Vec<u8>>,
@@ -95,6 +96,7 @@ fn entry_schema(partitioning: &Partitioning) -> String {
         optional(4, "file_sequence_number", long),
     ];
     let metrics = [
+        map(108, "column_sizes", 117, "long"),
         map(109, "value_counts", 119, "long"),
         map(110, "null_value_counts", 121, "long"),
         map(125, "lower_bounds", 126, "bytes"),
@@ -149,6 +151,7 @@ fn write_entry(entry: &Entry, out: &mut Vec<u8>) {
     }
     write_long(file.rows, out);
     write_long(file.bytes, out);
+    write_map(file, |column| column.bytes, write_long, out);
     write_map(file, |column| column.values, write_long, out);
     write_map(file, |column| column.nulls, write_long, out);
     write_map(file, |column| column.lower.as_deref(), write_bytes, out);
@@ -190,11 +193,12 @@ pub(crate) fn decode(bytes: &[u8], manifest: &ManifestFile) -> Result<Vec<Entry>
 
 fn read_file(file: &Datum<'_>, spec: i32) -> Option<DataFile> {
     let mut columns = BTreeMap::<i32, ColumnMetrics>::new();
-    for name in ["value_counts", "null_value_counts", "lower_bounds", "upper_bounds"] {
+    for name in ["column_sizes", "value_counts", "null_value_counts", "lower_bounds", "upper_bounds"] {
         for pair in file.get(name).items() {
             let id = pair.get("key").whole()?.try_into().ok()?;
             let column = columns.entry(id).or_insert(ColumnMetrics { id, ..ColumnMetrics::default() });
             match name {
+                "column_sizes" => column.bytes = pair.get("value").whole(),
                 "value_counts" => column.values = pair.get("value").whole(),
                 "null_value_counts" => column.nulls = pair.get("value").whole(),
                 "lower_bounds" => column.lower = pair.get("value").bytes(),

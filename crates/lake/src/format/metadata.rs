@@ -1,7 +1,7 @@
 //! The metadata file of a table. What Ottla does not know is kept as it is.
 
 use super::partition::Spec;
-use super::progress::{OFFSETS, Progress};
+use super::progress::{OFFSETS, OFFSETS_BEFORE, Progress};
 use super::types::{self, Field};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json, json};
@@ -122,7 +122,21 @@ impl Metadata {
     /// Returns the progress of the newest snapshot that has one. The property stands in if those have expired.
     pub(crate) fn progress(&self) -> serde_json::Result<Progress> {
         let text = self.ancestors().find_map(|snapshot| snapshot.summary.get(OFFSETS));
-        text.or(self.properties.get(OFFSETS)).map_or(Ok(Progress::default()), |text| serde_json::from_str(text))
+        text.or_else(|| self.progress_before_rollback())
+            .or(self.properties.get(OFFSETS))
+            .map_or(Ok(Progress::default()), |text| serde_json::from_str(text))
+    }
+
+    /// After a rollback to another program's snapshot, the property is too new. Our first snapshot after that one knows better.
+    fn progress_before_rollback(&self) -> Option<&String> {
+        let main: BTreeSet<i64> = self.ancestors().map(|snapshot| snapshot.snapshot_id).collect();
+        let branches_off = |snapshot: &&Snapshot| {
+            let parents =
+                std::iter::successors(snapshot.parent_snapshot_id, |id| self.snapshot(*id)?.parent_snapshot_id);
+            parents.take(self.snapshots.len()).any(|id| main.contains(&id))
+        };
+        let ours = self.snapshots.iter().filter(|snapshot| snapshot.summary.contains_key(OFFSETS_BEFORE));
+        ours.filter(branches_off).min_by_key(|snapshot| snapshot.sequence_number)?.summary.get(OFFSETS_BEFORE)
     }
 
     /// Returns the next version.
@@ -181,5 +195,41 @@ impl Metadata {
                 files.retain(|file| file["snapshot-id"].as_i64().is_none_or(|id| !expired.contains(&id)));
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Metadata, OFFSETS, OFFSETS_BEFORE, Properties, Snapshot, Update};
+
+    fn offsets(next: i64) -> String {
+        format!(r#"{{"topic-id":"t","partitions":{{"0":[{next},0]}}}}"#)
+    }
+
+    fn with(metadata: &Metadata, id: i64, summary: Properties) -> Metadata {
+        let properties = summary.clone().into_iter().filter(|(name, _)| name == OFFSETS).collect();
+        let snapshot = Snapshot {
+            snapshot_id: id,
+            parent_snapshot_id: metadata.current_snapshot_id,
+            sequence_number: id,
+            timestamp_ms: id,
+            manifest_list: String::new(),
+            summary,
+            schema_id: None,
+        };
+        metadata.updated(&Update { snapshot: Some(snapshot), properties, ..Update::default() }, id)
+    }
+
+    #[test]
+    fn rollback_to_a_foreign_snapshot_returns_to_its_offsets_although_ours_have_expired() {
+        let next = |metadata: &Metadata| metadata.progress().unwrap().partitions[&0].offset;
+        let ours =
+            with(&Metadata::new("u", "/t", &[], &Properties::new(), 0), 1, [(OFFSETS.into(), offsets(5))].into());
+        let foreign =
+            with(&ours, 2, Properties::new()).updated(&Update { expired: [1].into(), ..Update::default() }, 2);
+        let mut later = with(&foreign, 3, [(OFFSETS.into(), offsets(9)), (OFFSETS_BEFORE.into(), offsets(5))].into());
+        assert_eq!([next(&foreign), next(&later)], [5, 9]);
+        later.current_snapshot_id = Some(2);
+        assert_eq!(next(&later), 5);
     }
 }

@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 
 /// Its name in the summary of a snapshot, and among the properties of the table.
 pub(crate) const OFFSETS: &str = "ottla.offsets";
+/// The progress before one of our snapshots, in its summary if another program has written its parent.
+pub(crate) const OFFSETS_BEFORE: &str = "ottla.offsets-before";
 
 #[derive(Clone, PartialEq, Eq, Default, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]

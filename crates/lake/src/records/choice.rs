@@ -1,6 +1,7 @@
 //! What `auto` chooses from the first records. The table stores it.
 
 use super::change::is_envelope;
+use super::registry::Frames;
 use super::{Decoder, Input, Refusal};
 use crate::columns::{Item, Tape};
 use crate::error::TableError;
@@ -82,7 +83,10 @@ impl Choice {
         });
         let subject = format!("{}-key", decoder.topic);
         let has_key_schema = match decoder.keys.as_mut().filter(|_| format == Format::Registry) {
-            Some(keys) => keys.has_subject(&subject).await.map_err(TableError::Unavailable)?,
+            Some(keys) => {
+                keys.has_subject(&subject).await.map_err(TableError::Unavailable)?
+                    || are_frames(&sample, keys, &decoder.topic).await?
+            }
             None => false,
         };
         Ok(Choice { format, mode, has_key_schema })
@@ -107,9 +111,26 @@ async fn count(sample: &[&Input<'_>], decoder: &mut Decoder, format: Format) -> 
                 counts.read += 1;
                 counts.changes += usize::from(record.key.is_some() && is_envelope(&tape, decoded.root));
             }
+            // Such a record belongs in the errors table with its reason, and not in a column of bytes.
+            Ok(_) | Err(Refusal::Bad(_)) if format == Format::Registry && decoder.knows_schema(record) => {
+                counts.read += 1
+            }
             Ok(_) | Err(Refusal::Bad(_)) => {}
             Err(Refusal::Unavailable(why)) => return Err(TableError::Unavailable(why)),
         }
     }
     Ok(counts)
+}
+
+/// Returns whether there are keys, and all are frames with known schemas. Their subjects may have any names.
+async fn are_frames(sample: &[&Input<'_>], keys: &mut Frames, topic: &str) -> Result<bool, TableError> {
+    for record in sample {
+        let Some(key) = record.key else { continue };
+        match keys.decode(topic, record, key).await {
+            Ok(_) => {}
+            Err(Refusal::Bad(_)) => return Ok(false),
+            Err(Refusal::Unavailable(why)) => return Err(TableError::Unavailable(why)),
+        }
+    }
+    Ok(sample.iter().any(|record| record.key.is_some()))
 }

@@ -61,6 +61,11 @@ impl Decoder {
         self.keys.iter_mut().chain(&mut self.values).for_each(Frames::forget_unknown);
     }
 
+    /// Returns whether the registry has the schema of a value that was just read.
+    pub(super) fn knows_schema(&self, record: &Input<'_>) -> bool {
+        self.values.as_ref().is_some_and(|frames| frames.knows(record))
+    }
+
     pub(super) fn has_registry(&self) -> bool {
         self.values.is_some()
     }
@@ -78,7 +83,13 @@ impl Decoder {
             Format::Json => self.json(bytes, tape).map(Some),
             Format::Registry => {
                 let frames = self.values.as_mut().ok_or_else(|| Refusal::Unavailable(NO_REGISTRY.to_owned()))?;
-                let data = frames.decode(&self.topic, record, bytes).await?;
+                let data = frames.decode(&self.topic, record, bytes).await;
+                // The converter would drop the fields that the schema does not name, and replace null by a default.
+                if let Some(json) = frames.plain_json(record) {
+                    let root = tape.add_json(json).map_err(|error| Refusal::Bad(error.to_string()))?;
+                    return Ok(Some(Decoded { root, schema: data.ok().and_then(|data| data.schema) }));
+                }
+                let data = data?;
                 Ok(Some(Decoded { root: tape.add_data(&data), schema: data.schema }))
             }
         }

@@ -19,8 +19,15 @@ pub(super) struct Frames {
     client: RegistryClient,
     header: String,
     converters: Vec<Box<dyn Converter>>,
-    /// The converter of each id, or why there is none.
-    ids: BTreeMap<SchemaId, Result<usize, String>>,
+    /// How each id is read, or why it cannot be.
+    ids: BTreeMap<SchemaId, Result<Known, String>>,
+}
+
+#[derive(Clone, Copy)]
+struct Known {
+    converter: usize,
+    /// Whether it is a JSON Schema that Connect has not written, so that its payloads have none of Connect's logical types.
+    is_plain_json: bool,
 }
 
 impl Frames {
@@ -52,21 +59,44 @@ impl Frames {
         }
     }
 
-    pub(super) async fn decode(&mut self, topic: &str, record: &Input<'_>, bytes: &[u8]) -> Result<Data, Refusal> {
+    /// Returns the id that a record names, and its payload.
+    fn split<'b>(&self, record: &Input<'_>, mut bytes: &'b [u8]) -> Result<(SchemaId, &'b [u8]), Refusal> {
         let headers = record.headers.iter().flat_map(|headers| headers.iter());
         let named =
             headers.filter(|header| header.key == self.header.as_bytes()).last().and_then(|header| header.value);
-        let id = SchemaId::read(&mut named.unwrap_or(bytes)).map_err(|error| Refusal::Bad(error.to_string()))?;
+        let id = match named {
+            Some(mut named) => SchemaId::read(&mut named),
+            None => SchemaId::read(&mut bytes),
+        };
+        Ok((id.map_err(|error| Refusal::Bad(error.to_string()))?, bytes))
+    }
+
+    /// Returns whether [`Frames::decode`] has found the schema of a value, even if it has failed afterwards.
+    pub(super) fn knows(&self, record: &Input<'_>) -> bool {
+        let id = self.split(record, record.value.unwrap_or_default());
+        id.is_ok_and(|(id, _)| matches!(self.ids.get(&id), Some(Ok(_))))
+    }
+
+    /// Returns the payload of a decoded value if it is plain JSON.
+    pub(super) fn plain_json<'b>(&self, record: &Input<'b>) -> Option<&'b [u8]> {
+        let (id, payload) = self.split(record, record.value?).ok()?;
+        self.ids.get(&id)?.as_ref().ok()?.is_plain_json.then_some(payload)
+    }
+
+    pub(super) async fn decode(&mut self, topic: &str, record: &Input<'_>, bytes: &[u8]) -> Result<Data, Refusal> {
+        let (id, _) = self.split(record, bytes)?;
         if !self.ids.contains_key(&id) {
             Box::pin(self.learn(id)).await?;
         }
-        let converter = &mut self.converters[self.ids[&id].clone().map_err(Refusal::Bad)?];
+        let converter = &mut self.converters[self.ids[&id].clone().map_err(Refusal::Bad)?.converter];
         loop {
             match converter.decode(&Origin { topic, headers: record.headers }, Some(bytes)) {
                 Ok(data) => return Ok(data),
                 Err(ConvertError::Bad(bad)) => return Err(Refusal::Bad(bad.0)),
                 Err(ConvertError::Lookup) => converter.look_up().await.map_err(|error| match error {
-                    LookupError::Bad(bad) => Refusal::Bad(bad.0),
+                    LookupError::Bad(bad) => {
+                        Refusal::Bad(bad.0.replace("ByteArrayConverter", "ottla.lake.format=bytes"))
+                    }
                     LookupError::Unavailable(why) => Refusal::Unavailable(why),
                 })?,
             }
@@ -75,7 +105,10 @@ impl Frames {
 
     async fn learn(&mut self, id: SchemaId) -> Result<(), Refusal> {
         let found = match self.client.schema_to_read(&self.host, id).await {
-            Ok(schema) => Ok(FORMATS.iter().position(|format| *format == schema.format()).unwrap_or(0)),
+            Ok(schema) => Ok(Known {
+                converter: FORMATS.iter().position(|format| *format == schema.format()).unwrap_or(0),
+                is_plain_json: schema.format() == Format::Json && !schema.canonical().contains("\"connect."),
+            }),
             Err(ClientError::Refused(why)) => Err(why),
             Err(error @ ClientError::Unavailable(_)) => return Err(Refusal::Unavailable(error.to_string())),
         };

@@ -8,7 +8,7 @@ use crate::format::manifest::{self, Content, Entry, Status};
 use crate::format::manifest_list::{self, ManifestFile};
 use crate::format::metadata::{Metadata, Properties, Snapshot, Update};
 use crate::format::partition::Partitioning;
-use crate::format::progress::{OFFSETS, Progress};
+use crate::format::progress::{OFFSETS, OFFSETS_BEFORE, Progress};
 use crate::format::types::{Field, parse_fields};
 use crate::plan::commit::{self, Change, Manifest, Numbers};
 use crate::plan::names::{self, Kind};
@@ -182,6 +182,9 @@ impl Table {
         let properties: Properties = [(OFFSETS.to_owned(), offsets)].into();
         let mut summary = commit::summary(change, &plan);
         summary.extend(properties.clone());
+        if self.metadata().current().is_some_and(|parent| !parent.summary.contains_key(OFFSETS)) {
+            summary.insert(OFFSETS_BEFORE.to_owned(), serde_json::to_string(&self.progress).in_file(OFFSETS)?);
+        }
         let mut manifests = plan.kept;
         for (class, entries) in &plan.written {
             manifests.push(self.write_manifest(class.spec, entries, numbers).await?);
