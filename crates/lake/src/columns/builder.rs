@@ -17,9 +17,9 @@ pub(crate) struct Builder {
 
 impl Builder {
     /// Begins with the columns of a table, whose highest id ever is `last_id`.
-    pub(crate) fn new(fields: Vec<Field>, last_id: i32) -> Builder {
+    pub(crate) fn new(fields: &[Field], last_id: i32) -> Builder {
         let mut growth = Growth { last_id, last_written_id: last_id, ..Growth::default() };
-        let mut root = Members::new(&Layout::new(fields).fields, Place::default(), &Levels::default(), &mut growth);
+        let mut root = Members::new(fields, Place::default(), &Levels::default(), &mut growth);
         let layout = Arc::new(Layout::new(root.take(&mut Vec::new())));
         Builder { root, growth, rows: 0, layout }
     }

@@ -26,7 +26,7 @@ fn printed(batch: Batch) -> Vec<String> {
 }
 
 fn rows(lines: &str) -> Vec<String> {
-    let mut builder = Builder::new(Vec::new(), 0);
+    let mut builder = Builder::new(&[], 0);
     push(&mut builder, lines);
     printed(builder.take())
 }
@@ -40,7 +40,7 @@ fn new_field_is_null_in_earlier_rows_at_any_depth() {
 
 #[test]
 fn old_file_is_read_in_a_newer_schema() {
-    let mut builder = Builder::new(Vec::new(), 0);
+    let mut builder = Builder::new(&[], 0);
     push(&mut builder, "{\"a\":[{\"x\":[1,2]},null,{}]}\n{\"a\":[]}");
     let bytes = file(builder.take());
     push(&mut builder, r#"{"a":[{"y":{"z":1}}],"b":[1]}"#);
@@ -51,7 +51,7 @@ fn old_file_is_read_in_a_newer_schema() {
 #[test]
 fn integers_become_doubles_only_before_their_first_file() {
     assert_eq!(rows("{\"p\":1}\n{\"p\":1.5}"), ["{p: 1.0}", "{p: 1.5}"]);
-    let mut builder = Builder::new(Vec::new(), 0);
+    let mut builder = Builder::new(&[], 0);
     push(&mut builder, r#"{"p":1}"#);
     builder.take();
     push(&mut builder, r#"{"p":1.5}"#);
@@ -78,10 +78,10 @@ fn names_that_readers_would_confuse_are_changed() {
 #[test]
 fn changed_names_and_siblings_are_found_again_after_a_restart() {
     let lines = "{\"id\":1,\"ID\":2,\"a.b\":{\"c.d\":3}}\n{\"ID\":\"x\",\"_kafka_key\":[[1]]}";
-    let mut builder = Builder::new(Vec::new(), 0);
+    let mut builder = Builder::new(&[], 0);
     push(&mut builder, lines);
     let first = builder.take();
-    let mut builder = Builder::new(first.layout.fields.clone(), 100);
+    let mut builder = Builder::new(&first.layout.fields, 100);
     push(&mut builder, lines);
     assert_eq!(builder.take(), first);
 }
@@ -103,7 +103,7 @@ fn table_has_at_most_a_thousand_columns_of_values() {
 #[test]
 fn long_list_that_is_null_in_many_columns_takes_little_memory() {
     let fields: Vec<String> = (0..900).map(|number| format!("\"f{number}\":1")).collect();
-    let mut builder = Builder::new(Vec::new(), 0);
+    let mut builder = Builder::new(&[], 0);
     push(&mut builder, &format!("{{\"a\":[{{{}}}{}]}}", fields.join(","), ",{}".repeat(20_000)));
     assert!(builder.size() < 1 << 20);
     assert_eq!(builder.take().layout.fields[0].name, "_kafka_rest");
@@ -129,7 +129,7 @@ fn schema_of_connect_makes_its_columns_also_for_nulls_and_widens_them() {
             Value::Struct(vec![value, Decimal::new(-150, 2).into(), Value::Null]),
         )
     };
-    let mut builder = Builder::new(Vec::new(), 0);
+    let mut builder = Builder::new(&[], 0);
     for data in [data(Type::Int32, Value::Int32(1)), data(Type::Int64, Value::Int64(1 << 40))] {
         let mut tape = Tape::default();
         let sample = tape.add_sample(data.schema.as_ref().unwrap());

@@ -64,12 +64,17 @@ impl FileWriter {
 
     /// Writes a batch with the file's layout as one row group.
     pub(crate) fn write(&mut self, batch: Batch) -> Result<()> {
-        self.write_leaves(batch.leaves)
+        // The leaves of position deletes have the levels of optional columns, although the file's columns are required.
+        self.write_group(batch.leaves, batch.layout.paths.iter().map(|path| path.defined).collect())
     }
 
     /// Writes a leaf for each column as one row group.
     pub(crate) fn write_leaves(&mut self, leaves: Vec<Leaf>) -> Result<()> {
-        let levels: Vec<i16> = self.0.schema_descr().columns().iter().map(|column| column.max_def_level()).collect();
+        self.write_group(leaves, self.0.schema_descr().columns().iter().map(|column| column.max_def_level()).collect())
+    }
+
+    /// `levels` has the definition level at which each leaf has a value.
+    fn write_group(&mut self, leaves: Vec<Leaf>, levels: Vec<i16>) -> Result<()> {
         let mut group = self.0.next_row_group()?;
         for (leaf, defined) in leaves.into_iter().zip(levels) {
             let mut column = group.next_column()?.expect("the file has a column for each leaf");

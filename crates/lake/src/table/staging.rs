@@ -34,7 +34,7 @@ pub(super) struct Staging {
 
 impl Staging {
     pub(super) fn new(table: Table, topic_id: &str) -> Staging {
-        let builder = Builder::new(table.layout.fields.clone(), table.metadata().last_column_id);
+        let builder = Builder::new(&table.layout.fields, table.metadata().last_column_id);
         Staging {
             committed: builder.layout().clone(),
             schema_id: table.metadata().current_schema_id,

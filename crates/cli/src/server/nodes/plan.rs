@@ -194,7 +194,8 @@ mod tests {
         let line = "ottla --nodes 3 --override ottla.rest.listeners=http://a:1 --override schema.registry.listeners=http://a:2";
         let nodes = planned(line).unwrap();
         let ports = |node: &Node| {
-            node.settings(&nodes, &arguments(line)).unwrap().values().filter(|it| it.contains("//a:")).count()
+            let settings = node.settings(&nodes, &arguments(line)).unwrap();
+            settings.iter().filter(|(name, value)| name.ends_with(".listeners") && value.contains("//a:")).count()
         };
         assert_eq!(nodes.iter().map(ports).collect::<Vec<_>>(), [2, 0, 0]);
     }
