@@ -19,6 +19,7 @@ use ottla_messages::records::metadata::{BeginTransactionRecord, EndTransactionRe
 use ottla_wire::error::ErrorCode;
 use ottla_wire::ids::BrokerId;
 
+pub use crate::new_topic::NewTopic;
 pub use access::acls::NewAcl;
 pub use access::quotas::QuotaChange;
 pub use access::scram::{CredentialChange, credential_record};
@@ -28,7 +29,7 @@ pub use brokers::Heartbeat;
 pub use brokers::directories::is_online;
 pub use brokers::registration::{ControllerRegistration, Registration};
 pub use brokers::sessions::{Patience, Sessions};
-pub use command::{Command, MorePartitions, NewTopic, Proposal, TopicChoice};
+pub use command::{Command, MorePartitions, Proposal, TopicChoice};
 pub use configs::{ConfigChange, ConfigOperation};
 pub use features::{FeatureStep, FeatureUpdate};
 pub use names::check_topic_name;

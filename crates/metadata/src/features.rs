@@ -84,7 +84,7 @@ pub struct SupportedLevels {
 #[must_use]
 pub fn supported() -> BTreeMap<String, SupportedLevels> {
     let levels = |feature: &Feature| SupportedLevels { min: feature.min, max: feature.max };
-    let mirrors = (crate::mirror::FEATURE.to_owned(), SupportedLevels { min: 0, max: 1 });
+    let mirrors = (crate::mirror_names::FEATURE.to_owned(), SupportedLevels { min: 0, max: 1 });
     FEATURES.iter().map(|feature| (feature.name.to_owned(), levels(feature))).chain([mirrors]).collect()
 }
 

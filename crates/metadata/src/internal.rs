@@ -1,6 +1,6 @@
 //! Topics that belong to the cluster itself: their names, and how they are created when they are first needed.
 
-use crate::controller::NewTopic;
+use crate::new_topic::NewTopic;
 use crate::settings::BrokerConfig;
 use crate::settings::config::tiering::MetadataTopic;
 pub use crate::settings::config::tiering::REMOTE_LOG_METADATA;

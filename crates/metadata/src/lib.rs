@@ -10,6 +10,8 @@ pub mod image;
 pub mod internal;
 pub mod lifecycle;
 pub mod mirror;
+mod mirror_names;
+mod new_topic;
 pub mod quota;
 mod random;
 pub mod settings;

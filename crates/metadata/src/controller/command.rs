@@ -8,6 +8,7 @@ use super::{
     PartitionChoice, QuotaChange, Registration, TokenChange, TopicReassignment,
 };
 use crate::acl::{Filter, FilterFault};
+use crate::new_topic::NewTopic;
 
 /// A request to change the cluster.
 #[derive(Clone, PartialEq, Debug)]
@@ -120,21 +121,6 @@ pub enum Command {
         /// Topic, partition and the directory of the broker's replica.
         replicas: Vec<(Uuid, PartitionIndex, Uuid)>,
     },
-}
-
-/// A topic to create.
-#[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct NewTopic {
-    /// Its name.
-    pub name: String,
-    /// Number of partitions; -1 for the default.
-    pub partitions: i32,
-    /// Number of replicas; -1 for the default.
-    pub replication_factor: i16,
-    /// Brokers of each partition, when the user chooses them: partition and its brokers.
-    pub assignments: Vec<(i32, Vec<i32>)>,
-    /// Overrides.
-    pub configs: Vec<(String, Option<String>)>,
 }
 
 /// A topic to delete: exactly one of name and id must be given.

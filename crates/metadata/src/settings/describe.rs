@@ -190,7 +190,7 @@ impl Layers<'_> {
     pub fn describe_foreign(&self, name: &str) -> Described {
         let base = dynamic::find(name);
         let rate = base.filter(|setting| setting.name == name);
-        let of_mirror = crate::mirror::split_key(name).zip(self.broker_text(name));
+        let of_mirror = crate::mirror_names::split_key(name).zip(self.broker_text(name));
         let sensitive = match of_mirror {
             Some(((_, key), text)) => super::mirror::is_secret(key, text),
             None => base.is_none_or(|setting| setting.kind == Kind::Password),

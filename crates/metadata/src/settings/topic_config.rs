@@ -226,7 +226,7 @@ pub fn find(name: &str) -> Option<&'static TopicSetting> {
 /// What is wrong with the first bad one, in Kafka's words where Kafka refuses it too.
 pub fn check_overrides(layers: &Layers<'_>, overrides: &BTreeMap<String, String>) -> Result<(), Fault> {
     // The controller checks the settings of a mirror topic together with their former values.
-    let ordinary = || overrides.iter().filter(|(name, _)| !name.starts_with(crate::mirror::PREFIX));
+    let ordinary = || overrides.iter().filter(|(name, _)| !name.starts_with(crate::mirror_names::PREFIX));
     for (name, _) in ordinary() {
         if find(name).is_none() {
             return Err(Fault(format!("Unknown topic config name: {name}")));
