@@ -5,7 +5,15 @@ from .. import cache
 from ..connect.worker import Settings, append, sink, source, tool, wait_for_copy
 from ..servers import Node, ottla_binary, xtask
 from ..waiting import until
-from .site import IN_JAVA, NUMBERS, QUICK_RESTARTS, JavaWorker, numbers, records, wait_for_values
+from .site import (
+    IN_JAVA,
+    NUMBERS,
+    QUICK_RESTARTS,
+    JavaWorker,
+    numbers,
+    records,
+    wait_for_values,
+)
 
 SAFE = {"config.providers": "safe", "config.providers.safe.class": "samples.Samples$Safe"}
 SUFFIX = {"transforms": "s", "transforms.s.type": "samples.Samples$Suffix", "transforms.s.suffix": "!"}
