@@ -157,7 +157,7 @@ impl S3SinkSettings {
             region: self.region.clone(),
             endpoint: self.endpoint.as_deref().and_then(given),
             path_style: self.path_style,
-            credentials: credentials,
+            credentials,
             storage_class: None,
             part_bytes: self.part_bytes,
             call_timeout: None,
