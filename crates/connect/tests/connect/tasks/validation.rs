@@ -31,15 +31,7 @@ async fn each_wrong_setting_gets_one_error_that_names_it() {
         assert!(infos.error_count == 1 && errors[0].contains(expected), "{config}: {errors:?}");
     }
     assert_eq!(world.runner.validate(&world.config("Counter owner=me")).await.unwrap().error_count, 0);
-    assert!(
-        world
-            .runner
-            .validate(&world.config("Nothing"))
-            .await
-            .unwrap_err()
-            .to_string()
-            .contains("[Counter, Table, org.")
-    );
+    assert!(world.runner.validate(&world.config("Nothing")).await.unwrap_err().contains("[Counter, Table, org."));
 }
 
 #[tokio::test]
