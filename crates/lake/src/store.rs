@@ -76,6 +76,11 @@ impl S3Settings {
         })
     }
 
+    /// Returns these settings with another region, if one is given.
+    pub(crate) fn in_region(&self, region: Option<String>) -> S3Settings {
+        S3Settings { region: region.or_else(|| self.region.clone()), ..self.clone() }
+    }
+
     /// Returns the settings of a bucket.
     pub(crate) fn config(&self, bucket: &str) -> Result<S3Config, Fault> {
         let region = self.region.clone().or_else(|| self.endpoint.as_ref().map(|_| "us-east-1".to_owned()));
@@ -86,8 +91,9 @@ impl S3Settings {
         };
         Ok(S3Config {
             bucket: bucket.to_owned(),
-            region: region
-                .ok_or_else(|| Fault(format!("the bucket {bucket} needs {} or {}", NAMES.region, NAMES.endpoint)))?,
+            region: region.ok_or_else(|| {
+                Fault(format!("set {} or {}, because the region is unknown", NAMES.region, NAMES.endpoint))
+            })?,
             endpoint: self.endpoint.clone(),
             path_style: self.path_style,
             credentials,

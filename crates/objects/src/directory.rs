@@ -14,11 +14,13 @@ use std::io::{self, ErrorKind};
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicI64, AtomicUsize, Ordering};
 use twox_hash::XxHash3_64;
 
 /// The folder of files that are being written.
 const PARTIAL: &str = ".partial";
+/// A put that has not written for this long has died with its process.
+const ABANDONED_MS: i64 = 24 * 3_600_000;
 /// The file that `Disk::lock_dir` locks.
 const LOCK: &str = ".lock";
 /// The thread of all changes. Its order lets a deletion follow the abandoned put that precedes it.
@@ -35,6 +37,8 @@ pub struct Directory {
     host: Host,
     root: Arc<Root>,
     reads: AtomicUsize,
+    /// The time from which the next put looks for abandoned files.
+    next_sweep_ms: AtomicI64,
 }
 
 /// The blocking half of the store.
@@ -55,7 +59,7 @@ impl Directory {
     #[must_use]
     pub fn new(host: &Host, root: PathBuf) -> Directory {
         let root = Arc::new(Root { disk: host.disk.clone(), path: root, buffers: Buffers::new(host) });
-        Directory { host: host.clone(), root, reads: AtomicUsize::new(0) }
+        Directory { host: host.clone(), root, reads: AtomicUsize::new(0), next_sweep_ms: AtomicI64::new(0) }
     }
 
     async fn run<T: Send + 'static>(
@@ -71,11 +75,23 @@ impl Directory {
         READERS[self.reads.fetch_add(1, Ordering::Relaxed) % READERS.len()]
     }
 
+    /// Deletes abandoned files once a day. A caller that gives each object a new name never deletes them by their keys.
+    async fn sweep(&self) {
+        let now_ms = self.host.clock.wall().0;
+        let postponed = |due_ms| (due_ms <= now_ms).then_some(now_ms + ABANDONED_MS);
+        if self.next_sweep_ms.fetch_update(Ordering::Relaxed, Ordering::Relaxed, postponed).is_ok()
+            && let Err(error) = self.run(WRITER, move |root| root.delete_partials_before(now_ms - ABANDONED_MS)).await
+        {
+            tracing::warn!("unfinished files stay in {PARTIAL} of the {self}: {error}");
+        }
+    }
+
     async fn write(&self, key: &Key, mut parts: Parts<'_>, how: Put) -> Result<(), StoreError> {
         let name = format!("{}{:016x}", partial_prefix(key), self.host.chance.below("partial object", u64::MAX));
         let partial = Partial { store: self, path: self.root.path.join(PARTIAL).join(name) };
         let path = partial.path.clone();
         let file = self.run(WRITER, move |root| root.begin(&path)).await?;
+        self.sweep().await;
         let mut size = 0;
         while let Some(part) = parts.next().await.transpose()? {
             let at = size;
@@ -197,6 +213,17 @@ impl Root {
         self.require()?;
         self.disk.create_dir_all(&self.path.join(PARTIAL))?;
         self.disk.open(partial, Open::CreateNew)
+    }
+
+    /// If the put of such a file goes on after all, its rename fails.
+    fn delete_partials_before(&self, time_ms: i64) -> io::Result<()> {
+        let folder = self.path.join(PARTIAL);
+        for path in self.disk.list(&folder)?.iter().map(|entry| folder.join(&entry.name)) {
+            if self.disk.stat(&path)?.is_some_and(|stat| !stat.is_dir && stat.modified_ms < time_ms) {
+                self.disk.remove_file(&path)?;
+            }
+        }
+        Ok(())
     }
 
     fn publish(&self, partial: &Path, key: &Key, how: Put) -> io::Result<()> {

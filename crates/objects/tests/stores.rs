@@ -4,6 +4,7 @@
 
 use bytes::Bytes;
 use futures_util::{StreamExt, stream};
+use ottla_host::disk::Open;
 use ottla_host::{Host, Runtime};
 use ottla_objects::buffers::Buffers;
 use ottla_objects::s3::{Credentials, Keys, S3Config, SettingNames};
@@ -131,6 +132,22 @@ fn missing_directory_is_refused_and_never_made() {
         assert_eq!(store.get(&key("a/b"), 0..1).await, Err(refusal.clone()));
         assert_eq!(store.delete(&key("a/b")).await, Err(refusal));
         assert_eq!(host.disk.stat(Path::new("/mnt")).unwrap(), None);
+    });
+}
+
+#[test]
+fn file_of_a_put_that_has_died_is_deleted_after_a_day() {
+    Sim::run(0, async |sim: Sim| {
+        let host = sim.node("a").host();
+        let partial = Path::new("/lake/.partial");
+        host.disk.create_dir_all(partial).unwrap();
+        host.disk.open(&partial.join("dead"), Open::CreateNew).unwrap();
+        let store = Directory::new(&host, "/lake".into());
+        put(&store, "a", "x", Put::Replace).await.unwrap();
+        assert!(host.disk.stat(&partial.join("dead")).unwrap().is_some());
+        host.sleep(Duration::from_secs(25 * 3600)).await;
+        put(&store, "b", "x", Put::Replace).await.unwrap();
+        assert_eq!(host.disk.list(partial).unwrap(), []);
     });
 }
 

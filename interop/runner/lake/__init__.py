@@ -4,12 +4,12 @@ import functools
 import pathlib
 import subprocess
 
-from ..monitoring.world import tool
-from ..servers import ottla_binary
+from ..monitoring.world import scrape, tool
+from ..servers import free_ports, ottla_binary
 from ..tally import Tally
 from ..tier import stores
 from ..waiting import until
-from . import figures, jvm, kills, postgres, stories
+from . import figures, jvm, kills, postgres, signed, stories
 from .site import Site, running
 
 CONVERTERS = {"JSON": "org.apache.kafka.connect.json.JsonConverter", "Avro": "io.confluent.connect.avro.AvroConverter"}
@@ -29,26 +29,29 @@ def run_short(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -
 
 
 def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
-    """The lane `lake`: the stories on MinIO, nodes with different lakes, and `ottla lake`."""
+    """The lane `lake`: the stories on MinIO, nodes with different lakes, `ottla lake`, and the catalog of SeaweedFS."""
     store = stores.Minio(folder / "minio")
     try:
         with running(folder / "bucket", store=store) as site:
             results = [_tell(site, options, tally), tally.check("lake: `ottla lake` fills the tables of its pattern", lambda: _apart(site))]
     finally:
         store.end()
-    return all([*results, tally.check("lake: no table starts if the nodes have different directories", lambda: _unshared(folder / "unshared"))])
+    return all([*results, tally.check("lake: no table starts if the nodes have different directories", lambda: _unshared(folder / "unshared")),
+                tally.check("lake: a catalog takes the signatures of the right keys only", lambda: signed.run(folder / "signed"))])
 
 
 def _apart(site: Site) -> None:
     tool(site.address, "topics", "--create", "--topic", "apart.a", "--config", "cleanup.policy=compact")
     site.send("apart.a", [("k", '{"n": 1}'), ("k", '{"n": 2}')])
     file = site.folder / "lake.properties"
-    file.write_text(f"bootstrap.servers={site.address}\nottla.lake.topics=apart\\\\..*\nottla.lake.location={site.folder}/lake\n")
+    metrics = f"127.0.0.1:{free_ports(1)[0]}"
+    file.write_text(f"ottla.http.listener={metrics}\nbootstrap.servers={site.address}\nottla.lake.topics=apart\\\\..*\nottla.lake.location={site.folder}/lake\n")
     with (site.folder / "apart.log").open("w") as log:
         process = subprocess.Popen([ottla_binary(), "lake", file], stdout=log, stderr=log)
     try:
         site.wait("apart.a")
         assert [row["n"] for row in site.readers.rows(f"{site.folder}/lake/kafka/apart_a")] == [2]
+        assert 'ottla_lake_rows{topic="apart.a"} 1' in scrape(metrics)
         process.terminate()
         assert process.wait(30) == 0
     finally:

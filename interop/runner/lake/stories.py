@@ -117,6 +117,21 @@ def other_schemas(site: Site) -> None:
     assert site.rows("recursive") == [] and len(site.readers.rows(site.path("recursive_errors"))) == 1
 
 
+def exact_types(site: Site) -> None:
+    """times keep their microseconds, and an unsigned number its value"""
+    site.create("exact")
+    proto = 'syntax = "proto3"; import "google/protobuf/timestamp.proto"; message E { uint64 hash = 1; google.protobuf.Timestamp at = 2; }'
+    logical = {"at": "timestamp-micros", "fine": "timestamp-nanos", "local": "local-timestamp-micros"}
+    fields = {name: {"type": "long", "logicalType": kind} for name, kind in logical.items()} | {"uid": {"type": "string", "logicalType": "uuid"}}
+    identity = uuid.UUID(int=5)
+    site.send("exact", [site.register("exact-1", "PROTOBUF", proto) + b"\0\x08" + b"\xff" * 9 + b"\x01\x12\x07\x08\x01\x10\x95\x9a\xef\x3a",
+                        site.register("exact-2", "AVRO", _record(**fields)) + _long(1_123_456) + _long(1_123_456_789) + _long(1_123_456)
+                        + _text(str(identity).encode())])
+    moment = datetime.datetime(1970, 1, 1, 0, 0, 1, 123_456, datetime.UTC)
+    rows = [values(row) for row in site.rows("exact")]
+    assert rows == [{"hash": 2**64 - 1, "at": moment}, {"at": moment, "fine": moment, "local": moment.replace(tzinfo=None), "uid": identity}], rows
+
+
 def partitions(site: Site) -> None:
     """readers find each row of a partitioned upsert table by its filters, also after the partitioning has changed"""
     site.create("parts", "cleanup.policy=compact", ".partition.by=bucket(3, id), truncate(2, name), month(_kafka_timestamp), even", partitions=2)
@@ -179,4 +194,4 @@ def token(site: Site) -> None:
     assert site.readers.catalog(site.catalog, token="secret").list_namespaces() == []
 
 
-ALL = [wild_json, transactions, avro, other_schemas, partitions, catalog, troubles]
+ALL = [wild_json, transactions, avro, other_schemas, exact_types, partitions, catalog, troubles]

@@ -41,8 +41,8 @@ class Store:
     def _command(self) -> tuple[list[str], dict[str, str]]:
         raise NotImplementedError
 
-    def _connection(self) -> http.client.HTTPConnection:
-        return http.client.HTTPConnection("127.0.0.1", self.port, timeout=60)
+    def _connection(self, port: int) -> http.client.HTTPConnection:
+        return http.client.HTTPConnection("127.0.0.1", port, timeout=60)
 
     def _is_ready(self) -> bool:
         try:
@@ -83,18 +83,19 @@ class Store:
         assert status == 200, f"{method} {path}: {status} {response[:300]!r}"
         return response
 
-    def request(self, method: str, path: str, body: bytes = b"", query: str = "") -> tuple[int, bytes]:
+    def request(self, method: str, path: str, body: bytes = b"", query: str = "", *, service: str = "s3", port: int = 0) -> tuple[int, bytes]:
         """Sends a request with a signature of version 4, and returns status and body."""
+        port = port or self.port
         now = datetime.datetime.now(datetime.UTC).strftime("%Y%m%dT%H%M%SZ")
         digest = hashlib.sha256(body).hexdigest()
-        headers = {"host": f"127.0.0.1:{self.port}", "x-amz-content-sha256": digest, "x-amz-date": now}
+        headers = {"host": f"127.0.0.1:{port}", "x-amz-content-sha256": digest, "x-amz-date": now}
         canonical = "\n".join([method, path, query, *(f"{name}:{value}" for name, value in headers.items()), "", ";".join(headers), digest])
-        scope = f"{now[:8]}/{REGION}/s3/aws4_request"
+        scope = f"{now[:8]}/{REGION}/{service}/aws4_request"
         key = f"AWS4{SECRET_KEY}".encode()
         for part in [*scope.split("/"), f"AWS4-HMAC-SHA256\n{now}\n{scope}\n{hashlib.sha256(canonical.encode()).hexdigest()}"]:
             key = hmac.digest(key, part.encode(), "sha256")
         signature = f"AWS4-HMAC-SHA256 Credential={ACCESS_KEY}/{scope}, SignedHeaders={';'.join(headers)}, Signature={key.hex()}"
-        connection = self._connection()
+        connection = self._connection(port)
         try:
             connection.request(method, f"{path}?{query}" if query else path, body, headers | {"authorization": signature})
             response = connection.getresponse()
@@ -130,17 +131,21 @@ class SecureMinio(Minio):
         command, variables = super()._command()
         return [*command[:-1], "--certs-dir", str(certificates), command[-1]], variables
 
-    def _connection(self) -> http.client.HTTPConnection:
+    def _connection(self, port: int) -> http.client.HTTPConnection:
         context = ssl.create_default_context(cafile=self.authority)
         # The authority has no key usage.
         context.verify_flags &= ~ssl.VERIFY_X509_STRICT
-        return http.client.HTTPSConnection("127.0.0.1", self.port, timeout=60, context=context)
+        return http.client.HTTPSConnection("127.0.0.1", port, timeout=60, context=context)
 
 
 class Seaweed(Store):
     """SeaweedFS."""
 
     name = "SeaweedFS"
+
+    def __init__(self, folder: pathlib.Path, prefix: tuple[str, ...] = (), *, has_catalog: bool = False) -> None:
+        self.catalog_port = free_ports(1)[0] if has_catalog else 0
+        super().__init__(folder, prefix)
 
     def _command(self) -> tuple[list[str], dict[str, str]]:
         program = cache.conda_package("seaweedfs=4.18") / "bin" / "weed"
@@ -149,7 +154,7 @@ class Seaweed(Store):
         names = ["master.port", "master.port.grpc", "volume.port", "volume.port.grpc", "filer.port", "filer.port.grpc", "s3.port.grpc"]
         ports = [f"-{name}={port}" for name, port in zip(names, free_ports(len(names)), strict=True)]
         return [str(program), "server", "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-master.telemetry=false", "-dir=data", "-filer", "-s3",
-                f"-s3.port={self.port}", "-s3.port.iceberg=0", "-s3.config=s3.json", "-master.volumeSizeLimitMB=1024", "-volume.max=64",
+                f"-s3.port={self.port}", f"-s3.port.iceberg={self.catalog_port}", "-s3.config=s3.json", "-master.volumeSizeLimitMB=1024", "-volume.max=64",
                 "-filer.localSocket=filer.sock", "-s3.localSocket=s3.sock", *ports], {}
 
 

@@ -10,11 +10,13 @@ use ottla_host::Host;
 use ottla_host::setting::{Fault, Kind, Setting};
 use ottla_net::http::header::{AUTHORIZATION, CONTENT_TYPE, HeaderName, HeaderValue};
 use ottla_net::http::{HeaderMap, HttpEndpoint, Method, Response, StatusCode, escape, request};
+use ottla_objects::s3::Signer;
 use parking_lot::Mutex;
 use serde_json::{Value as Json, json};
 use std::time::Duration;
 
 const URI: &str = "ottla.lake.catalog.uri";
+const SIGNED: &str = "ottla.lake.catalog.rest.sigv4-enabled";
 const TIMEOUT: Duration = Duration::from_secs(60);
 /// The characters of a catalog's message that an error repeats.
 const EXCERPT_CHARS: usize = 400;
@@ -34,8 +36,12 @@ ottla_host::settings! {
             .doc("OAuth scope of the tokens for the foreign catalog."),
         token_uri: String = Setting::new("ottla.lake.catalog.oauth2-server-uri", Kind::String, "")
             .doc("URL that issues tokens for the foreign catalog. By default: its own `v1/oauth/tokens`."),
-        ; Setting::new("ottla.lake.catalog.rest.sigv4-enabled", Kind::Boolean, "false")
-            .refused("requests to a catalog are not signed, so AWS Glue and S3 Tables cannot be used"),
+        is_signed: bool = Setting::new(SIGNED, Kind::Boolean, "false")
+            .doc("Whether requests to the foreign catalog are signed with the keys of the lake's bucket, as AWS Glue and S3 Tables demand."),
+        signing_name: String = Setting::new("ottla.lake.catalog.rest.signing-name", Kind::String, "execute-api")
+            .doc("Service in the signatures for the foreign catalog, such as `glue` or `s3tables`."),
+        signing_region: Option<String> = Setting::new("ottla.lake.catalog.rest.signing-region", Kind::String, "").null().low()
+            .doc("Region in the signatures for the foreign catalog. By default: that of the lake's bucket."),
     }
 }
 
@@ -45,6 +51,7 @@ pub(crate) struct RestCatalog {
     endpoint: HttpEndpoint,
     issuer: HttpEndpoint,
     headers: HeaderMap,
+    signer: Option<Signer>,
     /// Where new tables go. Without it the catalog chooses.
     lake: Option<Folder>,
     s3: S3Settings,
@@ -68,10 +75,19 @@ impl RestSettings {
 
     pub(crate) fn check(&self, given: &Properties) -> Result<(), Fault> {
         match given.keys().find(|name| name.starts_with("ottla.lake.catalog.") && *name != URI) {
+            _ if self.is_signed && !(self.token.is_empty() && self.credential.is_empty()) => {
+                Err(Fault(format!("{SIGNED} takes the place of ottla.lake.catalog.token and .credential; remove them")))
+            }
             _ if self.is_used() => self.endpoints(given).and_then(|_| headers(given)).map(drop),
             Some(name) => Err(Fault(format!("{name} needs {URI}"))),
             None => Ok(()),
         }
+    }
+
+    fn signer(&self, host: &Host, s3: &S3Settings) -> Result<Signer, Fault> {
+        let unusable = |why: String| Fault(format!("{SIGNED}: {why}"));
+        let config = s3.in_region(self.signing_region.clone()).config("catalog").map_err(|fault| unusable(fault.0))?;
+        Signer::new(host, &config, &self.signing_name).map_err(|error| unusable(error.to_string()))
     }
 
     /// Returns the catalog and the issuer of its tokens.
@@ -107,12 +123,14 @@ impl RestCatalog {
         let settings = config.foreign.clone();
         let [endpoint, issuer] = settings.endpoints(&config.given)?;
         let headers = headers(&config.given)?;
+        let signer = settings.is_signed.then(|| settings.signer(host, &config.s3)).transpose()?;
         Ok(RestCatalog {
             host: host.clone(),
             settings,
             endpoint,
             issuer,
             headers,
+            signer,
             lake,
             s3: config.s3.clone(),
             session: Mutex::default(),
@@ -252,6 +270,10 @@ impl RestCatalog {
         let mut request =
             request.ok_or_else(|| TableError::Refused(format!("the prefix of the catalog {uri} is no path")))?;
         *request.headers_mut() = headers;
+        if let Some(signer) = &self.signer {
+            let signed = Box::pin(signer.sign(uri, &mut request)).await;
+            signed.map_err(|error| TableError::Unavailable(format!("no request to {uri} can be signed: {error}")))?;
+        }
         let response = Box::pin(to.call(&self.host, request, TIMEOUT)).await;
         response.map_err(|error| TableError::Unavailable(format!("the catalog {uri} cannot be reached: {error}")))
     }
@@ -266,6 +288,9 @@ impl RestCatalog {
         match status.as_u16() {
             200..300 => Ok(body),
             409 => Err(TableError::Conflict),
+            401 | 403 if self.signer.is_some() => Err(TableError::Refused(format!(
+                "{text}; check the keys of ottla.lake.s3, their rights, and ottla.lake.catalog.rest.signing-name"
+            ))),
             401 | 403 | 419 => Err(TableError::Refused(format!(
                 "{text}; check ottla.lake.catalog.token or .credential, and its rights"
             ))),

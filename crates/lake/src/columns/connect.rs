@@ -2,6 +2,7 @@
 
 use super::tape::{DEPTH_MAX, Item, Tape};
 use crate::format::types::{DIGITS_MAX, Primitive};
+use ottla_connector::convert::{MICRO_INSTANT, NANO_INSTANT};
 use ottla_connector::data::{Data, Decimal, Logical, Schema, Type, Value};
 
 /// The most values of a sample. A schema that reuses its types can describe billions.
@@ -154,7 +155,10 @@ impl Tape {
 
 fn meaning(schema: &Schema) -> Meaning {
     let scaled = |primitive, times, by| Meaning::Scaled { primitive, times, by };
-    match (schema.name.as_deref().and_then(|name| name.strip_prefix("io.debezium.")), &schema.kind) {
+    let name = schema.name.as_deref();
+    match (name.and_then(|name| name.strip_prefix("io.debezium.")), &schema.kind) {
+        _ if name == Some(MICRO_INSTANT) => scaled(Primitive::TimestampTz, 1, 1),
+        _ if name == Some(NANO_INSTANT) => scaled(Primitive::TimestampTz, 1, 1000),
         (Some("time.Date"), Type::Int32) => scaled(Primitive::Date, 1, 1),
         (Some("time.Timestamp"), _) => scaled(Primitive::Timestamp, 1000, 1),
         (Some("time.MicroTimestamp"), _) => scaled(Primitive::Timestamp, 1, 1),

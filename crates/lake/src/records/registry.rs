@@ -1,7 +1,7 @@
 //! Decodes the frames of Confluent's serializers with Connect's converters.
 
 use super::{Input, Refusal};
-use ottla_connector::convert::{ConvertError, Converter, LookupError, Origin, WITH_REGISTRY};
+use ottla_connector::convert::{ConvertError, Converter, EXACT_TYPES, LookupError, Origin, WITH_REGISTRY};
 use ottla_connector::data::Data;
 use ottla_host::Host;
 use ottla_schema::Format;
@@ -39,6 +39,7 @@ impl Frames {
             ("use.optional.for.nonrequired", "true"),
             ("optional.for.nullables", "true"),
             ("allow.optional.map.keys", "true"),
+            (EXACT_TYPES.name, "true"),
         ];
         settings.extend(own.map(|(name, value)| (name.to_owned(), value.to_owned())));
         let converters = WITH_REGISTRY.iter().map(|class| (class.make)(&settings).map_err(|invalid| invalid.message));

@@ -8,6 +8,7 @@ use super::failure::Failure;
 use super::pace::Pace;
 use crate::buffers::Buffers;
 use crate::store::StoreError;
+use hyper::Uri;
 use object_store::aws::{AmazonS3, AmazonS3Builder, Checksum};
 use object_store::path::Path;
 use object_store::{ObjectStoreExt, RetryConfig};
@@ -40,6 +41,25 @@ pub(super) struct Client {
     pace: Pace,
 }
 
+/// Returns the builder of a client that has no keys yet.
+pub(super) fn builder(
+    host: &Host,
+    config: &S3Config,
+    url: &Uri,
+    driver: Arc<Driver>,
+) -> Result<AmazonS3Builder, ConfigError> {
+    let tls = TlsSettings::read(&|_| None).map_err(|error| ConfigError(error.to_string()))?;
+    Ok(AmazonS3Builder::new()
+        .with_bucket_name(&config.bucket)
+        .with_region(&config.region)
+        // With this flag the endpoint is taken as the URL of the bucket, in either style.
+        .with_virtual_hosted_style_request(true)
+        .with_endpoint(url.to_string().trim_end_matches('/'))
+        .with_disable_bulk_delete(true)
+        .with_retry(RetryConfig { max_retries: 0, ..RetryConfig::default() })
+        .with_http_connector(Connector::new(host, driver, Renewed::client(tls), config.stall_timeout)))
+}
+
 fn encrypted(builder: AmazonS3Builder, encryption: &Encryption) -> AmazonS3Builder {
     let kind = "aws_server_side_encryption".parse().expect("object_store has this setting");
     match encryption {
@@ -53,20 +73,11 @@ fn encrypted(builder: AmazonS3Builder, encryption: &Encryption) -> AmazonS3Build
 impl Client {
     pub(super) fn new(host: &Host, config: S3Config, encryption: &Encryption) -> Result<Client, ConfigError> {
         let url = config.bucket_url()?;
-        let tls = TlsSettings::read(&|_| None).map_err(|error| ConfigError(error.to_string()))?;
         let driver = Driver::new(host);
-        let builder = AmazonS3Builder::new()
-            .with_bucket_name(&config.bucket)
-            .with_region(&config.region)
-            // With this flag the endpoint is taken as the URL of the bucket, in either style.
-            .with_virtual_hosted_style_request(true)
-            .with_endpoint(url.to_string().trim_end_matches('/'))
-            .with_disable_bulk_delete(true)
-            .with_retry(RetryConfig { max_retries: 0, ..RetryConfig::default() })
-            .with_http_connector(Connector::new(host, driver.clone(), Renewed::client(tls), config.stall_timeout));
-        let builder = encrypted(builder, encryption);
+        let builder = encrypted(builder(host, &config, &url, driver.clone())?, encryption);
         let build = |builder: AmazonS3Builder| builder.build().map_err(|error| ConfigError(error.to_string()));
-        let with_signature = build(credentials::apply(host, &config, builder.clone())?)?;
+        let purpose = format!("bucket {}", config.bucket);
+        let with_signature = build(credentials::apply(host, &config, &purpose, builder.clone())?)?;
         let builder = builder.with_credentials(with_signature.credentials().clone());
         let with_crc = build(builder.with_checksum_algorithm(Checksum::CRC64NVME).with_unsigned_payload(true))?;
         let knows_crc = AtomicBool::new(true);

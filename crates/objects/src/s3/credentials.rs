@@ -71,7 +71,12 @@ type Selection = Vec<(AmazonS3ConfigKey, String)>;
 
 /// Gives the builder its source of keys. Without a source this fails, because the builder would fall back to the
 /// instance's metadata service.
-pub(super) fn apply(host: &Host, config: &S3Config, builder: AmazonS3Builder) -> Result<AmazonS3Builder, ConfigError> {
+pub(super) fn apply(
+    host: &Host,
+    config: &S3Config,
+    purpose: &str,
+    builder: AmazonS3Builder,
+) -> Result<AmazonS3Builder, ConfigError> {
     let selection = match &config.credentials {
         Credentials::Keys(keys) => Some(keys.clone().selection()),
         Credentials::File(path) => return Ok(builder.with_credentials(Arc::new(KeyFile::open(host, path)?))),
@@ -83,8 +88,8 @@ pub(super) fn apply(host: &Host, config: &S3Config, builder: AmazonS3Builder) ->
     let names = config.names;
     let selection = selection.ok_or_else(|| {
         ConfigError(format!(
-            "there are no credentials for bucket {}; set {} and {}, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY in the environment",
-            config.bucket, names.access_key, names.secret_key
+            "there are no credentials for {purpose}; set {} and {}, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY in the environment",
+            names.access_key, names.secret_key
         ))
     })?;
     // `object_store` panics if it cannot put a key into a header.

@@ -8,10 +8,12 @@ mod credentials;
 mod driver;
 mod failure;
 mod pace;
+mod signer;
 mod upload;
 
 pub use config::{ConfigError, Encryption, S3Config, SettingNames};
 pub use credentials::{Credentials, Keys, Provider};
+pub use signer::Signer;
 pub use upload::PARTS_IN_FLIGHT;
 
 use crate::store::{Head, Key, LISTED_MAX, Listed, Parts, Put, Store, StoreError};

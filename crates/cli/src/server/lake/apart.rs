@@ -1,6 +1,6 @@
 //! `ottla lake FILE`: the lake as its own process, beside brokers that do not know its settings.
 
-use super::Arguments;
+use super::{Arguments, metrics};
 use crate::configuration;
 use crate::failure::{Failure, While};
 use crate::server::logging;
@@ -13,6 +13,7 @@ use ottla_java::pattern::Pattern;
 use ottla_lake::{Board, CatalogServer, Lake, LakeConfig, LakeTopic, Member, Wanted};
 use ottla_metadata::settings::broker::lake::{ENABLE, PREFIX, effective};
 use ottla_metadata::settings::{Layers, topic_config};
+use ottla_net::http::Origin;
 use std::time::Duration;
 
 const TOPICS: &str = "ottla.lake.topics";
@@ -26,6 +27,7 @@ struct File {
     tables: Settings,
     config: LakeConfig,
     member: Member,
+    metrics: Option<Origin>,
 }
 
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
@@ -61,13 +63,20 @@ fn read(mut given: Settings) -> Result<File, Failure> {
         return Err(Failure::new("set bootstrap.servers to the brokers"));
     }
     given.retain(|name, _| !name.starts_with("config.providers"));
+    let metrics = metrics::address(&given.remove(metrics::LISTENER).unwrap_or_default())?;
     // Processes with other patterns have other tables, so each pattern has its group.
     let group =
         given.remove("group.id").unwrap_or_else(|| format!("ottla-lake.{:08x}", ottla_java::hash::code(text.trim())));
     let machine = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
     let name = format!("lake-{}-{}", machine.trim(), std::process::id());
     let member = Member { directory: format!("ottla-index-{name}"), name, group, client: given };
-    Ok(File { pattern, tables: effective(&Layers { topic: Some(&tables), ..Layers::default() }), config, member })
+    Ok(File {
+        pattern,
+        tables: effective(&Layers { topic: Some(&tables), ..Layers::default() }),
+        config,
+        member,
+        metrics,
+    })
 }
 
 async fn serve(host: Host, file: &File) -> Result<(), Failure> {
@@ -80,7 +89,12 @@ async fn serve(host: Host, file: &File) -> Result<(), Failure> {
     };
     let catalog = Box::pin(CatalogServer::open(&*host.tasks, &host, &file.config)).await.map_err(Failure::of)?;
     catalog.iter().for_each(|catalog| tracing::info!("Iceberg catalog on {}", catalog.url()));
-    let lake = Lake::start(file.config.clone(), file.member.clone(), Board::new(&host), host.loggers.clone());
+    let board = Board::new(&host);
+    let _metrics = match &file.metrics {
+        Some(origin) => Some(Box::pin(metrics::serve(&host, origin, board.clone())).await?),
+        None => None,
+    };
+    let lake = Lake::start(file.config.clone(), file.member.clone(), board, host.loggers.clone());
     let lake = lake.during(|| "start the lake".to_owned())?;
     let admin = client.admin();
     tokio::select! {

@@ -2,6 +2,7 @@
 
 mod apart;
 mod arguments;
+mod metrics;
 
 pub(crate) use apart::run;
 pub(crate) use arguments::Arguments;

@@ -2,6 +2,7 @@
 
 mod avro;
 mod converter;
+mod exact;
 mod json_schema;
 mod mapping;
 mod protobuf;
@@ -9,6 +10,7 @@ mod protobuf;
 mod tests;
 
 pub use avro::AvroEncoder;
+pub use exact::{EXACT_TYPES, MICRO_INSTANT, NANO_INSTANT};
 
 use super::{Class, ConverterClass};
 use crate::{Setting, Settings};

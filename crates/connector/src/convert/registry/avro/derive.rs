@@ -5,6 +5,7 @@ use super::settings::{
     Avro, ENUM, ENUM_DEFAULT, ENUM_DOC, FIELD_DEFAULT, FIELD_DOC, FIXED_SIZE, MAP_ENTRY, PRECISION_DEFAULT, RECORD_DOC,
     SHARED_PREFIX, UNION, UNNAMED,
 };
+use crate::convert::registry::exact::{MICRO_INSTANT, MICRO_TIME, NANO_INSTANT};
 use crate::convert::registry::mapping::{Budget, Mapped, PRECISION, annotate, integer, only};
 use crate::data::{Field, Logical, Schema, Type, Value};
 use ottla_schema::avro::{self, AvroSchema, Kind, TypeId};
@@ -88,7 +89,8 @@ impl Deriver<'_> {
 
     fn described(&self, kind: Type, of: &avro::Type, budget: &mut Budget) -> Schema {
         let name = text(of, "connect.name").map(str::to_owned).or_else(|| of.name.as_ref().map(ToString::to_string));
-        let name = name.filter(|name| !name.starts_with(UNNAMED)).map(Into::into);
+        let exact = || exact_name(of).filter(|_| self.settings.is_exact).map(str::to_owned);
+        let name = name.filter(|name| !name.starts_with(UNNAMED)).or_else(exact).map(Into::into);
         let mut schema = logical(of).map_or_else(|| Schema { name, ..Schema::of(kind) }, Schema::from);
         if self.settings.has_metadata {
             schema.doc = text(of, "connect.doc").map(Into::into);
@@ -152,6 +154,20 @@ pub(super) fn logical(of: &avro::Type) -> Option<Logical> {
         ("date", Kind::Int) => Logical::Date,
         ("time-millis", Kind::Int) => Logical::Time,
         ("timestamp-millis", Kind::Long) => Logical::Timestamp,
+        _ => return None,
+    })
+}
+
+/// Returns the name for a logical type that Connect lacks.
+fn exact_name(of: &avro::Type) -> Option<&'static str> {
+    Some(match (text(of, "logicalType")?, &of.kind) {
+        ("timestamp-micros", Kind::Long) => MICRO_INSTANT,
+        ("timestamp-nanos", Kind::Long) => NANO_INSTANT,
+        ("local-timestamp-millis", Kind::Long) => "io.debezium.time.Timestamp",
+        ("local-timestamp-micros", Kind::Long) => "io.debezium.time.MicroTimestamp",
+        ("local-timestamp-nanos", Kind::Long) => "io.debezium.time.NanoTimestamp",
+        ("time-micros", Kind::Long) => MICRO_TIME,
+        ("uuid", Kind::String) => "io.debezium.data.Uuid",
         _ => return None,
     })
 }

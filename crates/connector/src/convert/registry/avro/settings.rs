@@ -1,5 +1,6 @@
 //! The settings of `AvroConverter`, and the names under which Connect's schemas keep what only Avro has.
 
+use crate::convert::registry::exact::EXACT_TYPES;
 use crate::convert::registry::mapping::{CACHE, DEFAULT_ONLY, KEEPS_NULLS, SCRUBS, SUM_TYPES};
 use crate::{Kind, Setting, settings};
 
@@ -34,6 +35,7 @@ settings! { pub(in crate::convert::registry) struct Avro {
         .doc("Whether a map with optional strings as keys is a map of Avro instead of an array of entries."),
     pub(super) scrubs: bool = SCRUBS,
     pub(super) keeps_nulls: bool = KEEPS_NULLS,
+    pub(super) is_exact: bool = EXACT_TYPES,
     ;
     SUM_TYPES,
     CACHE,

@@ -3,10 +3,10 @@
 //! A schema of Connect is a tree. So a message that contains itself, such as `google.protobuf.Struct`, is repeated as
 //! often as a record needs it, and then ends in a struct without fields.
 
-use super::known::{is_wrapper, logical_of};
+use super::known::{exact_name, is_wrapper, logical_of};
 use super::settings::{ENUM, Protobuf, TAG, TYPE, UNION};
 use crate::convert::registry::mapping::{Budget, Mapped, PRECISION};
-use crate::data::{Field, Schema, Type};
+use crate::data::{Field, Logical, Schema, Type};
 use ottla_schema::protobuf::declared_name;
 use prost_reflect::{DynamicMessage, EnumDescriptor, FieldDescriptor, Kind, MapKey, MessageDescriptor};
 use prost_reflect::{ReflectMessage, Value};
@@ -129,6 +129,11 @@ impl Deriver<'_> {
                     Some("int16") => Schema::of(Type::Int16),
                     _ => integer(Type::Int32),
                 },
+                Kind::Uint64 | Kind::Fixed64 if self.settings.is_exact => {
+                    let mut schema = Schema::from(Logical::Decimal(0));
+                    schema.parameters.push((PRECISION.to_owned(), u64::MAX.to_string().len().to_string()));
+                    schema
+                }
                 Kind::Uint32 | Kind::Fixed32 | Kind::Int64 | Kind::Uint64 => integer(Type::Int64),
                 Kind::Sint64 | Kind::Fixed64 | Kind::Sfixed64 => integer(Type::Int64),
                 Kind::Float => Schema::of(Type::Float32),
@@ -140,6 +145,9 @@ impl Deriver<'_> {
     }
 
     fn nested(&mut self, field: &FieldDescriptor, message: &MessageDescriptor, budget: &mut Budget) -> Mapped<Schema> {
+        if let Some(name) = exact_name(message).filter(|_| self.settings.is_exact) {
+            return Ok(Schema::of(Type::Int64).named(name));
+        }
         if let Some(logical) =
             logical_of(message, meta(field, "scale").and_then(|scale| scale.parse().ok()).unwrap_or(0))
         {

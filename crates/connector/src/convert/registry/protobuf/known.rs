@@ -1,5 +1,6 @@
 //! The well-known messages for Connect's logical types.
 
+use crate::convert::registry::exact::{MICRO_INSTANT, MICRO_TIME};
 use crate::data::{Decimal, Logical, Value};
 use jiff::Span;
 use jiff::civil::Date;
@@ -22,6 +23,15 @@ pub(super) fn message_for(logical: Logical) -> (&'static str, &'static str) {
 pub(super) fn logical_of(message: &MessageDescriptor, scale: i32) -> Option<Logical> {
     let all = [Logical::Decimal(scale), Logical::Date, Logical::Time, Logical::Timestamp];
     all.into_iter().find(|logical| message_for(*logical).1 == message.full_name())
+}
+
+/// Returns the name under which a message is a number of microseconds.
+pub(super) fn exact_name(message: &MessageDescriptor) -> Option<&'static str> {
+    match logical_of(message, 0)? {
+        Logical::Timestamp => Some(MICRO_INSTANT),
+        Logical::Time => Some(MICRO_TIME),
+        Logical::Decimal(_) | Logical::Date => None,
+    }
 }
 
 /// Returns whether a message is one like `google.protobuf.Int32Value`.
@@ -57,7 +67,6 @@ pub(super) fn fields(logical: Logical, value: &Value) -> Option<Vec<Field>> {
 /// Returns the value of such a message, unless it is out of range.
 pub(super) fn value(logical: Logical, message: &DynamicMessage) -> Option<Value> {
     let small = |number| message.get_field_by_number(number)?.as_i32();
-    let ms = |seconds: i64, nanos: i32| seconds.checked_mul(1000)?.checked_add((nanos / NANOS_PER_MS).into());
     let first = message.get_field_by_number(1)?;
     Some(match logical {
         Logical::Decimal(_) if first.as_bytes()?.is_empty() => Decimal::new(0, small(3)?).into(),
@@ -66,10 +75,22 @@ pub(super) fn value(logical: Logical, message: &DynamicMessage) -> Option<Value>
             let date = Date::new(small(1)?.try_into().ok()?, small(2)?.try_into().ok()?, small(3)?.try_into().ok()?);
             Value::Date((date.ok()? - EPOCH).get_days())
         }
-        Logical::Time => {
-            let seconds = [small(1)?, small(2)?, small(3)?].into_iter().fold(0, |sum, part| sum * 60 + i64::from(part));
-            Value::Time(ms(seconds, small(4)?)?.try_into().ok()?)
-        }
-        Logical::Timestamp => Value::Timestamp(ms(first.as_i64()?, small(2)?)?),
+        Logical::Time => Value::Time(time(message, 1000)?.try_into().ok()?),
+        Logical::Timestamp => Value::Timestamp(time(message, 1000)?),
     })
+}
+
+/// Returns a `Timestamp` or a `TimeOfDay` in fractions of a second, unless it is out of range.
+pub(super) fn time(message: &DynamicMessage, per_second: i32) -> Option<i64> {
+    let small = |number| message.get_field_by_number(number)?.as_i32();
+    let joined = |seconds: i64, nanos: i32| {
+        seconds.checked_mul(per_second.into())?.checked_add((nanos / (1000 * NANOS_PER_MS / per_second)).into())
+    };
+    match message.get_field_by_number(1)?.as_i64() {
+        Some(seconds) => joined(seconds, small(2)?),
+        None => {
+            let seconds = [small(1)?, small(2)?, small(3)?].into_iter().fold(0, |sum, part| sum * 60 + i64::from(part));
+            joined(seconds, small(4)?)
+        }
+    }
 }

@@ -2,9 +2,10 @@
 
 use super::known;
 use super::settings::union_name;
+use crate::convert::registry::exact::{MICRO_INSTANT, MICRO_TIME};
 use crate::convert::registry::mapping::{Mapped, bad, integer};
 use crate::data::json::in_field;
-use crate::data::{Field, Schema, Type, Value};
+use crate::data::{Decimal, Field, Schema, Type, Value};
 use ottla_schema::protobuf::{declared_name, field_named};
 use prost_reflect::{DynamicMessage, Kind, ReflectMessage, Value as Decoded};
 use std::collections::BTreeMap;
@@ -18,9 +19,12 @@ pub(super) fn read(schema: &Schema, from: &DynamicMessage) -> Mapped<Value> {
 }
 
 fn message(schema: &Schema, from: &DynamicMessage, values_left: &mut usize) -> Mapped<Value> {
-    if let Some(logical) = schema.logical() {
-        return known::value(logical, from)
-            .ok_or_else(|| bad(format!("the {} is out of range", from.descriptor().full_name())));
+    let out_of_range = || bad(format!("the {} is out of range", from.descriptor().full_name()));
+    if schema.kind == Type::Int64 && matches!(schema.name.as_deref(), Some(MICRO_INSTANT | MICRO_TIME)) {
+        return known::time(from, 1_000_000).map(Value::Int64).ok_or_else(out_of_range);
+    }
+    if let Some(logical) = schema.logical().filter(|_| !known::is_wrapper(&from.descriptor())) {
+        return known::value(logical, from).ok_or_else(out_of_range);
     }
     let Type::Struct(fields) = &schema.kind else { return field(schema, from, "value", values_left) };
     let left = values_left.checked_sub(fields.len());
@@ -59,6 +63,7 @@ fn value(schema: &Schema, kind: &Kind, decoded: &Decoded, values_left: &mut usiz
         (Decoded::I32(small) | Decoded::EnumNumber(small), _) => number((*small).into())?,
         (Decoded::U32(small), _) => number((*small).into())?,
         (Decoded::I64(large), _) => number(*large)?,
+        (Decoded::U64(large), _) if schema.logical().is_some() => Decimal::new((*large).into(), 0).into(),
         (Decoded::U64(large), _) => number(large.cast_signed())?,
         (Decoded::F32(float), _) => Value::Float32(*float),
         (Decoded::F64(float), _) => Value::Float64(*float),

@@ -1,5 +1,6 @@
 //! The settings of `ProtobufConverter`, and the names under which Connect's schemas keep what only Protobuf has.
 
+use crate::convert::registry::exact::EXACT_TYPES;
 use crate::convert::registry::mapping::{CACHE, DEFAULT_ONLY, KEEPS_NULLS, SCRUBS, SUM_TYPES};
 use crate::data::Schema;
 use crate::{Kind, Setting, settings};
@@ -30,6 +31,7 @@ settings! { pub(in crate::convert::registry) struct Protobuf {
         .doc("Whether the fields of a oneof are read as fields of their message."),
     pub(super) scrubs: bool = SCRUBS,
     pub(super) keeps_nulls: bool = KEEPS_NULLS,
+    pub(super) is_exact: bool = EXACT_TYPES,
     ;
     SUM_TYPES,
     CACHE,

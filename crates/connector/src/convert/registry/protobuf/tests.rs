@@ -36,6 +36,22 @@ fn written_and_read(data: &Data) -> Data {
 }
 
 #[test]
+fn exact_types_keep_unsigned_numbers_and_microseconds() {
+    let text = r#"syntax = "proto3"; import "google/protobuf/wrappers.proto"; import "google/protobuf/timestamp.proto";
+        import "google/type/timeofday.proto"; message M { uint64 a = 1; google.protobuf.UInt64Value b = 2;
+        google.protobuf.Timestamp c = 3; google.type.TimeOfDay d = 4; }"#;
+    let max = u64::MAX.to_string();
+    let value = json!({"a": max, "b": max, "c": "1969-12-31T23:59:59.123456789Z", "d": {"minutes": 1, "nanos": 1999}});
+    let mut bytes = Vec::new();
+    Codec::new(parsed(text)).unwrap().write(&value, &mut bytes).unwrap();
+    let exact = Protobuf::read(&[("ottla.exact.types".to_owned(), "true".to_owned())].into()).unwrap();
+    let data = exact.decode(&mut exact.reader(parsed(text)).unwrap(), &bytes).unwrap();
+    assert_eq!(data.to_string(), format!("Struct{{a={max},b={max},c=-876544,d=60000001}}"));
+    let usual = converter().decode(&mut converter().reader(parsed(text)).unwrap(), &bytes).unwrap();
+    assert_eq!(usual.json().unwrap(), r#"{"a":-1,"b":-1,"c":-877,"d":60000}"#);
+}
+
+#[test]
 fn wrapper_is_read_as_its_value() {
     let file = r#"import "google/protobuf/wrappers.proto"; message M { google.protobuf.StringValue city = 1;
         google.protobuf.UInt32Value n = 2; repeated google.protobuf.BoolValue all = 3; }"#;

@@ -1,0 +1,15 @@
+//! Types of Avro and Protobuf that Confluent's converters cut short or do not name, as `ottla.exact.types` reads them.
+
+use crate::{Kind, Setting};
+
+/// Names a number of microseconds since 1970 in UTC.
+pub const MICRO_INSTANT: &str = "ottla.time.MicroInstant";
+/// Names a number of nanoseconds since 1970 in UTC.
+pub const NANO_INSTANT: &str = "ottla.time.NanoInstant";
+/// Names a number of microseconds since midnight.
+pub(super) const MICRO_TIME: &str = "io.debezium.time.MicroTime";
+
+/// The setting of the converters for Avro and Protobuf that selects these types.
+pub const EXACT_TYPES: Setting = Setting::new("ottla.exact.types", Kind::Boolean, "false").doc(
+    "Whether times keep their microseconds, unsigned 64-bit numbers are read as decimals, and all of Avro's logical types get names.",
+);
