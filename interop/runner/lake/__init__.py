@@ -3,6 +3,7 @@ import argparse
 import functools
 import pathlib
 import subprocess
+import urllib.request
 
 from ..monitoring.world import scrape, tool
 from ..servers import free_ports, ottla_binary
@@ -37,6 +38,7 @@ def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool
     finally:
         store.end()
     return all([*results, tally.check("lake: no table starts if the nodes have different directories", lambda: _unshared(folder / "unshared")),
+                tally.check("lake: a table needs the right Read, and the console shows it", lambda: _guarded(folder / "guarded")),
                 tally.check("lake: a catalog takes the signatures of the right keys only", lambda: signed.run(folder / "signed"))])
 
 
@@ -56,6 +58,35 @@ def _apart(site: Site) -> None:
         assert process.wait(30) == 0
     finally:
         process.kill()
+
+
+def _guarded(folder: pathlib.Path) -> None:
+    console = f"http://127.0.0.1:{free_ports(1)[0]}"
+    settings = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found": "true",
+                "ottla.console.listeners": console}
+    with running(folder, settings=settings) as site:
+        denial = ("--topic", "secret", "--deny-principal", "User:*", "--operation", "Read")
+        tool(site.address, "acls", "--add", "--topic", "secret", "--allow-principal", "User:*", "--operation", "All")
+        tool(site.address, "acls", "--add", *denial)
+
+        def is_refused(*words: str) -> bool:
+            command = [ottla_binary(), *words, "ottla.lake.enable=true", "--topic", "secret", "--bootstrap-server", site.address]
+            done = subprocess.run(command, capture_output=True, text=True, check=False, timeout=120)
+            return done.returncode == 1 and "also needs the right Read" in done.stdout + done.stderr
+
+        assert is_refused("topics", "--create", "--config")
+        tool(site.address, "topics", "--create", "--topic", "secret")
+        assert is_refused("configs", "--alter", "--add-config")
+        tool(site.address, "acls", "--remove", "--force", *denial)
+        site.alter("secret", "enable=true")
+        site.send("secret", ['{"n": 1}'])
+        assert [row["n"] for row in site.rows("secret")] == [1]
+
+        def page() -> str:
+            with urllib.request.urlopen(f"{console}/topics/secret/partitions", timeout=60) as response:
+                return str(response.read().decode())
+
+        until("the console shows the table", lambda: "<td>kafka.secret</td><td>running</td>" in page(), page, pause_s=0.25)
 
 
 def _unshared(folder: pathlib.Path) -> None:

@@ -1,5 +1,6 @@
 """The lane `lake-figures`: the lake beside Iceberg's own sink connector, on the same topic in one run."""
 import argparse
+import contextlib
 import json
 import os
 import pathlib
@@ -7,7 +8,7 @@ import random
 import re
 import subprocess
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
 from .. import cache
@@ -40,15 +41,19 @@ def _payloads(file: pathlib.Path) -> None:
     file.write_text("\n".join(lines))
 
 
-def _produce(site: Site, topic: str, count: int, rate: int = -1) -> float:
+def _produce(site: Site, topic: str, count: int, rate: int = -1, *words: str) -> float:
     """Returns the 99th percentile of the latency in ms."""
     printed = tool(site.address, "producer-perf-test", "--topic", topic, "--num-records", str(count), "--throughput", str(rate),
-                   "--payload-file", str(site.folder / "payloads"))
+                   "--payload-file", str(site.folder / "payloads"), *words)
     return float(re.findall(r"([\d.]+) ms 99th", printed)[-1])
 
 
 def _cpu_s(pid: int) -> float:
     return sum(map(int, pathlib.Path(f"/proc/{pid}/stat").read_text().rsplit(")")[-1].split()[11:13])) / os.sysconf("SC_CLK_TCK")
+
+
+def _peak_mb(pid: int) -> float:
+    return int(re.findall(r"VmHWM:\s*(\d+)", pathlib.Path(f"/proc/{pid}/status").read_text())[0]) / 1024
 
 
 def _rows(table: pathlib.Path) -> int:
@@ -70,16 +75,16 @@ def _measure(site: Site, topic: str, count: int, table: pathlib.Path, start: Cal
         _produce(site, topic, count)
         produced = time.monotonic()
         until("the second burst is committed", lambda: _rows(table) >= 2 * count, lambda: _rows(table), pause_s=0.2, within_s=300)
-        peak_kb = int(re.findall(r"VmHWM:\s*(\d+)", pathlib.Path(f"/proc/{process.pid}/status").read_text())[0])
-        return Measured((_cpu_s(process.pid) - before_s) / count * 1e6, peak_kb / 1024, time.monotonic() - produced)
+        return Measured((_cpu_s(process.pid) - before_s) / count * 1e6, _peak_mb(process.pid), time.monotonic() - produced)
     finally:
         process.kill()
         process.wait()
 
 
-def _start_ours(site: Site) -> "subprocess.Popen[bytes]":
+def _start_ours(site: Site, topics: str = "ours", mode: str = "auto") -> "subprocess.Popen[bytes]":
     file = site.folder / "lake.properties"
-    write_properties(file, {"bootstrap.servers": site.address, "ottla.lake.topics": "ours", "ottla.lake.location": site.location})
+    write_properties(file, {"bootstrap.servers": site.address, "ottla.lake.topics": topics, "ottla.lake.location": site.location,
+                            "ottla.lake.mode": mode, "ottla.lake.state.dir": str(site.folder)})
     with (site.folder / "ours.log").open("w") as log:
         return subprocess.Popen([ottla_binary(), "lake", file], stdout=log, stderr=log)
 
@@ -99,6 +104,54 @@ def _start_theirs(site: Site) -> "subprocess.Popen[bytes]":
         return subprocess.Popen(["java", "-Xmx2g", "-cp", classes, "org.apache.kafka.connect.cli.ConnectStandalone", worker.properties, file], stdout=log, stderr=log)
 
 
+@contextlib.contextmanager
+def _ours(site: Site, topics: str, mode: str = "auto") -> Iterator[int]:
+    with _start_ours(site, topics, mode) as process:
+        try:
+            yield process.pid
+        finally:
+            process.kill()
+
+
+def _wide(site: Site, name: str, tables: int, partitions: int, count: int) -> str:
+    """Fills some tables from a backlog."""
+    topics = [f"{name}_{number}" for number in range(tables)]
+    for topic in topics:
+        tool(site.address, "topics", "--create", "--topic", topic, "--partitions", str(partitions))
+        _produce(site, topic, count // tables)
+    with _ours(site, f"{name}_.*") as pid:
+        until("all tables are filled", lambda: all(_rows(pathlib.Path(site.path(topic))) >= count // tables for topic in topics), pause_s=0.5)
+        return f"{tables} table(s) with {partitions} partition(s) each: {_cpu_s(pid) / count * 1e6:.1f} µs a record, {_peak_mb(pid):.0f} MB"
+
+
+def _scan_s(site: Site, source: str) -> float:
+    def once() -> float:
+        began = time.process_time()
+        site.readers.sql(f"SELECT country, sum(price) FROM {source} GROUP BY country")
+        return time.process_time() - began
+
+    return min(once() for _ in range(3))
+
+
+def _upserts(site: Site, keys: int) -> str:
+    """Writes each key once, and then replaces random ones."""
+    tool(site.address, "topics", "--create", "--topic", "keyed", "--partitions", "4")
+    updates = keys // 10
+    words = ("--command-property", "compression.type=lz4", "--record-key-range", str(keys), "--key-distribution")
+    _produce(site, "keyed", keys, -1, *words, "range")
+    with _ours(site, "keyed", "upsert") as pid:
+        site.wait("keyed")
+        filled_s = _cpu_s(pid)
+        _produce(site, "keyed", updates, -1, *words, "random")
+        site.wait("keyed")
+        costs = f"{filled_s / keys * 1e6:.1f} µs a new key, {(_cpu_s(pid) - filled_s) / updates * 1e6:.1f} µs an update, {_peak_mb(pid):.0f} MB"
+    table = f"iceberg_scan('{site.path('keyed')}')"
+    assert site.readers.sql(f"SELECT count(*) AS rows FROM {table}") == [{"rows": keys}]
+    site.readers.duckdb.sql(f"COPY (SELECT country, price FROM {table}) TO '{site.folder}/rewritten.parquet' (COMPRESSION zstd)")
+    scans = [_scan_s(site, source) for source in (table, f"'{site.folder}/rewritten.parquet'")]
+    return f"upserts into {keys} keys: {costs}; a scan takes {scans[0] / scans[1]:.1f} times that of a rewritten table"
+
+
 def _latencies(site: Site, seconds: int) -> list[float]:
     """Returns the p99 of a steady producer alone, and while the broker's own lake fills tables with the topic `ours`."""
     tool(site.address, "topics", "--create", "--topic", "steady")
@@ -109,7 +162,7 @@ def _latencies(site: Site, seconds: int) -> list[float]:
 
 
 def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
-    """Each burst has `--megabytes` of JSON, and at most 220."""
+    """Each burst has `--megabytes` of JSON, and at most 220. `--only` takes `peer` or `scale`."""
     count = min(options.megabytes, RECORD_BYTES) * 1_000_000 // RECORD_BYTES
 
     def measure() -> None:
@@ -124,4 +177,11 @@ def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool
             print(f"{name:34}{own:9.1f}{other:9.1f}{own / other:7.2f}  {goal}")
         print(f"p99 of a producer: {alone} ms alone, {beside} ms during a backfill; the goal is at most 1.2 times as much", flush=True)
 
-    return bool(tally.check("lake: figures", measure))
+    def scale() -> None:
+        with running(folder / "scale") as site:
+            _payloads(site.folder / "payloads")
+            print(_wide(site, "partitions", 1, 200, 2 * count), _wide(site, "tables", 100, 1, 2 * count), _upserts(site, 10 * count), sep="\n", flush=True)
+
+    parts = {"beside the peer": measure, "at scale": scale}
+    results = [tally.check(f"lake: figures {name}", part) for name, part in parts.items() if (options.only or "") in name]
+    return all(results)
