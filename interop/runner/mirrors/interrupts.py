@@ -11,7 +11,7 @@ from collections.abc import Callable
 from ..waiting import PATIENCE_S, until
 from . import records, sites
 from .sites import Site
-from .switch import check_closed
+from .switch import is_closed
 
 STEPS = ["Until step 5", "Step 1", "Step 2", "Step 3", "Step 4"]
 # The topic has a value of its own, which an abort has to restore, and another one that no request may drop.
@@ -68,7 +68,8 @@ def aborted(source: Site, target: Site, steps: list[str]) -> None:
     for step in steps:
         _kill_at(target, step, *options, "--switch", *(() if step == "Step 2" else ("--force",)))
         if step == "Step 4":
-            check_closed(source, "own")
+            # A broker with ZooKeeper describes a setting before it applies it. The step's quiet time covers that.
+            until("the source is closed", lambda: is_closed(source, "own"))
         assert "The source is as it was" in target.tool("migrate", *options, "--abort")
         assert [source.overrides(topic) for topic in topics] == before, step
         for topic in topics:
@@ -109,7 +110,7 @@ def repeated(source: Site, target: Site) -> None:
         assert "Switched 1 topic" in target.tool("migrate", *options, "--switch")
     assert "cannot be aborted" in target.tool("migrate", *options, "--abort", code=1)
     assert "writable here already" in target.tool("migrate", *options)
-    check_closed(source, "repeated")
+    assert is_closed(source, "repeated"), "the source takes a record"
     records.write(target, "repeated", records.numbered("second", 10))
     records.check_equal("repeated", records.values(target, "repeated"), [records.numbered("first", 10) + records.numbered("second", 10)] * 3)
 

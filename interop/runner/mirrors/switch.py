@@ -139,7 +139,7 @@ def check(source: Site, target: Site, protocol: str = "consumer", has_copier: bo
         producer(target.address, {"transactional.id": "copier"}).init_transactions(PATIENCE_S)
         until("no transaction is open", lambda: not _open_transactions(target), lambda: _open_transactions(target))
     _check_reused_id(target)
-    check_closed(source, "input")
+    assert is_closed(source, "input"), "the source takes a record"
 
 
 def _open_transactions(site: Site) -> list[str]:
@@ -147,13 +147,14 @@ def _open_transactions(site: Site) -> list[str]:
     return [row for table in tables for row in table.splitlines()[1:] if row.split()[-1] != "None"]
 
 
-def check_closed(source: Site, topic: str) -> None:
-    """The source refuses a record."""
+def is_closed(source: Site, topic: str) -> bool:
+    """Returns whether the source refuses a record."""
     errors: list[Any] = []
     client = producer(source.address)
     client.produce(topic, "a record for the closed source", on_delivery=lambda error, _: errors.append(error))
     client.flush(PATIENCE_S)
-    assert errors[0] and errors[0].code() == kafka().KafkaError.MSG_SIZE_TOO_LARGE, errors
+    assert not errors[0] or errors[0].code() == kafka().KafkaError.MSG_SIZE_TOO_LARGE, errors
+    return bool(errors[0])
 
 
 def _check_reused_id(site: Site) -> None:

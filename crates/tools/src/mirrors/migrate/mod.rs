@@ -50,7 +50,7 @@ pub struct Arguments {
     /// With --switch, do not ask on a terminal.
     #[arg(long, requires = "switch")]
     yes: bool,
-    /// Stop waiting after this time, such as 90s or 10min. The command can then be repeated.
+    /// Stop waiting after this time, such as 90s or 10min; a request in flight gets up to 20 s more. The command can then be repeated.
     #[arg(long, value_parser = units::seconds)]
     timeout: Option<Duration>,
     #[command(flatten)]
