@@ -8,7 +8,7 @@ use ottla_objects::StoreError;
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum TableError {
     /// Another commit came first, or the result of ours is unknown.
-    #[error("another process has changed the table")]
+    #[error("another writer or another program has changed the table first")]
     Conflict,
     #[error(transparent)]
     Store(#[from] AccessError),

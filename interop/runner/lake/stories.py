@@ -119,7 +119,7 @@ def other_schemas(site: Site) -> None:
 
 def exact_types(site: Site) -> None:
     """times keep their microseconds, and an unsigned number its value"""
-    site.create("exact")
+    site.create("exact", ".partition.by=bucket(16, hash)")
     proto = 'syntax = "proto3"; import "google/protobuf/timestamp.proto"; message E { uint64 hash = 1; google.protobuf.Timestamp at = 2; }'
     logical = {"at": "timestamp-micros", "fine": "timestamp-nanos", "local": "local-timestamp-micros"}
     fields = {name: {"type": "long", "logicalType": kind} for name, kind in logical.items()} | {"uid": {"type": "string", "logicalType": "uuid"}}
@@ -130,6 +130,7 @@ def exact_types(site: Site) -> None:
     moment = datetime.datetime(1970, 1, 1, 0, 0, 1, 123_456, datetime.UTC)
     rows = [values(row) for row in site.rows("exact")]
     assert rows == [{"hash": 2**64 - 1, "at": moment}, {"at": moment, "fine": moment, "local": moment.replace(tzinfo=None), "uid": identity}], rows
+    assert len(site.readers.table(site.path("exact")).scan(row_filter=f"hash = '{2**64 - 1}'").to_arrow()) == 1, "the row is in its bucket"
 
 
 def partitions(site: Site) -> None:

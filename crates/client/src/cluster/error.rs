@@ -16,7 +16,7 @@ pub enum RequestError {
     #[error("{0}")]
     NoAnswer(#[from] CallError),
     /// The broker refused.
-    #[error("{subject}: {} ({code})", message.as_deref().unwrap_or(code.text()))]
+    #[error("{subject}: {} ({code})", message.as_deref().filter(|text| !text.is_empty()).unwrap_or(code.text()))]
     Refused {
         /// What the request was about.
         subject: String,

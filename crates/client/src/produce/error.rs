@@ -67,7 +67,7 @@ pub enum SendError {
         reason: Option<Arc<str>>,
     },
     /// The broker refuses the record.
-    #[error("{place} refuses the record: {} ({code})", message.as_deref().unwrap_or(code.text()))]
+    #[error("{place} refuses the record: {} ({code})", message.as_deref().filter(|text| !text.is_empty()).unwrap_or(code.text()))]
     Refused {
         /// The partition.
         place: TopicPartition,

@@ -284,7 +284,8 @@ impl RestCatalog {
         let status = response.status();
         let message = body["error"]["message"].as_str().or(body["error"].as_str()).unwrap_or_default();
         let message: String = message.chars().filter(|letter| !letter.is_control()).take(EXCERPT_CHARS).collect();
-        let text = format!("the catalog {} responds with {status}: {message}", self.settings.uri);
+        let colon = if message.is_empty() { "" } else { ": " };
+        let text = format!("the catalog {} responds with {status}{colon}{message}", self.settings.uri);
         match status.as_u16() {
             200..300 => Ok(body),
             409 => Err(TableError::Conflict),

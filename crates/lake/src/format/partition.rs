@@ -96,13 +96,15 @@ impl Transform {
 
     /// Returns whether Ottla applies the transform to a type.
     pub(crate) fn takes(self, primitive: Primitive) -> bool {
-        use Primitive::{Binary, Boolean, Date, Int, Long, String, Timestamp, TimestampTz, Uuid};
+        use Primitive::{Binary, Boolean, Date, Decimal, Int, Long, String, Timestamp, TimestampTz, Uuid};
         let is_timestamp = matches!(primitive, Timestamp | TimestampTz);
         match self {
             Transform::Identity => is_timestamp || matches!(primitive, Boolean | Int | Long | Date | String),
             Transform::Year | Transform::Month | Transform::Day => is_timestamp || primitive == Date,
             Transform::Hour => is_timestamp,
-            Transform::Bucket(_) => is_timestamp || matches!(primitive, Int | Long | Date | String | Uuid | Binary),
+            Transform::Bucket(_) => {
+                is_timestamp || matches!(primitive, Int | Long | Date | Decimal { .. } | String | Uuid | Binary)
+            }
             Transform::Truncate(_) => matches!(primitive, Int | Long | String),
         }
     }
@@ -124,7 +126,7 @@ impl Transform {
             Transform::Month => months(days),
             Transform::Day => days,
             Transform::Hour => (whole.div_euclid(MICROS_PER_HOUR) as i32).into(),
-            Transform::Bucket(_) => return self.of_bytes(&whole.to_le_bytes()),
+            Transform::Bucket(_) => return self.of_bytes(&whole.to_le_bytes(), source),
             Transform::Truncate(width) if source == Primitive::Int => {
                 (whole.wrapping_sub(whole.rem_euclid(width.into())) as i32).into()
             }
@@ -132,7 +134,11 @@ impl Transform {
         })
     }
 
-    pub(crate) fn of_bytes(self, bytes: &[u8]) -> Literal {
+    pub(crate) fn of_bytes(self, mut bytes: &[u8], source: Primitive) -> Literal {
+        // A decimal is hashed without the bytes that only repeat its sign.
+        while let (Primitive::Decimal { .. }, [0, 0..0x80, ..] | [0xff, 0x80..=0xff, ..]) = (source, bytes) {
+            bytes = &bytes[1..];
+        }
         match self {
             Transform::Bucket(count) => Literal::Whole(((murmur3(bytes).cast_signed() & i32::MAX) % count).into()),
             Transform::Truncate(width) => {
@@ -192,6 +198,9 @@ mod tests {
     fn hashes_are_those_of_the_specification() {
         assert_eq!(murmur3(&34i64.to_le_bytes()), 2_017_239_379);
         assert_eq!(murmur3(b"iceberg"), 1_210_000_089);
+        let bucket = Transform::Bucket(i32::MAX)
+            .of_bytes(&1420i128.to_be_bytes(), Primitive::Decimal { precision: 4, scale: 2 });
+        assert_eq!(bucket, Literal::Whole((-500_754_589 & i32::MAX).into()));
     }
 
     #[test]
@@ -203,7 +212,7 @@ mod tests {
 
     #[test]
     fn truncation_counts_characters_and_rounds_down() {
-        assert_eq!(Transform::Truncate(2).of_bytes("äöü".as_bytes()), Literal::Bytes("äö".into()));
+        assert_eq!(Transform::Truncate(2).of_bytes("äöü".as_bytes(), Primitive::String), Literal::Bytes("äö".into()));
         assert_eq!(Transform::Truncate(10).of_whole(-1, Primitive::Long), Literal::Whole(-10));
     }
 }

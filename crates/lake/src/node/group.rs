@@ -97,7 +97,9 @@ pub(super) async fn attend(
             Err(error) => Some(error.to_string()),
         };
         let Some(failure) = failure else { return };
-        membership.send_replace(Membership::Refused(format!("this node cannot join the group {group}: {failure}")));
+        membership.send_replace(Membership::Refused(format!(
+            "this process cannot join the group {group}, on which it needs the right Read: {failure}"
+        )));
         host.within(REJOIN_PAUSE, membership.closed()).await;
     }
 }

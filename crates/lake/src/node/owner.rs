@@ -10,6 +10,7 @@ use ottla_client::{Client, ConsumeError, Consumer, Start, TopicPartition};
 use ottla_host::{Backoff, Host, Monotonic, panics};
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -27,6 +28,8 @@ const SETTLE: Duration = Duration::from_secs(2);
 const RETRY: Backoff = Backoff { first: Duration::from_millis(50), longest: Duration::from_secs(10) };
 /// Conflicts are usual while a table moves to another node. More failures in a row than these are reported.
 const QUIET_FAILURES: u32 = 5;
+/// The same for maintenance, whose status shows each failure.
+const QUIET_TIDY_FAILURES: u32 = 2;
 const BATCH_RECORDS: usize = 2000;
 const FETCH_BYTES: std::ops::RangeInclusive<usize> = (128 << 10)..=(4 << 20);
 
@@ -35,6 +38,8 @@ pub(super) struct Owner {
     pub(super) client: Client,
     pub(super) job: Job,
     pub(super) status: watch::Sender<Status>,
+    /// Whether the last line of the log about the table says that it does not run.
+    pub(super) has_logged_failure: AtomicBool,
 }
 
 /// One writer with its consumer, until the first error.
@@ -47,6 +52,9 @@ struct Session<'a> {
     commit_at: Option<Monotonic>,
     committed_at: Option<Monotonic>,
     tidy_at: Monotonic,
+    /// The time for which the first record waits for others.
+    gather: Duration,
+    tidy_failures: u32,
     tidy_problem: Option<String>,
     /// Whether it has committed, or has found nothing to commit.
     has_proved: bool,
@@ -86,8 +94,10 @@ impl Owner {
         self.status.send_modify(|status| {
             if state == State::Stopped && status.state != state {
                 tracing::error!("the table {} has stopped: {error}", status.table);
+                self.has_logged_failure.store(true, Relaxed);
             } else if state == State::Waiting && failures == QUIET_FAILURES + 1 {
                 tracing::warn!("the table {} waits, and its topic keeps the records meanwhile: {error}", status.table);
+                self.has_logged_failure.store(true, Relaxed);
             }
             status.state = state;
             status.problem = Some(error.to_string());
@@ -104,7 +114,7 @@ impl Owner {
         let mut session = tokio::select! {
             biased;
             _ = stop.changed() => return Ok(()),
-            session = Box::pin(self.begin(caches)) => session?,
+            session = Box::pin(self.begin(caches, *failures)) => session?,
         };
         loop {
             let result = session.turn(stop).await;
@@ -120,7 +130,7 @@ impl Owner {
         }
     }
 
-    async fn begin<'a>(&'a self, caches: &'a mut Caches) -> Result<Session<'a>, TableError> {
+    async fn begin<'a>(&'a self, caches: &'a mut Caches, failures: u32) -> Result<Session<'a>, TableError> {
         let mut writer = Box::pin(Writer::open(&self.context, &self.job, caches)).await?;
         let offsets = Box::pin(locate(&self.client, &self.job, &mut writer)).await?;
         let share = self.context.memory_bytes / 8 / self.context.tables.load(Relaxed).max(1);
@@ -145,6 +155,9 @@ impl Owner {
             commit_at: None,
             committed_at: None,
             tidy_at,
+            // New columns of another writer void the rows that wait, so a writer that has lost keeps its next wait short.
+            gather: if failures == 0 { GATHER.min(self.job.settings.interval) } else { Duration::ZERO },
+            tidy_failures: 0,
             tidy_problem: None,
             has_proved: false,
         };
@@ -189,7 +202,7 @@ impl Session<'_> {
         let job = &self.owner.job;
         self.check_topic()?;
         if self.commit_at.is_none() {
-            let gathered = self.host.clock.monotonic() + GATHER.min(job.settings.interval);
+            let gathered = self.host.clock.monotonic() + self.gather;
             self.commit_at = Some(self.committed_at.map_or(gathered, |at| gathered.max(at + job.settings.interval)));
             let now_ms = self.host.clock.wall().0;
             let since = records.first().map(|first| first.timestamp).filter(|time| (0..now_ms).contains(time));
@@ -224,6 +237,7 @@ impl Session<'_> {
         self.passed().into_iter().for_each(|(partition, next)| self.writer.skip_to(partition, next, 0));
         self.writer.commit().await?;
         self.commit_at = None;
+        self.gather = GATHER.min(self.owner.job.settings.interval);
         self.publish();
         Ok(())
     }
@@ -258,7 +272,8 @@ impl Session<'_> {
             Ok(_) | Err(TableError::Conflict) => None,
             Err(error) => Some(format!("maintenance fails, so files pile up: {error}")),
         };
-        if let Some(problem) = problem.as_ref().filter(|_| self.tidy_problem.is_none()) {
+        self.tidy_failures = if problem.is_some() { self.tidy_failures + 1 } else { 0 };
+        if let Some(problem) = problem.as_ref().filter(|_| self.tidy_failures == QUIET_TIDY_FAILURES + 1) {
             tracing::warn!("table {}: {problem}", self.owner.job.settings.name);
         }
         self.tidy_problem = problem;
@@ -284,7 +299,7 @@ impl Session<'_> {
         let position =
             |partition| (partition, passed.get(&partition).copied().or_else(|| self.writer.committed(partition)));
         let known = self.owner.status.borrow().clone();
-        if matches!(known.state, State::Waiting | State::Stopped) {
+        if self.owner.has_logged_failure.swap(false, Relaxed) {
             tracing::info!("the table {} runs again", known.table);
         }
         let status = Status {

@@ -264,7 +264,10 @@ impl Supervisor {
         let client = self.client.clone();
         let work = async move {
             match parts {
-                Some((job, context)) => Box::pin(Owner { context, client, job, status }.run(stopped)).await,
+                Some((job, context)) => {
+                    Box::pin(Owner { context, client, job, status, has_logged_failure: false.into() }.run(stopped))
+                        .await
+                }
                 None => drop(stopped.changed().await),
             }
             drop(ends);

@@ -53,6 +53,8 @@ pub(crate) fn wanted(terms: &[Term], layout: &Layout, metadata: &Metadata) -> Re
         if path.repeated > 0 || !term.transform.takes(path.primitive) {
             return Err(misfit(if path.repeated > 0 {
                 "in a list".to_owned()
+            } else if Transform::Bucket(1).takes(path.primitive) {
+                format!("a {}, for which bucket(N, {}) works", path.primitive, term.column)
             } else {
                 format!("a {}", path.primitive)
             }));
@@ -111,7 +113,7 @@ pub(crate) fn divide(batch: &Batch, rows: Vec<usize>, partitioning: &Partitionin
         for (column, source) in columns.iter().zip(&partitioning.sources) {
             partition.values.push(match column.as_ref().and_then(|column| column.cell(row)) {
                 Some(Cell::Whole(whole)) => source.transform.of_whole(whole, source.primitive),
-                Some(Cell::Bytes(bytes)) => source.transform.of_bytes(bytes),
+                Some(Cell::Bytes(bytes)) => source.transform.of_bytes(bytes, source.primitive),
                 Some(Cell::Real(_)) | None => Literal::Null,
             });
         }

@@ -18,6 +18,7 @@ use crate::records::{Action, Choice, Decoder, Input, Refusal, placeholders};
 use crate::settings::{Format, Mode, OnError, TableSettings, name_of};
 use crate::table::status::Contents;
 use ottla_connector::data::Schema;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -32,6 +33,8 @@ const DECLARED_MAX: usize = 64;
 #[derive(Default)]
 pub(crate) struct Caches {
     uuid: Option<String>,
+    /// The offset of the last bad record of each partition that was logged.
+    logged: BTreeMap<i32, i64>,
     index: Index,
     deletes: Deletes,
     garbage: Garbage,
@@ -253,7 +256,7 @@ impl<'a> Writer<'a> {
                 errors.step.partitions.insert(partition, Next { offset: offset + 1, epoch });
             }
         }
-        if self.rows.step.bad_records == 0 {
+        if self.rows.step.bad_records == 0 && self.caches.logged.insert(partition, offset) != Some(offset) {
             let fate = if settings.on_error == OnError::Table {
                 format!("go to {}", settings.name.of_errors())
             } else {

@@ -44,7 +44,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
             topic.map_or("No topic has a table.".to_owned(), |topic| format!("The topic {topic} has no table.")),
         );
         output::line(format_args!(
-            "ottla configs --alter --topic {} --add-config {ENABLE}=true gives it one.",
+            "ottla configs --alter --topic {} --add-config {ENABLE}=true gives it one. Beside Apache Kafka, run ottla lake FILE.",
             topic.unwrap_or("TOPIC")
         ));
         return Ok(());

@@ -6,7 +6,7 @@ use crate::failure::{Failure, While};
 use crate::server::logging;
 use crate::server::service::{Settings, hidden};
 use ottla_client::admin::{Configs, Setting, TopicDescription, Topics};
-use ottla_client::{Admin, Client, RequestError};
+use ottla_client::{Admin, Client, ConnectError, RequestError};
 use ottla_host::Host;
 use ottla_host::real::{Runtime, raise_file_limit, stop_signal};
 use ottla_java::pattern::Pattern;
@@ -14,6 +14,7 @@ use ottla_lake::{Board, CatalogServer, Lake, LakeConfig, LakeTopic, Member, Want
 use ottla_metadata::settings::broker::lake::{ENABLE, PREFIX, effective};
 use ottla_metadata::settings::{Layers, topic_config};
 use ottla_net::http::Origin;
+use ottla_wire::ErrorCode;
 use std::time::Duration;
 
 const TOPICS: &str = "ottla.lake.topics";
@@ -28,6 +29,13 @@ struct File {
     config: LakeConfig,
     member: Member,
     metrics: Option<Origin>,
+}
+
+/// What the log says about the topics.
+#[derive(Default)]
+struct News {
+    written: Vec<String>,
+    problems: Vec<String>,
 }
 
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
@@ -46,10 +54,15 @@ fn read(mut given: Settings) -> Result<File, Failure> {
     let text = given
         .remove(TOPICS)
         .ok_or_else(|| Failure::new(format!("set {TOPICS} to a regular expression for the topics")))?;
+    if text.contains(',') && !text.contains('{') {
+        return Err(Failure::new(format!("{TOPICS}={text} is a regular expression, so write | between topics")));
+    }
     let pattern =
         Pattern::with_named_classes(text.trim()).map_err(|error| Failure::new(format!("{TOPICS}={text}: {error}")))?;
-    let tables: Settings =
-        given.extract_if(.., |name, _| name.starts_with(PREFIX) && topic_config::find(name).is_some()).collect();
+    let tables = given.extract_if(.., |name, _| name.starts_with(PREFIX) && topic_config::find(name).is_some());
+    // A list may have the brackets that `ottla configs` needs around it.
+    let bare = |text: &str| text.trim().strip_prefix('[')?.strip_suffix(']').map(str::to_owned);
+    let tables: Settings = tables.map(|(name, value)| (name, bare(&value).unwrap_or(value))).collect();
     if tables.contains_key(ENABLE) {
         return Err(Failure::new(format!("remove {ENABLE}, because {TOPICS} selects the topics")));
     }
@@ -81,11 +94,10 @@ fn read(mut given: Settings) -> Result<File, Failure> {
 
 async fn serve(host: Host, file: &File) -> Result<(), Failure> {
     let mut signal = Box::pin(stop_signal().during(|| "listen for signals".to_owned())?);
-    let settings = file.member.client.iter().fold(Client::config(), |config, (name, value)| config.set(name, value));
     let client = tokio::select! {
         biased;
         _ = &mut signal => return Ok(()),
-        client = Box::pin(settings.connect()) => client.map_err(Failure::of)?,
+        client = Box::pin(connect(&file.member)) => client.map_err(Failure::of)?,
     };
     let catalog = Box::pin(CatalogServer::open(&*host.tasks, &host, &file.config)).await.map_err(Failure::of)?;
     catalog.iter().for_each(|catalog| tracing::info!("Iceberg catalog on {}", catalog.url()));
@@ -106,33 +118,58 @@ async fn serve(host: Host, file: &File) -> Result<(), Failure> {
     Ok(())
 }
 
-async fn follow(host: &Host, admin: &Admin, file: &File, lake: &Lake) {
-    let mut said = String::new();
+/// Waits for brokers that are down.
+async fn connect(member: &Member) -> Result<Client, ConnectError> {
     loop {
-        let found = Box::pin(topics(admin, file)).await;
-        let news = match &found {
-            Ok(topics) if topics.is_empty() => format!("no topic that this user may describe matches {TOPICS} yet"),
-            Ok(topics) => format!(
-                "writing the tables of {}",
-                topics.iter().map(|topic| topic.name.as_str()).collect::<Vec<_>>().join(", ")
-            ),
-            Err(error) => format!("new topics and partitions are not found: {error}"),
-        };
-        if std::mem::replace(&mut said, news) != said {
-            tracing::info!("{said}");
+        let settings = member.client.iter().fold(Client::config(), |config, (name, value)| config.set(name, value));
+        match settings.connect().await {
+            Err(ConnectError::Cluster(error)) if error.may_pass() => {}
+            result => return result,
         }
-        if let Ok(topics) = found {
-            lake.set(Wanted { topics, is_alone: false });
+    }
+}
+
+async fn follow(host: &Host, admin: &Admin, file: &File, lake: &Lake) {
+    let mut said = News::default();
+    loop {
+        let mut news = News::default();
+        match Box::pin(topics(admin, file, &mut news.problems)).await {
+            Ok(topics) => {
+                news.written = topics.iter().map(|topic| topic.name.clone()).collect();
+                lake.set(Wanted { topics, is_alone: false });
+            }
+            Err(error) => {
+                news.written.clone_from(&said.written);
+                news.problems.push(format!("new topics and partitions are not found: {error}"));
+            }
         }
+        if news.written.is_empty() && news.problems.is_empty() {
+            news.problems.push(format!("{TOPICS} matches the whole name of no topic that this user may describe"));
+        }
+        if news.written != said.written && !news.written.is_empty() {
+            tracing::info!("writing the tables of {}", news.written.join(", "));
+        }
+        news.problems.iter().filter(|new| !said.problems.contains(new)).for_each(|new| tracing::warn!("{new}"));
+        said = news;
         host.sleep(LOOK_EVERY).await;
     }
 }
 
-async fn topics(admin: &Admin, file: &File) -> Result<Vec<LakeTopic>, RequestError> {
+/// Returns the topics of the pattern. One whose settings this user may not read is left out, and named in `problems`.
+async fn topics(admin: &Admin, file: &File, problems: &mut Vec<String>) -> Result<Vec<LakeTopic>, RequestError> {
     let mut found = admin.list(Topics::all().without_internal()).await?;
     found.retain(|topic| file.pattern.matches(&topic.name) == Ok(true));
     let settings = admin.describe(found.iter().map(|topic| Configs::topic(&topic.name)).collect::<Vec<_>>()).await?;
-    found.into_iter().zip(settings).map(|(topic, settings)| Ok(lake_topic(topic, &settings?, file))).collect()
+    let mut topics = Vec::new();
+    for (topic, settings) in found.into_iter().zip(settings) {
+        match settings {
+            Err(error) if error.code() == Some(ErrorCode::TOPIC_AUTHORIZATION_FAILED) => {
+                problems.push(format!("the topic {} gets no table; give this user DescribeConfigs on it", topic.name));
+            }
+            settings => topics.push(lake_topic(topic, &settings?, file)),
+        }
+    }
+    Ok(topics)
 }
 
 fn lake_topic(topic: TopicDescription, settings: &[Setting], file: &File) -> LakeTopic {

@@ -50,6 +50,9 @@ pub(super) struct Records {
     /// Whether the other end has asked for a new key. Any number of requests get one update, before the next data.
     owes_key_update: bool,
     fruitless: u8,
+    /// KeyUpdates that do not count as fruitless, one for each record of data that was sent. When Java has read enough with
+    /// one key, it asks for a new one after each further record, until our update has passed all records in flight.
+    updates_earned: u16,
 }
 
 impl Secrets {
@@ -80,6 +83,7 @@ impl Records {
             message: Vec::new(),
             owes_key_update: false,
             fruitless: 0,
+            updates_earned: 0,
         })
     }
 
@@ -139,7 +143,13 @@ impl Records {
     }
 
     fn follow(&mut self, kind: HandshakeType, body: &[u8]) -> Result<(), Error> {
-        self.count_fruitless()?;
+        match self.updates_earned.checked_sub(1).filter(|_| kind == HandshakeType::KeyUpdate) {
+            Some(left) => self.updates_earned = left,
+            None if kind == HandshakeType::KeyUpdate => {
+                self.count_fruitless().map_err(|_| PeerMisbehaved::TooManyKeyUpdateRequests)?;
+            }
+            None => self.count_fruitless()?,
+        }
         match (kind, &mut self.secrets) {
             (HandshakeType::NewSessionTicket, Secrets::Client(client)) => client.handle_new_session_ticket(body),
             (HandshakeType::KeyUpdate, secrets) => {
@@ -176,6 +186,7 @@ impl Records {
             unsent.commit(0);
             return Ok(());
         }
+        self.updates_earned = self.updates_earned.saturating_add(1);
         self.seal_as(unsent, ContentType::ApplicationData, length)
     }
 

@@ -102,6 +102,21 @@ fn records_without_data_are_limited_in_a_row() {
 }
 
 #[test]
+fn a_reader_may_ask_for_a_new_key_after_each_record_that_it_gets() {
+    for (records, alert) in [(100, None), (0, Some("UnexpectedMessage"))] {
+        let mut pair = in_place();
+        (0..records).for_each(|_| write(&mut pair.server, b"data"));
+        assert!(drain(&mut pair.client, 1000, &mut Vec::new()).is_pending());
+        for _ in 0..100 {
+            queue(&mut pair.client, Handshake, &[24, 0, 0, 1, 1]);
+            let client = pair.client.session.records().unwrap();
+            client.sealing = super::Key::new(client.secrets.next_sealing().unwrap()).unwrap();
+        }
+        assert_eq!(verdict(pair), alert, "after {records} records");
+    }
+}
+
+#[test]
 fn a_key_update_may_span_records() {
     let mut pair = in_place();
     KEY_UPDATE.chunks(2).for_each(|part| queue(&mut pair.client, Handshake, part));
