@@ -13,6 +13,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 const PREFIX: &str = "ottla.lake.";
+const NAMESPACE: &str = "ottla.lake.namespace";
 /// The settings of the registry's client begin with this, as they do for a converter.
 const REGISTRY_PREFIX: &str = "ottla.lake.schema.registry.";
 /// The settings of TLS for the catalog's listener and for a foreign catalog begin with these.
@@ -25,6 +26,10 @@ ottla_host::settings! {
     pub(crate) struct NodeRows {
         location: String = Setting::new(LOCATION, Kind::String, "").high()
             .doc("Directory or `s3://bucket/prefix` of all tables. By default: `lake/` in the bucket of tiered storage, or `./ottla-lake` in the quick start."),
+        pub(crate) namespace: String = Setting::new(NAMESPACE, Kind::String, "kafka")
+            .doc("Namespace of the tables of topics without `ottla.lake.table`. Clusters that share a lake or a catalog need different ones."),
+        pub(crate) former_cluster: Option<String> = Setting::new("ottla.lake.former.cluster.id", Kind::String, "").null().low()
+            .doc("Cluster whose tables this one takes over at their offsets, because its topics were mirrored from there."),
         listeners: String = Setting::new(LakeConfig::LISTENERS, Kind::String, "")
             .doc("URL at which the tables are served as a read-only Iceberg REST catalog. The quick start has `http://localhost:8181`. `https` takes `ottla.lake.ssl.*`."),
         pub(crate) token: String = Setting::new("ottla.lake.token", Kind::Password, "")
@@ -116,6 +121,9 @@ impl LakeConfig {
     pub fn parse(given: &Texts) -> Result<LakeConfig, Fault> {
         given.keys().try_for_each(|name| check_known(name))?;
         let rows = NodeRows::read(given)?;
+        if TableName::parse(&format!("{}.t", rows.namespace)).is_none() {
+            return Err(Fault(format!("{NAMESPACE}={}: use only lower-case letters, digits and _", rows.namespace)));
+        }
         let s3 = S3Settings::read(given)?;
         let foreign = RestSettings::read(given)?;
         foreign.check(given)?;
@@ -214,11 +222,11 @@ pub(crate) fn name_of<T: PartialEq>(names: &[(&'static str, T)], wanted: &T) -> 
 
 impl TableSettings {
     /// Reads the value of every topic setting. The catalogue of the brokers has their defaults, and has checked them.
-    pub(crate) fn read(topic: &str, values: &Texts) -> Result<TableSettings, Fault> {
+    pub(crate) fn read(namespace: &str, topic: &str, values: &Texts) -> Result<TableSettings, Fault> {
         let text = |name: &str| values.get(&format!("{PREFIX}{name}")).map_or("", |text| text.trim());
         let wrong = |name: &str| Fault(format!("{PREFIX}{name}={} cannot be used", text(name)));
         let number = |name: &str| text(name).parse::<i64>().map_err(|_| wrong(name));
-        let usual = format!("kafka.{}", topic.to_ascii_lowercase().replace(['.', '-'], "_"));
+        let usual = format!("{namespace}.{}", topic.to_ascii_lowercase().replace(['.', '-'], "_"));
         let name = TableName::parse(if text("table").is_empty() { &usual } else { text("table") });
         let on_errors = [("table", OnError::Table), ("skip", OnError::Skip), ("stop", OnError::Stop)];
         Ok(TableSettings {

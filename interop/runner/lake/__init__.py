@@ -54,6 +54,8 @@ def _apart(site: Site) -> None:
         site.wait("apart.a")
         assert [row["n"] for row in site.readers.rows(f"{site.folder}/lake/kafka/apart_a")] == [2]
         assert 'ottla_lake_rows{topic="apart.a"} 1' in scrape(metrics)
+        site.cluster.kill()
+        until("the table waits for the broker", lambda: 'ottla_lake_state{topic="apart.a",writer="0"} 2' in scrape(metrics), lambda: scrape(metrics), pause_s=1)
         process.terminate()
         assert process.wait(30) == 0
     finally:

@@ -66,6 +66,10 @@ struct Session {
     base: String,
 }
 
+/// The method and the path of the request that a response belongs to.
+#[derive(Clone)]
+struct Asked(String);
+
 impl RestSettings {
     pub(crate) const HEADER_PREFIX: &str = "ottla.lake.catalog.header.";
 
@@ -274,8 +278,12 @@ impl RestCatalog {
             let signed = Box::pin(signer.sign(uri, &mut request)).await;
             signed.map_err(|error| TableError::Unavailable(format!("no request to {uri} can be signed: {error}")))?;
         }
+        let asked = Asked(format!("{} {}", request.method(), request.uri().path()));
         let response = Box::pin(to.call(&self.host, request, TIMEOUT)).await;
-        response.map_err(|error| TableError::Unavailable(format!("the catalog {uri} cannot be reached: {error}")))
+        let mut response =
+            response.map_err(|error| TableError::Unavailable(format!("the catalog {uri} fails: {error}")))?;
+        response.extensions_mut().insert(asked);
+        Ok(response)
     }
 
     /// Returns the body of a success.
@@ -285,7 +293,8 @@ impl RestCatalog {
         let message = body["error"]["message"].as_str().or(body["error"].as_str()).unwrap_or_default();
         let message: String = message.chars().filter(|letter| !letter.is_control()).take(EXCERPT_CHARS).collect();
         let colon = if message.is_empty() { "" } else { ": " };
-        let text = format!("the catalog {} responds with {status}{colon}{message}", self.settings.uri);
+        let asked = response.extensions().get().map_or("", |Asked(asked)| asked);
+        let text = format!("the catalog {} responds to {asked} with {status}{colon}{message}", self.settings.uri);
         match status.as_u16() {
             200..300 => Ok(body),
             409 => Err(TableError::Conflict),
@@ -295,6 +304,10 @@ impl RestCatalog {
             401 | 403 | 419 => Err(TableError::Refused(format!(
                 "{text}; check ottla.lake.catalog.token or .credential, and its rights"
             ))),
+            404 | 405 if asked.ends_with(&self.settings.issuer_parts().1) => {
+                Err(TableError::Refused(format!("{text}; set ottla.lake.catalog.oauth2-server-uri")))
+            }
+            404 | 405 => Err(TableError::Refused(format!("{text}; check {URI}, which ends before /v1, and .prefix"))),
             408 | 429 | 500.. => Err(TableError::Unavailable(text)),
             _ => Err(TableError::Refused(text)),
         }

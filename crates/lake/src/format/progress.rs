@@ -11,6 +11,9 @@ pub(crate) const OFFSETS_BEFORE: &str = "ottla.offsets-before";
 #[derive(Clone, PartialEq, Eq, Default, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) struct Progress {
+    /// The cluster of the topic. It is empty before the first commit.
+    #[serde(default)]
+    pub(crate) cluster_id: String,
     pub(crate) topic_id: String,
     pub(crate) partitions: BTreeMap<i32, Next>,
     /// The records that could not become rows.
@@ -41,7 +44,29 @@ impl From<Next> for (i64, i32) {
     }
 }
 
+/// The cluster whose topics a process reads.
+#[derive(Clone, Default)]
+pub(crate) struct Cluster {
+    pub(crate) id: String,
+    /// The cluster from which the topics were mirrored with their offsets, if its tables are taken over.
+    pub(crate) former_id: Option<String>,
+}
+
 impl Progress {
+    /// Returns a table's progress as that of a topic of `cluster`, or else the id of the cluster that has the table.
+    ///
+    /// Two clusters would each take the other's topic for one that was created anew, and write their own again and again.
+    pub(crate) fn claimed(self, cluster: &Cluster, topic_id: &str) -> Result<Progress, String> {
+        let cluster_id = cluster.id.clone();
+        match &self.cluster_id {
+            owner if owner.is_empty() || *owner == cluster.id => Ok(Progress { cluster_id, ..self }),
+            owner if Some(owner) == cluster.former_id.as_ref() => {
+                Ok(Progress { cluster_id, topic_id: topic_id.to_owned(), ..self })
+            }
+            _ => Err(self.cluster_id),
+        }
+    }
+
     /// Returns the position in a partition of the topic with this id.
     pub(crate) fn next(&self, topic_id: &str, partition: i32) -> Option<Next> {
         self.partitions.get(&partition).copied().filter(|_| self.topic_id == topic_id)

@@ -1,6 +1,6 @@
 //! The task that reads a topic and decides when its table is committed and tidied.
 
-use super::positions::{locate, unreadable};
+use super::positions::{locate, probe, unreadable};
 use crate::error::TableError;
 use crate::format::progress::Next;
 use crate::records::Input;
@@ -19,6 +19,8 @@ use tokio::sync::watch;
 const GATHER: Duration = Duration::from_millis(500);
 /// An idle table is loaded and tidied this often.
 const IDLE_CHECK: Duration = Duration::from_secs(60);
+/// After this time without a record, the brokers are asked whether they are there.
+const SILENCE: Duration = Duration::from_secs(15);
 /// Offsets that have passed without records, such as the markers of transactions, are committed this often.
 const EMPTY_COMMIT: Duration = Duration::from_secs(3600);
 /// While merges are left, this much time is given to reading between two rounds.
@@ -52,6 +54,7 @@ struct Session<'a> {
     commit_at: Option<Monotonic>,
     committed_at: Option<Monotonic>,
     tidy_at: Monotonic,
+    probe_at: Monotonic,
     /// The time for which the first record waits for others.
     gather: Duration,
     tidy_failures: u32,
@@ -91,11 +94,13 @@ impl Owner {
     fn report_failure(&self, error: &TableError, failures: u32) {
         let state = if error.needs_person() { State::Stopped } else { State::Waiting };
         let now_ms = self.context.host.clock.wall().0;
+        let since_ms = self.status.borrow().behind_since_ms.unwrap_or(now_ms);
+        let is_lasting = failures > QUIET_FAILURES || (failures > 1 && now_ms - since_ms > SILENCE.as_millis() as i64);
         self.status.send_modify(|status| {
             if state == State::Stopped && status.state != state {
                 tracing::error!("the table {} has stopped: {error}", status.table);
                 self.has_logged_failure.store(true, Relaxed);
-            } else if state == State::Waiting && failures == QUIET_FAILURES + 1 {
+            } else if state == State::Waiting && is_lasting && !self.has_logged_failure.load(Relaxed) {
                 tracing::warn!("the table {} waits, and its topic keeps the records meanwhile: {error}", status.table);
                 self.has_logged_failure.store(true, Relaxed);
             }
@@ -155,6 +160,7 @@ impl Owner {
             commit_at: None,
             committed_at: None,
             tidy_at,
+            probe_at: host.clock.monotonic() + SILENCE,
             // New columns of another writer void the rows that wait, so a writer that has lost keeps its next wait short.
             gather: if failures == 0 { GATHER.min(self.job.settings.interval) } else { Duration::ZERO },
             tidy_failures: 0,
@@ -171,7 +177,7 @@ impl Owner {
 impl Session<'_> {
     /// Takes one batch, and does what is due. Returns false when the owner is stopped.
     async fn turn(&mut self, stop: &mut watch::Receiver<()>) -> Result<bool, TableError> {
-        let deadline = self.commit_at.map_or(self.tidy_at, |at| at.min(self.tidy_at));
+        let deadline = self.commit_at.map_or(self.tidy_at, |at| at.min(self.tidy_at)).min(self.probe_at);
         let fetched = tokio::select! {
             biased;
             _ = stop.changed() => return Ok(false),
@@ -192,6 +198,11 @@ impl Session<'_> {
         } else if self.tidy_at <= now {
             Box::pin(self.look_after_idle()).await?;
             Box::pin(self.tidy()).await?;
+        } else if self.probe_at <= now {
+            self.probe_at = now + SILENCE;
+            if self.commit_at.is_none() {
+                probe(self.host, &self.owner.client, &self.owner.job).await?;
+            }
         }
         // Other tables and the client share the thread.
         tokio::task::yield_now().await;
@@ -201,6 +212,7 @@ impl Session<'_> {
     async fn take(&mut self, records: &[Input<'_>]) -> Result<(), TableError> {
         let job = &self.owner.job;
         self.check_topic()?;
+        self.probe_at = self.host.clock.monotonic() + SILENCE;
         if self.commit_at.is_none() {
             let gathered = self.host.clock.monotonic() + self.gather;
             self.commit_at = Some(self.committed_at.map_or(gathered, |at| gathered.max(at + job.settings.interval)));

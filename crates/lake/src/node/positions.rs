@@ -5,11 +5,15 @@ use crate::format::progress::Next;
 use crate::table::{Job, Writer};
 use ottla_client::admin::LogOffsets;
 use ottla_client::{At, Client, Route, TopicPartition};
+use ottla_host::Host;
 use ottla_messages::offset_for_leader_epoch::{
     OffsetForLeaderEpochRequest, OffsetForLeaderPartition, OffsetForLeaderTopic,
 };
 use std::collections::BTreeMap;
 use std::fmt::Display;
+use std::time::Duration;
+
+const PROBE_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub(super) fn unreadable(error: impl Display) -> TableError {
     TableError::Unavailable(format!("the topic cannot be read: {error}"))
@@ -53,6 +57,14 @@ pub(super) async fn locate(
     }
     writer.commit().await?;
     Ok(found)
+}
+
+/// Fails unless the leaders of the topic respond. A consumer waits for them in silence.
+pub(super) async fn probe(host: &Host, client: &Client, job: &Job) -> Result<(), TableError> {
+    let found = host.within(PROBE_TIMEOUT, Box::pin(offsets(client, job, At::Latest))).await;
+    found
+        .unwrap_or_else(|| Err(unreadable(format!("its leaders have not responded within {PROBE_TIMEOUT:?}"))))
+        .map(drop)
 }
 
 async fn offsets(client: &Client, job: &Job, at: At) -> Result<BTreeMap<i32, i64>, TableError> {

@@ -9,11 +9,13 @@ use crate::catalog::Catalog;
 use crate::catalog::path::PathCatalog;
 use crate::catalog::rest::RestCatalog;
 use crate::error::TableError;
+use crate::format::progress::Cluster;
 use crate::settings::TableSettings;
 use crate::store::{Folder, LOCATION};
 use crate::table::status::{Board, Slot, State, Status};
 use crate::table::{Context, Indexes, Job};
 use ottla_client::Client;
+use ottla_client::admin::ClusterId;
 use ottla_host::Host;
 use ottla_host::tasks::TaskHandle;
 use std::collections::BTreeMap;
@@ -58,6 +60,7 @@ struct Ready {
 struct Supervisor {
     host: Host,
     member: Member,
+    namespace: String,
     client: Client,
     board: Board,
     running: BTreeMap<Slot, Running>,
@@ -78,7 +81,8 @@ pub(super) async fn run(
         () = &mut until_end => return,
         client = Box::pin(connect(&host, &member)) => client,
     };
-    let mut supervisor = Supervisor { host: host.clone(), member, client, board, running: BTreeMap::new() };
+    let namespace = config.rows.namespace.clone();
+    let mut supervisor = Supervisor { host: host.clone(), member, namespace, client, board, running: BTreeMap::new() };
     tokio::select! {
         biased;
         () = until_end => {}
@@ -99,7 +103,7 @@ async fn connect(host: &Host, member: &Member) -> Client {
     }
 }
 
-async fn prepare(host: &Host, config: &LakeConfig, member: &Member) -> Result<Ready, TableError> {
+async fn prepare(host: &Host, config: &LakeConfig, member: &Member, client: &Client) -> Result<Ready, TableError> {
     let refused = |fault: ottla_host::setting::Fault| TableError::Refused(fault.0);
     if let Some(path) = config.location().filter(|_| config.makes_directory) {
         host.disk
@@ -126,13 +130,19 @@ async fn prepare(host: &Host, config: &LakeConfig, member: &Member) -> Result<Re
     let state_dir = config.rows.state_dir.clone().unwrap_or_else(std::env::temp_dir);
     let memory_bytes = config.rows.memory_bytes;
     let indexes = Indexes::new(state_dir.join(&member.directory), memory_bytes / MEMORY_PER_KEY);
-    Ok(Ready { context: Arc::new(Context::new(host, catalog, config.registry.clone(), memory_bytes, indexes)), marker })
+    let id = client.admin().describe(ClusterId).await;
+    let id = id.map_err(|error| TableError::Unavailable(format!("the brokers do not respond: {error}")))?;
+    let cluster = Cluster { id, former_id: config.rows.former_cluster.clone() };
+    Ok(Ready {
+        context: Arc::new(Context::new(host, catalog, cluster, config.registry.clone(), memory_bytes, indexes)),
+        marker,
+    })
 }
 
 impl Supervisor {
     async fn follow(&mut self, config: &LakeConfig, wanted: &mut watch::Receiver<Wanted>) {
         let ready = loop {
-            match Box::pin(prepare(&self.host, config, &self.member)).await {
+            match Box::pin(prepare(&self.host, config, &self.member, &self.client)).await {
                 Ok(ready) => break ready,
                 Err(error) => {
                     let present = wanted.borrow().clone();
@@ -194,7 +204,7 @@ impl Supervisor {
         };
         let mut duties = BTreeMap::new();
         for topic in &wanted.topics {
-            let settings = TableSettings::read(&topic.name, &topic.settings)
+            let settings = TableSettings::read(&self.namespace, &topic.name, &topic.settings)
                 .map_err(|fault| Obstacle { state: State::Stopped, why: fault.0 });
             let settings = obstacle.clone().map_or(settings, Err);
             let writers = settings.as_ref().map_or(1, |settings| settings.writers.min(topic.partitions));
@@ -241,8 +251,8 @@ impl Supervisor {
     }
 
     fn start(&self, slot: &Slot, duty: Duty, context: Option<&Arc<Context>>) -> Running {
-        let table =
-            TableSettings::read(&duty.topic.name, &duty.topic.settings).map(|settings| settings.name.to_string());
+        let table = TableSettings::read(&self.namespace, &duty.topic.name, &duty.topic.settings)
+            .map(|settings| settings.name.to_string());
         let obstacle = duty.job.as_ref().err();
         let partitions: Vec<i32> = duty.job.as_ref().map_or_else(|_| vec![0], |job| job.share().collect());
         let (status, watched) = watch::channel(Status {

@@ -71,6 +71,14 @@ impl Choice {
         let most = [(others, Format::Bytes), (json.read, Format::Json), (framed.read, Format::Registry)];
         let format = settings.format.or(most.into_iter().max_by_key(|(count, _)| *count).map(|(_, format)| format));
         let format = format.filter(|_| !sample.is_empty()).or(settings.format).unwrap_or(Format::Json);
+        let is_frame = |record: &&Input<'_>| matches!(record.value, Some([0, _, _, _, _, _, ..]));
+        if format == Format::Bytes && settings.format.is_none() && sample.iter().all(is_frame) {
+            tracing::warn!(
+                "the table {} takes its records as bytes. If they have schemas, let ottla.lake.schema.registry.url name their \
+                 registry, and set ottla.lake.format=registry",
+                settings.name
+            );
+        }
         let changes = match format {
             Format::Registry => framed.changes,
             Format::Json => json.changes,

@@ -16,6 +16,7 @@ pub(crate) use index::Indexes;
 pub(crate) use writer::{Caches, Writer};
 
 use crate::catalog::Catalog;
+use crate::format::progress::Cluster;
 use crate::settings::TableSettings;
 use ottla_host::Host;
 use std::collections::BTreeMap;
@@ -25,6 +26,7 @@ use std::sync::atomic::AtomicUsize;
 pub(crate) struct Context {
     pub(crate) host: Host,
     pub(crate) catalog: Catalog,
+    pub(crate) cluster: Cluster,
     /// The settings of the registry's client.
     pub(crate) registry: Option<BTreeMap<String, String>>,
     pub(crate) memory_bytes: usize,
@@ -60,6 +62,7 @@ impl Context {
     pub(crate) fn new(
         host: &Host,
         catalog: Catalog,
+        cluster: Cluster,
         registry: Option<BTreeMap<String, String>>,
         memory_bytes: usize,
         indexes: Indexes,
@@ -68,6 +71,7 @@ impl Context {
         Context {
             host: host.clone(),
             catalog,
+            cluster,
             registry,
             memory_bytes,
             buffered,

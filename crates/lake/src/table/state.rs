@@ -1,6 +1,6 @@
 //! A table as its owner has last seen it, and the commits that change it.
 
-use super::Context;
+use super::{Context, Job};
 use crate::catalog::{Loaded, TableName};
 use crate::columns::Layout;
 use crate::error::{InFile, TableError};
@@ -28,7 +28,7 @@ pub(super) struct Identity<'a> {
     pub(super) name: TableName,
     /// The property that has the topic's name.
     pub(super) property: &'static str,
-    pub(super) topic: &'a str,
+    pub(super) job: &'a Job,
     /// The columns of a new table.
     pub(super) fields: Vec<Field>,
     /// The UUID that the table has had while this process has written it.
@@ -38,6 +38,7 @@ pub(super) struct Identity<'a> {
 pub(super) struct Table {
     pub(super) context: Arc<Context>,
     pub(super) name: TableName,
+    topic_id: String,
     loaded: Loaded,
     pub(super) layout: Arc<Layout>,
     manifests: Vec<Manifest>,
@@ -47,7 +48,8 @@ pub(super) struct Table {
 impl Table {
     /// Loads a table, or creates it.
     pub(super) async fn open(context: &Arc<Context>, identity: Identity<'_>) -> Result<Table, TableError> {
-        let Identity { name, property, topic, fields, uuid } = identity;
+        let Identity { name, property, job, fields, uuid } = identity;
+        let topic = &job.topic;
         let found = context.catalog.load(&name).await?;
         check_same(&name, uuid, found.as_ref())?;
         let loaded = match found {
@@ -59,17 +61,18 @@ impl Table {
                 "the table {name} exists, and its property {property} is not {topic}; set ottla.lake.table to another name"
             )));
         }
-        context.catalog.repair(&name, &loaded).await?;
         let layout = Arc::new(Layout::new(Vec::new()));
         let mut table = Table {
             context: context.clone(),
             name,
+            topic_id: job.topic_id.clone(),
             loaded: loaded.clone(),
             layout,
             manifests: Vec::new(),
             progress: Progress::default(),
         };
         table.take(loaded, Vec::new()).await?;
+        context.catalog.repair(&table.name, &table.loaded).await?;
         Ok(table)
     }
 
@@ -150,6 +153,13 @@ impl Table {
         let layout =
             if is_same_schema { self.layout.clone() } else { Layout::new(parse_fields(metadata.schema())?).into() };
         let progress = metadata.progress().in_file(&format!("{OFFSETS} of {}", self.name))?;
+        let progress = progress.claimed(&self.context.cluster, &self.topic_id).map_err(|other| {
+            TableError::Refused(format!(
+                "the table {} belongs to the cluster {other}; give this cluster another ottla.lake.namespace, or delete the table. \
+                 If the topic was mirrored from there, set ottla.lake.former.cluster.id={other}",
+                self.name
+            ))
+        })?;
         let mut manifests = written;
         if let Some(current) = metadata.current().filter(|_| manifests.is_empty()) {
             for file in read_list(&loaded.folder, current).await? {
@@ -160,7 +170,10 @@ impl Table {
                 manifests.push(Manifest { file, entries });
             }
         }
-        *self = Table { context: self.context.clone(), name: self.name.clone(), loaded, layout, manifests, progress };
+        self.loaded = loaded;
+        self.layout = layout;
+        self.manifests = manifests;
+        self.progress = progress;
         Ok(())
     }
 
@@ -230,7 +243,7 @@ fn check_same(name: &TableName, uuid: Option<&str>, found: Option<&Loaded>) -> R
         return Ok(());
     }
     Err(TableError::Refused(format!(
-        "the table {name} was dropped or replaced; turn ottla.lake.enable off and on to fill a new one"
+        "the table {name} was dropped or replaced; to fill a new one, turn ottla.lake.enable off and on, or restart the process"
     )))
 }
 

@@ -64,13 +64,8 @@ impl<'a> Writer<'a> {
         caches: &'a mut Caches,
     ) -> Result<Writer<'a>, TableError> {
         let name = job.settings.name.clone();
-        let identity = Identity {
-            name,
-            property: "ottla.topic",
-            topic: &job.topic,
-            fields: kafka_fields(),
-            uuid: caches.uuid.as_deref(),
-        };
+        let identity =
+            Identity { name, property: "ottla.topic", job, fields: kafka_fields(), uuid: caches.uuid.as_deref() };
         let table = Table::open(context, identity).await?;
         caches.uuid = Some(table.metadata().table_uuid.clone());
         let choice = Choice::stored(&table.metadata().properties, &job.settings)?;
@@ -380,8 +375,7 @@ impl Drop for Writer<'_> {
 
 async fn open_errors(context: &Arc<Context>, job: &Job) -> Result<Box<Staging>, TableError> {
     let name = job.settings.name.of_errors();
-    let identity =
-        Identity { name, property: "ottla.errors-of", topic: &job.topic, fields: kafka_fields(), uuid: None };
+    let identity = Identity { name, property: "ottla.errors-of", job, fields: kafka_fields(), uuid: None };
     Ok(Staging::new(Table::open(context, identity).await?, &job.topic_id).into())
 }
 

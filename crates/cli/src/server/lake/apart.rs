@@ -75,6 +75,9 @@ fn read(mut given: Settings) -> Result<File, Failure> {
     if !given.contains_key("bootstrap.servers") {
         return Err(Failure::new("set bootstrap.servers to the brokers"));
     }
+    if given.contains_key("schema.registry.url") {
+        return Err(Failure::new(format!("write {} in place of schema.registry.url", LakeConfig::REGISTRY_URL)));
+    }
     given.retain(|name, _| !name.starts_with("config.providers"));
     let metrics = metrics::address(&given.remove(metrics::LISTENER).unwrap_or_default())?;
     // Processes with other patterns have other tables, so each pattern has its group.

@@ -28,7 +28,9 @@ pub(super) async fn copy(output: Receiver, link: Arc<Link>, trace: watch::Sender
         level = named.map_or(level, |(level, _)| level);
         if !was_cut && !text.is_empty() {
             write(level, &text);
-            if !text.starts_with('\t') && (named.is_none() || matches!(level, "WARN" | "ERROR" | "FATAL")) {
+            // The JVM's own last words have no level, and may follow a message of any level.
+            let is_of_jvm = named.is_none() && (text.contains("Error") || text.starts_with('#'));
+            if !text.starts_with('\t') && (is_of_jvm || matches!(level, "WARN" | "ERROR" | "FATAL")) {
                 trace.send_modify(|lines| {
                     lines.drain(..lines.len().saturating_sub(TRACE_LINES - 1));
                     lines.push_back(text);

@@ -147,3 +147,24 @@ fn table_of_another_topic_and_a_dropped_table_are_not_written() {
         assert!(refusal(&world, &mut caches).await.contains("was dropped or replaced"));
     });
 }
+
+#[test]
+fn table_of_another_cluster_is_written_only_after_a_takeover_and_then_at_its_offsets() {
+    Sim::run(0, async |sim| {
+        let east = World::new(&sim, "");
+        east.send(0, Some("a"), Some(r#"{"text":"x"}"#));
+        east.catch_up(&mut Caches::default()).await;
+        let refusal = async |world: &World| {
+            Writer::open(&world.plain_context(), &world.job, &mut Caches::default()).await.err().unwrap().to_string()
+        };
+        let mut west = east.clone();
+        west.cluster.id = "west".into();
+        west.job.topic_id = "mirrored".into();
+        assert!(refusal(&west).await.contains("belongs to the cluster east"));
+        west.cluster.former_id = Some("east".into());
+        west.send(0, Some("b"), Some(r#"{"text":"y"}"#));
+        west.catch_up(&mut Caches::default()).await;
+        assert_eq!(texts(&west).await, ["a=x", "b=y"]);
+        assert!(refusal(&east).await.contains("belongs to the cluster west"));
+    });
+}

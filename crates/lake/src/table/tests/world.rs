@@ -3,6 +3,7 @@
 use crate::catalog::Catalog;
 use crate::catalog::path::PathCatalog;
 use crate::error::TableError;
+use crate::format::progress::Cluster;
 use crate::records::Input;
 use crate::settings::TableSettings;
 use crate::store::Folder;
@@ -32,6 +33,7 @@ pub(super) struct World {
     pub(super) host: Host,
     pub(super) store: Arc<MemoryStore>,
     pub(super) faults: Faults,
+    pub(super) cluster: Cluster,
     pub(super) job: Job,
     pub(super) topic: Arc<Mutex<[Vec<Record>; PARTITIONS]>>,
     /// The snapshots that owners have taken for committed, as sequence number and id.
@@ -47,11 +49,12 @@ impl World {
         let pairs = DEFAULTS.split(' ').chain(settings.split(' ')).filter_map(|pair| pair.split_once('='));
         let values: BTreeMap<_, _> =
             pairs.map(|(name, value)| (format!("ottla.lake.{name}"), value.to_owned())).collect();
-        let settings = TableSettings::read("t", &values).unwrap();
+        let settings = TableSettings::read("kafka", "t", &values).unwrap();
         World {
             host: sim.node("store").host(),
             store: Arc::default(),
             faults: Faults::default(),
+            cluster: Cluster { id: "east".into(), former_id: None },
             job: Job {
                 topic: "t".into(),
                 topic_id: "id".into(),
@@ -70,7 +73,7 @@ impl World {
     fn context_on(&self, host: &Host, store: Arc<dyn Store>) -> Arc<Context> {
         let catalog = Catalog::Path(PathCatalog { host: host.clone(), lake: Folder::new(store, "/lake") });
         let directory = self.directory.path().join(host.chance.below("index", u64::MAX).to_string());
-        Context::new(host, catalog, None, 1 << 30, Indexes::new(directory, self.keys_max)).into()
+        Context::new(host, catalog, self.cluster.clone(), None, 1 << 30, Indexes::new(directory, self.keys_max)).into()
     }
 
     /// Returns the context of a process, whose requests meet the faults.

@@ -105,7 +105,7 @@ fn records_without_data_are_limited_in_a_row() {
 fn a_reader_may_ask_for_a_new_key_after_each_record_that_it_gets() {
     for (records, alert) in [(100, None), (0, Some("UnexpectedMessage"))] {
         let mut pair = in_place();
-        (0..records).for_each(|_| write(&mut pair.server, b"data"));
+        (0..records).for_each(|_| _ = write(&mut pair.server, b"data"));
         assert!(drain(&mut pair.client, 1000, &mut Vec::new()).is_pending());
         for _ in 0..100 {
             queue(&mut pair.client, Handshake, &[24, 0, 0, 1, 1]);
