@@ -27,6 +27,7 @@ def compare(lines: int, node: Node) -> None:
         apache = _measure(worker, "apache", file, {})
     with _worker(node, "ours") as worker:
         worker.start()
+        until("the JVM has listed the plug-ins and ended", lambda: "no Java plug-in is in use" in worker.log.read_text())
         built_in = _measure(worker, "built-in", file, STEP)
         in_java = _measure(worker, "java", file, IN_JAVA)
         stepped = _measure(worker, "step", file, STEP | {"transforms.t.runtime": "java"})

@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from .. import cache
 from ..connect.worker import Worker, write_properties
-from ..monitoring.world import tool
+from ..monitoring.world import producer, tool
 from ..servers import ottla_binary
 from ..tally import Tally
 from ..waiting import until
@@ -41,11 +41,21 @@ def _payloads(file: pathlib.Path) -> None:
     file.write_text("\n".join(lines))
 
 
-def _produce(site: Site, topic: str, count: int, rate: int = -1, *words: str) -> float:
-    """Returns the 99th percentile of the latency in ms."""
-    printed = tool(site.address, "producer-perf-test", "--topic", topic, "--num-records", str(count), "--throughput", str(rate),
-                   "--payload-file", str(site.folder / "payloads"), *words)
-    return float(re.findall(r"([\d.]+) ms 99th", printed)[-1])
+def _produce(site: Site, topic: str, count: int, *words: str) -> None:
+    tool(site.address, "producer-perf-test", "--topic", topic, "--num-records", str(count), "--throughput", "-1",
+         "--payload-file", str(site.folder / "payloads"), *words)
+
+
+def _p99_ms(site: Site, seconds: int) -> float:
+    """Sends one record at a time, about a thousand in a second."""
+    client = producer(site.address, {"linger.ms": 0, "socket.nagle.disable": True})
+    times: list[float] = []
+    end = time.monotonic() + seconds
+    while time.monotonic() < end:
+        client.produce("steady", bytes(RECORD_BYTES), on_delivery=lambda _, message: times.append(message.latency()))
+        client.flush(60)
+        time.sleep(0.001)
+    return sorted(times)[len(times) * 99 // 100] * 1000
 
 
 def _cpu_s(pid: int) -> float:
@@ -138,11 +148,11 @@ def _upserts(site: Site, keys: int) -> str:
     tool(site.address, "topics", "--create", "--topic", "keyed", "--partitions", "4")
     updates = keys // 10
     words = ("--command-property", "compression.type=lz4", "--record-key-range", str(keys), "--key-distribution")
-    _produce(site, "keyed", keys, -1, *words, "range")
+    _produce(site, "keyed", keys, *words, "range")
     with _ours(site, "keyed", "upsert") as pid:
         site.wait("keyed")
         filled_s = _cpu_s(pid)
-        _produce(site, "keyed", updates, -1, *words, "random")
+        _produce(site, "keyed", updates, *words, "random")
         site.wait("keyed")
         costs = f"{filled_s / keys * 1e6:.1f} µs a new key, {(_cpu_s(pid) - filled_s) / updates * 1e6:.1f} µs an update, {_peak_mb(pid):.0f} MB"
     table = f"iceberg_scan('{site.path('keyed')}')"
@@ -155,10 +165,10 @@ def _upserts(site: Site, keys: int) -> str:
 def _latencies(site: Site, seconds: int) -> list[float]:
     """Returns the p99 of a steady producer alone, and while the broker's own lake fills tables with the topic `ours`."""
     tool(site.address, "topics", "--create", "--topic", "steady")
-    alone = _produce(site, "steady", 5000 * seconds, 5000)
+    alone = _p99_ms(site, seconds)
     for topic in "ours", "theirs":
         site.alter(topic, f"enable=true,ottla.lake.table=backfill.{topic},ottla.lake.commit.interval.ms={INTERVAL_MS}")
-    return [alone, _produce(site, "steady", 5000 * seconds, 5000)]
+    return [alone, _p99_ms(site, seconds)]
 
 
 def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
@@ -175,12 +185,14 @@ def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool
         lines = {"CPU per record, warm (µs)": "0.2", "peak memory (MB)": "0.2", "wait for the last commit (s)": f"{INTERVAL_MS * 1.2 / 1000} s"}
         for (name, goal), own, other in zip(lines.items(), ours, theirs, strict=True):
             print(f"{name:34}{own:9.1f}{other:9.1f}{own / other:7.2f}  {goal}")
-        print(f"p99 of a producer: {alone} ms alone, {beside} ms during a backfill; the goal is at most 1.2 times as much", flush=True)
+        print(f"p99 of a producer: {alone:.2f} ms alone, {beside:.2f} ms during a backfill; the goal is at most 1.2 times as much", flush=True)
 
     def scale() -> None:
         with running(folder / "scale") as site:
             _payloads(site.folder / "payloads")
-            print(_wide(site, "partitions", 1, 200, 2 * count), _wide(site, "tables", 100, 1, 2 * count), _upserts(site, 10 * count), sep="\n", flush=True)
+            print(_wide(site, "partitions", 1, 200, 2 * count), flush=True)
+            print(_wide(site, "tables", 100, 1, 2 * count), flush=True)
+            print(_upserts(site, 10 * count), flush=True)
 
     parts = {"beside the peer": measure, "at scale": scale}
     results = [tally.check(f"lake: figures {name}", part) for name, part in parts.items() if (options.only or "") in name]

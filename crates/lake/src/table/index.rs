@@ -9,6 +9,7 @@ use super::state::Table;
 use crate::columns::{Batch, KEY, PARTITION, TIMESTAMP};
 use crate::error::TableError;
 use crate::format::manifest::{Content, DataFile};
+use fjall::config::PartitioningPolicy;
 use fjall::{Database, Keyspace, KeyspaceCreateOptions};
 use foldhash::HashMap;
 use parking_lot::Mutex;
@@ -69,6 +70,13 @@ pub(super) fn hash(key: &[u8]) -> u128 {
     XxHash3_128::oneshot(key)
 }
 
+/// Filters and indexes are read in pieces. A whole one outgrows a shard of the cache, and each lookup then reads it again.
+fn options() -> KeyspaceCreateOptions {
+    KeyspaceCreateOptions::default()
+        .filter_block_partitioning_policy(PartitioningPolicy::new([false, true]))
+        .index_block_partitioning_policy(PartitioningPolicy::new([false, true]))
+}
+
 impl Origin {
     /// Returns whether a record that is read later loses against this one. Within a partition, the offset decides.
     pub(super) fn beats(self, later: Origin) -> bool {
@@ -95,7 +103,7 @@ impl Indexes {
             }
         };
         let name = self.keyspaces.fetch_add(1, Ordering::Relaxed).to_string();
-        let keyspace = database.keyspace(&name, KeyspaceCreateOptions::default)?;
+        let keyspace = database.keyspace(&name, options)?;
         keyspace.clear()?;
         Ok(Disk { database, keyspace })
     }

@@ -5,6 +5,7 @@
 
 use super::error::Trouble;
 use super::{Base, Bases, Checkpoint, Commit, Row, StateError};
+use fjall::config::PartitioningPolicy;
 use fjall::{Database, Keyspace, KeyspaceCreateOptions};
 use ottla_host::Monotonic;
 use ottla_host::disk::{DirLock, Disk};
@@ -261,7 +262,12 @@ fn open(folder: &Path) -> Result<(Database, Keyspace), Trouble> {
 }
 
 fn keyspace(database: &Database, name: &str) -> fjall::Result<Keyspace> {
-    database.keyspace(name, || KeyspaceCreateOptions::default().max_memtable_size(WRITE_BUFFER_BYTES))
+    // Filters and indexes are read in pieces. A whole one outgrows a shard of the cache, and each lookup then reads it again.
+    let options = KeyspaceCreateOptions::default()
+        .max_memtable_size(WRITE_BUFFER_BYTES)
+        .filter_block_partitioning_policy(PartitioningPolicy::new([false, true]))
+        .index_block_partitioning_policy(PartitioningPolicy::new([false, false, true]));
+    database.keyspace(name, || options)
 }
 
 /// Rows on disk.
