@@ -150,7 +150,7 @@ def _upserts(site: Site, keys: int) -> str:
     words = ("--command-property", "compression.type=lz4", "--record-key-range", str(keys), "--key-distribution")
     _produce(site, "keyed", keys, *words, "range")
     with _ours(site, "keyed", "upsert") as pid:
-        site.wait("keyed")
+        until("each key is a row", lambda: site.status("keyed").get("LAG") == "0", lambda: site.report("keyed"), pause_s=1, within_s=900)
         filled_s = _cpu_s(pid)
         _produce(site, "keyed", updates, *words, "random")
         site.wait("keyed")

@@ -62,7 +62,7 @@ impl Sink for S3Sink {
         version: env!("CARGO_PKG_VERSION"),
     };
     const JAVA_TASK: Option<&'static str> = Some("io.confluent.connect.s3.S3SinkTask");
-    const FETCH_AHEAD_BYTES: Option<usize> = Some(16 << 20);
+    const FETCH_AHEAD_BYTES: Option<usize> = Some(8 << 20);
     type Settings = Configured<S3SinkSettings>;
     type Writer = PartitionWriter;
 

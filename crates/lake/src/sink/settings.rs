@@ -104,7 +104,7 @@ settings! { pub(super) struct S3SinkSettings {
     pub(super) key_format: String = Setting::new("keys.format.class", Kind::String, AVRO).low().doc("Format of the files of keys."),
     pub(super) has_headers: bool = Setting::new("store.kafka.headers", Kind::Boolean, "false").doc("Whether headers are written to files of their own."),
     pub(super) header_format: String = Setting::new("headers.format.class", Kind::String, AVRO).low().doc("Format of the files of headers."),
-    pub(super) buffer_bytes: usize = Setting::new("task.buffer.bytes", Kind::Int, "16777216").valid(Valid::AtLeast(2 << 20)).low()
+    pub(super) buffer_bytes: usize = Setting::new("task.buffer.bytes", Kind::Int, "8388608").valid(Valid::AtLeast(2 << 20)).low()
         .doc("Bytes of open files that a task keeps in memory. The rest goes to the worker's temporary directory."),
     ;
     Setting::new(SEPARATOR, Kind::String, "").null().low().doc("Text behind each record in a file of bytes. By default it is a line feed."),

@@ -34,6 +34,8 @@ use subscription::Subscription;
 
 /// Two empty fetches each second would be most of the CPU time of an idle sink.
 const IDLE_FETCH_WAIT: Duration = Duration::from_secs(10);
+/// The responses into which a limit on fetched bytes is divided. The records of one paused partition keep their whole response.
+const FETCHES_AHEAD: usize = 16;
 
 struct SinkTask<'a> {
     attempt: &'a Attempt<'a>,
@@ -76,7 +78,10 @@ pub(super) async fn run(attempt: &Attempt<'_>, sink: &dyn AnySink, id: u32) -> D
         ("auto.offset.reset", "earliest".to_owned()),
         // Sources write in transactions by default, and their aborted records must not reach a target.
         ("isolation.level", "read_committed".to_owned()),
-        ("fetch.max.bytes", sink.fetch_ahead_bytes().map_or(job.limits.buffer_bytes, |bytes| bytes / 4).to_string()),
+        (
+            "fetch.max.bytes",
+            sink.fetch_ahead_bytes().map_or(job.limits.buffer_bytes, |bytes| bytes / FETCHES_AHEAD).to_string(),
+        ),
     ];
     let client = job.client(Role::Consumer, &defaults).await?;
     let group = job.shared.sink_group(job.config());
