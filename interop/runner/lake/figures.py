@@ -159,7 +159,7 @@ def _upserts(site: Site, keys: int) -> str:
     assert site.readers.sql(f"SELECT count(*) AS rows FROM {table}") == [{"rows": keys}]
     site.readers.duckdb.sql(f"COPY (SELECT country, price FROM {table}) TO '{site.folder}/rewritten.parquet' (COMPRESSION zstd)")
     scans = [_scan_s(site, source) for source in (table, f"'{site.folder}/rewritten.parquet'")]
-    return f"upserts into {keys} keys: {costs}; a scan takes {scans[0] / scans[1]:.1f} times that of a rewritten table"
+    return f"upserts into {keys} keys: {costs}; a scan takes {scans[0] / scans[1]:.1f} times that of one Parquet file with the same rows"
 
 
 def _latencies(site: Site, seconds: int) -> list[float]:

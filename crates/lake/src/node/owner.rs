@@ -33,7 +33,7 @@ const QUIET_FAILURES: u32 = 5;
 /// The same for maintenance, whose status shows each failure.
 const QUIET_TIDY_FAILURES: u32 = 2;
 const BATCH_RECORDS: usize = 2000;
-const FETCH_BYTES: std::ops::RangeInclusive<usize> = (128 << 10)..=(4 << 20);
+const FETCH_BYTES: std::ops::RangeInclusive<usize> = (128 << 10)..=(2 << 20);
 
 pub(super) struct Owner {
     pub(super) context: Arc<Context>,
@@ -144,7 +144,8 @@ impl Owner {
             .set("allow.auto.create.topics", false)
             .set("max.poll.records", BATCH_RECORDS)
             .idle_fetch_wait(Duration::from_secs(10));
-        let reader = reader.set("fetch.max.bytes", share.clamp(*FETCH_BYTES.start(), *FETCH_BYTES.end()));
+        let fetch_bytes = share.clamp(*FETCH_BYTES.start(), *FETCH_BYTES.end());
+        let reader = reader.set("fetch.max.bytes", fetch_bytes).fetch_ahead(Some(2 * fetch_bytes));
         let mut consumer = reader.start().await.map_err(unreadable)?;
         for (partition, offset) in &offsets {
             consumer.assign(&[TopicPartition::new(&self.job.topic, *partition)].into(), Start::Offset(*offset));
