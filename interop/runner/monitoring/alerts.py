@@ -66,7 +66,8 @@ class Story:
         self.folder = folder
         self.store = folder / "store"
         self.store.mkdir(parents=True)
-        self.cluster = cluster = Watched(folder, SETTINGS | {"rsm.config.storage.root": str(self.store)})
+        (folder / "lake").mkdir()
+        self.cluster = cluster = Watched(folder, SETTINGS | {"rsm.config.storage.root": str(self.store), "ottla.lake.location": str(folder / "lake")})
         self.address = cluster.address
         self.fired: set[str] = set()
         # Only root can mount a small disk. Other users leave its rule out.
@@ -83,6 +84,7 @@ class Story:
         cluster.create("strict", "2:3:4", "min.insync.replicas=3")
         cluster.create("single", "4")
         cluster.create("moved", "2")
+        cluster.create("table", "2:3:4", "ottla.lake.enable=true")
         cluster.create("risky", "4:3", "min.insync.replicas=1")
         cluster.create("synced", "2:3:4,3:2:4", "flush.messages=1")
         cluster.create("keys", "2", "segment.ms=1")

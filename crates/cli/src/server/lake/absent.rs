@@ -1,6 +1,5 @@
 //! Stands in for the lake in a program that is built without it.
 
-#[expect(dead_code, reason = "the command is refused before its arguments are read")]
 mod arguments;
 
 pub(crate) use arguments::Arguments;
