@@ -126,6 +126,15 @@ pub(crate) trait Replication: Proposals {
     fn collect(&self, scrape: &mut Scrape<'_>);
 }
 
+fn log_found_twice(partition: &impl std::fmt::Display, one: &LogDir, other: &LogDir) {
+    let [one, other] = [one, other].map(|dir| dir.path().display());
+    tracing::error!(
+        %partition,
+        "the partition is offline: {one} and {other} both have it; stop the broker, remove the older directory of the \
+         partition, and start again"
+    );
+}
+
 impl Storage {
     /// Lists the logs in the directories without opening them. `lacks_dirs` means that other directories have failed.
     pub(crate) fn new(
@@ -152,12 +161,7 @@ impl Storage {
                         Some(other) => {
                             // Neither log is marked stray, because the operator must decide which one has the records.
                             other.is_wanted = true;
-                            let (one, other) = (dirs[other.at].path().display(), dir.path().display());
-                            tracing::error!(
-                                partition = %partition.name,
-                                "the partition is offline: {one} and {other} both have it; stop the broker, remove the \
-                                 older directory of the partition, and start again"
-                            );
+                            log_found_twice(&partition.name, &dirs[other.at], dir);
                             broken.insert(partition.name);
                         }
                     },
