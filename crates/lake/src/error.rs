@@ -1,7 +1,7 @@
 //! Why a table does not advance. After any error its owner forgets what is not committed, and begins again from the table.
 
 use crate::format::Malformed;
-use crate::format::types::SchemaError;
+use crate::format::fields::SchemaError;
 use crate::store::AccessError;
 use ottla_objects::StoreError;
 

@@ -5,8 +5,8 @@ pub(crate) mod rest;
 pub(crate) mod serve;
 
 use crate::error::TableError;
+use crate::format::fields::Field;
 use crate::format::metadata::{Metadata, Properties, Update};
-use crate::format::types::Field;
 use crate::store::Folder;
 use path::{PathCatalog, Version};
 use rest::RestCatalog;

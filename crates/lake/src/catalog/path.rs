@@ -2,8 +2,8 @@
 
 use super::{Loaded, TableName};
 use crate::error::{InFile, TableError};
+use crate::format::fields::Field;
 use crate::format::metadata::{Metadata, Properties, Update};
-use crate::format::types::Field;
 use crate::plan::planted::{Bug, active};
 use crate::store::{AccessError, Folder, normal};
 use bytes::Bytes;

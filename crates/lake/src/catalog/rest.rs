@@ -3,8 +3,8 @@
 use super::path::Version;
 use super::{Loaded, TableName};
 use crate::error::TableError;
+use crate::format::fields::{Field, schema_json};
 use crate::format::metadata::{MAIN, Metadata, Properties, Update};
-use crate::format::types::{Field, schema_json};
 use crate::store::{Folder, S3Settings, normal};
 use ottla_host::Host;
 use ottla_host::setting::{Fault, Kind, Setting};

@@ -1,7 +1,7 @@
 //! Rows as the leaves of a schema.
 
 use super::leaf::{Leaf, Rows};
-use crate::format::types::{Field, Primitive, Type};
+use crate::format::fields::{Field, Primitive, Type};
 use std::sync::Arc;
 
 /// A schema with the path of each leaf, in the order of Parquet's columns.

@@ -5,7 +5,7 @@ use super::column::{Growth, Members, Place};
 use super::leaf::Levels;
 use super::tape::{Item, Tape};
 use super::{names, rest};
-use crate::format::types::{Field, Primitive};
+use crate::format::fields::{Field, Primitive};
 use std::sync::Arc;
 
 pub(crate) struct Builder {

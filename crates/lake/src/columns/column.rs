@@ -3,7 +3,7 @@
 use super::leaf::{Cell, Leaf, Levels, Values};
 use super::names;
 use super::tape::{Item, Tape};
-use crate::format::types::{Field, Primitive, Type};
+use crate::format::fields::{Field, Primitive, Type};
 use foldhash::{HashMap, HashSet};
 
 /// The most leaves of a table.

@@ -1,7 +1,7 @@
 //! Reads the values of Connect into a tape, with the meaning that Debezium's schema names give them.
 
 use super::tape::{DEPTH_MAX, Item, Tape};
-use crate::format::types::{DIGITS_MAX, Primitive};
+use crate::format::fields::{DIGITS_MAX, Primitive};
 use ottla_connector::convert::{MICRO_INSTANT, NANO_INSTANT};
 use ottla_connector::data::{Data, Decimal, Logical, Schema, Type, Value};
 

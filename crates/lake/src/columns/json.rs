@@ -1,7 +1,7 @@
 //! Reads JSON text into a tape. No number is rounded, and no depth is refused.
 
 use super::tape::{DEPTH_MAX, Item, Span, Tape};
-use crate::format::types::Primitive;
+use crate::format::fields::Primitive;
 use serde::de::IgnoredAny;
 
 /// Every decimal number of so many digits is the shortest text of a double.

@@ -1,6 +1,6 @@
 //! The values of one column of Parquet, with their levels.
 
-use crate::format::types::Primitive;
+use crate::format::fields::Primitive;
 
 /// The values that are not null, in the widest form of their type, so that widening a column changes none of them.
 #[derive(Clone, PartialEq, Debug)]

@@ -3,7 +3,7 @@
 //! A column's source is the name of the field that fills it. The source of one of our own columns begins with a byte that
 //! UTF-8 lacks, so no field of a record can reach it.
 
-use crate::format::types::{Field, Primitive, Type};
+use crate::format::fields::{Field, Primitive, Type};
 
 pub(crate) const PARTITION: &[u8] = b"\xff_kafka_partition";
 pub(crate) const OFFSET: &[u8] = b"\xff_kafka_offset";

@@ -1,7 +1,7 @@
 //! Writes the values that have no column as JSON text, inside the objects and arrays that lead to them.
 
 use super::tape::{Item, Tape};
-use crate::format::types::Primitive;
+use crate::format::fields::Primitive;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use ottla_connector::data::Decimal;

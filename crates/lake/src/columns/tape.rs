@@ -1,6 +1,6 @@
 //! The values of one record as a flat list, whose memory is reused for the next record.
 
-use crate::format::types::Primitive;
+use crate::format::fields::Primitive;
 
 /// The most levels of structs, lists and maps that become columns.
 pub(super) const DEPTH_MAX: usize = 16;

@@ -1,7 +1,7 @@
 //! Reads the row groups of a Parquet file in a newer schema than the file's.
 
 use crate::columns::{Ancestor, Batch, Cell, Layout, Leaf, Path, Values};
-use crate::format::types::Primitive;
+use crate::format::fields::Primitive;
 use bytes::{Buf, Bytes};
 use parquet::column::reader::{ColumnReader, ColumnReaderImpl, get_column_reader};
 use parquet::data_type::DataType;

@@ -1,6 +1,6 @@
 //! The Parquet schema of Iceberg's fields.
 
-use crate::format::types::{Field, Primitive, Type};
+use crate::format::fields::{Field, Primitive, Type};
 use parquet::basic::{LogicalType, Repetition, TimeUnit, Type as Physical};
 use parquet::errors::Result;
 use parquet::schema::types::{Type as Node, TypePtr};

@@ -2,8 +2,9 @@
 
 use super::read::widen;
 use crate::columns::{Layout, Path};
+use crate::format::fields::Primitive;
 use crate::format::manifest::ColumnMetrics;
-use crate::format::types::Primitive;
+use crate::format::partition::shortest_decimal;
 use parquet::file::metadata::ParquetMetaData;
 use parquet::file::statistics::Statistics;
 
@@ -71,10 +72,7 @@ fn range(statistics: &Statistics, primitive: Primitive) -> Option<[Bound; 2]> {
 /// Returns Iceberg's binary form of a single value.
 fn serialize(bound: &Bound, primitive: Primitive) -> Vec<u8> {
     match (bound, primitive) {
-        (Bound::Whole(whole), Primitive::Decimal { .. }) => {
-            let sign_bits = if *whole < 0 { whole.leading_ones() } else { whole.leading_zeros() };
-            whole.to_be_bytes()[(sign_bits as usize - 1) / 8..].to_vec()
-        }
+        (Bound::Whole(whole), Primitive::Decimal { .. }) => shortest_decimal(&whole.to_be_bytes()).to_vec(),
         (Bound::Whole(whole), Primitive::Boolean) => vec![*whole as u8],
         (Bound::Whole(whole), Primitive::Int | Primitive::Date) => (*whole as i32).to_le_bytes().to_vec(),
         (Bound::Whole(whole), _) => (*whole as i64).to_le_bytes().to_vec(),

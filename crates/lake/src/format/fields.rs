@@ -1,4 +1,4 @@
-//! Iceberg's types, and their JSON.
+//! Iceberg's fields with their types, and their JSON.
 
 use serde_json::{Value as Json, json};
 use std::fmt;

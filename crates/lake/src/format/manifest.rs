@@ -1,9 +1,9 @@
 //! A manifest: files of one kind and one partition spec, with their metrics.
 
 use super::avro::{self, Datum, Malformed, write_optional};
+use super::fields::Primitive;
 use super::manifest_list::ManifestFile;
 use super::partition::{Literal, Partition, Partitioning};
-use super::types::Primitive;
 use ottla_schema::avro::{write_bytes, write_long};
 use serde_json::{Value as Json, json};
 use std::collections::BTreeMap;

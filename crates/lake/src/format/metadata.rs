@@ -1,8 +1,8 @@
 //! The metadata file of a table. What Ottla does not know is kept as it is.
 
+use super::fields::{self, Field};
 use super::partition::Spec;
 use super::progress::{OFFSETS, OFFSETS_BEFORE, Progress};
-use super::types::{self, Field};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -84,7 +84,7 @@ impl Metadata {
     pub(crate) fn new(uuid: &str, location: &str, fields: &[Field], properties: &Properties, now_ms: i64) -> Metadata {
         let metadata = json!({
             "format-version": 2, "table-uuid": uuid, "last-updated-ms": now_ms, "location": location,
-            "last-column-id": types::last_id(fields), "current-schema-id": 0, "schemas": [types::schema_json(0, fields)],
+            "last-column-id": fields::last_id(fields), "current-schema-id": 0, "schemas": [fields::schema_json(0, fields)],
             "default-spec-id": 0, "partition-specs": [Spec::default()], "last-partition-id": 999,
             "default-sort-order-id": 0, "sort-orders": [{"order-id": 0, "fields": []}], "properties": properties,
         });

@@ -1,6 +1,6 @@
 //! Partition specs and their transforms.
 
-use super::types::Primitive;
+use super::fields::Primitive;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -134,11 +134,8 @@ impl Transform {
         })
     }
 
-    pub(crate) fn of_bytes(self, mut bytes: &[u8], source: Primitive) -> Literal {
-        // A decimal is hashed without the bytes that only repeat its sign.
-        while let (Primitive::Decimal { .. }, [0, 0..0x80, ..] | [0xff, 0x80..=0xff, ..]) = (source, bytes) {
-            bytes = &bytes[1..];
-        }
+    pub(crate) fn of_bytes(self, bytes: &[u8], source: Primitive) -> Literal {
+        let bytes = if matches!(source, Primitive::Decimal { .. }) { shortest_decimal(bytes) } else { bytes };
         match self {
             Transform::Bucket(count) => Literal::Whole(((murmur3(bytes).cast_signed() & i32::MAX) % count).into()),
             Transform::Truncate(width) => {
@@ -166,6 +163,14 @@ impl fmt::Display for Transform {
             Transform::Truncate(width) => write!(f, "truncate[{width}]"),
         }
     }
+}
+
+/// Returns a big-endian decimal without the bytes that only repeat its sign. Iceberg's hashes and bounds have this form.
+pub(crate) fn shortest_decimal(mut bytes: &[u8]) -> &[u8] {
+    while let [0, 0..0x80, ..] | [0xff, 0x80..=0xff, ..] = bytes {
+        bytes = &bytes[1..];
+    }
+    bytes
 }
 
 /// Returns the months since 1970 of a day. The calendar repeats every 400 years, which `jiff` covers.

@@ -55,7 +55,8 @@ pub(crate) struct Cluster {
 impl Progress {
     /// Returns a table's progress as that of a topic of `cluster`, or else the id of the cluster that has the table.
     ///
-    /// Two clusters would each take the other's topic for one that was created anew, and write their own again and again.
+    /// Without this check, two clusters would each take the other's topic for one that was created anew,
+    /// and write their own topic again at each commit.
     pub(crate) fn claimed(self, cluster: &Cluster, topic_id: &str) -> Result<Progress, String> {
         let cluster_id = cluster.id.clone();
         match &self.cluster_id {

@@ -19,7 +19,7 @@ use tokio::sync::watch;
 const GATHER: Duration = Duration::from_millis(500);
 /// An idle table is loaded and tidied this often.
 const IDLE_CHECK: Duration = Duration::from_secs(60);
-/// After this time without a record, the brokers are asked whether they are there.
+/// After this time without a record, the owner checks that the leaders of the topic respond.
 const SILENCE: Duration = Duration::from_secs(15);
 /// Offsets that have passed without records, such as the markers of transactions, are committed this often.
 const EMPTY_COMMIT: Duration = Duration::from_secs(3600);
@@ -30,7 +30,7 @@ const SETTLE: Duration = Duration::from_secs(2);
 const RETRY: Backoff = Backoff { first: Duration::from_millis(50), longest: Duration::from_secs(10) };
 /// Conflicts are usual while a table moves to another node. More failures in a row than these are reported.
 const QUIET_FAILURES: u32 = 5;
-/// The same for maintenance, whose status shows each failure.
+/// More failures of maintenance in a row than these are logged. The status shows each one.
 const QUIET_TIDY_FAILURES: u32 = 2;
 const BATCH_RECORDS: usize = 2000;
 const FETCH_BYTES: std::ops::RangeInclusive<usize> = (128 << 10)..=(2 << 20);
@@ -55,8 +55,7 @@ struct Session<'a> {
     committed_at: Option<Monotonic>,
     tidy_at: Monotonic,
     probe_at: Monotonic,
-    /// The time for which the first record waits for others.
-    gather: Duration,
+    follows_failure: bool,
     tidy_failures: u32,
     tidy_problem: Option<String>,
     /// Whether it has committed, or has found nothing to commit.
@@ -162,8 +161,7 @@ impl Owner {
             committed_at: None,
             tidy_at,
             probe_at: host.clock.monotonic() + SILENCE,
-            // New columns of another writer void the rows that wait, so a writer that has lost keeps its next wait short.
-            gather: if failures == 0 { GATHER.min(self.job.settings.interval) } else { Duration::ZERO },
+            follows_failure: failures > 0,
             tidy_failures: 0,
             tidy_problem: None,
             has_proved: false,
@@ -215,7 +213,10 @@ impl Session<'_> {
         self.check_topic()?;
         self.probe_at = self.host.clock.monotonic() + SILENCE;
         if self.commit_at.is_none() {
-            let gathered = self.host.clock.monotonic() + self.gather;
+            // A writer drops its uncommitted rows when another one adds a column, so its next attempt commits at once.
+            let is_retry = self.follows_failure && self.committed_at.is_none();
+            let gather = if is_retry { Duration::ZERO } else { GATHER.min(job.settings.interval) };
+            let gathered = self.host.clock.monotonic() + gather;
             self.commit_at = Some(self.committed_at.map_or(gathered, |at| gathered.max(at + job.settings.interval)));
             let now_ms = self.host.clock.wall().0;
             let since = records.first().map(|first| first.timestamp).filter(|time| (0..now_ms).contains(time));
@@ -250,7 +251,6 @@ impl Session<'_> {
         self.passed().into_iter().for_each(|(partition, next)| self.writer.skip_to(partition, next, 0));
         self.writer.commit().await?;
         self.commit_at = None;
-        self.gather = GATHER.min(self.owner.job.settings.interval);
         self.publish();
         Ok(())
     }

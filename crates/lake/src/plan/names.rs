@@ -73,6 +73,7 @@ mod tests {
                 assert_eq!(written_ms(&foreign), None, "{foreign}");
             }
         }
+        assert_eq!(written_ms("data/ottla-5-a.parquet"), None);
         let of_the_library = format!("metadata/snap-1700000000000-0-{MARK}-0000-4000-8000-000000000007.avro");
         assert_eq!(written_ms(&of_the_library), None);
     }

@@ -4,7 +4,7 @@ use super::registry::Frames;
 use super::{Choice, Input, Refusal};
 use crate::columns::{Item, Tape};
 use crate::error::TableError;
-use crate::format::types::Primitive;
+use crate::format::fields::Primitive;
 use crate::settings::Format;
 use ottla_connector::convert::{CONVERTERS, Converter, Origin};
 use ottla_connector::data::{Data, Schema};

@@ -10,7 +10,7 @@ pub(crate) use choice::Choice;
 pub(crate) use decode::Decoder;
 
 use crate::columns::{HEADERS, Item, KEY, OFFSET, PARTITION, TIMESTAMP, Tape, VALUE};
-use crate::format::types::Primitive;
+use crate::format::fields::Primitive;
 use ottla_wire::batch::Headers;
 
 /// A record of the table's topic.

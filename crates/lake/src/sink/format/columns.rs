@@ -1,7 +1,7 @@
 //! Avro's rows as the columns of Parquet, with the types that `parquet-avro` gives them.
 
 use crate::columns::{Cell, Leaf};
-use crate::format::types::Primitive;
+use crate::format::fields::Primitive;
 use ottla_schema::avro::{AvroSchema, Cursor, Kind, Type, TypeId};
 use parquet::basic::{LogicalType, Repetition, TimeUnit, Type as Physical};
 use parquet::errors::{ParquetError, Result};

@@ -90,7 +90,10 @@ impl Formats {
     }
 
     pub(super) fn encoders(&self) -> Done<Encoders> {
-        let json = CONVERTERS.iter().find(|class| class.name.ends_with(".JsonConverter")).expect("it is built in");
+        let json = CONVERTERS
+            .iter()
+            .find(|class| class.name.ends_with(".JsonConverter"))
+            .expect("Connect has a converter for JSON");
         Ok(Encoders {
             json: (json.make)(&self.json).map_err(Fault::stuck)?,
             header: (SIMPLE_HEADER.make)(&Properties::new()).map_err(Fault::stuck)?,
