@@ -2,7 +2,8 @@
 
 use crate::tasks::BoxFuture;
 use std::fmt::Debug;
-use std::io::{self, IoSlice};
+use std::io::{self, IoSlice, IoSliceMut};
+use std::ops::Range;
 use std::os::fd::BorrowedFd;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -57,6 +58,11 @@ pub trait File: Send + Sync + Debug {
     /// Reads at `at`; 0 at the end of the file.
     fn read_at(&self, buffer: &mut [u8], at: u64) -> io::Result<usize>;
 
+    /// Fills the parts one after the other from `at`; may read less than all of it, and 0 at the end of the file.
+    fn read_parts_at(&self, parts: &mut [IoSliceMut<'_>], at: u64) -> io::Result<usize> {
+        parts.iter_mut().find(|part| !part.is_empty()).map_or(Ok(0), |first| self.read_at(first, at))
+    }
+
     /// Writes the parts one after the other at `at`; may write less than all of it.
     fn write_at(&self, parts: &[IoSlice<'_>], at: u64) -> io::Result<usize>;
 
@@ -79,6 +85,18 @@ pub trait File: Send + Sync + Debug {
 
     /// Reserves blocks up to `len` without changing the length.
     fn reserve(&self, len: u64) -> io::Result<()>;
+
+    /// Allocates the blocks of a range that appends will soon fill, if that makes them cheaper on this file system. The
+    /// length stays the same.
+    fn allocate_ahead(&self, range: Range<u64>) -> io::Result<()> {
+        let _ = range;
+        Ok(())
+    }
+
+    /// Frees the blocks beyond the end, if there are many. Nobody may write to the file meanwhile.
+    fn free_unused(&self) -> io::Result<()> {
+        Ok(())
+    }
 
     /// Puts all written data on the device. Blocks: only on threads of the log directory or at start and stop.
     fn sync(&self) -> io::Result<()>;

@@ -59,6 +59,11 @@ pub trait Stream: Send {
     /// Appends what has arrived to `buffer`, as much as it has room for (at least once); 0 when the peer has closed.
     fn poll_read(&mut self, cx: &mut Context<'_>, buffer: &mut BytesMut) -> Poll<io::Result<usize>>;
 
+    /// Returns the room that a buffer needs for `bytes` to arrive in it without a further copy.
+    fn room_for(&self, bytes: usize) -> usize {
+        bytes
+    }
+
     /// Sends the parts in order; may take less than all.
     fn poll_write(&mut self, cx: &mut Context<'_>, parts: &[IoSlice<'_>]) -> Poll<io::Result<usize>>;
 

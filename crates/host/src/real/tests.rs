@@ -5,10 +5,11 @@ use crate::disk::{Disk, Open, read_exact_at, write_all_at};
 use crate::net::Stream;
 use bytes::BytesMut;
 use std::future::poll_fn;
-use std::io::{self, IoSlice};
+use std::io::{self, IoSlice, IoSliceMut};
+use std::os::unix::fs::MetadataExt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
 #[test]
 fn written_parts_are_read_back_and_lie_where_they_were_put() {
@@ -26,6 +27,34 @@ fn written_parts_are_read_back_and_lie_where_they_were_put() {
     file.read_ahead(0, 7).unwrap();
     file.sync().unwrap();
     assert!(disk.open(&dir.path().join("a"), Open::CreateNew).is_err());
+}
+
+#[test]
+fn parts_are_filled_in_order_up_to_the_end_of_the_file() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = RealDisk::new().open(&dir.path().join("a"), Open::CreateNew).unwrap();
+    write_all_at(&*file, b"one two", 0).unwrap();
+    let mut rooms = [[b'-'; 4]; 2];
+    assert_eq!(file.read_parts_at(&mut rooms.each_mut().map(|room| IoSliceMut::new(room)), 1).unwrap(), 6);
+    assert_eq!(rooms.as_flattened(), b"ne two--");
+}
+
+#[test]
+fn unused_blocks_are_freed_and_length_bytes_and_time_of_change_stay() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("a");
+    let file = RealDisk::new().open(&path, Open::CreateNew).unwrap();
+    write_all_at(&*file, b"one", 0).unwrap();
+    file.reserve(4 << 20).unwrap();
+    file.allocate_ahead(4 << 20..8 << 20).unwrap();
+    assert_eq!(file.len().unwrap(), 3);
+    let changed = UNIX_EPOCH + Duration::from_secs(1_000_000);
+    std::fs::File::open(&path).unwrap().set_modified(changed).unwrap();
+    file.free_unused().unwrap();
+    let found = std::fs::metadata(&path).unwrap();
+    assert!(found.blocks() * 512 <= 1 << 20, "{} blocks", found.blocks());
+    assert_eq!(found.modified().unwrap(), changed);
+    assert_eq!(std::fs::read(&path).unwrap(), b"one");
 }
 
 #[test]
