@@ -2,6 +2,7 @@
 
 mod active;
 mod append;
+mod blocks;
 mod compaction;
 mod flush;
 mod follow;

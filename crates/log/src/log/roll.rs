@@ -78,6 +78,7 @@ impl Log {
         {
             active.seal(self.view.home())?;
             self.write_snapshot(base)?;
+            self.free_unused_blocks();
             self.has_rolled = self.config.tiering.is_some();
         }
         let segment = Arc::new(Segment::empty(base));

@@ -1,6 +1,7 @@
 //! Rules of a log.
 
 mod appends;
+mod blocks;
 mod compaction;
 mod crashes;
 mod damage;
