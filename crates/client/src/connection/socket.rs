@@ -170,7 +170,7 @@ impl Socket {
         let held = self.incoming.len();
         if held == 0 {
             // An answer like the last one arrives with one read, and in the same memory if its reader has let go of that.
-            let expected = self.last_bytes.min(EXPECTED_MAX);
+            let expected = self.stream.room_for(self.last_bytes.min(EXPECTED_MAX));
             if self.incoming.capacity() <= expected && !self.incoming.try_reclaim(expected + 1) {
                 self.incoming = BytesMut::with_capacity(expected + READ_BYTES);
             }
@@ -185,7 +185,7 @@ impl Socket {
         // The earlier a buffer grows, the fewer bytes move. One that doubles must not move at every read.
         let may_wait = if missing > RESERVE_MAX { READ_BYTES } else { missing };
         if room == 0 || room < may_wait {
-            self.incoming.reserve(wanted.max(READ_BYTES));
+            self.incoming.reserve(self.stream.room_for(wanted.max(READ_BYTES)));
         }
     }
 

@@ -12,19 +12,25 @@ pub(super) use side::Side;
 
 use buffers::WRITE_BYTES;
 use bytes::BytesMut;
-use key::RECORD_BYTES;
+use key::{RECORD_BYTES, record_size};
 use ottla_host::disk::File;
 use ottla_host::net::Stream;
 use rustls::pki_types::CertificateDer;
 use session::{Fill, Session};
 use side::encrypted_size;
 use std::future::poll_fn;
-use std::io::{self, IoSlice};
+use std::io::{self, IoSlice, IoSliceMut};
 use std::net::SocketAddr;
 use std::task::{Context, Poll, Waker, ready};
 
 /// Most plain bytes that one read of the socket is sized for.
 const READ_BYTES_MAX: usize = 256 << 10;
+/// Least room that a record of unknown size is read into. With less, it would probably need a second read.
+const ROOM_MIN: usize = 2 << 10;
+/// Room for the headers and tags of the short records in a frame. Clients encrypt the parts of a request separately.
+const SHORT_RECORDS_OVERHEAD: usize = 256;
+/// Most encrypted bytes that are held back. A batch of [`WRITE_BYTES`] leaves together with what surrounds it.
+const HELD_MAX: usize = WRITE_BYTES + WRITE_BYTES / 4;
 /// Most encrypted bytes that are kept for an incomplete message. A handshake message has at most 64 KiB.
 const INCOMPLETE_MAX: usize = 256 << 10;
 /// A fatal alert in a record of TLS 1.2, `unexpected_message`: tells a client without TLS what this end speaks.
@@ -87,6 +93,9 @@ impl TlsStream {
         if self.session.bytes.has_peer_closed {
             return Poll::Ready(Ok(false));
         }
+        if self.session.is_in_place() {
+            return self.poll_in_place(cx, buffer);
+        }
         let room = (buffer.capacity() - buffer.len()).clamp(RECORD_BYTES, READ_BYTES_MAX);
         let read = self.poll_encrypted(cx, encrypted_size(room));
         let decrypted = match read {
@@ -97,6 +106,33 @@ impl TlsStream {
         let received = &mut self.session.bytes.received;
         *received = BytesMut::from(&received[..]);
         read.map(|read| decrypted.and(read).map(|count| count > 0))
+    }
+
+    /// Reads records into the room of `buffer` and decrypts them there. A record that does not fit gets memory of its own.
+    fn poll_in_place(&mut self, cx: &mut Context<'_>, buffer: &mut BytesMut) -> Poll<io::Result<bool>> {
+        // The header of an incomplete record was checked when it arrived.
+        let size = record_size(&self.session.bytes.received).ok().flatten();
+        if buffer.capacity() - buffer.len() >= size.unwrap_or(ROOM_MIN) {
+            return self.poll_within(cx, buffer);
+        }
+        let mut own = BytesMut::with_capacity(size.unwrap_or(encrypted_size(RECORD_BYTES)));
+        let read = self.poll_within(cx, &mut own);
+        self.session.bytes.deliver(&own, buffer);
+        read
+    }
+
+    /// Appends the incomplete record and what has arrived since to `buffer`, which has room for more than that record has
+    /// so far. Leaves only their data there.
+    fn poll_within(&mut self, cx: &mut Context<'_>, buffer: &mut BytesMut) -> Poll<io::Result<bool>> {
+        let start = buffer.len();
+        buffer.extend_from_slice(&self.session.bytes.received);
+        let read = self.inner.poll_read(cx, buffer);
+        if !matches!(read, Poll::Ready(Ok(1..))) {
+            buffer.truncate(start);
+            return read.map_ok(|_| false);
+        }
+        let decrypted = self.session.decrypt_within(buffer, start);
+        Poll::Ready(self.alert_on_error(cx, decrypted).map(|()| true))
     }
 
     /// Reads up to `count` bytes behind those of an incomplete record.
@@ -113,8 +149,13 @@ impl TlsStream {
         if !std::mem::replace(&mut self.has_received, true) {
             self.check_first(cx)?;
         }
-        // The other end learns the reason of an error by an alert, if that can leave at once.
-        self.session.decrypt(buffer).inspect_err(|_| drop(self.poll_send(cx)))
+        let decrypted = self.session.decrypt(buffer);
+        self.alert_on_error(cx, decrypted)
+    }
+
+    /// Tells the other end the reason of an error by the queued alert, if that can leave at once.
+    fn alert_on_error(&mut self, cx: &mut Context<'_>, decrypted: io::Result<()>) -> io::Result<()> {
+        decrypted.inspect_err(|_| drop(self.poll_send(cx)))
     }
 
     /// Names a peer that does not speak TLS: its first byte begins neither a handshake nor an alert.
@@ -133,30 +174,35 @@ impl TlsStream {
     /// then it has to come with the same bytes again. A caller that holds bytes back does come back, to flush them.
     fn poll_take(&mut self, cx: &mut Context<'_>, length: usize, fill: Fill<'_>) -> Poll<io::Result<usize>> {
         if self.taken == 0 {
-            ready!(self.poll_send_unless_held(cx))?;
-            self.taken = self.session.encrypt(length.min(WRITE_BYTES), fill)?;
+            let length = length.min(WRITE_BYTES);
+            ready!(self.poll_send_unless_held(cx, length))?;
+            self.taken = self.session.encrypt(length, fill)?;
         }
-        ready!(self.poll_send_unless_held(cx))?;
+        ready!(self.poll_send_unless_held(cx, 0))?;
         Poll::Ready(Ok(std::mem::take(&mut self.taken)))
     }
 
-    fn poll_send_unless_held(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        if self.is_holding && self.session.bytes.unsent.filled() < WRITE_BYTES {
+    /// Sends what is encrypted, unless it is held back and `coming` more bytes can be held too.
+    fn poll_send_unless_held(&mut self, cx: &mut Context<'_>, coming: usize) -> Poll<io::Result<()>> {
+        if self.is_holding && self.session.bytes.unsent.filled() + coming <= HELD_MAX {
             return Poll::Ready(Ok(()));
         }
         self.poll_send(cx)
     }
 }
 
-/// Copies the bytes of `parts` after the first `skipped` ones into `room`, and returns how many fit.
-fn copy_parts(parts: &[IoSlice<'_>], mut skipped: usize, room: &mut [u8]) -> usize {
+/// Copies the bytes of `parts` into `rooms`, and returns how many fit.
+fn copy_parts(parts: &[IoSlice<'_>], mut rooms: &mut [IoSliceMut<'_>]) -> usize {
     let mut copied = 0;
     for part in parts {
-        let rest = part.get(skipped..).unwrap_or_default();
-        skipped = skipped.saturating_sub(part.len());
-        let count = rest.len().min(room.len() - copied);
-        room[copied..copied + count].copy_from_slice(&rest[..count]);
-        copied += count;
+        let mut rest = &part[..];
+        while let Some(room) = rooms.first_mut().filter(|_| !rest.is_empty()) {
+            let count = rest.len().min(room.len());
+            room[..count].copy_from_slice(&rest[..count]);
+            rest = &rest[count..];
+            copied += count;
+            IoSliceMut::advance_slices(&mut rooms, count);
+        }
     }
     copied
 }
@@ -179,7 +225,7 @@ impl Stream for TlsStream {
         while buffer.len() == before {
             self.session.check()?;
             // The protocol's own messages leave now if they can, and else with the next write.
-            if let Poll::Ready(Err(error)) = self.poll_send_unless_held(cx) {
+            if let Poll::Ready(Err(error)) = self.poll_send_unless_held(cx, 0) {
                 return Poll::Ready(Err(error));
             }
             match ready!(self.poll_receive(cx, buffer)) {
@@ -193,9 +239,13 @@ impl Stream for TlsStream {
         Poll::Ready(Ok(buffer.len() - before))
     }
 
+    fn room_for(&self, bytes: usize) -> usize {
+        encrypted_size(bytes) + SHORT_RECORDS_OVERHEAD
+    }
+
     fn poll_write(&mut self, cx: &mut Context<'_>, parts: &[IoSlice<'_>]) -> Poll<io::Result<usize>> {
         let length = parts.iter().map(|part| part.len()).sum();
-        self.poll_take(cx, length, &mut |skipped, room| Ok(copy_parts(parts, skipped, room)))
+        self.poll_take(cx, length, &mut |rooms| Ok(copy_parts(parts, rooms)))
     }
 
     fn poll_send_file(
@@ -205,7 +255,7 @@ impl Stream for TlsStream {
         at: u64,
         len: usize,
     ) -> Poll<io::Result<usize>> {
-        self.poll_take(cx, len, &mut |skipped, room| file.read_at(room, at + skipped as u64))
+        self.poll_take(cx, len, &mut |rooms| file.read_parts_at(rooms, at))
     }
 
     fn hold_back(&mut self, hold: bool) {

@@ -30,8 +30,8 @@ pub(super) struct Opened<'a> {
     pub(super) content: &'a [u8],
 }
 
-/// Returns the size of the record that `bytes` begin with, if all of it is there. A wrong header fails at once.
-pub(super) fn whole_record(bytes: &[u8]) -> Result<Option<usize>, Error> {
+/// Returns the size of the record that `bytes` begin with, if its header is there. A wrong header fails at once.
+pub(super) fn record_size(bytes: &[u8]) -> Result<Option<usize>, Error> {
     let Some(&[kind, _, _, high, low]) = bytes.first_chunk::<HEADER>() else { return Ok(None) };
     if ContentType::from(kind) != ContentType::ApplicationData {
         return Err(InvalidMessage::InvalidContentType.into());
@@ -40,7 +40,7 @@ pub(super) fn whole_record(bytes: &[u8]) -> Result<Option<usize>, Error> {
     if length > ENCRYPTED_MAX {
         return Err(Error::PeerSentOversizedRecord);
     }
-    Ok((bytes.len() >= HEADER + length).then_some(HEADER + length))
+    Ok(Some(HEADER + length))
 }
 
 impl Key {
@@ -86,11 +86,12 @@ impl Key {
         Ok(())
     }
 
-    /// Decrypts a record that [`whole_record`] has found.
-    pub(super) fn open<'a>(&mut self, record: &'a mut [u8]) -> Result<Opened<'a>, Error> {
-        let (header, encrypted) = record.split_at_mut(HEADER);
+    /// Decrypts the whole record from `at` to the end of `bytes`. Its content lands at the start of `bytes`.
+    pub(super) fn open<'a>(&mut self, bytes: &'a mut [u8], at: usize) -> Result<Opened<'a>, Error> {
+        let header: [u8; HEADER] = *bytes[at..].first_chunk().ok_or(Error::DecryptError)?;
         let nonce = self.next_nonce();
-        let inner = self.cipher.open_in_place(nonce, Aad::from(header), encrypted).map_err(|_| Error::DecryptError)?;
+        let inner = self.cipher.open_within(nonce, Aad::from(header), bytes, at + HEADER..);
+        let inner = inner.map_err(|_| Error::DecryptError)?;
         if inner.len() > RECORD_BYTES + 1 {
             return Err(Error::PeerSentOversizedRecord);
         }

@@ -13,6 +13,7 @@ use rustls::kernel::KernelConnection;
 use rustls::server::ServerConnectionData;
 use rustls::{AlertDescription, ConnectionTrafficSecrets, ContentType, Error, ExtractedSecrets, HandshakeType};
 use rustls::{InvalidMessage, PeerMisbehaved};
+use std::io::IoSliceMut;
 
 /// Most bytes of a handshake message, as in rustls.
 const MESSAGE_MAX: usize = 0xffff;
@@ -31,9 +32,9 @@ pub(super) enum Secrets {
 
 /// What a record means to the reader.
 #[derive(Debug, PartialEq)]
-pub(super) enum Content<'a> {
-    /// Empty if the record belongs to the protocol itself.
-    Data(&'a [u8]),
+pub(super) enum Content {
+    /// So many bytes of data; none if the record belongs to the protocol itself.
+    Data(usize),
     /// The other end sends no more.
     End,
 }
@@ -87,23 +88,24 @@ impl Records {
         })
     }
 
-    /// Decrypts one whole record. After an error, the connection must not be used further.
-    pub(super) fn open<'a>(&mut self, record: &'a mut [u8]) -> Result<Content<'a>, Error> {
-        let Opened { kind, content } = self.opening.open(record)?;
+    /// Decrypts the whole record from `at` to the end of `bytes`, and moves its data to their start. After an error, the
+    /// connection must not be used further.
+    pub(super) fn open(&mut self, bytes: &mut [u8], at: usize) -> Result<Content, Error> {
+        let Opened { kind, content } = self.opening.open(bytes, at)?;
         if kind != ContentType::Handshake && !self.message.is_empty() {
             return Err(PeerMisbehaved::MessageInterleavedWithHandshakeMessage.into());
         }
         match kind {
             ContentType::ApplicationData if !content.is_empty() => {
                 self.fruitless = 0;
-                return Ok(Content::Data(content));
+                return Ok(Content::Data(content.len()));
             }
             ContentType::ApplicationData => self.count_fruitless()?,
             ContentType::Handshake => self.add_to_message(content)?,
             ContentType::Alert => return self.alerted(content),
             _ => return Err(InvalidMessage::InvalidContentType.into()),
         }
-        Ok(Content::Data(&[]))
+        Ok(Content::Data(0))
     }
 
     fn count_fruitless(&mut self) -> Result<(), Error> {
@@ -111,12 +113,12 @@ impl Records {
         if self.fruitless > FRUITLESS_MAX { Err(PeerMisbehaved::TooManyEmptyFragments.into()) } else { Ok(()) }
     }
 
-    fn alerted(&mut self, alert: &[u8]) -> Result<Content<'static>, Error> {
+    fn alerted(&mut self, alert: &[u8]) -> Result<Content, Error> {
         let &[_level, description] = alert else { return Err(InvalidMessage::TrailingData("Alert").into()) };
         match description.into() {
             AlertDescription::CloseNotify => Ok(Content::End),
             // Java sends this before each close_notify.
-            AlertDescription::UserCanceled => self.count_fruitless().map(|()| Content::Data(&[])),
+            AlertDescription::UserCanceled => self.count_fruitless().map(|()| Content::Data(0)),
             description => Err(Error::AlertReceived(description)),
         }
     }
@@ -168,26 +170,30 @@ impl Records {
         }
     }
 
-    /// Returns room behind the unsent bytes for up to `length` bytes of data, at most a record. [`Records::seal`] sends it.
-    pub(super) fn room<'a>(&mut self, unsent: &'a mut Unsent, length: usize) -> Result<&'a mut [u8], Error> {
+    /// Returns the places behind the unsent bytes for up to `length` bytes of data, one for each record. [`Records::seal`]
+    /// sends them.
+    pub(super) fn rooms<'a>(&mut self, unsent: &'a mut Unsent, length: usize) -> Result<Vec<IoSliceMut<'a>>, Error> {
         // The last record of a key is its KeyUpdate, or the alert that ends the connection.
         if self.owes_key_update || self.sealing.used() + 1 >= self.records_max {
             self.send(unsent, ContentType::Handshake, &KEY_UPDATE)?;
             self.sealing = Key::new(self.secrets.next_sealing()?)?;
             self.owes_key_update = false;
         }
-        let length = length.min(RECORD_BYTES);
-        Ok(&mut unsent.room(HEADER + length + TRAILER)[HEADER..HEADER + length])
+        let records_left = usize::try_from(self.records_max - 1 - self.sealing.used()).unwrap_or(usize::MAX);
+        let length = length.min(records_left.saturating_mul(RECORD_BYTES));
+        let size = length + length.div_ceil(RECORD_BYTES) * (HEADER + TRAILER);
+        let records = unsent.room(size)[..size].chunks_mut(HEADER + RECORD_BYTES + TRAILER);
+        Ok(records.map(|record| IoSliceMut::new(content_of(record))).collect())
     }
 
-    /// Encrypts the first `length` bytes of the last [`Records::room`]. Until then they do not count as unsent.
+    /// Encrypts the first `length` bytes of the last [`Records::rooms`]. Until then they do not count as unsent.
     pub(super) fn seal(&mut self, unsent: &mut Unsent, length: usize) -> Result<(), Error> {
-        if length == 0 {
-            unsent.commit(0);
-            return Ok(());
+        for sealed in (0..length).step_by(RECORD_BYTES) {
+            self.updates_earned = self.updates_earned.saturating_add(1);
+            self.seal_as(unsent, ContentType::ApplicationData, RECORD_BYTES.min(length - sealed))?;
         }
-        self.updates_earned = self.updates_earned.saturating_add(1);
-        self.seal_as(unsent, ContentType::ApplicationData, length)
+        unsent.commit(0);
+        Ok(())
     }
 
     /// Queues the notice that nothing more is sent.
@@ -219,4 +225,10 @@ impl Records {
         unsent.commit(size);
         Ok(())
     }
+}
+
+/// Returns the place of the content in the room for a record that we send.
+fn content_of(record: &mut [u8]) -> &mut [u8] {
+    let end = record.len() - TRAILER;
+    &mut record[HEADER..end]
 }

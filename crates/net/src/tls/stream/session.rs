@@ -1,16 +1,15 @@
 //! The TLS protocol of one connection, without a socket: it decrypts what has arrived, and encrypts into the bytes to send.
 
 use super::buffers::{Buffered, with_plain};
-use super::key::whole_record;
+use super::key::record_size;
 use super::records::{Content, Records};
 use super::side::{Side, Write};
-use bytes::{Buf, BytesMut};
+use bytes::BytesMut;
 use rustls::pki_types::CertificateDer;
-use std::io;
+use std::io::{self, IoSliceMut};
 
-/// Writes the data from a position on into the room that it gets, and returns how much that was. Less than the room is the
-/// end of the data.
-pub(super) type Fill<'a> = &'a mut dyn FnMut(usize, &mut [u8]) -> io::Result<usize>;
+/// Writes the data to send into the rooms that it gets, one after the other, and returns how much that was.
+pub(super) type Fill<'a> = &'a mut dyn FnMut(&mut [IoSliceMut<'_>]) -> io::Result<usize>;
 
 /// The state of the protocol with the bytes on both of its sides.
 pub(super) struct Session {
@@ -58,18 +57,34 @@ impl Session {
         self.check()
     }
 
-    /// Processes all whole records that have arrived. Their data fills the room that `buffer` has, and the rest is kept.
+    /// Returns whether records are read into the reader's buffer, for [`Session::decrypt_within`].
+    pub(super) fn is_in_place(&self) -> bool {
+        matches!(self.protocol, Protocol::InPlace(_))
+    }
+
+    /// Lets rustls process all whole records that have arrived. Their data fills the room that `buffer` has, and the rest is
+    /// kept.
     pub(super) fn decrypt(&mut self, buffer: &mut BytesMut) -> io::Result<()> {
+        let Protocol::Rustls(side) = &mut self.protocol else { return self.check() };
+        let result = side.process(&mut self.bytes, buffer, Write::Nothing);
+        self.end_on_error(result)
+    }
+
+    /// Replaces the records in `buffer` from `start` on by their data, and keeps an incomplete last one. Also after an error,
+    /// `buffer` has nothing but the data of authentic records.
+    pub(super) fn decrypt_within(&mut self, buffer: &mut BytesMut, start: usize) -> io::Result<()> {
+        let mut data_bytes = 0;
         let result = match &mut self.protocol {
-            Protocol::Rustls(side) => side.process(&mut self.bytes, buffer, Write::Nothing),
-            Protocol::InPlace(records) => open_all(records, &mut self.bytes, buffer).or_else(|error| {
-                if !self.is_closed {
-                    records.refuse(&mut self.bytes.unsent, &error)?;
-                }
-                Err(error)
-            }),
-            Protocol::Failed(_) => Ok(()),
+            Protocol::InPlace(records) => open_all(records, &mut self.bytes, &mut buffer[start..], &mut data_bytes)
+                .or_else(|error| {
+                    if !self.is_closed {
+                        records.refuse(&mut self.bytes.unsent, &error)?;
+                    }
+                    Err(error)
+                }),
+            Protocol::Rustls(_) | Protocol::Failed(_) => Ok(()),
         };
+        buffer.truncate(start + data_bytes);
         self.end_on_error(result)
     }
 
@@ -82,7 +97,7 @@ impl Session {
         let mut taken = Ok(0);
         let result = match &mut self.protocol {
             Protocol::Rustls(side) => with_plain(length, |plain| {
-                taken = fill(0, plain);
+                taken = fill(&mut [IoSliceMut::new(plain)]);
                 let data = &plain[..*taken.as_ref().unwrap_or(&0)];
                 side.process(&mut self.bytes, &mut BytesMut::new(), Write::Data(data))
             }),
@@ -130,41 +145,39 @@ impl Session {
     }
 }
 
-/// Decrypts the whole records that have arrived, up to the other end's last one.
-fn open_all(records: &mut Records, bytes: &mut Buffered, buffer: &mut BytesMut) -> Result<(), rustls::Error> {
-    let mut received = std::mem::take(&mut bytes.received);
+/// Decrypts the whole records in `arrived`, up to the other end's last one. Their data gathers at the start, and
+/// `data_bytes` counts it.
+fn open_all(
+    records: &mut Records,
+    bytes: &mut Buffered,
+    arrived: &mut [u8],
+    data_bytes: &mut usize,
+) -> Result<(), rustls::Error> {
+    let mut at = 0;
     while !bytes.has_peer_closed
-        && let Some(size) = whole_record(&received)?
+        && let Some(size) = record_size(&arrived[at..])?.filter(|size| *size <= arrived.len() - at)
     {
-        match records.open(&mut received[..size])? {
-            Content::Data(data) => bytes.deliver(data, buffer),
+        match records.open(&mut arrived[*data_bytes..at + size], at - *data_bytes)? {
+            Content::Data(count) => *data_bytes += count,
             Content::End => bytes.has_peer_closed = true,
         }
-        received.advance(size);
+        at += size;
     }
-    bytes.received = received;
+    bytes.received = BytesMut::from(&arrived[at..]);
     Ok(())
 }
 
-/// Lets `fill` write each record's content into the bytes to send. Returns how much it wrote, or its error if that was
-/// nothing. Otherwise the next call meets that error again.
+/// Lets `fill` write the content of records into the bytes to send. Returns how much it wrote, or its error.
 fn seal_all(
     records: &mut Records,
     bytes: &mut Buffered,
     length: usize,
     fill: Fill<'_>,
 ) -> Result<io::Result<usize>, rustls::Error> {
-    let mut taken = 0;
-    while taken < length {
-        let room = records.room(&mut bytes.unsent, length - taken)?;
-        let wanted = room.len();
-        let filled = fill(taken, room);
-        let count = *filled.as_ref().unwrap_or(&0);
-        records.seal(&mut bytes.unsent, count)?;
-        taken += count;
-        if count < wanted {
-            return Ok(if taken == 0 { filled } else { Ok(taken) });
-        }
+    if length == 0 {
+        return Ok(Ok(0));
     }
-    Ok(Ok(taken))
+    let filled = fill(&mut records.rooms(&mut bytes.unsent, length)?);
+    records.seal(&mut bytes.unsent, *filled.as_ref().unwrap_or(&0))?;
+    Ok(filled)
 }

@@ -1,6 +1,6 @@
 //! An encrypted stream over a pipe in memory, against another one and against the buffered connection of rustls.
 
-use super::{TlsStream, WRITE_BYTES};
+use super::{HELD_MAX, TlsStream, WRITE_BYTES};
 use crate::tls::{ClientTls, ServerTls, TlsSettings, refusal};
 use bytes::BytesMut;
 use ottla_host::disk::{Disk, File, Open};
@@ -103,7 +103,7 @@ pub(super) fn connected(version: &str, step: usize) -> Pair {
     }
 }
 
-fn pattern(length: usize) -> Vec<u8> {
+pub(super) fn pattern(length: usize) -> Vec<u8> {
     (0..length).map(|at| (at % 251) as u8).collect()
 }
 
@@ -132,7 +132,9 @@ pub(super) fn write(stream: &mut TlsStream, bytes: &[u8]) -> usize {
 fn bytes_arrive_whole_and_in_order_for_any_size_of_packet_and_buffer() {
     let sent = pattern(2 * WRITE_BYTES + 777);
     for version in VERSIONS {
-        for (step, room) in [(97, 1 << 20), (5000, 13), (16_406, 16_384), (1 << 20, 1000), (1 << 20, 1 << 20)] {
+        let rooms = [13, 1000, 2048, 16_384, 16_406, 40_000, 1 << 20];
+        let sizes = [5000, 16_406, 1 << 20].into_iter().flat_map(|step| rooms.map(|room| (step, room)));
+        for (step, room) in sizes.chain([(97, 1 << 20)]) {
             let Pair { mut client, mut server, .. } = connected(version, step);
             let mut taken = [0, 0];
             let mut read = [Vec::new(), Vec::new()];
@@ -170,11 +172,21 @@ fn held_pieces_leave_together_and_a_short_file_adds_nothing_of_earlier_writes() 
 }
 
 #[test]
+fn a_batch_of_the_usual_size_leaves_together_with_its_header_and_trailer() {
+    let Pair { mut client, to_server, .. } = connected("TLSv1.3", 1 << 20);
+    client.hold_back(true);
+    for length in [100, WRITE_BYTES, 1500, 3] {
+        assert_eq!(write(&mut client, &pattern(length)), length);
+    }
+    assert!(to_server.lock().is_empty());
+}
+
+#[test]
 fn held_bytes_are_bounded_and_never_sent_by_a_dropped_stream() {
     let Pair { mut client, to_server, .. } = connected("TLSv1.3", 1000);
     client.hold_back(true);
     let taken: usize = (0..100).map(|_| write(&mut client, &[7; 10_000])).sum();
-    assert!(taken <= WRITE_BYTES, "{taken}");
+    assert!(taken <= HELD_MAX, "{taken}");
     to_server.lock().clear();
     drop(client);
     assert!(to_server.lock().is_empty());

@@ -2,9 +2,11 @@
 
 use super::super::TlsStream;
 use super::super::key::RECORD_BYTES;
-use super::super::tests::{Judged, Pair, connected, drain, write};
+use super::super::tests::{Judged, Pair, connected, drain, pattern, task, write};
 use super::{FRUITLESS_MAX, KEY_UPDATE};
 use crate::tls::refusal;
+use bytes::BytesMut;
+use ottla_host::net::Stream;
 use rustls::ContentType::{self, Alert, ApplicationData, ChangeCipherSpec, Handshake};
 use std::task::Poll;
 
@@ -90,6 +92,41 @@ fn a_changed_repeated_or_missing_record_is_refused() {
 }
 
 #[test]
+fn a_frame_is_decrypted_in_its_own_buffer_wherever_a_packet_ends() {
+    let sent = pattern(2 * RECORD_BYTES + 100);
+    let mut pair = in_place();
+    let edges = [0, 32, RECORD_BYTES + 54, 2 * RECORD_BYTES + 76, 2 * RECORD_BYTES + 160];
+    for cut in edges.into_iter().flat_map(|edge| edge.max(6) - 6..edge + 6) {
+        write(&mut pair.client, &sent[..10]);
+        write(&mut pair.client, &sent[10..]);
+        let late = pair.to_server.lock().split_off(cut);
+        let mut buffer = BytesMut::with_capacity(4 + pair.server.room_for(sent.len()));
+        buffer.extend_from_slice(b"kept");
+        let place = buffer.as_ptr();
+        while pair.server.poll_read(&mut task(), &mut buffer).is_ready() {}
+        assert!(buffer[4..] == sent[..buffer.len() - 4], "a part of a record is no data; cut at {cut}");
+        pair.to_server.lock().extend(late);
+        assert!(matches!(pair.server.poll_read(&mut task(), &mut buffer), Poll::Ready(Ok(1..))));
+        assert!(buffer == [b"kept", &sent[..]].concat() && buffer.as_ptr() == place, "cut at {cut}");
+    }
+}
+
+#[test]
+fn of_a_changed_record_and_those_behind_it_nothing_stays_in_the_buffer() {
+    for room in [4, 3_000, 1 << 20] {
+        let mut pair = in_place();
+        write(&mut pair.client, b"authentic");
+        write(&mut pair.client, &[b'x'; 5_000]);
+        *pair.to_server.lock().back_mut().unwrap() ^= 1;
+        write(&mut pair.client, b"later");
+        let mut buffer = BytesMut::with_capacity(room);
+        while let Poll::Ready(Ok(1..)) = pair.server.poll_read(&mut task(), &mut buffer) {}
+        assert!(matches!(pair.server.poll_read(&mut task(), &mut buffer), Poll::Ready(Err(_))));
+        assert_eq!(buffer, b"authentic"[..], "with room for {room} bytes");
+    }
+}
+
+#[test]
 fn records_without_data_are_limited_in_a_row() {
     let mut pair = in_place();
     for _ in 0..2 {
@@ -135,7 +172,7 @@ fn nothing_is_read_after_the_end_or_written_after_closing() {
     assert!(matches!(drain(&mut pair.server, 100, &mut read), Poll::Ready(Ok(()))));
     assert_eq!(read, b"last");
     pair.server.session.close().unwrap();
-    let refused = pair.server.session.encrypt(1, &mut |_, _| Ok(1));
+    let refused = pair.server.session.encrypt(1, &mut |_| Ok(1));
     assert_eq!(refused.unwrap_err().kind(), std::io::ErrorKind::BrokenPipe);
 }
 
@@ -156,4 +193,11 @@ fn a_key_is_replaced_before_the_limit_of_its_cipher_and_when_the_peer_asks() {
         assert!(used(&mut judged) < 3);
     }
     assert_eq!(judged.arrived(), b"bccccc");
+    let long = pattern(7 * RECORD_BYTES + 1);
+    let mut taken = 0;
+    while taken < long.len() {
+        taken += write(&mut judged.server, &long[taken..]);
+        assert!(used(&mut judged) < 3, "one write passes the limit");
+    }
+    assert!(judged.arrived() == long);
 }
