@@ -194,7 +194,7 @@ impl Connection {
         if !self.count_front(front, task) || matches!(front, Front::Whole { .. }) {
             return Ok(false);
         }
-        let buffer = self.inbox.room(front, self.server.buffers.local());
+        let buffer = self.inbox.room(front, self.server.buffers.local(), |bytes| self.stream.room_for(bytes));
         match self.stream.poll_read(task, buffer) {
             Poll::Ready(Ok(0)) => Err(End::Closed),
             Poll::Ready(Ok(_)) => {

@@ -9,6 +9,9 @@ const ROOM_MIN: usize = 4 << 10;
 /// After a frame of at least this size, buffers are sized to a multiple of that frame. If the next frames are the same
 /// size, no partial frame has to be copied to the next buffer.
 const LARGE_FRAME: usize = 8 << 10;
+/// Most bytes of such a buffer for several frames. It takes the five batches of 16 KB that a producer has in flight, and
+/// the kernel keeps one large write in fewer folios than several small ones.
+const FRAMES_BYTES: usize = 128 << 10;
 /// Maximum bytes that a frame is expected to have, before its length is known and counted.
 const EXPECTED_MAX: usize = 512 << 10;
 /// A larger frame gets its memory by doubling while its bytes really arrive.
@@ -52,14 +55,14 @@ pub(crate) enum Front {
 #[derive(Default)]
 pub(crate) struct Inbox {
     buffer: BytesMut,
-    /// Bytes of the last frame and its length.
-    last: usize,
+    /// Bytes that the next frame probably does not exceed, with its length.
+    expected: usize,
 }
 
 impl Inbox {
     /// Returns an inbox that begins with bytes that were read before.
     pub(crate) fn of(received: BytesMut) -> Inbox {
-        Inbox { buffer: received, last: 0 }
+        Inbox { buffer: received, expected: 0 }
     }
 
     /// Inspects the first frame. Frames over `limit` bytes are rejected before memory is allocated for them.
@@ -86,25 +89,31 @@ impl Inbox {
 
     /// Takes the whole frame of `length` bytes that `front` has found, without its length prefix.
     pub(crate) fn take(&mut self, length: usize) -> Bytes {
-        self.last = LENGTH_BYTES + length;
+        // Batches vary a little. One that exceeds its buffer is moved whole, so the largest of similar ones counts.
+        let size = LENGTH_BYTES + length;
+        if !(self.expected - self.expected / 4..self.expected).contains(&size) {
+            self.expected = size;
+        }
         self.buffer.advance(LENGTH_BYTES);
         self.buffer.split_to(length).freeze()
     }
 
-    /// Returns the buffer with space for the rest of the first frame, or for further frames.
-    pub(crate) fn room(&mut self, front: Front, pool: &Pool) -> &mut BytesMut {
+    /// Returns the buffer with space for the rest of the first frame, or for further frames. `room_for` is that of the
+    /// stream.
+    pub(crate) fn room(&mut self, front: Front, pool: &Pool, room_for: impl Fn(usize) -> usize) -> &mut BytesMut {
         let frame = match front {
             Front::Part { length } => LENGTH_BYTES + length,
-            Front::Nothing | Front::Whole { .. } => self.last.min(EXPECTED_MAX),
+            Front::Nothing | Front::Whole { .. } => self.expected.min(EXPECTED_MAX),
         };
         let held = self.buffer.len();
         let room = self.buffer.capacity() - held;
         if frame >= LARGE_FRAME {
             let missing = frame.saturating_sub(held).min(RESERVE_MAX.max(held));
             // A buffer that ended with a frame fits the next ones too, and is still in the processor's cache once its frames are done.
-            if room < missing && !(held == 0 && self.buffer.try_reclaim(missing)) {
-                let frames = (READ_BYTES / frame).max(1);
-                let mut next = BytesMut::with_capacity((frames * frame).min(held + missing.max(READ_BYTES)));
+            if room < missing && !(held == 0 && self.buffer.try_reclaim(room_for(missing))) {
+                let frames = (FRAMES_BYTES / frame).max(1);
+                let mut next =
+                    BytesMut::with_capacity(room_for((frames * frame).min(held + missing.max(FRAMES_BYTES))));
                 next.extend_from_slice(&self.buffer);
                 self.buffer = next;
             }
@@ -118,8 +127,13 @@ impl Inbox {
 
     /// Gives an empty buffer back, so that an idle connection holds none.
     pub(crate) fn rest(&mut self, pool: &Pool) {
-        if self.buffer.is_empty() && self.buffer.capacity() > 0 {
-            pool.put(std::mem::take(&mut self.buffer));
+        if !self.buffer.is_empty() || self.buffer.capacity() == 0 {
+            return;
+        }
+        let buffer = std::mem::take(&mut self.buffer);
+        // Large frames take no buffers from the pool, so theirs would only fill it.
+        if self.expected < LARGE_FRAME {
+            pool.put(buffer);
         }
     }
 }
@@ -151,10 +165,11 @@ impl Pool {
 #[cfg(test)]
 mod tests {
     use super::{EXPECTED_MAX, FrameError, Front, Inbox, LARGE_FRAME, LENGTH_BYTES, Pool, READ_BYTES};
+    use std::convert::identity;
 
     fn inbox(bytes: &[u8]) -> Inbox {
         let mut inbox = Inbox::default();
-        inbox.room(Front::Nothing, &Pool::default()).extend_from_slice(bytes);
+        inbox.room(Front::Nothing, &Pool::default(), identity).extend_from_slice(bytes);
         inbox
     }
 
@@ -170,27 +185,26 @@ mod tests {
     fn a_frame_over_the_limit_is_refused_by_its_length_alone() {
         let mut two_gigabytes = inbox(b"\x7f\xff\xff\xff");
         assert_eq!(two_gigabytes.front(100), Err(FrameError::TooLong { length: i32::MAX, limit: 100 }));
-        assert!(two_gigabytes.room(Front::Nothing, &Pool::default()).capacity() < 1 << 20);
+        assert!(two_gigabytes.room(Front::Nothing, &Pool::default(), identity).capacity() < 1 << 20);
         assert_eq!(inbox(b"\xff\xff\xff\xff").front(100), Err(FrameError::TooShort { length: -1 }));
         assert_eq!(inbox(b"\0\0\0\x07").front(100), Err(FrameError::TooShort { length: 7 }));
     }
 
-    /// Reads `frames` equal frames from a socket that always fills the buffer. Returns the bytes copied between
-    /// buffers.
-    fn moved(length: usize, frames: usize) -> usize {
-        let frame = [&(length as u32).to_be_bytes()[..], &vec![7; length]].concat();
-        let stream = frame.repeat(frames);
+    /// Reads frames from a socket that always fills the buffer. Returns the bytes copied between buffers.
+    fn moved(lengths: &[usize]) -> usize {
+        let frame = |length: &usize| [&(*length as u32).to_be_bytes()[..], &vec![7; *length]].concat();
+        let stream: Vec<u8> = lengths.iter().flat_map(frame).collect();
         let (mut read, mut taken, mut moved) = (0, 0, 0);
         let mut inbox = Inbox::default();
-        while taken < frames {
-            let front = inbox.front(length).expect("frames");
+        while taken < lengths.len() {
+            let front = inbox.front(EXPECTED_MAX).expect("frames");
             if let Front::Whole { length, .. } = front {
-                assert_eq!(inbox.take(length), frame[LENGTH_BYTES..]);
+                assert_eq!(inbox.take(length), vec![7; lengths[taken]]);
                 taken += 1;
                 continue;
             }
             let (held, before) = (inbox.buffer.len(), inbox.buffer.as_ptr());
-            let buffer = inbox.room(front, &Pool::default());
+            let buffer = inbox.room(front, &Pool::default(), identity);
             moved += if buffer.as_ptr() == before { 0 } else { held };
             let count = (buffer.capacity() - held).min(stream.len() - read);
             buffer.extend_from_slice(&stream[read..read + count]);
@@ -202,7 +216,28 @@ mod tests {
     #[test]
     fn after_the_first_buffer_large_frames_are_not_moved() {
         for length in [LARGE_FRAME, 20_000, READ_BYTES, 100_000, EXPECTED_MAX - LENGTH_BYTES] {
-            assert!(moved(length, 300) <= READ_BYTES, "frames of {length} bytes");
+            assert!(moved(&[length; 40]) <= READ_BYTES, "frames of {length} bytes");
+        }
+    }
+
+    #[test]
+    fn of_frames_that_vary_a_little_only_a_little_is_moved() {
+        let lengths = [200_000, 197_000, 199_000, 200_000, 198_000].repeat(8);
+        assert!(moved(&lengths) < lengths.iter().sum::<usize>() / 20);
+    }
+
+    #[test]
+    fn the_pool_keeps_only_buffers_that_are_taken_from_it_again() {
+        for (length, kept) in [(100, 1), (16_000, 0), (100_000, 0)] {
+            let pool = Pool::default();
+            let mut inbox = Inbox::default();
+            for _ in 0..10 {
+                let frame = [&(length as u32).to_be_bytes()[..], &vec![7; length]].concat();
+                inbox.room(Front::Nothing, &pool, identity).extend_from_slice(&frame);
+                drop(inbox.take(length));
+                inbox.rest(&pool);
+            }
+            assert_eq!((pool.0.lock().len(), inbox.buffer.capacity()), (kept, 0), "frames of {length} bytes");
         }
     }
 
@@ -210,6 +245,6 @@ mod tests {
     fn a_large_frame_takes_memory_as_it_arrives() {
         let mut inbox = inbox(b"\x05\0\0\0");
         let front = inbox.front(100 << 20).expect("within the limit");
-        assert!(inbox.room(front, &Pool::default()).capacity() <= 3 << 20);
+        assert!(inbox.room(front, &Pool::default(), identity).capacity() <= 3 << 20);
     }
 }
