@@ -9,6 +9,9 @@ use std::sync::Arc;
 
 /// Record data up to this size is copied into the response, which is cheaper than separate system calls.
 const COPIED_BYTES_MAX: u32 = 8 << 10;
+/// All record data of a response is copied if it is no more than this. The response then takes two system calls instead
+/// of five, and little memory.
+const SMALL_RESPONSE: usize = 40 << 10;
 
 /// Record data that a response names.
 pub(crate) enum Region {
@@ -54,10 +57,10 @@ pub(crate) struct FileRegion {
 }
 
 impl Region {
-    /// Returns the slice as a region; None when it is empty.
-    pub(crate) fn of(slice: &Slice) -> Option<Region> {
+    /// Returns the slice as a region; None when it is empty. `response_bytes` is all record data of the response, if known.
+    pub(crate) fn of(slice: &Slice, response_bytes: Option<usize>) -> Option<Region> {
         let file = slice.file.clone().filter(|_| slice.length > 0)?;
-        if slice.length <= COPIED_BYTES_MAX {
+        if slice.length <= COPIED_BYTES_MAX || response_bytes.is_some_and(|bytes| bytes <= SMALL_RESPONSE) {
             let mut bytes = vec![0; slice.length as usize];
             // A read error or a concurrent truncation is detected when the region is sent from the file.
             if read_exact_at(&*file, &mut bytes, slice.position).is_ok() && slice.is_valid() {
@@ -71,7 +74,7 @@ impl Region {
     /// between them is not sent.
     pub(crate) fn of_pieces(pieces: &[Piece]) -> Option<Region> {
         match pieces {
-            [Piece::File(only)] => return Region::of(only),
+            [Piece::File(only)] => return Region::of(only, None),
             [Piece::Chunk(bytes, range)] => return Some(Region::Chunk(bytes.slice(range.clone()))),
             _ => {}
         }

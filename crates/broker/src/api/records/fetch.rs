@@ -36,6 +36,13 @@ struct Limits {
     min_bytes: usize,
 }
 
+/// What a request has found.
+struct Gathered {
+    looked: Vec<Looked>,
+    /// Whether all records were appended or committed while the request waited, so that they are in the page cache.
+    is_fresh: bool,
+}
+
 /// Reads the partitions, waiting for enough data if necessary, and returns the response.
 pub(crate) async fn handle<'a>(cx: &RequestContext, call: Call<'a, FetchRequest<'a>>) -> FetchResponse<'a> {
     let follower = follower(&call.request);
@@ -52,7 +59,7 @@ pub(crate) async fn handle<'a>(cx: &RequestContext, call: Call<'a, FetchRequest<
         Err(code) => return FetchResponse { error_code: code.code(), ..FetchResponse::default() },
     };
     call.set_stage(Stage::Settled);
-    let mut looked = look_or_wait(cx, &call, &turn, follower).await;
+    let Gathered { mut looked, is_fresh } = look_or_wait(cx, &call, &turn, follower).await;
     call.note(|timeline| timeline.resumed = Some(cx.host.clock.monotonic()));
     if audience == Audience::Consumers
         && let Some(wait) = hold(cx, &call, &looked)
@@ -63,7 +70,9 @@ pub(crate) async fn handle<'a>(cx: &RequestContext, call: Call<'a, FetchRequest<
     }
     cx.partitions.sessions.keep(&mut turn, || fresh_id(&cx.host), kind, cx.host.clock.monotonic());
     turn.settle(&mut looked, Looked::seen);
-    read_cold_ahead(cx, &looked).await;
+    if !is_fresh {
+        read_cold_ahead(cx, &looked).await;
+    }
     if audience == Audience::Followers {
         call.throttle.exempt();
         note_sent(cx, &looked);
@@ -145,7 +154,7 @@ async fn look_or_wait(
     call: &Call<'_, FetchRequest<'_>>,
     turn: &Turn,
     follower: Option<Follower>,
-) -> Vec<Looked> {
+) -> Gathered {
     let mut max_bytes = usize::try_from(call.request.max_bytes.min(cx.config.network.fetch_bytes_max)).unwrap_or(0);
     if follower.is_none() {
         max_bytes = max_bytes.min(cx.access.quotas.fetch_bytes_max(call.peer, call.client_id));
@@ -176,8 +185,10 @@ async fn look_or_wait(
     let remote_wait = remote.wait_max().filter(|_| looked.iter().all(|one| one.look.size() == 0));
     let max_wait = max_wait.max(remote_wait.unwrap_or_default());
     if max_wait.is_zero() || turn.is_empty() || is_enough(&limits, &looked) || cx.partitions.is_stopping() {
-        return looked;
+        return Gathered { looked, is_fresh: false };
     }
+    // The end of a transaction can release records that are hours old.
+    let is_fresh = limits.upto != ReadLimit::Stable && looked.iter().all(|one| one.seen().is_at_end);
     let mut timer = cx.host.tasks.sleep_until(cx.host.clock.monotonic() + max_wait);
     loop {
         // A newly watched partition may have changed before the watch began.
@@ -193,7 +204,7 @@ async fn look_or_wait(
         }
         look_all(&limits, &mut looked, &mut remote);
         if is_late || is_enough(&limits, &looked) || cx.partitions.is_stopping() {
-            return looked;
+            return Gathered { looked, is_fresh };
         }
     }
 }
@@ -256,9 +267,12 @@ fn respond<'a>(
     let mut response = FetchResponse { session_id, ..FetchResponse::default() };
     let mut regions = call.regions.lock();
     let mut leaders = Leaders::new(cx, call.peer);
+    let response_bytes = looked.iter().map(|one| one.look.size()).sum();
     for one in looked {
         count_fetched(cx, call, &one);
-        let data = partition_data(call, &one.item.wanted, one.look, (&mut regions, &mut leaders));
+        let records = records(&one.look, response_bytes, &mut regions);
+        let data = partition_data(call, &one.item.wanted, one.look, &mut leaders);
+        let data = PartitionData { records: Some(records), ..data };
         push(&mut response, call, &one.item.wanted, data);
     }
     let endpoint = |node: Node| NodeEndpoint {
@@ -314,14 +328,13 @@ fn partition_data<'a>(
     call: &Call<'a, FetchRequest<'a>>,
     wanted: &Wanted,
     look: Look,
-    (regions, leaders): (&mut Vec<Region>, &mut Leaders<'_>),
+    leaders: &mut Leaders<'_>,
 ) -> PartitionData<'a> {
     // Clients older than KIP-112 do not know storage errors, so they are sent to find another leader.
     let code = match look.code {
         ErrorCode::KAFKA_STORAGE_ERROR if !call.version.can(fetch::STORAGE_ERROR) => ErrorCode::NOT_LEADER_OR_FOLLOWER,
         code => code,
     };
-    let length = u32::try_from(look.size()).unwrap_or(u32::MAX);
     let mut data = PartitionData {
         partition_index: wanted.spec.index,
         error_code: code.code(),
@@ -329,7 +342,6 @@ fn partition_data<'a>(
         last_stable_offset: look.stable,
         log_start_offset: look.told.log_start,
         aborted_transactions: look.aborted,
-        records: Some(Records::Bytes(&[])),
         ..PartitionData::default()
     };
     if let Some(diverging) = look.diverging.filter(|_| call.version.can(fetch::DIVERGING_EPOCH)) {
@@ -345,14 +357,17 @@ fn partition_data<'a>(
     {
         data.current_leader = LeaderIdAndEpoch { leader_id, leader_epoch };
     }
-    let region = match look.tiered {
-        Tiered::Read(bytes) => Some(Region::Chunk(bytes)),
-        Tiered::No | Tiered::Awaited => look.slice.as_ref().and_then(Region::of),
-    };
-    if let Some(region) = region {
-        let id = u32::try_from(regions.len()).unwrap_or(u32::MAX);
-        data.records = Some(Records::Elsewhere { id, length });
-        regions.push(region);
-    }
     data
+}
+
+/// Adds the record data of a partition to the regions of the response, and returns what refers to it.
+fn records(look: &Look, response_bytes: usize, regions: &mut Vec<Region>) -> Records<'static> {
+    let region = match &look.tiered {
+        Tiered::Read(bytes) => Some(Region::Chunk(bytes.clone())),
+        Tiered::No | Tiered::Awaited => look.slice.as_ref().and_then(|slice| Region::of(slice, Some(response_bytes))),
+    };
+    let Some(region) = region else { return Records::Bytes(&[]) };
+    let id = u32::try_from(regions.len()).unwrap_or(u32::MAX);
+    regions.push(region);
+    Records::Elsewhere { id, length: u32::try_from(look.size()).unwrap_or(u32::MAX) }
 }
