@@ -40,6 +40,8 @@ const ANSWER_BYTES_MAX: usize = 100 << 20;
 
 /// Part of a login's time after which no request is begun any more: those on their way have the rest.
 const LIFETIME_USED: f64 = 0.8;
+/// Room that the frame of a request begins with. Most requests fit, so their memory does not grow step by step.
+const FRAME_BYTES: usize = 256;
 
 /// How a client presents itself, and what it accepts.
 #[derive(Clone, Debug)]
@@ -254,7 +256,7 @@ impl Connection {
 
     fn frame(&self, api: ApiKey, version: ApiVersion, body: Body<'_>) -> Result<Encoder, EncodeError> {
         let client_id = Some(self.client_id.as_str().into());
-        let mut out = Encoder::new();
+        let mut out = Encoder::with_buffer(Vec::with_capacity(FRAME_BYTES));
         Head { api, version, correlation_id: 0, client_id }.write(&mut out, body)?;
         Ok(out)
     }
