@@ -301,10 +301,15 @@ impl Fetcher {
                 self.changed.insert(id);
                 return None;
             }
-            // A new leader may learn of its epoch a moment after its followers, and producers wait meanwhile. So the rest
-            // is short at first, and doubles.
+            // A leader may learn of its epoch, its partition or its topic a moment after its followers, and producers wait
+            // meanwhile. So the rest is short at first, and doubles.
             Event::Answered(
-                found @ Found::Error(ErrorCode::NOT_LEADER_OR_FOLLOWER | ErrorCode::UNKNOWN_LEADER_EPOCH),
+                found @ Found::Error(
+                    ErrorCode::NOT_LEADER_OR_FOLLOWER
+                    | ErrorCode::UNKNOWN_LEADER_EPOCH
+                    | ErrorCode::UNKNOWN_TOPIC_OR_PARTITION
+                    | ErrorCode::UNKNOWN_TOPIC_ID,
+                ),
             ) => copied.answered(found, now + now.since(copied.since).max(REST_MIN).min(backoff)),
             Event::Answered(found) => copied.answered(found, now + backoff),
             Event::Moved { epoch, at } => copied.moved(epoch, at),

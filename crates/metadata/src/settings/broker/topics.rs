@@ -16,7 +16,7 @@ pub(super) const ROWS: &[Setting] = &[
     Setting::new("replica.socket.receive.buffer.bytes", Kind::Int, "65536").high().without_effect("the operating system sizes socket buffers"),
     Setting::new("replica.fetch.max.bytes", Kind::Int, "1048576").valid(Valid::AtLeast(0)).doc("Maximum bytes of one partition in a follower's fetch. The first batch is returned even if it is larger."),
     Setting::new("replica.fetch.wait.max.ms", Kind::Int, "500").high().doc("How long a leader may keep a follower's fetch waiting for records."),
-    Setting::new("replica.fetch.backoff.ms", Kind::Int, "1000").valid(Valid::AtLeast(0)).doc("Delay before a follower fetches a partition again after an error. A change of leader shortens the delay."),
+    Setting::new("replica.fetch.backoff.ms", Kind::Int, "1000").valid(Valid::AtLeast(0)).doc("Delay before a follower fetches a partition again after an error. It is shorter for a new partition and after a change of leader."),
     Setting::new("replica.fetch.min.bytes", Kind::Int, "1").high().doc("Minimum bytes for which the leader waits, up to replica.fetch.wait.max.ms, before it responds to a follower's fetch."),
     Setting::new("replica.fetch.response.max.bytes", Kind::Int, "10485760").valid(Valid::AtLeast(0)).doc("Maximum size of the response to a follower's fetch."),
     Setting::new("num.replica.fetchers", Kind::Int, "1").valid(Valid::AtLeast(1)).high().cluster_wide().doc("Number of connections over which a broker replicates from each leader. A change takes effect for each partition with its next leader epoch."),
