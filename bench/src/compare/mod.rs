@@ -29,7 +29,7 @@ const SETTLE: Duration = Duration::from_millis(500);
 /// Arguments of `compare`.
 #[derive(clap::Args, Clone, Debug)]
 pub(crate) struct Options {
-    /// Works to run, all without one: 1x1k 16x1k 64x1k 256x1k 100c open50 open100 durable1 durable16 durable100 fetch.
+    /// Works to run, all without one: 1x1k 16x1k 64x1k 256x1k 100c open50 open100 durable1 durable16 durable64 durable100 fetch.
     works: Vec<String>,
     /// Servers instead of the usual ones of each work.
     #[arg(long, value_delimiter = ',')]

@@ -51,6 +51,7 @@ pub(crate) fn all() -> Vec<Work> {
         write("open100", "open loop, 100 MB/s of 16 × 1 KB", open(100.0), USUAL),
         write("durable1", "16 connections × 5 × 16 KB over 1 partition", durable(1), DURABLE),
         write("durable16", "16 connections × 5 × 16 KB over 16 partitions", durable(16), DURABLE),
+        write("durable64", "16 connections × 5 × 16 KB over 64 partitions", durable(64), DURABLE),
         write("durable100", "16 connections × 5 × 16 KB over 100 partitions", durable(100), DURABLE),
         Work {
             name: "fetch",
