@@ -35,12 +35,8 @@ impl Bell {
 
     /// Wakes every caller. One of them would do, but a caller may be busy with something else, or about to leave.
     pub(super) fn ring(&self) {
-        let mut waiting = self.0.lock();
-        // Usually one caller waits, and the list keeps its memory for the next one.
-        let last = waiting.pop();
-        let others = if waiting.is_empty() { Vec::new() } else { mem::take(&mut *waiting) };
-        drop(waiting);
-        others.into_iter().chain(last).for_each(|(_, waker)| waker.wake());
+        let waiting = mem::take(&mut *self.0.lock());
+        waiting.into_iter().for_each(|(_, waker)| waker.wake());
     }
 }
 
