@@ -98,8 +98,8 @@ impl Inbox {
         self.buffer.split_to(length).freeze()
     }
 
-    /// Returns the buffer with space for the rest of the first frame, or for further frames. `room_for` is that of the
-    /// stream.
+    /// Returns the buffer with space for the rest of the first frame, or for further frames. `room_for` returns the
+    /// space that the stream needs to deliver a number of bytes.
     pub(crate) fn room(&mut self, front: Front, pool: &Pool, room_for: impl Fn(usize) -> usize) -> &mut BytesMut {
         let frame = match front {
             Front::Part { length } => LENGTH_BYTES + length,
@@ -216,7 +216,7 @@ mod tests {
     #[test]
     fn after_the_first_buffer_large_frames_are_not_moved() {
         for length in [LARGE_FRAME, 20_000, READ_BYTES, 100_000, EXPECTED_MAX - LENGTH_BYTES] {
-            assert!(moved(&[length; 40]) <= READ_BYTES, "frames of {length} bytes");
+            assert!(moved(&[length; 300]) <= READ_BYTES, "frames of {length} bytes");
         }
     }
 
