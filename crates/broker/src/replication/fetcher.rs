@@ -2,13 +2,14 @@
 //! [`ottla_replica::fetch::Fetcher`].
 
 use super::behind::{Behind, skips_copied};
+use super::inbox::{Inbox, Order};
 use super::operations::{Done, ask_bounds, carry_out, follow, id_of};
-use super::request;
+use super::wait::Wait;
 use super::works::Works;
-use super::{Around, Lags};
+use super::{Around, Lags, request};
 use bytes::Bytes;
 use ottla_client::{CallError, Connection, OpenError};
-use ottla_host::{Backoff, Monotonic};
+use ottla_host::{Backoff, Host, Monotonic};
 use ottla_log::epochs::EpochEnd;
 use ottla_messages::api::ApiKey;
 use ottla_messages::fetch::{FetchResponse, PartitionData};
@@ -17,39 +18,13 @@ use ottla_replica::{FetchedRecords, Partition};
 use ottla_wire::batch::StoredBatches;
 use ottla_wire::ids::{BrokerId, LeaderEpoch, Offset, PartitionIndex};
 use ottla_wire::{ApiVersion, DecodeError, ErrorCode, Records};
-use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::Notify;
 
 /// Shortest pause after a failure; `replica.fetch.backoff.ms` is the longest, up to `PAUSE_MAX`.
 const PAUSE_MIN: Duration = Duration::from_millis(20);
 const PAUSE_MAX: Duration = Duration::from_millis(20 << 10);
-
-/// Shortest time that a fetch lets the leader wait for records.
-const WAIT_MIN: Duration = Duration::from_millis(10);
-
-/// A change to the set of partitions that a fetcher replicates.
-pub(super) enum Order {
-    Follow(Arc<Partition>, LeaderEpoch),
-    Leave(PartitionId),
-}
-
-/// Pending changes for a fetcher. Each controller decision adds at most two.
-#[derive(Default)]
-pub(super) struct Inbox {
-    /// Lock order: a leaf.
-    orders: Mutex<Vec<Order>>,
-    arrived: Notify,
-}
-
-impl Inbox {
-    pub(super) fn put(&self, order: Order) {
-        self.orders.lock().push(order);
-        self.arrived.notify_one();
-    }
-}
 
 /// Consecutive failures after which a leader that has not stopped counts as unreachable. They take about 4 s, so the
 /// warning comes before that leader hands its partitions over, after which this fetcher has nothing to report.
@@ -75,6 +50,8 @@ enum Failure {
     Unreadable(#[from] DecodeError),
     #[error("it refuses the fetch: {0}")]
     Refused(ErrorCode),
+    #[error("its fetch lacks a new partition")]
+    Abandoned,
 }
 
 /// The fetcher of one connection.
@@ -91,8 +68,7 @@ pub(super) struct Fetcher {
     registered: Option<i64>,
     /// Failures since the last response.
     failures: u32,
-    /// When the latest partition was added.
-    added_at: Monotonic,
+    wait: Wait,
 }
 
 /// Events that a fetcher handles while it waits for its leader.
@@ -100,12 +76,14 @@ enum Next<T> {
     Answered(T),
     Done(Done),
     Ordered,
+    Abandoned,
 }
 
 impl Fetcher {
     pub(super) fn new(around: Arc<Around>, leader: BrokerId, inbox: Arc<Inbox>, lags: Arc<Lags>) -> Fetcher {
         Fetcher {
             core: Core::new(around.settings.backoff),
+            wait: Wait::new(around.settings.wait_max),
             around,
             leader,
             inbox,
@@ -115,7 +93,6 @@ impl Fetcher {
             connection: None,
             registered: None,
             failures: 0,
-            added_at: Monotonic::default(),
         }
     }
 
@@ -146,13 +123,12 @@ impl Fetcher {
     }
 
     fn take_orders(&mut self) {
-        let orders = std::mem::take(&mut *self.inbox.orders.lock());
-        for order in orders {
+        for order in self.inbox.take() {
             match order {
                 Order::Follow(partition, epoch) => {
                     let id = id_of(&partition);
                     self.copied.insert(id, Copied { partition: partition.clone(), epoch });
-                    self.added_at = self.now();
+                    self.wait.partition_added(self.now());
                     self.works.begin(Box::pin(follow(partition, epoch)));
                 }
                 Order::Leave(id) => {
@@ -174,18 +150,11 @@ impl Fetcher {
 
     /// Waits until there may be something to fetch.
     async fn idle(&mut self, until: Option<Monotonic>) {
-        let host = &self.around.host;
-        let timer = async {
-            match until {
-                Some(until) => host.tasks.sleep_until(until).await,
-                None => std::future::pending().await,
-            }
-        };
         let done = tokio::select! {
             biased;
             done = self.works.next() => Some(done),
-            () = self.inbox.arrived.notified() => None,
-            () = timer => None,
+            () = self.inbox.arrived() => None,
+            () = sleep_until(&self.around.host, until) => None,
         };
         done.into_iter().for_each(|done| self.take(done));
     }
@@ -225,21 +194,17 @@ impl Fetcher {
         }
     }
 
-    /// Returns how long the leader may wait for records. Partitions arrive in bursts, as their logs open, and none can join a
-    /// fetch that is waiting. So the wait is short after an arrival, and doubles up to `replica.fetch.wait.max.ms`.
-    fn wait_ms(&self) -> i32 {
-        let calm = self.now().since(self.added_at).max(WAIT_MIN);
-        i32::try_from(calm.as_millis()).unwrap_or(i32::MAX).min(self.around.settings.wait_ms_max)
-    }
-
     async fn exchange(&mut self, request: &ottla_replica::fetch::Request) -> Result<(), Failure> {
         let connection = self.connect().await?;
         let version = self.around.image.load().metadata_version().fetch_version();
         let version = connection.versions(ApiKey::Fetch).map_or(version, |both| version.min(ApiVersion(both.max)));
-        let message = request::fetch(&self.around, request, version, self.wait_ms());
+        let wait = self.wait.begin(self.now(), request);
+        let message = request::fetch(&self.around, request, version, wait);
         let deadline = self.now() + self.around.settings.timeout;
         let call = connection.call(&message, Some(version), deadline);
-        let reply = self.attend(call).await??;
+        let reply = self.attend(call).await;
+        self.wait.end();
+        let reply = reply??;
         let response = reply.body()?;
         if response.error_code != 0 {
             return Err(Failure::Refused(ErrorCode::from_code(response.error_code)));
@@ -277,7 +242,7 @@ impl Fetcher {
     ///
     /// # Errors
     /// The leader's process has ended, so no response will come. After a power loss the connection stays open, and only
-    /// the metadata reveals the failure.
+    /// the metadata reveals the failure. Or the fetch is abandoned for a new partition.
     async fn attend<T>(&mut self, answer: impl Future<Output = T>) -> Result<T, Failure> {
         tokio::pin!(answer);
         loop {
@@ -285,11 +250,13 @@ impl Fetcher {
                 biased;
                 answer = &mut answer => Next::Answered(answer),
                 done = self.works.next() => Next::Done(done),
-                () = self.inbox.arrived.notified() => Next::Ordered,
+                () = self.inbox.arrived() => Next::Ordered,
+                () = sleep_until(&self.around.host, self.wait.abandoned_at()) => Next::Abandoned,
             };
             match next {
                 Next::Answered(answer) => return Ok(answer),
                 Next::Done(done) => self.take(done),
+                Next::Abandoned => return Err(Failure::Abandoned),
                 Next::Ordered => {
                     self.take_orders();
                     if self.copied.is_empty() || self.registered != self.around.registered(self.leader) {
@@ -323,15 +290,21 @@ impl Fetcher {
     async fn fail(&mut self, failure: &Failure) {
         let error = match failure {
             Failure::Refused(code) => SessionError::Refused(*code),
-            Failure::Unknown | Failure::Ended | Failure::Open(_) | Failure::Call(_) | Failure::Unreadable(_) => {
-                SessionError::Lost
-            }
+            Failure::Unknown
+            | Failure::Ended
+            | Failure::Open(_)
+            | Failure::Call(_)
+            | Failure::Unreadable(_)
+            | Failure::Abandoned => SessionError::Lost,
         };
         self.core.failed(error);
         if matches!(failure, Failure::Refused(code) if is_of_session(*code)) {
             return;
         }
         self.connection = None;
+        if matches!(failure, Failure::Abandoned) {
+            return;
+        }
         if self.failures == 0 {
             tracing::info!(leader = self.leader.0, reason = %failure, "fetching from a leader fails; it is tried again");
         } else if self.failures == UNREACHABLE_FAILURES && matches!(failure, Failure::Open(_)) {
@@ -354,6 +327,14 @@ impl Fetcher {
         let last = StoredBatches::new(&fetched.batches).filter_map(Result::ok).last();
         let end = last.map_or(fetched.from, |(batch, _)| batch.last_offset().plus(1));
         self.lags.note(id, fetched.watermark.0 - end.0);
+    }
+}
+
+/// Waits until a time, or forever if there is none.
+async fn sleep_until(host: &Host, until: Option<Monotonic>) {
+    match until {
+        Some(until) => host.tasks.sleep_until(until).await,
+        None => std::future::pending().await,
     }
 }
 

@@ -3,11 +3,13 @@
 mod behind;
 mod directories;
 mod fetcher;
+mod inbox;
 mod isolation;
 mod isr;
 mod metrics;
 mod operations;
 mod request;
+mod wait;
 pub(crate) mod works;
 
 use crate::brokers;
@@ -18,7 +20,8 @@ use crate::storage::{Replication, Storage};
 use crate::tier::fetch::RemoteReader;
 use crate::timings::Timings;
 use arc_swap::ArcSwap;
-use fetcher::{Fetcher, Inbox, Order};
+use fetcher::Fetcher;
+use inbox::{Inbox, Order};
 use isolation::Isolation;
 use isr::IsrChanges;
 use operations::id_of;
@@ -43,7 +46,7 @@ const THROTTLE_LOOK_INTERVAL: Duration = Duration::from_secs(1);
 /// How followers fetch.
 struct FetchSettings {
     /// `replica.fetch.wait.max.ms`.
-    wait_ms_max: i32,
+    wait_max: Duration,
     /// `replica.fetch.min.bytes`.
     min_bytes: i32,
     /// `replica.fetch.response.max.bytes`.
@@ -61,7 +64,7 @@ impl FetchSettings {
         let int = |name| i32::try_from(config.number(name)).unwrap_or(i32::MAX);
         let time = |name| Duration::from_millis(u64::try_from(config.number(name)).unwrap_or(0));
         FetchSettings {
-            wait_ms_max: int("replica.fetch.wait.max.ms"),
+            wait_max: time("replica.fetch.wait.max.ms"),
             min_bytes: int("replica.fetch.min.bytes"),
             response_bytes_max: int("replica.fetch.response.max.bytes"),
             partition_bytes_max: int("replica.fetch.max.bytes"),

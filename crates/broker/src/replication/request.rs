@@ -11,6 +11,7 @@ use ottla_replica::Partition;
 use ottla_replica::fetch::{Request, Want};
 use ottla_wire::ApiVersion;
 use ottla_wire::ids::LeaderEpoch;
+use std::time::Duration;
 
 /// Timestamps that stand for ends of a log.
 pub(super) const LATEST: i64 = -1;
@@ -19,12 +20,7 @@ pub(super) const EARLIEST_LOCAL: i64 = -4;
 pub(super) const EARLIEST_PENDING_UPLOAD: i64 = -6;
 
 /// Returns the request in a version that names topics by id.
-pub(super) fn fetch(
-    around: &Around,
-    request: &Request,
-    version: ApiVersion,
-    max_wait_ms: i32,
-) -> FetchRequest<'static> {
+pub(super) fn fetch(around: &Around, request: &Request, version: ApiVersion, wait: Duration) -> FetchRequest<'static> {
     let node = around.node.0;
     let state = ReplicaState { replica_id: node, replica_epoch: around.epoch() };
     let has_state = version.can(fetch::REPLICA_STATE);
@@ -32,7 +28,7 @@ pub(super) fn fetch(
     let mut message = FetchRequest {
         replica_id: if has_state { -1 } else { node },
         replica_state: if has_state { state } else { ReplicaState::default() },
-        max_wait_ms,
+        max_wait_ms: i32::try_from(wait.as_millis()).unwrap_or(i32::MAX),
         min_bytes: settings.min_bytes,
         max_bytes: settings.response_bytes_max,
         session_id: request.session_id,

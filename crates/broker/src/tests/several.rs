@@ -1,5 +1,6 @@
 //! Three simulated nodes, each broker and controller. Clients send requests to any node while controllers crash.
 
+mod added;
 mod administered;
 mod coordinated;
 mod deleted;

@@ -83,6 +83,13 @@ impl Cluster {
 
     /// Creates a topic whose partitions have these replicas, and lets all brokers learn of it.
     pub(super) async fn create(&self, name: &str, replicas: &[&[i32]]) -> ErrorCode {
+        let code = self.create_at_once(name, replicas).await;
+        self.sim.sleep(2 * SECOND).await;
+        code
+    }
+
+    /// Creates a topic, and returns as soon as broker 1 has responded.
+    pub(super) async fn create_at_once(&self, name: &str, replicas: &[&[i32]]) -> ErrorCode {
         let assignments = (0..).zip(replicas);
         let assignments = assignments
             .map(|(partition_index, ids)| CreatableReplicaAssignment { partition_index, broker_ids: ids.to_vec() });
@@ -96,7 +103,6 @@ impl Cluster {
         let reply = self
             .call(1, 7, &CreateTopicsRequest { topics: vec![topic], timeout_ms: 10_000, validate_only: false })
             .await;
-        self.sim.sleep(2 * SECOND).await;
         ErrorCode::from_code(reply.body().expect("a whole response").topics[0].error_code)
     }
 

@@ -1,0 +1,30 @@
+//! A new partition is replicated at once, also while the followers' fetches wait at its leader.
+
+use super::SECOND;
+use super::separate::Cluster;
+use crate::tests::records::{batch, produce_request};
+use ottla_sim::Sim;
+use ottla_wire::ErrorCode;
+use std::time::Duration;
+
+/// Returns the time from the creation of a topic to its first acknowledgement, after the cluster was idle for `idle`.
+async fn first_acknowledgement(sim: Sim, idle: Duration) -> Duration {
+    let cluster = Cluster::start(sim, Vec::new()).await;
+    cluster.create("idle", &[&[1, 2, 3]]).await;
+    cluster.sim.sleep(idle).await;
+    assert_eq!(cluster.create_at_once("t", &[&[1, 2, 3]]).await, ErrorCode::NONE);
+    let created = cluster.sim.now();
+    let records = batch(&[b"first"]);
+    let reply = cluster.call(1, 9, &produce_request(-1, 0, &records)).await;
+    assert_eq!(reply.body().expect("a whole response").responses[0].partition_responses[0].error_code, 0);
+    assert_eq!([1, 2, 3].map(|id| cluster.batches(id, 0)), [1; 3]);
+    cluster.sim.now().since(created)
+}
+
+#[test]
+fn first_write_to_a_new_partition_does_not_wait_for_the_end_of_an_idle_fetch() {
+    for tenths in 0..5 {
+        let took = Sim::run(1, async move |sim: Sim| first_acknowledgement(sim, SECOND / 10 * tenths).await).answer;
+        assert!(took < SECOND / 10, "{took:?}, after {tenths} tenths of a second");
+    }
+}
