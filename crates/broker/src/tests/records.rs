@@ -1,6 +1,7 @@
 //! Records through a broker whose image is set by hand.
 
 use super::raw::{Client, Fixture, open};
+use crate::serving::Region;
 use ottla_messages::api::ApiKey;
 use ottla_messages::fetch::{FetchPartition, FetchRequest, FetchResponse, FetchTopic};
 use ottla_messages::produce::{PartitionProduceData, ProduceRequest, ProduceResponse, TopicProduceData};
@@ -78,7 +79,7 @@ pub(super) fn produce(client: &mut Client, partition: i32, records: &[u8]) -> (i
     )
 }
 
-fn fetch_request(offset: i64, max_wait_ms: i32) -> FetchRequest<'static> {
+pub(super) fn fetch_request(offset: i64, max_wait_ms: i32) -> FetchRequest<'static> {
     let partition = FetchPartition { fetch_offset: offset, partition_max_bytes: 1 << 20, ..FetchPartition::default() };
     let topic = FetchTopic { topic: "t".into(), partitions: vec![partition], ..FetchTopic::default() };
     FetchRequest { max_wait_ms, min_bytes: 1, max_bytes: 1 << 20, topics: vec![topic], ..FetchRequest::default() }
@@ -106,6 +107,18 @@ fn what_was_produced_is_fetched() {
     let (code, watermark, records) = fetch_answer(&client.receive().expect("an answer"));
     assert_eq!((code, watermark, records.len()), (0, 4, 2 * sent.len()));
     assert_eq!(records[21..sent.len()], sent[21..], "the client's bytes, from the attributes on");
+}
+
+#[test]
+fn records_are_copied_into_a_small_response_and_sent_from_the_file_in_a_large_one() {
+    let fixture = fixture(1);
+    let sent = batch(&[&[7; 16_000]]);
+    assert_eq!(produce(&mut Client::connect(fixture.address), 0, &sent), (0, 0));
+    let topic = fixture.broker.as_ref().expect("running").server.cx.partitions.topic("t").expect("it was shown");
+    let view = topic.partition(0).expect("it is led here").view();
+    let slice = view.read(Offset(0), Offset(1), 1 << 20, true).expect("the batch is stored");
+    assert!(matches!(Region::of(&slice, Some(sent.len())), Some(Region::Bytes(copy)) if copy.len() == sent.len()));
+    assert!(matches!(Region::of(&slice, Some(1 << 20)), Some(Region::File(_))));
 }
 
 #[test]

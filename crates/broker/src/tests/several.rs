@@ -5,6 +5,7 @@ mod administered;
 mod coordinated;
 mod deleted;
 mod elected;
+mod fresh;
 mod full;
 mod heard;
 mod isolated;
