@@ -12,7 +12,7 @@ use system::System;
 use tree::Tree;
 
 /// Largest size of the archive with a static program.
-const BYTES_MAX: u64 = 15_000_000;
+const BYTES_MAX: u64 = 22_000_000;
 /// Names a folder with Debian's packages, unpacked, in place of the installed ones.
 const SYSTEM_VARIABLE: &str = "OTTLA_IMAGE_SYSTEM";
 

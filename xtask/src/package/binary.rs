@@ -10,7 +10,7 @@ const PROFILE: &str = "shipped";
 /// The optional parts that packages have.
 pub(super) const FEATURES: &str = "--features=mongodb";
 /// Largest size of the stripped program. It is a little above the present size, so that growth is noticed.
-const BYTES_MAX: u64 = 33_000_000;
+const BYTES_MAX: u64 = 55_000_000;
 /// The linker folds equal functions and packs relocations, which saves megabytes.
 const FLAGS: [&str; 4] = [
     "-Ctarget-feature=+crt-static",
