@@ -198,7 +198,8 @@ impl Fetcher {
         let connection = self.connect().await?;
         let version = self.around.image.load().metadata_version().fetch_version();
         let version = connection.versions(ApiKey::Fetch).map_or(version, |both| version.min(ApiVersion(both.max)));
-        let wait = self.wait.begin(self.now(), request);
+        let rejoins_at = if self.works.is_empty() { self.core.rested_at() } else { Some(self.now()) };
+        let wait = self.wait.begin(self.now(), request, rejoins_at);
         let message = request::fetch(&self.around, request, version, wait);
         let deadline = self.now() + self.around.settings.timeout;
         let call = connection.call(&message, Some(version), deadline);

@@ -2,6 +2,7 @@
 //!
 //! A partition cannot join a fetch that is waiting, and its writes with `acks=all` wait until it is fetched. So a follower
 //! abandons a long wait for a new partition. Partitions arrive in bursts as their logs open, so the next waits are short.
+//! A wait is also short while a partition is left out for a slow append or a rest.
 
 use ottla_host::Monotonic;
 use ottla_replica::fetch::Request;
@@ -37,10 +38,12 @@ impl Wait {
     }
 
     /// Returns how long the leader may hold `request`. After a new partition, the time doubles with each empty response.
+    /// `rejoins_at` is the earliest time at which a partition that the request leaves out may be ready again.
     ///
     /// The first fetch of a session is never abandoned, so a stream of new partitions cannot stop replication.
-    pub(super) fn begin(&mut self, now: Monotonic, request: &Request) -> Duration {
-        let wait = now.since(self.added_at).max(WAIT_MIN).min(self.longest);
+    pub(super) fn begin(&mut self, now: Monotonic, request: &Request, rejoins_at: Option<Monotonic>) -> Duration {
+        let until_rejoin = rejoins_at.map_or(Duration::MAX, |at| at.since(now));
+        let wait = now.since(self.added_at).min(until_rejoin).max(WAIT_MIN).min(self.longest);
         self.fetch = if request.session_epoch == 0 { Fetch::Kept } else { Fetch::WaitsUntil(now + wait) };
         wait
     }
@@ -78,10 +81,14 @@ mod tests {
         Monotonic(count * 1_000_000)
     }
 
+    fn request(session_epoch: i32) -> Request {
+        Request { session_id: 7, session_epoch, wants: Vec::new(), forgotten: Vec::new() }
+    }
+
     /// Returns when a fetch that began at 1,000 ms is abandoned, if partitions are added at these times.
     fn abandoned_at(session_epoch: i32, added: &[u64]) -> Option<Monotonic> {
         let mut wait = Wait::new(Duration::from_millis(500));
-        wait.begin(ms(1_000), &Request { session_id: 7, session_epoch, wants: Vec::new(), forgotten: Vec::new() });
+        wait.begin(ms(1_000), &request(session_epoch), None);
         added.iter().for_each(|at| wait.partition_added(ms(*at)));
         wait.abandoned_at()
     }
@@ -96,6 +103,13 @@ mod tests {
     fn fetch_is_kept_if_its_wait_is_nearly_over() {
         assert_eq!(abandoned_at(3, &[1_460]), None);
         assert_eq!(abandoned_at(3, &[3_000]), None, "its response is on the way");
+    }
+
+    #[test]
+    fn wait_ends_when_a_partition_may_rejoin() {
+        let mut wait = Wait::new(Duration::from_millis(500));
+        let waits = [1_000, 1_200, 9_000].map(|at| wait.begin(ms(1_000), &request(3), Some(ms(at))).as_millis());
+        assert_eq!(waits, [10, 200, 500]);
     }
 
     #[test]

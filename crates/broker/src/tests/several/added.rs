@@ -1,4 +1,4 @@
-//! A new partition is replicated at once, also while the followers' fetches wait at its leader.
+//! A partition that joins or rejoins its follower's fetches does not wait for the end of an idle fetch.
 
 use super::SECOND;
 use super::separate::Cluster;
@@ -27,4 +27,19 @@ fn first_write_to_a_new_partition_does_not_wait_for_the_end_of_an_idle_fetch() {
         let took = Sim::run(1, async move |sim: Sim| first_acknowledgement(sim, SECOND / 10 * tenths).await).answer;
         assert!(took < SECOND / 10, "{took:?}, after {tenths} tenths of a second");
     }
+}
+
+#[test]
+fn write_is_acknowledged_soon_after_a_slow_follower_has_stored_it() {
+    Sim::run(1, async |sim: Sim| {
+        let cluster = Cluster::start(sim, vec![("ottla.durable.acks", "true")]).await;
+        cluster.create("t", &[&[1, 2], &[1, 2]]).await;
+        let stall = Duration::from_millis(200);
+        cluster.broker(2).disk().stall_lane("journal", stall);
+        let began = cluster.sim.now();
+        let reply = cluster.call(1, 9, &produce_request(-1, 0, &batch(&[b"slow"]))).await;
+        assert_eq!(reply.body().expect("a whole response").responses[0].partition_responses[0].error_code, 0);
+        let took = cluster.sim.now().since(began);
+        assert!((stall..stall + SECOND / 20).contains(&took), "{took:?}");
+    });
 }
