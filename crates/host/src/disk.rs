@@ -3,7 +3,6 @@
 use crate::tasks::BoxFuture;
 use std::fmt::Debug;
 use std::io::{self, IoSlice, IoSliceMut};
-use std::ops::Range;
 use std::os::fd::BorrowedFd;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -85,13 +84,6 @@ pub trait File: Send + Sync + Debug {
 
     /// Reserves blocks up to `len` without changing the length.
     fn reserve(&self, len: u64) -> io::Result<()>;
-
-    /// Allocates the blocks of a range that appends will soon fill, if that makes them cheaper on this file system. The
-    /// length stays the same.
-    fn allocate_ahead(&self, range: Range<u64>) -> io::Result<()> {
-        let _ = range;
-        Ok(())
-    }
 
     /// Frees the blocks beyond the end, if there are many. Nobody may write to the file meanwhile.
     fn free_unused(&self) -> io::Result<()> {

@@ -2,12 +2,11 @@
 
 use super::syscall;
 use crate::disk::File;
-use rustix::fs::{Advice, FallocateFlags, FsWord};
+use rustix::fs::{Advice, FallocateFlags};
 use rustix::io::{Errno, ReadWriteFlags, retry_on_intr};
 use std::fs;
 use std::io::{self, IoSlice, IoSliceMut};
 use std::num::NonZeroU64;
-use std::ops::Range;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::os::unix::fs::MetadataExt;
 
@@ -15,9 +14,6 @@ use std::os::unix::fs::MetadataExt;
 const PROBE_STRIDE: u64 = 64 * 1024;
 /// A range is looked at in at most so many places before its last byte.
 const PROBES_MAX: u64 = 32;
-/// The type that `statfs` reports for ext4. That file system accounts for each appended block that is not allocated yet.
-/// XFS allocates ahead by itself, and btrfs would stop compressing the file.
-const EXT4: FsWord = 0xef53;
 /// Bytes of blocks beyond its end that a file may keep. To free blocks can take milliseconds.
 const UNUSED_MAX: u64 = 1 << 20;
 /// The unit of `st_blocks`.
@@ -60,11 +56,14 @@ impl File for RealFile {
     }
 
     fn reserve(&self, len: u64) -> io::Result<()> {
-        self.allocate(0..len)
-    }
-
-    fn allocate_ahead(&self, range: Range<u64>) -> io::Result<()> {
-        if rustix::fs::fstatfs(&self.file)?.f_type == EXT4 { self.allocate(range) } else { Ok(()) }
+        if len == 0 {
+            return Ok(());
+        }
+        match retry_on_intr(|| rustix::fs::fallocate(&self.file, FallocateFlags::KEEP_SIZE, 0, len)) {
+            // A file system without reservations serves as well, only slower.
+            Err(Errno::OPNOTSUPP) | Ok(()) => Ok(()),
+            Err(error) => Err(error.into()),
+        }
     }
 
     fn free_unused(&self) -> io::Result<()> {
@@ -105,18 +104,6 @@ impl File for RealFile {
 }
 
 impl RealFile {
-    fn allocate(&self, range: Range<u64>) -> io::Result<()> {
-        if range.is_empty() {
-            return Ok(());
-        }
-        let len = range.end - range.start;
-        match retry_on_intr(|| rustix::fs::fallocate(&self.file, FallocateFlags::KEEP_SIZE, range.start, len)) {
-            // A file system without reservations serves as well, only slower.
-            Err(Errno::OPNOTSUPP) | Ok(()) => Ok(()),
-            Err(error) => Err(error.into()),
-        }
-    }
-
     fn is_byte_cached(&self, at: u64) -> bool {
         let mut byte = [0];
         let mut parts = [IoSliceMut::new(&mut byte)];

@@ -45,8 +45,7 @@ fn unused_blocks_are_freed_and_length_bytes_and_time_of_change_stay() {
     let path = dir.path().join("a");
     let file = RealDisk::new().open(&path, Open::CreateNew).unwrap();
     write_all_at(&*file, b"one", 0).unwrap();
-    file.reserve(4 << 20).unwrap();
-    file.allocate_ahead(4 << 20..8 << 20).unwrap();
+    file.reserve(8 << 20).unwrap();
     assert_eq!(file.len().unwrap(), 3);
     let changed = UNIX_EPOCH + Duration::from_secs(1_000_000);
     std::fs::File::open(&path).unwrap().set_modified(changed).unwrap();

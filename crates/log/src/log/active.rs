@@ -36,8 +36,6 @@ pub(super) struct Active {
     pub(super) created: WallClock,
     /// Number of bytes whose writeback was started or left to the kernel.
     pub(super) written_back: u64,
-    /// End of the blocks that were allocated ahead of the appends.
-    pub(super) allocated: u64,
     /// Size of the segment when the last producer snapshot was written.
     pub(super) snapshot_size: u64,
 }
@@ -52,7 +50,6 @@ impl Active {
             first_timestamp: NO_TIMESTAMP,
             created,
             written_back: 0,
-            allocated: 0,
             snapshot_size: 0,
         }
     }

@@ -264,8 +264,6 @@ impl Log {
             active.segment.create_index_file(home, FileKind::OffsetIndex)?;
             active.segment.create_index_file(home, FileKind::TimeIndex)?;
         }
-        let length: usize = parts.iter().map(|part| part.len()).sum();
-        self.allocate_ahead(&*file, &(start..start + length as u64));
         let mut at = start;
         let error = loop {
             if parts.is_empty() {

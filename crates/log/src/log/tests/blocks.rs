@@ -3,27 +3,21 @@
 use super::world::{NOW, append_all, batch, host, name, records};
 use crate::dir::LogDir;
 use crate::{Log, LogConfig};
-use ottla_host::disk::Open;
+use ottla_host::Host;
 use ottla_host::real::RealDisk;
-use ottla_host::{Disk, Host};
 use ottla_sim::SimDisk;
 use std::os::unix::fs::MetadataExt;
-use std::path::Path;
 use std::sync::Arc;
-
-fn real_log(folder: &Path, preallocate: bool) -> Log {
-    let host = Host { disk: Arc::new(RealDisk::new()), ..host(&SimDisk::new(1)) };
-    let dir = LogDir::open(&host, folder, 64).unwrap();
-    dir.recovered().unwrap();
-    let config = LogConfig { segment_bytes: 32 << 20, preallocate, ..LogConfig::default() };
-    Log::create(&dir, &name(), None, Arc::new(config), NOW).unwrap()
-}
 
 #[test]
 fn a_file_is_as_long_as_its_batches_and_a_closed_one_keeps_few_further_blocks() {
     for preallocate in [false, true] {
         let folder = tempfile::tempdir().unwrap();
-        let mut log = real_log(folder.path(), preallocate);
+        let host = Host { disk: Arc::new(RealDisk::new()), ..host(&SimDisk::new(1)) };
+        let dir = LogDir::open(&host, folder.path(), 64).unwrap();
+        dir.recovered().unwrap();
+        let config = LogConfig { segment_bytes: 32 << 20, preallocate, ..LogConfig::default() };
+        let mut log = Log::create(&dir, &name(), None, Arc::new(config), NOW).unwrap();
         let found = || std::fs::metadata(folder.path().join("t-0/00000000000000000000.log")).unwrap();
         for at in 0..12 {
             append_all(&mut log, &[batch(at, 1, 500_000, None)]);
@@ -34,19 +28,4 @@ fn a_file_is_as_long_as_its_batches_and_a_closed_one_keeps_few_further_blocks() 
         assert!(found().blocks() * 512 <= found().len() + (1 << 20), "{} blocks", found().blocks());
         assert_eq!(records(&log, 0, 1 << 20).len(), 12);
     }
-}
-
-#[test]
-fn a_growing_segment_has_blocks_ahead_if_its_file_system_takes_them() {
-    let folder = tempfile::tempdir().unwrap();
-    let mut log = real_log(folder.path(), false);
-    let has_blocks_ahead = |name: &str| {
-        let found = std::fs::metadata(folder.path().join(name)).unwrap();
-        found.blocks() * 512 >= found.len() + (256 << 10)
-    };
-    RealDisk::new().open(&folder.path().join("probe"), Open::Create).unwrap().allocate_ahead(0..1 << 20).unwrap();
-    for at in 0..12 {
-        append_all(&mut log, &[batch(at, 1, 500_000, None)]);
-    }
-    assert!(has_blocks_ahead("t-0/00000000000000000000.log") || !has_blocks_ahead("probe"));
 }
