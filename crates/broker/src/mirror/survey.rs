@@ -1,8 +1,9 @@
 //! Finds where the source of a mirror has its partitions, and hands each to the link of its leader there.
 
-use super::link::{Around, Held, Inbox, Link};
+use super::link::{Around, Held, Link};
 use super::settings;
 use crate::partitions::copies::{Copied, Owned};
+use crate::replication::inbox::Inbox;
 use crate::storage::Storage;
 use ottla_host::{Backoff, Monotonic};
 use ottla_metadata::mirror::{FETCH_BYTES, Mirror, PARTITION_FETCH_BYTES, SOURCE_CLUSTER_ID};
@@ -28,7 +29,7 @@ pub(super) struct Survey {
     /// None until the source has responded.
     around: Option<Arc<Around>>,
     /// By broker of the source. An idle link has no connection.
-    links: BTreeMap<BrokerId, (Arc<Inbox>, Owned)>,
+    links: BTreeMap<BrokerId, (Arc<Inbox<Held>>, Owned)>,
 }
 
 impl Survey {
@@ -125,9 +126,9 @@ impl Survey {
         Ok(self.around.insert(Arc::new(around)).clone())
     }
 
-    fn inbox(&mut self, around: &Arc<Around>, leader: BrokerId) -> &Inbox {
+    fn inbox(&mut self, around: &Arc<Around>, leader: BrokerId) -> &Inbox<Held> {
         let link = self.links.entry(leader).or_insert_with(|| {
-            let inbox = Arc::<Inbox>::default();
+            let inbox = Arc::new(Inbox::default());
             let run = Link::new(around.clone(), leader, inbox.clone()).run();
             // Like a replica fetcher, it is often ready together with the connections of its followers.
             (inbox, Owned(around.host.tasks.spawn_brief("mirror fetcher", Box::pin(run))))

@@ -2,7 +2,7 @@
 //! [`ottla_replica::fetch::Fetcher`].
 
 use super::behind::{Behind, skips_copied};
-use super::inbox::{Inbox, Order};
+use super::inbox::Inbox;
 use super::operations::{Done, ask_bounds, carry_out, follow, id_of};
 use super::wait::Wait;
 use super::works::Works;
@@ -29,6 +29,12 @@ const PAUSE_MAX: Duration = Duration::from_millis(20 << 10);
 /// Consecutive failures after which a leader that has not stopped counts as unreachable. They take about 4 s, so the
 /// warning comes before that leader hands its partitions over, after which this fetcher has nothing to report.
 const UNREACHABLE_FAILURES: u32 = 9;
+
+/// A change to the set of partitions that a fetcher replicates.
+pub(super) enum Order {
+    Follow(Arc<Partition>, LeaderEpoch),
+    Leave(PartitionId),
+}
 
 struct Copied {
     partition: Arc<Partition>,
@@ -58,7 +64,8 @@ enum Failure {
 pub(super) struct Fetcher {
     around: Arc<Around>,
     leader: BrokerId,
-    inbox: Arc<Inbox>,
+    /// Each controller decision adds at most two orders.
+    inbox: Arc<Inbox<Order>>,
     lags: Arc<Lags>,
     core: Core,
     copied: BTreeMap<PartitionId, Copied>,
@@ -80,7 +87,7 @@ enum Next<T> {
 }
 
 impl Fetcher {
-    pub(super) fn new(around: Arc<Around>, leader: BrokerId, inbox: Arc<Inbox>, lags: Arc<Lags>) -> Fetcher {
+    pub(super) fn new(around: Arc<Around>, leader: BrokerId, inbox: Arc<Inbox<Order>>, lags: Arc<Lags>) -> Fetcher {
         Fetcher {
             core: Core::new(around.settings.backoff),
             wait: Wait::new(around.settings.wait_max),

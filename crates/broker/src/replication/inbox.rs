@@ -1,38 +1,33 @@
-//! Passes changes of its partitions to a fetcher.
+//! Passes items to a task that fetches from one broker.
 
-use ottla_replica::Partition;
-use ottla_replica::fetch::PartitionId;
-use ottla_wire::ids::LeaderEpoch;
 use parking_lot::Mutex;
-use std::sync::Arc;
 use tokio::sync::Notify;
 
-/// A change to the set of partitions that a fetcher replicates.
-pub(super) enum Order {
-    Follow(Arc<Partition>, LeaderEpoch),
-    Leave(PartitionId),
-}
-
-/// Pending changes for a fetcher. Each controller decision adds at most two.
-#[derive(Default)]
-pub(super) struct Inbox {
+/// Items that the task has not taken yet. Their senders bound their number.
+pub(crate) struct Inbox<T> {
     /// Lock order: a leaf.
-    orders: Mutex<Vec<Order>>,
+    items: Mutex<Vec<T>>,
     arrived: Notify,
 }
 
-impl Inbox {
-    pub(super) fn put(&self, order: Order) {
-        self.orders.lock().push(order);
+impl<T> Default for Inbox<T> {
+    fn default() -> Inbox<T> {
+        Inbox { items: Mutex::default(), arrived: Notify::new() }
+    }
+}
+
+impl<T> Inbox<T> {
+    pub(crate) fn put(&self, item: T) {
+        self.items.lock().push(item);
         self.arrived.notify_one();
     }
 
-    pub(super) fn take(&self) -> Vec<Order> {
-        std::mem::take(&mut *self.orders.lock())
+    pub(crate) fn take(&self) -> Vec<T> {
+        std::mem::take(&mut *self.items.lock())
     }
 
-    /// Waits until an order has been put since the last such wait.
-    pub(super) async fn arrived(&self) {
+    /// Waits until an item has been put since the last such wait.
+    pub(crate) async fn arrived(&self) {
         self.arrived.notified().await;
     }
 }

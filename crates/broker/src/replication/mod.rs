@@ -3,7 +3,7 @@
 mod behind;
 mod directories;
 mod fetcher;
-mod inbox;
+pub(crate) mod inbox;
 mod isolation;
 mod isr;
 mod metrics;
@@ -20,8 +20,8 @@ use crate::storage::{Replication, Storage};
 use crate::tier::fetch::RemoteReader;
 use crate::timings::Timings;
 use arc_swap::ArcSwap;
-use fetcher::Fetcher;
-use inbox::{Inbox, Order};
+use fetcher::{Fetcher, Order};
+use inbox::Inbox;
 use isolation::Isolation;
 use isr::IsrChanges;
 use operations::id_of;
@@ -180,7 +180,7 @@ pub(crate) struct Replicator {
 #[derive(Default)]
 struct State {
     /// Fetchers run for as long as the broker: there are as many as other brokers, and idle ones cost nothing.
-    inboxes: BTreeMap<Source, Arc<Inbox>>,
+    inboxes: BTreeMap<Source, Arc<Inbox<Order>>>,
     /// Current source of each follower partition.
     copied: BTreeMap<PartitionId, (Source, LeaderEpoch)>,
     tasks: Vec<Arc<dyn TaskHandle>>,
@@ -256,7 +256,7 @@ impl Replicator {
         }
         let State { inboxes, tasks, .. } = state;
         let inbox = inboxes.entry(source).or_insert_with(|| {
-            let inbox = Arc::<Inbox>::default();
+            let inbox = Arc::new(Inbox::default());
             let fetcher = Fetcher::new(self.around.clone(), source.leader, inbox.clone(), self.lags.clone());
             // Fetchers and connections are often ready together, and one thread serves both without waking another.
             tasks.push(self.around.host.tasks.spawn_brief("replica fetcher", Box::pin(fetcher.run())));

@@ -8,6 +8,7 @@ mod requests;
 
 pub(super) use held::{Around, Held};
 
+use crate::replication::inbox::Inbox;
 use crate::replication::works::Works;
 use bytes::Bytes;
 use futures_util::FutureExt;
@@ -22,12 +23,10 @@ use ottla_mirror::status::Trouble;
 use ottla_replica::fetch::{Event, Fetcher as Session, PartitionId, Position, Request, SessionError, common_end};
 use ottla_wire::ids::{BrokerId, Offset, PartitionIndex};
 use ottla_wire::{ApiVersion, ErrorCode, Records, Uuid};
-use parking_lot::Mutex;
 use requests::{Named, Results, refused, unreachable};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::Notify;
 
 /// Time that the source may wait for records. It responds as soon as it has some.
 const WAIT: Duration = Duration::from_millis(500);
@@ -38,26 +37,12 @@ const SWEEP_INTERVAL: Duration = Duration::from_millis(100);
 /// Time after which a throttled link looks whether its limit has changed.
 const THROTTLE_LOOK: Duration = Duration::from_secs(1);
 
-/// Partitions for a link. A survey adds each at most once.
-#[derive(Default)]
-pub(super) struct Inbox {
-    /// Lock order: a leaf.
-    held: Mutex<Vec<Held>>,
-    arrived: Notify,
-}
-
-impl Inbox {
-    pub(super) fn put(&self, held: Held) {
-        self.held.lock().push(held);
-        self.arrived.notify_one();
-    }
-}
-
 /// The task for one broker of a source.
 pub(super) struct Link {
     around: Arc<Around>,
     leader: BrokerId,
-    inbox: Arc<Inbox>,
+    /// A survey adds each partition at most once.
+    inbox: Arc<Inbox<Held>>,
     works: Works<Next>,
     aligning: Vec<Held>,
     out_of_range: Vec<Held>,
@@ -74,7 +59,7 @@ pub(super) struct Link {
 }
 
 impl Link {
-    pub(super) fn new(around: Arc<Around>, leader: BrokerId, inbox: Arc<Inbox>) -> Link {
+    pub(super) fn new(around: Arc<Around>, leader: BrokerId, inbox: Arc<Inbox<Held>>) -> Link {
         Link {
             around,
             leader,
@@ -95,7 +80,7 @@ impl Link {
     /// Fetches until the task is aborted. A new connection begins with nothing, so every partition is aligned on it.
     pub(super) async fn run(mut self) {
         loop {
-            self.inbox.arrived.notified().await;
+            self.inbox.arrived().await;
             self.take_in().await;
             if let Err(trouble) = self.serve().await {
                 let all = self.aligning.drain(..).chain(self.out_of_range.drain(..));
@@ -135,7 +120,7 @@ impl Link {
                 tokio::select! {
                     biased;
                     next = self.works.next() => self.place(next),
-                    () = self.inbox.arrived.notified() => {}
+                    () = self.inbox.arrived() => {}
                 }
             }
             self.take_in().await;
@@ -145,7 +130,7 @@ impl Link {
 
     /// Takes over new partitions, and waits briefly for the work in progress.
     async fn take_in(&mut self) {
-        for held in std::mem::take(&mut *self.inbox.held.lock()) {
+        for held in self.inbox.take() {
             self.works.begin(Box::pin(held.prepare()));
         }
         let since = self.now();
