@@ -11,7 +11,13 @@ use ottla_wire::batch::SharedBatch;
 use ottla_wire::ids::LeaderEpoch;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 use tokio::sync::oneshot;
+
+/// Number of tries for a busy writer that follow each other without a pause.
+const QUICK_TRIES: u32 = 64;
+/// The pause between later tries doubles this often, from 1 ms to 16 ms.
+const DOUBLINGS_MAX: u32 = 4;
 
 /// A batch waiting for the writer.
 pub(super) struct Entry {
@@ -142,24 +148,31 @@ impl WriteQueue {
 
     /// Runs `work` once the writer is free; for threads of log directories, which may wait.
     pub(super) fn on_thread<R>(&self, partition: &Partition, mut work: impl FnMut(&mut Writer) -> R) -> R {
+        let mut tries = Tries::default();
         loop {
             if let Some(done) = self.try_writer(&mut work) {
                 self.write_queued(partition);
                 return done;
             }
-            std::thread::yield_now();
+            match tries.next_pause() {
+                None => std::thread::yield_now(),
+                Some(pause) => std::thread::sleep(pause),
+            }
         }
     }
 
     /// Runs `work` once the writer is free.
     pub(super) async fn when_free<R>(&self, partition: &Partition, mut work: impl FnMut(&mut Writer) -> R) -> R {
+        let mut tries = Tries::default();
         loop {
             if let Some(done) = self.try_writer(&mut work) {
                 self.write_queued(partition);
                 return done;
             }
-            // A write takes microseconds: another turn of the runtime is wait enough.
-            tokio::task::yield_now().await;
+            match tries.next_pause() {
+                None => tokio::task::yield_now().await,
+                Some(pause) => partition.tasks.sleep_until(partition.clock.monotonic() + pause).await,
+            }
         }
     }
 
@@ -171,6 +184,19 @@ impl WriteQueue {
         let had_to_wait = self.submit.release();
         self.write_queued(partition);
         had_to_wait
+    }
+}
+
+/// Counts the failed tries for a writer. A write normally takes microseconds, but one that waits for the device can take seconds.
+#[derive(Default)]
+struct Tries(u32);
+
+impl Tries {
+    /// Returns the pause before the next try, or None if yielding is enough.
+    fn next_pause(&mut self) -> Option<Duration> {
+        let doublings = self.0.checked_sub(QUICK_TRIES);
+        self.0 = self.0.saturating_add(1);
+        doublings.map(|doublings| Duration::from_millis(1 << doublings.min(DOUBLINGS_MAX)))
     }
 }
 

@@ -118,6 +118,31 @@ fn a_journal_that_fails_refuses_those_who_wait_for_it() {
 }
 
 #[test]
+fn waiting_for_a_stalled_writer_takes_few_turns_and_ends_soon_after_the_stall() {
+    Sim::run(7, async |sim: Sim| {
+        let node = sim.node("broker");
+        let partition = leader(&node.host()).await;
+        assert!(partition.queue.hold());
+        let mut waiting = std::pin::pin!(partition.when_free(|_| ()));
+        let mut turns = 0;
+        let mut counted = std::future::poll_fn(|context| {
+            turns += 1;
+            assert!(turns < 200, "the wait is a busy loop");
+            waiting.as_mut().poll(context)
+        });
+        tokio::select! {
+            biased;
+            () = &mut counted => panic!("the writer is held"),
+            () = sim.sleep(Duration::from_secs(1)) => {}
+        }
+        partition.queue.release(&partition);
+        let released = partition.clock.monotonic();
+        counted.await;
+        assert!(partition.clock.monotonic() - released <= Duration::from_millis(17));
+    });
+}
+
+#[test]
 fn what_a_later_term_commits_is_no_answer_for_what_was_cut_away() {
     Sim::run(7, async |sim: Sim| {
         let node = sim.node("broker");
