@@ -2,7 +2,7 @@
 //! are synced.
 
 use super::block::{Touched, UNIT};
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 
 /// Sections of a journal file.
 pub(super) const SECTIONS: u64 = 4;
@@ -78,16 +78,17 @@ impl Sections {
         at
     }
 
-    /// Returns the last block of the oldest full section, and the files that the section refers to.
-    pub(super) fn oldest(&self) -> Option<(u64, Vec<Touched>)> {
-        self.full.front().map(|full| (full.last, full.touched.clone()))
+    /// Returns all full sections as one, which names each file once. A sync writes all of a file, so it settles them all.
+    pub(super) fn all_full(&self) -> Option<Full> {
+        let last = self.full.back()?.last;
+        let mut ids = BTreeSet::new();
+        let all = self.full.iter().flat_map(|full| &full.touched);
+        Some(Full { last, touched: all.filter(|file| ids.insert(file.id)).cloned().collect() })
     }
 
-    /// Returns the last block, and the files that all sections refer to, for a clean shutdown.
-    pub(super) fn all(&self) -> (u64, Vec<Touched>) {
-        let mut touched = self.touched.clone();
-        touched.extend(self.full.iter().flat_map(|full| full.touched.iter().cloned()));
-        (self.last, touched)
+    /// Returns the number of the last block that was placed.
+    pub(super) fn last(&self) -> u64 {
+        self.last
     }
 
     /// Records that the files that blocks up to `last` refer to are synced.
@@ -96,5 +97,50 @@ impl Sections {
         while self.full.front().is_some_and(|full| full.last <= self.settled) {
             self.full.pop_front();
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Sections, Touched, UNIT};
+    use crate::dir::journal::JournalledFile;
+    use ottla_host::File;
+    use std::io;
+    use std::path::PathBuf;
+    use std::sync::Arc;
+
+    struct Gone;
+
+    impl JournalledFile for Gone {
+        fn open(&self) -> io::Result<Arc<dyn File>> {
+            Err(io::ErrorKind::NotFound.into())
+        }
+
+        fn entry_is_synced(&self) -> bool {
+            true
+        }
+
+        fn note_entry_synced(&self) {}
+
+        fn directory(&self) -> Option<PathBuf> {
+            None
+        }
+    }
+
+    #[test]
+    fn one_sync_of_each_file_settles_all_full_sections_and_not_the_current_one() {
+        let mut sections = Sections::new(UNIT as u64, 0, 0);
+        for (block, ids) in (1..).zip([[1, 2], [2, 3], [1, 4], [4, 5]]) {
+            if sections.is_full_for(UNIT as u64) {
+                sections.advance();
+            }
+            sections.place(block, UNIT as u64, &mut ids.map(|id| Touched { id, file: Arc::new(Gone) }).to_vec());
+        }
+        assert!(sections.next_is_needed());
+        let full = sections.all_full().unwrap();
+        assert_eq!(full.touched.iter().map(|file| file.id).collect::<Vec<_>>(), [1, 2, 3, 4]);
+        sections.settle(full.last);
+        assert_eq!(sections.settled(), 3);
+        assert!(sections.all_full().is_none());
     }
 }

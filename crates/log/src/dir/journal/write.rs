@@ -2,7 +2,7 @@
 
 use super::block::{Block, Touched, UNIT};
 use super::replay::Found;
-use super::section::{SECTIONS, Sections};
+use super::section::{Full, SECTIONS, Sections};
 use super::{Journal, State, WAITING_LOW};
 use crate::dir::LogDir;
 use ottla_host::File;
@@ -83,7 +83,7 @@ impl Journal {
         let bytes = block.seal(settled);
         if self.sections().is_full_for(bytes.len() as u64) {
             if self.sections().next_is_needed() {
-                self.settle_oldest()?;
+                self.settle_full()?;
             }
             self.sections().advance();
             self.settle_behind();
@@ -118,9 +118,9 @@ impl Journal {
         woken.into_iter().for_each(|wake| wake());
     }
 
-    /// Syncs the files that the oldest full section refers to, so that the section can be overwritten.
-    fn settle_oldest(&self) -> io::Result<()> {
-        let Some((last, touched)) = self.sections().oldest() else { return Ok(()) };
+    /// Syncs the files that the full sections refer to, so that the sections can be overwritten.
+    fn settle_full(&self) -> io::Result<()> {
+        let Some(Full { last, touched }) = self.sections().all_full() else { return Ok(()) };
         let Some(dir) = self.dir.upgrade() else { return Ok(()) };
         let (files, dirs) = files_of(&dir, &touched)?;
         files.iter().try_for_each(|file| file.sync())?;
@@ -130,10 +130,10 @@ impl Journal {
         Ok(())
     }
 
-    /// Starts to sync the files that the oldest full section refers to, while the journal's thread continues to write.
+    /// Starts to sync the files that the full sections refer to, while the journal's thread continues to write.
     fn settle_behind(self: &Arc<Journal>) {
         let Some(dir) = self.dir.upgrade() else { return };
-        let Some((last, touched)) = self.sections().oldest() else { return };
+        let Some(Full { last, touched }) = self.sections().all_full() else { return };
         if planted::active(Bug::EarlyRecycle) {
             return self.sections().settle(last);
         }
@@ -157,7 +157,7 @@ impl Journal {
     /// Marks all entries as settled at a clean shutdown, so that nothing is replayed. Call it after all logs are closed
     /// and synced. It blocks until the mark is written.
     pub(crate) fn close(&self) -> io::Result<()> {
-        let (last, _) = self.sections().all();
+        let last = self.sections().last();
         let number = {
             let mut state = self.state();
             if state.failed || !state.waiting.is_empty() || !state.filling.is_empty() {
