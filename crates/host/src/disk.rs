@@ -96,6 +96,10 @@ pub trait File: Send + Sync + Debug {
     /// Asks the kernel to start writing a range back, without waiting.
     fn start_writeback(&self, at: u64, len: u64) -> io::Result<()>;
 
+    /// Waits until no page of a range is being written back, where the system can tell. The range is not durable then, and
+    /// the next `sync` still reports a failed write. Blocks as `sync` does.
+    fn wait_for_writeback(&self, _at: u64, _len: u64) {}
+
     /// Asks the kernel to read a range ahead. May block: only on threads of the log directory.
     fn read_ahead(&self, at: u64, len: u64) -> io::Result<()>;
 

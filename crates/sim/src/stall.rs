@@ -185,6 +185,10 @@ impl File for StallingFile {
         self.reach().start_writeback(at, len)
     }
 
+    fn wait_for_writeback(&self, at: u64, len: u64) {
+        self.reach().wait_for_writeback(at, len);
+    }
+
     fn read_ahead(&self, at: u64, len: u64) -> io::Result<()> {
         self.reach().read_ahead(at, len)
     }

@@ -9,6 +9,8 @@ use std::io::{self, IoSlice, IoSliceMut};
 use std::num::NonZeroU64;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::os::unix::fs::MetadataExt;
+use std::sync::Once;
+use std::time::Duration;
 
 /// Distance between two looks into a range: as the kernel reads ahead in larger pieces, one look speaks for its stride.
 const PROBE_STRIDE: u64 = 64 * 1024;
@@ -18,6 +20,9 @@ const PROBES_MAX: u64 = 32;
 const UNUSED_MAX: u64 = 1 << 20;
 /// The unit of `st_blocks`.
 const STAT_BLOCK: u64 = 512;
+/// Bounds of the pause between two looks at a writeback. The pause grows while the device does not respond.
+const WRITEBACK_PAUSE_MIN: Duration = Duration::from_millis(1);
+const WRITEBACK_PAUSE_MAX: Duration = Duration::from_millis(100);
 
 /// An open file.
 #[derive(Debug)]
@@ -82,6 +87,27 @@ impl File for RealFile {
 
     fn start_writeback(&self, at: u64, len: u64) -> io::Result<()> {
         syscall::start_writeback(self.file.as_fd(), at, len)
+    }
+
+    // `sync_file_range` could wait without polling. But it also consumes the error of a failed write, which `sync` must report.
+    fn wait_for_writeback(&self, at: u64, len: u64) {
+        static REFUSED: Once = Once::new();
+        let mut waited = Duration::ZERO;
+        loop {
+            match syscall::pages_under_writeback(self.file.as_fd(), at, len) {
+                Ok(0) => return,
+                Ok(_) => {}
+                Err(error) => {
+                    return REFUSED.call_once(|| {
+                        tracing::info!(%error, "writeback is not paced, so appends may stall when the disk is saturated; \
+                            pacing needs the system call cachestat of Linux 6.5");
+                    });
+                }
+            }
+            let pause = (waited / 8).clamp(WRITEBACK_PAUSE_MIN, WRITEBACK_PAUSE_MAX);
+            std::thread::sleep(pause);
+            waited += pause;
+        }
     }
 
     fn read_ahead(&self, at: u64, len: u64) -> io::Result<()> {

@@ -1,7 +1,7 @@
 //! The few system calls that no safe library offers. The only file of this crate that may say `unsafe`.
 #![expect(
     unsafe_code,
-    reason = "sync_file_range, madvise, open-file-description locks and glibc's name services have no safe wrapper"
+    reason = "sync_file_range, cachestat, madvise, open-file-description locks and glibc's name services have no safe wrapper"
 )]
 
 use std::io;
@@ -15,6 +15,20 @@ pub(super) fn start_writeback(file: BorrowedFd<'_>, at: u64, len: u64) -> io::Re
     // SAFETY: the descriptor is open for the length of the borrow, and no memory is passed.
     let done = unsafe { libc::sync_file_range(file.as_raw_fd(), at, len, libc::SYNC_FILE_RANGE_WRITE) };
     if done == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
+}
+
+/// Returns how many pages of a range are being written to the device. Fails before Linux 6.5.
+pub(super) fn pages_under_writeback(file: BorrowedFd<'_>, at: u64, len: u64) -> io::Result<u64> {
+    /// The number of `cachestat` on x86-64 and arm64.
+    const CACHESTAT: libc::c_long = 451;
+    /// The position of `nr_writeback` among the five counters of `struct cachestat`.
+    const WRITEBACK: usize = 2;
+    let range = [at, len];
+    let mut counters = [0_u64; 5];
+    let no_flags: libc::c_uint = 0;
+    // SAFETY: the descriptor is open for the length of the borrow. The kernel reads two and writes five 64-bit numbers.
+    let done = unsafe { libc::syscall(CACHESTAT, file.as_raw_fd(), range.as_ptr(), counters.as_mut_ptr(), no_flags) };
+    if done == 0 { Ok(counters[WRITEBACK]) } else { Err(io::Error::last_os_error()) }
 }
 
 /// Locks the whole file for writing, or fails with `WouldBlock`. The lock belongs to this open file, so that closing

@@ -30,6 +30,21 @@ fn written_parts_are_read_back_and_lie_where_they_were_put() {
 }
 
 #[test]
+fn no_page_is_under_writeback_after_the_wait_for_it() {
+    const LEN: u64 = 16 << 20;
+    let dir = tempfile::tempdir().unwrap();
+    let file = RealDisk::new().open(&dir.path().join("a"), Open::CreateNew).unwrap();
+    write_all_at(&*file, &vec![7; 16 << 20], 0).unwrap();
+    file.start_writeback(0, LEN).unwrap();
+    file.wait_for_writeback(0, LEN);
+    match super::syscall::pages_under_writeback(file.descriptor().unwrap(), 0, LEN) {
+        Ok(pages) => assert_eq!(pages, 0),
+        // An old kernel or a seccomp filter refuses the call. The wait has then ended at once.
+        Err(error) => assert!(matches!(error.raw_os_error(), Some(libc::ENOSYS | libc::EPERM)), "{error}"),
+    }
+}
+
+#[test]
 fn parts_are_filled_in_order_up_to_the_end_of_the_file() {
     let dir = tempfile::tempdir().unwrap();
     let file = RealDisk::new().open(&dir.path().join("a"), Open::CreateNew).unwrap();

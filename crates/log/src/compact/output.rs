@@ -137,6 +137,10 @@ impl Output {
         self.pending.clear();
         self.written += length;
         if self.written - self.writeback_from >= WRITEBACK {
+            // Only one range is in the device's queue at a time, because appends may have to wait behind it.
+            if self.writeback_from > 0 {
+                self.file.wait_for_writeback(self.writeback_from - WRITEBACK, WRITEBACK);
+            }
             self.file.start_writeback(self.writeback_from, self.written - self.writeback_from)?;
             self.writeback_from = self.written;
         }

@@ -13,6 +13,7 @@ pub mod names;
 mod removal;
 mod room;
 mod sync;
+pub(crate) mod writeback;
 
 pub use appends::Appends;
 pub use removal::PendingDeletion;
@@ -35,6 +36,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use writeback::Writeback;
 
 /// Maximum size of the small files that are read at once, in bytes.
 pub(crate) const SMALL_FILE_MAX: u64 = 1 << 20;
@@ -106,6 +108,7 @@ pub struct LogDir {
     /// Called when the directory goes offline.
     on_failure: OnceLock<Box<dyn Fn() + Send + Sync>>,
     appends: Appends,
+    pub(crate) writeback: Arc<Writeback>,
     room: Room,
     /// Partitions that this process has opened or created. A leaf of the lock order.
     opened: Mutex<BTreeSet<PartitionName>>,
@@ -166,11 +169,13 @@ impl LogDir {
             disk.sync_dir(path).map_err(io_at(path))?;
         }
         let (journal_found, replayed) = journal::settle_at_start(disk, path, last_end).map_err(io_at(path))?;
+        let lane = format!("log-dir {}", path.display());
         Ok(Arc::new(LogDir {
             journal: OnceLock::new(),
             journal_found,
             replayed,
-            lane: format!("log-dir {}", path.display()),
+            writeback: Writeback::new(&lane),
+            lane,
             meta,
             last_end,
             was_ours: found.is_some(),

@@ -3,32 +3,17 @@
 use super::Log;
 use crate::dir::Flush;
 use crate::dir::names::FileKind;
+use crate::dir::writeback::RANGE_BYTES;
 use crate::segment::Segment;
 use ottla_host::disk::Open;
 use ottla_host::planted::{self, Bug};
-use ottla_host::{File, Monotonic, WallClock};
+use ottla_host::{Monotonic, WallClock};
 use ottla_wire::ids::Offset;
 use std::io;
 use std::path::Path;
-use std::sync::Arc;
 
-/// Bytes whose writeback is started at once. While the file system allocates the blocks of a range, appends to the same file
-/// wait for it: short ranges keep them from waiting long.
-const WRITEBACK: u64 = 1 << 20;
 /// The last bytes of a file, whose writeback is not started: appends are still filling their pages.
 const WRITEBACK_DISTANCE: u64 = 1 << 20;
-
-/// A range of a file whose writeback should start soon. Pass it to `File::start_writeback` on the log directory's
-/// thread.
-#[derive(Clone, Debug)]
-pub struct Writeback {
-    /// The file.
-    pub file: Arc<dyn File>,
-    /// First byte.
-    pub at: u64,
-    /// Bytes.
-    pub len: u64,
-}
 
 impl Log {
     /// Returns whether a sync is due: a segment was closed, or `flush.messages` or `flush.ms` is reached.
@@ -138,21 +123,22 @@ impl Log {
         self.check();
     }
 
-    /// Returns a range whose writeback should start now, so that dirty pages do not accumulate. Returns None while the
-    /// range is small, and during a burst, which is left to the kernel's own writeback.
-    pub fn writeback_due(&mut self, now: impl FnOnce() -> Monotonic) -> Option<Writeback> {
-        let active = self.active.as_mut()?;
+    /// Passes the appended bytes to the directory's early writeback, so that dirty pages do not accumulate. Does nothing
+    /// while they are few. A burst is left to the kernel's own writeback.
+    pub fn write_back_if_due(&mut self, now: impl FnOnce() -> Monotonic) {
+        let Some(active) = self.active.as_mut() else { return };
         let at = active.written_back;
-        let len = active.segment.size().checked_sub(at + WRITEBACK_DISTANCE)? / WRITEBACK * WRITEBACK;
+        let len = active.segment.size().saturating_sub(at + WRITEBACK_DISTANCE) / RANGE_BYTES * RANGE_BYTES;
         if len == 0 {
-            return None;
+            return;
         }
         active.written_back = at + len;
-        if self.view.home().log_dir().appends().are_burst(now()) {
-            return None;
+        let dir = self.view.home().log_dir();
+        if !dir.appends().are_burst(now())
+            && let Ok(file) = active.segment.log_file(self.view.home())
+        {
+            dir.writeback.add(&*dir.host().tasks, &file, at, len);
         }
-        let file = active.segment.log_file(self.view.home()).ok()?;
-        Some(Writeback { file, at, len })
     }
 
     /// Completes the index files, the leader epochs and the producer snapshot for a clean shutdown. A log that never

@@ -21,7 +21,6 @@ mod tests;
 
 pub use append::{Append, Appended};
 pub use compaction::Swapped;
-pub use flush::Writeback;
 pub use follow::{FollowError, Followed};
 pub use recover::{OpenError, Opening};
 pub use relocation::{MoveError, Relocation, finish_moves};

@@ -8,13 +8,7 @@ impl Partition {
     /// Starts writeback that is due, and removes what a new producer snapshot has replaced.
     pub(super) fn leave_aside(&self, writer: &mut Writer) {
         self.tell_rolled(writer);
-        if let Some(due) = writer.log.writeback_due(|| self.clock.monotonic()) {
-            self.offload(move || {
-                if let Err(error) = due.file.start_writeback(due.at, due.len) {
-                    tracing::debug!(%error, "cannot start writeback");
-                }
-            });
-        }
+        writer.log.write_back_if_due(|| self.clock.monotonic());
         let outdated = writer.log.take_outdated();
         if !outdated.is_empty() {
             let dir = self.view.log_dir().clone();
