@@ -2,6 +2,7 @@
 
 mod pause;
 mod pipeline;
+mod refusals;
 mod writes;
 
 use crate::access::Caller;
@@ -11,6 +12,7 @@ use ottla_metadata::acl::Principal;
 use ottla_wire::ids::BrokerId;
 use pause::Pause;
 pub(crate) use pipeline::{Pipeline, REQUESTS_MAX, Stage};
+use refusals::Refusals;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -51,6 +53,8 @@ pub(crate) struct ClientSession {
     pub(crate) pause: Pause,
     /// Partitions with unwritten batches from the connection's requests.
     pub(crate) writes: PendingWrites,
+    /// Partitions that have refused batches of this connection for a while.
+    pub(crate) refusals: Refusals,
     /// The broker that sends its heartbeats by this connection.
     reporter: OnceLock<BrokerId>,
     /// Whether a request of this connection was refused with a warning.
@@ -103,6 +107,7 @@ impl ClientSession {
             pipeline: Pipeline::default(),
             pause: Pause::default(),
             writes: PendingWrites::default(),
+            refusals: Refusals::default(),
             reporter: OnceLock::new(),
             was_warned_of: AtomicBool::new(false),
         }

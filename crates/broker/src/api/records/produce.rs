@@ -77,6 +77,7 @@ pub(crate) async fn handle<'a>(
     if !openings.is_empty() {
         Box::pin(open_transactions(cx, &call, &mut response, &mut batches, &openings)).await;
     }
+    call.peer.refusals.explain_gaps(&mut response);
     call.set_stage(Stage::Settled);
     await_flushes(&mut response, &batches).await;
     call.note(|timeline| {
