@@ -261,6 +261,8 @@ impl Log {
         self.is_removed = true;
         self.home().disk().rename(&from, &to)?;
         self.home().moved(to.clone());
+        // The journal may refer to these segments for a long time, and an open file keeps its disk space.
+        self.release_files();
         Ok(PendingDeletion { paths: vec![to], due: WallClock(now.0.saturating_add(self.config.delete_delay_ms)) })
     }
 }

@@ -130,3 +130,15 @@ fn a_deleted_partition_waits_under_another_name() {
     doomed.remove(&world.disk).unwrap();
     assert!(log.view().log_dir().partitions().unwrap().0.is_empty());
 }
+
+#[test]
+fn a_deleted_partition_closes_the_files_of_segments_that_are_still_referred_to() {
+    let world = World::new(small());
+    let mut log = world.create();
+    fill(&mut log, 5);
+    let segment = log.view().segments().last().unwrap().clone();
+    let file = std::sync::Arc::downgrade(&segment.log_file(log.home()).unwrap());
+    assert!(file.upgrade().is_some());
+    let _ = log.delete(&"a".repeat(32), NOW).unwrap();
+    assert!(file.upgrade().is_none());
+}
