@@ -148,16 +148,12 @@ impl WriteQueue {
 
     /// Runs `work` once the writer is free; for threads of log directories, which may wait.
     pub(super) fn on_thread<R>(&self, partition: &Partition, mut work: impl FnMut(&mut Writer) -> R) -> R {
-        let mut tries = Tries::default();
         loop {
             if let Some(done) = self.try_writer(&mut work) {
                 self.write_queued(partition);
                 return done;
             }
-            match tries.next_pause() {
-                None => std::thread::yield_now(),
-                Some(pause) => std::thread::sleep(pause),
-            }
+            std::thread::yield_now();
         }
     }
 
