@@ -103,6 +103,24 @@ fn no_entry_is_left_behind_and_each_submitter_keeps_its_order() {
     );
 }
 
+#[test]
+fn a_thread_that_waits_for_the_writer_leaves_no_entry_behind() {
+    shuttle::check_random(
+        || {
+            let submit = shuttle::sync::Arc::new(copy::Submit::new(Vec::new()));
+            let other = submit.clone();
+            let submitter = shuttle::thread::spawn(move || submit_and_drive(&other, 0));
+            submit.wait_for_writer(|log| log.push(99));
+            submit.drive(|_| true, |log, group| log.extend(group.drain(..).map(|number| number.0)));
+            submitter.join().expect("the submitter does not panic");
+            let mut written = submit.wait_for_writer(|log| log.clone());
+            written.retain(|number| *number != 99);
+            assert_eq!(written, [0, 1]);
+        },
+        2_000,
+    );
+}
+
 /// A device that has room for a few, and calls when there is more.
 struct Device {
     state: shuttle::sync::Mutex<(usize, bool)>,

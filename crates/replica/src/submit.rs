@@ -2,7 +2,7 @@
 //!
 //! Why no entry is left behind: a submitter first puts its entry into the queue and then tries the writer's lock. If
 //! it fails, the holder has not unlocked yet; the holder looks at the queue again *after* unlocking, and so sees the
-//! entry. Lock order: `writer` (only tried), then `queue` (held for a few instructions).
+//! entry. Lock order: `writer`, then `queue` (held for a few instructions). Submitters only try the writer's lock.
 //!
 //! Where the device is behind, the queue is parked: nothing is taken until `unpark`, which is called by whoever has said
 //! that there is no room, and then drives. It may come while the writer is still locked and find nothing to do; the
@@ -26,7 +26,7 @@ pub(crate) trait Weigh {
     fn size(&self) -> usize;
 }
 
-/// A bounded queue in front of a writer that is locked by trying only.
+/// A bounded queue in front of a writer for which no submitter waits.
 pub(crate) struct Submit<T, W> {
     queue: Mutex<Queue<T>>,
     /// Entries in `queue`, so that looking at an empty queue takes no lock.
@@ -118,6 +118,11 @@ impl<T: Weigh, W> Submit<T, W> {
     pub(crate) fn with_writer<R>(&self, work: impl FnOnce(&mut W) -> R) -> Option<R> {
         let mut writer = self.try_writer()?;
         Some(work(&mut writer))
+    }
+
+    /// Blocks the thread until the writer is free, and runs `work` with it. The caller drives afterwards.
+    pub(crate) fn wait_for_writer<R>(&self, work: impl FnOnce(&mut W) -> R) -> R {
+        work(&mut self.writer.lock())
     }
 
     fn try_writer(&self) -> Option<impl std::ops::DerefMut<Target = W>> {

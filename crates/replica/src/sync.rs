@@ -2,7 +2,7 @@
 
 pub(crate) use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
-/// A lock that is held for a few instructions, or tried and never waited for.
+/// A lock that is held for a few instructions, or that only threads of log directories wait for.
 pub(crate) struct Mutex<T>(parking_lot::Mutex<T>);
 
 impl<T> Mutex<T> {

@@ -147,14 +147,10 @@ impl WriteQueue {
     }
 
     /// Runs `work` once the writer is free; for threads of log directories, which may wait.
-    pub(super) fn on_thread<R>(&self, partition: &Partition, mut work: impl FnMut(&mut Writer) -> R) -> R {
-        loop {
-            if let Some(done) = self.try_writer(&mut work) {
-                self.write_queued(partition);
-                return done;
-            }
-            std::thread::yield_now();
-        }
+    pub(super) fn on_thread<R>(&self, partition: &Partition, work: impl FnOnce(&mut Writer) -> R) -> R {
+        let done = self.submit.wait_for_writer(work);
+        self.write_queued(partition);
+        done
     }
 
     /// Runs `work` once the writer is free.
